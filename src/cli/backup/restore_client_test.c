@@ -84,12 +84,12 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
 
 static struct machine *make_texts(struct store *store)
 {
+    static const struct machine_backup_ops backup_ops = {.begin = count_texts, .row = write_piece};
     static struct machine_ops ops;
 
     ops = texts_ops;
     ops.apply = apply;
-    ops.backup_begin = count_texts;
-    ops.backup_row = write_piece;
+    ops.backup = &backup_ops;
     return texts_new(&ops, store, 1);
 }
 

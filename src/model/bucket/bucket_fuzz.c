@@ -16,7 +16,7 @@ static void run(struct fixture *f, str body)
     err e = fixture_read(f, body);
     assert(!e && fixture_digest(f) == digest);
     fixture_status(f);
-    bool is_newer = f->m->ops->newer(f->m, &entry, &name);
+    bool is_newer = f->m->ops->requests.newer(f->m, &entry, &name);
     e = fixture_apply(f, ENTRY_COMMAND, body);
     assert(e == (is_newer ? ERR_UNSUPPORTED : OK));
     if (!e) fixture_status(f);

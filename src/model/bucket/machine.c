@@ -323,22 +323,9 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
         if (other->holds[i].id) bucket_holds_add(state, other->holds[i]);
 }
 
-static const struct machine_ops bucket_ops = {
-    .free = machine_free,
-    .state_encode = state_encode,
-    .state_decode = state_decode,
-    .recount = recount,
-    .note_loss = note_loss,
-    .digest = digest,
-    .clock_hlc = clock_hlc,
-    .ahead_us = ahead_us,
-    .apply = apply,
-    .newer = newer,
-    .covers = covers,
-    .fetch = fetch,
-    .read = read,
-    .frees_space = frees_space,
+static const struct machine_sharding_ops sharding_ops = {
     .span = span,
+    .covers = covers,
     .is_unbounded = is_unbounded,
     .set_slots = set_slots,
     .can_split = can_split,
@@ -346,9 +333,30 @@ static const struct machine_ops bucket_ops = {
     .middle = middle,
     .can_merge = can_merge,
     .merge = merge,
+};
+
+static const struct machine_backup_ops backup_ops = {
+    .begin = backup_begin,
+    .row = bucket_backup_row,
+};
+
+static const struct machine_ops bucket_ops = {
+    .free = machine_free,
+    .state_encode = state_encode,
+    .state_decode = state_decode,
+    .digest = digest,
+    .clock_hlc = clock_hlc,
+    .apply = apply,
+    .read = read,
+    .sharding = &sharding_ops,
+    .backup = &backup_ops,
+    .requests.newer = newer,
+    .requests.frees_space = frees_space,
+    .requests.fetch = fetch,
+    .loss.recount = recount,
+    .loss.note = note_loss,
+    .ahead_us = ahead_us,
     .bytes = bytes,
-    .backup_begin = backup_begin,
-    .backup_row = bucket_backup_row,
 };
 
 struct machine *bucket_machine_new(struct store *store, u32 keyspace_first, u32 keyspace_count)

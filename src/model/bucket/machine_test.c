@@ -168,7 +168,7 @@ static void note_loss(struct fixture *at)
 {
     struct buf tick = {0};
 
-    at->m->ops->note_loss(at->m, 1, &tick);
+    at->m->ops->loss.note(at->m, 1, &tick);
     CHECK(tick.len);
     CHECK_OK(fixture_apply(at, ENTRY_TICK, buf_str(&tick)));
     buf_done(&tick);
@@ -543,9 +543,9 @@ static void split(str key, struct fixture *right)
     struct store_extents extents = {0};
 
     *right = (struct fixture){.kvs = f->kvs, .part = 2, .now_us = f->now_us, .ver = f->ver};
-    CHECK(f->m->ops->can_split(f->m, 0, key));
-    CHECK_OK(f->m->ops->split(f->m, 0, key, right->part * FIXTURE_KEYSPACES, FIXTURE_KEYSPACES,
-                              &state, &extents));
+    CHECK(f->m->ops->sharding->can_split(f->m, 0, key));
+    CHECK_OK(f->m->ops->sharding->split(f->m, 0, key, right->part * FIXTURE_KEYSPACES,
+                                        FIXTURE_KEYSPACES, &state, &extents));
     store_extents_encode(&extents, &row);
     store_local_key(right->part, STORE_LOCAL_EXTENTS, STR(""), &row_key);
     store_set_companion(f->store, right->part);
@@ -560,11 +560,12 @@ static void split(str key, struct fixture *right)
 
 static void merge(struct fixture *right)
 {
-    CHECK(f->m->ops->can_merge(f->m, right->m) && !f->m->ops->can_merge(right->m, f->m));
+    CHECK(f->m->ops->sharding->can_merge(f->m, right->m) &&
+          !f->m->ops->sharding->can_merge(right->m, f->m));
     fixture_checkpoint(right, NULL, 0);
     fixture_checkpoint(f, NULL, 0);
     f->ver = u64_max(f->ver, right->ver);
-    f->m->ops->merge(f->m, right->m, f->ver);
+    f->m->ops->sharding->merge(f->m, right->m, f->ver);
     fixture_done(right);
 }
 
@@ -574,9 +575,9 @@ TEST(bucket, split_keeps_the_rows_of_a_name_together)
 
     for (u8 id = 1; id <= 4; id++) begin(id);
     buf_clear(&text);
-    CHECK_OK(f->m->ops->middle(f->m, &text));
+    CHECK_OK(f->m->ops->sharding->middle(f->m, &text));
     CHECK_STR(buf_str(&text), "k");
-    CHECK(!f->m->ops->can_split(f->m, 0, STR("k\0\2")));
+    CHECK(!f->m->ops->sharding->can_split(f->m, 0, STR("k\0\2")));
     put_names(STR("a d/1 d/2 k z"));
     split(STR("d/2"), &right);
 
@@ -749,7 +750,7 @@ static void back_up(struct buf *out)
     str key;
 
     fixture_checkpoint(f, NULL, 0);
-    f->m->ops->backup_begin(f->m, &state, &rows);
+    f->m->ops->backup->begin(f->m, &state, &rows);
     struct machine_backup backup = {buf_str(&state), store_snapshot_new(f->store)};
     CHECK_OK(store_snapshot_chunk(backup.snapshot, &cursor, MIB, &chunk, &is_last));
     CHECK(is_last);
@@ -757,7 +758,7 @@ static void back_up(struct buf *out)
         u32 key_bytes = reader_u32(&r), value_bytes = reader_u32(&r);
         str stored_key = reader_str(&r, key_bytes), value = reader_str(&r, value_bytes);
         if (!store_snapshot_key(stored_key, &keyspace, &key)) continue;
-        CHECK_OK(f->m->ops->backup_row(&backup, keyspace, key, value, &from, out, &is_told));
+        CHECK_OK(f->m->ops->backup->row(&backup, keyspace, key, value, &from, out, &is_told));
         rows -= is_told;
     }
     CHECK_EQ(rows, 0);

@@ -20,7 +20,7 @@ enum coordinator_record_type {
 
 struct machine_backup;
 
-/* machine_ops.backup_row */
+/* machine_ops.backup.row */
 MUST_USE err coordinator_backup_row(const struct machine_backup *b, u32 keyspace, str key,
                                     str value, u64 *from, struct buf *out, bool *told);
 

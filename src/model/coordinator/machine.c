@@ -214,22 +214,30 @@ static void backup_begin(const struct machine *base, struct buf *state, u64 *row
     *rows = mine(base)->offset_count + coordinator_transaction_rows_in_backup(mine(base));
 }
 
+static const struct machine_maintenance_ops maintenance_ops = {
+    .is_possible = may_expire,
+    .find = find_maintenance,
+};
+
+static const struct machine_backup_ops backup_ops = {
+    .begin = backup_begin,
+    .row = coordinator_backup_row,
+};
+
 static const struct machine_ops coordinator_ops = {
     .free = machine_free,
     .state_encode = state_encode,
     .state_decode = state_decode,
     .digest = digest,
     .clock_hlc = clock_hlc,
-    .ahead_us = ahead_us,
     .apply = apply,
-    .newer = newer,
     .read = read,
-    .read_direct = read_direct,
-    .may_expire = may_expire,
-    .find_maintenance = find_maintenance,
+    .maintenance = &maintenance_ops,
+    .backup = &backup_ops,
+    .requests.newer = newer,
+    .reads.direct = read_direct,
+    .ahead_us = ahead_us,
     .bytes = bytes,
-    .backup_begin = backup_begin,
-    .backup_row = coordinator_backup_row,
 };
 
 struct machine *coordinator_machine_new(struct store *store, u32 keyspace)

@@ -105,9 +105,9 @@ static const struct machine_ops core_ops = {
     .digest = digest,
     .clock_hlc = clock_hlc,
     .apply = apply,
-    .newer = newer,
     .read = read,
-    .frees_space = frees_space,
+    .requests.newer = newer,
+    .requests.frees_space = frees_space,
 };
 
 struct machine *core_machine_new(struct core *core)

@@ -28,7 +28,7 @@ void kept_unite(struct kept *k, const struct kept *with);
 /* The rows whose keys begin with `letter` become those of `from`. */
 void kept_replace(struct kept *k, const struct kept *from, u8 letter);
 
-/* What machine_ops has of the same names. */
+/* For machine_ops.local_rows. */
 void kept_each(struct kept *k, enum machine_rows which, machine_row_fn fn, void *context);
 void kept_restore(struct kept *k, str key, str value);
 u64 kept_digest(const struct kept *k);

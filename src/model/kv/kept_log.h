@@ -35,7 +35,7 @@ str kept_log_latest(
 void kept_log_close(struct kept_log *l); /* what comes next begins another one */
 void kept_log_drop(struct kept_log *l, u64 number);
 
-/* What machine_ops has of the same names. restore: false, it is no piece. */
+/* For machine_ops.local_rows. restore: false, it is no piece. */
 void kept_log_each(struct kept_log *l, enum machine_rows which, machine_row_fn fn, void *context);
 bool kept_log_restore(struct kept_log *l, str key, str value);
 u64 kept_log_digest(struct kept_log *l);

@@ -291,7 +291,6 @@ static void lost(struct machine *m, u64 life)
 }
 
 static const struct machine_ops ledger_ops = {
-    .lost = lost,
     .free = machine_free,
     .state_encode = state_encode,
     .state_decode = state_decode,
@@ -299,6 +298,7 @@ static const struct machine_ops ledger_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .loss.lost = lost,
     .bytes = bytes,
 };
 

@@ -374,31 +374,47 @@ static void backup_begin(const struct machine *base, struct buf *state, u64 *row
     mvcc_backup_begin(mine(base), state, rows);
 }
 
+static const struct machine_long_entries_ops long_entries_ops = {
+    .works = works,
+    .allow = work_allow,
+    .stop = work_stop,
+    .ask = work_ask,
+};
+
+static const struct machine_history_ops history_ops = {
+    .keep = keep_past,
+};
+
+static const struct machine_maintenance_ops maintenance_ops = {
+    .is_possible = may_expire,
+    .find = find_maintenance,
+};
+
+static const struct machine_backup_ops backup_ops = {
+    .begin = backup_begin,
+    .row = mvcc_backup_row,
+};
+
 static const struct machine_ops mvcc_ops = {
     .free = machine_free,
     .state_encode = state_encode,
     .state_decode = state_decode,
-    .recount = recount,
-    .note_loss = note_loss,
     .digest = digest,
     .clock_hlc = clock_hlc,
-    .ahead_us = ahead_us,
     .apply = apply,
-    .newer = newer,
-    .fetch = fetch,
-    .works = works,
-    .work_allow = work_allow,
-    .work_stop = work_stop,
-    .work_ask = work_ask,
-    .keep_past = keep_past,
     .read = read,
-    .read_direct = read_direct,
-    .read_waits = read_waits,
-    .may_expire = may_expire,
-    .find_maintenance = find_maintenance,
+    .long_entries = &long_entries_ops,
+    .history = &history_ops,
+    .maintenance = &maintenance_ops,
+    .backup = &backup_ops,
+    .requests.newer = newer,
+    .requests.fetch = fetch,
+    .reads.direct = read_direct,
+    .reads.waits = read_waits,
+    .loss.recount = recount,
+    .loss.note = note_loss,
+    .ahead_us = ahead_us,
     .bytes = bytes,
-    .backup_begin = backup_begin,
-    .backup_row = mvcc_backup_row,
 };
 
 struct machine *mvcc_machine_new(struct store *store, const struct mvcc_options *options)

@@ -64,7 +64,7 @@ static void apply(struct machine *m, const struct entry *e, struct buf *out)
     do {
         err failed = m->ops->apply(m, e, 0, out);
         assert(!failed);
-    } while (m->ops->works(m, &work));
+    } while (m->ops->long_entries->works(m, &work));
 }
 
 static void check_reply(str bytes)
@@ -86,12 +86,12 @@ static void run_body(struct machine *m, str body)
     err failed = m->ops->read(m, &e, hlc_us(e.hlc), 0, &out, &need_tick);
     assert(!failed);
     check_reply(buf_str(&out));
-    if (!m->ops->newer(m, &e, &out)) {
+    if (!m->ops->requests.newer(m, &e, &out)) {
         apply(m, &e, &out);
         check_reply(buf_str(&out));
     }
-    m->ops->find_maintenance(m, &(struct machine_look){hlc_us(e.hlc), 60 * NANOS_SEC, false},
-                             &tick);
+    m->ops->maintenance->find(m, &(struct machine_look){hlc_us(e.hlc), 60 * NANOS_SEC, false},
+                              &tick);
     apply(m, &(struct entry){.op = ENTRY_TICK, .hlc = e.hlc + 1, .body = buf_str(&tick)}, &out);
     buf_done(&out);
     buf_done(&tick);

@@ -58,7 +58,7 @@ TEST(history, a_direct_read_declines_a_row_on_disk)
     mvcc_encode_range(&(struct mvcc_range){.span.key = STR("k")}, &f.body);
     struct entry e = {.op = ENTRY_COMMAND, .body = buf_str(&f.body)};
     buf_clear(&f.out);
-    CHECK(!f.machine->ops->read_direct(f.machine, &e, 1, 0, &f.out));
+    CHECK(!f.machine->ops->reads.direct(f.machine, &e, 1, 0, &f.out));
     CHECK_EQ(f.out.len, 0);
     CHECK_EQ(fixture_send(&f), MVCC_OK);
     fixture_done(&f);
@@ -66,8 +66,8 @@ TEST(history, a_direct_read_declines_a_row_on_disk)
 
 static void fetch_rows(struct fixture *f)
 {
-    f->machine->ops->fetch(f->machine,
-                           &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
+    f->machine->ops->requests.fetch(
+        f->machine, &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
     for (struct env_job *job; (job = store_next_fetch(f->store));) {
         job->run(job);
         CHECK(store_fetch_done(f->store, job));
@@ -441,11 +441,11 @@ TEST(leases, a_long_revoke_pauses_and_makes_one_revision)
 
 static void set_retention(struct fixture *f, struct keep_past set)
 {
-    f->machine->ops->keep_past(f->machine, &set, &f->body);
+    f->machine->ops->history->keep(f->machine, &set, &f->body);
     CHECK(f->body.len);
     fixture_apply(f, ENTRY_HISTORY, buf_str(&f->body));
     buf_clear(&f->body);
-    f->machine->ops->keep_past(f->machine, &set, &f->body);
+    f->machine->ops->history->keep(f->machine, &set, &f->body);
     CHECK_EQ(f->body.len, 0);
 }
 
@@ -480,7 +480,7 @@ TEST(retention, keeps_its_time_across_restarts_and_then_compacts_an_idle_keyspac
         fixture_wait(&f, 1000);
     }
     CHECK_EQ(summary(&f).compacted, 301);
-    CHECK(!f.machine->ops->may_expire(f.machine));
+    CHECK(!f.machine->ops->maintenance->is_possible(f.machine));
     fixture_done(&f);
 }
 
@@ -587,8 +587,8 @@ TEST(loss, raises_the_revision_and_hides_a_key_without_its_value)
     u64 lost = put(&f, "a", "1"), last = put(&f, "b", "2");
     mvcc_table_delete(mvcc_of(&f), MVCC_TABLE_CHANGES,
                       mvcc_position_key((struct mvcc_position){lost, 0}, &room));
-    CHECK_OK(f.machine->ops->recount(f.machine));
-    f.machine->ops->note_loss(f.machine, 4, &f.body);
+    CHECK_OK(f.machine->ops->loss.recount(f.machine));
+    f.machine->ops->loss.note(f.machine, 4, &f.body);
     fixture_apply(&f, ENTRY_TICK, buf_str(&f.body));
     fixture_apply(&f, ENTRY_TICK, buf_str(&f.body)); /* a later leader may propose it again */
     buf_clear(&f.body);

@@ -347,8 +347,12 @@ static u64 bytes(const struct machine *m) { return registers_of(m)->bytes; }
 
 static void lost(struct machine *m, u64 life) { registers_of(m)->lacks = life; }
 
+static const struct machine_backup_ops backup_ops = {
+    .begin = backup_begin,
+    .row = backup_row,
+};
+
 static const struct machine_ops registers_ops = {
-    .lost = lost,
     .free = machine_free,
     .state_encode = state_encode,
     .state_decode = state_decode,
@@ -356,10 +360,10 @@ static const struct machine_ops registers_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
-    .fetch = fetch,
+    .backup = &backup_ops,
+    .requests.fetch = fetch,
+    .loss.lost = lost,
     .bytes = bytes,
-    .backup_begin = backup_begin,
-    .backup_row = backup_row,
 };
 
 struct machine *registers_machine_new(struct store *store, const struct register_options *options)

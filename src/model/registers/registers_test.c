@@ -142,7 +142,7 @@ TEST(replica, answers_several_reads_in_order_up_to_the_reply_limit)
     accept_text(&f, two, REGISTER_BYTES_MAX);
     CHECK_EQ(read_together(&f, "kx", said), 1);
     CHECK(said[0].state.len > REGISTER_BYTES_MAX);
-    f.machine->ops->lost(f.machine, 1);
+    f.machine->ops->loss.lost(f.machine, 1);
     CHECK_EQ(read_together(&f, "kx", said), 2);
     CHECK(!said[0].agrees && !said[1].agrees);
     teardown(&f);
@@ -175,7 +175,7 @@ TEST(replica, takes_part_in_nothing_after_it_lost_its_promises)
     struct fixture f;
 
     setup(&f);
-    f.machine->ops->lost(f.machine, 5);
+    f.machine->ops->loss.lost(f.machine, 5);
     CHECK(!ask(&f, &(struct paxos_ask){.kind = PAXOS_READ}).agrees);
     CHECK(!ask(&f, &(struct paxos_ask){.kind = PAXOS_PREPARE, .ballot = two}).agrees);
     teardown(&f);

@@ -78,7 +78,7 @@ TEST(links, a_replica_that_has_lost_data_exchanges_nothing)
     struct machine *m = w.nodes[0].machine;
     ring_machine_set_links(m, 1, &(u64){1}, 1);
     for (u32 lacks = 0; lacks < 2; lacks++) {
-        m->ops->lost(m, lacks);
+        m->ops->loss.lost(m, lacks);
         struct ring_survey survey = survey_of(&w, &(struct ring_report){0});
         CHECK_EQ(survey.node, !lacks);
         ring_survey_done(&survey);

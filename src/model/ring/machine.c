@@ -308,29 +308,41 @@ static u64 bytes(const struct machine *m) { return ring_of(m)->bytes; }
 
 static void lost(struct machine *m, u64 life) { ring_of(m)->lacks = life; }
 
+static const struct machine_local_rows_ops local_rows_ops = {
+    .each = sums_rows,
+    .restore = sums_restore,
+};
+
+static const struct machine_long_entries_ops long_entries_ops = {
+    .works = ring_machine_works,
+    .allow = ring_machine_allow,
+    .stop = ring_machine_stop,
+    .ask = ring_machine_ask,
+};
+
+static const struct machine_backup_ops backup_ops = {
+    .begin = ring_backup_begin,
+    .row = ring_backup_row,
+};
+
 static const struct machine_ops ring_ops = {
-    .lost = lost,
     .free = machine_free,
     .state_encode = state_encode,
     .state_decode = state_decode,
-    .rows = sums_rows,
-    .row_restore = sums_restore,
-    .backup_begin = ring_backup_begin,
-    .backup_row = ring_backup_row,
     .digest = digest,
     .clock_hlc = clock_hlc,
-    .ahead_us = ahead_us,
     .apply = apply,
-    .put_off = put_off,
-    .keeps = keeps,
     .read = read,
-    .fetch = fetch,
-    .saw = saw,
-    .works = ring_machine_works,
-    .work_allow = ring_machine_allow,
-    .work_stop = ring_machine_stop,
-    .work_ask = ring_machine_ask,
-    .versions = versions,
+    .local_rows = &local_rows_ops,
+    .long_entries = &long_entries_ops,
+    .backup = &backup_ops,
+    .requests.fetch = fetch,
+    .sessions.put_off = put_off,
+    .sessions.keeps = keeps,
+    .reads.saw = saw,
+    .reads.versions = versions,
+    .loss.lost = lost,
+    .ahead_us = ahead_us,
     .bytes = bytes,
 };
 

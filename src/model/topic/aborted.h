@@ -38,7 +38,7 @@ void topic_aborted_drop_before(struct topic_aborted *t, u64 offset);
 const struct aborted_range *topic_aborted_next(const struct topic_aborted *t, u64 first, u64 end,
                                                u32 *at);
 
-/* For machine_ops.rows and row_restore. */
+/* For machine_ops.local_rows. */
 void topic_aborted_rows(struct topic_aborted *t, enum machine_rows which, machine_row_fn fn,
                         void *context);
 MUST_USE err topic_aborted_decode(str key, str value, struct aborted_range *out);

@@ -343,35 +343,51 @@ static const struct machine_files topic_files = {
     .drop_before = drop_before,
 };
 
+static const struct machine_local_rows_ops local_rows_ops = {
+    .each = rows,
+    .restore = row_restore,
+};
+
+static const struct machine_txn_ops txn_ops = {
+    .waits = waits,
+    .drain = drain,
+    .priority_of = txn_priority_of,
+    .oldest = oldest_txn,
+    .table = txns,
+};
+
+static const struct machine_maintenance_ops maintenance_ops = {
+    .is_possible = may_expire,
+    .find = find_maintenance,
+    .due_us = maintenance_due_us,
+};
+
+static const struct machine_backup_ops backup_ops = {
+    .begin = backup_begin,
+    .row = topic_backup_row,
+};
+
 static const struct machine_ops topic_ops = {
     .free = machine_free,
-    .files = &topic_files,
     .state_encode = state_encode,
     .state_decode = state_decode,
-    .rows = rows,
-    .row_restore = row_restore,
-    .recount = recount,
     .digest = digest,
     .clock_hlc = clock_hlc,
-    .ahead_us = ahead_us,
     .apply = apply,
-    .newer = newer,
-    .waits = waits,
-    .keys = keys,
-    .drain = drain,
-    .txn_of = txn_priority_of,
-    .txns = txns,
-    .oldest_txn = oldest_txn,
     .read = read,
-    .read_direct = read_direct,
-    .read_waits = read_waits,
-    .may_expire = may_expire,
-    .find_maintenance = find_maintenance,
-    .maintenance_due_us = maintenance_due_us,
-    .frees_space = frees_space,
+    .files = &topic_files,
+    .local_rows = &local_rows_ops,
+    .txn = &txn_ops,
+    .maintenance = &maintenance_ops,
+    .backup = &backup_ops,
+    .requests.newer = newer,
+    .requests.keys = keys,
+    .requests.frees_space = frees_space,
+    .reads.direct = read_direct,
+    .reads.waits = read_waits,
+    .loss.recount = recount,
+    .ahead_us = ahead_us,
     .bytes = bytes,
-    .backup_begin = backup_begin,
-    .backup_row = topic_backup_row,
 };
 
 struct machine *topic_machine_new(const struct topic_options *options)

@@ -177,8 +177,8 @@ static bool waits(struct fixture *f, u64 offset, u8 flags)
     buf_clear(&f->body);
     topic_request_encode(&(struct topic_request){TOPIC_FETCH, .fetch = {offset, .flags = flags}},
                          &f->body);
-    return f->m->ops->read_waits(f->m,
-                                 &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
+    return f->m->ops->reads.waits(f->m,
+                                  &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
 }
 
 TEST(fetch, keeps_to_its_range_and_its_size)
@@ -291,8 +291,8 @@ static bool frees_space(struct fixture *f, struct topic_request request)
 {
     buf_clear(&f->body);
     topic_request_encode(&request, &f->body);
-    return f->m->ops->frees_space(f->m,
-                                  &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
+    return f->m->ops->requests.frees_space(
+        f->m, &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
 }
 
 TEST(retention, on_a_full_disk_logs_only_what_frees_a_file)
@@ -479,7 +479,7 @@ TEST(format, an_unknown_request_stops_a_replica_and_a_malformed_one_is_refused)
     struct fixture *f = new_fixture();
     struct entry unknown = {.op = ENTRY_COMMAND, .body = STR("\x74\x1f")};
 
-    CHECK(f->m->ops->newer(f->m, &unknown, &f->body));
+    CHECK(f->m->ops->requests.newer(f->m, &unknown, &f->body));
     CHECK_EQ(fixture_apply(f, ENTRY_COMMAND, unknown.body), ERR_UNSUPPORTED);
     CHECK_OK(fixture_apply(f, ENTRY_COMMAND, STR("\x74\2\1")));
     CHECK_EQ(buf_bytes(&f->reply)[0], TOPIC_MALFORMED);

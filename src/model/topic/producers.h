@@ -71,7 +71,7 @@ void topic_producers_end(struct topic_producers *t, const struct topic_marker *m
 void topic_producers_expire(struct topic_producers *t, u64 before_us, u64 now_us);
 void topic_producers_describe(const struct topic_producers *t, struct buf *out);
 
-/* machine_ops.rows and row_restore. */
+/* machine_ops.local_rows. */
 void topic_producers_rows(struct topic_producers *t, enum machine_rows which, machine_row_fn fn,
                           void *context);
 MUST_USE err topic_producers_restore(struct topic_producers *t, str key, str value);

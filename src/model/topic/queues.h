@@ -24,7 +24,7 @@ void topic_queues_describe(const struct topic_queues *t, str group, const struct
 /* Adds a queue at offset 0, unless the group has one. */
 enum topic_status topic_queues_begin(struct topic_queues *t, str group);
 
-/* For machine_ops.rows and row_restore. A row from a backup may come twice. */
+/* For machine_ops.local_rows. A row from a backup may come twice. */
 void topic_queues_rows(struct topic_queues *t, enum machine_rows which, machine_row_fn fn,
                        void *context);
 MUST_USE err topic_queues_restore(struct topic_queues *t, str key, str value, bool is_from_backup);

@@ -58,7 +58,7 @@ enum topic_fetch_flags {
     TOPIC_READ_COMMITTED = BIT(0), /* stop at the last stable offset */
     TOPIC_AT_LEAST_ONE = BIT(1),   /* return the first batch even if it exceeds `bytes_max` */
     /* A read of level `local` waits while the replica has nothing at `offset`
-     * (machine_ops.read_waits). The wait may end early, with no records. */
+     * (machine_ops.reads.waits). The wait may end early, with no records. */
     TOPIC_WAIT = BIT(2),
 };
 

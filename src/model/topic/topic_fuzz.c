@@ -20,8 +20,8 @@ static void decode_as_stored(str input)
     assert(!f->body.len || str_equal(buf_str(&f->body), input));
     if (!topic_reply_decode(input, &reply) && !reply.status && reply.kind == TOPIC_PRODUCERS)
         while (topic_producer_info_next(&reply.producers, &info)) continue;
-    if (!f->m->ops->row_restore(f->m, STR("p\0\0\0\0\0\0\0\1"), input)) fixture_digest(f);
-    if (!f->m->ops->row_restore(f->m, STR("a\0\0\0\0\0\0\1\0"), input)) fixture_digest(f);
+    if (!f->m->ops->local_rows->restore(f->m, STR("p\0\0\0\0\0\0\0\1"), input)) fixture_digest(f);
+    if (!f->m->ops->local_rows->restore(f->m, STR("a\0\0\0\0\0\0\1\0"), input)) fixture_digest(f);
     segments_set_note(f->rig->segments, str_from(input.at, input.len % SEGMENT_NOTE_BYTES_MAX));
     err e = f->m->ops->state_decode(f->m, STR(""));
     assert(!e);

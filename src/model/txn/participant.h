@@ -28,11 +28,11 @@ struct txn_participant { /* a state machine while it applies one entry */
 MUST_USE err txn_participant_apply(const struct txn_participant *pt, const struct entry *e,
                                    struct buf *out);
 
-/* For machine_ops.waits: the PREPARE meets locks, and may wait for them instead of being refused. */
+/* For machine_ops.txn.waits: the PREPARE meets locks, and may wait for them instead of being refused. */
 bool txn_prepare_waits(const struct txn_model *model, const struct kv_txns *t, str body);
-/* This is machine_ops.txn_of. */
+/* This is machine_ops.txn.priority_of. */
 bool txn_priority_of(const struct machine *m, const struct entry *e, struct machine_txn *out);
-/* For machine_ops.covers: the span has the keys of a RESOLVE, RECOVER or PREVENT. True of any other
+/* For machine_ops.sharding.covers: the span has the keys of a RESOLVE, RECOVER or PREVENT. True of any other
  * entry. */
 bool txn_covers(const struct span *span, u8 op, str body);
 

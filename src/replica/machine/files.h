@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 
-#define MACHINE_OWN_ROW UINT32_MAX /* in place of a keyspace, for backup_row */
+#define MACHINE_OWN_ROW UINT32_MAX /* in place of a keyspace, for backup.row */
 
 struct machine;
 struct segment_batch;
@@ -20,13 +20,9 @@ struct segments;
 struct machine_files {
     /* Once, before any other operation. The segments are freed just before the machine. */
     void (*attach)(struct machine *m, struct segments *s);
-    /* Local upkeep, such as rolling and compaction: in each turn of every replica, between entries.
-     * It changes nothing that is replicated. `now_us` is the cluster's time. Returns the time by
-     * which the machine wants another turn; 0: none. Optional. */
-    u64 (*turn)(struct machine *m, u64 now_us);
 
     /* While disks are full, the log's reserve takes only entries that let a replica delete a file.
-     * This stands in for find_maintenance, as machine_ops.frees_space judges a client's write. */
+     * This stands in for maintenance.find, as machine_ops.requests.frees_space judges a client's write. */
     void (*find_space)(const struct machine *m, u64 now_us, struct buf *tick_body);
     /* Committed entries have deleted all batches below this offset. */
     u64 (*start)(const struct machine *m);
@@ -42,8 +38,13 @@ struct machine_files {
     void (*refilled)(struct machine *m, u64 from);
 
     /* A backup has one record from `backup_head`, then the batches from *start on in records of
-     * `backup_type`, then what backup_row makes of the machine's own rows (MACHINE_OWN_ROW).
-     * `state` is that of backup_begin, whose count covers only the last kind. */
+     * `backup_type`, then what backup.row makes of the machine's own rows (MACHINE_OWN_ROW).
+     * `state` is that of backup.begin, whose count covers only the last kind. */
     void (*backup_head)(str state, struct buf *out, u64 *start);
     u8 backup_type;
+
+    /* Local upkeep, such as rolling and compaction: in each turn of every replica, between entries.
+     * It changes nothing that is replicated. `now_us` is the cluster's time. Returns the time by
+     * which the machine wants another turn; 0: none. Optional. */
+    u64 (*turn)(struct machine *m, u64 now_us);
 };

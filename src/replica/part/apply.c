@@ -47,8 +47,8 @@ static err span_apply(struct part *p, const struct entry *e)
     struct reader r = reader_of(e->body);
     u16 first = reader_u16(&r), last = reader_u16(&r);
 
-    if (reader_end(&r) || !p->machine->ops->set_slots) return ERR_MALFORMED;
-    p->machine->ops->set_slots(p->machine, first, last);
+    if (reader_end(&r) || !p->machine->ops->sharding) return ERR_MALFORMED;
+    p->machine->ops->sharding->set_slots(p->machine, first, last);
     return OK;
 }
 
@@ -100,8 +100,8 @@ static err execute(struct part *p, const struct entry *e, const struct raft_entr
 {
     err failed = p->work.why ? work_stop(p, reply) : run(p, e, re->pos.index, reply, status);
     if (UNLIKELY(entry_is_of_txn(e->op))) p->has_txns = machine_oldest_txn(p->machine);
-    if (!failed && e->op == ENTRY_COMMAND && p->machine->ops->has_purged &&
-        UNLIKELY(p->machine->ops->has_purged(p->machine)))
+    if (!failed && e->op == ENTRY_COMMAND && p->machine->ops->sessions.has_purged &&
+        UNLIKELY(p->machine->ops->sessions.has_purged(p->machine)))
         session_drop_replies(p->sessions);
     if (failed || work_begins(p, re) || is_session_less(e)) return failed;
     u64 large_max = reply->len > SESSION_RESULT_BYTES_MAX ? machine_keeps(p->machine, e) : 0;
@@ -168,14 +168,14 @@ static err apply_command(struct part *p, const struct raft_entry *re, struct buf
 void apply_listen(struct part *p, enum feed_kind kind, bool on)
 {
     p->feed.wants = on ? p->feed.wants | BIT(kind) : p->feed.wants & ~BIT(kind);
-    p->machine->ops->listen(p->machine, p->feed.wants ? &p->feed : NULL);
+    p->machine->ops->feed->listen(p->machine, p->feed.wants ? &p->feed : NULL);
 }
 
 void part_set_notices(struct part *p, bool on)
 {
     bool is_on = feed_wants(&p->feed, FEED_NOTICE);
 
-    if (on != is_on && p->machine->ops->listen) apply_listen(p, FEED_NOTICE, on);
+    if (on != is_on && p->machine->ops->feed) apply_listen(p, FEED_NOTICE, on);
 }
 
 /* An entry of an earlier term may have been told by who led then, or not: twice would be worse. */
@@ -232,8 +232,8 @@ static void hint(struct part *p, u64 index)
         const u8 *later = (const u8 *)raft_entry_at(p->raft, index + ENTRIES_AHEAD)->data;
         for (u32 at = 0; later && at < ENTRY_HINT_BYTES; at += 64) __builtin_prefetch(later + at);
     }
-    if (re->kind != RAFT_COMMAND || !p->machine->ops->prefetch) return;
-    if (!entry_decode(rcbuf_str(re->data), &e)) p->machine->ops->prefetch(p->machine, &e);
+    if (re->kind != RAFT_COMMAND || !p->machine->ops->requests.prefetch) return;
+    if (!entry_decode(rcbuf_str(re->data), &e)) p->machine->ops->requests.prefetch(p->machine, &e);
 }
 
 /* A piece more of the entry that takes so long. */

@@ -95,7 +95,7 @@ TEST(apply, a_clients_call_that_was_put_off_runs_when_it_comes_again)
     const struct machine_ops *runs = o->part->machine->ops;
     struct machine_ops waits = *runs;
 
-    waits.put_off = always;
+    waits.sessions.put_off = always;
     tell(o, (struct call){.is_clients = true, .op = ENTRY_SESSION_OPEN});
     for (call.is_clients = true;; call.is_clients = false) {
         u64 known = o->part->stats.duplicates;

@@ -75,7 +75,7 @@ err boot_load_sessions(struct part *p)
 static void restore_machines(void *context, str key, str value)
 {
     struct part *p = context;
-    if (!p->failed) p->failed = p->machine->ops->row_restore(p->machine, key, value);
+    if (!p->failed) p->failed = p->machine->ops->local_rows->restore(p->machine, key, value);
 }
 
 err boot_load_marker(struct part *p, struct raft_config *config)
@@ -91,7 +91,7 @@ err boot_load_marker(struct part *p, struct raft_config *config)
         e = found ? marker_decode(p, buf_str(&bytes), &pos, config)
                   : p->machine->ops->state_decode(p->machine, str_from("", 0));
     if (!e) e = boot_load_sessions(p);
-    if (!e && p->machine->ops->row_restore)
+    if (!e && p->machine->ops->local_rows)
         e = store_local_each(p->store, ROW_MACHINE, restore_machines, p);
     if (!e) e = p->failed;
     buf_done(&bytes);
@@ -106,8 +106,8 @@ err boot_recount(struct part *p, const struct raft_config *config)
 {
     struct buf members = {0}, state = {0}, marker = {0};
 
-    if (!p->machine->ops->recount || p->checkpoint.marker.index == 0) return OK;
-    err e = p->machine->ops->recount(p->machine);
+    if (!p->machine->ops->loss.recount || p->checkpoint.marker.index == 0) return OK;
+    err e = p->machine->ops->loss.recount(p->machine);
     raft_config_encode(config, &members);
     p->machine->ops->state_encode(p->machine, &state);
     marker_put((struct log_pos){p->apply.applied_term, p->apply.applied}, buf_str(&members), p, buf_str(&state), &marker);
@@ -408,7 +408,7 @@ static void heal_by_siblings(struct part *p, struct boot_log *b)
 
     b->hard.impaired = false;
     if (!has_lost) return;
-    p->machine->ops->lost(p->machine, env_random(p->env) | 1);
+    p->machine->ops->loss.lost(p->machine, env_random(p->env) | 1);
     p->checkpoint.tells_loss = true;
     part_checkpoint(p);
 }

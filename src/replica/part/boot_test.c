@@ -421,11 +421,13 @@ TEST(boot, no_read_and_no_split_precedes_the_tick_of_a_recovery)
     struct machine_ops ops = texts_ops;
     struct buf body = {0}, reply = {0};
 
-    ops.note_loss = put_loss;
+    ops.loss.note = put_loss;
     ops.apply = apply_loss;
     ops.read = count_read;
-    ops.read_direct = count_direct_read;
-    ops.can_split = count_split;
+    ops.reads.direct = count_direct_read;
+    struct machine_sharding_ops sharding = texts_sharding_ops;
+    sharding.can_split = count_split;
+    ops.sharding = &sharding;
     crash(&x);
     x.ops = &ops;
     start(&x, false);
@@ -611,7 +613,7 @@ TEST(boot, a_loss_is_told_at_each_start_until_a_checkpoint_has_it)
     struct fixture x = {
         .rig = rig_new(3), .image = kvs_image_new(), .has_siblings = true, .ops = &ops};
 
-    ops.lost = count_loss;
+    ops.loss.lost = count_loss;
     start(&x, false);
     CHECK_OK(part_boot(x.part, x.rig->w));
     x.part->checkpoint.marker.index = 5; /* rows that the next start does not find */

@@ -72,8 +72,8 @@ static void freeze(struct part *p)
     add_row(&l, ROW_MARKER, str_from("", 0), buf_str(&marker), false);
     if (!MUTANT(checkpoint_without_sessions))
         session_each_changed(p->sessions, false, add_session, &l);
-    if (p->machine->ops->rows)
-        p->machine->ops->rows(p->machine, MACHINE_ROWS_CHANGED, add_machines, &l);
+    if (p->machine->ops->local_rows)
+        p->machine->ops->local_rows->each(p->machine, MACHINE_ROWS_CHANGED, add_machines, &l);
     if (p->files.segments) segments_freeze(p->files.segments, add_segments, &l);
     split_add_rows(p, add_childs, &l);
     l.rows = mem_zalloc_array(l.count, sizeof *l.rows);
@@ -301,7 +301,7 @@ err checkpoint_on_job(struct part *p)
             p->host.context, LOG_ERROR,
             "no space for a checkpoint; it will be retried, and the log is kept until then");
         if (!MUTANT(failed_checkpoint_forgets_sessions)) session_changes_failed(p->sessions);
-        if (p->machine->ops->rows) p->machine->ops->rows(p->machine, MACHINE_ROWS_FAILED, NULL, NULL);
+        if (p->machine->ops->local_rows) p->machine->ops->local_rows->each(p->machine, MACHINE_ROWS_FAILED, NULL, NULL);
         p->checkpoint.retry_at = p->now + NANOS_SEC;
         p->checkpoint.stopping = false;
         if (!p->checkpoint.no_space) wal_hold(p->wal, true); /* or it takes what space there is, and nothing is released */

@@ -13,7 +13,8 @@ struct part_rows {
     struct env *env;
     u64 part, stamp;
     nanos until;
-    const struct machine_ops *machine;
+    const struct machine_backup_ops *backup;
+    const struct machine_files *files;
     struct buf state; /* the machine's, as of the barrier */
     u64 keys, told; /* that there are at the barrier; that were read */
     struct store_snapshot *snapshot; /* NULL: the checkpoint is not written yet */
@@ -56,7 +57,7 @@ static bool has_open_txn(const struct part *p)
 static bool may_cut(struct part *p)
 {
     p->now = env_mono(p->env);
-    if (!p->machine->ops->backup_row) return false;
+    if (!p->machine->ops->backup) return false;
     /* The barrier has to find the span that the caller sees now. */
     if (merge_is_frozen(p) || log_has_ahead(p, ENTRY_SPLIT) || log_has_ahead(p, ENTRY_FREEZE)) return false;
     return raft_is_leader(p->raft) && raft_lease_holds(p->raft, p->now) && stamp_is_ready(p) && !merge_holds_stamps(p);
@@ -130,8 +131,9 @@ void cut_on_applied(struct part *p, u64 index, u64 term)
     r->env = p->env;
     r->part = p->options.id;
     r->stamp = p->cut.stamp;
-    r->machine = p->machine->ops;
-    r->machine->backup_begin(p->machine, &r->state, &r->keys);
+    r->backup = p->machine->ops->backup;
+    r->files = p->machine->ops->files;
+    r->backup->begin(p->machine, &r->state, &r->keys);
 }
 
 bool cut_wants_checkpoint(const struct part *p)
@@ -250,7 +252,7 @@ static bool is_own_row(const struct part_rows *r, str encoded, u32 *keyspace, st
     u8 kind;
 
     *keyspace = MACHINE_OWN_ROW;
-    return r->machine->files && store_snapshot_local(encoded, &kind, key) && kind == ROW_MACHINE;
+    return r->files && store_snapshot_local(encoded, &kind, key) && kind == ROW_MACHINE;
 }
 
 /* All of it, or as much as there is room for: then w->from is not 0. */
@@ -264,7 +266,7 @@ static err put_row(struct rows_walk *w, str encoded, str value)
 
     if (store_snapshot_key(encoded, &keyspace, &key) || is_own_row(r, encoded, &keyspace, &key)) { /* sessions and the marker stay here */
         do {
-            err e = r->machine->backup_row(&b, keyspace, key, value, &w->from, w->out, &told);
+            err e = r->backup->row(&b, keyspace, key, value, &w->from, w->out, &told);
             if (e) return e;
             w->told += told;
         } while (w->from && w->out->len < w->end);
@@ -322,7 +324,7 @@ static err next_rows(struct rows_walk *w, struct buf *cursor, size_t bytes, bool
 /* The first record of a machine with files. */
 static void put_head(struct part_rows *r, struct buf *cursor, struct buf *out, u32 *rows)
 {
-    r->machine->files->backup_head(buf_str(&r->state), out, &r->batches.from);
+    r->files->backup_head(buf_str(&r->state), out, &r->batches.from);
     r->batches.is_reading = r->batches.is_done = false;
     buf_append_u64(cursor, 0);
     *rows = 1;
@@ -345,7 +347,7 @@ static err put_batches(struct part_rows *r, size_t bytes, struct buf *out, u32 *
         return ERR_STALE;
     }
     *rows = piece.batches.len > 0;
-    if (*rows) backup_row_encode(&(struct backup_row){.type = r->machine->files->backup_type, .value = piece.batches}, out);
+    if (*rows) backup_row_encode(&(struct backup_row){.type = r->files->backup_type, .value = piece.batches}, out);
     r->batches.from = piece.next;
     r->batches.is_reading = piece.next < end;
     r->batches.is_done = piece.next >= end;
@@ -396,11 +398,11 @@ err part_scripts_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t
         str key = reader_str(&in, key_len), value = reader_str(&in, value_len), sub;
         bool told = false;
         u8 kind;
-        if (!r->machine->backup_script || !store_snapshot_local(key, &kind, &sub) || kind > ROW_MACHINE) {
+        if (!r->backup->script || !store_snapshot_local(key, &kind, &sub) || kind > ROW_MACHINE) {
             *last = true;
             break;
         }
-        if (kind == ROW_MACHINE) e = r->machine->backup_script(sub, value, out, &told);
+        if (kind == ROW_MACHINE) e = r->backup->script(sub, value, out, &told);
         *rows += told;
     }
     buf_done(&chunk);

@@ -37,14 +37,21 @@ static u64 oldest_txn;
 
 static u64 tell_oldest(const struct machine *m) { return (void)m, oldest_txn; }
 
+static bool never_waits(const struct machine *m, const struct entry *e, enum machine_asks asks,
+                        u64 *since)
+{
+    return (void)m, (void)e, (void)asks, (void)since, false;
+}
+
 static struct machine *texts_with_backups(struct store *store)
 {
+    static const struct machine_txn_ops txn_ops = {.oldest = tell_oldest, .waits = never_waits};
+    static const struct machine_backup_ops backup_ops = {.begin = count_names, .row = name_row};
     static struct machine_ops ops;
 
     ops = texts_ops;
-    ops.oldest_txn = tell_oldest;
-    ops.backup_begin = count_names;
-    ops.backup_row = name_row;
+    ops.txn = &txn_ops;
+    ops.backup = &backup_ops;
     return texts_new(&ops, store, 1);
 }
 

@@ -7,7 +7,7 @@ static bool is_plain(const struct part *p)
 {
     if (p->failed || p->work.entry || p->read.walking || p->read.no_more) return false;
     if (p->has_txns || locked_is_in_use(p) || p->track || p->options.has_siblings) return false;
-    return p->machine->ops->read_direct && !merge_is_frozen(p) && !read_has_read_much(p) &&
+    return p->machine->ops->reads.direct && !merge_is_frozen(p) && !read_has_read_much(p) &&
            ticks_loss_is_applied(p);
 }
 
@@ -35,7 +35,7 @@ bool part_read_direct(struct part *p, const struct entry *e, nanos now, struct b
     if (!is_plain(p) || !holds_lease(p, now) || !machine_covers(p->machine, e)) return false;
     u64 now_us = time_us(p, now);
     u64 seed = prng_next(&p->submit.seeds);
-    if (!now_us || !p->machine->ops->read_direct(p->machine, e, now_us, seed, out)) return false;
+    if (!now_us || !p->machine->ops->reads.direct(p->machine, e, now_us, seed, out)) return false;
     p->read.bytes += out->len - from;
     p->stats.reads_lease++;
     return true;

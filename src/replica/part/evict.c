@@ -23,7 +23,10 @@ static u64 margin_of(const struct part *p)
     return u64_min(p->evict.set.bytes_max / MARGIN_PART, MARGIN_MAX);
 }
 
-static u64 used_bytes(const struct part *p) { return p->machine->ops->used_bytes(p->machine); }
+static u64 used_bytes(const struct part *p)
+{
+    return p->machine->ops->eviction->used_bytes(p->machine);
+}
 
 void evict_init(struct part *p)
 {
@@ -38,11 +41,11 @@ void part_set_cache(struct part *p, const struct cache *set)
     const struct machine_ops *ops = p->machine->ops;
     struct cache *now = &p->evict.set;
 
-    if (!ops->set_cache || (now->bytes_max == set->bytes_max && now->policy == set->policy &&
-                            now->samples == set->samples))
+    if (!ops->eviction || (now->bytes_max == set->bytes_max && now->policy == set->policy &&
+                           now->samples == set->samples))
         return;
     *now = *set;
-    ops->set_cache(p->machine, set, machine_time_us(p->machine));
+    ops->eviction->set_cache(p->machine, set, machine_time_us(p->machine));
     p->evict.next_at = set->bytes_max ? 0 : NANOS_NEVER;
 }
 
@@ -80,8 +83,8 @@ static void propose_victims(struct part *p, u64 bytes)
     u64 now_us = stamp_time_us(p), index = 0;
 
     if (p->evict.set.policy == CACHE_NOEVICTION || !ticks_may_stamp(p)) return;
-    err e = p->machine->ops->find_victims(p->machine, now_us, &wanted, !p->evict.under_way.count,
-                                          &body, &found);
+    err e = p->machine->ops->eviction->find_victims(p->machine, now_us, &wanted,
+                                                    !p->evict.under_way.count, &body, &found);
     if (e) p->failed = e;
     if (!e && found.count) index = ticks_evict(p, buf_str(&body));
     buf_done(&body);
@@ -114,7 +117,7 @@ enum evict_verdict evict_make_room(struct part *p, const struct queued *q)
         return EVICT_ROOM;
     }
     if (entry_decode(rcbuf_str(q->req.entry), &e) ||
-        !p->machine->ops->takes_memory(p->machine, &e)) {
+        !p->machine->ops->eviction->takes_memory(p->machine, &e)) {
         entry_set_flag(q->req.entry->data, ENTRY_NO_MEMORY, used_bytes(p) > max);
         return EVICT_ROOM;
     }
@@ -125,10 +128,7 @@ enum evict_verdict evict_make_room(struct part *p, const struct queued *q)
 
 const struct cache *part_cache(const struct part *p) { return &p->evict.set; }
 
-u64 part_used_bytes(const struct part *p)
-{
-    return p->machine->ops->used_bytes ? used_bytes(p) : 0;
-}
+u64 part_used_bytes(const struct part *p) { return p->machine->ops->eviction ? used_bytes(p) : 0; }
 
 bool part_lacks_memory(const struct part *p)
 {
@@ -153,7 +153,7 @@ void evict_turn(struct part *p)
         return;
     }
     p->evict.next_at = NANOS_NEVER;
-    err e = p->machine->ops->measure(p->machine, MEASURED_ROWS, &more);
+    err e = p->machine->ops->eviction->measure(p->machine, MEASURED_ROWS, &more);
     if (e) p->failed = e;
     if (more) p->evict.next_at = p->now + MEASURE_EVERY;
     u64 expected = expected_bytes(p), max = p->evict.set.bytes_max;

@@ -16,7 +16,8 @@ void fetch_init(struct part *p) { fifo_init(&p->fetch.entries, sizeof(struct fet
 
 static bool may_miss(const struct part *p)
 {
-    return p->machine->ops->fetch && store_may_miss(p->store) && !p->shipping.in.committing;
+    return p->machine->ops->requests.fetch && store_may_miss(p->store) &&
+           !p->shipping.in.committing;
 }
 
 /* Returns a ticket of the store; 0: nothing has to be read. */
@@ -24,7 +25,7 @@ static u64 fetch_rows(struct part *p, const struct rcbuf *entry)
 {
     struct entry e;
 
-    return entry_decode(rcbuf_str(entry), &e) ? 0 : p->machine->ops->fetch(p->machine, &e);
+    return entry_decode(rcbuf_str(entry), &e) ? 0 : p->machine->ops->requests.fetch(p->machine, &e);
 }
 
 /* The rows of the latest round have arrived, and another round is allowed. */

@@ -11,7 +11,7 @@
  *
  * `sequential` and `session` reads name a hybrid time that the state must have reached: what their client has seen or written.
  *
- * A `local` read may wait until the state advances (machine_ops.read_waits), which makes it a long poll. A follower with such
+ * A `local` read may wait until the state advances (machine_ops.reads.waits), which makes it a long poll. A follower with such
  * reads keeps asking rounds, and the leader announces commits at once to a follower that has asked lately. */
 #include "replica/part/part_internal.h"
 
@@ -125,7 +125,7 @@ void follow_on_asked(struct part *p, replica_id from, const struct frame *f)
                        .target = p->apply.applied,
                        .ceiling = raft_last(p->raft).index};
 
-    if (p->machine->ops->read_waits) log_step_or_fail(p, &(struct raft_event){.kind = RAFT_ANNOUNCE, .peer = from});
+    if (p->machine->ops->reads.waits) log_step_or_fail(p, &(struct raft_event){.kind = RAFT_ANNOUNCE, .peer = from});
     if (!raft_is_leader(p->raft) && !MUTANT(follower_gives_index))
         follow_answer_index(p, &q, true);
     else if (MUTANT(index_given_without_lease) || MUTANT(follower_gives_index))
@@ -317,8 +317,8 @@ static bool is_long_poll(const struct part *p, const struct queued *q)
 {
     struct entry e;
 
-    if (LIKELY(!p->machine->ops->read_waits) || q->req.level.kind != LEVEL_LOCAL) return false;
-    return !entry_decode(rcbuf_str(q->req.entry), &e) && p->machine->ops->read_waits(p->machine, &e);
+    if (LIKELY(!p->machine->ops->reads.waits) || q->req.level.kind != LEVEL_LOCAL) return false;
+    return !entry_decode(rcbuf_str(q->req.entry), &e) && p->machine->ops->reads.waits(p->machine, &e);
 }
 
 static nanos long_poll_end(const struct queued *q) { return u64_min(q->arrived + NEAR_PATIENCE, q->req.deadline); }

@@ -92,8 +92,19 @@ static void take_answer(void *context, const struct part_answer *a)
     x->expired += a->status == PART_EXPIRED;
 }
 
+static u64 never_aside(struct machine *m) { return (void)m, 0; }
+
+static const struct machine_long_reads_ops long_reads_ops = {
+    .goes_on = goes_on,
+    .forget = forget,
+    .set_aside = never_aside,
+};
+
 static const struct machine_ops machine_ops = {
-    .read = read_index, .read_goes_on = goes_on, .read_forget = forget, .clock_hlc = clock_of};
+    .clock_hlc = clock_of,
+    .read = read_index,
+    .long_reads = &long_reads_ops,
+};
 static const struct env_ops env_ops = {.mono = clock_now, .wall_us = wall_now};
 
 static void hear_of_leader(struct fixture *x, replica_id leader, u64 term)

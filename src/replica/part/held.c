@@ -22,7 +22,8 @@ static void note_reads(struct part *p, const struct part_waiter *who, u64 sessio
 {
     struct key_visit v = {.p = p, .t = session ? track_find(p, who->node) : NULL};
 
-    if (v.t && v.t->session == session) p->machine->ops->keys(p->machine, e, true, add_copy, &v);
+    if (v.t && v.t->session == session)
+        p->machine->ops->requests.keys(p->machine, e, true, add_copy, &v);
 }
 
 static void look_for_pending(void *context, str key)
@@ -52,7 +53,7 @@ static u64 pending_event(struct part *p, const struct entry *e)
     struct key_visit v = {.p = p};
 
     if (has_unconfirmed(p->track))
-        p->machine->ops->keys(p->machine, e, false, look_for_pending, &v);
+        p->machine->ops->requests.keys(p->machine, e, false, look_for_pending, &v);
     return v.event;
 }
 

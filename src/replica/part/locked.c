@@ -82,8 +82,8 @@ static bool count_keys(struct part *p, struct rcbuf *data, u16 keys[HASHES], int
     struct count c = {.keys = keys, .by = by};
     struct entry e;
 
-    if (!entry_decode(rcbuf_str(data), &e) && p->machine->ops->keys)
-        p->machine->ops->keys(p->machine, &e, false, count_key, &c);
+    if (!entry_decode(rcbuf_str(data), &e) && p->machine->ops->requests.keys)
+        p->machine->ops->requests.keys(p->machine, &e, false, count_key, &c);
     return c.found;
 }
 
@@ -151,8 +151,8 @@ static bool txn_of(const struct part *p, const struct queued *q, struct machine_
     const struct machine_ops *ops = p->machine->ops;
     struct entry e;
 
-    return ops->txn_of && !entry_decode(rcbuf_str(q->req.entry), &e) &&
-           ops->txn_of(p->machine, &e, out);
+    return ops->txn && !entry_decode(rcbuf_str(q->req.entry), &e) &&
+           ops->txn->priority_of(p->machine, &e, out);
 }
 
 /* What is no transaction over partitions is as old as its waiting. */

@@ -94,6 +94,11 @@ static u64 letter_oldest(const struct machine *m)
     return oldest;
 }
 
+static void no_backup_begin(const struct machine *m, struct buf *state, u64 *rows)
+{
+    (void)m, (void)state, *rows = 0;
+}
+
 static err no_backup_row(const struct machine_backup *b, u32 keyspace, str name, str text,
                          u64 *from, struct buf *out, bool *told)
 {
@@ -103,15 +108,17 @@ static err no_backup_row(const struct machine_backup *b, u32 keyspace, str name,
 
 static struct machine *make_letters(struct store *store)
 {
+    static const struct machine_txn_ops txn_ops = {
+        .priority_of = letter_txn, .waits = letter_waits, .oldest = letter_oldest};
+    static const struct machine_backup_ops backup_ops = {.row = no_backup_row,
+                                                         .begin = no_backup_begin};
     static struct machine_ops ops;
 
     ops = texts_ops;
-    ops.keys = letter_keys;
-    ops.txn_of = letter_txn;
-    ops.waits = letter_waits;
+    ops.requests.keys = letter_keys;
+    ops.txn = &txn_ops;
     ops.apply = letter_apply;
-    ops.oldest_txn = letter_oldest;
-    ops.backup_row = no_backup_row;
+    ops.backup = &backup_ops;
     return texts_new(&ops, store, 1);
 }
 
@@ -230,25 +237,9 @@ TEST(locked, a_backup_waits_for_what_is_about_to_be_prepared)
     one_free(o);
 }
 
-static void no_backup_begin(const struct machine *m, struct buf *state, u64 *rows)
-{
-    (void)m, (void)state, *rows = 0;
-}
-
-static struct machine *make_letters_with_backups(struct store *store)
-{
-    static struct machine_ops ops;
-    struct machine *m = make_letters(store);
-
-    ops = *m->ops;
-    ops.backup_begin = no_backup_begin;
-    m->ops = &ops;
-    return m;
-}
-
 TEST(locked, a_backup_refuses_transactions_only_until_its_barrier)
 {
-    struct one *o = one_with(make_letters_with_backups);
+    struct one *o = one_with(make_letters);
     nanos far = env_mono(o->f.env) + 3600 * NANOS_SEC;
     bool is_drained;
     u64 hlc;

@@ -5,6 +5,6 @@
 
 struct part;
 
-/* False: the machine has to learn of the loss (machine_ops.note_loss), and that entry is not yet
+/* False: the machine has to learn of the loss (machine_ops.loss.note), and that entry is not yet
  * durable and applied. */
 bool part_has_logged_loss(struct part *p);

@@ -67,7 +67,7 @@ void merge_propose(struct part *p, u8 op, str body, u64 asked, const struct part
     /* Another group would get the rows, and never learn of the loss. */
     bool precedes_loss = op != ENTRY_MERGE && !merge_is_frozen(p) && ticks_may_owe_loss(p);
 
-    if (op != ENTRY_SPLIT && !p->machine->ops->merge) {
+    if (op != ENTRY_SPLIT && !p->machine->ops->sharding) {
         part_answer(p, from, PART_REFUSED, 0, STR("this partition is not merged"));
     } else if (precedes_loss || !ticks_operation_ok(p, op, body, &nobody)) {
         part_answer(p, from, raft_is_leader(p->raft) ? PART_OVERLOADED : PART_NOT_LEADER, 0, str_from("", 0));
@@ -227,7 +227,7 @@ static void propose_planned(struct part *p)
     }
     if (p->apply.applied < p->merge.logged || !part_gathered(p)) return;
     const struct part *right = is_merged(p, &m) ? NULL : local_right(p, m.right);
-    if (right && p->machine->ops->merge && !p->machine->ops->can_merge(p->machine, right->machine)) {
+    if (right && p->machine->ops->sharding && !p->machine->ops->sharding->can_merge(p->machine, right->machine)) {
         settle(p, PART_REFUSED, 0, STR(NOT_MERGEABLE));
         return;
     }
@@ -349,7 +349,7 @@ err merge_apply(struct part *p, const struct entry *e, struct log_pos at, struct
     bool refused = is_cancelled(p, &m) || merge_is_frozen(p);
     if (!refused) {
         right = local_right(p, m.right);
-        refused = !p->machine->ops->can_merge(p->machine, right->machine);
+        refused = !p->machine->ops->sharding->can_merge(p->machine, right->machine);
     }
     if (refused) {
         *status = PART_REFUSED;
@@ -358,7 +358,7 @@ err merge_apply(struct part *p, const struct entry *e, struct log_pos at, struct
         return OK;
     }
     u64 ahead_us = machine_ahead_us(p->machine);
-    p->machine->ops->merge(p->machine, right->machine, at.index);
+    p->machine->ops->sharding->merge(p->machine, right->machine, at.index);
     if (!MUTANT(merge_forgets_sessions))
         session_unite(p->sessions, right->sessions, machine_ahead_us(p->machine) - ahead_us,
                       machine_ahead_us(p->machine) - machine_ahead_us(right->machine));

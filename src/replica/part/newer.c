@@ -25,8 +25,8 @@ bool part_is_newer(const struct part *p, str entry, char what[PART_NEWER_TEXT_MA
         snprintf(what, PART_NEWER_TEXT_MAX, "rules %u of applying entries", entry.at[AT_RULES]);
         return true;
     }
-    if (entry_decode(entry, &e) || !p->machine->ops->newer) return false;
-    bool newer = p->machine->ops->newer(p->machine, &e, &name);
+    if (entry_decode(entry, &e) || !p->machine->ops->requests.newer) return false;
+    bool newer = p->machine->ops->requests.newer(p->machine, &e, &name);
     if (newer) snprintf(what, PART_NEWER_TEXT_MAX, "%.*s", STR_ARG(buf_str(&name)));
     buf_done(&name);
     return newer;

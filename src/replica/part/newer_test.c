@@ -31,7 +31,7 @@ static struct machine *texts_of_two_words(struct store *store)
     static struct machine_ops ops;
 
     ops = texts_ops;
-    ops.newer = is_newer;
+    ops.requests.newer = is_newer;
     ops.apply = apply_known;
     return texts_new(&ops, store, 1);
 }

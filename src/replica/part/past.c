@@ -26,7 +26,7 @@ static void drop_old(struct part *p)
 {
     const struct machine_ops *ops = p->machine->ops;
     u64 window_us = p->past.set.window_us, now_us = stamp_time_us(p);
-    u64 ends_us = ops->past_ends_us ? ops->past_ends_us(p->machine) : 0;
+    u64 ends_us = ops->history && ops->history->ends_us ? ops->history->ends_us(p->machine) : 0;
 
     p->past.drop_at = p->now + DROP_EVERY;
     if (p->past.tick > p->apply.applied) return;
@@ -55,7 +55,7 @@ void past_turn(struct part *p)
     if (UNLIKELY(p->past.set.window_us) && p->now >= p->past.drop_at) drop_old(p);
     if (LIKELY(!p->past.look) || merge_is_frozen(p)) return;
     if (p->past.index > p->apply.applied && p->past.term == raft_term(p->raft)) return;
-    if (ops->keep_past) ops->keep_past(p->machine, &p->past.set, &body);
+    if (ops->history) ops->history->keep(p->machine, &p->past.set, &body);
     p->past.look = body.len != 0;
     if (body.len) {
         p->past.index = ticks_history(p, buf_str(&body));

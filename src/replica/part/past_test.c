@@ -182,12 +182,19 @@ static u64 end_of_oldest(const struct machine *m)
     return machine_time_us(m) <= oldest_ends_us ? oldest_ends_us : 0;
 }
 
+static void keep_as_set(const struct machine *m, const struct keep_past *set, struct buf *body)
+{
+    (void)m, (void)set, (void)body;
+}
+
 static struct machine *make_with_old_rows(struct store *store)
 {
+    static const struct machine_history_ops history_ops = {.ends_us = end_of_oldest,
+                                                           .keep = keep_as_set};
     static struct machine_ops ops;
 
     ops = texts_ops;
-    ops.past_ends_us = end_of_oldest;
+    ops.history = &history_ops;
     return texts_new(&ops, store, 1);
 }
 

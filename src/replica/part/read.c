@@ -69,7 +69,7 @@ static u64 propose_tick(struct part *p, const struct entry *e, u64 now_us)
 {
     struct buf body = {0};
 
-    if (p->machine->ops->tick_body) p->machine->ops->tick_body(p->machine, e, &body);
+    if (p->machine->ops->expiry) p->machine->ops->expiry->tick_body(p->machine, e, &body);
     u64 index = ticks_propose(p, now_us, buf_str(&body));
     buf_done(&body);
     return index;
@@ -123,20 +123,20 @@ err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *r
     if (q->req.after && !session_has_run(p->sessions, &e.session, q->req.after)) return OK;
     buf_clear(reply);
     if (q->req.kind == PART_VERSIONS)
-        failed = ops->versions ? ops->versions(p->machine, &e, now_us, reply) : ERR_UNSUPPORTED;
+        failed = ops->reads.versions ? ops->reads.versions(p->machine, &e, now_us, reply) : ERR_UNSUPPORTED;
     else
         failed = ops->read(p->machine, &e, now_us, q->req.from.number, reply, &need_tick);
     if (UNLIKELY(failed)) {
         *result = READ_PARKED;
         return failed == ERR_WOULD_BLOCK && p->files.segments ? OK : failed;
     }
-    p->read.saw = ops->saw ? ops->saw(p->machine) : p->apply.applied;
+    p->read.saw = ops->reads.saw ? ops->reads.saw(p->machine) : p->apply.applied;
     *result = READ_WRONG_PLACE; /* its words are keys, so that machine_covers cannot say it */
     if (q->req.kind == PART_VERSIONS && !reply->len) return OK;
     *result = need_tick ? READ_NEEDS_TICK : READ_DONE;
     p->read.bytes += reply->len;
     if (UNLIKELY(reply->len > LONG_BYTES)) p->read.long_until = p->now + LONG_FOR;
-    if (!ops->read_goes_on || !ops->read_goes_on(p->machine)) return OK;
+    if (!ops->long_reads || !ops->long_reads->goes_on(p->machine)) return OK;
     pause_walk(p, q, now_us);
     *result = READ_GOES_ON;
     return OK;
@@ -191,7 +191,7 @@ static void set_aside(struct part *p, struct queued *q)
     const struct machine_ops *ops = p->machine->ops;
 
     if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
-    q->aside = ops->read_set_aside ? ops->read_set_aside(p->machine) : 0;
+    q->aside = ops->long_reads->set_aside(p->machine);
     q->now_us = p->read.walk_us;
     p->read.walking = !q->aside;
     p->read.walk_follows = false;
@@ -248,12 +248,12 @@ static err run_aside(struct part *p)
         struct queued q = *(struct queued *)fifo_first(&p->read.aside);
         fifo_pop(&p->read.aside);
         if (p->now >= q.req.deadline) {
-            ops->read_drop(p->machine, q.aside);
+            ops->long_reads->drop(p->machine, q.aside);
             finish(p, &q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
             continue;
         }
         buf_clear(reply);
-        err e = ops->read_on(p->machine, q.aside, reply, &need_tick, &ended);
+        err e = ops->long_reads->resume(p->machine, q.aside, reply, &need_tick, &ended);
         if (e && e != ERR_STALE) return e;
         if (e)
             finish(p, &q, PART_NOT_LEADER, str_from("", 0)); /* whoever asked asks again */
@@ -371,7 +371,7 @@ void reads_refuse_all(struct part *p, enum part_status status)
     while ((q = fifo_first(&p->read.aside))) {
         struct queued read = *q;
         fifo_pop(&p->read.aside);
-        p->machine->ops->read_drop(p->machine, read.aside);
+        p->machine->ops->long_reads->drop(p->machine, read.aside);
         finish(p, &read, status, str_from("", 0));
     }
     while ((q = fifo_first(&p->read.waits))) {

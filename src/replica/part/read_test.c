@@ -44,8 +44,19 @@ static struct buf *begin_frame(void *context, node_id to, const struct frame *f)
 
 static void end_frame(void *context) { (void)context; }
 
+static u64 never_aside(struct machine *m) { return (void)m, 0; }
+
+static const struct machine_long_reads_ops long_reads_ops = {
+    .goes_on = goes_on,
+    .forget = forget,
+    .set_aside = never_aside,
+};
+
 static const struct machine_ops machine_ops = {
-    .read = read_ok, .read_goes_on = goes_on, .read_forget = forget, .clock_hlc = clock_of};
+    .clock_hlc = clock_of,
+    .read = read_ok,
+    .long_reads = &long_reads_ops,
+};
 static struct machine machine = {&machine_ops};
 static const struct env_ops env_ops = {.mono = mono, .wall_us = wall};
 

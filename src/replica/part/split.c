@@ -99,7 +99,7 @@ static err make_child(struct part *p, const struct part_split *s, struct log_pos
     struct buf marker = {0}, config = {0}, extents = {0}, state = {0};
     struct store_extents x = {0};
 
-    err e = p->machine->ops->split(p->machine, s->slot, s->key, s->block_first, s->block_count, &state, &x);
+    err e = p->machine->ops->sharding->split(p->machine, s->slot, s->key, s->block_first, s->block_count, &state, &x);
     p->split.child = s->child;
     p->split.made_here = is_made_here(p, s->child, members);
     p->split.at = p->merge.at = at.index;
@@ -113,7 +113,7 @@ static err make_child(struct part *p, const struct part_split *s, struct log_pos
         keep_row(p, STORE_LOCAL_EXTENTS, (str){0}, buf_str(&extents));
         keep_row(p, ROW_MARKER, (str){0}, buf_str(&marker));
         if (!MUTANT(split_forgets_sessions)) session_each(p->sessions, keep_session, p);
-        if (p->machine->ops->rows) p->machine->ops->rows(p->machine, MACHINE_ROWS_ALL, keep_machines, p);
+        if (p->machine->ops->local_rows) p->machine->ops->local_rows->each(p->machine, MACHINE_ROWS_ALL, keep_machines, p);
         store_set_companion(p->store, s->child);
     } else {
         store_drop_slots_of(p->store, &x);
@@ -143,7 +143,7 @@ err split_apply(struct part *p, const struct entry *e, struct log_pos at, struct
     }
     if (merge_is_frozen(p)) why = "this partition is being merged";
     if (raft_config_is_joint(&members)) why = "its members are changing";
-    if (!p->machine->ops->can_split(p->machine, s.slot, s.key)) why = "the place is not behind its first key or slot and up to its last";
+    if (!p->machine->ops->sharding->can_split(p->machine, s.slot, s.key)) why = "the place is not behind its first key or slot and up to its last";
     if (!why && !machine_drain(p->machine, true)) {
         merge_put_off(p, s.child, status);
         return OK;
@@ -209,11 +209,11 @@ void split_turn(struct part *p)
     store_hand_over(p->store, NULL); /* what the host did not take */
 }
 
-err part_middle(struct part *p, struct buf *key) { return p->machine->ops->middle(p->machine, key); }
+err part_middle(struct part *p, struct buf *key) { return p->machine->ops->sharding->middle(p->machine, key); }
 
 const struct span *part_span(const struct part *p)
 {
-    return p->machine->ops->span ? p->machine->ops->span(p->machine) : NULL;
+    return p->machine->ops->sharding ? p->machine->ops->sharding->span(p->machine) : NULL;
 }
 
 bool part_covers(const struct part *p, const struct span *span)

@@ -100,8 +100,8 @@ static u64 time_of_outcome(const struct part *p, const struct rcbuf *entry, u64 
 {
     struct entry e;
 
-    if (!p->machine->ops->not_before_us || entry_decode(rcbuf_str(entry), &e)) return time_us;
-    return u64_max(time_us, p->machine->ops->not_before_us(p->machine, &e));
+    if (!p->machine->ops->txn || !p->machine->ops->txn->not_before_us || entry_decode(rcbuf_str(entry), &e)) return time_us;
+    return u64_max(time_us, p->machine->ops->txn->not_before_us(p->machine, &e));
 }
 
 u8 stamp_apply_ver(const struct part *p)

@@ -1,5 +1,4 @@
-/* The least that a state machine needs to run, to be split and to be backed up: sums by name. A new kind of partition begins
- * with a copy of this one. */
+/* The least that a state machine needs to run, to be split and to be backed up: sums by name. */
 #include "replica/part/testing/one_group.h"
 
 #define ROWS 1 /* the keyspace id of its rows */
@@ -89,17 +88,33 @@ static err sums_row(const struct machine_backup *b, u32 keyspace, str name, str 
     return OK;
 }
 
-static const struct machine_ops sums_ops = {.free = sums_free,
-                                            .state_encode = sums_encode,
-                                            .state_decode = sums_decode,
-                                            .clock_hlc = sums_clock,
-                                            .apply = sums_apply,
-                                            .read = sums_read,
-                                            .span = sums_span,
-                                            .can_split = sums_can_split,
-                                            .split = sums_split,
-                                            .backup_begin = sums_backup,
-                                            .backup_row = sums_row};
+static bool sums_covers(const struct machine *m, const struct entry *e)
+{
+    return (void)m, (void)e, true;
+}
+
+static const struct machine_sharding_ops sharding_ops = {
+    .span = sums_span,
+    .covers = sums_covers,
+    .can_split = sums_can_split,
+    .split = sums_split,
+};
+
+static const struct machine_backup_ops backup_ops = {
+    .begin = sums_backup,
+    .row = sums_row,
+};
+
+static const struct machine_ops sums_ops = {
+    .free = sums_free,
+    .state_encode = sums_encode,
+    .state_decode = sums_decode,
+    .clock_hlc = sums_clock,
+    .apply = sums_apply,
+    .read = sums_read,
+    .sharding = &sharding_ops,
+    .backup = &backup_ops,
+};
 
 static struct machine *sums_new(struct store *store)
 {

@@ -20,11 +20,20 @@
 #define OUTAGE       NANOS_SEC /* a look that is so late means that the node has not been running */
 #define SLEEP_MAX_US ((u64)60 * 1000000) /* so that a step of the clock delays nothing for long */
 
+static bool may_find_work(const struct machine *m)
+{
+    if (m->ops->expiry) return m->ops->expiry->is_possible(m);
+    return m->ops->maintenance && m->ops->maintenance->is_possible(m);
+}
+
+static bool knows_due_time(const struct machine *m)
+{
+    return m->ops->maintenance && m->ops->maintenance->due_us;
+}
+
 void sweep_look(struct part *p)
 {
-    const struct machine_ops *ops = p->machine->ops;
-
-    if (p->sweep.next_at != NANOS_NEVER || !ops->may_expire || !ops->may_expire(p->machine)) return;
+    if (p->sweep.next_at != NANOS_NEVER || !may_find_work(p->machine)) return;
     p->sweep.next_at = p->now + LOOK_EVERY;
 }
 
@@ -85,7 +94,7 @@ static u32 sweep(struct part *p, u32 rows)
     u32 found = 0;
 
     store_sweep_begin(p->store);
-    err e = p->machine->ops->find_expired(p->machine, now_us, rows, &body, &found);
+    err e = p->machine->ops->expiry->find(p->machine, now_us, rows, &body, &found);
     store_sweep_end(p->store);
     if (e) p->failed = e;
     struct reader keys = reader_of(buf_str(&body));
@@ -103,10 +112,10 @@ static u32 sweep(struct part *p, u32 rows)
  * entries and with settings, so each turn of the leader checks it. */
 static void look_when_due(struct part *p)
 {
-    const struct machine_ops *ops = p->machine->ops;
+    const struct machine_maintenance_ops *ops = p->machine->ops->maintenance;
 
-    if (p->sweep.next_at <= p->now + LOOK_EVERY || !ops->may_expire(p->machine)) return;
-    u64 due_us = ops->maintenance_due_us(p->machine), now_us = stamp_time_us(p);
+    if (p->sweep.next_at <= p->now + LOOK_EVERY || !ops->is_possible(p->machine)) return;
+    u64 due_us = ops->due_us(p->machine), now_us = stamp_time_us(p);
     u64 sleep_us = due_us > now_us ? u64_min(due_us - now_us, SLEEP_MAX_US) : 0;
     p->sweep.next_at = u64_min(p->sweep.next_at, p->now + u64_max(sleep_us * 1000, LOOK_EVERY));
 }
@@ -117,7 +126,7 @@ void sweep_for_space(struct part *p)
     struct buf body = {0};
 
     if (!files || !files->find_space) return;
-    if (p->machine->ops->maintenance_due_us) look_when_due(p);
+    if (knows_due_time(p->machine)) look_when_due(p);
     if (p->now < p->sweep.next_at || p->sweep.tick > p->apply.applied) return;
     u64 now_us = u64_max(stamp_time_us(p), machine_time_us(p->machine));
     files->find_space(p->machine, now_us, &body);
@@ -130,8 +139,8 @@ bool sweep_write_frees_space(const struct part *p, const struct rcbuf *entry)
     const struct machine_ops *ops = p->machine->ops;
     struct entry e;
 
-    return ops->frees_space && !entry_decode(rcbuf_str(entry), &e) &&
-           ops->frees_space(p->machine, &e);
+    return ops->requests.frees_space && !entry_decode(rcbuf_str(entry), &e) &&
+           ops->requests.frees_space(p->machine, &e);
 }
 
 /* One entry is under way at a time, so maintenance takes its turns among the clients' writes. */
@@ -142,13 +151,13 @@ static void maintain(struct part *p)
     struct buf body = {0};
 
     look.time_jumped = p->sweep.time_jumped; /* after stamp_time_us, which notices a jump */
-    p->machine->ops->find_maintenance(p->machine, &look, &body);
+    p->machine->ops->maintenance->find(p->machine, &look, &body);
     u64 index = body.len ? ticks_propose(p, look.now_us, buf_str(&body)) : 0;
     if (index || !body.len) p->sweep.time_jumped &= !look.time_jumped;
     if (index) {
         p->sweep.tick = index;
         p->sweep.next_at = p->now + NANOS_MS;
-    } else if (!body.len && p->machine->ops->maintenance_due_us) {
+    } else if (!body.len && knows_due_time(p->machine)) {
         p->sweep.next_at = NANOS_NEVER;
         look_when_due(p);
     }
@@ -157,7 +166,7 @@ static void maintain(struct part *p)
 
 void sweep_turn(struct part *p)
 {
-    if (p->machine->ops->maintenance_due_us) look_when_due(p);
+    if (knows_due_time(p->machine)) look_when_due(p);
     if (p->now < p->sweep.next_at) return;
     note_outage(p);
     p->sweep.next_at = merge_is_frozen(p) ? p->now + LOOK_EVERY : NANOS_NEVER;
@@ -169,7 +178,7 @@ void sweep_turn(struct part *p)
         p->sweep.next_at = p->now + NANOS_MS;
         return;
     }
-    if (p->machine->ops->find_maintenance) {
+    if (p->machine->ops->maintenance) {
         maintain(p);
         return;
     }

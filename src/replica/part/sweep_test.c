@@ -65,13 +65,18 @@ static err things_expired(struct machine *m, u64 now_us, u32 rows, struct buf *t
 
 static struct machine *things_new(struct store *store)
 {
-    static const struct machine_ops ops = {.free = things_free,
-                                           .state_encode = things_encode,
-                                           .state_decode = things_decode,
-                                           .clock_hlc = things_clock,
-                                           .apply = things_apply,
-                                           .may_expire = things_may_expire,
-                                           .find_expired = things_expired};
+    static const struct machine_expiry_ops expiry_ops = {
+        .is_possible = things_may_expire,
+        .find = things_expired,
+    };
+    static const struct machine_ops ops = {
+        .free = things_free,
+        .state_encode = things_encode,
+        .state_decode = things_decode,
+        .clock_hlc = things_clock,
+        .apply = things_apply,
+        .expiry = &expiry_ops,
+    };
     struct things *t = mem_zalloc(sizeof *t);
 
     (void)store;

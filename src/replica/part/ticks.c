@@ -51,7 +51,8 @@ bool ticks_wait_for_span(struct part *p)
     const struct part_options *o = &p->options;
     const struct machine_ops *ops = p->machine->ops;
 
-    if (LIKELY(!o->slot_last || !ops->is_unbounded || !ops->is_unbounded(p->machine))) return false;
+    if (LIKELY(!o->slot_last || !ops->sharding || !ops->sharding->is_unbounded(p->machine)))
+        return false;
     if (o->slot_first == 0 && o->slot_last == SLOTS - 1) return false;
     if (p->ticks.span_index > p->apply.applied && p->ticks.span_term == raft_term(p->raft))
         return true;
@@ -102,7 +103,7 @@ static bool has_noted_own_loss(const struct part *p)
 
 bool part_has_logged_loss(struct part *p)
 {
-    return !p->machine->ops->note_loss ||
+    return !p->machine->ops->loss.note ||
            (has_noted_own_loss(p) && part_durable(p) >= p->apply.applied);
 }
 
@@ -117,12 +118,12 @@ static u64 latest_loss(const struct part *p)
 
 static void put_loss_tick(const struct part *p, struct buf *body)
 {
-    if (latest_loss(p)) p->machine->ops->note_loss(p->machine, latest_loss(p), body);
+    if (latest_loss(p)) p->machine->ops->loss.note(p->machine, latest_loss(p), body);
 }
 
 bool ticks_may_owe_loss(const struct part *p)
 {
-    return p->machine->ops->note_loss && p->ticks.loss_noted_term != raft_term(p->raft) &&
+    return p->machine->ops->loss.note && p->ticks.loss_noted_term != raft_term(p->raft) &&
            latest_loss(p);
 }
 
@@ -131,7 +132,7 @@ static void note_past_loss(struct part *p)
     struct buf body = {0};
 
     if (p->apply.applied < u64_max(p->ticks.loss_index, p->ticks.past_loss_index)) return;
-    p->machine->ops->note_past_loss(p->machine, latest_loss(p), &body);
+    p->machine->ops->loss.note_past(p->machine, latest_loss(p), &body);
     if (body.len && ticks_may_stamp(p))
         p->ticks.past_loss_index = propose_tick(p, stamp_next(p, stamp_time_us(p)), buf_str(&body));
     buf_done(&body);
@@ -144,7 +145,7 @@ bool ticks_note_loss(struct part *p)
     struct buf body = {0};
 
     if (UNLIKELY(p->ticks.has_past_loss) && p->ticks.loss_noted_term == term) note_past_loss(p);
-    if (LIKELY(!p->machine->ops->note_loss || p->ticks.loss_noted_term == term)) return true;
+    if (LIKELY(!p->machine->ops->loss.note || p->ticks.loss_noted_term == term)) return true;
     put_loss_tick(p, &body);
     u64 index = body.len && ticks_may_stamp(p)
                     ? propose_tick(p, stamp_next(p, stamp_time_us(p)), buf_str(&body))
@@ -154,7 +155,7 @@ bool ticks_note_loss(struct part *p)
     if (!is_noted) return false;
     p->ticks.loss_noted_term = term;
     p->ticks.loss_index = index;
-    p->ticks.has_past_loss = p->machine->ops->note_past_loss && latest_loss(p);
+    p->ticks.has_past_loss = p->machine->ops->loss.note_past && latest_loss(p);
     p->ticks.past_loss_index = 0;
     return true;
 }

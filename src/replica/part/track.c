@@ -133,7 +133,7 @@ static void note_mark(void *context, const struct session_id *id)
 
 void track_begin_anew(struct part *p)
 {
-    if (!raft_is_leader(p->raft) || !p->machine->ops->keys) return;
+    if (!raft_is_leader(p->raft) || !p->machine->ops->requests.keys) return;
     p->now = env_mono(p->env);
     for (struct list *at = p->track ? p->track->trackers.next : NULL;
          at && at != &p->track->trackers; at = at->next)
@@ -210,7 +210,7 @@ void track_admit(struct part *p, struct part_request *req)
     p->now = env_mono(p->env);
     err bad = entry_decode(rcbuf_str(req->entry), &e);
     if (!bad) bad = track_ask_decode(e.body, &ask);
-    if (bad || !p->machine->ops->keys)
+    if (bad || !p->machine->ops->requests.keys)
         part_answer(p, &req->from, PART_REFUSED, 0, str_from("", 0));
     else if (!raft_is_leader(p->raft))
         part_answer(p, &req->from, PART_NOT_LEADER, 0, str_from("", 0));

@@ -56,9 +56,11 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
 static struct machine_ops ops;
 static struct machine *make(struct store *store)
 {
+    static const struct machine_feed_ops feed_ops = {.listen = listen};
+
     ops = texts_ops;
-    ops.listen = listen;
-    ops.keys = keys;
+    ops.feed = &feed_ops;
+    ops.requests.keys = keys;
     ops.apply = apply;
     return texts_new(&ops, store, 1);
 }

@@ -228,7 +228,7 @@ static void wake(struct part *p, struct place *place)
 static err count_elements(struct part *p, str subject, u64 *count, nanos *look_at)
 {
     u64 due_us = 0;
-    err e = p->machine->ops->available(p->machine, subject, count, &due_us);
+    err e = p->machine->ops->feed->available(p->machine, subject, count, &due_us);
 
     *look_at = 0;
     if (e || !due_us) return e;
@@ -329,7 +329,7 @@ static void admit(struct part *p, const struct part_request *req, const struct e
         refuse(p, &req->from, PART_OVERLOADED, "partition.waits");
         return;
     }
-    err bad = p->machine->ops->subjects(p->machine, e, &subjects);
+    err bad = p->machine->ops->feed->subjects(p->machine, e, &subjects);
     struct wait *wait = bad ? NULL : wait_new(p, req, buf_str(&subjects));
     buf_done(&subjects);
     if (!wait || !wait->count) { /* a newer program's command */
@@ -393,12 +393,12 @@ bool waits_answer_try(struct part *p, const struct part_request *req, struct out
 
     if (!raft_is_leader(p->raft) || !raft_lease_holds(p->raft, env_mono(p->env))) return false;
     if (work_is_under_way(p)) return false;
-    if (!p->machine->ops->subjects || merge_is_frozen(p) || !ticks_may_stamp(p)) return false;
+    if (!p->machine->ops->feed || merge_is_frozen(p) || !ticks_may_stamp(p)) return false;
     if (entry_decode(rcbuf_str(req->entry), &e) || !machine_covers(p->machine, &e)) return false;
     if (e.after && !session_has_run(p->sessions, &e.session, e.after)) return false;
     if (machine_waits(p->machine, &e, MACHINE_ADMITS, &since)) return false;
     *out = (struct outcome){.kind = OUTCOME_OK};
-    bool answers = !p->machine->ops->subjects(p->machine, &e, &subjects) &&
+    bool answers = !p->machine->ops->feed->subjects(p->machine, &e, &subjects) &&
                    judge_try(p, req, buf_str(&subjects), &out->bound);
     buf_done(&subjects);
     /* The ticket, as if it were the next entry. */
@@ -414,7 +414,7 @@ void waits_admit(struct part *p, struct part_request *req)
     err bad = entry_decode(rcbuf_str(req->entry), &e);
     if (!raft_is_leader(p->raft))
         refuse(p, &req->from, PART_NOT_LEADER, "");
-    else if (bad || !p->machine->ops->listen)
+    else if (bad || !p->machine->ops->feed)
         refuse(p, &req->from, PART_REFUSED, "");
     else if (!machine_covers(p->machine, &e))
         refuse(p, &req->from, PART_WRONG_PLACE, "");

@@ -56,8 +56,16 @@ static void take_answer(void *context, const struct part_answer *a)
         buf_printf(&w.heard, "%llu!%u ", number, (unsigned)a->status);
 }
 
+static const struct machine_feed_ops feed_ops = {
+    .listen = listen,
+    .subjects = subjects,
+    .available = available,
+};
+
 static const struct machine_ops machine_ops = {
-    .listen = listen, .subjects = subjects, .available = available, .clock_hlc = clock_of};
+    .clock_hlc = clock_of,
+    .feed = &feed_ops,
+};
 static struct machine machine = {&machine_ops};
 static u64 wall(struct env *env) { return (void)env, w.f.now / 1000; }
 static const struct env_ops env_ops = {.mono = mono, .wall_us = wall};

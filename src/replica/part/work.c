@@ -18,7 +18,9 @@ bool work_begins(struct part *p, const struct raft_entry *re)
 {
     struct machine_work w;
 
-    if (LIKELY(!p->machine->ops->works) || !p->machine->ops->works(p->machine, &w)) return false;
+    if (LIKELY(!p->machine->ops->long_entries) ||
+        !p->machine->ops->long_entries->works(p->machine, &w))
+        return false;
     if (p->work.entry) return true;
     p->work.entry = rcbuf_ref(re->data);
     p->work.scanned = re->pos.index;
@@ -32,13 +34,13 @@ bool work_begins(struct part *p, const struct raft_entry *re)
 bool work_has_ended(const struct part *p)
 {
     struct machine_work w;
-    return !p->machine->ops->works(p->machine, &w);
+    return !p->machine->ops->long_entries->works(p->machine, &w);
 }
 
 bool work_is_final(const struct part *p)
 {
     struct machine_work w = {0};
-    return p->work.entry && p->machine->ops->works(p->machine, &w) && w.is_final;
+    return p->work.entry && p->machine->ops->long_entries->works(p->machine, &w) && w.is_final;
 }
 
 /* ---- what the log says ---- */
@@ -94,8 +96,8 @@ static bool look_ahead(struct part *p, struct machine_work *w)
         else if (s.steps == w->steps_max)
             p->work.why = s.why, p->work.exactly = s.settled;
     }
-    p->machine->ops->work_allow(p->machine, w->steps_max);
-    p->machine->ops->works(p->machine, w);
+    p->machine->ops->long_entries->allow(p->machine, w->steps_max);
+    p->machine->ops->long_entries->works(p->machine, w);
     return p->work.why && (w->waits || !p->work.exactly);
 }
 
@@ -160,7 +162,7 @@ enum work_step work_next(struct part *p)
 {
     struct machine_work w;
 
-    p->machine->ops->works(p->machine, &w);
+    p->machine->ops->long_entries->works(p->machine, &w);
     if (look_ahead(p, &w)) return WORK_STOPS;
     if (!w.waits) return WORK_GOES_ON;
     if (!p->work.why) say(p, &w);
@@ -179,7 +181,7 @@ static void forget(struct part *p)
 
 err work_stop(struct part *p, struct buf *reply)
 {
-    return p->machine->ops->work_stop(p->machine, (enum machine_stop)p->work.why, reply);
+    return p->machine->ops->long_entries->stop(p->machine, (enum machine_stop)p->work.why, reply);
 }
 
 /* Who wanted it to end asks once more if it came to its end by itself: nothing is at work any more. */
@@ -210,7 +212,7 @@ err work_forget(struct part *p)
     struct buf unwanted = {0};
 
     if (LIKELY(!p->work.entry)) return OK;
-    err e = p->machine->ops->work_stop(p->machine, MACHINE_FORGET, &unwanted);
+    err e = p->machine->ops->long_entries->stop(p->machine, MACHINE_FORGET, &unwanted);
     buf_done(&unwanted);
     forget(p);
     return e;
@@ -247,7 +249,7 @@ bool work_answers(struct part *p, struct part_request *req)
     if (req->kind != PART_READ || !raft_is_leader(p->raft)) return false;
     buf_clear(&p->work.reply);
     if (entry_decode(rcbuf_str(req->entry), &e) ||
-        !ops->work_ask(p->machine, &e, ms, &p->work.reply, &kills))
+        !ops->long_entries->ask(p->machine, &e, ms, &p->work.reply, &kills))
         return false;
     if (kills) {
         *(struct part_request *)fifo_push(&p->work.killers) = *req;
@@ -264,7 +266,7 @@ const char *part_is_busy(const struct part *p)
 
     if (LIKELY(!p->work.entry) || !p->host.busy_after) return NULL;
     if (env_mono(p->env) - p->work.since < p->host.busy_after(p->host.context)) return NULL;
-    return p->machine->ops->works(p->machine, &w) ? w.what : NULL;
+    return p->machine->ops->long_entries->works(p->machine, &w) ? w.what : NULL;
 }
 
 enum part_status work_late(struct part *p, str *reply)
@@ -272,7 +274,7 @@ enum part_status work_late(struct part *p, str *reply)
     struct machine_work w;
 
     if (LIKELY(!p->work.entry)) return PART_EXPIRED;
-    p->machine->ops->works(p->machine, &w);
+    p->machine->ops->long_entries->works(p->machine, &w);
     *reply = part_tell(p, &(struct outcome){.kind = OUTCOME_BUSY, .name = str_of(w.what)});
     return PART_BUSY;
 }

@@ -64,14 +64,13 @@ static bool slow_ask(struct machine *m, const struct entry *e, u64 ms, struct bu
 
 static struct machine *make(struct store *store)
 {
+    static const struct machine_long_entries_ops long_entries_ops = {
+        .works = slow_works, .allow = slow_allow, .stop = slow_stop, .ask = slow_ask};
     static struct machine_ops ops;
 
     ops = texts_ops;
     ops.apply = slow_apply;
-    ops.works = slow_works;
-    ops.work_allow = slow_allow;
-    ops.work_stop = slow_stop;
-    ops.work_ask = slow_ask;
+    ops.long_entries = &long_entries_ops;
     memset(&slow, 0, sizeof slow);
     slow.texts = &texts_ops;
     return texts_new(&ops, store, 1);

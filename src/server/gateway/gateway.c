@@ -214,7 +214,7 @@ void gateway_prefetch(struct gateway *g, const struct entry *e)
 {
     struct machine *m = runs_here(g) ? part_machine(g->partition->part) : NULL;
 
-    if (m && m->ops->prefetch) m->ops->prefetch(m, e);
+    if (m && m->ops->requests.prefetch) m->ops->requests.prefetch(m, e);
 }
 
 void gateway_cancel(struct gateway *g, struct gateway_request *r)

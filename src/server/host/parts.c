@@ -131,10 +131,11 @@ static struct store *open_store(struct parts *ps, u64 id, const struct parts_pla
 err parts_add(struct parts *ps, const struct part_options *options, const struct parts_place *place)
 {
     struct store *store = open_store(ps, options->id, place);
+    struct machine *machine = place->machine(place->context, store, place);
     struct part *p;
 
-    err e = part_new(ps->env, store, place->machine(place->context, store, place), options,
-                     &ps->host, &p);
+    machine_ops_check(machine->ops);
+    err e = part_new(ps->env, store, machine, options, &ps->host, &p);
     if (e) {
         store_free(store);
         return e;

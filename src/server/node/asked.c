@@ -170,7 +170,7 @@ const struct kv_txns *node_open_txns(const struct partition *h)
 {
     const struct machine *m = part_machine(h->part);
 
-    return raft_is_leader(part_raft(h->part)) && m->ops->txns ? m->ops->txns(m) : NULL;
+    return raft_is_leader(part_raft(h->part)) && m->ops->txn ? m->ops->txn->table(m) : NULL;
 }
 
 void node_on_txns(void *context, u64 part)

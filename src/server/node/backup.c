@@ -20,7 +20,7 @@ static void tell(const struct partition *h, u64 hlc, backup_each_fn each, void *
 static struct partition *group_at(struct node *n, u32 i)
 {
     struct partition *h = parts_at(n->host.parts, i);
-    return h->part && part_machine(h->part)->ops->backup_row ? h : NULL;
+    return h->part && part_machine(h->part)->ops->backup ? h : NULL;
 }
 
 /* The cluster map shows a split or a merge only some time after the log has applied it. Until then

@@ -270,7 +270,8 @@ TEST(steps, a_direct_read_needs_its_key_and_the_lease_at_its_own_time)
     CHECK(part_read_direct(leader.part, &e, now, &reply));
     CHECK(!part_read_direct(leader.part, &e, now + 3600 * NANOS_SEC, &reply));
     struct machine *m = part_machine(leader.part);
-    m->ops->set_slots(m, 0, store_slot(get[1]) - 1); /* as after a split that the map lacks */
+    m->ops->sharding->set_slots(m, 0,
+                                store_slot(get[1]) - 1); /* as after a split that the map lacks */
     CHECK(!part_read_direct(leader.part, &e, now, &reply));
     CHECK_STR(buf_str(&reply), "$-1\r\n");
     buf_done(&body);

@@ -63,11 +63,11 @@ static err replay_work(struct replay *r, const struct witness_log *log, const st
     struct ending ending;
     err failed = OK;
 
-    if (!ops->works || !ops->works(r->machine, &w)) return OK;
+    if (!ops->long_entries || !ops->long_entries->works(r->machine, &w)) return OK;
     bool ends = find_ending(log, index, w.steps_max, &ending);
-    ops->work_allow(r->machine, ends ? ending.steps : UINT64_MAX);
-    for (; !failed && ops->works(r->machine, &w); failed = ops->apply(r->machine, e, index, reply))
-        if (ends && (w.waits || !ending.exactly)) return ops->work_stop(r->machine, ending.why, reply);
+    ops->long_entries->allow(r->machine, ends ? ending.steps : UINT64_MAX);
+    for (; !failed && ops->long_entries->works(r->machine, &w); failed = ops->apply(r->machine, e, index, reply))
+        if (ends && (w.waits || !ending.exactly)) return ops->long_entries->stop(r->machine, ending.why, reply);
     return failed;
 }
 
@@ -122,7 +122,7 @@ static err replay_one(struct replay *r, const struct witness_log *log, const str
     if (!*ran) return OK; /* a transaction over several partitions has its keys */
     err failed = r->machine->ops->apply(r->machine, e, index, reply);
     if (!failed) failed = replay_work(r, log, e, index, reply);
-    if (!failed && e->op == ENTRY_COMMAND && r->machine->ops->has_purged && r->machine->ops->has_purged(r->machine))
+    if (!failed && e->op == ENTRY_COMMAND && r->machine->ops->sessions.has_purged && r->machine->ops->sessions.has_purged(r->machine))
         session_drop_replies(r->sessions);
     if (!failed && has_session) session_keep(r->sessions, e, buf_str(reply), machine_keeps(r->machine, e));
     return failed;

@@ -138,7 +138,7 @@ static const struct kv_txns *fixture_open_txns(const struct partition *h)
 {
     const struct machine *m = CONTAINER_OF(h, struct fake_gateway, partition)->machine;
 
-    return fixture_left_open || !m ? fixture_left_open : m->ops->txns(m);
+    return fixture_left_open || !m ? fixture_left_open : m->ops->txn->table(m);
 }
 static const struct txn_model *fixture_txn_model(const void *context, u32 keyspace)
 {

@@ -203,7 +203,7 @@ static inline void fixture_expire(struct fixture *f)
     struct buf body = {0}, nothing = {0};
     u32 found = 0;
 
-    CHECK_OK(f->machine->ops->find_expired(f->machine, f->wall_us, 1000, &body, &found));
+    CHECK_OK(f->machine->ops->expiry->find(f->machine, f->wall_us, 1000, &body, &found));
     struct entry tick = {.apply_ver = ENTRY_APPLY_VER,
                          .op = ENTRY_TICK,
                          .hlc = hlc_from_us(++f->wall_us),
@@ -229,11 +229,11 @@ static inline bool fixture_finds_nothing(struct machine *m, const struct gateway
     u64 count = 0;
 
     if (r->kind != GATEWAY_WRITE || r->index != GATEWAY_WOULD_BLOCK) return false;
-    CHECK_OK(m->ops->subjects(m, e, &subjects));
+    CHECK_OK(m->ops->feed->subjects(m, e, &subjects));
     struct reader s = reader_of(buf_str(&subjects));
     while (!count && reader_left(&s)) {
         reader_u32(&s); /* of its name */
-        CHECK_OK(m->ops->available(m, reader_str(&s, reader_u32(&s)), &count, &(u64){0}));
+        CHECK_OK(m->ops->feed->available(m, reader_str(&s, reader_u32(&s)), &count, &(u64){0}));
     }
     buf_done(&subjects);
     return !count;
@@ -275,7 +275,7 @@ static inline void fixture_serve_one(struct fixture *f, u32 i)
         buf_done(&nothing);
         CHECK_OK(m->ops->read(m, &e, f->wall_us, 1, &out, &need_tick));
         break;
-    case GATEWAY_VERSIONS: CHECK_OK(m->ops->versions(m, &e, f->wall_us, &out)); break;
+    case GATEWAY_VERSIONS: CHECK_OK(m->ops->reads.versions(m, &e, f->wall_us, &out)); break;
     case GATEWAY_BLOCK: fixture_let_time_pass(f, f->requests[i]); break;
     case GATEWAY_TRACK: /* none is from a door */
     case GATEWAY_WAIT: break;

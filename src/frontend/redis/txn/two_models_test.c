@@ -324,8 +324,8 @@ static bool back_up_row(void *context, str key, str value)
     struct backup *b = context;
     bool told;
 
-    CHECK_OK(b->machine->ops->backup_row(&(struct machine_backup){0}, 0, key, value, &(u64){0},
-                                         &b->records, &told));
+    CHECK_OK(b->machine->ops->backup->row(&(struct machine_backup){0}, 0, key, value, &(u64){0},
+                                          &b->records, &told));
     return true;
 }
 

@@ -99,8 +99,8 @@ static inline u8 fixture_decode_reply(struct fixture *f)
 static inline u8 fixture_read_bytes(struct fixture *f, str body)
 {
     buf_clear(&f->bytes);
-    f->m->ops->read_direct(f->m, &(struct entry){.op = ENTRY_COMMAND, .body = body}, f->now_us, 0,
-                           &f->bytes);
+    f->m->ops->reads.direct(f->m, &(struct entry){.op = ENTRY_COMMAND, .body = body}, f->now_us, 0,
+                            &f->bytes);
     return fixture_decode_reply(f);
 }
 
@@ -131,7 +131,7 @@ static inline void fixture_look(struct fixture *f, u64 ms)
 {
     f->now_us += ms * MICROS_MS;
     buf_clear(&f->body);
-    f->m->ops->find_maintenance(
+    f->m->ops->maintenance->find(
         f->m,
         &(struct machine_look){f->now_us, .serving_for = (f->now_us - f->serving_since_us) * 1000},
         &f->body);

@@ -45,7 +45,7 @@ void changes_note(struct kv_call *c, str event, u8 db, str key);
 /* The entry is done: its changes are kept. */
 void changes_take(struct kv_machine *m);
 
-/* What machine_ops has of the same names. */
+/* For machine_ops.local_rows. */
 void changes_each(struct changes *l, enum machine_rows which, machine_row_fn fn, void *context);
 MUST_USE err changes_restore(struct kv_machine *m, str key, str value);
 u64 changes_digest(struct changes *l);

@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
 static bool restores(struct host *h, str key, str value)
 {
-    return !h->machine->ops->row_restore(h->machine, key, value);
+    return !h->machine->ops->local_rows->restore(h->machine, key, value);
 }
 
 static void check_reply(struct host *h, const str *ask, u32 count)

@@ -165,7 +165,7 @@ TEST(changes, go_on_at_the_time_behind_a_merge_with_stamps_ahead_of_it)
     put_ahead(&g, hour_us);
     CHECK_STR(apply(&g, "Q.FEED BEGIN 1mb"), "+OK\r\n");
     apply(&g, "SET a 1");
-    f.machine->ops->merge(f.machine, g.machine, ++f.ver);
+    f.machine->ops->sharding->merge(f.machine, g.machine, ++f.ver);
     f.now_us = g.now_us + 10;
     apply(&f, "SET b 2");
     read_behind(&f, place, &told);
@@ -181,13 +181,13 @@ static void copy_row(void *context, str key, str value)
 {
     struct machine *to = context;
 
-    if (value.at) CHECK_OK(to->ops->row_restore(to, key, value));
+    if (value.at) CHECK_OK(to->ops->local_rows->restore(to, key, value));
 }
 
 static void copy_rows(struct kv_fixture *from, struct kv_fixture *to)
 {
     CHECK_OK(to->machine->ops->state_decode(to->machine, STR("")));
-    from->machine->ops->rows(from->machine, MACHINE_ROWS_ALL, copy_row, to->machine);
+    from->machine->ops->local_rows->each(from->machine, MACHINE_ROWS_ALL, copy_row, to->machine);
     to->ver = from->ver;
     to->now_us = from->now_us;
 }
@@ -580,11 +580,11 @@ TEST(changes, that_are_gone_leave_the_store_behind_a_merge)
     begin(&f);
     begin(&g);
     set_long(&f, 2);
-    f.machine->ops->rows(f.machine, MACHINE_ROWS_CHANGED, save_row, &first);
+    f.machine->ops->local_rows->each(f.machine, MACHINE_ROWS_CHANGED, save_row, &first);
     CHECK(first.is_there);
     drop_a_piece(&f);
     changes_unite(kv_machine_of(f.machine), kv_machine_of(g.machine));
-    f.machine->ops->rows(f.machine, MACHINE_ROWS_CHANGED, save_row, &first);
+    f.machine->ops->local_rows->each(f.machine, MACHINE_ROWS_CHANGED, save_row, &first);
     CHECK(!first.is_there);
     fixture_done(&f);
     fixture_done(&g);

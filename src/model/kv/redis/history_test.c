@@ -221,7 +221,7 @@ static void copy_row(void *context, str key, str value)
 {
     struct machine *to = context;
 
-    if (value.at) CHECK_OK(to->ops->row_restore(to, key, value));
+    if (value.at) CHECK_OK(to->ops->local_rows->restore(to, key, value));
 }
 
 static void restart(struct kv_fixture *f)
@@ -233,7 +233,7 @@ static void restart(struct kv_fixture *f)
     f->machine->ops->state_encode(f->machine, &state);
     struct machine *next = kv_machine_new(kv_new(f->store, &options));
     CHECK_OK(next->ops->state_decode(next, buf_str(&state)));
-    f->machine->ops->rows(f->machine, MACHINE_ROWS_ALL, copy_row, next);
+    f->machine->ops->local_rows->each(f->machine, MACHINE_ROWS_ALL, copy_row, next);
     f->machine->ops->free(f->machine);
     f->machine = next;
     f->kv = kv_machine_kv(next);
@@ -390,7 +390,7 @@ TEST(history, that_one_half_lacks_is_refused_behind_a_merge)
     u64 then = right.now_us = left.now_us;
     apply(&right, "SET foo 1");
     keep(&right, HOUR_US, 64 * MIB);
-    left.machine->ops->merge(left.machine, right.machine, ++left.ver);
+    left.machine->ops->sharding->merge(left.machine, right.machine, ++left.ver);
     CHECK(begins(past(&left, then, "GET foo"), "-NOHISTORY the history of that time"));
     fixture_done(&left);
     fixture_done(&right);

@@ -28,7 +28,7 @@ static struct entry entry_of(struct kv_fixture *f, enum entry_op op)
 
 static bool works(struct kv_fixture *f, struct machine_work *w)
 {
-    return f->machine->ops->works(f->machine, w);
+    return f->machine->ops->long_entries->works(f->machine, w);
 }
 
 /* A piece of what is in f->body. */
@@ -55,7 +55,7 @@ static u32 run_all(struct kv_fixture *f, enum entry_op op)
     first_piece(f, op);
     for (; works(f, &w); rests++) {
         CHECK_EQ(f->out.len, 0);
-        if (w.waits) f->machine->ops->work_allow(f->machine, w.steps_max + BUDGET);
+        if (w.waits) f->machine->ops->long_entries->allow(f->machine, w.steps_max + BUDGET);
         go_on(f, op);
     }
     return rests;
@@ -187,14 +187,14 @@ TEST(long_entry, that_is_stopped_leaves_nothing_on_any_replica)
         apply(&f[i], "HSET h 7 seven other field");
         apply(&f[i], "RPUSH l a b");
         add(&f[i], loop);
-        f[i].machine->ops->listen(f[i].machine, &feed);
+        f[i].machine->ops->feed->listen(f[i].machine, &feed);
         first_piece(&f[i], ENTRY_COMMAND);
         for (u32 piece = 0; piece < i * 8; piece++) go_on(&f[i], ENTRY_COMMAND);
-        CHECK_OK(f[i].machine->ops->work_stop(f[i].machine, MACHINE_KILLED, &f[i].out));
+        CHECK_OK(f[i].machine->ops->long_entries->stop(f[i].machine, MACHINE_KILLED, &f[i].out));
         CHECK_STR(buf_str(&f[i].out),
                   "-ERR Script killed by user with SCRIPT KILL... nothing was done\r\n");
         CHECK_EQ(feed.count, 0);
-        f[i].machine->ops->listen(f[i].machine, NULL);
+        f[i].machine->ops->feed->listen(f[i].machine, NULL);
         buf_done(&feed.bytes);
         CHECK_STR(read_now(&f[i], "HGETALL h"),
                   "*4\r\n$1\r\n7\r\n$5\r\nseven\r\n$5\r\nother\r\n$5\r\nfield\r\n");
@@ -216,7 +216,7 @@ TEST(long_entry, that_is_forgotten_can_begin_again)
     add(&a, loop);
     first_piece(&a, ENTRY_COMMAND);
     for (u32 i = 0; i < 10; i++) go_on(&a, ENTRY_COMMAND);
-    CHECK_OK(a.machine->ops->work_stop(a.machine, MACHINE_FORGET, &a.out));
+    CHECK_OK(a.machine->ops->long_entries->stop(a.machine, MACHINE_FORGET, &a.out));
     CHECK_EQ(a.out.len, 0);
     a.now_us--;
     a.ver--;
@@ -246,7 +246,7 @@ TEST(long_entry, that_emptied_a_database_ends_only_behind_its_last_step)
         for (CHECK(works(&f[i], &w)); !w.waits; CHECK(works(&f[i], &w)))
             go_on(&f[i], ENTRY_COMMAND);
         CHECK(w.settled);
-        CHECK_OK(f[i].machine->ops->work_stop(f[i].machine, MACHINE_KILLED, &f[i].out));
+        CHECK_OK(f[i].machine->ops->long_entries->stop(f[i].machine, MACHINE_KILLED, &f[i].out));
         CHECK_STR(read_now(&f[i], "DBSIZE"), ":0\r\n");
     }
     CHECK(str_equal(buf_str(&f[0].out), buf_str(&f[1].out)));
@@ -273,7 +273,7 @@ TEST(long_entry, that_emptied_a_database_tells_what_stays)
             "while true do redis.call('incr', 'd') end\" 0");
     first_piece(&f, ENTRY_COMMAND);
     for (CHECK(works(&f, &w)); !w.waits; CHECK(works(&f, &w))) go_on(&f, ENTRY_COMMAND);
-    CHECK_OK(f.machine->ops->work_stop(f.machine, MACHINE_KILLED, &f.out));
+    CHECK_OK(f.machine->ops->long_entries->stop(f.machine, MACHINE_KILLED, &f.out));
     str told = read_now(&f, "Q.FEED READ 0");
     CHECK(has(told, "$7\r\nflushdb\r\n") && has(told, "$1\r\nc\r\n"));
     CHECK(!has(told, "$1\r\nb\r\n") && !has(told, "incrby"));
@@ -316,7 +316,7 @@ static void stop_all(const char *const *lines, u32 count, bool by_key)
             CHECK(works(&f[i], &w));
         }
         if (i == 0) leads = w;
-        CHECK_OK(f[i].machine->ops->work_stop(f[i].machine, MACHINE_KILLED, &f[i].out));
+        CHECK_OK(f[i].machine->ops->long_entries->stop(f[i].machine, MACHINE_KILLED, &f[i].out));
         digests[i] = digest(&f[i]);
         CHECK_EQ(digests[i], digests[0]);
     }
@@ -364,7 +364,7 @@ TEST(long_entry, may_be_a_transaction)
         }
         first_piece(&f, ENTRY_EXEC);
         go_on(&f, ENTRY_EXEC);
-        CHECK_OK(f.machine->ops->work_stop(f.machine, MACHINE_KILLED, &f.out));
+        CHECK_OK(f.machine->ops->long_entries->stop(f.machine, MACHINE_KILLED, &f.out));
         CHECK_STR(read_now(&f, "GET a"), "$6\r\nbefore\r\n");
         CHECK_STR(read_now(&f, "DBSIZE"), ":1\r\n");
     }
@@ -380,7 +380,7 @@ static str ask(struct kv_fixture *f, const char *line, bool *answered, bool *kil
     fixture_add_command(f, str_of(line));
     e = entry_of(f, ENTRY_COMMAND);
     buf_clear(&out);
-    *answered = f->machine->ops->work_ask(f->machine, &e, 12, &out, kills);
+    *answered = f->machine->ops->long_entries->ask(f->machine, &e, 12, &out, kills);
     return buf_str(&out);
 }
 
@@ -403,7 +403,7 @@ TEST(long_entry, answers_who_asks_for_it_or_for_its_end)
     CHECK(answered && !kills);
     ask(&f, "SCRIPT KILL", &answered, &kills);
     CHECK(answered && kills);
-    CHECK_OK(f.machine->ops->work_stop(f.machine, MACHINE_KILLED, &f.out));
+    CHECK_OK(f.machine->ops->long_entries->stop(f.machine, MACHINE_KILLED, &f.out));
     CHECK_STR(read_now(&f, "SCRIPT KILL"), "-NOTBUSY No scripts in execution right now.\r\n");
     buf_done(&body);
     fixture_done(&f);
@@ -426,7 +426,7 @@ TEST(long_entry, that_may_take_no_memory_is_refused_as_a_short_one_is)
     CHECK_OK(f.machine->ops->apply(f.machine, &e, ++f.ver, &f.out));
     CHECK(works(&f, &w));
     while (works(&f, &w)) {
-        if (w.waits) f.machine->ops->work_allow(f.machine, w.steps_max + BUDGET);
+        if (w.waits) f.machine->ops->long_entries->allow(f.machine, w.steps_max + BUDGET);
         go_on(&f, ENTRY_COMMAND);
     }
     CHECK(memmem(buf_bytes(&f.out), f.out.len, "OOM", 3));

@@ -548,59 +548,63 @@ static void backup_begin(const struct machine *m, struct buf *state, u64 *rows)
     kv_backup_begin(kv_of(m), state, rows);
 }
 
-static const struct machine_ops kv_ops = {
-    .free = machine_free,
-    .state_encode = state_encode,
-    .state_decode = state_decode,
-    .rows = rows,
-    .row_restore = row_restore,
-    .recount = recount,
-    .note_loss = origin_note_loss,
-    .note_past_loss = origin_note_past_loss,
-    .digest = digest,
-    .clock_hlc = clock_hlc,
-    .ahead_us = ahead_us,
-    .apply = apply,
-    .newer = newer,
-    .has_purged = has_purged,
-    .covers = covers,
-    .keeps = keeps,
+static const struct machine_local_rows_ops local_rows_ops = {
+    .each = rows,
+    .restore = row_restore,
+};
+
+static const struct machine_txn_ops txn_ops = {
     .waits = waits,
     .drain = drain,
-    .txn_of = txn_priority_of,
+    .priority_of = txn_priority_of,
+    .oldest = oldest_txn,
+    .table = txns,
     .not_before_us = not_before_us,
-    .oldest_txn = oldest_txn,
-    .txns = txns,
+};
+
+static const struct machine_long_entries_ops long_entries_ops = {
     .works = kv_works,
-    .work_allow = kv_work_allow,
-    .work_stop = kv_work_stop,
-    .work_ask = kv_work_ask,
+    .allow = kv_work_allow,
+    .stop = kv_work_stop,
+    .ask = kv_work_ask,
+};
+
+static const struct machine_long_reads_ops long_reads_ops = {
+    .goes_on = kv_read_goes_on,
+    .forget = kv_read_forget,
+    .set_aside = kv_read_set_aside,
+    .resume = kv_read_on,
+    .drop = kv_read_drop,
+};
+
+static const struct machine_history_ops history_ops = {
+    .keep = keep_past,
+    .ends_us = past_ends_us,
+};
+
+static const struct machine_feed_ops feed_ops = {
     .listen = listen,
     .subjects = subjects,
     .available = available,
-    .keys = keys,
-    .prefetch = prefetch,
-    .fetch = fetch,
-    .read = kv_read,
-    .read_direct = kv_read_direct,
+};
+
+static const struct machine_expiry_ops expiry_ops = {
+    .is_possible = may_expire,
+    .find = find_expired,
     .tick_body = tick_body,
-    .read_goes_on = kv_read_goes_on,
-    .read_forget = kv_read_forget,
-    .read_set_aside = kv_read_set_aside,
-    .read_on = kv_read_on,
-    .read_drop = kv_read_drop,
-    .versions = versions,
-    .derive = kv_build_indexes,
-    .may_expire = may_expire,
-    .find_expired = find_expired,
+};
+
+static const struct machine_eviction_ops eviction_ops = {
     .set_cache = set_cache,
     .used_bytes = used_bytes,
     .measure = measure,
     .find_victims = find_victims,
     .takes_memory = takes_memory,
-    .keep_past = keep_past,
-    .past_ends_us = past_ends_us,
+};
+
+static const struct machine_sharding_ops sharding_ops = {
     .span = span,
+    .covers = covers,
     .is_unbounded = is_unbounded,
     .set_slots = set_slots,
     .can_split = can_split,
@@ -608,10 +612,46 @@ static const struct machine_ops kv_ops = {
     .middle = middle,
     .can_merge = can_merge,
     .merge = merge,
+};
+
+static const struct machine_backup_ops backup_ops = {
+    .begin = backup_begin,
+    .row = kv_backup_row,
+    .script = kv_backup_script,
+};
+
+static const struct machine_ops kv_ops = {
+    .free = machine_free,
+    .state_encode = state_encode,
+    .state_decode = state_decode,
+    .digest = digest,
+    .clock_hlc = clock_hlc,
+    .apply = apply,
+    .read = kv_read,
+    .local_rows = &local_rows_ops,
+    .txn = &txn_ops,
+    .long_entries = &long_entries_ops,
+    .long_reads = &long_reads_ops,
+    .history = &history_ops,
+    .feed = &feed_ops,
+    .expiry = &expiry_ops,
+    .eviction = &eviction_ops,
+    .sharding = &sharding_ops,
+    .backup = &backup_ops,
+    .requests.newer = newer,
+    .requests.keys = keys,
+    .requests.prefetch = prefetch,
+    .requests.fetch = fetch,
+    .sessions.has_purged = has_purged,
+    .sessions.keeps = keeps,
+    .reads.direct = kv_read_direct,
+    .reads.versions = versions,
+    .loss.recount = recount,
+    .loss.note = origin_note_loss,
+    .loss.note_past = origin_note_past_loss,
+    .ahead_us = ahead_us,
+    .derive = kv_build_indexes,
     .bytes = bytes,
-    .backup_begin = backup_begin,
-    .backup_row = kv_backup_row,
-    .backup_script = kv_backup_script,
 };
 
 struct machine *kv_machine_new(struct kv *kv)

@@ -10,7 +10,7 @@ static bool names(struct kv_fixture *f, u8 op, const char *wanted)
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = op, .body = buf_str(&f->body)};
     struct buf name = {0};
 
-    bool newer = f->machine->ops->newer(f->machine, &e, &name);
+    bool newer = f->machine->ops->requests.newer(f->machine, &e, &name);
     CHECK_EQ(newer, name.len != 0);
     bool same = str_equal(buf_str(&name), str_of(wanted));
     buf_done(&name);
@@ -148,11 +148,11 @@ static bool changes(struct kv_fixture *f, const char *line, const char *wanted)
     struct buf names = {0};
     struct feed_event e;
 
-    f->machine->ops->listen(f->machine, &feed);
+    f->machine->ops->feed->listen(f->machine, &feed);
     apply(f, line);
     struct reader r = reader_of(buf_str(&feed.bytes));
     while (feed.count && feed_next(&r, &e)) add_name(&names, e.subject.len ? e.subject : STR("*"));
-    f->machine->ops->listen(f->machine, NULL);
+    f->machine->ops->feed->listen(f->machine, NULL);
     bool same = str_equal(buf_str(&names), str_of(wanted));
     if (!same) print_error("%s: %.*s\n", line, STR_ARG(buf_str(&names)));
     buf_done(&names);
@@ -189,7 +189,7 @@ static bool names_keys(struct kv_fixture *f, u8 op, bool read, const char *wante
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = op, .body = buf_str(&f->body)};
     struct buf names = {0};
 
-    f->machine->ops->keys(f->machine, &e, read, add_name, &names);
+    f->machine->ops->requests.keys(f->machine, &e, read, add_name, &names);
     bool same = str_equal(buf_str(&names), str_of(wanted));
     if (!same) print_error("%.*s, not %s\n", STR_ARG(buf_str(&names)), wanted);
     buf_done(&names);

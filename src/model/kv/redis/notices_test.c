@@ -90,7 +90,7 @@ TEST(notices, are_those_of_a_real_redis)
     read_file(&e.file);
     fixture_init(&e.f);
     e.feed.wants = BIT(FEED_NOTICE);
-    e.f.machine->ops->listen(e.f.machine, &e.feed);
+    e.f.machine->ops->feed->listen(e.f.machine, &e.feed);
     str rest = buf_str(&e.file), request = {0}, wanted = {0};
     while (rest.len) {
         const u8 *end = memchr(rest.at, '\n', rest.len);
@@ -120,7 +120,7 @@ TEST(notices, of_a_script_that_is_undone_are_not_told)
     struct feed feed = {.wants = BIT(FEED_NOTICE)};
 
     fixture_init(&f);
-    f.machine->ops->listen(f.machine, &feed);
+    f.machine->ops->feed->listen(f.machine, &feed);
     apply(&f, "SET a 1");
     size_t told = feed.bytes.len;
     CHECK(told > 0);

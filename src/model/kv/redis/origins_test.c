@@ -638,7 +638,7 @@ TEST(origins, a_key_that_was_pending_without_a_base_replaces_no_value)
 static bool note_loss(struct kv_fixture *f, u64 term)
 {
     buf_clear(&f->body);
-    f->machine->ops->note_loss(f->machine, term, &f->body);
+    f->machine->ops->loss.note(f->machine, term, &f->body);
     if (f->body.len) fixture_apply(f, ENTRY_TICK);
     return f->body.len;
 }

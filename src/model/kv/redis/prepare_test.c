@@ -363,9 +363,9 @@ TEST(prepare, only_who_keeps_the_past_goes_by_the_moment_of_an_outcome)
     fixture_init(&f);
     txn_put_resolve(&(struct txn_resolve){.outcome = TXN_COMMITTED, .hlc = hlc_from_us(7)}, &body);
     struct entry e = {.op = ENTRY_RESOLVE, .body = buf_str(&body)};
-    CHECK_EQ(f.machine->ops->not_before_us(f.machine, &e), 0);
+    CHECK_EQ(f.machine->ops->txn->not_before_us(f.machine, &e), 0);
     keep(&f, HOUR_US, MIB);
-    CHECK_EQ(f.machine->ops->not_before_us(f.machine, &e), 8);
+    CHECK_EQ(f.machine->ops->txn->not_before_us(f.machine, &e), 8);
     buf_done(&body);
     fixture_done(&f);
 }
@@ -531,7 +531,7 @@ TEST(prepare, outcomes_keep_their_moment_behind_a_merge_with_stamps_ahead_of_it)
     buf_clear(&g.body);
     entry_put_ahead(hour_us, &g.body);
     fixture_apply(&g, ENTRY_TICK);
-    f.machine->ops->merge(f.machine, g.machine, ++f.ver);
+    f.machine->ops->sharding->merge(f.machine, g.machine, ++f.ver);
     CHECK_EQ(kv_told(f.kv, kv_txn_committed(kv_txns(f.kv), &id)->hlc), hlc_from_us(f.now_us));
     fixture_done(&f);
     fixture_done(&g);
@@ -664,7 +664,7 @@ TEST(prepare, a_flush_waits_for_another_flush_of_any_age)
     buf_append_str(&body, buf_str(&f.body));
     const struct entry second = {.op = ENTRY_PREPARE, .body = buf_str(&body)};
     CHECK(kv_waits_for_txn(f.kv, &second, MACHINE_ADMITS, &since));
-    f.machine->ops->keys(f.machine, &second, false, count_key, &keys);
+    f.machine->ops->requests.keys(f.machine, &second, false, count_key, &keys);
     CHECK_EQ(keys, 1); /* the leader holds it behind one that is only proposed */
     tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
     CHECK(!kv_waits_for_txn(f.kv, &second, MACHINE_ADMITS, &since));

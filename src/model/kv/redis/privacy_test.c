@@ -141,7 +141,7 @@ TEST(rounds, release_one_set_of_at_least_the_minimum)
 static void accept_loss(u64 term)
 {
     buf_clear(&f.body);
-    f.machine->ops->note_loss(f.machine, term, &f.body);
+    f.machine->ops->loss.note(f.machine, term, &f.body);
     fixture_apply(&f, ENTRY_TICK);
 }
 
@@ -182,8 +182,8 @@ TEST(private_rows, stay_in_the_first_partition)
     fixture_init(&f);
     fill_round("r");
     fixture_init(&upper);
-    upper.machine->ops->set_slots(upper.machine, 1, 16383);
-    f.machine->ops->rows(f.machine, MACHINE_ROWS_ALL, restore_row, upper.machine);
+    upper.machine->ops->sharding->set_slots(upper.machine, 1, 16383);
+    f.machine->ops->local_rows->each(f.machine, MACHINE_ROWS_ALL, restore_row, upper.machine);
     CHECK_EQ(kv_private_bytes(upper.machine), 0);
     CHECK(contains(apply(&upper, "Q.SUM OPEN r LENGTH 1 MIN 2"), "only the first partition"));
     fixture_done(&upper);

@@ -35,7 +35,7 @@ static bool start_fetches(struct kv_fixture *f, const char *line)
     buf_clear(&f->body);
     fixture_add_command(f, str_of(line));
     struct entry e = {.op = ENTRY_COMMAND, .body = buf_str(&f->body)};
-    return f->machine->ops->fetch(f->machine, &e) != 0;
+    return f->machine->ops->requests.fetch(f->machine, &e) != 0;
 }
 
 static void finish_fetches(struct kv_fixture *f)

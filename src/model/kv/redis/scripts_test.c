@@ -26,14 +26,14 @@ static void write_row(void *context, str key, str value)
 static u32 checkpoint(struct kv_fixture *f, struct rows *r)
 {
     r->written = 0;
-    f->machine->ops->rows(f->machine, MACHINE_ROWS_CHANGED, write_row, r);
+    f->machine->ops->local_rows->each(f->machine, MACHINE_ROWS_CHANGED, write_row, r);
     return r->written;
 }
 
 static void restore(void *context, str key, str value)
 {
     struct kv_fixture *f = context;
-    CHECK_OK(f->machine->ops->row_restore(f->machine, key, value));
+    CHECK_OK(f->machine->ops->local_rows->restore(f->machine, key, value));
 }
 
 static void start_again(struct kv_fixture *f, struct rows *r)
@@ -249,7 +249,8 @@ TEST(bodies, are_there_after_a_start)
 
     apply(&f, "SCRIPT FLUSH");
     CHECK_EQ(checkpoint(&f, &rows), 2);
-    f.machine->ops->rows(f.machine, MACHINE_ROWS_FAILED, NULL, NULL); /* the disk was full */
+    f.machine->ops->local_rows->each(f.machine, MACHINE_ROWS_FAILED, NULL,
+                                     NULL); /* the disk was full */
     apply(&f, "FUNCTION DELETE l");
     CHECK_EQ(checkpoint(&f, &rows), 3);
     CHECK_EQ(checkpoint(&f, &rows), 0);

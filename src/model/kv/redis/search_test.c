@@ -151,7 +151,8 @@ TEST(search, a_split_takes_keys_out_of_the_index)
     search_init(&s, SCHEMA);
     fill(&s, 100);
     work_off(&s);
-    CHECK_OK(s.f.machine->ops->split(s.f.machine, 8000, STR(""), 1000, 1000, &child, &extents));
+    CHECK_OK(s.f.machine->ops->sharding->split(s.f.machine, 8000, STR(""), 1000, 1000, &child,
+                                               &extents));
     work_off(&s);
     CHECK(kv_key_count(s.f.kv) < 100);
     snprintf(left, sizeof left, "%u", (u32)kv_key_count(s.f.kv));

@@ -236,7 +236,7 @@ TEST(split, versions_of_keys_elsewhere_are_not_told)
         fixture_add_command(&f, i ? STR("{user1000}.following foo") : STR("{user1000}.following"));
         struct entry e = {
             .op = ENTRY_COMMAND, .apply_ver = ENTRY_APPLY_VER, .body = buf_str(&f.body)};
-        CHECK_OK(f.machine->ops->versions(f.machine, &e, f.now_us, &told));
+        CHECK_OK(f.machine->ops->reads.versions(f.machine, &e, f.now_us, &told));
         CHECK_EQ(told.len, i ? 0 : 9);
     }
     extents_done(&x);

@@ -28,7 +28,7 @@ struct subject_marks subjects_marks_of(const struct machine *m); /* zero for oth
 bool subjects_forbid(const struct redis_command *cmd, u8 db, const str *argv, u32 argc);
 bool subjects_is_command(const struct redis_command *cmd); /* a subcommand of Q.SUBJECT */
 
-/* What machine_ops has of the same names. */
+/* For machine_ops.local_rows. */
 MUST_USE err subjects_restore(struct kv_machine *m, str key, str value);
 void subjects_unite(struct kv_machine *left, const struct kv_machine *right);
 

@@ -64,7 +64,7 @@ void subscriptions_take(struct kv_machine *m, const struct kv_prepared *p, u64 h
 bool subscriptions_put_subject(const str *argv, u32 argc, struct buf *out);
 u64 subscriptions_available(const struct kv_machine *m, str subject);
 
-/* What machine_ops has of the same names. */
+/* For machine_ops.local_rows. */
 void subscriptions_free(struct kv_machine *m);
 void subscriptions_each(struct kv_machine *m, enum machine_rows which, machine_row_fn fn,
                         void *context);

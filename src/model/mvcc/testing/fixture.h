@@ -102,7 +102,7 @@ static inline void fixture_apply(struct fixture *f, u8 op, str body)
 
     buf_clear(&f->out);
     CHECK_OK(ops->apply(f->machine, &e, 0, &f->out));
-    for (; ops->works(f->machine, &work); f->pauses++) {
+    for (; ops->long_entries->works(f->machine, &work); f->pauses++) {
         CHECK(work.is_final && !work.waits && !f->out.len);
         CHECK_OK(ops->apply(f->machine, &e, 0, &f->out));
     }
@@ -121,7 +121,7 @@ static inline enum mvcc_status fixture_send(struct fixture *f)
     buf_clear(&f->out);
     if (request.is_write)
         fixture_apply(f, ENTRY_COMMAND, e.body);
-    else if (!f->machine->ops->read_direct(f->machine, &e, now_us, 0, &f->out))
+    else if (!f->machine->ops->reads.direct(f->machine, &e, now_us, 0, &f->out))
         CHECK_OK(f->machine->ops->read(f->machine, &e, now_us, 0, &f->out, &need_tick));
     CHECK_OK(mvcc_reply_decode(buf_str(&f->out), &f->reply));
     buf_clear(&f->body);
@@ -135,8 +135,8 @@ static inline struct buf fixture_look(struct fixture *f, nanos serving_for, bool
                                 time_jumped};
     struct buf body = {0};
 
-    if (f->machine->ops->may_expire(f->machine))
-        f->machine->ops->find_maintenance(f->machine, &look, &body);
+    if (f->machine->ops->maintenance->is_possible(f->machine))
+        f->machine->ops->maintenance->find(f->machine, &look, &body);
     return body;
 }
 

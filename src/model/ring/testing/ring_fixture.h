@@ -100,7 +100,7 @@ static inline u64 ring_rows_read(const struct ring_world *w)
 static inline void ring_keep_row(void *context, str key, str value)
 {
     struct machine *m = context;
-    CHECK_OK(m->ops->row_restore(m, key, value));
+    CHECK_OK(m->ops->local_rows->restore(m, key, value));
 }
 
 /* The process of a node ends and starts again; its state is that of its log. */
@@ -111,7 +111,7 @@ static inline void ring_restart(struct ring_node *n)
 
     n->machine->ops->state_encode(n->machine, &state);
     CHECK_OK(new->ops->state_decode(new, buf_str(&state)));
-    n->machine->ops->rows(n->machine, MACHINE_ROWS_ALL, ring_keep_row, new);
+    n->machine->ops->local_rows->each(n->machine, MACHINE_ROWS_ALL, ring_keep_row, new);
     n->machine->ops->free(n->machine);
     n->machine = new;
     n->term++;
@@ -137,7 +137,7 @@ static inline str ring_do(struct ring_world *w, struct ring_node *n, bool writes
     if (writes) {
         w->entry_bytes_max = size_max(w->entry_bytes_max, body.len);
         CHECK_OK(n->machine->ops->apply(n->machine, &e, ++n->index, &w->out));
-        for (; n->machine->ops->works(n->machine, &work); w->rests++)
+        for (; n->machine->ops->long_entries->works(n->machine, &work); w->rests++)
             CHECK_OK(n->machine->ops->apply(n->machine, &e, n->index, &w->out));
     } else
         CHECK_OK(n->machine->ops->read(n->machine, &e, w->now_us, 1, &w->out, &need_tick));

@@ -48,8 +48,8 @@ FAKE void fixture_start(struct fixture *f)
     f->m->ops->files->attach(f->m, f->rig->segments);
     err e = f->m->ops->state_decode(f->m, buf_str(&f->state));
     for (u32 i = 0; i < f->rows.count && !e; i++)
-        e = f->m->ops->row_restore(f->m, segments_rig_sub(&f->rows.at[i]),
-                                   buf_str(&f->rows.at[i].value));
+        e = f->m->ops->local_rows->restore(f->m, segments_rig_sub(&f->rows.at[i]),
+                                           buf_str(&f->rows.at[i].value));
     assert(!e);
 }
 
@@ -208,10 +208,11 @@ FAKE bool fixture_maintain(struct fixture *f)
 {
     const struct machine_ops *ops = f->m->ops;
     struct machine_look look = {.now_us = f->now_ms * 1000};
-    bool is_due = ops->may_expire(f->m) && ops->maintenance_due_us(f->m) <= look.now_us;
+    bool is_due = ops->maintenance->is_possible(f->m) &&
+                  ops->maintenance->due_us(f->m) <= look.now_us;
 
     buf_clear(&f->body);
-    ops->find_maintenance(f->m, &look, &f->body);
+    ops->maintenance->find(f->m, &look, &f->body);
     assert(is_due == (f->body.len > 0));
     err e = is_due ? fixture_apply(f, ENTRY_TICK, buf_str(&f->body)) : OK;
     assert(!e);
@@ -240,7 +241,7 @@ FAKE void fixture_checkpoint(struct fixture *f)
 {
     buf_clear(&f->state);
     f->m->ops->state_encode(f->m, &f->state);
-    f->m->ops->rows(f->m, MACHINE_ROWS_CHANGED, fixture_store_row, f);
+    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_CHANGED, fixture_store_row, f);
     err e = segments_rig_checkpoint(f->rig);
     assert(!e);
     fixture_clear_log(f);
@@ -253,8 +254,8 @@ FAKE void fixture_ignore_row(void *context, str key, str value)
 
 FAKE void fixture_fail_checkpoint(struct fixture *f)
 {
-    f->m->ops->rows(f->m, MACHINE_ROWS_CHANGED, fixture_ignore_row, NULL);
-    f->m->ops->rows(f->m, MACHINE_ROWS_FAILED, NULL, NULL);
+    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_CHANGED, fixture_ignore_row, NULL);
+    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_FAILED, NULL, NULL);
 }
 
 /* Lets time pass, in steps, with all that a leader does meanwhile. */

@@ -81,7 +81,7 @@ FAKE struct buf back_up(struct fixture *f)
     struct buf state = {0}, records = {0};
     u64 rows, offset;
 
-    f->m->ops->backup_begin(f->m, &state, &rows);
+    f->m->ops->backup->begin(f->m, &state, &rows);
     f->m->ops->files->backup_head(buf_str(&state), &records, &offset);
     while (offset < fixture_describe(f).offsets.end) {
         struct topic_fetched got = fixture_fetch(f, offset, 1, TOPIC_AT_LEAST_ONE).fetched;
@@ -89,7 +89,7 @@ FAKE struct buf back_up(struct fixture *f)
                           &records);
         offset = got.next_offset;
     }
-    f->m->ops->rows(f->m, MACHINE_ROWS_ALL, back_up_row, &records);
+    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_ALL, back_up_row, &records);
     buf_done(&state);
     return records;
 }

@@ -209,6 +209,23 @@ static const struct txn_model counter_txn_model = {
 
 enum { COUNTER_RECORD = 41 };
 
+static inline bool counter_count_row(void *rows, str key, str value)
+{
+    (void)key, (void)value;
+    ++*(u64 *)rows;
+    return true;
+}
+
+static inline void counter_backup_begin(const struct machine *base, struct buf *state, u64 *rows)
+{
+    const struct counter_machine *m = counter_machine_of(base);
+
+    (void)state;
+    *rows = 0;
+    err e = store_scan(m->store, m->keyspace, 0, UINT64_MAX, counter_count_row, rows, &(u64){0});
+    assert(!e);
+}
+
 static inline err counter_backup_row(const struct machine_backup *b, u32 keyspace, str name,
                                      str row, u64 *from, struct buf *out, bool *told)
 {
@@ -405,6 +422,17 @@ static inline err counter_versions(struct machine *m, const struct entry *e, u64
 /* The rows lie under `keyspace`, an id that belongs to the store. */
 static inline struct machine *counter_machine_new(struct store *store, u32 keyspace)
 {
+    static const struct machine_txn_ops txn_ops = {
+        .waits = counter_waits,
+        .drain = counter_drain,
+        .priority_of = txn_priority_of,
+        .oldest = counter_oldest_txn,
+        .table = counter_txns,
+    };
+    static const struct machine_backup_ops backup_ops = {
+        .begin = counter_backup_begin,
+        .row = counter_backup_row,
+    };
     static const struct machine_ops ops = {
         .free = counter_free,
         .state_encode = counter_state_encode,
@@ -412,14 +440,10 @@ static inline struct machine *counter_machine_new(struct store *store, u32 keysp
         .digest = counter_digest,
         .clock_hlc = counter_clock_hlc,
         .apply = counter_apply,
-        .waits = counter_waits,
-        .drain = counter_drain,
-        .txn_of = txn_priority_of,
-        .oldest_txn = counter_oldest_txn,
-        .txns = counter_txns,
         .read = counter_read,
-        .versions = counter_versions,
-        .backup_row = counter_backup_row,
+        .txn = &txn_ops,
+        .backup = &backup_ops,
+        .reads.versions = counter_versions,
     };
     struct counter_machine *m = mem_zalloc(sizeof *m);
 

@@ -234,25 +234,33 @@ static inline void texts_merge(struct machine *left, const struct machine *right
     texts_own(texts_of(left), true);
 }
 
-static const struct machine_ops texts_ops = {
-    .free = texts_free,
-    .state_encode = texts_encode,
-    .state_decode = texts_decode,
-    .rows = texts_rows,
-    .row_restore = texts_row_restore,
-    .digest = texts_digest,
-    .clock_hlc = texts_clock,
-    .ahead_us = texts_ahead,
-    .apply = texts_apply,
-    .covers = texts_covers,
-    .read = texts_read,
+static const struct machine_local_rows_ops texts_local_rows_ops = {
+    .each = texts_rows,
+    .restore = texts_row_restore,
+};
+
+static const struct machine_sharding_ops texts_sharding_ops = {
     .span = texts_span,
+    .covers = texts_covers,
     .is_unbounded = texts_is_unbounded,
     .set_slots = texts_set_slots,
     .can_split = texts_can_split,
     .split = texts_split,
     .can_merge = texts_can_merge,
     .merge = texts_merge,
+};
+
+static const struct machine_ops texts_ops = {
+    .free = texts_free,
+    .state_encode = texts_encode,
+    .state_decode = texts_decode,
+    .digest = texts_digest,
+    .clock_hlc = texts_clock,
+    .apply = texts_apply,
+    .read = texts_read,
+    .local_rows = &texts_local_rows_ops,
+    .sharding = &texts_sharding_ops,
+    .ahead_us = texts_ahead,
 };
 
 /* `ops` are these, or with some of a test's own. */

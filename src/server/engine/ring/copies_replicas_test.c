@@ -172,7 +172,7 @@ TEST(copies, a_replica_that_lost_its_rows_does_not_count_before_it_has_them)
     ring_node_close(&sim.world.nodes[0]);
     ring_node_open(&sim.world.nodes[0]);
     w.machine = sim.world.nodes[0].machine;
-    w.machine->ops->lost(w.machine, 7);
+    w.machine->ops->loss.lost(w.machine, 7);
     say(&get, GATEWAY_READ, NULL);
     for (u32 i = 0; i < 20 && !get.done; i++) {
         turn(0);
@@ -549,7 +549,7 @@ TEST(copies, who_lost_something_is_no_witness_for_another_one)
     ring->reads = 1;
     ring->writes = RING_NODES;
     for (u32 i = 0; i < 2; i++)
-        sim.world.nodes[i].machine->ops->lost(sim.world.nodes[i].machine, 7);
+        sim.world.nodes[i].machine->ops->loss.lost(sim.world.nodes[i].machine, 7);
     for (u32 i = 1; i < RING_NODES; i++)
         ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     for (u32 i = 0; i < 100; i++) {

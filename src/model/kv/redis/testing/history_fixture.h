@@ -30,7 +30,7 @@ static inline str past_as(struct kv_fixture *f, u64 at_us, bool *need_tick)
 
     buf_clear(&f->out);
     do CHECK_OK(f->machine->ops->read(f->machine, &e, f->now_us, 7, &f->out, need_tick));
-    while (f->machine->ops->read_goes_on(f->machine));
+    while (f->machine->ops->long_reads->goes_on(f->machine));
     return buf_str(&f->out);
 }
 

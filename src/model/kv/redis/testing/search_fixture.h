@@ -69,11 +69,12 @@ static inline void read_to_end(struct search_fixture *s)
     s->f.body = (struct buf){0};
     buf_clear(&s->reply);
     do CHECK_OK(m->ops->read(m, &e, s->f.now_us + s->later_us, 7, &s->reply, &s->needs_tick));
-    while (m->ops->read_goes_on(m) && !(s->meanwhile && (aside = m->ops->read_set_aside(m))));
+    while (m->ops->long_reads->goes_on(m) &&
+           !(s->meanwhile && (aside = m->ops->long_reads->set_aside(m))));
     if (aside) s->meanwhile(s);
     if (aside) s->meanwhile = NULL;
     for (bool ended = !aside; !ended;)
-        CHECK_OK(m->ops->read_on(m, aside, &s->reply, &s->needs_tick, &ended));
+        CHECK_OK(m->ops->long_reads->resume(m, aside, &s->reply, &s->needs_tick, &ended));
     buf_done(&body);
 }
 

@@ -134,7 +134,7 @@ static inline void hand_row(void *context, str key, str value)
 {
     struct machine *to = context;
 
-    CHECK_OK(to->ops->row_restore(to, key, value));
+    CHECK_OK(to->ops->local_rows->restore(to, key, value));
 }
 
 static inline void split_one(struct set *s, u32 at)
@@ -180,7 +180,7 @@ static inline void split_one(struct set *s, u32 at)
         store_hand_over(s->parts[at].f.store, NULL);
     load_marker(&s->parts[at + 1]);
     struct machine *left = s->parts[at].f.machine;
-    left->ops->rows(left, MACHINE_ROWS_ALL, hand_row, s->parts[at + 1].f.machine);
+    left->ops->local_rows->each(left, MACHINE_ROWS_ALL, hand_row, s->parts[at + 1].f.machine);
     buf_done(&state);
     buf_done(&row);
     buf_done(&marker_key);
@@ -194,7 +194,7 @@ static inline void merge_one(struct set *s, u32 at)
     if (!kv_can_merge(left->f.kv, right->f.kv)) return;
     write_marker(right, NULL, 0);
     write_marker(left, NULL, 0);
-    left->f.machine->ops->merge(left->f.machine, right->f.machine, s->ver);
+    left->f.machine->ops->sharding->merge(left->f.machine, right->f.machine, s->ver);
     store_drop_local(left->f.store, right->id);
     write_marker(left, NULL, 0);
     part_close(right);

@@ -144,7 +144,7 @@ static inline void save_row(void *disk, str key, str value)
 
 static inline void checkpoint(struct kv_fixture *f, struct kept *disk)
 {
-    f->machine->ops->rows(f->machine, MACHINE_ROWS_CHANGED, save_row, disk);
+    f->machine->ops->local_rows->each(f->machine, MACHINE_ROWS_CHANGED, save_row, disk);
 }
 
 static inline void restart_from(struct kv_fixture *f, struct kept *disk)
@@ -156,7 +156,7 @@ static inline void restart_from(struct kv_fixture *f, struct kept *disk)
     kv_state_encode(f->kv, &state);
     CHECK_OK(f->machine->ops->state_decode(f->machine, buf_str(&state)));
     for (u32 at = 0; kept_next(disk, &at, STR(""), &key, &value);)
-        CHECK_OK(f->machine->ops->row_restore(f->machine, key, value));
+        CHECK_OK(f->machine->ops->local_rows->restore(f->machine, key, value));
     buf_done(&state);
 }
 
@@ -166,14 +166,15 @@ static inline void restore_row(void *to, str key, str value)
 {
     struct machine *m = to;
 
-    CHECK_OK(m->ops->row_restore(m, key, value));
+    CHECK_OK(m->ops->local_rows->restore(m, key, value));
 }
 
 /* As a split does with the local rows. The keys stay in the left one's store. */
 static inline void split_rows(struct kv_fixture *left, struct kv_fixture *right)
 {
     fixture_init(right);
-    left->machine->ops->rows(left->machine, MACHINE_ROWS_ALL, restore_row, right->machine);
+    left->machine->ops->local_rows->each(left->machine, MACHINE_ROWS_ALL, restore_row,
+                                         right->machine);
     left->kv->span.slot_last = 8191;
     CHECK(kv_set_slots(right->kv, 8192, 16383));
     CHECK(!kv_has_key(left->kv, STR("a")) && !kv_has_key(right->kv, STR("b")));
@@ -183,7 +184,7 @@ static inline void split_rows(struct kv_fixture *left, struct kv_fixture *right)
 
 static inline void merge_rows(struct kv_fixture *left, struct kv_fixture *right)
 {
-    left->machine->ops->merge(left->machine, right->machine, ++left->ver);
+    left->machine->ops->sharding->merge(left->machine, right->machine, ++left->ver);
     left->now_us = u64_max(left->now_us, right->now_us);
     fixture_done(right);
     tick(left);
