@@ -16,6 +16,22 @@ void str_free(str *s)
     *s = (str){0};
 }
 
+bool str_take_prefix(str *text, str prefix)
+{
+    if (!str_begins(*text, prefix)) return false;
+    if (prefix.len) *text = str_from(text->at + prefix.len, text->len - prefix.len);
+    return true;
+}
+
+str str_cut(str *text, u8 separator)
+{
+    const u8 *at = text->len ? memchr(text->at, separator, text->len) : NULL;
+    str first = at ? str_from(text->at, (size_t)(at - text->at)) : text->at ? *text : STR("");
+
+    *text = at ? str_from(at + 1, text->len - first.len - 1) : (str){0};
+    return first;
+}
+
 str str_next_word(str *text)
 {
     const u8 *blank = text->len ? memchr(text->at, ' ', text->len) : NULL;

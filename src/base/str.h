@@ -25,6 +25,15 @@ static inline bool str_begins(str s, str with)
     return s.len >= with.len && mem_equal(s.at, with.at, with.len);
 }
 
+/* False: *text does not begin with the prefix, and is unchanged. */
+bool str_take_prefix(str *text, str prefix);
+
+/* Returns the text before the first separator, and leaves what follows. Without a separator, the
+ * whole text is returned and text->at becomes NULL. So this loop sees empty items too:
+ *
+ *     while (list.at) use(str_cut(&list, ',')); */
+str str_cut(str *text, u8 separator);
+
 /* Bytewise order; a prefix sorts first. */
 int str_compare(str a, str b);
 

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hex.h"
 #include "base/mem.h"
+#include "base/units.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -35,80 +36,19 @@ bool value_number(const char *text, u64 min, u64 max, u64 *out)
     return true;
 }
 
-enum { BILLIONTHS = 1000000000 };
-
-/* A number as people write it: "1.5 GB". Moves *text to the unit. */
-static bool take_quantity(const char **text, u64 *whole, u64 *billionths)
-{
-    u64 digit = BILLIONTHS;
-
-    *billionths = 0;
-    if (!take_digits(text, whole)) return false;
-    if (**text == '.') {
-        if (!isdigit((u8) * ++*text)) return false;
-        for (; isdigit((u8) * *text); ++*text) *billionths += (u64)(**text - '0') * (digit /= 10);
-    }
-    while (**text == ' ') ++*text;
-    return true;
-}
-
-static bool scale(u64 whole, u64 billionths, u64 unit, u64 *out)
-{
-    u64 value;
-
-    if (__builtin_mul_overflow(whole, unit, &value)) return false;
-    return !__builtin_add_overflow(value, (u64)((unsigned __int128)billionths * unit / BILLIONTHS),
-                                   out);
-}
-
 bool value_bytes(const char *text, u64 *out)
 {
-    static const char units[] = "kmgt";
-    u64 whole, billionths, value, unit_bytes = 1;
-
-    if (!take_quantity(&text, &whole, &billionths)) return false;
-    if (*text && *text != 'b' && *text != 'B') {
-        const char *unit = strchr(units, tolower((u8)*text));
-        if (!unit) return false;
-        for (const char *u = units; u <= unit; u++) unit_bytes *= 1024;
-        text++;
-        if (*text == 'i') text++;
-    }
-    if (*text == 'b' || *text == 'B') text++;
-    if (*text || (billionths && unit_bytes == 1) || !scale(whole, billionths, unit_bytes, &value))
-        return false;
-    *out = value;
-    return true;
+    return units_parse_bytes(str_of(text), UNITS_K_IS_1024, out);
 }
 
 bool value_percent(const char *text, u64 of, u64 *out)
 {
-    u64 whole, billionths, hundredth = of / 100, value;
-
-    if (!take_quantity(&text, &whole, &billionths) || strcmp(text, "%") != 0) return false;
-    if (whole > 100 || !scale(whole, billionths, hundredth, &value)) return false;
-    *out = value;
-    return true;
+    return units_parse_percent(str_of(text), of, out);
 }
 
 bool value_duration(const char *text, nanos *out)
 {
-    static const struct {
-        const char *name;
-        nanos unit;
-    } units[] = {{"ms", NANOS_MS},
-                 {"s", NANOS_SEC},
-                 {"sec", NANOS_SEC},
-                 {"m", 60 * NANOS_SEC},
-                 {"min", 60 * NANOS_SEC},
-                 {"h", 3600 * NANOS_SEC},
-                 {"d", 24 * 3600 * NANOS_SEC}};
-    u64 whole, billionths;
-
-    if (!take_quantity(&text, &whole, &billionths)) return false;
-    for (u32 i = 0; i < ARRAY_LEN(units); i++)
-        if (strcmp(text, units[i].name) == 0) return scale(whole, billionths, units[i].unit, out);
-    return false;
+    return units_parse_duration(str_of(text), out);
 }
 
 bool value_switch(const char *text, bool *out)

@@ -13,13 +13,6 @@ void options_encode(const str *options, u32 count, struct buf *out)
     }
 }
 
-bool options_next(struct reader *options, str *out)
-{
-    if (!reader_left(options)) return false;
-    *out = reader_str(options, reader_u32(options));
-    return !options->bad;
-}
-
 void options_reply(struct resp_writer *w, str options)
 {
     size_t count = 0;

@@ -1,12 +1,11 @@
 /* The options in the definition of a consumer or an origin: `len:u32 | NAME=VALUE` for each. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/options.h"
 
 struct resp_writer;
 
 void options_encode(const str *options, u32 count, struct buf *out);
-bool options_next(struct reader *options, str *out);
 void options_reply(struct resp_writer *w, str options); /* as an array */
 
 /* False: *text does not begin with the prefix, and is unchanged. */

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/buf.h"
+#include "base/problem.h"
 
 struct search_error {
     char text[320]; /* a RESP error without its '-'; empty: there is none */
@@ -9,8 +10,6 @@ struct search_error {
 
 /* Keeps the first error. Returns false. */
 bool search_fail(struct search_error *e, const char *format, ...) PRINTF_LIKE(2, 3);
-/* For "%.*s": a user's word, cut to fit into an error. */
-#define SHOWN(word) (int)size_min((word).len, 64), (const char *)(word).at
 
 struct search_words {
     const str *at, *end;

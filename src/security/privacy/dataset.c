@@ -2,11 +2,10 @@
 #include "security/privacy/dataset.h"
 
 #include "base/mutant.h"
+#include "base/problem.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-
-#define SHOWN(text) (int)size_min((text).len, 64), (const char *)(text).at
 
 static bool fail(struct dataset_problem *problem, const char *format, ...) PRINTF_LIKE(2, 3);
 static bool fail(struct dataset_problem *problem, const char *format, ...)

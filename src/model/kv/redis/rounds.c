@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "base/problem.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/private_rows.h"
 #include "security/privacy/shares.h"
@@ -10,8 +11,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define SHOWN(name) (int)size_min((name).len, 64), (const char *)(name).at
 
 enum { KIND_CONTRIBUTOR = 1, KIND_SUM };
 enum { LISTED_BYTES_MAX = PRIVATE_NAME_MAX + ROUND_TAG_BYTES_MAX + 32 }; /* in FREEZE's reply */
