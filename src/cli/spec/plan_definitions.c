@@ -10,7 +10,7 @@
 /* ---- Options ---- */
 
 /* YAML's users write true and false for yes and no. */
-static str option_value(const struct spec_field *f)
+static str yes_or_no(const struct spec_field *f)
 {
     if (name_is_among(f->name, "count copy conditional replace keep")) {
         if (str_is_word(f->value, "true") || str_is_word(f->value, "yes")) return STR("yes");
@@ -19,15 +19,26 @@ static str option_value(const struct spec_field *f)
     return f->value;
 }
 
+static const struct option_table *options_of(enum spec_kind kind)
+{
+    return kind == SPEC_ORIGIN ? &origin_options
+           : kind == SPEC_LINK ? &link_options
+                               : &consumer_options;
+}
+
+/* As the cluster stores them, so that 1.5h in a file equals 90m in the cluster. */
 static void put_options(const struct spec_object *o, struct buf *out)
 {
+    struct buf option = {0};
+
     for (u32 i = 0; i < o->field_count; i++) {
-        str name = o->fields[i].name, value = option_value(&o->fields[i]);
-        buf_append_u32(out, (u32)(name.len + 1 + value.len));
-        buf_append_str(out, name);
-        buf_append_u8(out, '=');
-        buf_append_str(out, value);
+        buf_clear(&option);
+        buf_append_str(&option, o->fields[i].name);
+        buf_append_u8(&option, '=');
+        buf_append_str(&option, yes_or_no(&o->fields[i]));
+        options_put(options_of(o->id.kind), (str[]){buf_str(&option)}, 1, out);
     }
+    buf_done(&option);
 }
 
 /* The text of the catalogue's entry. */
@@ -58,13 +69,16 @@ static str text_of(struct planner *p, const struct spec_object *o)
 /* All values of the option, with blanks between them. */
 static str values_of(struct planner *p, const struct spec_object *o, str name)
 {
-    struct buf text = {0};
+    struct buf options = {0}, text = {0};
+    str value;
 
-    for (u32 i = 0; i < o->field_count; i++) {
-        if (!str_equal_word(o->fields[i].name, name)) continue;
+    put_options(o, &options);
+    for (struct reader r = reader_of(buf_str(&options)); options_next(&r, &value);) {
+        if (!str_equal_word(str_cut(&value, '='), name)) continue;
         if (text.len) buf_append_u8(&text, ' ');
-        buf_append_str(&text, option_value(&o->fields[i]));
+        buf_append_str(&text, value);
     }
+    buf_done(&options);
     return plan_take(p, &text);
 }
 
@@ -128,7 +142,7 @@ static struct core_command define(struct planner *p, const struct spec_object *o
                                .owner = STR("default"),
                                .key = text_of(p, o)};
     struct link_definition link;
-    struct link_problem problem;
+    struct problem problem;
 
     if (o->id.kind == SPEC_LINK && link_parse(cmd.key, &link, &problem))
         cmd.kind = (u8)link.mode->kind;
@@ -194,7 +208,7 @@ bool consumer_refers_to(const struct spec_object *consumer, struct spec_id id)
 {
     struct spec_id named[REFERENCES] = {0};
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
     struct buf text = {0};
     bool refers = false;
 
@@ -243,7 +257,7 @@ void plan_consumer(struct planner *p, const struct spec_object *o)
     const struct spec_object *now = spec_find(p->cluster, o->id);
     str type = str_of(spec_kinds[o->id.kind].noun);
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
 
     if (!consumer_parse(text_of(p, o), &d, &problem)) {
         (void)fail_with(p, o, problem.text);
@@ -263,7 +277,7 @@ static bool check_origin(struct planner *p, const struct spec_object *o,
 {
     const struct core_keyspace *k = core_keyspace_named(p->map, o->id.keyspace);
     struct origin_definition d, old;
-    struct origin_problem problem;
+    struct problem problem;
 
     if (!origin_parse(text_of(p, o), &d, &problem)) return fail_with(p, o, problem.text);
     if (d.settings.write_mode && !d.names_conditional)
@@ -327,7 +341,7 @@ void plan_link(struct planner *p, const struct spec_object *o)
 {
     const struct spec_object *now = spec_find(p->cluster, o->id);
     struct link_definition d;
-    struct link_problem problem;
+    struct problem problem;
 
     if (!link_parse(text_of(p, o), &d, &problem)) {
         (void)fail_with(p, o, problem.text);

@@ -32,7 +32,7 @@ static bool has_secret(str rules)
 {
     while (rules.len) {
         str word = str_next_word(&rules);
-        (void)option_take_prefix(&word, STR("("));
+        (void)str_take_prefix(&word, STR("("));
         if (word.len && word.at[0] && strchr("><#$!", word.at[0])) return true;
     }
     return false;
@@ -71,10 +71,10 @@ bool user_refers_to(const struct spec_object *u, struct spec_id id)
     str rest = spec_value(u, "rules");
 
     for (str word; (word = auth_rules_next_word(&rest)).len;) {
-        bool is_name = id.kind == SPEC_ROLE ? option_take_prefix(&word, STR("role="))
+        bool is_name = id.kind == SPEC_ROLE ? str_take_prefix(&word, STR("role="))
                                             : spec_is_keyspace(id.kind) &&
-                                                  (option_take_prefix(&word, STR("home=")) ||
-                                                   option_take_prefix(&word, STR("keyspace=")));
+                                                  (str_take_prefix(&word, STR("home=")) ||
+                                                   str_take_prefix(&word, STR("keyspace=")));
         if (is_name && str_equal(word, id.name)) return true;
     }
     return false;

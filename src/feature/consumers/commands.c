@@ -106,7 +106,7 @@ static bool may_read_source(struct call *call, str definition)
     struct principal *p = redis_principal(call->client);
     const struct auth_user *u = access_user(a, p);
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
 
     if (!u || !consumer_parse(definition, &d, &problem) || d.is_from_topic) return true;
     struct auth_request r = {.command = str_of(fetch->name),
@@ -167,7 +167,7 @@ void door_q_consumer_drop(struct call *call) { (void)consumer_request_start(call
 static bool has_consumers_that_write(const struct core *map, u32 keyspace)
 {
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
     u32 count;
     const struct core_definition *const *all = core_definitions(map, keyspace, &count);
 
@@ -190,7 +190,7 @@ static const struct core_keyspace *source_needing_changes(const struct core *map
 static bool has_reader_needing_changes(const struct core *map, u32 keyspace)
 {
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
     u32 keyspace_count, count;
     const struct core_keyspace *const *keyspaces = core_keyspaces(map, &keyspace_count);
 
@@ -271,7 +271,7 @@ static bool is_repeated(struct consumer_request *r, const struct consumer_defini
 {
     const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
     struct consumer_definition old;
-    struct consumer_problem problem;
+    struct problem problem;
 
     return d && consumer_parse(d->text, &old, &problem) && old.type == wanted->type &&
            str_equal(old.options, wanted->options) && str_equal(core_str(&d->owner), r->user);
@@ -280,7 +280,7 @@ static bool is_repeated(struct consumer_request *r, const struct consumer_defini
 static bool serve_create(struct consumer_request *r)
 {
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
     struct consumer c;
 
     if (!consumer_name_is_valid(r->name))

@@ -20,7 +20,7 @@ const struct core_definition *consumer_named(const struct core *map, u32 keyspac
 bool consumer_of_another_calls_functions(const struct core *map, u32 keyspace, str user)
 {
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
     u32 count;
     const struct core_definition *const *all = core_definitions(map, keyspace, &count);
 
@@ -45,7 +45,7 @@ bool consumer_is_inherited(const struct consumer *c)
 
 bool consumer_init(struct consumer *c, const struct core_definition *d)
 {
-    struct consumer_problem problem;
+    struct problem problem;
 
     *c = (struct consumer){.keyspace = core_definition_keyspace(d->id),
                            .kind = d->kind,

@@ -22,7 +22,7 @@ static struct vertex *add_vertex(struct graph *g, const struct core_keyspace *k,
 
 static void add_consumers(struct graph *g, const struct core *map, const struct core_keyspace *k)
 {
-    struct consumer_problem problem;
+    struct problem problem;
     u32 count;
     const struct core_definition *const *all = core_definitions(map, k->id, &count);
 

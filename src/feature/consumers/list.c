@@ -129,7 +129,7 @@ static bool may_see_details(const struct call *call, const struct core_definitio
     struct auth_request r = {.command = str_of(call->command->name),
                              .categories = command_categories(call->command)};
     struct consumer_definition definition;
-    struct consumer_problem problem;
+    struct problem problem;
 
     if (!u || auth_may_read_prefix(u, &r, STR(""))) return true;
     if (!str_equal(principal_name(p), core_str(&d->owner)) ||

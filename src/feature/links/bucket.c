@@ -39,7 +39,7 @@ static void describe(const struct link_definition *d, u32 bucket, u64 epoch, str
 static bool parse(const struct core_definition *d, struct cache_link *out)
 {
     struct link_definition link;
-    struct link_problem problem;
+    struct problem problem;
 
     if (!d->owner.len || !link_parse(d->text, &link, &problem) || link.mode != &link_mode_bucket ||
         (link.phase != LINK_STARTING && link.phase != LINK_ACTIVE))

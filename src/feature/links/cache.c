@@ -38,7 +38,7 @@ bool cache_attach_origin(struct job *job, u32 keyspace)
 bool link_parse_as_origin(str text, struct origin_definition *out)
 {
     struct link_definition d;
-    struct link_problem problem;
+    struct problem problem;
     bool is_valid = link_parse(text, &d, &problem);
 
     *out = (struct origin_definition){

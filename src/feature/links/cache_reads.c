@@ -98,7 +98,7 @@ static void free_gate(struct job *job) { mem_free(CONTAINER_OF(job, struct gate,
 static struct gate *gate_of(struct redis_door *door, const struct core_definition *d)
 {
     struct link_definition link;
-    struct link_problem problem;
+    struct problem problem;
 
     LIST_EACH(at, &door->jobs.all)
     {

@@ -58,7 +58,7 @@ bool link_count_keys(struct job *job, u32 keyspace, u32 first, i64 *count)
     for (str rest = job->replies; rest.len;) {
         if (resp_take_number(rest, ':', &keys, &rest))
             *count += keys;
-        else if (!option_take_prefix(&rest, STR("+OK\r\n")))
+        else if (!str_take_prefix(&rest, STR("+OK\r\n")))
             return job_reply_is_malformed(job);
     }
     return true;
@@ -194,10 +194,10 @@ void door_q_link_create(struct call *call)
     }
     for (u32 at = 3; keyspace && at < call->argc; at++) {
         str option = call->argv[at];
-        if (option_take_prefix(&option, STR(INTO_OPTION)))
+        if (str_take_prefix(&option, STR(INTO_OPTION)))
             keyspace = find_target(call, option);
         else
-            options_encode(&option, 1, &options);
+            options_put(NULL, &option, 1, &options);
     }
     if (keyspace) {
         struct consumer_request *r = consumer_request_begin(call, serve_create);
@@ -215,7 +215,7 @@ static bool is_gone(struct job *job, const struct link *l)
 {
     const struct core_definition *d = link_named(job_map(job), l->name);
     struct link_definition now;
-    struct link_problem problem;
+    struct problem problem;
 
     return !d || !link_parse(d->text, &now, &problem) || now.token != l->definition.token;
 }
@@ -310,7 +310,7 @@ static bool serve_hello(struct consumer_request *r)
                                 .level = core_cluster(map)->version};
     char cluster[2 * sizeof own.side.cluster.bytes];
     struct link_definition link;
-    struct link_problem problem;
+    struct problem problem;
     struct link_hello hello;
 
     memcpy(&hello, buf_bytes(&r->text), sizeof hello);

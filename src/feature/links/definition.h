@@ -6,6 +6,7 @@
  * The high bit of `fmt` tells the text from that of an origin. */
 #pragma once
 
+#include "base/options.h"
 #include "model/core/definitions.h"
 
 #define LINK_FMT            0x81
@@ -53,14 +54,12 @@ struct link_definition { /* all texts are borrowed from the definition's text */
     bool serves_offline, replaces, keeps;
 };
 
-struct link_problem {
-    char text[200];
-};
+extern const struct option_table link_options;
 
 /* Appends a text with the first five members of `d`. */
 void link_encode(const struct link_definition *d, struct buf *out);
 /* False sets *problem to a sentence that names the option. */
-bool link_parse(str text, struct link_definition *out, struct link_problem *problem);
+bool link_parse(str text, struct link_definition *out, struct problem *problem);
 
 bool link_name_is_valid(str name); /* also of a file with credentials */
 bool link_sides_equal(const struct link_side *a, const struct link_side *b);

@@ -51,7 +51,7 @@ struct link_side link_local_side(const struct core *map, u32 keyspace)
 }
 
 static bool init(struct link *l, const struct core *map, u32 keyspace, str name, str owner,
-                 str text, struct link_problem *problem)
+                 str text, struct problem *problem)
 {
     const struct core_keyspace *k = core_keyspace(map, keyspace);
     bool has_leader = k && core_engine_traits(k)->has_leader && !core_is_bucket(k);
@@ -66,7 +66,7 @@ static bool init(struct link *l, const struct core *map, u32 keyspace, str name,
 
 bool link_init_stored(struct link *l, const struct core *map, const struct core_definition *d)
 {
-    struct link_problem problem;
+    struct problem problem;
     bool is_valid = init(l, map, core_definition_keyspace(d->id), core_str(&d->name),
                          core_str(&d->owner), d->text, &problem);
 
@@ -78,7 +78,7 @@ bool link_init_stored(struct link *l, const struct core *map, const struct core_
 
 bool link_init_new(struct job *job, struct link *l, u32 keyspace, str name, str owner, str text)
 {
-    struct link_problem problem;
+    struct problem problem;
 
     return init(l, job_map(job), keyspace, name, owner.len ? owner : STR("default"), text,
                 &problem) ||
@@ -106,7 +106,7 @@ bool link_define(struct job *job, struct link *l, enum link_phase phase)
 {
     struct core_command command = define(l);
     struct link_definition next = l->definition;
-    struct link_problem problem;
+    struct problem problem;
     struct buf text = {0};
 
     next.phase = phase;

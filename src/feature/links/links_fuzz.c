@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
 {
     str input = str_from(data, size);
     struct link_definition definition;
-    struct link_problem problem;
+    struct problem problem;
     struct link_record record;
     struct buf text = {0};
 

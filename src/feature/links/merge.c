@@ -144,7 +144,7 @@ static void put_request(const struct link_runner *r, u32 partition,
     size_t piece = r->job.door->config->value_bytes_max; /* the hub has the same */
     struct buf words = {0};
 
-    options_encode(request->argv, request->argc, &words);
+    options_put(NULL, request->argv, request->argc, &words);
     struct resp_writer w = commands_begin(out, 5 + (words.len + piece - 1) / piece);
     resp_bulk_text(&w, "Q.LINK");
     resp_bulk_text(&w, "MERGE");

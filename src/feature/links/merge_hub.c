@@ -16,7 +16,8 @@
 static void begin_request(struct call *call, bool (*serve)(struct consumer_request *r))
 {
     if (redis_rights_use_all_keys(call))
-        options_encode(call->argv + 2, call->argc - 2, &consumer_request_begin(call, serve)->text);
+        options_put(NULL, call->argv + 2, call->argc - 2,
+                    &consumer_request_begin(call, serve)->text);
     else
         resp_error(&call->w, "NOPERM the user of an edge has to read and write all keys");
 }
@@ -98,7 +99,7 @@ static bool join(struct consumer_request *r, str name, u64 forget_after_ms)
     if (!link_name_is_valid(name) || link_named(job_map(&r->job), name))
         return job_fail(&r->job, "ERR the hub cannot have an edge with this name now");
     buf_printf(&option, "forget-after=%" PRIu64 "ms", forget_after_ms);
-    options_encode((const str[]){STR("mode=edge"), buf_str(&option)}, 2, &options);
+    options_put(NULL, (const str[]){STR("mode=edge"), buf_str(&option)}, 2, &options);
     link_encode(&(struct link_definition){.token = env_random(r->job.door->env),
                                           .options = buf_str(&options)},
                 &text);

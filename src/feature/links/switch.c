@@ -153,7 +153,7 @@ static bool with_options(struct job *job, const struct link *l, str given, struc
         bool is_replaced = false;
         for (struct reader g = reader_of(given); options_next(&g, &other);)
             is_replaced |= has_same_name(option, other);
-        if (!is_replaced) options_encode(&option, 1, &options);
+        if (!is_replaced) options_put(NULL, &option, 1, &options);
     }
     buf_append_str(&options, given);
     changed.options = buf_str(&options);
@@ -254,8 +254,8 @@ void door_q_link_switch(struct call *call)
         resp_error(&call->w, "ERR a switch takes only back= and back-credentials=, or cancel=yes");
         return;
     }
-    options_encode(call->argv + 3, call->argc - 3,
-                   &consumer_request_begin(call, serve_switch)->text);
+    options_put(NULL, call->argv + 3, call->argc - 3,
+                &consumer_request_begin(call, serve_switch)->text);
 }
 
 /* ---- The source: YIELD name token cancels cluster keyspace CHECK|FREEZE|CANCEL option... ---- */
@@ -419,7 +419,7 @@ void door_q_link_yield(struct call *call)
         resp_error(&call->w, "ERR syntax error");
         return;
     }
-    options_encode(call->argv + 8, call->argc - 8, &options);
+    options_put(NULL, call->argv + 8, call->argc - 8, &options);
     d.cancels = (u32)cancels;
     d.options = buf_str(&options);
     link_encode(&d, &consumer_request_begin(call, serve)->text);

@@ -130,7 +130,7 @@ static bool check_change(struct consumer_request *r, const struct origin_copy *o
 static bool serve_set(struct consumer_request *r)
 {
     struct origin_definition d;
-    struct origin_problem problem;
+    struct problem problem;
     struct origin_copy old;
 
     if (!origin_parse(buf_str(&r->text), &d, &problem))

@@ -9,12 +9,7 @@
 #include "model/consumer/options.h"
 #include "server/http/allow_list.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #define SECOND_US     ((u64)1000000)
-#define TTL_US_MIN    (SECOND_US / 10)
-#define TTL_US_MAX    (SECOND_US * 3650 * 86400)
 #define URL_BYTES_MAX 2048
 
 enum { FMT = 1, IS_DROPPING = 1 };
@@ -25,7 +20,7 @@ void origin_encode(const str *options, u32 count, struct buf *out)
 {
     buf_append_u8(out, FMT);
     buf_append_u8(out, 0);
-    options_encode(options, count, out);
+    options_put(&origin_options, options, count, out);
 }
 
 void origin_encode_dropping(const struct origin_definition *d, struct buf *out)
@@ -62,11 +57,11 @@ void origin_put_url(const struct origin_definition *d, str key, struct buf *out)
 {
     str suffix = key;
 
-    (void)option_take_prefix(&suffix, d->settings.prefix);
+    (void)str_take_prefix(&suffix, d->settings.prefix);
     for (str rest = d->url; rest.len;) {
-        if (option_take_prefix(&rest, STR("$key")))
+        if (str_take_prefix(&rest, STR("$key")))
             put_escaped(key, out);
-        else if (option_take_prefix(&rest, STR("$suffix")))
+        else if (str_take_prefix(&rest, STR("$suffix")))
             put_escaped(suffix, out);
         else
             buf_append_u8(out, take_byte(&rest));
@@ -118,18 +113,19 @@ bool origin_key_leaves_path(const struct origin_definition *d, str key)
 }
 
 /* A key must not choose the host, so the placeholders follow the first slash of the path. */
-static bool read_url(struct origin_definition *d, str value)
+static bool read_url(void *target, str value, struct problem *problem)
 {
+    struct origin_definition *d = target;
     bool is_in_path = false, names_key = false;
 
+    (void)problem;
     d->url = value;
     if (value.len > URL_BYTES_MAX || !http_is_one_word(value) ||
-        !(option_take_prefix(&value, STR("http://")) ||
-          option_take_prefix(&value, STR("https://"))))
+        !(str_take_prefix(&value, STR("http://")) || str_take_prefix(&value, STR("https://"))))
         return false;
     while (value.len) {
-        if (is_in_path && (option_take_prefix(&value, STR("$key")) ||
-                           option_take_prefix(&value, STR("$suffix")))) {
+        if (is_in_path &&
+            (str_take_prefix(&value, STR("$key")) || str_take_prefix(&value, STR("$suffix")))) {
             names_key = true;
             continue;
         }
@@ -142,29 +138,11 @@ static bool read_url(struct origin_definition *d, str value)
 
 /* ---- Options ---- */
 
-static bool read_duration(str text, u64 min_us, u64 max_us, u64 *us)
+static bool read_type(void *target, str value, struct problem *problem)
 {
-    i64 ms;
+    struct origin_definition *d = target;
 
-    if (!option_read_duration(text, &ms)) return false;
-    *us = (u64)ms * 1000;
-    return *us >= min_us && *us <= max_us;
-}
-
-static bool read_number(str text, const char *unit, u64 min, u64 max, u64 *out)
-{
-    size_t digits = text.len - size_min(text.len, strlen(unit));
-    i64 number;
-
-    if (!str_equal(str_from(text.at + digits, text.len - digits), str_of(unit)) ||
-        !str_to_i64(str_from(text.at, digits), &number) || number < 0)
-        return false;
-    *out = (u64)number;
-    return *out >= min && *out <= max;
-}
-
-static bool read_type(struct origin_definition *d, str value)
-{
+    (void)problem;
     d->settings.type = 0;
     if (str_is_word(value, "string")) d->settings.type = HEAD_TYPE_STRING;
     if (str_is_word(value, "hash")) d->settings.type = HEAD_TYPE_HASH;
@@ -172,117 +150,68 @@ static bool read_type(struct origin_definition *d, str value)
     return d->settings.type;
 }
 
-static bool read_prefix(struct origin_definition *d, str value)
+static bool read_refresh_ahead(void *target, str value, struct problem *problem)
 {
-    d->settings.prefix = value;
-    return value.len <= UINT8_MAX;
-}
+    struct origin_definition *d = target;
+    i64 percent = 0;
+    bool is_valid = str_to_i64(str_cut(&value, '%'), &percent) && value.at && !value.len;
 
-static bool read_ttl(struct origin_definition *d, str value)
-{
-    return read_duration(value, TTL_US_MIN, TTL_US_MAX, &d->settings.ttl_us);
-}
-
-static bool read_miss_ttl(struct origin_definition *d, str value)
-{
-    return read_duration(value, TTL_US_MIN, TTL_US_MAX, &d->settings.miss_ttl_us);
-}
-
-static bool read_refresh_ahead(struct origin_definition *d, str value)
-{
-    u64 percent = 0;
-    bool is_valid = read_number(value, "%", 1, 99, &percent);
-
+    (void)problem;
     d->settings.refresh_percent = (u8)percent;
-    return is_valid;
+    return is_valid && percent >= 1 && percent <= 99;
 }
 
-static bool read_write(struct origin_definition *d, str value)
+static bool read_conditional(void *target, str value, struct problem *problem)
 {
-    if (str_is_word(value, "through")) d->settings.write_mode = ORIGIN_WRITE_THROUGH;
-    if (str_is_word(value, "behind")) d->settings.write_mode = ORIGIN_WRITE_BEHIND;
-    return d->settings.write_mode || str_is_word(value, "none");
-}
+    struct origin_definition *d = target;
 
-static bool read_on_refusal(struct origin_definition *d, str value)
-{
-    d->settings.drops_refused = str_is_word(value, "drop");
-    return d->settings.drops_refused || str_is_word(value, "keep");
-}
-
-static bool read_conditional(struct origin_definition *d, str value)
-{
+    (void)problem;
     d->names_conditional = true;
     d->settings.is_conditional = str_is_word(value, "yes");
     return d->settings.is_conditional || str_is_word(value, "no");
 }
 
-static bool read_pending_max(struct origin_definition *d, str value)
-{
-    return read_number(value, "", 1, 100000000, &d->settings.pending_max);
-}
+_Static_assert(ORIGIN_WRITE_THROUGH == 1 && ORIGIN_WRITE_BEHIND == 2, "the choices of write=");
 
-static bool read_timeout(struct origin_definition *d, str value)
-{
-    u64 us = 0;
-    bool is_valid = read_duration(value, 1000, 60 * SECOND_US, &us);
-
-    d->timeout = us * 1000;
-    return is_valid;
-}
-
-static const struct {
-    const char *name; /* with its '=' */
-    bool (*read)(struct origin_definition *d, str value);
-    const char *expected;
-} known_options[] = {
-    {"url=", read_url, "an http or https URL with $key or $suffix in its path or query"},
-    {"type=", read_type, "string, hash or json"},
-    {"prefix=", read_prefix, "at most 255 bytes"},
-    {"ttl=", read_ttl, "a duration of at least 100ms, such as 5m"},
-    {"miss-ttl=", read_miss_ttl, "a duration of at least 100ms, such as 10s"},
-    {"refresh-ahead=", read_refresh_ahead, "1% to 99%"},
-    {"write=", read_write, "none, through or behind"},
-    {"conditional=", read_conditional, "yes or no"},
-    {"on-refusal=", read_on_refusal, "keep or drop"},
-    {"pending-max=", read_pending_max, "1 to 100000000"},
-    {"timeout=", read_timeout, "a duration of 1ms to 60s"},
+#define D           struct origin_definition
+#define TTL(member) OPTION_DURATION(D, member, NANOS_MS / 1000, 100 * NANOS_MS, OPTION_DURATION_MAX)
+static const struct option_row rows[] = {
+    {"url", "an http or https URL with $key or $suffix in its path or query", .read = read_url},
+    {"type", "string, hash or json", .read = read_type},
+    {"prefix", "at most 255 bytes", OPTION_TEXT(D, settings.prefix, 0, UINT8_MAX)},
+    {"ttl", "a duration of at least 100ms, such as 5m", TTL(settings.ttl_us)},
+    {"miss-ttl", "a duration of at least 100ms, such as 10s", TTL(settings.miss_ttl_us)},
+    {"refresh-ahead", "1% to 99%", .read = read_refresh_ahead},
+    {"write", "none, through or behind",
+     OPTION_CHOICE(D, settings.write_mode, "none|through|behind")},
+    {"conditional", "yes or no", .read = read_conditional},
+    {"on-refusal", "keep or drop", OPTION_CHOICE(D, settings.drops_refused, "keep|drop")},
+    {"pending-max", "1 to 100000000", OPTION_NUMBER(D, settings.pending_max, 1, 100000000)},
+    {"timeout", "a duration of 1ms to 60s",
+     OPTION_DURATION(D, timeout, 1, NANOS_MS, 60 * NANOS_SEC)},
 };
+const struct option_table origin_options = {rows, ARRAY_LEN(rows), .verb = "takes"};
 
-static bool fail(struct origin_problem *problem, const char *format, ...) PRINTF_LIKE(2, 3);
-static bool fail(struct origin_problem *problem, const char *format, ...)
+static bool read_option(struct origin_definition *d, str option, u64 *seen, struct problem *problem)
 {
-    va_list args;
+    str value;
+    const struct option_row *row = option_find(&origin_options, option, &value);
 
-    va_start(args, format);
-    (void)vsnprintf(problem->text, sizeof problem->text, format, args);
-    va_end(args);
-    return false;
+    return row ? option_take(&origin_options, row, value, d, seen, problem)
+               : problem_set(problem, "an origin has no option '%.*s'",
+                             (int)size_min(option.len, 60), (const char *)option.at);
 }
 
-static bool read_option(struct origin_definition *d, str option, u32 *seen,
-                        struct origin_problem *problem)
-{
-    for (u32 i = 0; i < ARRAY_LEN(known_options); i++) {
-        const char *name = known_options[i].name;
-        if (!option_take_prefix(&option, str_of(name))) continue;
-        if (*seen & BIT(i)) return fail(problem, "%s is given twice", name);
-        *seen |= BIT(i);
-        return known_options[i].read(d, option) ||
-               fail(problem, "%s takes %s", name, known_options[i].expected);
-    }
-    return fail(problem, "an origin has no option '%.*s'", (int)size_min(option.len, 60),
-                (const char *)option.at);
-}
-
-bool origin_parse(str text, struct origin_definition *out, struct origin_problem *problem)
+bool origin_parse(str text, struct origin_definition *out, struct problem *problem)
 {
     struct reader r = reader_of(text);
     u8 fmt = reader_u8(&r), flags = reader_u8(&r);
-    u32 seen = 0;
+    u64 seen = 0;
 
+    problem_clear(problem);
     if (fmt == LINK_FMT)
-        return link_parse_as_origin(text, out) || fail(problem, "the link's definition is damaged");
+        return link_parse_as_origin(text, out) ||
+               problem_set(problem, "the link's definition is damaged");
     *out = (struct origin_definition){.settings = {.type = HEAD_TYPE_STRING,
                                                    .ttl_us = 300 * SECOND_US,
                                                    .miss_ttl_us = 10 * SECOND_US,
@@ -293,9 +222,9 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
                                       .is_dropping = flags & IS_DROPPING};
     for (str option; fmt == FMT && options_next(&r, &option);)
         if (!read_option(out, option, &seen, problem)) return false;
-    if (r.bad || fmt != FMT) return fail(problem, "the origin's definition is damaged");
+    if (r.bad || fmt != FMT) return problem_set(problem, "the origin's definition is damaged");
     if (out->is_dropping) out->settings.pending_max = 0;
-    return out->url.len || fail(problem, "an origin needs url=");
+    return out->url.len || problem_set(problem, "an origin needs url=");
 }
 
 /* ---- Copies ---- */
@@ -303,7 +232,7 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
 bool origin_copy_init(struct origin_copy *c, const struct core *map, u32 keyspace)
 {
     const struct core_definition *d = map ? core_origin_of(map, keyspace) : NULL;
-    struct origin_problem problem;
+    struct problem problem;
 
     *c = (struct origin_copy){0};
     if (!d) return false;

@@ -4,6 +4,7 @@
  *   option   len:u32 | NAME=VALUE */
 #pragma once
 
+#include "base/options.h"
 #include "model/core/definitions.h"
 #include "model/kv/origin.h"
 
@@ -16,15 +17,13 @@ struct origin_definition {           /* all texts are borrowed from the definiti
     bool is_dropping; /* new writes are refused, and a DROP waits for the pending writes */
 };
 
-struct origin_problem {
-    char text[200];
-};
+extern const struct option_table origin_options;
 
 /* Both append a text for origin_parse. */
 void origin_encode(const str *options, u32 count, struct buf *out);
 void origin_encode_dropping(const struct origin_definition *d, struct buf *out);
 /* False sets *problem to a sentence that names the option. */
-bool origin_parse(str text, struct origin_definition *out, struct origin_problem *problem);
+bool origin_parse(str text, struct origin_definition *out, struct problem *problem);
 
 /* The key has the origin's prefix. */
 void origin_put_url(const struct origin_definition *d, str key, struct buf *out);

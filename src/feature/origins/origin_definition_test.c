@@ -4,7 +4,7 @@
 
 static struct buf text;
 static struct origin_definition definition;
-static struct origin_problem problem;
+static struct problem problem;
 
 static bool parse(const char *options)
 {

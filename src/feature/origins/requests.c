@@ -16,7 +16,7 @@ static bool find_definition(const struct call *call, struct origin_definition *o
 {
     const struct core_definition *d = core_origin_of(routes_map(call->door->routes),
                                                      call->client->keyspace->id);
-    struct origin_problem problem;
+    struct problem problem;
 
     return d && origin_parse(d->text, out, &problem);
 }

@@ -16,6 +16,15 @@ struct grant {
     u64 total, per_user; /* or UNSET */
 };
 
+static void put_option(str option, struct buf *out)
+{
+    struct buf respelled = {0};
+
+    option_respell(&dataset_options, option, &respelled);
+    words_encode((str[]){buf_str(&respelled)}, 1, out);
+    buf_done(&respelled);
+}
+
 /* Takes epsilon= and per-user= from the request's options, and appends the others to `rest`. */
 static bool parse_grant(struct consumer_request *r, struct grant *out, struct buf *rest)
 {
@@ -23,11 +32,11 @@ static bool parse_grant(struct consumer_request *r, struct grant *out, struct bu
 
     *out = (struct grant){UNSET, UNSET};
     while (resp_take_bulk(&options, &whole, &value)) {
-        u64 *to = option_take_prefix(&value, STR("epsilon="))    ? &out->total
-                  : option_take_prefix(&value, STR("per-user=")) ? &out->per_user
-                                                                 : NULL;
+        u64 *to = str_take_prefix(&value, STR("epsilon="))    ? &out->total
+                  : str_take_prefix(&value, STR("per-user=")) ? &out->per_user
+                                                              : NULL;
         if (!to)
-            buf_append_str(rest, whole);
+            put_option(value, rest);
         else if (*to != UNSET || !epsilon_parse(value, to))
             return job_fail(&r->job,
                             "ERR epsilon= and per-user= are given once, as 0 or " EPSILON_FORM);

@@ -5,13 +5,9 @@
 #include "model/consumer/options.h"
 #include "security/privacy/laplace.h"
 
-#define DELAY_DEFAULT_MS 1000
-#define DELAY_MAX_MS     60000
-
 bool dataset_copy_parse(struct job *job, str text, struct dataset_copy *d)
 {
-    struct dataset_problem problem;
-    i64 delay_ms = DELAY_DEFAULT_MS;
+    struct problem problem;
     str *options;
 
     d->text = str_copy(text);
@@ -20,10 +16,6 @@ bool dataset_copy_parse(struct job *job, str text, struct dataset_copy *d)
     d->options = options;
     if (!dataset_parse(d->options, d->option_count, &d->dataset, &problem))
         return job_fail(job, "ERR %s", problem.text);
-    if (d->dataset.delay.len && (!option_read_duration(d->dataset.delay, &delay_ms) ||
-                                 delay_ms < 1 || delay_ms > DELAY_MAX_MS))
-        return job_fail(job, "ERR delay= needs a duration from 1ms to 1m");
-    d->delay = (nanos)delay_ms * NANOS_MS;
     return true;
 }
 

@@ -16,7 +16,6 @@ struct dataset_copy { /* zero is empty */
     u32 option_count;
     u64 generation, changed;
     struct dataset dataset;
-    nanos delay;
     struct search_schema *schema; /* after dataset_copy_index */
 };
 

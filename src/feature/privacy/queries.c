@@ -257,7 +257,7 @@ static void end_scan(struct query *q)
 static bool await_delay(struct query *q, nanos began)
 {
     struct job *job = &q->request->job;
-    nanos elapsed = env_mono(job->door->env) - began, delay = q->set.delay;
+    nanos elapsed = env_mono(job->door->env) - began, delay = q->set.dataset.delay;
     nanos until = began + (elapsed / delay + 1) * delay;
 
     job->door->stats.dp_overruns += elapsed >= delay;

@@ -1,12 +1,11 @@
 /* See definition.h. */
 #include "model/consumer/definition.h"
 
+#include "base/assert.h"
 #include "model/consumer/options.h"
 #include "model/consumer/template.h"
+#include "model/core/consumer_flows.h"
 #include "model/kv/redis/subscription_commands.h"
-
-#include <stdarg.h>
-#include <stdio.h>
 
 #define IDLE_MS_DEFAULT 60000
 
@@ -66,7 +65,7 @@ void consumer_encode(enum consumer_type type, u64 token, const str *options, u32
                      struct buf *out)
 {
     put_head(type, &(struct consumer_controls){.token = token}, out);
-    options_encode(options, count, out);
+    options_put(&consumer_options, options, count, out);
 }
 
 void consumer_encode_changed(const struct consumer_definition *d, struct buf *out)
@@ -85,21 +84,11 @@ u64 consumer_token_of(str text)
 
 /* ---- Values ---- */
 
-/* Leaves what follows the separator in *text. False: there is none, and *head is all of it. */
-static bool cut(str *text, u8 separator, str *head)
-{
-    const u8 *at = text->len ? memchr(text->at, separator, text->len) : NULL;
-
-    *head = str_from(text->at, at ? (size_t)(at - text->at) : text->len);
-    *text = at ? str_from(at + 1, text->len - head->len - 1) : STR("");
-    return at;
-}
-
 static bool read_list(str text, str *items, u32 *count, u32 max)
 {
-    for (bool has_more = true; has_more; ++*count) {
+    for (; text.at; ++*count) {
         if (*count == max) return false;
-        has_more = cut(&text, ',', &items[*count]);
+        items[*count] = str_cut(&text, ',');
         if (!items[*count].len) return false;
     }
     return true;
@@ -107,56 +96,47 @@ static bool read_list(str text, str *items, u32 *count, u32 max)
 
 /* ---- Options ---- */
 
-static bool read_from(struct consumer_definition *d, str value)
+static bool read_from(void *target, str value, struct problem *problem)
 {
-    d->is_from_topic = option_take_prefix(&value, STR("topic:"));
-    d->source = value;
-    d->prefix = STR("");
-    if (!d->is_from_topic && cut(&value, '/', &d->source)) d->prefix = value;
+    struct consumer_definition *d = target;
+    struct consumer_place from = consumer_place_parse(value);
+
+    (void)problem;
+    d->is_from_topic = from.is_topic;
+    d->source = from.name;
+    d->prefix = from.keys;
     return d->source.len;
 }
 
-static bool read_keys(struct consumer_definition *d, str value)
+static bool read_keys(void *target, str value, struct problem *problem)
 {
+    struct consumer_definition *d = target;
+
+    (void)problem;
     if (d->key_count == CONSUMER_KEYS_MAX || !template_is_valid(value)) return false;
     d->keys[d->key_count++] = value;
     return true;
 }
 
-static bool read_fields(struct consumer_definition *d, str value)
+static bool read_fields(void *target, str value, struct problem *problem)
 {
+    struct consumer_definition *d = target;
+
+    (void)problem;
     return read_list(value, d->fields, &d->field_count, CONSUMER_FIELDS_MAX);
 }
 
-static bool read_backlog(struct consumer_definition *d, str value)
+static bool read_yes(void *target, str value, struct problem *problem)
 {
-    i64 bytes = 0;
-    bool is_size = str_to_bytes(value, &bytes);
-
-    d->backlog_bytes = (u64)bytes;
-    return is_size && d->backlog_bytes >= BACKLOG_BYTES_MIN &&
-           d->backlog_bytes <= BACKLOG_BYTES_MAX;
-}
-
-static bool read_on_error(struct consumer_definition *d, str value)
-{
-    d->skips_errors = str_is_word(value, "skip");
-    return d->skips_errors || str_is_word(value, "stop");
-}
-
-static bool read_function(struct consumer_definition *d, str value)
-{
-    return (d->function = value).len;
-}
-
-static bool read_yes(struct consumer_definition *d, str value)
-{
-    (void)d;
+    (void)target, (void)problem;
     return str_is_word(value, "yes");
 }
 
-static bool read_sum(struct consumer_definition *d, str value)
+static bool read_sum(void *target, str value, struct problem *problem)
 {
+    struct consumer_definition *d = target;
+
+    (void)problem;
     if (!read_list(value, d->sums, &d->sum_count, CONSUMER_SUMS_MAX)) return false;
     for (u32 i = 0; i < d->sum_count; i++) {
         if (str_equal(d->sums[i], STR("count"))) return false;
@@ -166,169 +146,142 @@ static bool read_sum(struct consumer_definition *d, str value)
     return true;
 }
 
-static bool read_top(struct consumer_definition *d, str value) { return (d->top = value).len; }
-
-static bool read_publish(struct consumer_definition *d, str value)
+static bool read_emit(void *target, str value, struct problem *problem)
 {
-    return (d->topic = value).len;
+    struct consumer_definition *d = target;
+    struct consumer_place to = consumer_place_parse(value);
+
+    (void)problem;
+    if (to.is_topic) return (d->emit_topic = to.name).len;
+    return str_take_prefix(&value, STR("stream:")) && (d->emit_stream = value).len;
 }
 
-static bool read_window(struct consumer_definition *d, str value)
+static bool read_join(void *target, str value, struct problem *problem)
 {
-    return option_read_duration(value, &d->window_ms) && d->window_ms;
-}
+    struct consumer_definition *d = target;
 
-static bool read_hop(struct consumer_definition *d, str value)
-{
-    return option_read_duration(value, &d->hop_ms) && d->hop_ms;
-}
-
-static bool read_grace(struct consumer_definition *d, str value)
-{
-    return option_read_duration(value, &d->grace_ms);
-}
-
-static bool read_idle(struct consumer_definition *d, str value)
-{
-    return option_read_duration(value, &d->idle_ms);
-}
-
-static bool read_time(struct consumer_definition *d, str value)
-{
-    return (d->time_field = value).len;
-}
-
-static bool read_emit(struct consumer_definition *d, str value)
-{
-    if (option_take_prefix(&value, STR("topic:"))) return (d->emit_topic = value).len;
-    return option_take_prefix(&value, STR("stream:")) && (d->emit_stream = value).len;
-}
-
-static bool read_join(struct consumer_definition *d, str value)
-{
-    bool has_key = cut(&value, '/', &d->join_keyspace);
-
+    (void)problem;
+    d->join_keyspace = str_cut(&value, '/');
     d->join_key = value;
-    return has_key && d->join_keyspace.len && template_is_valid(value);
+    return d->join_keyspace.len && template_is_valid(value);
 }
 
+/* The tags of a row. */
 enum {
     OF_TRIGGER = BIT(CONSUMER_TRIGGER),
     OF_VIEW = BIT(CONSUMER_VIEW),
     OF_PROCESSOR = BIT(CONSUMER_PROCESSOR),
     OF_ALL = OF_TRIGGER | OF_VIEW | OF_PROCESSOR,
+    NEEDS_WINDOW = BIT(CONSUMER_TYPES),
+    NEEDS_KEYSPACE = BIT(CONSUMER_TYPES + 1),
+    OF_WINDOW = OF_PROCESSOR | NEEDS_WINDOW,
+    ACTION_SHIFT = 8,
 };
-enum { NEEDS_WINDOW = 1, NEEDS_KEYSPACE = 2, MAY_REPEAT = 4 };
+#define DOES(action) ((action) << ACTION_SHIFT)
 
-static const struct option {
-    const char *name;
-    bool (*read)(struct consumer_definition *d, str value);
-    const char *form;
-    u8 types, flags, action;
-} options[] = {
-    {"from", read_from, "KEYSPACE/PREFIX or topic:NAME", OF_ALL, 0, 0},
-    {"keys", read_keys, "a template such as total:$customer, at most 8 times", OF_ALL, MAY_REPEAT,
-     0},
-    {"fields", read_fields, "1 to 64 names with commas between them", OF_ALL, NEEDS_KEYSPACE, 0},
-    {"backlog", read_backlog, "1mb to 1gb", OF_ALL, NEEDS_KEYSPACE, 0},
-    {"on-error", read_on_error, "stop or skip", OF_ALL, 0, 0},
-    {"function", read_function, "the name of a function", OF_ALL, 0, ACTION_FUNCTION},
-    {"count", read_yes, "yes", OF_VIEW | OF_PROCESSOR, 0, ACTION_TOTALS},
-    {"sum", read_sum, "1 to 16 different fields with commas between them, and not `count`",
-     OF_VIEW | OF_PROCESSOR, 0, ACTION_TOTALS},
-    {"top", read_top, "a field", OF_VIEW, 0, ACTION_TOP},
-    {"copy", read_yes, "yes", OF_TRIGGER | OF_VIEW, 0, ACTION_COPY},
-    {"publish", read_publish, "the name of a topic", OF_TRIGGER, NEEDS_KEYSPACE, ACTION_PUBLISH},
-    {"window", read_window, "a duration such as 500ms, 10s, 1m, 1h or 1d", OF_PROCESSOR, 0, 0},
-    {"hop", read_hop, "a duration such as 10s", OF_PROCESSOR, NEEDS_WINDOW, 0},
-    {"grace", read_grace, "a duration such as 10s", OF_PROCESSOR, NEEDS_WINDOW, 0},
-    {"idle", read_idle, "a duration such as 1m", OF_PROCESSOR, NEEDS_WINDOW, 0},
-    {"time", read_time, "a field", OF_PROCESSOR, NEEDS_WINDOW, 0},
-    {"emit", read_emit, "topic:NAME or stream:KEY", OF_PROCESSOR, NEEDS_WINDOW, 0},
-    {"join", read_join, "KEYSPACE/TEMPLATE", OF_PROCESSOR, 0, 0},
+#define D                 struct consumer_definition
+#define NAME(member)      OPTION_TEXT(D, member, 1, SIZE_MAX)
+#define TIME(member, low) OPTION_DURATION(D, member, NANOS_MS, low, OPTION_DURATION_MAX)
+static const struct option_row rows[] = {
+    {"from", "KEYSPACE/PREFIX or topic:NAME", .read = read_from, .tags = OF_ALL},
+    {"keys", "a template such as total:$customer, at most 8 times", .read = read_keys,
+     .tags = OF_ALL, .may_repeat = true},
+    {"fields", "1 to 64 names with commas between them", .read = read_fields,
+     .tags = OF_ALL | NEEDS_KEYSPACE},
+    {"backlog", "1mb to 1gb", OPTION_BYTES(D, backlog_bytes, BACKLOG_BYTES_MIN, BACKLOG_BYTES_MAX),
+     .tags = OF_ALL | NEEDS_KEYSPACE},
+    {"on-error", "stop or skip", OPTION_CHOICE(D, skips_errors, "stop|skip"), .tags = OF_ALL},
+    {"function", "the name of a function", NAME(function), .tags = OF_ALL | DOES(ACTION_FUNCTION)},
+    {"count", "yes", .read = read_yes, .tags = OF_VIEW | OF_PROCESSOR | DOES(ACTION_TOTALS)},
+    {"sum", "1 to 16 different fields with commas between them, and not `count`", .read = read_sum,
+     .tags = OF_VIEW | OF_PROCESSOR | DOES(ACTION_TOTALS)},
+    {"top", "a field", NAME(top), .tags = OF_VIEW | DOES(ACTION_TOP)},
+    {"copy", "yes", .read = read_yes, .tags = OF_TRIGGER | OF_VIEW | DOES(ACTION_COPY)},
+    {"publish", "the name of a topic", NAME(topic),
+     .tags = OF_TRIGGER | NEEDS_KEYSPACE | DOES(ACTION_PUBLISH)},
+    {"window", "a duration such as 500ms, 10s, 1m, 1h or 1d", TIME(window_ms, NANOS_MS),
+     .tags = OF_PROCESSOR},
+    {"hop", "a duration such as 10s", TIME(hop_ms, NANOS_MS), .tags = OF_WINDOW},
+    {"grace", "a duration such as 10s", TIME(grace_ms, 0), .tags = OF_WINDOW},
+    {"idle", "a duration such as 1m", TIME(idle_ms, 0), .tags = OF_WINDOW},
+    {"time", "a field", NAME(time_field), .tags = OF_WINDOW},
+    {"emit", "topic:NAME or stream:KEY", .read = read_emit, .tags = OF_WINDOW},
+    {"join", "KEYSPACE/TEMPLATE", .read = read_join, .tags = OF_PROCESSOR},
 };
+const struct option_table consumer_options = {rows, ARRAY_LEN(rows), .is_lenient = true,
+                                              .verb = "takes"};
 
-static bool fail(struct consumer_problem *problem, const char *format, ...) PRINTF_LIKE(2, 3);
-static bool fail(struct consumer_problem *problem, const char *format, ...)
+static bool read_option(struct consumer_definition *d, str text, u64 *given,
+                        struct problem *problem)
 {
-    va_list args;
+    str value;
+    const struct option_row *o = option_find(&consumer_options, text, &value);
 
-    va_start(args, format);
-    vsnprintf(problem->text, sizeof problem->text, format, args);
-    va_end(args);
-    return false;
-}
-
-static bool read_option(struct consumer_definition *d, str text, u32 *given,
-                        struct consumer_problem *problem)
-{
-    const struct option *o = options;
-    str name;
-    bool has_value = cut(&text, '=', &name);
-
-    while (o < options + ARRAY_LEN(options) && !str_is_word(name, o->name)) o++;
-    if (o == options + ARRAY_LEN(options) || !(o->types & BIT(d->type)))
-        return fail(problem, "a %s has no option '%.*s'", type_names[d->type],
-                    (int)size_min(name.len, 64), (const char *)name.at);
-    if (*given & BIT(o - options) && !(o->flags & MAY_REPEAT))
-        return fail(problem, "%s= is given twice", o->name);
-    *given |= BIT(o - options);
-    if (!has_value || !o->read(d, text)) return fail(problem, "%s= takes %s", o->name, o->form);
-    if (o->action && d->action && d->action != o->action)
-        return fail(problem, "%s= is a second action; a consumer has one", o->name);
-    if (o->action) d->action = o->action;
+    if (!o || !(o->tags & BIT(d->type))) {
+        str name = str_cut(&text, '=');
+        return problem_set(problem, "a %s has no option '%.*s'", type_names[d->type], SHOWN(name));
+    }
+    if (!option_take(&consumer_options, o, value, d, given, problem)) return false;
+    enum consumer_action action = o->tags >> ACTION_SHIFT;
+    if (action && d->action && d->action != action)
+        return problem_set(problem, "%s= is a second action; a consumer has one", o->name);
+    if (action) d->action = action;
     return true;
 }
 
-static bool check_keys(const struct consumer_definition *d, struct consumer_problem *problem)
+static bool check_keys(const struct consumer_definition *d, struct problem *problem)
 {
     if (d->action == ACTION_PUBLISH)
-        return !d->key_count || fail(problem, "publish= takes no keys=");
-    if (!d->key_count) return fail(problem, "keys= is missing");
+        return !d->key_count || problem_set(problem, "publish= takes no keys=");
+    if (!d->key_count) return problem_set(problem, "keys= is missing");
     if (d->action != ACTION_FUNCTION && d->key_count > 1)
-        return fail(problem, "only function= takes keys= more than once");
+        return problem_set(problem, "only function= takes keys= more than once");
     if (d->action == ACTION_COPY && !template_names_source_key(d->keys[0]))
-        return fail(problem, "copy= needs $key or $suffix in keys=, so that each key has its own "
-                             "copy");
+        return problem_set(problem,
+                           "copy= needs $key or $suffix in keys=, so that each key has its own "
+                           "copy");
     return true;
 }
 
-static bool check_whole(struct consumer_definition *d, u32 given, struct consumer_problem *problem)
+static bool check_whole(struct consumer_definition *d, u64 given, struct problem *problem)
 {
-    if (!d->source.len) return fail(problem, "from= is missing");
-    if (!d->action) return fail(problem, "an action is missing, such as function=NAME");
-    for (u32 i = 0; i < ARRAY_LEN(options); i++) {
-        if (given & BIT(i) && options[i].flags & NEEDS_WINDOW && !d->window_ms)
-            return fail(problem, "%s= needs window=", options[i].name);
-        if (given & BIT(i) && options[i].flags & NEEDS_KEYSPACE && d->is_from_topic)
-            return fail(problem, "%s= needs a keyspace in from=", options[i].name);
+    if (!d->source.len) return problem_set(problem, "from= is missing");
+    if (!d->action) return problem_set(problem, "an action is missing, such as function=NAME");
+    for (u32 i = 0; i < ARRAY_LEN(rows); i++) {
+        if (given & BIT(i) && rows[i].tags & NEEDS_WINDOW && !d->window_ms)
+            return problem_set(problem, "%s= needs window=", rows[i].name);
+        if (given & BIT(i) && rows[i].tags & NEEDS_KEYSPACE && d->is_from_topic)
+            return problem_set(problem, "%s= needs a keyspace in from=", rows[i].name);
     }
     if (d->type == CONSUMER_VIEW && d->is_from_topic)
-        return fail(problem, "a view needs a keyspace in from=; a processor reads a topic");
+        return problem_set(problem, "a view needs a keyspace in from=; a processor reads a topic");
     if (d->window_ms && d->action != ACTION_TOTALS)
-        return fail(problem, "window= needs count= or sum=");
+        return problem_set(problem, "window= needs count= or sum=");
     if (!d->hop_ms) d->hop_ms = d->window_ms;
     if (d->window_ms && (d->hop_ms > d->window_ms || d->window_ms > d->hop_ms * CONSUMER_HOPS_MAX))
-        return fail(problem, "hop= is between 1/%d of window= and all of it", CONSUMER_HOPS_MAX);
+        return problem_set(problem, "hop= is between 1/%d of window= and all of it",
+                           CONSUMER_HOPS_MAX);
     return check_keys(d, problem);
 }
 
-bool consumer_parse(str text, struct consumer_definition *d, struct consumer_problem *problem)
+bool consumer_parse(str text, struct consumer_definition *d, struct problem *problem)
 {
     struct reader r = reader_of(text);
     u8 fmt = reader_u8(&r), type = reader_u8(&r);
-    u32 given = 0;
+    u64 given = 0;
     str option;
 
+    problem_clear(problem);
     *d = (struct consumer_definition){.type = type, .idle_ms = IDLE_MS_DEFAULT};
     d->controls.is_paused = reader_u8(&r);
     d->controls.token = reader_u64(&r);
     d->controls.requests = consumer_requests_decode(&r);
-    d->options = str_from(r.at, reader_left(&r));
+    d->options = consumer_options_of(text);
+    assert(r.bad || d->options.len == reader_left(&r));
     r.bad |= fmt != FMT || !type || type >= CONSUMER_TYPES;
     while (!r.bad && options_next(&r, &option))
         if (!read_option(d, option, &given, problem)) return false;
-    return r.bad ? fail(problem, "the definition has an unknown format")
+    return r.bad ? problem_set(problem, "the definition has an unknown format")
                  : check_whole(d, given, problem);
 }
 
@@ -350,7 +303,7 @@ bool consumer_each_field(const struct consumer_definition *d, void (*fn)(void *c
 static bool own_key_begins_with(str name, const char *suffix, str prefix)
 {
     return str_begins(name, prefix) ||
-           (option_take_prefix(&prefix, name) && str_begins(str_of(suffix), prefix));
+           (str_take_prefix(&prefix, name) && str_begins(str_of(suffix), prefix));
 }
 
 /* The key of a window ends with the window's start. */

@@ -6,7 +6,7 @@
  *   option   len:u32 | NAME=VALUE */
 #pragma once
 
-#include "base/buf.h"
+#include "base/options.h"
 
 #define CONSUMER_NAME_BYTES_MAX 64
 #define CONSUMER_KEYS_MAX       8
@@ -63,9 +63,7 @@ struct consumer_definition {
     str join_keyspace, join_key;
 };
 
-struct consumer_problem {
-    char text[200];
-};
+extern const struct option_table consumer_options;
 
 const char *consumer_type_name(enum consumer_type type);
 enum consumer_type consumer_type_named(str name); /* 0: none */
@@ -76,7 +74,7 @@ void consumer_encode(enum consumer_type type, u64 token, const str *options, u32
                      struct buf *out);
 void consumer_encode_changed(const struct consumer_definition *d, struct buf *out);
 /* False sets *problem to a sentence that names the option. */
-bool consumer_parse(str text, struct consumer_definition *out, struct consumer_problem *problem);
+bool consumer_parse(str text, struct consumer_definition *out, struct problem *problem);
 u64 consumer_token_of(str text);
 
 /* The fields of hashes that the consumer reads, some perhaps twice. False: it needs all. */

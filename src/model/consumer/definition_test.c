@@ -63,7 +63,7 @@ TEST(definition, that_is_wrong_gets_a_sentence_about_the_option)
         {CONSUMER_PROCESSOR, "from=a keys=k count=yes join=users", "join= takes"},
     };
     struct consumer_definition d;
-    struct consumer_problem problem;
+    struct problem problem;
     struct buf text = {0};
 
     for (u32 i = 0; i < ARRAY_LEN(cases); i++) {
@@ -78,7 +78,7 @@ TEST(definition, that_is_wrong_gets_a_sentence_about_the_option)
 TEST(definition, keeps_its_controls_and_is_refused_if_cut_short)
 {
     struct consumer_definition again;
-    struct consumer_problem problem;
+    struct problem problem;
     struct buf text = {0};
 
     fixture_define(&f, CONSUMER_VIEW, "from=a keys=k count=yes");

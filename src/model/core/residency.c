@@ -2,10 +2,9 @@
 #include "model/core/residency.h"
 
 #include "model/core/buckets.h"
+#include "model/core/consumer_flows.h"
 #include "model/core/core_internal.h"
 #include "model/core/regions.h"
-
-#define CONSUMER_HEAD_BYTES 27 /* before the options: docs/formats/core.md */
 
 /* ---- Questions ---- */
 
@@ -55,38 +54,6 @@ u32 core_replicas_outside(const struct core *c, const struct core_keyspace *k)
 
 /* ---- Definitions ---- */
 
-struct consumer_flows {
-    str source, joined; /* names of keyspaces; empty: none */
-    bool writes_topic;
-};
-
-static str up_to(str text, u8 end)
-{
-    const u8 *at = text.len ? memchr(text.at, end, text.len) : NULL;
-
-    return at ? str_from(text.at, (size_t)(at - text.at)) : text;
-}
-
-/* The only options that the metadata service reads in a definition. */
-static struct consumer_flows flows_of(str text)
-{
-    struct consumer_flows flows = {0};
-    struct reader r = reader_of(text);
-
-    (void)reader_str(&r, CONSUMER_HEAD_BYTES);
-    while (!r.bad && reader_left(&r)) {
-        str option = reader_str(&r, reader_u32(&r)), name = up_to(option, '=');
-        if (name.len == option.len) continue;
-        str value = str_from(option.at + name.len + 1, option.len - name.len - 1);
-        bool is_topic = str_begins(value, STR("topic:"));
-        if (str_is_word(name, "from") && !is_topic) flows.source = up_to(value, '/');
-        if (str_is_word(name, "join")) flows.joined = up_to(value, '/');
-        flows.writes_topic |= str_is_word(name, "publish") ||
-                              (str_is_word(name, "emit") && is_topic);
-    }
-    return flows;
-}
-
 /* `k` may be a draft of settings for a keyspace of the map; `target` owns the definition. */
 static bool moves_data_of(u8 kind, str text, const struct core_keyspace *target,
                           const struct core_keyspace *k, bool *is_breach)
@@ -96,7 +63,7 @@ static bool moves_data_of(u8 kind, str text, const struct core_keyspace *target,
     *is_breach = k->settings[CORE_RESIDENCY];
     if (kind == CORE_ORIGIN || core_is_link(kind)) return is_own;
     if (kind != CORE_CONSUMER && kind != CORE_VIEW) return false;
-    struct consumer_flows flows = flows_of(text);
+    struct consumer_flows flows = consumer_flows_of(text);
     str name = core_str(&k->name);
     *is_breach &= (flows.writes_topic || !(is_own || core_may_flow(k, target))) &&
                   !MUTANT(consumer_leaves_residency);
@@ -138,7 +105,7 @@ static bool check_definition(struct core_call *call, u8 kind, str name, str text
 {
     struct consumer_flows flows = {0};
 
-    if (kind == CORE_CONSUMER || kind == CORE_VIEW) flows = flows_of(text);
+    if (kind == CORE_CONSUMER || kind == CORE_VIEW) flows = consumer_flows_of(text);
     if (draft && draft->id == target->id) target = draft;
     const str read[] = {flows.source, flows.joined};
     for (u32 i = 0; i < ARRAY_LEN(read); i++) {

@@ -51,8 +51,7 @@ TEST(contributions, keep_the_first_rows_of_each_unit_whatever_the_pages_are)
     }
 }
 
-static const char *problem_of(const char *line, struct dataset *out,
-                              struct dataset_problem *problem)
+static const char *problem_of(const char *line, struct dataset *out, struct problem *problem)
 {
     str options[8], rest = str_of(line);
     u32 count = 0;
@@ -74,7 +73,7 @@ TEST(dataset, bounds_what_a_unit_contributes)
         {"groups=f:a,b,a", "'a' is listed twice"},
         {"colour=red", "no option 'colour'"},
     };
-    struct dataset_problem problem;
+    struct problem problem;
     struct dataset d;
 
     CHECK(!*problem_of("index=i unit=u max-rows=3 bounds=f:-9:4 groups=g:a,b", &d, &problem));

@@ -2,7 +2,7 @@
  * how much one such unit can change an answer. Nothing here may be derived from the data. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/options.h"
 
 #define DATASET_FIELDS_MAX 16 /* with bounds, and as many with groups */
 #define DATASET_GROUPS_MAX 1000
@@ -23,19 +23,16 @@ struct dataset { /* borrows from its options */
     str index, unit;
     str unit_source; /* the hash field or JSON path behind `unit`; empty: it has the same name */
     u32 rows_max;    /* of one unit in one answer */
-    str delay;       /* not checked here */
+    nanos delay;     /* a reply leaves at a multiple of this time */
     struct dataset_bounds bounds[DATASET_FIELDS_MAX];
     struct dataset_groups groups[DATASET_FIELDS_MAX];
     u32 bounds_count, groups_count;
 };
 
-struct dataset_problem {
-    char text[200];
-};
+extern const struct option_table dataset_options;
 
 /* Each option is NAME=VALUE. False sets the problem. */
-bool dataset_parse(const str *options, u32 count, struct dataset *out,
-                   struct dataset_problem *problem);
+bool dataset_parse(const str *options, u32 count, struct dataset *out, struct problem *problem);
 /* NULL: the data set has none for this field. */
 const struct dataset_bounds *dataset_bounds_of(const struct dataset *d, str field);
 const struct dataset_groups *dataset_groups_of(const struct dataset *d, str field);

@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
 static void try_options(str text)
 {
-    struct dataset_problem problem;
+    struct problem problem;
     struct dataset d;
     str options[40];
     u32 count = 0;

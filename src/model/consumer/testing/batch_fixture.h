@@ -100,7 +100,7 @@ struct batch_fixture {
 static inline void fixture_define(struct batch_fixture *f, enum consumer_type type,
                                   const char *options)
 {
-    struct consumer_problem problem;
+    struct problem problem;
     struct cursor cursor;
 
     *f = (struct batch_fixture){0};
