@@ -162,12 +162,14 @@ static void free_caches(void *door)
 
 static void on_event(void *door, const struct env_event *event)
 {
-    (void)door;
-    object_caches_on_event(event);
+    outbound_on_event(&((struct object_caches *)door)->connections, event);
 }
 
-static void flush(void *door) { object_caches_flush(door); }
-static nanos deadline(const void *door) { return object_caches_deadline(door); }
+static void flush(void *door) { outbound_flush(&((struct object_caches *)door)->connections); }
+static nanos deadline(const void *door)
+{
+    return outbound_deadline(&((const struct object_caches *)door)->connections);
+}
 static void put_metrics(const void *door, struct buf *out) { object_caches_put_metrics(door, out); }
 
 const struct door_ops link_buckets_door_ops = {.name = "link-buckets",

@@ -4,7 +4,7 @@
 
 #include "feature/consumers/consumer.h"
 #include "feature/links/definition.h"
-#include "server/http/allow_list.h"
+#include "server/outbound/pool.h"
 
 #define LINK_PROTOCOL_VERSION 1
 #define LINK_ERROR            "LINK "
@@ -12,7 +12,6 @@
 
 struct call;
 struct consumer_request;
-struct env_event;
 struct link_connection;
 
 struct link_stats {
@@ -22,11 +21,8 @@ struct link_stats {
 struct links { /* of a node */
     struct redis_door *redis;
     struct link_stats stats;
-    struct { /* remote.c */
-        u32 stream_kind, count;
-        struct allow_list allowed;
-        struct list connections, credential_reads;
-    } remote;
+    struct outbound_pool remote; /* remote.c, as the next one */
+    struct list credential_reads;
 };
 
 /* ---- link.c: a link and its cursor ---- */
@@ -129,10 +125,8 @@ bool link_exchange(struct link_connection *c, struct commands *commands, nanos t
 bool link_send(struct link_connection *c, struct commands *commands, nanos timeout, str *replies);
 bool link_refusal_is(const struct job *job, const char *beginning); /* of that error */
 
-void link_remote_on_event(struct links *links, const struct env_event *event);
-void link_remote_flush(struct links *links);
-nanos link_remote_deadline(const struct links *links);
-void link_remote_free(struct links *links);
+void link_remote_init(struct links *links, u32 stream_kind);
+void link_remote_done(struct links *links);
 
 /* ---- runner.c: the job that keeps a link going ---- */
 

@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "frontend/redis/door_state.h"
-#include "server/resp/client.h"
 
 #include <stdio.h>
 
@@ -17,16 +16,9 @@
 #define REFUSAL              LINK_ERROR "the other cluster answers: "
 
 struct link_connection {
-    struct resp_client client;
-    struct list link;
-    struct allowed_address *address;
-    struct job *job; /* NULL: it is idle */
-    u64 token;
-    bool is_resp3;
-    bool is_reusable; /* else it is closed once it is idle */
-    nanos idle_until;
+    struct outbound_conn pooled; /* the key has the link's token, and whether replies are RESP3 */
+    struct job *job;             /* NULL: it is idle */
     struct link_greeting greeting;
-    struct buf received;
 };
 
 static struct links *links_of(const struct job *job) { return job->door->links; }
@@ -100,7 +92,7 @@ static bool read_login(struct job *job, str name, struct login *out)
     r->env = job->door->env;
     r->job = job;
     (void)snprintf(r->path, sizeof r->path, "%s/%.*s", dir, STR_ARG(name));
-    list_push(&links->remote.credential_reads, &r->link);
+    list_push(&links->credential_reads, &r->link);
     env_job_submit(r->env, &r->work);
     while (!r->is_done && job_sleep(job, NANOS_NEVER)) {
     }
@@ -122,49 +114,49 @@ static bool read_login(struct job *job, str name, struct login *out)
 
 static void on_reply(struct resp_client *client, str reply)
 {
-    struct link_connection *c = CONTAINER_OF(client, struct link_connection, client);
+    struct link_connection *c = CONTAINER_OF(client, struct link_connection, pooled.resp);
 
     if (!c->job) return;
-    buf_append_str(&c->received, reply);
+    buf_append_str(&c->pooled.input, reply);
     if (!client->awaited) job_wake(c->job);
 }
 
 /* A job that holds the connection may be asleep for another reason. */
 static void on_closed(struct resp_client *client)
 {
-    struct link_connection *c = CONTAINER_OF(client, struct link_connection, client);
+    struct link_connection *c = CONTAINER_OF(client, struct link_connection, pooled.resp);
 
     if (c->job && client->awaited) job_wake(c->job);
 }
 
 static bool fail_connection(struct link_connection *c)
 {
-    const struct resp_client *client = &c->client;
+    const struct resp_client *client = &c->pooled.resp;
 
-    c->is_reusable = false;
-    breaker_note(&c->address->breaker, client->fault == RESP_FAULT_LOGIN, job_now(c->job));
-    return job_fail(c->job, LINK_ERROR "%s:%u: %s%s%s", c->address->host, c->address->port,
-                    resp_fault_text(client->fault), client->login_error[0] ? ": " : "",
-                    client->login_error);
+    c->pooled.is_reusable = false;
+    breaker_note(&c->pooled.address->breaker, client->fault == RESP_FAULT_LOGIN, job_now(c->job));
+    return job_fail(c->job, LINK_ERROR "%s:%u: %s%s%s", c->pooled.address->host,
+                    c->pooled.address->port, resp_fault_text(client->fault),
+                    client->login_error[0] ? ": " : "", client->login_error);
 }
 
 bool link_exchange(struct link_connection *c, struct commands *commands, nanos timeout,
                    str *replies)
 {
-    bool is_open = resp_client_is_open(&c->client);
+    bool is_open = resp_client_is_open(&c->pooled.resp);
 
-    buf_done(&c->received);
+    buf_done(&c->pooled.input);
     if (is_open)
-        resp_client_send(&c->client, buf_str(&commands->bytes), commands->count, timeout,
+        resp_client_send(&c->pooled.resp, buf_str(&commands->bytes), commands->count, timeout,
                          job_now(c->job));
     commands_done(commands);
-    while (c->client.awaited && !resp_client_is_closed(&c->client)) {
+    while (c->pooled.resp.awaited && !resp_client_is_closed(&c->pooled.resp)) {
         if (job_sleep(c->job, NANOS_NEVER)) continue;
-        c->is_reusable = false;
+        c->pooled.is_reusable = false;
         return false;
     }
-    *replies = buf_str(&c->received);
-    return (is_open && !c->client.awaited) || fail_connection(c);
+    *replies = buf_str(&c->pooled.input);
+    return (is_open && !c->pooled.resp.awaited) || fail_connection(c);
 }
 
 /* Another node may do better, so the connection is not used again. */
@@ -174,7 +166,7 @@ bool link_send(struct link_connection *c, struct commands *commands, nanos timeo
     for (str rest = *replies; rest.len;) {
         size_t len = resp_value_length(rest);
         if (rest.at[0] == '-') {
-            c->is_reusable = false;
+            c->pooled.is_reusable = false;
             return job_fail(c->job, REFUSAL "%.*s", (int)size_min(len - 3, JOB_ERROR_BYTES),
                             (const char *)rest.at + 1);
         }
@@ -219,7 +211,8 @@ static bool check_greeting(struct link_connection *c, const struct link *l)
         return job_fail(c->job,
                         LINK_ERROR "%s:%u has another keyspace '%.*s' than the link was made for: "
                                    "it was created again or restored, or this is another cluster",
-                        c->address->host, c->address->port, STR_ARG(l->definition.from.keyspace));
+                        c->pooled.address->host, c->pooled.address->port,
+                        STR_ARG(l->definition.from.keyspace));
     return c->greeting.level <= level ||
            job_fail(c->job,
                     LINK_ERROR "the other cluster is at format level %lld; raise this one first",
@@ -239,14 +232,14 @@ bool link_greet(struct link_connection *c, const struct link *l)
     COMMANDS_ADD(&list, STR("Q.LINK"), STR("HELLO"), NUMBER_STR(LINK_PROTOCOL_VERSION),
                  str_of(d->mode->name), str_from(cluster, sizeof cluster),
                  NUMBER_STR(own.keyspace));
-    if (c->is_resp3) COMMANDS_ADD(&list, STR("HELLO"), STR("3"));
-    c->is_reusable = false;
+    if (c->pooled.key.variant) COMMANDS_ADD(&list, STR("HELLO"), STR("3"));
+    c->pooled.is_reusable = false;
     if (!link_send(c, &list, d->timeout, &replies)) return false;
     size_t selected = resp_value_length(replies);
     if (!read_greeting(str_from(replies.at + selected, replies.len - selected), &c->greeting))
         return job_fail(c->job, LINK_ERROR "the other cluster's handshake is malformed");
-    c->is_reusable = check_greeting(c, l);
-    return c->is_reusable;
+    c->pooled.is_reusable = check_greeting(c, l);
+    return c->pooled.is_reusable;
 }
 
 const struct link_greeting *link_greeting_of(const struct link_connection *c)
@@ -256,26 +249,40 @@ const struct link_greeting *link_greeting_of(const struct link_connection *c)
 
 /* ---- The pool ---- */
 
+void link_remote_init(struct links *links, u32 stream_kind)
+{
+    outbound_init(&links->remote,
+                  &(struct outbound_config){.self = links->redis->self,
+                                            .protocol = OUTBOUND_RESP,
+                                            .stream_kind = stream_kind,
+                                            .allowed = links->redis->config->link_to,
+                                            .idle_life = IDLE_LIFE,
+                                            .conn_bytes = sizeof(struct link_connection)});
+    list_init(&links->credential_reads);
+}
+
+void link_remote_done(struct links *links)
+{
+    outbound_done(&links->remote);
+    LIST_EACH_SAFE(at, &links->credential_reads)
+    {
+        free_read(CONTAINER_OF(at, struct credential_read, link));
+    }
+}
+
+static struct link_connection *give_to(struct job *job, struct outbound_conn *pooled)
+{
+    struct link_connection *c = CONTAINER_OF(pooled, struct link_connection, pooled);
+
+    c->job = job;
+    return c;
+}
+
 void link_release(struct link_connection *c)
 {
     if (!c) return;
-    c->idle_until = c->is_reusable ? job_now(c->job) + IDLE_LIFE : 0;
     c->job = NULL;
-    buf_done(&c->received);
-}
-
-static struct link_connection *take_idle(struct job *job, u64 token, bool is_resp3)
-{
-    LIST_EACH(at, &links_of(job)->remote.connections)
-    {
-        struct link_connection *c = CONTAINER_OF(at, struct link_connection, link);
-        if (c->job || !c->is_reusable || c->token != token || c->is_resp3 != is_resp3 ||
-            c->address->breaker.failures || !resp_client_is_open(&c->client))
-            continue;
-        c->job = job;
-        return c;
-    }
-    return NULL;
+    outbound_release(&c->pooled);
 }
 
 static struct link_connection *open_connection(struct job *job, const struct link *l, bool by_tls,
@@ -283,26 +290,19 @@ static struct link_connection *open_connection(struct job *job, const struct lin
                                                const struct login *login)
 {
     static const struct resp_client_handler handler = {on_reply, on_closed};
-    assert(address);
-    struct links *links = links_of(job);
     const struct link_definition *d = &l->definition;
     const struct resp_client_config config = {
-        .env = job->door->env,
-        .kind = links->remote.stream_kind,
-        .host = address->host,
-        .port = address->port,
         .by_tls = by_tls,
         .by_link_ca = true,
         .connect_timeout = u64_max(u64_min(CONNECT_TIMEOUT, d->timeout), d->timeout / 2),
         .reply_bytes_max = size_max(REPLY_BYTES_MIN, 4 * job->door->config->value_bytes_max),
         .handler = &handler};
-    struct link_connection *c = mem_zalloc(sizeof *c);
+    struct link_connection *c = give_to(
+        job, outbound_add_resp(&links_of(job)->remote, address,
+                               (struct outbound_key){.id = d->token}, config));
 
-    *c = (struct link_connection){.address = address, .job = job, .token = d->token};
-    list_push(&links->remote.connections, &c->link);
-    links->remote.count++;
-    resp_client_init(&c->client, &config);
-    resp_client_dial(&c->client, login->user, login->password, job_now(job));
+    c->pooled.is_reusable = false; /* until the handshake */
+    resp_client_dial(&c->pooled.resp, login->user, login->password, job_now(job));
     return c;
 }
 
@@ -311,44 +311,39 @@ static struct link_connection *dial(struct job *job, const struct link *l, bool 
 {
     struct link_connection *c = open_connection(job, l, l->definition.from.by_tls, address, login);
 
-    c->is_resp3 = is_resp3;
+    c->pooled.key.variant = is_resp3;
     bool is_greeted = link_greet(c, l);
-    if (resp_client_is_open(&c->client)) breaker_note(&address->breaker, true, job_now(job));
+    if (resp_client_is_open(&c->pooled.resp)) breaker_note(&address->breaker, true, job_now(job));
     if (is_greeted) return c;
     link_release(c);
     return NULL;
 }
 
-/* In a random rotation, with those first whose latest connection has not failed. */
 static bool order_addresses(struct job *job, const struct link_url *url,
                             struct allowed_address *out[LINK_ADDRESSES_MAX])
 {
-    u64 start = env_random(job->door->env) % url->address_count;
-    u32 good = 0, bad = url->address_count;
+    const str *unlisted = outbound_order_addresses(&links_of(job)->remote, url->addresses,
+                                                   url->address_count, out);
 
-    for (u32 i = 0; i < url->address_count; i++) {
-        str text = url->addresses[(start + i) % url->address_count];
-        struct allowed_address *a = allow_list_find_address(&links_of(job)->remote.allowed, text);
-        if (!a)
-            return job_fail(job,
-                            LINK_ERROR "%.*s is not on the allow-list of node %u, which is set by "
-                                       "--link-to HOST:PORT,...",
-                            STR_ARG(text), job->door->self->identity.node);
-        out[a->breaker.failures ? --bad : good++] = a;
-    }
-    return true;
+    return !unlisted ||
+           job_fail(job,
+                    LINK_ERROR "%.*s is not on the allow-list of node %u, which is set by "
+                               "--link-to HOST:PORT,...",
+                    STR_ARG(*unlisted), job->door->self->identity.node);
 }
 
 struct link_connection *link_connect(struct job *job, const struct link *l, enum link_use use)
 {
     const struct link_definition *d = &l->definition;
     bool is_resp3 = use == LINK_FOR_RESP3_CLIENT;
-    struct link_connection *c = take_idle(job, d->token, is_resp3);
+    struct outbound_conn *idle = outbound_take_idle(&links_of(job)->remote,
+                                                    (struct outbound_key){d->token, is_resp3});
+    struct link_connection *c = NULL;
     struct allowed_address *addresses[LINK_ADDRESSES_MAX] = {0};
     struct login login = {0};
 
     assert(!l->is_restored);
-    if (c) return c;
+    if (idle) return give_to(job, idle);
     if (use != LINK_FOR_UPKEEP && links_of(job)->remote.count >= CONNECTIONS_MAX) {
         (void)job_fail(job,
                        "OVERLOADED limit=link.connections this node has %d connections to "
@@ -383,7 +378,7 @@ static bool has_listener(struct job *job, const struct link *l, struct allowed_a
 
     COMMANDS_ADD(&list, STR("PING"));
     bool listens = link_exchange(c, &list, l->definition.timeout, &reply) ||
-                   !was_silent(&c->client);
+                   !was_silent(&c->pooled.resp);
     link_release(c);
     return listens;
 }
@@ -396,8 +391,8 @@ static bool check_lost_at(struct job *job, const struct link *l, struct allowed_
     bool is_greeted = link_greet(c, l);
     const struct link_side *side = &c->greeting.side;
     bool is_lost = side->keyspace ? !link_sides_equal(side, &l->definition.peer)
-                                  : was_silent(&c->client);
-    bool may_be_handshake = by_tls && c->client.fault == RESP_FAULT_NO_CONNECTION;
+                                  : was_silent(&c->pooled.resp);
+    bool may_be_handshake = by_tls && c->pooled.resp.fault == RESP_FAULT_NO_CONNECTION;
 
     link_release(c);
     if (is_greeted) return job_fail(job, "the source answers");
@@ -419,59 +414,4 @@ bool link_check_source_is_lost(struct job *job, const struct link *l)
         is_lost = check_lost_at(job, l, addresses[i], &login);
     free_read(login.file);
     return is_lost;
-}
-
-/* ---- The event loop ---- */
-
-void link_remote_on_event(struct links *links, const struct env_event *event)
-{
-    (void)links;
-    resp_client_on_event(event->stream->owner, event);
-}
-
-static void free_connection(struct links *links, struct link_connection *c)
-{
-    links->remote.count--;
-    list_remove(&c->link);
-    resp_client_done(&c->client);
-    buf_done(&c->received);
-    mem_free(c);
-}
-
-void link_remote_flush(struct links *links)
-{
-    nanos now = links->redis->self->now;
-
-    LIST_EACH_SAFE(at, &links->remote.connections)
-    {
-        struct link_connection *c = CONTAINER_OF(at, struct link_connection, link);
-        if (!c->job && now >= c->idle_until) resp_client_close(&c->client);
-        resp_client_flush(&c->client, now);
-        if (!c->job && resp_client_is_closed(&c->client)) free_connection(links, c);
-    }
-}
-
-nanos link_remote_deadline(const struct links *links)
-{
-    const struct list *all = &links->remote.connections;
-    nanos deadline = NANOS_NEVER;
-
-    for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct link_connection *c = CONTAINER_OF(at, struct link_connection, link);
-        deadline = u64_min(deadline, resp_client_deadline(&c->client));
-        if (!c->job && resp_client_is_open(&c->client)) deadline = u64_min(deadline, c->idle_until);
-    }
-    return deadline;
-}
-
-void link_remote_free(struct links *links)
-{
-    LIST_EACH_SAFE(at, &links->remote.connections)
-    {
-        free_connection(links, CONTAINER_OF(at, struct link_connection, link));
-    }
-    LIST_EACH_SAFE(at, &links->remote.credential_reads)
-    {
-        free_read(CONTAINER_OF(at, struct credential_read, link));
-    }
 }

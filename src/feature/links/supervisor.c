@@ -85,10 +85,7 @@ static void *supervisor_new(struct node *n, u32 kind)
 
     links->redis = node_door(n, &redis_door_ops);
     links->redis->links = links;
-    links->remote.stream_kind = kind;
-    allow_list_init(&links->remote.allowed, links->redis->config->link_to);
-    list_init(&links->remote.connections);
-    list_init(&links->remote.credential_reads);
+    link_remote_init(links, kind);
     list_init(&s->runners);
     s->tasks = tasks_new(node_self(n), node_parts(n), &type, s);
     return s;
@@ -106,13 +103,13 @@ static void supervisor_free(void *door)
     struct supervisor *s = door;
 
     tasks_free(s->tasks);
-    link_remote_free(&s->links);
+    link_remote_done(&s->links);
     mem_free(s);
 }
 
 static void supervisor_on_event(void *door, const struct env_event *event)
 {
-    link_remote_on_event(&((struct supervisor *)door)->links, event);
+    outbound_on_event(&((struct supervisor *)door)->links.remote, event);
 }
 
 /* The turn that follows a new map also stops the task of a link that is gone. */
@@ -135,13 +132,13 @@ static void supervisor_flush(void *door)
     struct supervisor *s = door;
 
     if (redis_runs_tasks(s->links.redis)) take_turn(s);
-    if (s->links.remote.count) link_remote_flush(&s->links);
+    if (s->links.remote.count) outbound_flush(&s->links.remote);
 }
 
 static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
-    nanos at = s->links.remote.count ? link_remote_deadline(&s->links) : NANOS_NEVER;
+    nanos at = s->links.remote.count ? outbound_deadline(&s->links.remote) : NANOS_NEVER;
     bool has_turns = s->has_links && redis_runs_tasks(s->links.redis);
 
     return has_turns ? u64_min(at, tasks_deadline(s->tasks)) : at;

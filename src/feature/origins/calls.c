@@ -2,7 +2,6 @@
 #include "feature/origins/origins.h"
 
 #include "frontend/redis/door_state.h"
-#include "server/http/client.h"
 
 #include <stdio.h>
 
@@ -13,22 +12,12 @@
 #define QUOTED_BYTES   150 /* of an error's body */
 
 struct origin_connection {
-    struct http_client_conn http;
-    struct list link;
-    struct origins *origins;
-    struct allowed_address *address;
-    bool by_tls, is_reused;
+    struct outbound_conn pooled;
+    bool is_reused;
     struct origin_call *call; /* NULL: it is idle, or its caller was cancelled */
-    nanos idle_until;
 };
 
 static nanos now_of(const struct origins *o) { return o->redis->self->now; }
-
-bool origin_status_is_refusal(u32 status)
-{
-    return status >= 400 && status < 500 && status != 408 && status != 409 && status != 425 &&
-           status != 429;
-}
 
 static struct allowed_address *address_of(struct origins *o, const struct origin_definition *d)
 {
@@ -66,13 +55,13 @@ static bool send_request(struct origin_connection *c, struct origin_call *call)
                                           .fields = {fields, field_count},
                                           .body = call->body,
                                           .deadline = call->deadline};
-    bool was_open = !http_client_is_closed(&c->http);
+    bool was_open = !http_client_is_closed(&c->pooled.http);
 
     if (is_patch || !strcmp(call->method, "PUT"))
         request.content_type = is_patch || call->definition->settings.type == HEAD_TYPE_STRING
                                    ? "application/octet-stream"
                                    : "application/json";
-    if (http_client_send(&c->http, &request)) return false;
+    if (http_client_send(&c->pooled.http, &request)) return false;
     c->is_reused = was_open;
     c->call = call;
     call->connection = c;
@@ -102,7 +91,7 @@ static bool is_absent_or(const struct http_head *head, const char *field, const 
 
 static void take_response(struct origin_connection *c, struct origin_call *call)
 {
-    const struct http_head *head = http_client_head(&c->http);
+    const struct http_head *head = http_client_head(&c->pooled.http);
     str version = http_fields_get(head->fields, VERSION_FIELD);
 
     if (head->status == 200 && !call->version.len &&
@@ -112,7 +101,7 @@ static void take_response(struct origin_connection *c, struct origin_call *call)
         return;
     }
     call->status = head->status;
-    buf_append_str(&call->response, buf_str(&c->http.body));
+    buf_append_str(&call->response, buf_str(&c->pooled.http.body));
     if (head->status == 412 && version.len < sizeof call->newer_version)
         mem_copy(call->newer_version, version.at, version.len);
     describe_response(call, buf_str(&call->response));
@@ -122,10 +111,10 @@ static void take_response(struct origin_connection *c, struct origin_call *call)
  * retries of one failing key would block all keys. */
 static void note_outcome(struct origin_connection *c, u32 status, enum http_fault fault)
 {
-    struct breaker *breaker = &c->address->breaker;
-    nanos now = now_of(c->origins);
+    struct breaker *breaker = &c->pooled.address->breaker;
+    nanos now = c->pooled.pool->config.self->now;
     bool is_whole = status && (!fault || fault == HTTP_FAULT_BODY_TOO_LARGE);
-    bool is_final = (status >= 200 && status < 300) || origin_status_is_refusal(status);
+    bool is_final = (status >= 200 && status < 300) || outbound_status_is_refusal(status);
     bool is_write = c->call && c->call->version.len;
 
     if (is_whole && is_write && !is_final && breaker_state(breaker, now) != BREAKER_HALF_OPEN)
@@ -136,15 +125,15 @@ static void note_outcome(struct origin_connection *c, u32 status, enum http_faul
 /* A server may close an idle connection at any moment, and each request here is idempotent. */
 static void on_done(struct http_client_conn *http, enum http_fault fault)
 {
-    struct origin_connection *c = CONTAINER_OF(http, struct origin_connection, http);
+    struct origin_connection *c = CONTAINER_OF(http, struct origin_connection, pooled.http);
     const struct http_head *head = http_client_head(http);
     struct origin_call *call = c->call;
-    nanos now = now_of(c->origins);
+    nanos now = c->pooled.pool->config.self->now;
 
     if (call && !head && c->is_reused && now < call->deadline && send_request(c, call)) return;
     note_outcome(c, head ? head->status : 0, fault);
     c->call = NULL;
-    c->idle_until = now + IDLE_LIFE;
+    outbound_release(&c->pooled);
     if (!call) return;
     if (fault || !head)
         (void)snprintf(call->error, sizeof call->error, "%s", http_fault_text(fault));
@@ -155,18 +144,24 @@ static void on_done(struct http_client_conn *http, enum http_fault fault)
     job_wake(call->job);
 }
 
-/* ---- The pool ---- */
+/* ---- Calls ---- */
 
-static struct origin_connection *add_connection(struct origins *o, struct allowed_address *address,
-                                                bool by_tls)
+void origin_calls_init(struct origins *o, u32 stream_kind)
+{
+    outbound_init(&o->http,
+                  &(struct outbound_config){.self = o->redis->self,
+                                            .protocol = OUTBOUND_HTTP,
+                                            .stream_kind = stream_kind,
+                                            .allowed = o->redis->config->origin_http,
+                                            .idle_life = IDLE_LIFE,
+                                            .conn_bytes = sizeof(struct origin_connection)});
+}
+
+static bool send_on_any(struct origins *o, struct allowed_address *address, bool by_tls,
+                        struct origin_call *call)
 {
     static const struct http_client_handler handler = {.on_done = on_done};
-    struct origin_connection *c = mem_zalloc(sizeof *c);
     const struct http_client_config config = {
-        .env = o->redis->env,
-        .kind = o->http.stream_kind,
-        .host = address->host,
-        .port = address->port,
         .by_tls = by_tls,
         .keep_alive = true,
         .handler = &handler,
@@ -174,26 +169,18 @@ static struct origin_connection *add_connection(struct origins *o, struct allowe
                    .body_bytes = size_min(BODY_BYTES_MAX, o->redis->config->value_bytes_max)},
         .input_bytes = BUFFER_BYTES,
     };
+    const struct outbound_key key = {(u64)(address - o->http.allowed.addresses), by_tls};
+    struct outbound_conn *c = NULL;
 
-    c->origins = o;
-    c->address = address;
-    c->by_tls = by_tls;
-    http_client_init(&c->http, &config);
-    list_push(&o->http.connections, &c->link);
-    return c;
-}
-
-static bool send_on_any(struct origins *o, struct allowed_address *address, bool by_tls,
-                        struct origin_call *call)
-{
-    LIST_EACH(at, &o->http.connections)
-    {
-        struct origin_connection *c = CONTAINER_OF(at, struct origin_connection, link);
-        if (c->address == address && c->by_tls == by_tls && !http_client_is_busy(&c->http) &&
-            send_request(c, call))
-            return true;
+    while ((c = outbound_next_idle(&o->http, key, c))) {
+        if (!send_request(CONTAINER_OF(c, struct origin_connection, pooled), call)) continue;
+        outbound_hold(c);
+        return true;
     }
-    return send_request(add_connection(o, address, by_tls), call);
+    c = outbound_add_http(&o->http, address, key, config);
+    if (send_request(CONTAINER_OF(c, struct origin_connection, pooled), call)) return true;
+    outbound_release(c);
+    return false;
 }
 
 static void start_call(struct origins *o, struct origin_call *call)
@@ -239,53 +226,4 @@ void origin_call_done(struct origin_call *call)
     if (call->connection) call->connection->call = NULL;
     buf_done(&call->response);
     buf_done(&call->url);
-}
-
-/* ---- The event loop ---- */
-
-void origin_calls_on_event(const struct env_event *event)
-{
-    http_client_on_event(event->stream->owner, event);
-}
-
-static void free_connection(struct origin_connection *c)
-{
-    list_remove(&c->link);
-    http_client_done(&c->http);
-    mem_free(c);
-}
-
-void origin_calls_flush(struct origins *o)
-{
-    LIST_EACH_SAFE(at, &o->http.connections)
-    {
-        struct origin_connection *c = CONTAINER_OF(at, struct origin_connection, link);
-        if (!http_client_is_busy(&c->http) && now_of(o) >= c->idle_until) {
-            c->idle_until = NANOS_NEVER;
-            http_client_close(&c->http);
-        }
-        http_client_flush(&c->http, now_of(o));
-        if (!http_client_is_busy(&c->http) && http_client_is_closed(&c->http)) free_connection(c);
-    }
-}
-
-nanos origin_calls_deadline(const struct origins *o)
-{
-    nanos deadline = NANOS_NEVER;
-
-    for (const struct list *at = o->http.connections.next; at != &o->http.connections;
-         at = at->next) {
-        const struct origin_connection *c = CONTAINER_OF(at, struct origin_connection, link);
-        deadline = u64_min(deadline, http_client_deadline(&c->http));
-        if (!http_client_is_busy(&c->http)) deadline = u64_min(deadline, c->idle_until);
-    }
-    return deadline;
-}
-
-void origin_calls_free(struct origins *o)
-{
-    LIST_EACH_SAFE(at, &o->http.connections)
-    {
-        free_connection(CONTAINER_OF(at, struct origin_connection, link));
-    }
 }

@@ -59,7 +59,7 @@ static bool put_outcome(struct origins *o, const struct origin_call *call, struc
         put_settle(call->key, call->version, "DONE", "", out);
     } else if (call->newer_version[0]) {
         put_settle(call->key, call->version, "NEWER", call->newer_version, out);
-    } else if (origin_status_is_refusal(call->status)) {
+    } else if (outbound_status_is_refusal(call->status)) {
         o->stats.write_refusals++;
         put_settle(call->key, call->version, "REFUSED", call->error, out);
         const struct origin_settings *s = &call->definition->settings;

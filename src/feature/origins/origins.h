@@ -5,12 +5,11 @@
 #include "feature/consumers/consumer.h"
 #include "feature/origins/definition.h"
 #include "model/kv/redis/origins.h"
-#include "server/http/allow_list.h"
+#include "server/outbound/pool.h"
 
 #define ORIGIN_POLL_MIN (NANOS_MS / 2)
 #define ORIGIN_POLL_MAX (20 * NANOS_MS)
 
-struct env_event;
 struct rcbuf;
 struct slot;
 
@@ -22,12 +21,8 @@ struct origin_stats {
 struct origins {
     struct redis_door *redis;
     struct origin_stats stats;
-    struct { /* calls.c */
-        u32 stream_kind;
-        struct allow_list allowed;
-        struct list connections;
-    } http;
-    struct { /* loads.c */
+    struct outbound_pool http; /* calls.c */
+    struct {                   /* loads.c */
         struct hash_table by_key;
         struct list queues;
         size_t background_bytes;
@@ -61,19 +56,14 @@ struct origin_call { /* the caller sets the method and the texts, and zeroes the
     nanos deadline;
 };
 
+void origin_calls_init(struct origins *o, u32 stream_kind);
 /* On a job's fiber: makes the calls at the same time, and waits for all. False: the job is
  * cancelled. origin_call_done in any case. */
 bool origin_calls_run(struct origins *o, struct job *job, const struct origin_definition *d,
                       struct origin_call *calls, u32 count);
 void origin_call_done(struct origin_call *call);
-bool origin_status_is_refusal(u32 status); /* the same request would get it again */
 bool origin_is_allowed(struct origins *o, const struct origin_definition *d);
 bool origin_is_failing(struct origins *o, const struct origin_definition *d); /* by its breaker */
-
-void origin_calls_on_event(const struct env_event *event);
-void origin_calls_flush(struct origins *o);
-nanos origin_calls_deadline(const struct origins *o);
-void origin_calls_free(struct origins *o);
 
 /* ---- loads.c ---- */
 

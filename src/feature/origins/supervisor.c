@@ -19,9 +19,7 @@ static void *supervisor_new(struct node *n, u32 kind)
 
     o->redis = node_door(n, &redis_door_ops);
     o->redis->origins = o;
-    o->http.stream_kind = kind;
-    allow_list_init(&o->http.allowed, o->redis->config->origin_http);
-    list_init(&o->http.connections);
+    origin_calls_init(o, kind);
     list_init(&o->loads.queues);
     o->loads.waiters_due = NANOS_NEVER;
     s->tasks = tasks_new(node_self(n), node_parts(n), &origin_task_type, o);
@@ -40,15 +38,14 @@ static void supervisor_free(void *door)
     struct supervisor *s = door;
 
     tasks_free(s->tasks);
-    origin_calls_free(&s->origins);
+    outbound_done(&s->origins.http);
     hash_table_done(&s->origins.loads.by_key);
     mem_free(s);
 }
 
 static void supervisor_on_event(void *door, const struct env_event *event)
 {
-    (void)door;
-    origin_calls_on_event(event);
+    outbound_on_event(&((struct supervisor *)door)->origins.http, event);
 }
 
 static bool supervisor_turn(void *door)
@@ -61,7 +58,7 @@ static void supervisor_flush(void *door)
 {
     struct supervisor *s = door;
 
-    origin_calls_flush(&s->origins);
+    outbound_flush(&s->origins.http);
     if (!redis_runs_tasks(s->origins.redis)) return;
     tasks_follow_map(s->tasks, s->origins.redis->map_epoch);
     for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) origin_task_poll(task);
@@ -71,7 +68,7 @@ static void supervisor_flush(void *door)
 static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
-    nanos at = u64_min(s->origins.loads.waiters_due, origin_calls_deadline(&s->origins));
+    nanos at = u64_min(s->origins.loads.waiters_due, outbound_deadline(&s->origins.http));
 
     return redis_runs_tasks(s->origins.redis) ? u64_min(at, tasks_deadline(s->tasks)) : at;
 }

@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "server/node/node.h"
 #include "feature/sagas/ask.h"
-#include "server/http/client.h"
 #include "wire/http/retry_after.h"
 
 #include <stdio.h>
@@ -15,7 +14,6 @@ enum { ANSWER_MAX = 64 * KIB, WHY_MAX = 200, LIMIT_MS_MAX = 3600 * 1000 };
 #define RETRY_AFTER_MAX (3600 * NANOS_SEC)
 
 struct call {
-    struct http_client_conn http; /* zero: no request was made */
     struct saga_ask tell;
     struct list link;
     struct calls *calls;
@@ -30,6 +28,11 @@ struct call {
     nanos tell_at;     /* 0: it is being told, or there is nothing to tell */
 };
 
+struct connection { /* for one call */
+    struct outbound_conn pooled;
+    struct call *call;
+};
+
 /* ---- the end ---- */
 
 static void forget(struct call *x)
@@ -38,7 +41,6 @@ static void forget(struct call *x)
     x->calls->count--;
     buf_done(&x->key);
     buf_done(&x->said);
-    http_client_done(&x->http);
     mem_free(x);
 }
 
@@ -81,19 +83,12 @@ static void end(struct call *x, const char *function, str said)
 
 /* ---- answers ---- */
 
-/* Of the others nobody knows whether something was done: it is tried again under the same key. */
-static bool is_refusal(u32 status)
-{
-    return status >= 400 && status < 500 && status != 408 && status != 409 && status != 425 &&
-           status != 429;
-}
-
 /* Said by who did it, perhaps, but not to its end: the next attempt hears the same again. */
-static void take_failure(struct call *x, enum http_fault fault)
+static void take_failure(struct call *x, const struct http_client_conn *http, enum http_fault fault)
 {
-    const struct http_head *head = http_client_head(&x->http);
-    str body = x->http.body.len ? buf_str(&x->http.body) : STR("");
-    bool connected = x->http.was_connected;
+    const struct http_head *head = http_client_head(http);
+    str body = http->body.len ? buf_str(&http->body) : STR("");
+    bool connected = http->was_connected;
     char why[WHY_MAX];
 
     if (!head)
@@ -105,7 +100,7 @@ static void take_failure(struct call *x, enum http_fault fault)
         snprintf(why, sizeof why, "status %u%s: %.*s", head->status, fault ? ", cut off" : "",
                  (int)size_min(body.len, 120), (const char *)body.at);
     if (head) {
-        x->is_final = is_refusal(head->status);
+        x->is_final = outbound_status_is_refusal(head->status);
         x->retry_after = http_retry_after(head->fields, env_wall_us(x->calls->self->env),
                                           RETRY_AFTER_MAX);
     }
@@ -114,23 +109,20 @@ static void take_failure(struct call *x, enum http_fault fault)
 
 static void on_response(struct http_client_conn *http, enum http_fault fault)
 {
-    struct call *x = CONTAINER_OF(http, struct call, http);
+    struct connection *c = CONTAINER_OF(http, struct connection, pooled.http);
+    struct call *x = c->call;
     const struct http_head *head = http_client_head(http);
     u32 status = head ? head->status : 0;
     bool was_done = status >= 200 && status < 300, success = was_done && !fault;
 
-    breaker_note(&x->place->breaker, was_done || is_refusal(status), x->calls->self->now);
+    breaker_note(&x->place->breaker, was_done || outbound_status_is_refusal(status),
+                 x->calls->self->now);
     *(success ? &x->place->succeeded : &x->place->failed) += 1;
     if (success)
         end(x, "saga_done", buf_str(&http->body));
     else
-        take_failure(x, fault);
-}
-
-void calls_on_event(struct calls *c, const struct env_event *ev)
-{
-    (void)c;
-    http_client_on_event(ev->stream->owner, ev);
+        take_failure(x, http, fault);
+    outbound_release(&c->pooled);
 }
 
 /* ---- the beginning ---- */
@@ -141,10 +133,6 @@ static void dial(struct call *x, const struct saga_call *call, str path, bool by
     const struct self *self = x->calls->self;
     const struct http_field key = {STR("Idempotency-Key"), call->key};
     const struct http_client_config config = {
-        .env = self->env,
-        .kind = x->calls->kind,
-        .host = x->place->host,
-        .port = x->place->port,
         .by_tls = by_tls,
         .handler = &handler,
         .limits = {.head_bytes = ANSWER_MAX, .body_bytes = ANSWER_MAX},
@@ -159,8 +147,10 @@ static void dial(struct call *x, const struct saga_call *call, str path, bool by
         .deadline = self->now + u64_min(call->limit_ms, LIMIT_MS_MAX) * NANOS_MS,
     };
 
-    http_client_init(&x->http, &config);
-    err e = http_client_send(&x->http, &request);
+    struct outbound_conn *c = outbound_add_http(&x->calls->http, x->place, (struct outbound_key){0},
+                                                config);
+    CONTAINER_OF(c, struct connection, pooled)->call = x;
+    err e = http_client_send(&c->http, &request);
     assert(!e); /* the URL and the key have passed http_is_one_word */
 }
 
@@ -178,7 +168,7 @@ void calls_begin(struct calls *c, const struct saga_call *call)
     c->count++;
     /* Clients can write the rows that these come from. */
     if (http_is_one_word(call->key))
-        x->place = allow_list_find(&c->allowed, call->url, &path, &by_tls);
+        x->place = allow_list_find(&c->http.allowed, call->url, &path, &by_tls);
     if (!x->place) { /* another node may lead by the next attempt, and be allowed to */
         end(x, "saga_failed", STR("this node may not call that address: --saga-http HOST:PORT"));
     } else if (!breaker_lets(&x->place->breaker, c->self->now)) {
@@ -196,22 +186,21 @@ void calls_turn(struct calls *c)
 {
     nanos now = c->self->now;
 
+    outbound_flush(&c->http);
     LIST_EACH_SAFE(l, &c->all)
     {
         struct call *x = CONTAINER_OF(l, struct call, link);
-        http_client_flush(&x->http, now);
         if (x->tell_at && now >= x->tell_at) tell(x);
     }
 }
 
 nanos calls_deadline(const struct calls *c)
 {
-    nanos at = NANOS_NEVER;
+    nanos at = outbound_deadline(&c->http);
 
     for (const struct list *l = c->all.next; l != &c->all; l = l->next) {
         const struct call *x = CONTAINER_OF(l, struct call, link);
         if (x->tell_at) at = u64_min(at, x->tell_at);
-        at = u64_min(at, http_client_deadline(&x->http));
     }
     return at;
 }
@@ -220,13 +209,18 @@ void calls_init(struct calls *c, struct node *node, u32 kind)
 {
     const struct self *self = node_self(node);
 
-    *c = (struct calls){.node = node, .self = self, .kind = kind};
+    *c = (struct calls){.node = node, .self = self};
     list_init(&c->all);
-    allow_list_init(&c->allowed, self->config.saga_http);
+    outbound_init(&c->http, &(struct outbound_config){.self = self,
+                                                      .protocol = OUTBOUND_HTTP,
+                                                      .stream_kind = kind,
+                                                      .allowed = self->config.saga_http,
+                                                      .conn_bytes = sizeof(struct connection)});
 }
 
 void calls_done(struct calls *c)
 {
+    outbound_done(&c->http);
     LIST_EACH_SAFE(l, &c->all)
     {
         struct call *x = CONTAINER_OF(l, struct call, link);
@@ -237,7 +231,7 @@ void calls_done(struct calls *c)
 
 void calls_metrics(const struct calls *c, struct buf *out)
 {
-    u32 open = allow_list_open_breakers(&c->allowed, c->self->now);
+    u32 open = allow_list_open_breakers(&c->http.allowed, c->self->now);
 
     buf_printf(out,
                "# HELP quorate_saga_breakers_open Addresses whose circuit breaker is open, so that "
@@ -245,11 +239,11 @@ void calls_metrics(const struct calls *c, struct buf *out)
                "# TYPE quorate_saga_breakers_open gauge\n"
                "quorate_saga_breakers_open %u\n",
                open);
-    if (!c->allowed.count) return;
+    if (!c->http.allowed.count) return;
     buf_append_text(out, "# HELP quorate_saga_calls_total HTTP calls of sagas, by result.\n"
                          "# TYPE quorate_saga_calls_total counter\n");
-    for (u32 i = 0; i < c->allowed.count; i++) {
-        const struct allowed_address *p = &c->allowed.addresses[i];
+    for (u32 i = 0; i < c->http.allowed.count; i++) {
+        const struct allowed_address *p = &c->http.allowed.addresses[i];
         buf_printf(out,
                    "quorate_saga_calls_total{to=\"%s:%u\",result=\"success\"} %llu\n"
                    "quorate_saga_calls_total{to=\"%s:%u\",result=\"failure\"} %llu\n"

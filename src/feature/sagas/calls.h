@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "runtime/env/env.h"
-#include "server/http/allow_list.h"
+#include "server/outbound/pool.h"
 
 #define CALLS_MAX 64 /* under way */
 
@@ -15,10 +15,9 @@ struct self;
 struct calls {
     struct node *node;
     const struct self *self;
-    u32 kind;
     struct list all;
     u32 count;
-    struct allow_list allowed;
+    struct outbound_pool http;
 };
 
 struct saga_call { /* as saga_turn tells it; borrowed */
@@ -30,7 +29,6 @@ struct saga_call { /* as saga_turn tells it; borrowed */
 void calls_init(struct calls *c, struct node *node, u32 kind);
 void calls_done(struct calls *c);
 void calls_begin(struct calls *c, const struct saga_call *call);
-void calls_on_event(struct calls *c, const struct env_event *ev);
 void calls_turn(struct calls *c); /* ends those whose time is over */
 nanos calls_deadline(const struct calls *c);
 void calls_metrics(const struct calls *c, struct buf *out);

@@ -200,7 +200,7 @@ static nanos conductor_deadline(const void *door)
 static void conductor_on_event(void *door, const struct env_event *ev)
 {
     struct conductor *c = door;
-    calls_on_event(&c->calls, ev);
+    outbound_on_event(&c->calls.http, ev);
 }
 
 static void put_metrics(const void *door, struct buf *out)

@@ -9,9 +9,9 @@
 #pragma once
 
 #include "model/core/definitions.h"
-#include "server/http/allow_list.h"
 #include "server/object_cache/formats.h"
 #include "server/objects/bucket.h"
+#include "server/outbound/pool.h"
 
 #define CACHE_ADDRESSES_MAX 8
 #define CACHE_ERROR_BYTES   360
@@ -42,9 +42,8 @@ struct object_caches_config {
 
 struct object_caches {
     struct object_caches_config config;
-    struct allow_list allowed;
-    struct list caches, tasks, connections;
-    u32 connection_count;
+    struct outbound_pool connections; /* to sources; the owner of the caches drives the pool */
+    struct list caches, tasks;
     struct object_cache_stats {
         u64 hits, offline_hits, misses, fills, cancelled_fills, passed;
         u64 invalidations, resets, evictions;
@@ -54,11 +53,6 @@ struct object_caches {
 void object_caches_init(struct object_caches *set, const struct object_caches_config *config);
 void object_caches_done(struct object_caches *set); /* when no cache is open any more */
 void object_caches_put_metrics(const struct object_caches *set, struct buf *out);
-
-/* connection.c: the connections to sources. */
-void object_caches_on_event(const struct env_event *event);
-void object_caches_flush(struct object_caches *set);
-nanos object_caches_deadline(const struct object_caches *set);
 
 /* ---- This node's state of one cache ---- */
 

@@ -7,10 +7,9 @@
 void object_caches_init(struct object_caches *set, const struct object_caches_config *config)
 {
     *set = (struct object_caches){.config = *config};
-    allow_list_init(&set->allowed, config->self->config.link_to);
     list_init(&set->caches);
     list_init(&set->tasks);
-    list_init(&set->connections);
+    connections_init(set);
     objects_set_caches(config->objects, set);
 }
 
@@ -23,7 +22,7 @@ void object_caches_done(struct object_caches *set)
     }
     for (struct list *at; (at = list_first(&set->tasks));)
         coroutine_cancel(CONTAINER_OF(at, struct cache_task, in_set)->co);
-    connections_free(set);
+    outbound_done(&set->connections);
     objects_set_caches(set->config.objects, NULL);
 }
 
@@ -93,5 +92,5 @@ void object_caches_put_metrics(const struct object_caches *set, struct buf *out)
                  "The size of the caches of objects, as this node last measured and filled them.",
                  bytes);
     metric_gauge(out, "link_object_connections", "Connections to the S3 ports of other clusters.",
-                 set->connection_count);
+                 set->connections.count);
 }

@@ -8,7 +8,7 @@
 
 static struct remote_connection *connection_of(struct http_client_conn *client)
 {
-    return CONTAINER_OF(client, struct remote_connection, client);
+    return CONTAINER_OF(client, struct remote_connection, pooled.http);
 }
 
 static void note_progress(struct http_client_conn *client)
@@ -29,8 +29,8 @@ static void on_body(struct http_client_conn *client, str piece)
 {
     struct remote_connection *c = connection_of(client);
 
-    buf_append_str(&c->input, piece);
-    if (c->input.len >= BUFFER_BYTES) http_client_pause(client);
+    buf_append_str(&c->pooled.input, piece);
+    if (c->pooled.input.len >= BUFFER_BYTES) http_client_pause(client);
     note_progress(client);
 }
 
@@ -42,15 +42,30 @@ static void on_done(struct http_client_conn *client, enum http_fault fault)
 
 /* ---- The pool ---- */
 
+void connections_init(struct object_caches *set)
+{
+    outbound_init(&set->connections,
+                  &(struct outbound_config){.self = set->config.self,
+                                            .protocol = OUTBOUND_HTTP,
+                                            .stream_kind = set->config.stream_kind,
+                                            .allowed = set->config.self->config.link_to,
+                                            .idle_life = IDLE_LIFE,
+                                            .conn_bytes = sizeof(struct remote_connection)});
+}
+
+static struct remote_connection *give_to(struct coroutine *co, struct outbound_conn *pooled)
+{
+    struct remote_connection *c = connection_of(&pooled->http);
+
+    c->co = co;
+    return c;
+}
+
 struct remote_connection *connection_new(struct object_caches *set, const struct cache_link *link,
                                          struct allowed_address *address, struct coroutine *co)
 {
     static const struct http_client_handler handler = {note_progress, on_head, on_body, on_done};
     const struct http_client_config config = {
-        .env = set->config.self->env,
-        .kind = set->config.stream_kind,
-        .host = address->host,
-        .port = address->port,
         .by_tls = link->by_tls,
         .by_link_ca = true,
         .keep_alive = true,
@@ -58,92 +73,23 @@ struct remote_connection *connection_new(struct object_caches *set, const struct
         .limits = {.head_bytes = RESPONSE_HEAD_BYTES, .body_bytes = UINT64_MAX},
         .input_bytes = BUFFER_BYTES,
         .output_bytes = BUFFER_BYTES};
-    struct remote_connection *c = mem_zalloc(sizeof *c);
 
-    http_client_init(&c->client, &config);
-    c->address = address;
-    c->token = link->token;
-    c->co = co;
-    c->is_reusable = true;
-    list_push(&set->connections, &c->in_set);
-    set->connection_count++;
-    return c;
-}
-
-static bool is_open(const struct remote_connection *c)
-{
-    return c->client.state == HTTP_CLIENT_OPEN;
+    return give_to(co, outbound_add_http(&set->connections, address,
+                                         (struct outbound_key){.id = link->token}, config));
 }
 
 struct remote_connection *connection_take_idle(struct object_caches *set, u64 token,
                                                struct coroutine *co)
 {
-    LIST_EACH(at, &set->connections)
-    {
-        struct remote_connection *c = CONTAINER_OF(at, struct remote_connection, in_set);
-        if (c->co || !c->is_reusable || c->token != token || c->address->breaker.failures ||
-            !is_open(c))
-            continue;
-        c->co = co;
-        return c;
-    }
-    return NULL;
+    struct outbound_conn *idle = outbound_take_idle(&set->connections,
+                                                    (struct outbound_key){.id = token});
+
+    return idle ? give_to(co, idle) : NULL;
 }
 
 void connection_release(struct remote_connection *c)
 {
     if (!c) return;
-    c->is_reusable &= !http_client_is_busy(&c->client);
-    c->idle_until = c->is_reusable ? coroutine_now(c->co) + IDLE_LIFE : 0;
     c->co = NULL;
-    buf_done(&c->input);
-}
-
-static void free_connection(struct object_caches *set, struct remote_connection *c)
-{
-    set->connection_count--;
-    list_remove(&c->in_set);
-    http_client_done(&c->client);
-    buf_done(&c->input);
-    mem_free(c);
-}
-
-void connections_free(struct object_caches *set)
-{
-    LIST_EACH_SAFE(at, &set->connections)
-    {
-        free_connection(set, CONTAINER_OF(at, struct remote_connection, in_set));
-    }
-}
-
-/* ---- The event loop ---- */
-
-void object_caches_on_event(const struct env_event *event)
-{
-    http_client_on_event(event->stream->owner, event);
-}
-
-void object_caches_flush(struct object_caches *set)
-{
-    nanos now = set->config.self->now;
-
-    LIST_EACH_SAFE(at, &set->connections)
-    {
-        struct remote_connection *c = CONTAINER_OF(at, struct remote_connection, in_set);
-        if (!c->co && now >= c->idle_until) http_client_close(&c->client);
-        http_client_flush(&c->client, now);
-        if (!c->co && http_client_is_closed(&c->client)) free_connection(set, c);
-    }
-}
-
-nanos object_caches_deadline(const struct object_caches *set)
-{
-    nanos deadline = NANOS_NEVER;
-
-    for (const struct list *at = set->connections.next; at != &set->connections; at = at->next) {
-        const struct remote_connection *c = CONTAINER_OF(at, struct remote_connection, in_set);
-        deadline = u64_min(deadline, http_client_deadline(&c->client));
-        if (!c->co && is_open(c)) deadline = u64_min(deadline, c->idle_until);
-    }
-    return deadline;
+    outbound_release(&c->pooled);
 }

@@ -50,11 +50,12 @@ static enum s3_error fail_connection(struct remote_call *call, enum http_fault f
 {
     struct remote_connection *c = call->connection;
 
-    c->is_reusable = false;
-    if (!coroutine_is_cancelled(call->co)) http_client_close(&c->client);
-    breaker_note(&c->address->breaker, false, coroutine_now(call->co));
+    c->pooled.is_reusable = false;
+    if (!coroutine_is_cancelled(call->co)) http_client_close(&c->pooled.http);
+    breaker_note(&c->pooled.address->breaker, false, coroutine_now(call->co));
     return fail(call, call->is_write && call->was_sent ? S3_UNKNOWN_OUTCOME : S3_SOURCE_UNAVAILABLE,
-                "%s:%u: %s", c->address->host, c->address->port, http_fault_text(fault));
+                "%s:%u: %s", c->pooled.address->host, c->pooled.address->port,
+                http_fault_text(fault));
 }
 
 enum s3_error remote_fail_malformed(struct remote_call *call)
@@ -96,7 +97,7 @@ static enum s3_error read_refusal(struct remote_call *call)
         code = s3_xml_text(root, "Code");
         message = s3_xml_text(root, "Message");
     }
-    call->connection->is_reusable &= call->status != 503;
+    call->connection->pooled.is_reusable &= call->status != 503;
     error = fail(call, error_of(call->status, code, message),
                  "the other cluster answers: %u %.*s: %.*s", call->status, STR_ARG(code),
                  STR_ARG(message));
@@ -108,17 +109,20 @@ static enum s3_error read_refusal(struct remote_call *call)
 
 /* ---- Waiting ---- */
 
-static bool is_connected(const struct remote_connection *c) { return c->client.was_connected; }
-static bool has_head(const struct remote_connection *c) { return http_client_head(&c->client); }
+static bool is_connected(const struct remote_connection *c) { return c->pooled.http.was_connected; }
+static bool has_head(const struct remote_connection *c)
+{
+    return http_client_head(&c->pooled.http);
+}
 
 static bool is_writable(const struct remote_connection *c)
 {
-    return http_client_is_writable(&c->client) || has_head(c);
+    return http_client_is_writable(&c->pooled.http) || has_head(c);
 }
 
 static bool has_input(const struct remote_connection *c)
 {
-    return c->input.len || (!http_client_is_busy(&c->client) && !c->fault);
+    return c->pooled.input.len || (!http_client_is_busy(&c->pooled.http) && !c->fault);
 }
 
 /* The time runs only while the call waits, so a slow client of the cache causes no timeout. */
@@ -129,7 +133,7 @@ static enum s3_error await(struct remote_call *call, nanos timeout,
 
     c->progress_at = coroutine_now(call->co);
     while (!claim(c)) {
-        if (!http_client_is_busy(&c->client)) return fail_connection(call, c->fault);
+        if (!http_client_is_busy(&c->pooled.http)) return fail_connection(call, c->fault);
         nanos most = is_connected(c) ? timeout : u64_min(call->link->timeout, CONNECT_TIMEOUT);
         if (!coroutine_wait(call->co, c->progress_at + most))
             return fail_connection(call, HTTP_FAULT_TIMEOUT);
@@ -148,8 +152,8 @@ static enum s3_error await_response(struct remote_call *call)
     enum s3_error error = await(call, timeout_of(call), has_head);
 
     if (error) return error;
-    const struct http_head *head = http_client_head(&c->client);
-    breaker_note(&c->address->breaker, true, coroutine_now(call->co));
+    const struct http_head *head = http_client_head(&c->pooled.http);
+    breaker_note(&c->pooled.address->breaker, true, coroutine_now(call->co));
     call->status = head->status;
     call->fields = head->fields;
     bool has_length = head->framing == HTTP_FRAMING_LENGTH || head->framing == HTTP_FRAMING_NONE;
@@ -237,7 +241,7 @@ static void put_field(struct buf *lines, str name, str value)
 static bool put_fields(const struct remote_call *call, const struct remote_request *request,
                        bool is_streamed, struct buf *lines)
 {
-    const struct allowed_address *address = call->connection->address;
+    const struct allowed_address *address = call->connection->pooled.address;
     time_t now = (time_t)(env_wall_us(call->set->config.self->env) / 1000000);
     struct tm parts;
     char date[20];
@@ -300,7 +304,7 @@ static enum s3_error send_head(struct remote_call *call, const struct remote_req
             .is_streamed = is_streamed,
             .length = HTTP_LENGTH_UNKNOWN,
             .deadline = NANOS_NEVER};
-        is_valid = !http_client_send(&c->client, &sent);
+        is_valid = !http_client_send(&c->pooled.http, &sent);
     }
     buf_done(&target);
     buf_done(&lines);
@@ -318,7 +322,7 @@ static enum s3_error try_connection(struct remote_call *call, const struct remot
     if (!error) error = await(call, timeout_of(call), is_connected);
     if (error) return error;
     call->was_sent = !is_streamed;
-    if (is_streamed) breaker_note(&c->address->breaker, true, coroutine_now(call->co));
+    if (is_streamed) breaker_note(&c->pooled.address->breaker, true, coroutine_now(call->co));
     return is_streamed ? S3_OK : await_response(call);
 }
 
@@ -328,25 +332,18 @@ static bool tries_next(const struct remote_call *call, enum s3_error error)
     return s3_errors[error].status == 503 && !coroutine_is_cancelled(call->co);
 }
 
-/* In a random rotation, with those first whose latest request has not failed. */
 static enum s3_error order_addresses(struct remote_call *call,
                                      struct allowed_address *out[CACHE_ADDRESSES_MAX])
 {
-    const struct object_caches_config *config = &call->set->config;
-    u32 good = 0, bad = call->link->address_count;
-    u64 start = env_random(config->self->env) % call->link->address_count;
+    u32 count = call->link->address_count;
+    str names[CACHE_ADDRESSES_MAX] = {0};
 
-    for (u32 i = 0; i < call->link->address_count; i++) {
-        const char *text = call->link->addresses[(start + i) % call->link->address_count];
-        struct allowed_address *a = allow_list_find_address(&call->set->allowed, str_of(text));
-        if (!a)
-            return fail(call, S3_SOURCE_UNAVAILABLE,
-                        "%s is not on the allow-list of node %u, which is set by --link-to "
-                        "HOST:PORT,...",
-                        text, config->self->identity.node);
-        out[a->breaker.failures ? --bad : good++] = a;
-    }
-    return S3_OK;
+    for (u32 i = 0; i < count; i++) names[i] = str_of(call->link->addresses[i]);
+    const str *unlisted = outbound_order_addresses(&call->set->connections, names, count, out);
+    if (!unlisted) return S3_OK;
+    return fail(call, S3_SOURCE_UNAVAILABLE,
+                "%.*s is not on the allow-list of node %u, which is set by --link-to HOST:PORT,...",
+                STR_ARG(*unlisted), call->set->config.self->identity.node);
 }
 
 static enum s3_error try_addresses(struct remote_call *call, const struct remote_request *request,
@@ -358,7 +355,7 @@ static enum s3_error try_addresses(struct remote_call *call, const struct remote
     if (error) return error;
     error = fail(call, S3_SOURCE_UNAVAILABLE, "the latest requests to the source have failed");
     for (u32 i = 0; i < call->link->address_count && tries_next(call, error); i++) {
-        if (!request->is_upkeep && call->set->connection_count >= CONNECTIONS_MAX)
+        if (!request->is_upkeep && call->set->connections.count >= CONNECTIONS_MAX)
             return fail(call, S3_SLOW_DOWN, "the node has too many connections to sources");
         if (!request->is_upkeep && !breaker_lets(&addresses[i]->breaker, coroutine_now(call->co)))
             continue;
@@ -415,7 +412,7 @@ enum s3_error remote_write(struct remote_call *call, str piece)
         error = await_response(call);
         return error ? error : remote_fail_malformed(call);
     }
-    http_client_write(&call->connection->client, piece);
+    http_client_write(&call->connection->pooled.http, piece);
     return S3_OK;
 }
 
@@ -425,7 +422,7 @@ enum s3_error remote_finish(struct remote_call *call, str last_piece)
 
     if (error) return error;
     call->was_sent = true;
-    http_client_end(&call->connection->client);
+    http_client_end(&call->connection->pooled.http);
     return await_response(call);
 }
 
@@ -435,10 +432,10 @@ enum s3_error remote_read(struct remote_call *call, struct buf *out)
     enum s3_error error = await(call, timeout_of(call), has_input);
 
     if (error) return error;
-    buf_append_str(out, buf_str(&c->input));
-    buf_clear(&c->input);
-    call->has_ended = !http_client_is_busy(&c->client) && !c->fault;
-    if (http_client_is_busy(&c->client)) http_client_resume(&c->client);
+    buf_append_str(out, buf_str(&c->pooled.input));
+    buf_clear(&c->pooled.input);
+    call->has_ended = !http_client_is_busy(&c->pooled.http) && !c->fault;
+    if (http_client_is_busy(&c->pooled.http)) http_client_resume(&c->pooled.http);
     return S3_OK;
 }
 
