@@ -12,25 +12,6 @@
 
 /* ---- Errors ---- */
 
-static bool error_is_among(const struct job *job, const char *const *beginnings, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (job_error_is(job, beginnings[i])) return true;
-    return false;
-}
-
-/* The same request may succeed later. */
-bool error_is_transient(const struct job *job)
-{
-    static const char *const names[] = {
-        "ABORTED ",    "BUSY ",     "CLOCKUNSAFE ",
-        "DISKFULL ",   "NOQUORUM ", "NOTREADY ",
-        "OVERLOADED ", "STALE ",    "TRYAGAIN ",
-        "UNKNOWN ",    "ORIGIN ",   "EXECABORT Transaction discarded because of: NOPERM the rules"};
-
-    return error_is_among(job, names, ARRAY_LEN(names));
-}
-
 /* An operator can remove the cause, so on-error=skip does not apply. */
 static bool error_is_of_setup(const struct job *job)
 {
@@ -44,7 +25,7 @@ static bool error_is_of_setup(const struct job *job)
                                         "ERR The user executing the script",
                                         "ERR the keyspace of this connection was dropped"};
 
-    return error_is_among(job, names, ARRAY_LEN(names));
+    return job_error_is_among(job, names, ARRAY_LEN(names));
 }
 
 /* ---- Batches ---- */
@@ -188,7 +169,7 @@ bool runner_apply(struct runner *r)
         r->suspects -= (u32)u64_min(count ? count : r->suspects, r->suspects);
         return true;
     }
-    if (!count || error_is_transient(&r->job)) return false;
+    if (!count || job_error_is_transient(&r->job)) return false;
     if (count == 1) return handle_failing_record(r);
     /* Where failures are frequent, a smaller batch takes fewer attempts for each. */
     r->fetch_count = (u32)u64_min(r->fetch_count, count + 1) / 2 + 1;

@@ -1,6 +1,7 @@
 /* The Q.CONSUMER commands that change the catalogue. */
-#include "feature/consumers/request.h"
+#include "feature/catalogue/request.h"
 
+#include "feature/catalogue/propose.h"
 #include "feature/consumers/cycles.h"
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
@@ -12,72 +13,14 @@
 
 /* ---- Requests ---- */
 
-static void run_request(struct job *job)
+static void start_with_text(struct call *call, bool (*serve)(struct catalogue_request *r), str text)
 {
-    struct consumer_request *r = CONTAINER_OF(job, struct consumer_request, job);
-
-    if (!(job_map(job) ? r->serve(r)
-                       : job_fail(job, "NOQUORUM this node has no cluster map yet"))) {
-        buf_clear(&r->reply);
-        resp_error(&r->w, job->error);
-    }
-    if (!r->reply.len) resp_simple(&r->w, "OK");
-}
-
-static void answer_request(struct job *job)
-{
-    struct consumer_request *r = CONTAINER_OF(job, struct consumer_request, job);
-
-    redis_client_answer(job->door, r->client, buf_str(&r->reply));
-    str_free(&r->name);
-    str_free(&r->user);
-    buf_done(&r->text);
-    buf_done(&r->reply);
-    mem_free(r);
-}
-
-struct consumer_request *consumer_request_start(struct call *call,
-                                                bool (*serve)(struct consumer_request *r))
-{
-    const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
-
-    if (k->merges_writes || k->single_key || k->is_mvcc) {
-        resp_error(&call->w, "ERR consumers need a linearizable Redis keyspace with leader=yes");
-        return NULL;
-    }
-    return consumer_request_begin(call, serve);
-}
-
-struct consumer_request *consumer_request_begin(struct call *call,
-                                                bool (*serve)(struct consumer_request *r))
-{
-    struct client *c = call->client;
-    const struct keyspace_routes *k = c->keyspace;
-    struct consumer_request *r = mem_zalloc(sizeof *r);
-
-    r->job = (struct job){
-        .run = run_request, .ended = answer_request, .name = "consumer-command", .home = k->id};
-    r->serve = serve;
-    r->client = c->id;
-    r->keyspace = k->id;
-    r->name = str_copy(call->argc > 2 ? call->argv[2] : STR(""));
-    r->user = str_copy(principal_name(redis_principal(c)));
-    r->w = (struct resp_writer){&r->reply, c->settings.proto};
-    call->later = true;
-    redis_slot_decide(redis_slot_push(c, call->request_bytes));
-    job_start(call->door, &r->job);
-    return r;
-}
-
-static void start_with_text(struct call *call, bool (*serve)(struct consumer_request *r), str text)
-{
-    struct consumer_request *r = consumer_request_start(call, serve);
-
-    if (r) buf_append_str(&r->text, text);
+    if (catalogue_check_keyspace(call, "consumers need"))
+        buf_append_str(&catalogue_request_start(call, serve)->text, text);
 }
 
 /* consumer_done in any case. */
-static bool find_consumer(struct consumer_request *r, struct consumer *out)
+static bool find_consumer(struct catalogue_request *r, struct consumer *out)
 {
     const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
 
@@ -86,14 +29,13 @@ static bool find_consumer(struct consumer_request *r, struct consumer *out)
     return consumer_init(out, d) || job_fail(&r->job, "ERR the consumer's definition is invalid");
 }
 
-static struct core_command define(const struct consumer *c)
+static struct catalogue_change define(const struct consumer *c)
 {
-    return (struct core_command){.op = CORE_DEFINE,
-                                 .keyspace = c->keyspace,
-                                 .kind = c->kind,
-                                 .name = c->name,
-                                 .owner = c->owner,
-                                 .epoch = c->epoch};
+    return (struct catalogue_change){.keyspace = c->keyspace,
+                                     .kind = c->kind,
+                                     .name = c->name,
+                                     .owner = c->owner,
+                                     .epoch = c->epoch};
 }
 
 /* An owner who cannot read a change would fill the backlog, and so block the source's writers. A dead
@@ -134,11 +76,11 @@ static void remove_restored_subscription(struct job *job, const struct consumer 
  * remove the subscription. */
 static bool remove_consumer(struct job *job, const struct consumer *c)
 {
-    struct core_command undefine = define(c);
+    struct catalogue_change undefine = define(c);
     struct commands list = {0};
 
-    undefine.flags = CORE_UNDEFINE;
-    if (!job_propose(job, &undefine)) return false;
+    undefine.removes = true;
+    if (!catalogue_propose(job, &undefine)) return false;
     if (!c->owner.len || consumer_is_inherited(c)) remove_restored_subscription(job, c);
     COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->token), STR("0"), STR(""));
     if (!job_send(job, c->keyspace, &list))
@@ -151,7 +93,7 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
     return true;
 }
 
-static bool serve_drop(struct consumer_request *r)
+static bool serve_drop(struct catalogue_request *r)
 {
     struct consumer c;
     bool ok = (find_consumer(r, &c) || c.kind) && remove_consumer(&r->job, &c);
@@ -160,7 +102,7 @@ static bool serve_drop(struct consumer_request *r)
     return ok;
 }
 
-void door_q_consumer_drop(struct call *call) { (void)consumer_request_start(call, serve_drop); }
+void door_q_consumer_drop(struct call *call) { start_with_text(call, serve_drop, STR("")); }
 
 /* ---- CREATE name type option... ---- */
 
@@ -204,7 +146,7 @@ static bool has_reader_needing_changes(const struct core *map, u32 keyspace)
     return false;
 }
 
-static bool check_names(struct consumer_request *r, const struct consumer_definition *d)
+static bool check_names(struct catalogue_request *r, const struct consumer_definition *d)
 {
     struct job *job = &r->job;
     u32 source;
@@ -237,7 +179,7 @@ const char *consumer_conflict(const struct core *map, u32 keyspace, str name,
     return NULL;
 }
 
-static bool check_target(struct consumer_request *r, const struct consumer_definition *d)
+static bool check_target(struct catalogue_request *r, const struct consumer_definition *d)
 {
     const struct core *map = job_map(&r->job);
 
@@ -258,7 +200,7 @@ static bool await_start(struct job *job, struct consumer *c)
         if (!consumer_read_cursor(job, c)) continue;
         if (c->cursor.source) return true;
         (void)job_fail(job, "%s", c->cursor.error);
-        if (!c->cursor.error[0] || error_is_transient(job)) continue;
+        if (!c->cursor.error[0] || job_error_is_transient(job)) continue;
         memcpy(error, job->error, sizeof error);
         return remove_consumer(job, c) && job_fail(job, "%s", error);
     }
@@ -267,7 +209,7 @@ static bool await_start(struct job *job, struct consumer *c)
 }
 
 /* A client sends the same CREATE again after an unknown outcome. */
-static bool is_repeated(struct consumer_request *r, const struct consumer_definition *wanted)
+static bool is_repeated(struct catalogue_request *r, const struct consumer_definition *wanted)
 {
     const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
     struct consumer_definition old;
@@ -277,7 +219,7 @@ static bool is_repeated(struct consumer_request *r, const struct consumer_defini
            str_equal(old.options, wanted->options) && str_equal(core_str(&d->owner), r->user);
 }
 
-static bool serve_create(struct consumer_request *r)
+static bool serve_create(struct catalogue_request *r)
 {
     struct consumer_definition d;
     struct problem problem;
@@ -288,14 +230,13 @@ static bool serve_create(struct consumer_request *r)
                         CONSUMER_NAME_BYTES_MAX);
     if (!consumer_parse(buf_str(&r->text), &d, &problem))
         return job_fail(&r->job, "ERR %s", problem.text);
-    struct core_command create = {.op = CORE_DEFINE,
-                                  .keyspace = r->keyspace,
-                                  .kind = d.type == CONSUMER_VIEW ? CORE_VIEW : CORE_CONSUMER,
-                                  .name = r->name,
-                                  .owner = r->user,
-                                  .key = buf_str(&r->text)};
+    struct catalogue_change create = {.keyspace = r->keyspace,
+                                      .kind = d.type == CONSUMER_VIEW ? CORE_VIEW : CORE_CONSUMER,
+                                      .name = r->name,
+                                      .owner = r->user,
+                                      .text = buf_str(&r->text)};
     if (!is_repeated(r, &d) &&
-        (!check_names(r, &d) || !check_target(r, &d) || !job_propose(&r->job, &create)))
+        (!check_names(r, &d) || !check_target(r, &d) || !catalogue_propose(&r->job, &create)))
         return false;
     bool ok = (find_consumer(r, &c) ||
                job_fail(&r->job,
@@ -309,11 +250,11 @@ void door_q_consumer_create(struct call *call)
 {
     enum consumer_type type = consumer_type_named(call->argv[3]);
 
-    if (!type || call->request_bytes > CORE_DEFINITION_BYTES_MAX) {
-        resp_error(&call->w, type ? "ERR a definition has at most 32 KiB"
-                                  : "ERR the type is TRIGGER, VIEW or PROCESSOR");
+    if (!type) {
+        resp_error(&call->w, "ERR the type is TRIGGER, VIEW or PROCESSOR");
         return;
     }
+    if (!catalogue_check_size(call, "a definition")) return;
     struct buf text = {0};
     consumer_encode(type, env_random(call->door->env), call->argv + 4, call->argc - 4, &text);
     if (may_read_source(call, buf_str(&text))) start_with_text(call, serve_create, buf_str(&text));
@@ -323,10 +264,10 @@ void door_q_consumer_create(struct call *call)
 /* ---- PAUSE, RESUME, SKIP, REBUILD, VERIFY and ADOPT name ---- */
 
 /* Any change of the definition restarts the runner, which then tries a failing record again. */
-static bool change_controls(struct consumer_request *r, struct consumer *c, str verb)
+static bool change_controls(struct catalogue_request *r, struct consumer *c, str verb)
 {
     struct consumer_controls *controls = &c->definition.controls;
-    struct core_command change = define(c);
+    struct catalogue_change change = define(c);
     bool rebuilds = str_is_word(verb, "rebuild"), verifies = str_is_word(verb, "verify");
 
     if ((rebuilds || verifies) && c->kind != CORE_VIEW)
@@ -347,13 +288,13 @@ static bool change_controls(struct consumer_request *r, struct consumer *c, str 
     controls->requests.skips += str_is_word(verb, "skip");
     struct buf text = {0};
     consumer_encode_changed(&c->definition, &text);
-    change.key = buf_str(&text);
-    bool ok = job_propose(&r->job, &change);
+    change.text = buf_str(&text);
+    bool ok = catalogue_propose(&r->job, &change);
     buf_done(&text);
     return ok;
 }
 
-static bool serve_control(struct consumer_request *r)
+static bool serve_control(struct catalogue_request *r)
 {
     struct consumer c;
     bool ok = find_consumer(r, &c) && change_controls(r, &c, buf_str(&r->text));

@@ -73,13 +73,6 @@ void consumer_done(struct consumer *c)
 
 /* ---- Requests ---- */
 
-bool job_reply_is_malformed(struct job *job)
-{
-    return job_fail(job, "TRYAGAIN a reply is malformed");
-}
-
-i64 job_time_ms(const struct job *job) { return (i64)(node_time_us(job->door->node) / 1000); }
-
 const struct core_keyspace *consumer_find_keyspace(struct job *job, str name, bool is_topic)
 {
     const struct core *map = job_map(job);

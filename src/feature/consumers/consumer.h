@@ -53,5 +53,7 @@ bool consumer_read_barrier(struct job *job, const struct consumer *c, u32 source
 bool consumer_fetch(struct job *job, const struct consumer *c, u32 source, u32 count, u32 block_ms,
                     struct change_place *upto, str *records);
 void consumer_put_topic_read(const struct consumer *c, u32 lane, u32 count, struct commands *out);
-bool job_reply_is_malformed(struct job *job); /* returns false */
-i64 job_time_ms(const struct job *job);       /* the cluster's */
+/* ---- list.c ---- */
+
+const char *consumer_state(const struct consumer *c);
+str consumer_error_name(const char *error); /* such as NOPERM; empty if `error` is */

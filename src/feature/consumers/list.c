@@ -1,6 +1,7 @@
 /* Q.CONSUMER LIST: the consumers of a keyspace, each with its state and its lag. */
-#include "feature/consumers/request.h"
+#include "feature/catalogue/request.h"
 
+#include "feature/consumers/consumer.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/options.h"
@@ -140,7 +141,7 @@ static bool may_see_details(const struct call *call, const struct core_definitio
 }
 
 /* The request's text has the `made` of each consumer whose details the user may see. */
-static void hide_details(const struct consumer_request *r, struct consumer *c)
+static void hide_details(const struct catalogue_request *r, struct consumer *c)
 {
     char name[16];
 
@@ -153,7 +154,7 @@ static void hide_details(const struct consumer_request *r, struct consumer *c)
              "%s the text is hidden, because this user may not read all keys", name);
 }
 
-static bool serve_list(struct consumer_request *r)
+static bool serve_list(struct catalogue_request *r)
 {
     u32 total, count = 0;
     const struct core_definition *const *all = core_definitions(job_map(&r->job), r->keyspace,
@@ -187,8 +188,9 @@ void door_q_consumer_list(struct call *call)
         resp_error(&call->w, "ERR syntax error");
         return;
     }
-    struct consumer_request *r = consumer_request_start(call, serve_list);
-    const struct core *map = r ? routes_map(call->door->routes) : NULL;
+    if (!catalogue_check_keyspace(call, "consumers need")) return;
+    struct catalogue_request *r = catalogue_request_start(call, serve_list);
+    const struct core *map = routes_map(call->door->routes);
     u32 count = 0;
     const struct core_definition *const *all = map ? core_definitions(map, r->keyspace, &count)
                                                    : NULL;

@@ -167,7 +167,7 @@ static void report_failure(struct runner *r)
     char error[sizeof r->job.error];
 
     if (job_error_is(&r->job, "ABORTED by=another-runner")) return;
-    if (error_is_transient(&r->job) && r->failures < QUIET_FAILURES) return;
+    if (job_error_is_transient(&r->job) && r->failures < QUIET_FAILURES) return;
     memcpy(error, r->job.error, sizeof error);
     job_disconnect(&r->job);
     r->job.user = (str){0}; /* the owner may be the reason */

@@ -77,7 +77,6 @@ bool source_skip_loss(struct runner *r, u32 source, struct cursor *next);
 /* apply.c */
 bool runner_apply(struct runner *r);         /* some or all of r->records */
 bool runner_close_windows(struct runner *r); /* those behind the watermark */
-bool error_is_transient(const struct job *job);
 
 /* builds.c */
 bool view_check_keyspace(struct runner *r);

@@ -1,7 +1,7 @@
 /* See status.h. */
 #include "feature/consumers/status.h"
 
-#include "feature/consumers/request.h"
+#include "feature/catalogue/status.h"
 #include "frontend/redis/door_state.h"
 #include "model/kv/redis/restore_subscriptions.h"
 #include "server/host/parts.h"
@@ -26,19 +26,14 @@ static const char *runner_state(const struct runner *r)
 void runner_put_status(const struct runner *r, const struct core *map, struct buf *out)
 {
     const struct consumer *c = &r->consumer;
-    const struct core_keyspace *k = core_keyspace(map, c->keyspace);
-    str error = consumer_error_name(c->cursor.error);
-    bool first = true;
+    const struct definition_status status = {
+        .keyspace = c->keyspace,
+        .name = c->name,
+        .type = str_of(c->definition.type ? consumer_type_name(c->definition.type) : "consumer"),
+        .state = str_of(runner_state(r)),
+        .error = consumer_error_name(c->cursor.error)};
 
-    if (!k) return;
-    json_begin_element(out);
-    json_put_text(out, &first, "keyspace", core_str(&k->name));
-    json_put_text(out, &first, "name", c->name);
-    json_put_text(out, &first, "type",
-                  str_of(c->definition.type ? consumer_type_name(c->definition.type) : "consumer"));
-    json_put_text(out, &first, "state", str_of(runner_state(r)));
-    if (error.len) json_put_text(out, &first, "error", error);
-    buf_append_u8(out, '}');
+    catalogue_put_status(map, &status, out);
 }
 
 /* ---- Subscriptions ---- */

@@ -4,7 +4,6 @@
 
 #include "base/mutant.h"
 #include "frontend/redis/commands/transaction.h"
-#include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/kv/redis/call.h"
@@ -35,7 +34,7 @@ static bool drop_copies(struct passed_write *f)
         resp_bulk_text(&w, "Q.INVALIDATE");
         buf_append_str(w.out, buf_str(&f->keys));
         if (job_send(&f->job, f->keyspace, &list)) return true;
-    } while (error_is_transient(&f->job) && job_now(&f->job) < deadline &&
+    } while (job_error_is_transient(&f->job) && job_now(&f->job) < deadline &&
              job_sleep(&f->job, LINK_POLL));
     return false;
 }

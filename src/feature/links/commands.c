@@ -2,8 +2,8 @@
 #include "feature/links/links.h"
 
 #include "base/hex.h"
-#include "feature/consumers/request.h"
-#include "feature/consumers/runner.h"
+#include "feature/catalogue/propose.h"
+#include "feature/catalogue/request.h"
 #include "frontend/redis/dispatch.h"
 #include "feature/links/cache.h"
 #include "feature/links/merge.h"
@@ -15,7 +15,7 @@
 #define START_WAIT  (5 * NANOS_SEC)
 #define END_WAIT    (15 * NANOS_SEC)
 
-bool link_find(struct consumer_request *r, struct link *out)
+bool link_find(struct catalogue_request *r, struct link *out)
 {
     const struct core *map = job_map(&r->job);
     const struct core_definition *d = link_named(map, r->name);
@@ -158,7 +158,7 @@ static bool create(struct job *job, struct link *l, const struct link *old)
            await_start(job, l);
 }
 
-static bool serve_create(struct consumer_request *r)
+static bool serve_create(struct catalogue_request *r)
 {
     struct link l, old = {0};
     bool exists = link_named(job_map(&r->job), r->name);
@@ -188,10 +188,7 @@ void door_q_link_create(struct call *call)
     u32 keyspace = call->client->keyspace->id;
     struct buf options = {0};
 
-    if (call->request_bytes > CORE_DEFINITION_BYTES_MAX) {
-        resp_error(&call->w, "ERR a definition has at most 32 KiB");
-        return;
-    }
+    if (!catalogue_check_size(call, "a definition")) return;
     for (u32 at = 3; keyspace && at < call->argc; at++) {
         str option = call->argv[at];
         if (str_take_prefix(&option, STR(INTO_OPTION)))
@@ -200,7 +197,7 @@ void door_q_link_create(struct call *call)
             options_put(NULL, &option, 1, &options);
     }
     if (keyspace) {
-        struct consumer_request *r = consumer_request_begin(call, serve_create);
+        struct catalogue_request *r = catalogue_request_start(call, serve_create);
         r->keyspace = keyspace;
         link_encode(&(struct link_definition){.token = env_random(call->door->env),
                                               .options = buf_str(&options)},
@@ -236,24 +233,23 @@ bool link_end(struct job *job, struct link *l)
 static bool remove_inactive(struct job *job, const struct core_definition *d)
 {
     struct core_text name = d->name;
-    const struct core_command undefine = {.op = CORE_DEFINE,
-                                          .flags = CORE_UNDEFINE,
-                                          .keyspace = core_definition_keyspace(d->id),
-                                          .kind = d->kind,
-                                          .name = core_str(&name),
-                                          .epoch = d->changed};
+    const struct catalogue_change undefine = {.removes = true,
+                                              .keyspace = core_definition_keyspace(d->id),
+                                              .kind = d->kind,
+                                              .name = core_str(&name),
+                                              .epoch = d->changed};
 
     if (d->kind == CORE_CACHE_LINK && link_is_restored(d) &&
         !cache_attach_origin(job, undefine.keyspace))
         return false;
-    if (!job_propose(job, &undefine)) return false;
+    if (!catalogue_propose(job, &undefine)) return false;
     if (core_link_owns_keyspace(undefine.kind)) /* if this fails, the leaders remove the guard */
         (void)consumer_send_guard(job, undefine.keyspace,
                                   consumer_guard_in(job_map(job), undefine.keyspace));
     return true;
 }
 
-static bool end_and_leave(struct consumer_request *r, struct link *l)
+static bool end_and_leave(struct catalogue_request *r, struct link *l)
 {
     const struct link_mode *mode = l->definition.mode;
     enum link_phase phase = l->definition.phase;
@@ -275,7 +271,7 @@ static bool end_and_leave(struct consumer_request *r, struct link *l)
 }
 
 /* The reply is OK, or the name of the subscription or the edge that remains in the other cluster. */
-static bool serve_drop(struct consumer_request *r)
+static bool serve_drop(struct catalogue_request *r)
 {
     const struct core_definition *d = link_named(job_map(&r->job), r->name);
     struct link l;
@@ -291,7 +287,7 @@ void door_q_link_drop(struct call *call)
     bool is_forced;
 
     if (!link_read_force(call, &is_forced)) return;
-    struct consumer_request *r = consumer_request_begin(call, serve_drop);
+    struct catalogue_request *r = catalogue_request_start(call, serve_drop);
     if (is_forced) buf_append_u8(&r->text, 1);
 }
 
@@ -302,7 +298,7 @@ struct link_hello {
     struct link_side caller;
 };
 
-static bool serve_hello(struct consumer_request *r)
+static bool serve_hello(struct catalogue_request *r)
 {
     const struct core *map = job_map(&r->job);
     const struct core_definition *d = core_owning_link_of(map, r->keyspace);
@@ -348,6 +344,6 @@ void door_q_link_hello(struct call *call)
     } else {
         call->client->settings.has_level = true;
         call->client->settings.level = (struct level){0};
-        buf_append(&consumer_request_begin(call, serve_hello)->text, &hello, sizeof hello);
+        buf_append(&catalogue_request_start(call, serve_hello)->text, &hello, sizeof hello);
     }
 }

@@ -5,6 +5,7 @@
 #include "feature/links/links.h"
 
 #include "base/mutant.h"
+#include "feature/catalogue/propose.h"
 #include "feature/links/requests.h"
 #include "model/core/buckets.h"
 
@@ -92,31 +93,30 @@ void link_done(struct link *l)
     str_free(&l->text);
 }
 
-static struct core_command define(const struct link *l)
+static struct catalogue_change define(const struct link *l)
 {
-    return (struct core_command){.op = CORE_DEFINE,
-                                 .keyspace = l->keyspace,
-                                 .kind = (u8)l->definition.mode->kind,
-                                 .name = l->name,
-                                 .epoch = l->epoch};
+    return (struct catalogue_change){.keyspace = l->keyspace,
+                                     .kind = (u8)l->definition.mode->kind,
+                                     .name = l->name,
+                                     .epoch = l->epoch};
 }
 
 /* A runner may move the link on before this node looks, so the phase that it finds may be a later one. */
 bool link_define(struct job *job, struct link *l, enum link_phase phase)
 {
-    struct core_command command = define(l);
+    struct catalogue_change change = define(l);
     struct link_definition next = l->definition;
     struct problem problem;
     struct buf text = {0};
 
     next.phase = phase;
     link_encode(&next, &text);
-    command.key = buf_str(&text);
-    if (phase != LINK_PREPARING) command.owner = l->owner;
-    bool is_defined = job_propose(job, &command);
+    change.text = buf_str(&text);
+    if (phase != LINK_PREPARING) change.owner = l->owner;
+    bool is_defined = catalogue_propose(job, &change);
     buf_done(&text);
     if (!is_defined) return false;
-    const struct core_definition *d = core_definition_named(job_map(job), l->keyspace, command.kind,
+    const struct core_definition *d = core_definition_named(job_map(job), l->keyspace, change.kind,
                                                             l->name);
     bool is_seen = d && d->changed > l->epoch && link_parse(d->text, &next, &problem) &&
                    next.token == l->definition.token;
@@ -129,10 +129,10 @@ bool link_define(struct job *job, struct link *l, enum link_phase phase)
 
 bool link_undefine(struct job *job, const struct link *l)
 {
-    struct core_command command = define(l);
+    struct catalogue_change change = define(l);
 
-    command.flags = CORE_UNDEFINE;
-    return job_propose(job, &command);
+    change.removes = true;
+    return catalogue_propose(job, &change);
 }
 
 /* ---- Guards ---- */

@@ -11,7 +11,7 @@
 #define LINK_POLL             (10 * NANOS_MS)
 
 struct call;
-struct consumer_request;
+struct catalogue_request;
 struct link_connection;
 
 struct link_stats {
@@ -195,7 +195,7 @@ const struct link_mode *link_mode_of_kind(u8 kind);
 /* ---- commands.c ---- */
 
 /* The link that the request names. link_done in any case. */
-bool link_find(struct consumer_request *r, struct link *out);
+bool link_find(struct catalogue_request *r, struct link *out);
 /* Checks the name, the keyspace and the handshake of a new link, and gives it its peer. */
 bool link_check_new(struct job *job, struct link *l, struct link_greeting *source);
 /* Takes a checked link through LINK_PREPARING to `phase`. */

@@ -1,7 +1,7 @@
 /* The hub's side of mode merge (merge.h): Q.LINK EDGE, Q.LINK MERGE, and the entry of an edge. */
 #include "feature/links/merge.h"
 
-#include "feature/consumers/request.h"
+#include "feature/catalogue/request.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/options.h"
@@ -13,11 +13,11 @@
 #define REDIAL_GRACE          (3600 * NANOS_SEC)
 
 /* The request's arguments after the subcommand are in its text, encoded as options. */
-static void begin_request(struct call *call, bool (*serve)(struct consumer_request *r))
+static void begin_request(struct call *call, bool (*serve)(struct catalogue_request *r))
 {
     if (redis_rights_use_all_keys(call))
         options_put(NULL, call->argv + 2, call->argc - 2,
-                    &consumer_request_begin(call, serve)->text);
+                    &catalogue_request_start(call, serve)->text);
     else
         resp_error(&call->w, "NOPERM the user of an edge has to read and write all keys");
 }
@@ -39,7 +39,7 @@ static u64 next_number(struct reader *r)
 }
 
 /* NULL sets job.error. An entry that was restored, or is ending, counts as none. */
-static const struct core_definition *find_edge(struct consumer_request *r, str name)
+static const struct core_definition *find_edge(struct catalogue_request *r, str name)
 {
     const struct core_definition *d = core_definition_named(job_map(&r->job), r->keyspace,
                                                             CORE_EDGE, name);
@@ -56,7 +56,7 @@ static const struct core_definition *find_edge(struct consumer_request *r, str n
 
 /* ---- EDGE CHECK|JOIN|ATTEND|LEAVE name layout forget-after ---- */
 
-static bool check_layout(struct consumer_request *r, str theirs)
+static bool check_layout(struct catalogue_request *r, str theirs)
 {
     const struct core_keyspace *k = core_keyspace(job_map(&r->job), r->keyspace);
     struct buf own = {0};
@@ -71,7 +71,7 @@ static bool check_layout(struct consumer_request *r, str theirs)
 }
 
 /* Replies with the changes that any partition has. */
-static bool reply_history(struct consumer_request *r)
+static bool reply_history(struct catalogue_request *r)
 {
     struct dots all = {0};
     struct buf bytes = {0};
@@ -90,7 +90,7 @@ static bool reply_history(struct consumer_request *r)
     return ok || job_fail(&r->job, "NOQUORUM no replica of a partition answers");
 }
 
-static bool join(struct consumer_request *r, str name, u64 forget_after_ms)
+static bool join(struct catalogue_request *r, str name, u64 forget_after_ms)
 {
     struct buf option = {0}, options = {0}, text = {0};
     struct link l;
@@ -121,7 +121,7 @@ static bool note_contact(struct job *job, struct link *l)
     return link_commit(job, l, NULL, &l->cursor);
 }
 
-static bool serve_edge(struct consumer_request *r)
+static bool serve_edge(struct catalogue_request *r)
 {
     struct reader arguments = reader_of(buf_str(&r->text));
     str what = next_argument(&arguments), name = next_argument(&arguments);
@@ -164,7 +164,7 @@ static bool read_request(str words, u64 node, struct ring_link_request *out)
 }
 
 /* An empty reply says that the partition's replicas do not answer. */
-static bool serve_merge(struct consumer_request *r)
+static bool serve_merge(struct catalogue_request *r)
 {
     struct reader arguments = reader_of(buf_str(&r->text));
     const struct core_definition *d = find_edge(r, next_argument(&arguments));

@@ -1,10 +1,10 @@
 /* Q.LINK STATUS, and the links in a node's status document. */
 #include "feature/links/links.h"
 
-#include "feature/consumers/request.h"
+#include "feature/catalogue/request.h"
+#include "feature/catalogue/status.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
-#include "wire/json/json.h"
 
 static const char *state_of(const struct link *l, bool is_failing)
 {
@@ -23,19 +23,14 @@ static const char *state_of(const struct link *l, bool is_failing)
 void link_put_status(const struct link_runner *r, const struct core *map, struct buf *out)
 {
     const struct link *l = &r->link;
-    const struct core_keyspace *k = core_keyspace(map, l->keyspace);
-    bool is_failing = link_runner_is_failing(r), first = true;
+    bool is_failing = link_runner_is_failing(r);
+    const struct definition_status status = {
+        .keyspace = l->keyspace,
+        .name = l->name,
+        .type = str_of(l->definition.mode ? l->definition.mode->name : "link"),
+        .state = str_of(l->cursor.other_keys && !is_failing ? "partial" : state_of(l, is_failing))};
 
-    if (!k) return;
-    json_begin_element(out);
-    json_put_text(out, &first, "keyspace", core_str(&k->name));
-    json_put_text(out, &first, "name", l->name);
-    json_put_text(out, &first, "type",
-                  str_of(l->definition.mode ? l->definition.mode->name : "link"));
-    json_put_text(
-        out, &first, "state",
-        str_of(l->cursor.other_keys && !is_failing ? "partial" : state_of(l, is_failing)));
-    buf_append_u8(out, '}');
+    catalogue_put_status(map, &status, out);
 }
 
 /* ---- STATUS [name] ---- */
@@ -62,7 +57,7 @@ static void put_age(struct resp_writer *w, const char *name, i64 now_ms, i64 the
 }
 
 /* A cursor that cannot be read is the error of its link, and the other links are still listed. */
-static void put_link(struct consumer_request *r, struct link *l, bool is_valid,
+static void put_link(struct catalogue_request *r, struct link *l, bool is_valid,
                      struct resp_writer *w)
 {
     const struct link_cursor *cursor = &l->cursor;
@@ -96,7 +91,7 @@ static void put_link(struct consumer_request *r, struct link *l, bool is_valid,
     options_reply(w, l->definition.options);
 }
 
-static bool serve_status(struct consumer_request *r)
+static bool serve_status(struct catalogue_request *r)
 {
     const struct core *map = job_map(&r->job);
     struct listed {
@@ -125,5 +120,5 @@ void door_q_link_status(struct call *call)
     if (call->argc > 3)
         resp_error(&call->w, "ERR syntax error");
     else
-        (void)consumer_request_begin(call, serve_status);
+        (void)catalogue_request_start(call, serve_status);
 }

@@ -16,7 +16,7 @@
 
 #include "base/hex.h"
 #include "base/mutant.h"
-#include "feature/consumers/request.h"
+#include "feature/catalogue/request.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
 #include "server/host/parts.h"
@@ -197,7 +197,7 @@ static bool check_same_switch(struct job *job, const struct link_definition *pen
            job_fail(job, "ERR a switch with other options is under way; cancel=yes ends it");
 }
 
-static bool begin_switch(struct consumer_request *r, const struct link *l)
+static bool begin_switch(struct catalogue_request *r, const struct link *l)
 {
     bool is_pending = l->definition.phase == LINK_SWITCHING;
     struct link changed;
@@ -223,7 +223,7 @@ static bool cancel_switch(struct job *job, struct link *l)
     return link_define(job, l, LINK_ACTIVE);
 }
 
-static bool serve_cancel_switch(struct consumer_request *r)
+static bool serve_cancel_switch(struct catalogue_request *r)
 {
     struct link l;
     bool ok = link_find(r, &l) && check_is_mirror(&r->job, &l) && cancel_switch(&r->job, &l);
@@ -232,7 +232,7 @@ static bool serve_cancel_switch(struct consumer_request *r)
     return ok;
 }
 
-static bool serve_switch(struct consumer_request *r)
+static bool serve_switch(struct catalogue_request *r)
 {
     struct link l;
     bool ok = link_find(r, &l) && check_is_mirror(&r->job, &l) && begin_switch(r, &l);
@@ -244,7 +244,7 @@ static bool serve_switch(struct consumer_request *r)
 void door_q_link_switch(struct call *call)
 {
     if (call->argc == 4 && str_equal(call->argv[3], STR("cancel=yes"))) {
-        (void)consumer_request_begin(call, serve_cancel_switch);
+        (void)catalogue_request_start(call, serve_cancel_switch);
         return;
     }
     for (u32 at = 3; at < call->argc; at++) {
@@ -255,7 +255,7 @@ void door_q_link_switch(struct call *call)
         return;
     }
     options_put(NULL, call->argv + 3, call->argc - 3,
-                &consumer_request_begin(call, serve_switch)->text);
+                &catalogue_request_start(call, serve_switch)->text);
 }
 
 /* ---- The source: YIELD name token cancels cluster keyspace CHECK|FREEZE|CANCEL option... ---- */
@@ -323,7 +323,7 @@ static bool check_yield(struct job *job, struct link *reverse)
 }
 
 /* *phase is that of the reverse link in the catalogue; LINK_PREPARING if there is none. */
-static bool open_reverse(struct consumer_request *r, struct link *reverse, enum link_phase *phase)
+static bool open_reverse(struct catalogue_request *r, struct link *reverse, enum link_phase *phase)
 {
     struct link old;
 
@@ -349,7 +349,7 @@ static bool may_change_catalogue(struct job *job)
            job_fail(job, "ELSEWHERE from= needs a node with a replica of the metadata service");
 }
 
-static bool serve_check(struct consumer_request *r)
+static bool serve_check(struct catalogue_request *r)
 {
     struct link reverse;
     enum link_phase phase;
@@ -381,7 +381,7 @@ static bool cancel_reverse(struct job *job, struct link *reverse)
            link_commit(job, reverse, NULL, &(struct link_cursor){.stage = LINK_STOPPED});
 }
 
-static bool serve_cancel(struct consumer_request *r)
+static bool serve_cancel(struct catalogue_request *r)
 {
     struct link reverse;
     enum link_phase phase;
@@ -391,7 +391,7 @@ static bool serve_cancel(struct consumer_request *r)
     return ok;
 }
 
-static bool serve_freeze(struct consumer_request *r)
+static bool serve_freeze(struct catalogue_request *r)
 {
     struct link reverse;
     enum link_phase phase;
@@ -404,10 +404,10 @@ static bool serve_freeze(struct consumer_request *r)
 void door_q_link_yield(struct call *call)
 {
     str what = call->argv[7];
-    bool (*serve)(struct consumer_request * r) = str_is_word(what, "check")    ? serve_check
-                                                 : str_is_word(what, "freeze") ? serve_freeze
-                                                 : str_is_word(what, "cancel") ? serve_cancel
-                                                                               : NULL;
+    bool (*serve)(struct catalogue_request * r) = str_is_word(what, "check")    ? serve_check
+                                                  : str_is_word(what, "freeze") ? serve_freeze
+                                                  : str_is_word(what, "cancel") ? serve_cancel
+                                                                                : NULL;
     struct link_definition d = {0};
     struct buf options = {0};
     i64 cancels;
@@ -422,7 +422,7 @@ void door_q_link_yield(struct call *call)
     options_put(NULL, call->argv + 8, call->argc - 8, &options);
     d.cancels = (u32)cancels;
     d.options = buf_str(&options);
-    link_encode(&d, &consumer_request_begin(call, serve)->text);
+    link_encode(&d, &catalogue_request_start(call, serve)->text);
     buf_done(&options);
 }
 
@@ -455,7 +455,7 @@ bool switch_await_reverse(struct link_runner *r)
 
 /* ---- PROMOTE name [FORCE] ---- */
 
-static bool promote(struct consumer_request *r, struct link *l)
+static bool promote(struct catalogue_request *r, struct link *l)
 {
     bool is_forced = r->text.len;
     enum link_phase phase = l->definition.phase;
@@ -478,7 +478,7 @@ static bool promote(struct consumer_request *r, struct link *l)
     return true;
 }
 
-static bool serve_promote(struct consumer_request *r)
+static bool serve_promote(struct catalogue_request *r)
 {
     struct link l;
     bool ok = link_find(r, &l) && check_is_mirror(&r->job, &l) && promote(r, &l);
@@ -492,6 +492,6 @@ void door_q_link_promote(struct call *call)
     bool is_forced;
 
     if (!link_read_force(call, &is_forced)) return;
-    struct consumer_request *r = consumer_request_begin(call, serve_promote);
+    struct catalogue_request *r = catalogue_request_start(call, serve_promote);
     if (is_forced) buf_append_u8(&r->text, 1);
 }

@@ -2,7 +2,8 @@
 #include "feature/origins/origins.h"
 
 #include "base/mutant.h"
-#include "feature/consumers/request.h"
+#include "feature/catalogue/propose.h"
+#include "feature/catalogue/request.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
 
@@ -26,7 +27,7 @@ struct counts { /* of all partitions */
     char error[2 * ORIGIN_ERROR_BYTES_MAX]; /* of one pending write */
 };
 
-static bool read_counts(struct consumer_request *r, struct counts *out)
+static bool read_counts(struct catalogue_request *r, struct counts *out)
 {
     struct commands list = {0};
     i64 count, pending, rows;
@@ -49,22 +50,21 @@ static bool read_counts(struct consumer_request *r, struct counts *out)
 }
 
 /* Replaces the definition of that epoch. An empty text removes it. */
-static bool define(struct consumer_request *r, u64 epoch, str text)
+static bool define(struct catalogue_request *r, u64 epoch, str text)
 {
-    const struct core_command command = {.op = CORE_DEFINE,
-                                         .flags = text.len ? 0 : CORE_UNDEFINE,
-                                         .keyspace = r->keyspace,
-                                         .kind = CORE_ORIGIN,
-                                         .name = STR(CORE_ORIGIN_NAME),
-                                         .owner = r->user.len ? r->user : STR("default"),
-                                         .epoch = epoch,
-                                         .key = text};
+    const struct catalogue_change change = {.removes = !text.len,
+                                            .keyspace = r->keyspace,
+                                            .kind = CORE_ORIGIN,
+                                            .name = STR(CORE_ORIGIN_NAME),
+                                            .owner = r->user.len ? r->user : STR("default"),
+                                            .epoch = epoch,
+                                            .text = text};
 
-    return job_propose(&r->job, &command);
+    return catalogue_propose(&r->job, &change);
 }
 
 /* Gives the partitions what the catalogue has, once this node sees that it differs from `epoch`. */
-static bool configure_after(struct consumer_request *r, u64 epoch)
+static bool configure_after(struct catalogue_request *r, u64 epoch)
 {
     struct job *job = &r->job;
     nanos deadline = job_now(job) + job->door->config->request_timeout;
@@ -85,8 +85,8 @@ static bool configure_after(struct consumer_request *r, u64 epoch)
                                "confirmed it; their leaders complete the change");
 }
 
-static struct consumer_request *start_request(struct call *call,
-                                              bool (*serve)(struct consumer_request *r))
+static struct catalogue_request *start_request(struct call *call,
+                                               bool (*serve)(struct catalogue_request *r))
 {
     const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
 
@@ -95,15 +95,13 @@ static struct consumer_request *start_request(struct call *call,
                    "ERR this keyspace follows another cluster; see `quorate link status`");
         return NULL;
     }
-    if (!k->merges_writes && !k->single_key && !k->is_mvcc && call->door->origins)
-        return consumer_request_start(call, serve);
-    resp_error(&call->w, "ERR an origin needs a linearizable Redis keyspace with leader=yes");
-    return NULL;
+    if (!catalogue_check_keyspace(call, "an origin needs")) return NULL;
+    return catalogue_request_start(call, serve);
 }
 
 /* ---- SET option... ---- */
 
-static bool check_first(struct consumer_request *r)
+static bool check_first(struct catalogue_request *r)
 {
     struct counts counts;
 
@@ -114,7 +112,7 @@ static bool check_first(struct consumer_request *r)
 
 /* Clients can use a restored keyspace as soon as its definition has an owner, so the partitions get
  * their settings before that. */
-static bool check_change(struct consumer_request *r, const struct origin_copy *old,
+static bool check_change(struct catalogue_request *r, const struct origin_copy *old,
                          struct origin_settings wanted)
 {
     const struct origin_settings *was = &old->definition.settings;
@@ -127,7 +125,7 @@ static bool check_change(struct consumer_request *r, const struct origin_copy *o
     return !old->is_restored || origin_configure(&r->job, &wanted);
 }
 
-static bool serve_set(struct consumer_request *r)
+static bool serve_set(struct catalogue_request *r)
 {
     struct origin_definition d;
     struct problem problem;
@@ -151,15 +149,12 @@ static bool serve_set(struct consumer_request *r)
 
 void door_q_origin_set(struct call *call)
 {
-    if (call->request_bytes > CORE_DEFINITION_BYTES_MAX) {
-        resp_error(&call->w, "ERR a definition has at most 32 KiB");
-        return;
-    }
+    if (!catalogue_check_size(call, "a definition")) return;
     if (routes_fence(call->door->routes, call->client->keyspace)) {
         resp_error(&call->w, "ERR a keyspace with require-fence cannot have an origin");
         return;
     }
-    struct consumer_request *r = start_request(call, serve_set);
+    struct catalogue_request *r = start_request(call, serve_set);
     if (r) origin_encode(call->argv + 2, call->argc - 2, &r->text);
 }
 
@@ -186,7 +181,7 @@ static void put_origin(struct resp_writer *w, const struct origin_copy *origin,
     resp_bulk_text(w, counts->error);
 }
 
-static bool serve_show(struct consumer_request *r)
+static bool serve_show(struct catalogue_request *r)
 {
     struct origin_copy origin;
     struct counts counts = {0};
@@ -203,7 +198,7 @@ void door_q_origin_show(struct call *call) { (void)start_request(call, serve_sho
 
 /* ---- DROP [FORCE] ---- */
 
-static bool await_deliveries(struct consumer_request *r, nanos timeout)
+static bool await_deliveries(struct catalogue_request *r, nanos timeout)
 {
     nanos deadline = job_now(&r->job) + timeout;
     struct counts counts;
@@ -222,7 +217,7 @@ static bool await_deliveries(struct consumer_request *r, nanos timeout)
 
 /* A write may become pending after the first count, so the second one follows a definition that
  * refuses new writes. *epoch becomes that of the changed definition. */
-static bool drain(struct consumer_request *r, const struct origin_copy *origin, u64 *epoch)
+static bool drain(struct catalogue_request *r, const struct origin_copy *origin, u64 *epoch)
 {
     const struct origin_definition *d = &origin->definition;
     struct buf text = {0};
@@ -238,7 +233,7 @@ static bool drain(struct consumer_request *r, const struct origin_copy *origin, 
     return ok && await_deliveries(r, d->timeout);
 }
 
-static bool serve_drop(struct consumer_request *r)
+static bool serve_drop(struct catalogue_request *r)
 {
     struct origin_copy origin;
     bool is_valid = origin_copy_init(&origin, job_map(&r->job), r->keyspace);

@@ -2,11 +2,11 @@
  * current value, so writes that follow each other quickly make one request. */
 #include "feature/origins/deliveries.h"
 
+#include "feature/catalogue/status.h"
 #include "frontend/redis/dispatch.h"
 #include "feature/origins/origins.h"
 #include "server/host/parts.h"
 #include "server/node/node_calls.h"
-#include "wire/json/json.h"
 
 #define BATCH_MAX      16 /* requests of one partition at a time */
 #define ROUND_INTERVAL (500 * NANOS_MS)
@@ -287,18 +287,13 @@ void origin_task_put_status(const struct task *task, const struct core *map, str
 {
     const struct delivery_task *t = CONTAINER_OF(task, const struct delivery_task, task);
     const struct core_definition *d = core_origin_of(map, t->keyspace);
-    const struct core_keyspace *k = core_keyspace(map, t->keyspace);
     bool is_retrying = t->pending && t->failed_at && now_of(t) < t->failed_at + FAILURE_SHOWN;
-    bool first = true;
+    struct definition_status status = {.keyspace = t->keyspace,
+                                       .state = is_retrying ? STR("retrying") : STR("active")};
 
-    if (!d || !k || d->kind != CORE_ORIGIN) return;
-    json_begin_element(out);
-    json_put_text(out, &first, "keyspace", core_str(&k->name));
-    json_put_text(out, &first, "state",
-                  !d->owner.len ? STR("restored")
-                  : is_retrying ? STR("retrying")
-                                : STR("active"));
-    buf_append_u8(out, '}');
+    if (!d || d->kind != CORE_ORIGIN) return;
+    if (!d->owner.len) status.state = STR("restored");
+    catalogue_put_status(map, &status, out);
 }
 
 static void stop_task(struct task *task) { job_cancel(&task_of(task)->job); }

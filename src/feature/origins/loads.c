@@ -3,7 +3,6 @@
 #include "feature/origins/origins.h"
 
 #include "base/hash.h"
-#include "feature/consumers/runner.h"
 #include "frontend/redis/door_state.h"
 #include "feature/links/requests.h"
 #include "model/document/document.h"
@@ -61,7 +60,8 @@ static bool send_words(struct load *l, const str *words, size_t count)
         commands_add(&list, words, count);
         if (job_send(&l->job, l->queue->keyspace, &list)) return true;
         if (job_error_is(&l->job, KV_BACKLOG_IS_FULL)) return false;
-        if (!error_is_transient(&l->job) || !is_awaited(l) || !job_sleep(&l->job, ORIGIN_POLL_MAX))
+        if (!job_error_is_transient(&l->job) || !is_awaited(l) ||
+            !job_sleep(&l->job, ORIGIN_POLL_MAX))
             return false;
     }
 }

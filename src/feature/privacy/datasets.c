@@ -2,6 +2,7 @@
  * +q.dp gives an analyst nothing else. */
 #include "feature/privacy/definition.h"
 
+#include "feature/catalogue/propose.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/options.h"
@@ -26,7 +27,7 @@ static void put_option(str option, struct buf *out)
 }
 
 /* Takes epsilon= and per-user= from the request's options, and appends the others to `rest`. */
-static bool parse_grant(struct consumer_request *r, struct grant *out, struct buf *rest)
+static bool parse_grant(struct catalogue_request *r, struct grant *out, struct buf *rest)
 {
     str options = buf_str(&r->text), whole, value;
 
@@ -44,7 +45,7 @@ static bool parse_grant(struct consumer_request *r, struct grant *out, struct bu
     return out->total != UNSET || job_fail(&r->job, "ERR the budget needs epsilon=");
 }
 
-static bool send_grant(struct consumer_request *r, u64 generation, struct grant grant)
+static bool send_grant(struct catalogue_request *r, u64 generation, struct grant grant)
 {
     struct commands list = {0};
 
@@ -54,7 +55,7 @@ static bool send_grant(struct consumer_request *r, u64 generation, struct grant 
 }
 
 /* A large budget discloses the data, so only a user who may read all keys may set one. */
-static void start_as_owner(struct call *call, bool (*serve)(struct consumer_request *r))
+static void start_as_owner(struct call *call, bool (*serve)(struct catalogue_request *r))
 {
     if (redis_rights_read_prefix(call, STR("")))
         dataset_request_start(call, serve);
@@ -65,7 +66,7 @@ static void start_as_owner(struct call *call, bool (*serve)(struct consumer_requ
 /* ---- CREATE name option... ---- */
 
 /* Returns 0 if this node's map does not get the definition in time. */
-static u64 await_generation(struct consumer_request *r, u64 after_epoch)
+static u64 await_generation(struct catalogue_request *r, u64 after_epoch)
 {
     nanos deadline = job_now(&r->job) + r->job.door->config->request_timeout;
 
@@ -80,19 +81,18 @@ static u64 await_generation(struct consumer_request *r, u64 after_epoch)
 
 /* An existing data set is an error even with the same options. Otherwise a set-up script would give
  * a restored data set its whole budget again. */
-static bool create(struct consumer_request *r, str text, struct grant grant)
+static bool create(struct catalogue_request *r, str text, struct grant grant)
 {
-    const struct core_command command = {.op = CORE_DEFINE,
-                                         .keyspace = r->keyspace,
-                                         .kind = CORE_DATASET,
-                                         .name = r->name,
-                                         .owner = r->user.len ? r->user : STR("default"),
-                                         .key = text};
+    const struct catalogue_change change = {.keyspace = r->keyspace,
+                                            .kind = CORE_DATASET,
+                                            .name = r->name,
+                                            .owner = r->user.len ? r->user : STR("default"),
+                                            .text = text};
     u64 epoch = core_cluster(job_map(&r->job))->epoch;
 
     if (!r->name.len || r->name.len > CORE_TEXT_BYTES_MAX)
         return job_fail(&r->job, "ERR a name has 1 to %d bytes", CORE_TEXT_BYTES_MAX);
-    if (!job_propose(&r->job, &command)) return false;
+    if (!catalogue_propose(&r->job, &change)) return false;
     u64 generation = await_generation(r, epoch);
     return (generation && send_grant(r, generation, grant)) ||
            job_fail(&r->job, "UNKNOWN the data set exists, but may be locked; set its budget with "
@@ -100,7 +100,7 @@ static bool create(struct consumer_request *r, str text, struct grant grant)
 }
 
 /* The index can be replaced, so the definition records which part of a document names the person. */
-static bool add_unit_source(struct consumer_request *r, const struct dataset_copy *d,
+static bool add_unit_source(struct catalogue_request *r, const struct dataset_copy *d,
                             struct buf *text)
 {
     str source = dataset_unit_source(d);
@@ -115,7 +115,7 @@ static bool add_unit_source(struct consumer_request *r, const struct dataset_cop
     return true;
 }
 
-static bool serve_create(struct consumer_request *r)
+static bool serve_create(struct catalogue_request *r)
 {
     struct dataset_copy d = {0};
     struct buf text = {0};
@@ -136,7 +136,7 @@ void door_q_dataset_create(struct call *call)
 
 /* ---- SET name epsilon=TOTAL [per-user=SHARE] ---- */
 
-static bool serve_set(struct consumer_request *r)
+static bool serve_set(struct catalogue_request *r)
 {
     struct dataset_copy d = {0};
     struct buf others = {0};
@@ -155,28 +155,27 @@ void door_q_dataset_set(struct call *call) { start_as_owner(call, serve_set); }
 /* ---- DROP name ---- */
 
 /* The budget closes first, so a node with an older map answers no more queries. */
-static bool serve_drop(struct consumer_request *r)
+static bool serve_drop(struct catalogue_request *r)
 {
     const struct core_definition *d = core_definition_named(job_map(&r->job), r->keyspace,
                                                             CORE_DATASET, r->name);
     struct commands list = {0};
 
     if (!d) return job_fail(&r->job, "ERR there is no data set '%.*s'", SHOWN(r->name));
-    const struct core_command command = {.op = CORE_DEFINE,
-                                         .flags = CORE_UNDEFINE,
-                                         .keyspace = r->keyspace,
-                                         .kind = CORE_DATASET,
-                                         .name = r->name,
-                                         .epoch = d->changed};
+    const struct catalogue_change change = {.removes = true,
+                                            .keyspace = r->keyspace,
+                                            .kind = CORE_DATASET,
+                                            .name = r->name,
+                                            .epoch = d->changed};
     COMMANDS_ADD(&list, STR("Q.DATASET"), STR("CLOSE"), r->name, NUMBER_STR(d->made));
-    return job_send(&r->job, r->keyspace, &list) && job_propose(&r->job, &command);
+    return job_send(&r->job, r->keyspace, &list) && catalogue_propose(&r->job, &change);
 }
 
 void door_q_dataset_drop(struct call *call) { dataset_request_start(call, serve_drop); }
 
 /* ---- LIST ---- */
 
-static bool put_dataset(struct consumer_request *r, str name)
+static bool put_dataset(struct catalogue_request *r, str name)
 {
     struct dataset_copy d = {0};
     struct budget budget = {0};
@@ -188,7 +187,7 @@ static bool put_dataset(struct consumer_request *r, str name)
     return ok;
 }
 
-static bool serve_list(struct consumer_request *r)
+static bool serve_list(struct catalogue_request *r)
 {
     u32 count, listed = 0;
     const struct core_definition *const *all = core_definitions(job_map(&r->job), r->keyspace,
@@ -211,6 +210,6 @@ void door_q_dataset_list(struct call *call) { dataset_request_start(call, serve_
 
 /* ---- Q.DP BUDGET name ---- */
 
-static bool serve_budget(struct consumer_request *r) { return put_dataset(r, r->name); }
+static bool serve_budget(struct catalogue_request *r) { return put_dataset(r, r->name); }
 
 void door_q_dp_budget(struct call *call) { dataset_request_start(call, serve_budget); }

@@ -19,7 +19,7 @@ bool dataset_copy_parse(struct job *job, str text, struct dataset_copy *d)
     return true;
 }
 
-bool dataset_copy_find(struct consumer_request *r, str name, struct dataset_copy *d)
+bool dataset_copy_find(struct catalogue_request *r, str name, struct dataset_copy *d)
 {
     const struct core *map = job_map(&r->job);
     const struct core_definition *found =
@@ -46,7 +46,7 @@ str dataset_unit_source(const struct dataset_copy *d)
     return f ? f->place.identifier : d->dataset.unit;
 }
 
-bool dataset_copy_index(struct consumer_request *r, struct dataset_copy *d)
+bool dataset_copy_index(struct catalogue_request *r, struct dataset_copy *d)
 {
     const struct dataset *set = &d->dataset;
     struct job *job = &r->job;
@@ -69,7 +69,7 @@ void dataset_copy_done(struct dataset_copy *d)
     str_free(&d->text);
 }
 
-bool dataset_read_budget(struct consumer_request *r, const struct dataset_copy *d,
+bool dataset_read_budget(struct catalogue_request *r, const struct dataset_copy *d,
                          struct budget *out, u64 *own)
 {
     u64 state = BUDGET_LOCKED;
@@ -134,16 +134,11 @@ bool dataset_keyspace_has_own_keys(struct call *call)
     return false;
 }
 
-void dataset_request_start(struct call *call, bool (*serve)(struct consumer_request *r))
+void dataset_request_start(struct call *call, bool (*serve)(struct catalogue_request *r))
 {
-    const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
-
-    if (k->merges_writes || k->single_key || k->is_mvcc) {
-        resp_error(&call->w, "ERR a data set needs a linearizable Redis keyspace with leader=yes");
-    } else if (call->request_bytes > CORE_DEFINITION_BYTES_MAX) {
-        resp_error(&call->w, "ERR a definition or a query has at most 32 KiB");
-    } else {
-        struct consumer_request *r = consumer_request_begin(call, serve);
-        if (call->argc > 3) words_encode(call->argv + 3, call->argc - 3, &r->text);
-    }
+    if (!catalogue_check_keyspace(call, "a data set needs") ||
+        !catalogue_check_size(call, "a definition or a query"))
+        return;
+    struct catalogue_request *r = catalogue_request_start(call, serve);
+    if (call->argc > 3) words_encode(call->argv + 3, call->argc - 3, &r->text);
 }

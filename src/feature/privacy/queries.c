@@ -17,7 +17,7 @@
 _Static_assert(PAGE_ROWS_MIN >= DATASET_ROWS_MAX, "a page settles at least one unit");
 
 struct query {
-    struct consumer_request *request;
+    struct catalogue_request *request;
     struct dataset_copy set;
     str text, id;
     u64 epsilon;
@@ -122,7 +122,7 @@ static bool ask_budget(struct query *q, struct commands *list)
 /* The retry of an answered query gets its answer here. */
 static bool charge(struct query *q)
 {
-    struct consumer_request *r = q->request;
+    struct catalogue_request *r = q->request;
     struct commands list = {0};
 
     COMMANDS_ADD(&list, STR("Q.DATASET"), STR("CHARGE"), r->name, NUMBER_STR(q->set.generation),
@@ -147,7 +147,7 @@ static bool fail_after_charge(struct query *q)
 
 static bool settle(struct query *q)
 {
-    struct consumer_request *r = q->request;
+    struct catalogue_request *r = q->request;
     struct commands list = {0};
 
     COMMANDS_ADD(&list, STR("Q.DATASET"), STR("SETTLE"), r->name, NUMBER_STR(q->set.generation),
@@ -308,7 +308,7 @@ static void reply(const struct query *q, struct resp_writer *w)
     }
 }
 
-static bool serve(struct consumer_request *r, bool is_sum)
+static bool serve(struct catalogue_request *r, bool is_sum)
 {
     struct query q = {.request = r, .id = STR("")};
     struct search_error error = {0};
@@ -331,8 +331,8 @@ static bool serve(struct consumer_request *r, bool is_sum)
     return ok;
 }
 
-static bool serve_count(struct consumer_request *r) { return serve(r, false); }
-static bool serve_sum(struct consumer_request *r) { return serve(r, true); }
+static bool serve_count(struct catalogue_request *r) { return serve(r, false); }
+static bool serve_sum(struct catalogue_request *r) { return serve(r, true); }
 
 void door_q_dp_count(struct call *call)
 {

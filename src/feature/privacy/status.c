@@ -1,6 +1,7 @@
 /* Budgets and rounds in /v1/local and /metrics. Nothing here depends on the protected data. */
 #include "feature/privacy/privacy.h"
 
+#include "feature/catalogue/status.h"
 #include "frontend/redis/door_state.h"
 #include "model/core/definitions.h"
 #include "model/kv/redis/budgets.h"
@@ -14,7 +15,8 @@
 struct report {
     void (*on_dataset)(struct report *r, str name, const struct budget *b);
     void (*on_round)(void *report, str name, const struct round *round);
-    str keyspace; /* of the current object */
+    const struct core *map;
+    const struct core_keyspace *keyspace; /* of the current object */
     struct buf *out;
     u64 bytes, locked, unreleased;
 };
@@ -45,7 +47,8 @@ static void visit(const struct redis_door *d, struct report *r)
         if (!k || k->parts[0] != p || !kv_machine_kv(part_machine(h->part))) continue;
         r->bytes += kv_private_bytes(part_machine(h->part));
         if (partition_leader(h) != d->self->identity.node) continue;
-        r->keyspace = core_str(&k->name);
+        r->map = map;
+        r->keyspace = k;
         if (r->on_dataset) visit_datasets(map, k->id, part_machine(h->part), r);
         if (r->on_round) kv_each_round(part_machine(h->part), r->on_round, r);
     }
@@ -53,35 +56,38 @@ static void visit(const struct redis_door *d, struct report *r)
 
 /* ---- /v1/local ---- */
 
-static void begin_object(const struct report *r, str name, const char *state, bool *first)
+/* Takes over the details. */
+static void put_object(const struct report *r, str name, const char *state, struct buf *details)
 {
-    json_begin_element(r->out);
-    json_put_text(r->out, first, "keyspace", r->keyspace);
-    json_put_text(r->out, first, "name", name);
-    json_put_text(r->out, first, "state", str_of(state));
+    const struct definition_status status = {.keyspace = r->keyspace->id,
+                                             .name = name,
+                                             .state = str_of(state),
+                                             .details = buf_str(details)};
+
+    catalogue_put_status(r->map, &status, r->out);
+    buf_done(details);
 }
 
 static void put_dataset(struct report *r, str name, const struct budget *b)
 {
-    bool first = true;
+    struct buf details = {0};
+    bool first = false;
 
-    begin_object(r, name, budget_state_name(b), &first);
-    buf_printf(r->out, ",\"epsilon\":%s,\"spent\":%s", epsilon_print(b->total).at,
+    buf_printf(&details, ",\"epsilon\":%s,\"spent\":%s", epsilon_print(b->total).at,
                epsilon_print(b->spent).at);
-    json_put_number(r->out, &first, "queries", b->queries);
-    buf_append_u8(r->out, '}');
+    json_put_number(&details, &first, "queries", b->queries);
+    put_object(r, name, budget_state_name(b), &details);
 }
 
 static void put_round(void *report, str name, const struct round *round)
 {
-    const struct report *r = report;
-    bool first = true;
+    struct buf details = {0};
+    bool first = false;
 
-    begin_object(r, name, round_state_name(round), &first);
-    json_put_number(r->out, &first, "contributors", round->contributors);
-    json_put_number(r->out, &first, "min", round->minimum);
-    json_put_number(r->out, &first, "length", round->length);
-    buf_append_u8(r->out, '}');
+    json_put_number(&details, &first, "contributors", round->contributors);
+    json_put_number(&details, &first, "min", round->minimum);
+    json_put_number(&details, &first, "length", round->length);
+    put_object(report, name, round_state_name(round), &details);
 }
 
 void redis_privacy_status(const struct redis_door *d, struct buf *out)
@@ -101,7 +107,7 @@ static void put_remaining(struct report *r, str name, const struct budget *b)
 
     r->locked += !is_open;
     buf_append_text(r->out, "quorate_dp_epsilon_remaining{keyspace=\"");
-    metric_put_label(r->keyspace, r->out);
+    metric_put_label(core_str(&r->keyspace->name), r->out);
     buf_append_text(r->out, "\",dataset=\"");
     metric_put_label(name, r->out);
     buf_printf(r->out, "\"} %s\n",

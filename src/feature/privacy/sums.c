@@ -2,6 +2,7 @@
  * other subcommands run in the partition as they are: model/kv/redis/rounds.c. */
 #include "feature/privacy/privacy.h"
 
+#include "feature/catalogue/request.h"
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
@@ -28,13 +29,9 @@ static bool take_options(const str *args, u32 count, str *tag, str *id)
 void redis_sum_add(struct call *call, str contributor, const str *args, u32 count)
 {
     struct client *c = call->client;
-    const struct keyspace_routes *k = routes_fresh(call->door->routes, c->keyspace);
     str tag = STR(""), id = STR("");
 
-    if (k->merges_writes || k->single_key || k->is_mvcc) {
-        resp_error(&call->w, "ERR a round needs a linearizable Redis keyspace with leader=yes");
-        return;
-    }
+    if (!catalogue_check_keyspace(call, "a round needs")) return;
     if (!take_options(args + 2, count - 2, &tag, &id)) {
         resp_error(&call->w, "ERR syntax error");
         return;

@@ -4,7 +4,6 @@
 #include "base/fiber.h"
 #include "frontend/redis/dispatch.h"
 #include "model/kv/redis/call.h"
-#include "model/kv/redis/outcome.h"
 #include "server/access/tokens.h"
 
 #include <stdarg.h>
@@ -19,6 +18,8 @@ void redis_jobs_init(struct jobs *jobs)
 }
 
 nanos job_now(const struct job *job) { return job->door->self->now; }
+
+i64 job_time_ms(const struct job *job) { return (i64)(node_time_us(job->door->node) / 1000); }
 
 const struct core *job_map(const struct job *job)
 {
@@ -38,9 +39,33 @@ bool job_fail(struct job *job, const char *format, ...)
     return false;
 }
 
+bool job_reply_is_malformed(struct job *job)
+{
+    return job_fail(job, "TRYAGAIN a reply is malformed");
+}
+
 bool job_error_is(const struct job *job, const char *beginning)
 {
     return !strncmp(job->error, beginning, strlen(beginning));
+}
+
+bool job_error_is_among(const struct job *job, const char *const *beginnings, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (job_error_is(job, beginnings[i])) return true;
+    return false;
+}
+
+/* The same request may succeed later. */
+bool job_error_is_transient(const struct job *job)
+{
+    static const char *const names[] = {
+        "ABORTED ",    "BUSY ",     "CLOCKUNSAFE ",
+        "DISKFULL ",   "NOQUORUM ", "NOTREADY ",
+        "OVERLOADED ", "STALE ",    "TRYAGAIN ",
+        "UNKNOWN ",    "ORIGIN ",   "EXECABORT Transaction discarded because of: NOPERM the rules"};
+
+    return job_error_is_among(job, names, ARRAY_LEN(names));
 }
 
 /* ---- Scheduling ---- */
@@ -247,42 +272,4 @@ bool job_is_exempt(const struct client *c, const struct redis_command *cmd)
     if (!strncmp(cmd->name, "q.feed|", 7)) return cmd->run != cmd_q_feed_fetch;
     return cmd->serve == door_multi || cmd->serve == door_exec || cmd->serve == door_select ||
            cmd->run == cmd_dbsize;
-}
-
-/* ---- The map ---- */
-
-struct proposal {
-    struct wish wish;
-    struct job *job;
-    bool is_answered, is_accepted;
-};
-
-static void on_proposed(struct wish *w, const struct wish_answer *a)
-{
-    struct proposal *p = CONTAINER_OF(w, struct proposal, wish);
-    struct buf text = {0};
-
-    p->is_answered = true;
-    p->is_accepted = a->reply && a->reply->status == CORE_OK;
-    if (a->reply) {
-        (void)job_fail(p->job, "ERR %.*s", STR_ARG(a->reply->reason));
-    } else {
-        redis_put_outcome(a->failed, &text);
-        (void)job_fail(p->job, "%.*s", (int)text.len - 3, (const char *)buf_bytes(&text) + 1);
-    }
-    buf_done(&text);
-    job_wake(p->job);
-}
-
-bool job_propose(struct job *job, const struct core_command *command)
-{
-    struct proposal p = {.wish.done = on_proposed, .job = job};
-
-    if (job->is_cancelled) return job_sleep(job, 0);
-    wish_begin(&job->door->wishes, &p.wish, node_cluster(job->door->node), command);
-    while (!p.is_answered && wait_until(job, NANOS_NEVER)) {
-    }
-    if (p.is_answered) return p.is_accepted;
-    wish_drop(&p.wish);
-    return job_fail(job, "UNKNOWN the node stopped during the change");
 }

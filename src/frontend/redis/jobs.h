@@ -20,7 +20,6 @@
 
 struct client;
 struct core;
-struct core_command;
 struct redis_command;
 struct redis_door;
 
@@ -60,13 +59,16 @@ void job_wake(struct job *job);   /* ends a job_sleep */
 /* Sends the commands in one keyspace, empties the list, and waits for all replies. False: the
  * connection failed, or a reply is an error; job->error has the first one. */
 bool job_send(struct job *job, u32 keyspace, struct commands *commands);
-bool job_propose(struct job *job, const struct core_command *command);     /* a change of the map */
 bool job_sleep(struct job *job, nanos duration);                           /* or NANOS_NEVER */
 bool job_fail(struct job *job, const char *format, ...) PRINTF_LIKE(2, 3); /* returns false */
+bool job_reply_is_malformed(struct job *job);                              /* returns false */
 bool job_error_is(const struct job *job, const char *beginning);
+bool job_error_is_among(const struct job *job, const char *const *beginnings, size_t count);
+bool job_error_is_transient(const struct job *job);
 void job_disconnect(struct job *job);              /* the next job_send logs in again */
 const struct core *job_map(const struct job *job); /* NULL: this node has none yet */
 nanos job_now(const struct job *job);
+i64 job_time_ms(const struct job *job); /* the cluster's */
 
 /* ---- For the frontend ---- */
 
