@@ -7,6 +7,7 @@
 
 #include "feature/consumers/consumer.h"
 #include "model/consumer/batch.h"
+#include "server/tasks/runners.h"
 
 struct records { /* one read of the source */
     struct buf bytes;
@@ -32,7 +33,7 @@ struct build_progress { /* of a view, since this runner last read the cursor */
 struct runner {
     struct job job;
     struct consumer consumer;
-    struct list link; /* for its owner */
+    struct definition_runner base;
 
     /* For metrics. */
     u64 records_committed;

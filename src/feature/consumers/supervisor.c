@@ -9,7 +9,6 @@
 #include "model/kv/redis/restore_subscriptions.h"
 #include "server/host/parts.h"
 #include "server/self/metric.h"
-#include "server/tasks/tasks.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,26 +19,20 @@
 struct supervisor {
     struct node *node;
     struct redis_door *redis;
-    struct tasks *tasks;
+    struct runners runners;
     u64 records_of_ended; /* runners */
 };
 
 struct partition_task {
-    struct task task;
-    bool has_begun;
-    struct list runners;
+    struct runners_task base;
     struct job cleaner;
     u32 keyspace;
     char orphan[SUBSCRIPTION_NAME_BYTES_MAX + 1];
 };
 
-static struct partition_task *partition_task_of(struct task *task)
+static struct supervisor *supervisor_of(struct runners *set)
 {
-    struct partition_task *t = CONTAINER_OF(task, struct partition_task, task);
-
-    if (!t->has_begun) list_init(&t->runners);
-    t->has_begun = true;
-    return t;
+    return CONTAINER_OF(set, struct supervisor, runners);
 }
 
 static const struct core *map_of(const struct supervisor *s)
@@ -53,26 +46,6 @@ static const struct machine *machine_of(const struct supervisor *s, const struct
     struct partition *h = parts_find(node_parts(s->node), task->partition);
 
     return h && h->part ? part_machine(h->part) : NULL;
-}
-
-/* The next consumer, from *at on, whose cursor lies in the partition. */
-static const struct core_definition *next_consumer(const struct supervisor *s, u64 partition,
-                                                   u32 *at)
-{
-    const struct core *map = map_of(s);
-    const struct core_part *p = map ? core_part(map, partition) : NULL;
-    u32 count = 0;
-    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count)
-                                                 : NULL;
-    char token[CONSUMER_TOKEN_BYTES];
-
-    while (*at < count) {
-        const struct core_definition *d = all[(*at)++];
-        if (!is_consumer_kind(d->kind)) continue;
-        consumer_put_token(d, token);
-        if (routes_covers(s->redis->routes, partition, str_of(token))) return d;
-    }
-    return NULL;
 }
 
 /* ---- Subscriptions without a consumer ---- */
@@ -113,16 +86,17 @@ static void remove_orphan(struct job *job)
     struct commands list = {0};
 
     COMMANDS_ADD(&list, STR("Q.FEED"), STR("UNSUBSCRIBE"), str_of(t->orphan));
-    if (job_send(job, t->keyspace, &list)) task_wake_at(&t->task, job_now(job));
+    if (job_send(job, t->keyspace, &list)) task_wake_at(&t->base.task, job_now(job));
 }
 
 static void clean(struct supervisor *s, struct partition_task *t)
 {
-    struct orphan_search search = find_orphan(s, machine_of(s, &t->task));
-    const struct core_part *p = search.name[0] ? core_part(search.map, t->task.partition) : NULL;
+    struct orphan_search search = find_orphan(s, machine_of(s, &t->base.task));
+    const struct core_part *p = search.name[0] ? core_part(search.map, t->base.task.partition)
+                                               : NULL;
 
     if (!p) return;
-    task_wake_at(&t->task, s->redis->self->now + CLEAN_INTERVAL);
+    task_wake_at(&t->base.task, s->redis->self->now + CLEAN_INTERVAL);
     if (t->cleaner.fiber) return;
     memcpy(t->orphan, search.name, sizeof t->orphan);
     t->keyspace = p->keyspace;
@@ -163,82 +137,79 @@ static void update_guard(struct supervisor *s, struct task *task)
               on_guard);
 }
 
-/* ---- Runners ---- */
+/* ---- Upkeep: both of the above ---- */
 
-static void stop_runners(struct supervisor *s, struct list *runners)
+static bool needs_upkeep(void *context, u64 partition, const struct machine *m)
 {
-    for (struct list *at; (at = list_first(runners));) {
-        struct runner *r = CONTAINER_OF(at, struct runner, link);
-        s->records_of_ended += r->records_committed;
-        list_remove(at);
-        runner_stop(r);
-    }
-}
-
-static struct runner *take_runner(struct list *runners, const struct core_definition *d)
-{
-    LIST_EACH(at, runners)
-    {
-        struct runner *r = CONTAINER_OF(at, struct runner, link);
-        if (r->consumer.made != d->made || r->consumer.epoch != d->changed) continue;
-        list_remove(at);
-        return r;
-    }
-    return NULL;
-}
-
-static void run_task(struct task *task)
-{
-    struct supervisor *s = task->context;
-    struct partition_task *t = partition_task_of(task);
-    const struct core_definition *d;
-    struct list old;
-
-    list_init(&old);
-    list_splice(&old, &t->runners);
-    for (u32 at = 0; (d = next_consumer(s, task->partition, &at));) {
-        struct runner *r = take_runner(&old, d);
-        list_push(&t->runners, &(r ? r : runner_start(s->redis, d))->link);
-    }
-    stop_runners(s, &old);
-    clean(s, t);
-    update_guard(s, task);
-}
-
-static void stop_task(struct task *task)
-{
-    struct partition_task *t = partition_task_of(task);
-
-    stop_runners(task->context, &t->runners);
-    job_cancel(&t->cleaner);
-}
-
-static bool is_needed(void *context, u64 partition, const struct machine *m)
-{
-    struct supervisor *s = context;
-    struct task *task = tasks_find(s->tasks, partition);
-    u32 at = 0;
+    struct supervisor *s = supervisor_of(context);
+    struct task *task = tasks_find(s->runners.tasks, partition);
     struct view_guard guard;
     bool is_outdated = find_orphan(s, m).name[0] || needs_guard(s, partition, m, &guard);
 
     if (is_outdated && task) task_wake_at(task, 0);
-    return is_outdated || next_consumer(s, partition, &at);
+    return is_outdated;
 }
 
-/* ---- The frontend ---- */
+static void run_upkeep(struct task *task)
+{
+    struct supervisor *s = supervisor_of(task->context);
+
+    clean(s, CONTAINER_OF(task, struct partition_task, base.task));
+    update_guard(s, task);
+}
+
+static void stop_upkeep(struct task *task)
+{
+    job_cancel(&CONTAINER_OF(task, struct partition_task, base.task)->cleaner);
+}
+
+/* ---- Runners ---- */
+
+static bool selects(struct runners *set, const struct core_definition *d, u64 partition)
+{
+    char token[CONSUMER_TOKEN_BYTES];
+
+    if (!is_consumer_kind(d->kind)) return false;
+    consumer_put_token(d, token);
+    return routes_covers(supervisor_of(set)->redis->routes, partition, str_of(token));
+}
+
+static struct definition_runner *start(struct runners *set, const struct core *map,
+                                       const struct core_definition *d)
+{
+    (void)map;
+    return &runner_start(supervisor_of(set)->redis, d)->base;
+}
+
+static bool runs(const struct definition_runner *base, const struct core_definition *d)
+{
+    const struct consumer *c = &CONTAINER_OF(base, struct runner, base)->consumer;
+
+    return c->made == d->made && c->epoch == d->changed;
+}
+
+static void stop(struct runners *set, struct definition_runner *base)
+{
+    struct runner *r = CONTAINER_OF(base, struct runner, base);
+
+    supervisor_of(set)->records_of_ended += r->records_committed;
+    runner_stop(r);
+}
+
+/* ---- The service ---- */
 
 static void *supervisor_new(struct node *n, u32 kind)
 {
-    static const struct task_type type = {.task_bytes = sizeof(struct partition_task),
-                                          .is_needed = is_needed,
-                                          .run = run_task,
-                                          .stop = stop_task};
+    static const struct task_type upkeep = {sizeof(struct partition_task), needs_upkeep, run_upkeep,
+                                            stop_upkeep};
+    static const struct runner_type type = {
+        .selects = selects, .start = start, .runs = runs, .stop = stop, .upkeep = &upkeep};
     struct supervisor *s = mem_zalloc(sizeof *s);
 
     (void)kind;
     s->node = n;
     s->redis = node_door(n, &redis_door_ops);
-    s->tasks = tasks_new(node_self(n), node_parts(n), &type, s);
+    runners_init(&s->runners, node_self(n), node_parts(n), s->redis->routes, &type);
     return s;
 }
 
@@ -253,7 +224,7 @@ static void supervisor_free(void *door)
 {
     struct supervisor *s = door;
 
-    tasks_free(s->tasks);
+    runners_done(&s->runners);
     mem_free(s);
 }
 
@@ -264,53 +235,42 @@ static void supervisor_flush(void *door)
     struct supervisor *s = door;
 
     if (!redis_runs_tasks(s->redis)) return;
-    tasks_follow_map(s->tasks, s->redis->map_epoch);
-    tasks_turn(s->tasks);
+    tasks_follow_map(s->runners.tasks, s->redis->map_epoch);
+    tasks_turn(s->runners.tasks);
 }
 
 static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
 
-    return redis_runs_tasks(s->redis) ? tasks_deadline(s->tasks) : NANOS_NEVER;
-}
-
-struct runner_counts {
-    u64 runners, failing, paused, records;
-    i64 lag_ms;
-};
-
-static void count_runners(struct task *task, struct runner_counts *n)
-{
-    LIST_EACH(at, &partition_task_of(task)->runners)
-    {
-        const struct runner *r = CONTAINER_OF(at, struct runner, link);
-        n->runners++;
-        n->failing += runner_is_failing(r);
-        n->paused += r->consumer.definition.controls.is_paused;
-        n->records += r->records_committed;
-        if (r->lag_ms > n->lag_ms) n->lag_ms = r->lag_ms;
-    }
+    return redis_runs_tasks(s->redis) ? tasks_deadline(s->runners.tasks) : NANOS_NEVER;
 }
 
 static void put_metrics(const void *door, struct buf *out)
 {
     const struct supervisor *s = door;
-    struct runner_counts n = {.records = s->records_of_ended};
+    u64 runners = 0, failing = 0, paused = 0, records = s->records_of_ended;
+    i64 lag_ms = 0;
 
-    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) count_runners(task, &n);
-    metric_gauge(out, "consumers", "Triggers, views and processors that this node runs.",
-                 n.runners);
+    for (const struct definition_runner *at = NULL; (at = runners_next(&s->runners, at));) {
+        const struct runner *r = CONTAINER_OF(at, struct runner, base);
+        runners++;
+        failing += runner_is_failing(r);
+        paused += r->consumer.definition.controls.is_paused;
+        records += r->records_committed;
+        if (r->lag_ms > lag_ms) lag_ms = r->lag_ms;
+    }
+    metric_gauge(out, "consumers", "Triggers, views and processors that this node runs.", runners);
     metric_gauge(out, "consumers_failing",
                  "Consumers of this node that are stopped, retry an error, or wait for an owner.",
-                 n.failing);
+                 failing);
     metric_gauge(out, "consumers_paused", "Consumers of this node that an operator has paused.",
-                 n.paused);
+                 paused);
     metric_counter(out, "consumer_records_total",
-                   "Records whose effects this node's consumers have committed.", n.records);
+                   "Records whose effects this node's consumers have committed.", records);
     metric_seconds(out, "consumer_lag_seconds",
                    "The age of the oldest record in the latest batch of any consumer of this node.",
-                   (nanos)n.lag_ms * NANOS_MS);
+                   (nanos)lag_ms * NANOS_MS);
     redis_privacy_metrics(s->redis, out);
 }
 
@@ -321,12 +281,8 @@ static void put_status(const void *door, struct buf *out)
 
     if (!map) return;
     buf_append_text(out, ",\"consumers\":[");
-    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) {
-        LIST_EACH(at, &partition_task_of(task)->runners)
-        {
-            runner_put_status(CONTAINER_OF(at, struct runner, link), map, out);
-        }
-    }
+    for (const struct definition_runner *at = NULL; (at = runners_next(&s->runners, at));)
+        runner_put_status(CONTAINER_OF(at, struct runner, base), map, out);
     buf_append_u8(out, ']');
     subscriptions_put_status(s->node, map, out);
     redis_privacy_status(s->redis, out);

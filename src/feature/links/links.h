@@ -5,6 +5,7 @@
 #include "feature/consumers/consumer.h"
 #include "feature/links/definition.h"
 #include "server/outbound/pool.h"
+#include "server/tasks/runners.h"
 
 #define LINK_PROTOCOL_VERSION 1
 #define LINK_ERROR            "LINK "
@@ -133,7 +134,7 @@ void link_remote_done(struct links *links);
 struct link_runner {
     struct job job;
     struct link link;
-    struct list in_task;
+    struct definition_runner base;
     struct link_connection *remote; /* during a mode's step */
     void *state;                    /* the mode's; zeros after each failure */
     u32 failures;                   /* in a row */

@@ -3,91 +3,56 @@
 
 #include "frontend/redis/door_state.h"
 #include "feature/links/links.h"
-#include "server/host/parts.h"
 #include "server/node/node_calls.h"
 #include "server/self/metric.h"
-#include "server/tasks/tasks.h"
 
 struct supervisor {
     struct links links;
-    struct tasks *tasks;
-    struct list runners;
+    struct runners runners;
     u64 map_epoch; /* at which has_links was found */
     bool has_links;
 };
 
-static const struct core *map_of(const struct supervisor *s)
+/* ---- Runners ---- */
+
+static bool selects(struct runners *set, const struct core_definition *d, u64 partition)
 {
-    routes_look(s->links.redis->routes);
-    return routes_map(s->links.redis->routes);
+    (void)set, (void)partition;
+    return core_is_link(d->kind);
 }
 
-/* ---- The task ---- */
-
-static void stop_runners(struct list *runners)
+static struct definition_runner *start(struct runners *set, const struct core *map,
+                                       const struct core_definition *d)
 {
-    for (struct list *at; (at = list_first(runners));) {
-        list_remove(at);
-        link_runner_stop(CONTAINER_OF(at, struct link_runner, in_task));
-    }
+    struct supervisor *s = CONTAINER_OF(set, struct supervisor, runners);
+
+    return &link_runner_start(s->links.redis, map, d)->base;
 }
 
-static struct link_runner *take_runner(struct list *runners, const struct core_definition *d)
+static bool runs(const struct definition_runner *base, const struct core_definition *d)
 {
-    LIST_EACH(at, runners)
-    {
-        struct link_runner *r = CONTAINER_OF(at, struct link_runner, in_task);
-        if (r->link.epoch != d->changed) continue;
-        list_remove(at);
-        return r;
-    }
-    return NULL;
+    return CONTAINER_OF(base, struct link_runner, base)->link.epoch == d->changed;
 }
 
-static void run_task(struct task *task)
+static void stop(struct runners *set, struct definition_runner *base)
 {
-    struct supervisor *s = task->context;
-    const struct core *map = map_of(s);
-    struct list old;
-
-    list_init(&old);
-    list_splice(&old, &s->runners);
-    for (const struct core_definition *d = NULL; map && (d = link_next(map, d));) {
-        struct link_runner *r = take_runner(&old, d);
-        list_push(&s->runners, &(r ? r : link_runner_start(s->links.redis, map, d))->in_task);
-    }
-    stop_runners(&old);
+    (void)set;
+    link_runner_stop(CONTAINER_OF(base, struct link_runner, base));
 }
 
-static void stop_task(struct task *task)
-{
-    stop_runners(&((struct supervisor *)task->context)->runners);
-}
-
-static bool is_needed(void *context, u64 partition, const struct machine *m)
-{
-    const struct core *map = partition == PART_CORE ? map_of(context) : NULL;
-
-    (void)m;
-    return map && link_next(map, NULL);
-}
-
-/* ---- The frontend ---- */
+/* ---- The service ---- */
 
 static void *supervisor_new(struct node *n, u32 kind)
 {
-    static const struct task_type type = {.task_bytes = sizeof(struct task),
-                                          .is_needed = is_needed,
-                                          .run = run_task,
-                                          .stop = stop_task};
+    static const struct runner_type type = {
+        .is_cluster_wide = true, .selects = selects, .start = start, .runs = runs, .stop = stop};
     struct supervisor *s = mem_zalloc(sizeof *s);
     struct links *links = &s->links;
 
     links->redis = node_door(n, &redis_door_ops);
     links->redis->links = links;
     link_remote_init(links, kind);
-    list_init(&s->runners);
-    s->tasks = tasks_new(node_self(n), node_parts(n), &type, s);
+    runners_init(&s->runners, node_self(n), node_parts(n), links->redis->routes, &type);
     return s;
 }
 
@@ -102,7 +67,7 @@ static void supervisor_free(void *door)
 {
     struct supervisor *s = door;
 
-    tasks_free(s->tasks);
+    runners_done(&s->runners);
     link_remote_done(&s->links);
     mem_free(s);
 }
@@ -120,11 +85,11 @@ static void take_turn(struct supervisor *s)
     if (s->map_epoch != redis->map_epoch) {
         s->map_epoch = redis->map_epoch;
         s->has_links = link_next(routes_map(redis->routes), NULL);
-        tasks_follow_map(s->tasks, s->map_epoch);
+        tasks_follow_map(s->runners.tasks, s->map_epoch);
     } else if (!s->has_links) {
         return;
     }
-    tasks_turn(s->tasks);
+    tasks_turn(s->runners.tasks);
 }
 
 static void supervisor_flush(void *door)
@@ -141,7 +106,7 @@ static nanos supervisor_deadline(const void *door)
     nanos at = s->links.remote.count ? outbound_deadline(&s->links.remote) : NANOS_NEVER;
     bool has_turns = s->has_links && redis_runs_tasks(s->links.redis);
 
-    return has_turns ? u64_min(at, tasks_deadline(s->tasks)) : at;
+    return has_turns ? u64_min(at, tasks_deadline(s->runners.tasks)) : at;
 }
 
 static void put_metrics(const void *door, struct buf *out)
@@ -151,8 +116,8 @@ static void put_metrics(const void *door, struct buf *out)
     i64 now_ms = (i64)(node_time_us(s->links.redis->node) / 1000), lag_ms = 0;
     u64 count = 0, failing = 0, unsent = 0;
 
-    for (const struct list *at = s->runners.next; at != &s->runners; at = at->next) {
-        const struct link_runner *r = CONTAINER_OF(at, struct link_runner, in_task);
+    for (const struct definition_runner *at = NULL; (at = runners_next(&s->runners, at));) {
+        const struct link_runner *r = CONTAINER_OF(at, struct link_runner, base);
         const struct link_cursor *cursor = &r->link.cursor;
         count++;
         failing += link_runner_is_failing(r);
@@ -194,8 +159,8 @@ static void put_status(const void *door, struct buf *out)
 
     if (!map) return;
     buf_append_text(out, ",\"links\":[");
-    for (const struct list *at = s->runners.next; at != &s->runners; at = at->next)
-        link_put_status(CONTAINER_OF(at, struct link_runner, in_task), map, out);
+    for (const struct definition_runner *at = NULL; (at = runners_next(&s->runners, at));)
+        link_put_status(CONTAINER_OF(at, struct link_runner, base), map, out);
     buf_append_u8(out, ']');
 }
 
