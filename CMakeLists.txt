@@ -163,11 +163,10 @@ if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT QUORATE_SANITIZE)
 endif()
 
 # The name of a folder's library: raft for algorithms/raft, kv_redis for model/kv/redis, wire_resp for wire/resp.
-# The layers server, frontend and cli are one library each. tools/layers.py has the same rule.
+# The layers server, frontend, feature and cli are one library each. tools/layers.py has the same rule.
 function(library_of folder out)
-    string(REGEX REPLACE "^(server|frontend|cli)/.*" "\\1" name ${folder})
+    string(REGEX REPLACE "^(server|frontend|feature|cli)/.*" "\\1" name ${folder})
     string(REGEX REPLACE "^(algorithms|security|runtime|storage|replica|model|verify)/" "" name ${name})
-    string(REGEX REPLACE "^feature/.*" "frontend" name ${name})
     string(REPLACE "/" "_" name ${name})
     set(${out} ${name} PARENT_SCOPE)
 endfunction()
@@ -181,7 +180,7 @@ foreach(line IN LISTS deps_lines)
     string(REPLACE " " ";" uses "${CMAKE_MATCH_2}")
     library_of(${folder} name)
     list(APPEND libraries ${name})
-    if(name MATCHES "^(server|frontend|cli|sim)$")
+    if(name MATCHES "^(server|frontend|feature|cli|sim)$")
         file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${folder}/*.c)
     else()
         file(GLOB sources CONFIGURE_DEPENDS src/${folder}/*.c src/${folder}/*.cc)

@@ -116,7 +116,7 @@ tidy: setup-tests build
 
 # What is written from the program's own tables.
 docs: build
-	@ninja -C $(BUILD) frontend_docs_test >/dev/null && QUORATE_WRITE_DOCS=1 $(BUILD)/frontend_docs_test >/dev/null 2>&1
+	@ninja -C $(BUILD) feature_docs_test >/dev/null && QUORATE_WRITE_DOCS=1 $(BUILD)/feature_docs_test >/dev/null 2>&1
 	@BUILD=$(BUILD) tools/reference.py
 
 clean:

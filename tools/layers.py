@@ -14,7 +14,7 @@ SOURCE = Path(__file__).resolve().parent.parent / "src"
 LAYERS = ("base", "algorithms", "wire", "security", "runtime", "storage", "replica", "model",
           "server", "frontend", "feature", "verify", "cli")
 # Each of these layers is one library. In the other layers each folder is a library.
-SINGLE_LIBRARY = ("server", "frontend", "cli")
+SINGLE_LIBRARY = ("server", "frontend", "feature", "cli")
 ENGINE_MODELS = ("model/ring", "model/registers", "model/ledger")
 PROTOCOL_NEUTRAL = {"server/gateway", "server/cluster", "server/txn", "server/admission",
                     "server/access", "server/tasks", "server/http"}

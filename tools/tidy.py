@@ -80,13 +80,15 @@ BANNED_IN_SOURCES = [
      {"runtime/env", "verify/bench"}, "env_mono or env_wall_us"),
 ]
 CORES = {"security/auth", "algorithms/raft", "algorithms/quorum", "wire", "storage", "replica", "model/kv", "model/core",
-         "model/txn", "server", "frontend"}
+         "model/txn", "server", "frontend", "feature"}
 BANNED_IN_CORES = [
     (r"\b(printf|puts|putchar|perror|getenv|socket|fopen|fork)\s*\(", set(), "results, env_log or env"),
 ]
 # The few that exist on purpose: the active mutant; who a command is, its terminal, and the filters of stdout and stderr;
 # a backup command's S3 server and its latest error; a CRC table that is filled before main.
 MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "s3_here", "latest_target_problem", "nvme_tables", "nvme_fold_factors"}
+# What features_register writes once, before the first node and the first thread. It is the same for all nodes.
+MUTABLE_ALLOWED |= {"feature_services", "feature_table", "door_commands", "extensions", "policy_list", "policy_count", "origin_linked_source"}
 
 # Nothing in the repository may depend on the machine it was written on.
 PLACES = re.compile("/wo" + r"rk/|/home/\w|\.\./sha" + "red")

@@ -3,6 +3,7 @@
 #include "cli/common/dial.h"
 #include "cli/common/output.h"
 #include "cli/spec/spec_cmd.h"
+#include "feature/features.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -77,6 +78,7 @@ int main(int argc, char **argv)
 {
     const char *name = argc > 1 ? argv[1] : "help";
 
+    (void)features_register(); /* the rules of users name their commands */
     output_escape_controls();
     if (argc > 1 && strcmp(name, "start") != 0 && strcmp(name, "demo") != 0 && strcmp(name, "help") != 0) {
         argc = dial_take_flags(argc, argv);

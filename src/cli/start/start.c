@@ -17,7 +17,7 @@
 #include "runtime/env/env_real.h"
 #include "runtime/env/injector.h"
 #include "runtime/reactor/reactors.h"
-#include "frontend/doors.h"
+#include "feature/features.h"
 #include "server/self/address.h"
 
 #include <errno.h>
@@ -359,7 +359,7 @@ static err open_once(struct running *r, const struct settings *s, const struct e
     config->injector = r->injector;
     r->reactors = reactors_start(r->env, reactors_wanted(s), (u32)settings_number(s, SET_RESTLESS));
     if (!settings_switch(s, SET_SPREAD_GROUPS)) reactors_keep_guests(r->reactors);
-    e = node_new(r->env, config, quorate_doors, problem, size, &r->node);
+    e = node_new(r->env, config, features_register(), problem, size, &r->node);
     if (e) reactors_stop(r->reactors);
     return e;
 }

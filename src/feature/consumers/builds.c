@@ -3,6 +3,7 @@
  * backfill has ended, the runner swaps the spare in, or compares it with the view. */
 #include "feature/consumers/runner.h"
 
+#include "feature/catalogue/guard.h"
 #include "model/kv/redis/cursors.h"
 #include "model/kv/redis/subscription_commands.h"
 #include "replica/machine/cache.h"
@@ -22,7 +23,8 @@ bool view_check_keyspace(struct runner *r)
                         "ERR a view needs a keyspace that evicts no keys: policy=noeviction");
     if (c->cursor.source) return true;
     /* Without the guard, a node with an older map could write a key after the check. */
-    return consumer_send_guard(&r->job, c->keyspace, (struct view_guard){c->made, .is_on = true}) &&
+    return catalogue_send_guard(&r->job, c->keyspace,
+                                (struct view_guard){c->made, .is_on = true}) &&
            (c->definition.controls.requests.adoptions ||
             consumer_check_empty(&r->job, c->keyspace));
 }

@@ -1,8 +1,10 @@
 /* The Q.CONSUMER commands that change the catalogue. */
 #include "feature/catalogue/request.h"
 
+#include "feature/catalogue/guard.h"
 #include "feature/catalogue/propose.h"
 #include "feature/consumers/cycles.h"
+#include "feature/consumers/feature.h"
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
@@ -89,7 +91,8 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
                         "commit: %s",
                         job->error);
     if (c->kind == CORE_VIEW && job_map(job)) /* otherwise the leaders remove the guard */
-        (void)consumer_send_guard(job, c->keyspace, consumer_guard_in(job_map(job), c->keyspace));
+        (void)catalogue_send_guard(job, c->keyspace,
+                                   redis_policies_guard(job_map(job), c->keyspace));
     return true;
 }
 

@@ -1,8 +1,8 @@
 /* See consumer.h. */
 #include "feature/consumers/consumer.h"
 
+#include "feature/consumers/feature.h"
 #include "frontend/redis/door_state.h"
-#include "feature/links/requests.h"
 #include "model/core/topics.h"
 #include "model/kv/redis/cursors.h"
 #include "model/kv/redis/restore_subscriptions.h"
@@ -17,7 +17,8 @@ const struct core_definition *consumer_named(const struct core *map, u32 keyspac
     return d ? d : core_definition_named(map, keyspace, CORE_VIEW, name);
 }
 
-bool consumer_of_another_calls_functions(const struct core *map, u32 keyspace, str user)
+/* A user who replaces a consumer's function runs code with the rights of the consumer's owner. */
+static const char *refuses_functions(const struct core *map, u32 keyspace, str user)
 {
     struct consumer_definition d;
     struct problem problem;
@@ -28,10 +29,13 @@ bool consumer_of_another_calls_functions(const struct core *map, u32 keyspace, s
         str owner = core_str(&all[i]->owner);
         if (is_consumer_kind(all[i]->kind) && owner.len && !str_equal(owner, user) &&
             consumer_parse(all[i]->text, &d, &problem) && d.action == ACTION_FUNCTION)
-            return true;
+            return "NOPERM a consumer of another user calls the functions of this keyspace; only "
+                   "that user or an administrator may change them";
     }
-    return false;
+    return NULL;
 }
+
+const struct redis_hooks consumer_hooks = {.refuses_functions = refuses_functions};
 
 void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES])
 {
@@ -110,24 +114,6 @@ bool consumer_check_empty(struct job *job, u32 keyspace)
     return job_send(job, keyspace, &list) &&
            (str_equal(job->replies, STR("+OK\r\n:0\r\n+OK\r\n:0\r\n")) ||
             job_fail(job, "ERR a view needs an empty keyspace of its own"));
-}
-
-struct view_guard consumer_guard_in(const struct core *map, u32 keyspace)
-{
-    const struct core_definition *view = core_view_of(map, keyspace),
-                                 *link = core_owning_link_of(map, keyspace);
-
-    if (link) return link_guard(link);
-    return (struct view_guard){.epoch = view ? view->made : core_cluster(map)->epoch,
-                               .is_on = view != NULL};
-}
-
-bool consumer_send_guard(struct job *job, u32 keyspace, struct view_guard guard)
-{
-    struct commands list = {0};
-
-    COMMANDS_ADD(&list, CONSUMER_GUARD_WORDS(guard));
-    return job_send(job, keyspace, &list);
 }
 
 bool consumer_read_cursor(struct job *job, struct consumer *c)

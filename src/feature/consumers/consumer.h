@@ -26,7 +26,6 @@ struct consumer { /* a copy, which survives changes of the map */
 
 static inline bool is_consumer_kind(u8 kind) { return kind == CORE_CONSUMER || kind == CORE_VIEW; }
 const struct core_definition *consumer_named(const struct core *map, u32 keyspace, str name);
-bool consumer_of_another_calls_functions(const struct core *map, u32 keyspace, str user);
 void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES]);
 
 /* False: the text cannot be parsed. consumer_done in any case. */
@@ -34,10 +33,6 @@ bool consumer_init(struct consumer *c, const struct core_definition *d);
 void consumer_done(struct consumer *c);
 /* Its cursor is from a backup, and names a source of the old cluster. */
 bool consumer_is_inherited(const struct consumer *c);
-/* The guard that the keyspace's partitions need according to this map. */
-struct view_guard consumer_guard_in(const struct core *map, u32 keyspace);
-#define CONSUMER_GUARD_WORDS(guard)                                                                \
-    STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR((guard).epoch), view_guard_word(guard)
 
 /* ---- On a job's fiber. False sets job->error ---- */
 
@@ -45,7 +40,6 @@ struct view_guard consumer_guard_in(const struct core *map, u32 keyspace);
 const struct core_keyspace *consumer_find_keyspace(struct job *job, str name, bool is_topic);
 bool consumer_find_source(struct job *job, const struct consumer *c, u32 *id);
 bool consumer_check_empty(struct job *job, u32 keyspace); /* the databases that a view replaces */
-bool consumer_send_guard(struct job *job, u32 keyspace, struct view_guard guard);
 bool consumer_read_cursor(struct job *job, struct consumer *c);
 bool consumer_read_barrier(struct job *job, const struct consumer *c, u32 source,
                            struct change_place *out);

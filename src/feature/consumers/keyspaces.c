@@ -1,5 +1,6 @@
 /* Q.CONSUMER KEYSPACES: the keyspaces in which Q.CONSUMER LIST shows this user something. */
 #include "feature/consumers/consumer.h"
+#include "feature/consumers/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "server/access/authorize.h"

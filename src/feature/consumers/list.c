@@ -2,6 +2,7 @@
 #include "feature/catalogue/request.h"
 
 #include "feature/consumers/consumer.h"
+#include "feature/consumers/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/options.h"

@@ -1,11 +1,12 @@
-/* See supervisor.h. */
-#include "feature/consumers/supervisor.h"
+/* Starts a runner for each consumer whose cursor lies in a partition that this node leads, and removes
+ * the subscriptions of consumers that were dropped. */
+#include "feature/consumers/feature.h"
 
+#include "feature/catalogue/guard.h"
 #include "feature/consumers/runner.h"
 #include "feature/consumers/status.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
-#include "feature/privacy/privacy.h"
 #include "model/kv/redis/restore_subscriptions.h"
 #include "server/host/parts.h"
 #include "server/self/metric.h"
@@ -104,7 +105,7 @@ static void clean(struct supervisor *s, struct partition_task *t)
     job_start(s->redis, &t->cleaner);
 }
 
-/* ---- The guard of a view or a link, after a restore or a command that did not finish ---- */
+/* ---- The guard of any policy, after a restore or a command that did not finish ---- */
 
 static bool needs_guard(const struct supervisor *s, u64 partition, const struct machine *m,
                         struct view_guard *wanted)
@@ -114,7 +115,7 @@ static bool needs_guard(const struct supervisor *s, u64 partition, const struct 
 
     if (!p) return false;
     struct view_guard stored = view_guard_of(m);
-    *wanted = consumer_guard_in(map, p->keyspace);
+    *wanted = redis_policies_guard(map, p->keyspace);
     return wanted->epoch > stored.epoch &&
            (wanted->is_on || wanted->is_mirror || stored.is_on || stored.is_mirror);
 }
@@ -129,7 +130,7 @@ static void update_guard(struct supervisor *s, struct task *task)
     struct view_guard guard;
 
     if (!needs_guard(s, task->partition, machine_of(s, task), &guard)) return;
-    const str words[] = {CONSUMER_GUARD_WORDS(guard)};
+    const str words[] = {CATALOGUE_GUARD_WORDS(guard)};
     task_wake_at(task, s->redis->self->now + CLEAN_INTERVAL);
     task_send(task, GATEWAY_WRITE,
               redis_command_entry(s->redis, true, &(struct entry){.op = ENTRY_COMMAND}, 0, words,
@@ -213,42 +214,34 @@ static void *supervisor_new(struct node *n, u32 kind)
     return s;
 }
 
-static err supervisor_open(void *door, char *problem, size_t size)
-{
-    (void)door, (void)problem, (void)size;
-    return OK;
-}
-
 /* The Redis frontend is freed first, and has cancelled the jobs. */
-static void supervisor_free(void *door)
+static void supervisor_free(void *service)
 {
-    struct supervisor *s = door;
+    struct supervisor *s = service;
 
     runners_done(&s->runners);
     mem_free(s);
 }
 
-static void supervisor_on_event(void *door, const struct env_event *ev) { (void)door, (void)ev; }
-
-static void supervisor_flush(void *door)
+static void supervisor_flush(void *service)
 {
-    struct supervisor *s = door;
+    struct supervisor *s = service;
 
     if (!redis_runs_tasks(s->redis)) return;
     tasks_follow_map(s->runners.tasks, s->redis->map_epoch);
     tasks_turn(s->runners.tasks);
 }
 
-static nanos supervisor_deadline(const void *door)
+static nanos supervisor_deadline(const void *service)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
 
     return redis_runs_tasks(s->redis) ? tasks_deadline(s->runners.tasks) : NANOS_NEVER;
 }
 
-static void put_metrics(const void *door, struct buf *out)
+void consumers_put_metrics(const void *service, struct buf *out)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     u64 runners = 0, failing = 0, paused = 0, records = s->records_of_ended;
     i64 lag_ms = 0;
 
@@ -271,12 +264,11 @@ static void put_metrics(const void *door, struct buf *out)
     metric_seconds(out, "consumer_lag_seconds",
                    "The age of the oldest record in the latest batch of any consumer of this node.",
                    (nanos)lag_ms * NANOS_MS);
-    redis_privacy_metrics(s->redis, out);
 }
 
-static void put_status(const void *door, struct buf *out)
+void consumers_put_status(const void *service, struct buf *out)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     const struct core *map = routes_map(s->redis->routes);
 
     if (!map) return;
@@ -285,15 +277,9 @@ static void put_status(const void *door, struct buf *out)
         runner_put_status(CONTAINER_OF(at, struct runner, base), map, out);
     buf_append_u8(out, ']');
     subscriptions_put_status(s->node, map, out);
-    redis_privacy_status(s->redis, out);
 }
 
-const struct door_ops consumers_door_ops = {.name = "consumers",
-                                            .make = supervisor_new,
-                                            .open = supervisor_open,
-                                            .free = supervisor_free,
-                                            .on_event = supervisor_on_event,
-                                            .flush = supervisor_flush,
-                                            .deadline = supervisor_deadline,
-                                            .metrics = put_metrics,
-                                            .status = put_status};
+const struct door_ops consumers_service = {.make = supervisor_new,
+                                           .free = supervisor_free,
+                                           .flush = supervisor_flush,
+                                           .deadline = supervisor_deadline};

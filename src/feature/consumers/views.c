@@ -1,9 +1,13 @@
-/* See views.h. */
-#include "feature/consumers/views.h"
+/* The policy of a view's keyspace. Clients cannot write. A read waits until the view has every write
+ * that its source had completed when the read arrived.
+ *
+ * One job for each view does the waiting on this node. A round of it takes a barrier at the source,
+ * waits for the view's cursor, and releases the clients that were waiting when the round began. */
+#include "feature/consumers/feature.h"
 
 #include "base/mutant.h"
-#include "frontend/redis/commands/transaction.h"
 #include "feature/consumers/consumer.h"
+#include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
 #include "model/kv/redis/call.h"
 
@@ -25,7 +29,7 @@ static const struct core_definition *view_of(const struct client *c)
     return map && !is_exempt ? core_view_of(map, c->keyspace->id) : NULL;
 }
 
-const char *view_refuses(const struct client *c, const struct redis_command *cmd)
+static const char *refusal_of_write(const struct client *c, const struct redis_command *cmd)
 {
     bool changes_keys = command_has_keys(cmd) || cmd->run == cmd_flushdb ||
                         cmd->run == cmd_flushall || cmd->run == cmd_swapdb;
@@ -99,7 +103,7 @@ static void release(struct list *clients, const char *refusal)
     for (struct list *at; (at = list_first(clients));) {
         struct client *c = CONTAINER_OF(at, struct client, paused);
         list_remove(at);
-        if (refusal && c->view_reads) c->view_reads->refusal = mem_strdup(refusal);
+        if (refusal && c->policy_wait) c->policy_wait->refusal = mem_strdup(refusal);
         redis_client_wake(c);
     }
 }
@@ -166,32 +170,43 @@ static bool accepts_old_data(const struct call *call)
     return level.kind == LEVEL_STALE || level.kind == LEVEL_LOCAL;
 }
 
-void view_reads_forget(struct client *c)
-{
-    if (c->view_reads) mem_free(c->view_reads->refusal);
-    mem_free(c->view_reads);
-    c->view_reads = NULL;
-}
-
-bool view_holds(const struct call *call, const char **refusal)
+static enum policy_verdict check(struct call *call, enum call_path path, struct resp_writer *error)
 {
     struct client *c = call->client;
+    const char *refusal = refusal_of_write(c, call->command);
 
-    *refusal = view_refuses(c, call->command);
-    if (*refusal || !reads_keys(call) || !view_of(c) || accepts_old_data(call) || c->gone ||
+    if (refusal || path != CALL_DIRECT) return policy_refuse(error, refusal);
+    if (!reads_keys(call) || !view_of(c) || accepts_old_data(call) || c->gone ||
         MUTANT(view_read_skips_barrier))
-        return false;
-    if (c->view_reads &&
-        c->admission.consumed + call->request_bytes <= c->view_reads->admitted_until) {
-        *refusal = c->view_reads->refusal;
-        return false;
-    }
-    if (c->queue.count) return true; /* an earlier request may be a write to the source */
-    view_reads_forget(c);
-    c->view_reads = mem_zalloc(sizeof *c->view_reads);
-    c->view_reads->admitted_until = c->admission.consumed + c->stream.in.len;
+        return POLICY_RUN;
+    if (c->policy_wait &&
+        c->admission.consumed + call->request_bytes <= c->policy_wait->admitted_until)
+        return policy_refuse(error, c->policy_wait->refusal);
+    if (c->queue.count) return POLICY_WAIT; /* an earlier request may be a write to the source */
+    policy_wait_forget(c);
+    c->policy_wait = mem_zalloc(sizeof *c->policy_wait);
+    c->policy_wait->admitted_until = c->admission.consumed + c->stream.in.len;
     struct gate *g = gate_of(c->door, c->keyspace->id);
     list_push(&g->waiting, &c->paused);
     if (!g->job.awaited) job_wake(&g->job);
-    return true;
+    return POLICY_WAIT;
 }
+
+static bool applies(const struct core *map, const struct keyspace_routes *k)
+{
+    return core_view_of(map, k->id);
+}
+
+static bool guard(const struct core *map, u32 keyspace, struct view_guard *out)
+{
+    const struct core_definition *view = core_view_of(map, keyspace);
+
+    if (view) *out = (struct view_guard){.epoch = view->made, .is_on = true};
+    return view;
+}
+
+const struct keyspace_policy view_policy = {.applies = applies,
+                                            .paths = CALL_DIRECT | CALL_INNER | CALL_WOKEN |
+                                                     CALL_GENERATED,
+                                            .check = check,
+                                            .guard = guard};

@@ -2,8 +2,8 @@
  * following and within its size while no client reads, and reports through the link's cursor. */
 #include "feature/links/bucket.h"
 
-#include "frontend/redis/door_state.h"
 #include "feature/links/links.h"
+#include "frontend/redis/door_state.h"
 #include "model/core/buckets.h"
 #include "server/node/node.h"
 #include "server/object_cache/cache.h"
@@ -134,7 +134,7 @@ const struct link_mode link_mode_bucket = {.name = "cache",
                                            .step = step,
                                            .stop = stop};
 
-/* ---- The frontend ---- */
+/* ---- The service ---- */
 
 static void *make(struct node *n, u32 kind)
 {
@@ -147,36 +147,30 @@ static void *make(struct node *n, u32 kind)
     return set;
 }
 
-static err open_nothing(void *door, char *problem, size_t size)
-{
-    (void)door, (void)problem, (void)size;
-    return OK;
-}
-
 /* The Redis and S3 frontends are freed first, and have cancelled their jobs and requests. */
-static void free_caches(void *door)
+static void free_caches(void *service)
 {
-    object_caches_done(door);
-    mem_free(door);
+    object_caches_done(service);
+    mem_free(service);
 }
 
-static void on_event(void *door, const struct env_event *event)
+static void on_event(void *service, const struct env_event *event)
 {
-    outbound_on_event(&((struct object_caches *)door)->connections, event);
+    outbound_on_event(&((struct object_caches *)service)->connections, event);
 }
 
-static void flush(void *door) { outbound_flush(&((struct object_caches *)door)->connections); }
-static nanos deadline(const void *door)
+static void flush(void *service)
 {
-    return outbound_deadline(&((const struct object_caches *)door)->connections);
+    outbound_flush(&((struct object_caches *)service)->connections);
 }
-static void put_metrics(const void *door, struct buf *out) { object_caches_put_metrics(door, out); }
+static nanos deadline(const void *service)
+{
+    return outbound_deadline(&((const struct object_caches *)service)->connections);
+}
+void link_buckets_put_metrics(const void *service, struct buf *out)
+{
+    object_caches_put_metrics(service, out);
+}
 
-const struct door_ops link_buckets_door_ops = {.name = "link-buckets",
-                                               .make = make,
-                                               .open = open_nothing,
-                                               .free = free_caches,
-                                               .on_event = on_event,
-                                               .flush = flush,
-                                               .deadline = deadline,
-                                               .metrics = put_metrics};
+const struct door_ops link_buckets_service = {
+    .make = make, .free = free_caches, .on_event = on_event, .flush = flush, .deadline = deadline};

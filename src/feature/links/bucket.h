@@ -8,4 +8,5 @@ struct link_mode;
 
 extern const struct link_mode link_mode_bucket;
 /* Owns the node's caches and their connections. In the table it comes after their users. */
-extern const struct door_ops link_buckets_door_ops;
+extern const struct door_ops link_buckets_service;
+void link_buckets_put_metrics(const void *service, struct buf *out);

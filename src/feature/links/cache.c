@@ -2,10 +2,10 @@
 #include "feature/links/cache.h"
 
 #include "base/mutant.h"
+#include "feature/links/feature.h"
+#include "feature/origins/origins.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
-#include "feature/links/requests.h"
-#include "feature/origins/origins.h"
 
 #include <stdio.h>
 
@@ -35,7 +35,7 @@ bool cache_attach_origin(struct job *job, u32 keyspace)
 
 /* ---- Loads ---- */
 
-bool link_parse_as_origin(str text, struct origin_definition *out)
+static bool parse_as_origin(str text, struct origin_definition *out)
 {
     struct link_definition d;
     struct problem problem;
@@ -73,7 +73,7 @@ static bool load(struct job *job, const struct link *l, struct link_connection *
     return true;
 }
 
-bool link_load_key(struct job *job, u32 keyspace, struct origin_call *call)
+static bool load_key(struct job *job, u32 keyspace, struct origin_call *call)
 {
     struct link l;
     struct link_connection *remote = cache_find_link(job, keyspace, &l)
@@ -87,6 +87,8 @@ bool link_load_key(struct job *job, u32 keyspace, struct origin_call *call)
     link_done(&l);
     return !job->is_cancelled;
 }
+
+const struct origin_source link_origin_source = {LINK_FMT, parse_as_origin, load_key};
 
 /* ---- The runner ---- */
 
@@ -151,7 +153,7 @@ static bool follow(struct link_runner *r)
     if (!link_feed_fetch(r, r->state, l->cursor.place, true, &upto, &records) ||
         !invalidate(r, records, &count))
         return false;
-    r->job.door->links->stats.changes += count;
+    links_of(r->job.door)->stats.changes += count;
     struct link_cursor next = link_feed_advance(r, r->state, upto, count);
     return link_commit(&r->job, l, NULL, &next);
 }
@@ -187,20 +189,20 @@ static bool names_empty_key(const struct call *call)
     return false;
 }
 
-static enum link_verdict intercept(struct call *call, const struct core_definition *d,
-                                   const char **refusal)
+static enum policy_verdict intercept(struct call *call, const struct core_definition *d,
+                                     struct resp_writer *error)
 {
     bool is_queued = redis_transaction_is_open(call->client) &&
                      !(call->command->flags & CMD_AT_ONCE);
 
-    if (!link_uses_keys(call)) return LINK_RUNS;
+    if (!link_uses_keys(call)) return POLICY_RUN;
     if (link_phase_of(d) != LINK_ACTIVE)
-        *refusal = "TRYAGAIN the keyspace's link is changing; nothing was done";
-    else if (command_has_keys(call->command) && names_empty_key(call))
-        *refusal = "ERR a cache has no empty key";
-    if (*refusal || is_queued) return LINK_RUNS;
-    return cache_is_write(call) ? cache_forward_write(call, refusal)
-                                : cache_admit_read(call, d, refusal);
+        return policy_refuse(error, "TRYAGAIN the keyspace's link is changing; nothing was done");
+    if (command_has_keys(call->command) && names_empty_key(call))
+        return policy_refuse(error, "ERR a cache has no empty key");
+    if (is_queued) return POLICY_RUN;
+    return cache_is_write(call) ? cache_forward_write(call, error)
+                                : cache_admit_read(call, d, error);
 }
 
 const struct link_mode link_mode_cache = {.name = "cache",

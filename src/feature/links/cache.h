@@ -13,9 +13,9 @@ bool cache_find_link(struct job *job, u32 keyspace, struct link *out);
 bool cache_attach_origin(struct job *job, u32 keyspace);
 
 /* cache_reads.c: whether the feed is recent enough for a request that reads keys. */
-enum link_verdict cache_admit_read(struct call *call, const struct core_definition *d,
-                                   const char **refusal);
+enum policy_verdict cache_admit_read(struct call *call, const struct core_definition *d,
+                                     struct resp_writer *error);
 
 /* cache_writes.c */
 bool cache_is_write(const struct call *call); /* a command or an EXEC for the source */
-enum link_verdict cache_forward_write(struct call *call, const char **refusal);
+enum policy_verdict cache_forward_write(struct call *call, struct resp_writer *error);

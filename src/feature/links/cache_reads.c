@@ -121,26 +121,25 @@ static struct gate *gate_of(struct redis_door *door, const struct core_definitio
 /* ---- Requests ---- */
 
 /* The clock is read afresh, because the request may have arrived after this iteration began. */
-enum link_verdict cache_admit_read(struct call *call, const struct core_definition *d,
-                                   const char **refusal)
+enum policy_verdict cache_admit_read(struct call *call, const struct core_definition *d,
+                                     struct resp_writer *error)
 {
     struct client *c = call->client;
     struct gate *g = gate_of(call->door, d);
 
-    if (!g || call->door->stopping) {
-        *refusal = "TRYAGAIN the node is stopping, or the link's definition is invalid";
-        return LINK_RUNS;
-    }
+    if (!g || call->door->stopping)
+        return policy_refuse(error,
+                             "TRYAGAIN the node is stopping, or the link's definition is invalid");
     nanos now = g->used_at = env_mono(call->door->env);
-    if (now < g->fresh_until || c->gone || MUTANT(cache_hit_ignores_feed)) return LINK_RUNS;
+    if (now < g->fresh_until || c->gone || MUTANT(cache_hit_ignores_feed)) return POLICY_RUN;
     if (g->refusal[0] || (g->round_at && now >= g->round_at + PATIENCE)) {
-        call->door->links->stats.offline_reads++;
-        if (!g->serves_offline)
-            *refusal = g->refusal[0] ? g->refusal : "STALE the cache's source does not answer";
-        return LINK_RUNS;
+        links_of(call->door)->stats.offline_reads++;
+        if (g->serves_offline) return POLICY_RUN;
+        return policy_refuse(error, g->refusal[0] ? g->refusal
+                                                  : "STALE the cache's source does not answer");
     }
     list_remove(&c->paused);
     list_push(&g->waiting, &c->paused);
     if (!g->round_at) job_wake(&g->job);
-    return LINK_WAITS;
+    return POLICY_WAIT;
 }

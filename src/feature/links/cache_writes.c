@@ -52,7 +52,7 @@ static void send_to_source(struct passed_write *f, const struct link *l,
     struct resp_writer w = {&f->reply, 2};
     str replies;
 
-    f->job.door->links->stats.forwarded_writes++;
+    links_of(f->job.door)->stats.forwarded_writes++;
     if (link_exchange(remote, &f->commands, l->definition.timeout, &replies))
         buf_append_str(&f->reply, last_reply(replies));
     else
@@ -163,20 +163,19 @@ static bool has_lost_rights(const struct call *exec)
     return has_lost;
 }
 
-enum link_verdict cache_forward_write(struct call *call, const char **refusal)
+enum policy_verdict cache_forward_write(struct call *call, struct resp_writer *error)
 {
     struct client *c = call->client;
     bool is_exec = call->command->serve == door_exec;
 
-    if (c->queue.count) return LINK_WAITS; /* an earlier read must not see this write */
-    if (is_exec && has_lost_rights(call)) return LINK_RUNS; /* EXEC words the refusal */
+    if (c->queue.count) return POLICY_WAIT; /* an earlier read must not see this write */
+    if (is_exec && has_lost_rights(call)) return POLICY_RUN; /* EXEC words the refusal */
     struct passed_write *f = mem_zalloc(sizeof *f);
     if (is_exec ? !add_transaction(f, c->tx)
                 : !add_command(f, c->settings.db, call->argv, call->argc)) {
-        *refusal = "ERR a cache passes on only commands on keys of database 0, without WATCH and "
-                   "without blocking; nothing was done";
         free_forward(f);
-        return LINK_RUNS;
+        return policy_refuse(error, "ERR a cache passes on only commands on keys of database 0, "
+                                    "without WATCH and without blocking; nothing was done");
     }
     if (is_exec) redis_transaction_drop(c);
     f->job = (struct job){.run = run_forward, .ended = answer, .name = "cache-write"};
@@ -185,5 +184,5 @@ enum link_verdict cache_forward_write(struct call *call, const char **refusal)
     f->is_resp3 = c->settings.proto >= 3;
     redis_slot_decide(redis_slot_push(c, call->request_bytes));
     job_start(call->door, &f->job);
-    return LINK_TAKEN;
+    return POLICY_TAKEN;
 }

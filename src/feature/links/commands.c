@@ -2,11 +2,13 @@
 #include "feature/links/links.h"
 
 #include "base/hex.h"
+#include "feature/catalogue/guard.h"
 #include "feature/catalogue/propose.h"
 #include "feature/catalogue/request.h"
-#include "frontend/redis/dispatch.h"
 #include "feature/links/cache.h"
+#include "feature/links/feature.h"
 #include "feature/links/merge.h"
+#include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
 #include "model/core/buckets.h"
 #include "model/kv/kv.h"
@@ -244,8 +246,8 @@ static bool remove_inactive(struct job *job, const struct core_definition *d)
         return false;
     if (!catalogue_propose(job, &undefine)) return false;
     if (core_link_owns_keyspace(undefine.kind)) /* if this fails, the leaders remove the guard */
-        (void)consumer_send_guard(job, undefine.keyspace,
-                                  consumer_guard_in(job_map(job), undefine.keyspace));
+        (void)catalogue_send_guard(job, undefine.keyspace,
+                                   redis_policies_guard(job_map(job), undefine.keyspace));
     return true;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/escape.h"
 #include "base/mutant.h"
+#include "feature/consumers/consumer.h"
 #include "frontend/redis/door_state.h"
 #include "model/kv/redis/subscription_commands.h"
 
@@ -157,7 +158,7 @@ bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char
     link_feed_put_subscribe(d->token, d->backlog, records, &list);
     if (!link_send(r->remote, &list, d->timeout, &reply)) return false;
     r->scans++;
-    r->job.door->links->stats.scans++;
+    links_of(r->job.door)->stats.scans++;
     *f = (struct link_feed){.contact_ms = job_time_ms(&r->job)};
     *next = link_feed_advance(r, f, (struct change_place){0}, 0);
     next->stage = LINK_SCANNING;

@@ -5,8 +5,8 @@
 #include "feature/links/links.h"
 
 #include "base/mutant.h"
+#include "feature/catalogue/guard.h"
 #include "feature/catalogue/propose.h"
-#include "feature/links/requests.h"
 #include "model/core/buckets.h"
 
 #include <inttypes.h>
@@ -155,7 +155,7 @@ bool link_send_guard(struct job *job, const struct link *l)
     u8 kind = (u8)l->definition.mode->kind;
 
     return !core_link_owns_keyspace(kind) ||
-           consumer_send_guard(job, l->keyspace, guard_of(kind, l->definition.phase, l->epoch));
+           catalogue_send_guard(job, l->keyspace, guard_of(kind, l->definition.phase, l->epoch));
 }
 
 /* ---- The cursor ---- */

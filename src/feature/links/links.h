@@ -2,8 +2,10 @@
  * sets job->error. */
 #pragma once
 
-#include "feature/consumers/consumer.h"
 #include "feature/links/definition.h"
+#include "frontend/redis/jobs.h"
+#include "frontend/redis/policy.h"
+#include "model/kv/redis/subscription_commands.h"
 #include "server/outbound/pool.h"
 #include "server/tasks/runners.h"
 
@@ -25,6 +27,8 @@ struct links { /* of a node */
     struct outbound_pool remote; /* remote.c, as the next one */
     struct list credential_reads;
 };
+
+struct links *links_of(const struct redis_door *d);
 
 /* ---- link.c: a link and its cursor ---- */
 
@@ -83,6 +87,7 @@ struct link_side link_local_side(const struct core *map, u32 keyspace);
 /* Both compare l->epoch. After link_define, `l` has the new phase and epoch. */
 bool link_define(struct job *job, struct link *l, enum link_phase phase);
 bool link_undefine(struct job *job, const struct link *l);
+struct view_guard link_guard(const struct core_definition *d);
 bool link_send_guard(struct job *job, const struct link *l); /* that the phase needs */
 
 bool link_read_cursor(struct job *job, struct link *l);
@@ -149,12 +154,6 @@ bool link_runner_is_failing(const struct link_runner *r);
 
 /* ---- Modes: modes.c has the table ---- */
 
-enum link_verdict {
-    LINK_RUNS,  /* the request goes its usual way, or gets the refusal */
-    LINK_WAITS, /* it stays in the input */
-    LINK_TAKEN,
-};
-
 struct link_mode {
     const char *name;
     enum core_definition_kind kind;
@@ -185,8 +184,8 @@ struct link_mode {
     u64 (*count_unsent)(struct job *job, const struct link *l);
 
     /* A request of a client, in a keyspace that the link owns. Optional. */
-    enum link_verdict (*intercept)(struct call *call, const struct core_definition *d,
-                                   const char **refusal);
+    enum policy_verdict (*intercept)(struct call *call, const struct core_definition *d,
+                                     struct resp_writer *error);
 };
 
 const struct link_mode *link_mode_named(str name);                           /* or NULL */
@@ -207,6 +206,10 @@ bool link_count_keys(struct job *job, u32 keyspace, u32 first, i64 *count);
 bool link_read_side(str cluster, str keyspace, struct link_side *out);
 /* Parses an optional FORCE after the name. False: the error is written. */
 bool link_read_force(struct call *call, bool *is_forced);
+
+/* ---- requests.c ---- */
+
+bool link_uses_keys(const struct call *call);
 
 /* ---- status.c ---- */
 

@@ -256,7 +256,7 @@ static bool report(struct link_runner *r)
     next.contact_ms = job_time_ms(&r->job);
     next.changes += m->moved;
     put_problem(r, next.error);
-    r->job.door->links->stats.changes += m->moved;
+    links_of(r->job.door)->stats.changes += m->moved;
     m->moved = 0;
     m->report_at = job_now(&r->job) + REPORT_INTERVAL;
     return (link_commit(&r->job, &r->link, NULL, &next) || job_error_is(&r->job, "DISKFULL")) &&

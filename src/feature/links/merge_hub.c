@@ -2,6 +2,7 @@
 #include "feature/links/merge.h"
 
 #include "feature/catalogue/request.h"
+#include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/options.h"

@@ -4,8 +4,8 @@
  * passed. Clients read the previous copy until the two are swapped. */
 #include "feature/links/mirror.h"
 
+#include "feature/links/feature.h"
 #include "frontend/redis/door_state.h"
-#include "feature/links/requests.h"
 #include "model/kv/redis/view_guard.h"
 
 #define GREETING_INTERVAL (10 * NANOS_SEC)

@@ -46,7 +46,7 @@ static bool commit(struct batch *b, struct change_place place)
     struct link_cursor next = link_feed_advance(r, &m->feed, place, changes);
 
     if (!link_commit(&r->job, &r->link, &b->commands, &next)) return false;
-    r->job.door->links->stats.changes += changes;
+    links_of(r->job.door)->stats.changes += changes;
     m->units_max = (u32)u64_min(m->units_max + 1, UNITS_MAX);
     b->units = 0;
     return true;

@@ -21,8 +21,6 @@ struct link_connection {
     struct link_greeting greeting;
 };
 
-static struct links *links_of(const struct job *job) { return job->door->links; }
-
 /* ---- Credentials. The file is read for each connection, so a new password needs no restart ---- */
 
 struct credential_read {
@@ -80,7 +78,7 @@ struct login {
 
 static bool read_login(struct job *job, str name, struct login *out)
 {
-    struct links *links = links_of(job);
+    struct links *links = links_of(job->door);
     const char *dir = job->door->config->link_credentials;
 
     *out = (struct login){0};
@@ -298,7 +296,7 @@ static struct link_connection *open_connection(struct job *job, const struct lin
         .reply_bytes_max = size_max(REPLY_BYTES_MIN, 4 * job->door->config->value_bytes_max),
         .handler = &handler};
     struct link_connection *c = give_to(
-        job, outbound_add_resp(&links_of(job)->remote, address,
+        job, outbound_add_resp(&links_of(job->door)->remote, address,
                                (struct outbound_key){.id = d->token}, config));
 
     c->pooled.is_reusable = false; /* until the handshake */
@@ -322,7 +320,7 @@ static struct link_connection *dial(struct job *job, const struct link *l, bool 
 static bool order_addresses(struct job *job, const struct link_url *url,
                             struct allowed_address *out[LINK_ADDRESSES_MAX])
 {
-    const str *unlisted = outbound_order_addresses(&links_of(job)->remote, url->addresses,
+    const str *unlisted = outbound_order_addresses(&links_of(job->door)->remote, url->addresses,
                                                    url->address_count, out);
 
     return !unlisted ||
@@ -336,7 +334,7 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
 {
     const struct link_definition *d = &l->definition;
     bool is_resp3 = use == LINK_FOR_RESP3_CLIENT;
-    struct outbound_conn *idle = outbound_take_idle(&links_of(job)->remote,
+    struct outbound_conn *idle = outbound_take_idle(&links_of(job->door)->remote,
                                                     (struct outbound_key){d->token, is_resp3});
     struct link_connection *c = NULL;
     struct allowed_address *addresses[LINK_ADDRESSES_MAX] = {0};
@@ -344,7 +342,7 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
 
     assert(!l->is_restored);
     if (idle) return give_to(job, idle);
-    if (use != LINK_FOR_UPKEEP && links_of(job)->remote.count >= CONNECTIONS_MAX) {
+    if (use != LINK_FOR_UPKEEP && links_of(job->door)->remote.count >= CONNECTIONS_MAX) {
         (void)job_fail(job,
                        "OVERLOADED limit=link.connections this node has %d connections to "
                        "other clusters",

@@ -1,10 +1,10 @@
-/* See requests.h. The partitions enforce the guard, because this node's map may be old. */
-#include "feature/links/requests.h"
+/* The policy of a keyspace that is a mirror or a cache of another cluster. */
+#include "feature/links/feature.h"
 
 #include "base/mutant.h"
+#include "feature/links/links.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
-#include "feature/links/links.h"
 #include "model/kv/redis/call.h"
 
 bool link_uses_keys(const struct call *call)
@@ -15,8 +15,7 @@ bool link_uses_keys(const struct call *call)
     if (redis_ends_transaction(cmd)) return t && (t->command_count || t->thinker);
     if (cmd->serve)
         return cmd->serve == door_at || cmd->serve == door_q_explain ||
-               cmd->serve == door_q_session_call || cmd->serve == door_q_dp_count ||
-               cmd->serve == door_q_dp_sum;
+               cmd->serve == door_q_session_call || redis_command_has(cmd, COMMAND_READS_KEYS);
     if (cmd->flags & CMD_INTERNAL || !strncmp(cmd->name, "q.feed|", 7)) return false;
     return command_has_keys(cmd) || cmd->flags & CMD_TELLS_KEYS || cmd->run == cmd_dbsize ||
            cmd->categories & ACL_SEARCH;
@@ -39,36 +38,50 @@ static const struct core_definition *link_of(const struct client *c)
     return map && !(c->job && !c->job->user.len) ? core_owning_link_of(map, c->keyspace->id) : NULL;
 }
 
-/* A backup has the keys of a mirror, so those can be read. */
-static const char *refusal_of_restored(const struct call *call, u8 kind)
-{
-    return changes_keys(call->command) || (kind != CORE_MIRROR && link_uses_keys(call))
-               ? restored_text
-               : NULL;
-}
-
-const char *link_refuses_inner(const struct client *c, const struct redis_command *cmd)
-{
-    const struct core_definition *d = c->keyspace->has_link ? link_of(c) : NULL;
-
-    return d && link_is_restored(d) && changes_keys(cmd) ? restored_text : NULL;
-}
-
-bool link_takes(struct call *call, bool *waits, const char **refusal)
+static enum policy_verdict check(struct call *call, enum call_path path, struct resp_writer *error)
 {
     const struct core_definition *d = link_of(call->client);
     const struct link_mode *mode = d ? link_mode_of_kind(d->kind) : NULL;
-    enum link_verdict verdict = LINK_RUNS;
 
-    *refusal = NULL;
-    if (!mode) return false;
-    if (link_is_restored(d))
-        *refusal = refusal_of_restored(call, d->kind);
-    else if (link_phase_of(d) == LINK_STARTING && link_uses_keys(call) &&
-             !MUTANT(mirror_serves_first_scan))
-        *refusal = "NOTREADY this keyspace's link to another cluster is starting; try again";
-    else if (mode->intercept)
-        verdict = mode->intercept(call, d, refusal);
-    *waits = verdict == LINK_WAITS;
-    return verdict != LINK_RUNS;
+    if (!mode) return POLICY_RUN;
+    if (link_is_restored(d)) { /* a backup has the keys of a mirror, so those can be read */
+        bool reads_cache = path == CALL_DIRECT && d->kind != CORE_MIRROR && link_uses_keys(call);
+        return policy_refuse(error,
+                             changes_keys(call->command) || reads_cache ? restored_text : NULL);
+    }
+    if (path != CALL_DIRECT) return POLICY_RUN;
+    if (link_phase_of(d) == LINK_STARTING && link_uses_keys(call) &&
+        !MUTANT(mirror_serves_first_scan))
+        return policy_refuse(
+            error, "NOTREADY this keyspace's link to another cluster is starting; try again");
+    enum policy_verdict verdict = mode->intercept ? mode->intercept(call, d, error) : POLICY_RUN;
+    if (verdict == POLICY_WAIT) admission_establish(&call->client->admission);
+    return verdict;
 }
+
+static bool applies(const struct core *map, const struct keyspace_routes *k)
+{
+    (void)map;
+    return k->has_link;
+}
+
+/* A cache measures its stale= at the leaders, and a replica may be behind them. */
+static struct level read_level(const struct client *c, struct level wanted)
+{
+    if (!c->keyspace->has_origin || c->asked.past || level_is_linearizable(wanted)) return wanted;
+    return (struct level){.kind = LEVEL_LEASE};
+}
+
+static bool guard(const struct core *map, u32 keyspace, struct view_guard *out)
+{
+    const struct core_definition *d = core_owning_link_of(map, keyspace);
+
+    if (d) *out = link_guard(d);
+    return d;
+}
+
+const struct keyspace_policy link_policy = {.applies = applies,
+                                            .paths = CALL_DIRECT | CALL_INNER,
+                                            .check = check,
+                                            .read_level = read_level,
+                                            .guard = guard};

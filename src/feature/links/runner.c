@@ -58,7 +58,7 @@ static void report_failure(struct link_runner *r)
     struct link *l = &r->link;
     char error[JOB_ERROR_BYTES];
 
-    r->job.door->links->stats.failures++;
+    links_of(r->job.door)->stats.failures++;
     if (++r->failures < QUIET_FAILURES || job_error_is(&r->job, "ABORTED by=another-runner"))
         return;
     memcpy(error, r->job.error, sizeof error);

@@ -3,6 +3,7 @@
 
 #include "feature/catalogue/request.h"
 #include "feature/catalogue/status.h"
+#include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
 

@@ -1,8 +1,9 @@
-/* See supervisor.h. Runners change the catalogue, which only a node with a replica of it may do. */
-#include "feature/links/supervisor.h"
+/* Runs all links on the leader of the metadata service. Runners change the catalogue, which only a node
+ * with a replica of it may do. */
+#include "feature/links/feature.h"
 
-#include "frontend/redis/door_state.h"
 #include "feature/links/links.h"
+#include "frontend/redis/door_state.h"
 #include "server/node/node_calls.h"
 #include "server/self/metric.h"
 
@@ -42,6 +43,13 @@ static void stop(struct runners *set, struct definition_runner *base)
 
 /* ---- The service ---- */
 
+struct links *links_of(const struct redis_door *d)
+{
+    struct supervisor *s = node_door(d->node, &links_service);
+
+    return &s->links;
+}
+
 static void *supervisor_new(struct node *n, u32 kind)
 {
     static const struct runner_type type = {
@@ -50,31 +58,24 @@ static void *supervisor_new(struct node *n, u32 kind)
     struct links *links = &s->links;
 
     links->redis = node_door(n, &redis_door_ops);
-    links->redis->links = links;
     link_remote_init(links, kind);
     runners_init(&s->runners, node_self(n), node_parts(n), links->redis->routes, &type);
     return s;
 }
 
-static err supervisor_open(void *door, char *problem, size_t size)
-{
-    (void)door, (void)problem, (void)size;
-    return OK;
-}
-
 /* The Redis frontend is freed first, and has cancelled the jobs. */
-static void supervisor_free(void *door)
+static void supervisor_free(void *service)
 {
-    struct supervisor *s = door;
+    struct supervisor *s = service;
 
     runners_done(&s->runners);
     link_remote_done(&s->links);
     mem_free(s);
 }
 
-static void supervisor_on_event(void *door, const struct env_event *event)
+static void supervisor_on_event(void *service, const struct env_event *event)
 {
-    outbound_on_event(&((struct supervisor *)door)->links.remote, event);
+    outbound_on_event(&((struct supervisor *)service)->links.remote, event);
 }
 
 /* The turn that follows a new map also stops the task of a link that is gone. */
@@ -92,26 +93,26 @@ static void take_turn(struct supervisor *s)
     tasks_turn(s->runners.tasks);
 }
 
-static void supervisor_flush(void *door)
+static void supervisor_flush(void *service)
 {
-    struct supervisor *s = door;
+    struct supervisor *s = service;
 
     if (redis_runs_tasks(s->links.redis)) take_turn(s);
     if (s->links.remote.count) outbound_flush(&s->links.remote);
 }
 
-static nanos supervisor_deadline(const void *door)
+static nanos supervisor_deadline(const void *service)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     nanos at = s->links.remote.count ? outbound_deadline(&s->links.remote) : NANOS_NEVER;
     bool has_turns = s->has_links && redis_runs_tasks(s->links.redis);
 
     return has_turns ? u64_min(at, tasks_deadline(s->runners.tasks)) : at;
 }
 
-static void put_metrics(const void *door, struct buf *out)
+void links_put_metrics(const void *service, struct buf *out)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     const struct link_stats *n = &s->links.stats;
     i64 now_ms = (i64)(node_time_us(s->links.redis->node) / 1000), lag_ms = 0;
     u64 count = 0, failing = 0, unsent = 0;
@@ -152,9 +153,9 @@ static void put_metrics(const void *door, struct buf *out)
                    n->offline_reads);
 }
 
-static void put_status(const void *door, struct buf *out)
+void links_put_status(const void *service, struct buf *out)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     const struct core *map = routes_map(s->links.redis->routes);
 
     if (!map) return;
@@ -164,12 +165,8 @@ static void put_status(const void *door, struct buf *out)
     buf_append_u8(out, ']');
 }
 
-const struct door_ops links_door_ops = {.name = "links",
-                                        .make = supervisor_new,
-                                        .open = supervisor_open,
-                                        .free = supervisor_free,
-                                        .on_event = supervisor_on_event,
-                                        .flush = supervisor_flush,
-                                        .deadline = supervisor_deadline,
-                                        .metrics = put_metrics,
-                                        .status = put_status};
+const struct door_ops links_service = {.make = supervisor_new,
+                                       .free = supervisor_free,
+                                       .on_event = supervisor_on_event,
+                                       .flush = supervisor_flush,
+                                       .deadline = supervisor_deadline};

@@ -17,6 +17,7 @@
 #include "base/hex.h"
 #include "base/mutant.h"
 #include "feature/catalogue/request.h"
+#include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
 #include "server/host/parts.h"

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "feature/catalogue/propose.h"
 #include "feature/catalogue/request.h"
+#include "feature/origins/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
 
@@ -136,7 +137,7 @@ static bool serve_set(struct catalogue_request *r)
     if (d.settings.write_mode && !d.names_conditional)
         return job_fail(&r->job, "ERR write= needs conditional=yes, or conditional=no if no other "
                                  "program changes these keys at the origin");
-    if (!origin_is_allowed(r->job.door->origins, &d))
+    if (!origin_is_allowed(origins_of(r->job.door), &d))
         return job_fail(&r->job, "ERR the address of url= is not on this node's allow-list; start "
                                  "each node with --origin-http HOST:PORT");
     bool exists = origin_copy_init(&old, job_map(&r->job), r->keyspace);

@@ -1,9 +1,8 @@
 /* Write-through: a job holds the reply of a write until the origin has answered for each key. The
  * leaders of the keys deliver the writes, as they do for write-behind. */
-#include "feature/origins/requests.h"
+#include "feature/origins/origins.h"
 
 #include "frontend/redis/door_state.h"
-#include "feature/origins/origins.h"
 #include "replica/machine/parcel.h"
 
 #define SHOWN_KEY_BYTES 100

@@ -1,11 +1,10 @@
 /* See definition.h. */
 #include "feature/origins/definition.h"
 
-#include "base/mutant.h"
 #include "base/hash.h"
 #include "base/hex.h"
-#include "feature/links/definition.h"
-#include "feature/links/requests.h"
+#include "base/mutant.h"
+#include "feature/origins/source.h"
 #include "model/consumer/options.h"
 #include "server/http/allow_list.h"
 
@@ -13,6 +12,8 @@
 #define URL_BYTES_MAX 2048
 
 enum { FMT = 1, IS_DROPPING = 1 };
+
+const struct origin_source *origin_linked_source;
 
 /* ---- Encoding ---- */
 
@@ -209,8 +210,8 @@ bool origin_parse(str text, struct origin_definition *out, struct problem *probl
     u64 seen = 0;
 
     problem_clear(problem);
-    if (fmt == LINK_FMT)
-        return link_parse_as_origin(text, out) ||
+    if (origin_linked_source && fmt == origin_linked_source->fmt)
+        return origin_linked_source->parse(text, out) ||
                problem_set(problem, "the link's definition is damaged");
     *out = (struct origin_definition){.settings = {.type = HEAD_TYPE_STRING,
                                                    .ttl_us = 300 * SECOND_US,

@@ -3,8 +3,8 @@
 #include "feature/origins/deliveries.h"
 
 #include "feature/catalogue/status.h"
-#include "frontend/redis/dispatch.h"
 #include "feature/origins/origins.h"
+#include "frontend/redis/dispatch.h"
 #include "server/host/parts.h"
 #include "server/node/node_calls.h"
 
@@ -30,12 +30,12 @@ static struct delivery_task *task_of(struct task *task)
     return CONTAINER_OF(task, struct delivery_task, task);
 }
 
-static struct origins *origins_of(const struct delivery_task *t) { return t->task.context; }
-static nanos now_of(const struct delivery_task *t) { return origins_of(t)->redis->self->now; }
+static struct origins *context_of(const struct delivery_task *t) { return t->task.context; }
+static nanos now_of(const struct delivery_task *t) { return context_of(t)->redis->self->now; }
 
 static const struct kv *kv_of(const struct delivery_task *t)
 {
-    struct partition *h = parts_find(node_parts(origins_of(t)->redis->node), t->task.partition);
+    struct partition *h = parts_find(node_parts(context_of(t)->redis->node), t->task.partition);
     const struct machine *m = h && h->part ? part_machine(h->part) : NULL;
 
     return m ? kv_machine_kv(m) : NULL;
@@ -102,7 +102,7 @@ static const char *method_of(i64 delivery)
 static bool deliver_batch(struct delivery_task *t, const struct origin_definition *d,
                           const str *keys, u32 key_count)
 {
-    struct origins *o = origins_of(t);
+    struct origins *o = context_of(t);
     struct origin_call calls[BATCH_MAX];
     struct commands list = {0};
     u32 count = 0;
@@ -146,7 +146,7 @@ static void deliver(struct job *job)
         u32 count = 0;
         while (count < BATCH_MAX && resp_take_bulk(&rest, &whole, &keys[count])) count++;
         ok = count && deliver_batch(t, &origin.definition, keys, count) &&
-             !origin_is_failing(origins_of(t), &origin.definition);
+             !origin_is_failing(context_of(t), &origin.definition);
     }
     if (!ok) t->paused_until = job_now(job) + ROUND_INTERVAL;
     origin_copy_done(&origin);
@@ -197,7 +197,7 @@ static void start_job(struct delivery_task *t, void (*run)(struct job *job))
 {
     t->is_busy = true;
     t->job = (struct job){.run = run, .ended = end_job, .name = "origin-writes"};
-    job_start(origins_of(t)->redis, &t->job);
+    job_start(context_of(t)->redis, &t->job);
 }
 
 static bool take_due(struct delivery_task *t, str rest)
@@ -209,7 +209,7 @@ static bool take_due(struct delivery_task *t, str rest)
         !origin_parse_u64(text, &t->cursor) || !resp_take_number(rest, '*', &count, &rest))
         return false;
     for (; count > 0 && resp_take_bulk(&rest, &whole, &text); count--)
-        origin_load_in_background(origins_of(t), t->keyspace, text, true);
+        origin_load_in_background(context_of(t), t->keyspace, text, true);
     if (!resp_take_number(rest, '*', &count, &rest)) return false;
     buf_append_str(&t->keys, rest);
     return true;
@@ -232,7 +232,7 @@ static void ask_due(struct delivery_task *t)
 
     buf_printf(&cursor, "%llu", (unsigned long long)t->cursor);
     const str words[] = {STR("Q.ORIGIN"), STR("DUE"), buf_str(&cursor)};
-    struct rcbuf *entry = redis_command_entry(origins_of(t)->redis, false,
+    struct rcbuf *entry = redis_command_entry(context_of(t)->redis, false,
                                               &(struct entry){.op = ENTRY_COMMAND}, 0, words, 3);
     buf_done(&cursor);
     t->is_busy = true;
@@ -251,7 +251,7 @@ static void run_task(struct task *task)
 {
     struct delivery_task *t = task_of(task);
     const struct core *map;
-    const struct core_part *p = partition_in_map(origins_of(t), task->partition, &map);
+    const struct core_part *p = partition_in_map(context_of(t), task->partition, &map);
     const struct kv *kv = kv_of(t);
 
     if (t->is_busy) return;

@@ -3,8 +3,8 @@
 #include "feature/origins/origins.h"
 
 #include "base/hash.h"
+#include "feature/origins/source.h"
 #include "frontend/redis/door_state.h"
-#include "feature/links/requests.h"
 #include "model/document/document.h"
 #include "model/kv/redis/subscriptions.h"
 
@@ -139,7 +139,7 @@ static bool fetch(struct load *l, const struct origin_definition *d)
 {
     struct origin_call call = {.method = "GET", .key = l->key};
     bool is_answered = d->settings.type == ORIGIN_TYPE_LINKED
-                           ? link_load_key(&l->job, l->queue->keyspace, &call)
+                           ? origin_linked_source->load(&l->job, l->queue->keyspace, &call)
                            : origin_calls_run(l->origins, &l->job, d, &call, 1);
     bool ok = is_answered && fill(l, d, &call);
 

@@ -2,14 +2,15 @@
 #pragma once
 
 #include "base/hash_table.h"
-#include "feature/consumers/consumer.h"
 #include "feature/origins/definition.h"
+#include "frontend/redis/jobs.h"
 #include "model/kv/redis/origins.h"
 #include "server/outbound/pool.h"
 
 #define ORIGIN_POLL_MIN (NANOS_MS / 2)
 #define ORIGIN_POLL_MAX (20 * NANOS_MS)
 
+struct gateway_reply;
 struct rcbuf;
 struct slot;
 
@@ -29,6 +30,8 @@ struct origins {
         nanos waiters_due; /* not later than the deadline of any waiter */
     } loads;
 };
+
+struct origins *origins_of(const struct redis_door *d);
 
 static inline nanos origin_next_poll(nanos pause)
 {
@@ -89,6 +92,12 @@ bool origin_take_state(str *replies, enum origin_state *state, str *error);
  * Frees the waiter. */
 void origin_waiter_end(struct origin_waiter *waiter, const char *error);
 void origin_fail_slot(struct slot *s, const char *error);
+
+/* ---- confirmations.c ---- */
+
+/* Takes the write-throughs out of s->messages. True: there are some, and the slot gets this reply,
+ * or an error, once the origin has answered them. */
+bool origin_holds_reply(struct slot *s, const struct gateway_reply *reply);
 
 /* ---- commands.c ---- */
 

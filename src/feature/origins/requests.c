@@ -1,16 +1,17 @@
-/* See requests.h. This file has the misses. */
-#include "feature/origins/requests.h"
+/* The policy of a keyspace with an origin, and the requests that miss. */
+#include "feature/origins/feature.h"
 
+#include "feature/origins/origins.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
-#include "feature/origins/origins.h"
 #include "frontend/redis/together.h"
+#include "frontend/redis/txn/workplace.h"
 #include "model/kv/redis/origin_commands.h"
 #include "replica/part/session.h"
 #include "server/node/node_calls.h"
 #include "server/txn/strategy.h"
 
-/* ---- Dispatch ---- */
+/* ---- The policy ---- */
 
 static bool find_definition(const struct call *call, struct origin_definition *out)
 {
@@ -41,7 +42,7 @@ static bool writes_outside_path(const struct call *call)
     return false;
 }
 
-const char *origin_refuses(const struct call *call)
+static const char *refusal_of(const struct call *call)
 {
     const struct redis_command *cmd = call->command;
     bool uses_keys = command_has_keys(cmd) || cmd->serve == door_at ||
@@ -73,13 +74,32 @@ static bool may_miss(const struct call *call)
            definition.settings.write_mode == ORIGIN_WRITE_THROUGH;
 }
 
-void origin_keep_order(const struct call *call)
+/* If a command can miss, no later request of the connection is parsed before its reply. */
+static void keep_order(const struct call *call)
 {
     struct reply_queue *q = &call->client->queue;
     struct slot *last = CONTAINER_OF(q->slots.prev, struct slot, link);
 
     if (!last->ready && !q->barrier && may_miss(call)) redis_slot_hold(last);
 }
+
+static enum policy_verdict check(struct call *call, enum call_path path, struct resp_writer *error)
+{
+    return policy_refuse(error, path == CALL_GENERATED
+                                    ? "ERR a keyspace with an origin has no FT.DROPINDEX with DD"
+                                    : refusal_of(call));
+}
+
+static bool applies(const struct core *map, const struct keyspace_routes *k)
+{
+    (void)map;
+    return k->has_origin;
+}
+
+const struct keyspace_policy origin_policy = {.applies = applies,
+                                              .paths = CALL_DIRECT | CALL_GENERATED,
+                                              .check = check,
+                                              .submitted = keep_order};
 
 /* ---- Prefetching: a miss names one key, and the request's other keys load beside it ---- */
 
@@ -186,13 +206,13 @@ static struct origin_waiter *waiter_new(struct slot *s, nanos deadline)
 static void wait_with_entry(struct slot *s, str key)
 {
     struct client *c = s->client;
-    struct origins *o = c->door->origins;
+    struct origins *o = origins_of(c->door);
     struct entry e;
 
     err bad = entry_decode(rcbuf_str(s->req.entry), &e);
     assert(!bad); /* this node wrote it */
     /* This node did not know of the origin, or of its write mode, when it sent the request. */
-    if (!o || s->link.next != &c->queue.slots || session_is_client(&e.session)) {
+    if (s->link.next != &c->queue.slots || session_is_client(&e.session)) {
         origin_fail_slot(s, "TRYAGAIN the keyspace's origin is changing; nothing was done");
         return;
     }
@@ -204,7 +224,7 @@ static void wait_with_entry(struct slot *s, str key)
 }
 
 /* A script can return any text as its error, so the keyspace has to be the request's. */
-bool origin_retry_entry(struct slot *s, str reply)
+static bool retry_entry(struct slot *s, str reply)
 {
     struct buf key = {0};
     u32 keyspace;
@@ -215,15 +235,29 @@ bool origin_retry_entry(struct slot *s, str reply)
     return is_miss;
 }
 
-bool origin_retry_txn(struct slot *s, str reply, const struct txn *t)
+static bool retry_txn(struct slot *s, str reply, const struct txn *t)
 {
-    struct origins *o = s->client->door->origins;
+    struct origins *o = origins_of(s->client->door);
     struct buf key = {0};
     u32 keyspace;
-    bool is_miss = o && origin_read_miss(reply, &keyspace, &key) && visit_txn(NULL, keyspace, t);
+    bool is_miss = origin_read_miss(reply, &keyspace, &key) && visit_txn(NULL, keyspace, t);
 
     if (is_miss && origin_load_for(o, keyspace, buf_str(&key), waiter_new(s, t->spec.deadline)))
         (void)visit_txn(o, keyspace, t);
     buf_done(&key);
     return is_miss;
 }
+
+static void prepare_txn(struct workplace *w, const struct core *map, u32 keyspace)
+{
+    struct origin_copy origin;
+
+    if (origin_copy_init(&origin, map, keyspace))
+        workplace_use_origin(w, keyspace, &origin.definition.settings);
+    origin_copy_done(&origin);
+}
+
+const struct redis_hooks origin_hooks = {.retry_entry = retry_entry,
+                                         .retry_txn = retry_txn,
+                                         .holds_reply = origin_holds_reply,
+                                         .prepare_txn = prepare_txn};

@@ -1,9 +1,9 @@
-/* See supervisor.h. */
-#include "feature/origins/supervisor.h"
+/* Runs the loads and the deliveries of all keyspaces with an origin. */
+#include "feature/origins/feature.h"
 
-#include "frontend/redis/door_state.h"
 #include "feature/origins/deliveries.h"
 #include "feature/origins/origins.h"
+#include "frontend/redis/door_state.h"
 #include "server/node/node_calls.h"
 #include "server/self/metric.h"
 
@@ -12,13 +12,19 @@ struct supervisor {
     struct tasks *tasks;
 };
 
+struct origins *origins_of(const struct redis_door *d)
+{
+    struct supervisor *s = node_door(d->node, &origins_service);
+
+    return &s->origins;
+}
+
 static void *supervisor_new(struct node *n, u32 kind)
 {
     struct supervisor *s = mem_zalloc(sizeof *s);
     struct origins *o = &s->origins;
 
     o->redis = node_door(n, &redis_door_ops);
-    o->redis->origins = o;
     origin_calls_init(o, kind);
     list_init(&o->loads.queues);
     o->loads.waiters_due = NANOS_NEVER;
@@ -26,16 +32,10 @@ static void *supervisor_new(struct node *n, u32 kind)
     return s;
 }
 
-static err supervisor_open(void *door, char *problem, size_t size)
-{
-    (void)door, (void)problem, (void)size;
-    return OK;
-}
-
 /* The Redis frontend is freed first, and has cancelled the jobs. That has ended all loads. */
-static void supervisor_free(void *door)
+static void supervisor_free(void *service)
 {
-    struct supervisor *s = door;
+    struct supervisor *s = service;
 
     tasks_free(s->tasks);
     outbound_done(&s->origins.http);
@@ -43,20 +43,20 @@ static void supervisor_free(void *door)
     mem_free(s);
 }
 
-static void supervisor_on_event(void *door, const struct env_event *event)
+static void supervisor_on_event(void *service, const struct env_event *event)
 {
-    outbound_on_event(&((struct supervisor *)door)->origins.http, event);
+    outbound_on_event(&((struct supervisor *)service)->origins.http, event);
 }
 
-static bool supervisor_turn(void *door)
+static bool supervisor_turn(void *service)
 {
-    origin_loads_expire_waiters(&((struct supervisor *)door)->origins);
+    origin_loads_expire_waiters(&((struct supervisor *)service)->origins);
     return false;
 }
 
-static void supervisor_flush(void *door)
+static void supervisor_flush(void *service)
 {
-    struct supervisor *s = door;
+    struct supervisor *s = service;
 
     outbound_flush(&s->origins.http);
     if (!redis_runs_tasks(s->origins.redis)) return;
@@ -65,17 +65,17 @@ static void supervisor_flush(void *door)
     tasks_turn(s->tasks);
 }
 
-static nanos supervisor_deadline(const void *door)
+static nanos supervisor_deadline(const void *service)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     nanos at = u64_min(s->origins.loads.waiters_due, outbound_deadline(&s->origins.http));
 
     return redis_runs_tasks(s->origins.redis) ? u64_min(at, tasks_deadline(s->tasks)) : at;
 }
 
-static void put_metrics(const void *door, struct buf *out)
+void origins_put_metrics(const void *service, struct buf *out)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     const struct origins *o = &s->origins;
     const struct origin_stats *n = &o->stats;
     u64 pending = 0;
@@ -106,9 +106,9 @@ static void put_metrics(const void *door, struct buf *out)
                  allow_list_open_breakers(&o->http.allowed, o->redis->self->now));
 }
 
-static void put_status(const void *door, struct buf *out)
+void origins_put_status(const void *service, struct buf *out)
 {
-    const struct supervisor *s = door;
+    const struct supervisor *s = service;
     const struct core *map = routes_map(s->origins.redis->routes);
 
     if (!map) return;
@@ -118,13 +118,9 @@ static void put_status(const void *door, struct buf *out)
     buf_append_u8(out, ']');
 }
 
-const struct door_ops origins_door_ops = {.name = "origins",
-                                          .make = supervisor_new,
-                                          .open = supervisor_open,
-                                          .free = supervisor_free,
-                                          .on_event = supervisor_on_event,
-                                          .turn = supervisor_turn,
-                                          .flush = supervisor_flush,
-                                          .deadline = supervisor_deadline,
-                                          .metrics = put_metrics,
-                                          .status = put_status};
+const struct door_ops origins_service = {.make = supervisor_new,
+                                         .free = supervisor_free,
+                                         .on_event = supervisor_on_event,
+                                         .turn = supervisor_turn,
+                                         .flush = supervisor_flush,
+                                         .deadline = supervisor_deadline};

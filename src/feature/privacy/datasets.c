@@ -3,6 +3,7 @@
 #include "feature/privacy/definition.h"
 
 #include "feature/catalogue/propose.h"
+#include "feature/privacy/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/options.h"

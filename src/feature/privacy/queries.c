@@ -4,9 +4,10 @@
 #include "feature/privacy/privacy.h"
 
 #include "base/mutant.h"
+#include "feature/privacy/definition.h"
+#include "feature/privacy/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
-#include "feature/privacy/definition.h"
 #include "model/search/request.h"
 #include "security/privacy/contributions.h"
 
@@ -129,7 +130,7 @@ static bool charge(struct query *q)
                  r->user, q->id, str_from(q->digest, sizeof q->digest), NUMBER_STR(q->epsilon),
                  NUMBER_STR(group_count(q)), NUMBER_STR(redis_private_bytes_max(r->job.door)));
     if (ask_budget(q, &list)) return true;
-    r->job.door->stats.dp_refusals += job_error_is(&r->job, "BUDGET");
+    privacy_of(r->job.door)->refusals += job_error_is(&r->job, "BUDGET");
     return r->job.is_cancelled &&
            job_fail(&r->job, "UNKNOWN the node is stopping, and may have charged the query");
 }
@@ -223,7 +224,7 @@ static bool compute(struct query *q)
 static bool begin_scan(struct query *q)
 {
     struct job *job = &q->request->job;
-    struct private_scans *scans = &job->door->scans;
+    struct private_scans *scans = &privacy_of(job->door)->scans;
 
     list_init(&q->waiting);
     if (!scans->running) list_init(&scans->waiting);
@@ -242,7 +243,7 @@ static bool begin_scan(struct query *q)
 /* The place passes to the query that has waited longest. */
 static void end_scan(struct query *q)
 {
-    struct private_scans *scans = &q->request->job.door->scans;
+    struct private_scans *scans = &privacy_of(q->request->job.door)->scans;
     struct list *next = list_first(&scans->waiting);
 
     if (!next) {
@@ -260,7 +261,7 @@ static bool await_delay(struct query *q, nanos began)
     nanos elapsed = env_mono(job->door->env) - began, delay = q->set.dataset.delay;
     nanos until = began + (elapsed / delay + 1) * delay;
 
-    job->door->stats.dp_overruns += elapsed >= delay;
+    privacy_of(job->door)->overruns += elapsed >= delay;
     while (job_now(job) < until)
         if (!job_sleep(job, until - job_now(job))) return false;
     return true;
@@ -282,7 +283,7 @@ static bool answer(struct query *q)
 static bool charge_and_answer(struct query *q)
 {
     struct job *job = &q->request->job;
-    u32 *queries = &job->door->scans.queries;
+    u32 *queries = &privacy_of(job->door)->scans.queries;
 
     if (*queries == QUERIES_MAX)
         return job_fail(job,
@@ -323,7 +324,7 @@ static bool serve(struct catalogue_request *r, bool is_sum)
     if (ok) identify(&q);
     ok = ok && charge_and_answer(&q);
     if (ok) reply(&q, &r->w);
-    r->job.door->stats.dp_answers += ok;
+    privacy_of(r->job.door)->answers += ok;
     csprng_done(&q.random);
     buf_done(&q.answer);
     dataset_copy_done(&q.set);

@@ -2,6 +2,7 @@
 #include "feature/privacy/privacy.h"
 
 #include "feature/catalogue/status.h"
+#include "feature/privacy/feature.h"
 #include "frontend/redis/door_state.h"
 #include "model/core/definitions.h"
 #include "model/kv/redis/budgets.h"
@@ -90,8 +91,12 @@ static void put_round(void *report, str name, const struct round *round)
     put_object(report, name, round_state_name(round), &details);
 }
 
-void redis_privacy_status(const struct redis_door *d, struct buf *out)
+/* Of the first partitions that this node leads. */
+void privacy_put_status(const void *service, struct buf *out)
 {
+    const struct redis_door *d = ((const struct privacy *)service)->redis;
+
+    if (!routes_map(d->routes)) return;
     buf_append_text(out, ",\"datasets\":[");
     visit(d, &(struct report){.on_dataset = put_dataset, .out = out});
     buf_append_text(out, "],\"rounds\":[");
@@ -120,22 +125,21 @@ static void count_round(void *report, str name, const struct round *round)
     ((struct report *)report)->unreleased += round->state != ROUND_RELEASED;
 }
 
-void redis_privacy_metrics(const struct redis_door *d, struct buf *out)
+void privacy_put_metrics(const void *service, struct buf *out)
 {
+    const struct privacy *p = service;
     struct report r = {.on_dataset = put_remaining, .on_round = count_round, .out = out};
 
     metric_head(out, "dp_epsilon_remaining", "gauge",
                 "Privacy budget left, of each data set whose keyspace's first partition this node "
                 "leads.");
-    visit(d, &r);
+    visit(p->redis, &r);
     metric_gauge(out, "dp_datasets_locked",
                  "Data sets among those that wait for their owner to set the budget.", r.locked);
-    metric_counter(out, "dp_answers_total", "Differentially private queries answered.",
-                   d->stats.dp_answers);
-    metric_counter(out, "dp_refusals_total", "Queries refused with BUDGET.", d->stats.dp_refusals);
+    metric_counter(out, "dp_answers_total", "Differentially private queries answered.", p->answers);
+    metric_counter(out, "dp_refusals_total", "Queries refused with BUDGET.", p->refusals);
     metric_counter(out, "dp_delay_overruns_total",
-                   "Queries that took longer than the delay of their data set.",
-                   d->stats.dp_overruns);
+                   "Queries that took longer than the delay of their data set.", p->overruns);
     metric_gauge(
         out, "sum_rounds_unreleased",
         "Open and frozen rounds of secret-shared sums, in partitions that this node leads.",

@@ -3,9 +3,11 @@
 #include "feature/privacy/privacy.h"
 
 #include "feature/catalogue/request.h"
+#include "feature/privacy/feature.h"
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
+#include "frontend/redis/together.h"
 #include "model/consumer/commands.h"
 
 #define MEMORY_PART       8
@@ -26,7 +28,8 @@ static bool take_options(const str *args, u32 count, str *tag, str *id)
     return true;
 }
 
-void redis_sum_add(struct call *call, str contributor, const str *args, u32 count)
+/* `args` are the round, the share and the options. */
+static void add_share(struct call *call, str contributor, const str *args, u32 count)
 {
     struct client *c = call->client;
     str tag = STR(""), id = STR("");
@@ -53,5 +56,16 @@ void door_q_sum_add(struct call *call)
 {
     str user = principal_name(redis_principal(call->client));
 
-    redis_sum_add(call, user.len ? user : STR("default"), call->argv + 2, call->argc - 2);
+    add_share(call, user.len ? user : STR("default"), call->argv + 2, call->argc - 2);
+}
+
+/* DEBUG SUM-ADD contributor round share ...: Q.SUM ADD for a contributor who is no user. */
+void privacy_debug_sum_add(struct call *call)
+{
+    if (call->in_exec)
+        resp_error(&call->w, "ERR this command is not allowed inside a transaction");
+    else if (!redis_has_level(call->client, 3))
+        resp_error(&call->w, "ERR a round needs level 3");
+    else
+        add_share(call, call->argv[2], call->argv + 3, call->argc - 3);
 }

@@ -168,12 +168,6 @@ static void *conductor_new(struct node *n, u32 kind)
     return c;
 }
 
-static err conductor_open(void *door, char *problem, size_t size)
-{
-    (void)door, (void)problem, (void)size;
-    return OK;
-}
-
 static void conductor_free(void *door)
 {
     struct conductor *c = door;
@@ -203,7 +197,7 @@ static void conductor_on_event(void *door, const struct env_event *ev)
     outbound_on_event(&c->calls.http, ev);
 }
 
-static void put_metrics(const void *door, struct buf *out)
+void sagas_put_metrics(const void *door, struct buf *out)
 {
     const struct conductor *c = door;
     u64 parked = 0;
@@ -225,12 +219,13 @@ static void describe_group(const void *door, struct node_group *out)
     if (task) out->sagas_parked = saga_task_of(task)->parked;
 }
 
-const struct door_ops sagas_door_ops = {.name = "sagas",
-                                        .make = conductor_new,
-                                        .open = conductor_open,
-                                        .free = conductor_free,
-                                        .on_event = conductor_on_event,
-                                        .flush = conductor_flush,
-                                        .deadline = conductor_deadline,
-                                        .group = describe_group,
-                                        .metrics = put_metrics};
+const struct door_ops sagas_service = {.make = conductor_new,
+                                       .free = conductor_free,
+                                       .on_event = conductor_on_event,
+                                       .flush = conductor_flush,
+                                       .deadline = conductor_deadline,
+                                       .group = describe_group};
+
+static const struct audit_rule audit_rules[] = {{"fcall", 5, "saga_define saga_retry"}, {0}};
+
+const struct redis_commands saga_commands = {.audit_rules = audit_rules};

@@ -2,6 +2,9 @@
  * be remembered is in the partition; so when the node dies, the next leader's goes on. A door that takes nobody in. */
 #pragma once
 
+#include "frontend/redis/extension.h"
 #include "server/node/door.h"
 
-extern const struct door_ops sagas_door_ops;
+extern const struct door_ops sagas_service;
+extern const struct redis_commands saga_commands; /* clients use FCALL */
+void sagas_put_metrics(const void *door, struct buf *out);

@@ -44,13 +44,6 @@ static void *make(struct node *n, u32 kind)
     return t;
 }
 
-static err open_nothing(void *door, char *problem, size_t size)
-{
-    (void)door;
-    if (size) problem[0] = 0;
-    return OK;
-}
-
 static void free_door(void *door)
 {
     struct log_topic *t = door;
@@ -58,8 +51,6 @@ static void free_door(void *door)
     if (t->gateway) gateway_cancel(t->gateway, &t->request);
     mem_free(t);
 }
-
-static void on_event(void *door, const struct env_event *ev) { (void)door, (void)ev; }
 
 /* ---- a batch ---- */
 
@@ -200,10 +191,5 @@ static void put_metrics(const void *door, struct buf *out)
                    t->failures);
 }
 
-const struct door_ops log_topic_door_ops = {.name = "log-topic",
-                                            .make = make,
-                                            .open = open_nothing,
-                                            .free = free_door,
-                                            .on_event = on_event,
-                                            .turn = turn,
-                                            .metrics = put_metrics};
+const struct door_ops log_topic_door_ops = {
+    .name = "log-topic", .make = make, .free = free_door, .turn = turn, .metrics = put_metrics};

@@ -1,6 +1,7 @@
 /* See arguments.h. */
 #include "frontend/redis/arguments.h"
 
+#include "frontend/redis/extension.h"
 #include "model/kv/redis/covers.h"
 #include "replica/machine/entry.h"
 #include "wire/resp/resp.h"
@@ -24,32 +25,17 @@ static const struct secret {
     {"config", "tls-key-file-pass", 1},
 };
 
-/* These refuse a URL with a password, but a refused command is logged too. */
-static bool takes_urls(str command)
-{
-    return str_is_word(command, "q.link") || str_is_word(command, "q.origin");
-}
-
 static bool has_secrets(str command)
 {
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++)
         if (str_is_word(command, secrets[i].command)) return true;
-    return takes_urls(command);
-}
-
-/* Of Q.SUM ADD, also where another command wraps it, and of the entry that a node makes of it. */
-static bool is_share(const str *argv, u32 at)
-{
-    if (at == 4 && str_is_word(argv[0], "debug")) return str_is_word(argv[1], "sum-add");
-    if (at == 4 && str_is_word(argv[0], "q.sum")) return str_is_word(argv[1], "store");
-    return at >= 3 && str_is_word(argv[at - 3], "q.sum") && str_is_word(argv[at - 2], "add");
+    return false;
 }
 
 bool redis_arg_is_secret(const str *argv, u32 at)
 {
     if (at == 0) return false;
-    if (is_share(argv, at)) return true;
-    if (takes_urls(argv[0])) return argv[at].len && memchr(argv[at].at, '@', argv[at].len);
+    if (extension_is_secret(argv, at)) return true;
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
         const struct secret *s = &secrets[i];
         if (!str_is_word(argv[0], s->command)) continue;
@@ -95,7 +81,7 @@ void redis_args_trim(const str *argv, u32 argc, struct buf *out)
 
     resp_array(&w, argc > SHOWN_ARGS ? SHOWN_ARGS : argc);
     for (u32 i = 0; i < shown; i++) {
-        bool is_secret = may_redact ? redis_arg_is_secret(argv, i) : is_share(argv, i);
+        bool is_secret = may_redact ? redis_arg_is_secret(argv, i) : extension_is_secret(argv, i);
         put_arg(&w, is_secret ? redacted : argv[i]);
     }
     if (shown < argc) put_rest(&w, argc - shown);

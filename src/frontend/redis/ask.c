@@ -1,12 +1,12 @@
 /* See ask.h. */
 #include "frontend/redis/ask.h"
 
+#include "frontend/redis/extension.h"
 #include "model/kv/redis/outcome.h"
 #include "replica/machine/parcel.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/gather.h"
-#include "feature/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/script_retry.h"
@@ -61,14 +61,14 @@ static void take_answer(struct slot *s, const struct gateway_reply *reply, bool 
         redis_slot_ask_elsewhere(s, reply->moved))
         return;
     if (UNLIKELY(reply->bytes.len && reply->bytes.at[0] == '-') &&
-        (redis_script_retry(s, reply->bytes) || origin_retry_entry(s, reply->bytes)))
+        (redis_script_retry(s, reply->bytes) || extension_retry_entry(s, reply->bytes)))
         return;
     note_time_out(s, reply);
     if (UNLIKELY(reply->cost) && s->trace.span) redis_trace_note_cost(s, reply->cost);
     if (UNLIKELY(s->tracking.keeps)) redis_tracking_answered(s, reply);
     latencies_count(s->client->door->latencies, s->ask.keyspace, req, s->ask.began, reply);
     s->ask.began = 0;
-    if (has_messages && origin_holds_reply(s, reply)) return;
+    if (has_messages && extension_holds_reply(s, reply)) return;
     if (s->finish) {
         routes_look(s->client->door->routes); /* it may ask another partition */
         s->finish(s, reply);

@@ -2,6 +2,7 @@
 
 #include "base/escape.h"
 #include "frontend/redis/commands/subjects.h"
+#include "frontend/redis/extension.h"
 #include "model/kv/redis/subjects.h"
 #include "server/node/audit.h"
 #include "frontend/redis/arguments.h"
@@ -15,14 +16,7 @@
 
 /* ---- which commands ---- */
 
-static const struct rule {
-    const char *command;
-    u32 shown;         /* words of the request that are logged; 0: the command is not */
-    const char *first; /* logged only if its first argument is one of these; NULL: always */
-} rules[] = {
-    {.shown = 0},   /* RULE_NEVER */
-    {.shown = ALL}, /* RULE_ALWAYS */
-
+static const struct audit_rule rules[] = {
     /* With CMD_ADMIN, but they change nothing beyond their connection. */
     {.command = "acl|dryrun"},
     {.command = "acl|getuser"},
@@ -38,29 +32,20 @@ static const struct rule {
     {.command = "latency|latest"},
     {.command = "module|list"},
     {.command = "pfselftest"},
-    {.command = "q.consumer|keyspaces"},
-    {.command = "q.consumer|list"},
-    {.command = "q.dataset|list"},
     {.command = "q.feed|subscriptions"},
-    {.command = "q.link|status"},
-    {.command = "q.origin|show"},
     {.command = "q.subject|mark"},
     {.command = "slowlog|get"},
     {.command = "slowlog|len"},
 
     /* With CMD_ADMIN, but a reader sends it after each batch. */
     {.command = "q.feed|ack"},
-    {.command = "q.link|hello"}, /* a link sends it every few seconds */
-    {.command = "q.link|merge"},
-    {"q.link|edge", 4, "join leave"},
 
     /* With CMD_ADMIN, and logged in part: the other arguments may be keys and values. */
     {"acl|log", ALL, "reset"},
     {"debug", 2, NULL},
     {"pfdebug", 2, NULL},
 
-    /* Without CMD_ADMIN, but they change a whole keyspace, its code, indexes, sagas or members. */
-    {"fcall", 5, "saga_define saga_retry"},
+    /* Without CMD_ADMIN, but they change a whole keyspace, its code, indexes or members. */
     {"flushall", ALL, NULL},
     {"flushdb", ALL, NULL},
     {"ft.aliasadd", ALL, NULL},
@@ -78,19 +63,15 @@ static const struct rule {
     {"script|flush", ALL, NULL},
     {"script|kill", ALL, NULL},
     {"swapdb", ALL, NULL},
-
-    /* They spend a privacy budget. The query may name a person, so it is left out. */
-    {"q.dp|count", 3, NULL},
-    {"q.dp|sum", 3, NULL},
 };
 
-enum { RULE_NEVER, RULE_ALWAYS, RULE_FIRST_NAMED };
-
-static u8 find_rule(const struct redis_command *cmd)
+static struct audit_rule find_rule(const struct redis_command *cmd)
 {
-    for (size_t i = RULE_FIRST_NAMED; i < ARRAY_LEN(rules); i++)
-        if (!strcmp(rules[i].command, cmd->name)) return (u8)i;
-    return cmd->flags & CMD_ADMIN ? RULE_ALWAYS : RULE_NEVER;
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (!strcmp(rules[i].command, cmd->name)) return rules[i];
+    const struct audit_rule *registered = extension_audit_rule(cmd->name);
+    return registered ? *registered
+                      : (struct audit_rule){.shown = cmd->flags & CMD_ADMIN ? ALL : 0};
 }
 
 void redis_audit_init(struct redis_door *d)
@@ -98,7 +79,7 @@ void redis_audit_init(struct redis_door *d)
     u32 count = kv_commands.count + door_commands.count;
 
     if (!d->config->has_audit) return;
-    d->audit.rule_of = mem_alloc(count);
+    d->audit.rule_of = mem_zalloc_array(count, sizeof *d->audit.rule_of);
     for (u32 i = 0; i < count; i++) d->audit.rule_of[i] = find_rule(redis_call_at(i));
 }
 
@@ -107,7 +88,7 @@ void redis_audit_done(struct redis_door *d) { mem_free(d->audit.rule_of); }
 static u32 words_shown(const struct redis_door *d, const struct redis_command *cmd, const str *argv,
                        u32 argc)
 {
-    const struct rule *r = &rules[d->audit.rule_of[redis_call_number(cmd)]];
+    const struct audit_rule *r = &d->audit.rule_of[redis_call_number(cmd)];
     u32 first = r->first && strchr(cmd->name, '|') ? 2 : 1;
 
     if (!r->first) return r->shown;

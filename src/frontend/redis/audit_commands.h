@@ -1,7 +1,7 @@
 /* The audit log's lines for administrative Redis commands. A line is prepared when its command is
  * dispatched, and written when the reply is known or can no longer come.
  *
- * A command with CMD_ADMIN is logged unless audit_commands.c lists it as read-only, so a new one is
+ * A command with CMD_ADMIN is logged unless an audit_rule lists it as read-only, so a new one is
  * logged by default. */
 #pragma once
 
@@ -13,11 +13,17 @@ struct redis_command;
 struct redis_door;
 struct slot;
 
+struct audit_rule {
+    const char *command;
+    u32 shown;         /* words of the request that are logged; 0: the command is not */
+    const char *first; /* logged only if its first argument is one of these; NULL: always */
+};
+
 struct audited; /* the lines of one request, until it is answered */
 
-struct redis_audit {         /* of the door */
-    u8 *rule_of;             /* owned; by redis_call_number. NULL: there is no audit log */
-    struct audited *current; /* of the request that is being dispatched, until a slot takes it */
+struct redis_audit {            /* of the door */
+    struct audit_rule *rule_of; /* owned; by redis_call_number. NULL: there is no audit log */
+    struct audited *current;    /* of the request that is being dispatched, until a slot takes it */
 };
 
 void redis_audit_init(struct redis_door *d);

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "model/kv/redis/blocking.h"
 #include "server/node/node_calls.h"
-#include "feature/consumers/views.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/together.h"
 
@@ -161,14 +160,19 @@ static struct partition *partition_of(const struct block *b, u32 key, u64 *part)
 
 static bool is_read(const struct block *b) { return !(b->command->flags & CMD_WRITE); }
 
-/* The keyspace may have become a view while the client waited. True: the client is answered. */
-static bool is_refused_by_view(struct block *b)
+/* The keyspace may have got a policy while the client waited. True: the client is answered. */
+static bool is_refused(struct block *b)
 {
-    const char *refusal = view_refuses(b->slot->client, b->command);
+    struct client *c = b->slot->client;
+    struct call call = {.door = c->door,
+                        .client = c,
+                        .command = b->command,
+                        .argv = b->args.argv,
+                        .argc = b->args.argc};
     struct buf out = {0};
 
-    if (!refusal) return false;
-    resp_error(&(struct resp_writer){&out, 2}, refusal);
+    if (redis_policies_check(&call, CALL_WOKEN, &(struct resp_writer){&out, 2}) == POLICY_RUN)
+        return false;
     answer(b, buf_str(&out));
     buf_done(&out);
     return true;
@@ -180,7 +184,7 @@ static void try_keys(struct block *b, struct partition *h, const u32 *keys, u32 
     struct client *c = s->client;
     bool is_write = !is_read(b);
 
-    if (is_refused_by_view(b)) return;
+    if (is_refused(b)) return;
     /* The first try may take as long as any request. */
     s->req.deadline = b->ticket ? c->door->self->now + redis_client_patience(c) : 0;
     s->req.index = is_write ? woken_by : 0;
@@ -582,7 +586,7 @@ static void take_from(struct block *b, u32 key, u64 woken_by)
     }
     b->next = b->tried = b->shape.count;
     if (is_apart(b)) {
-        if (is_refused_by_view(b)) return;
+        if (is_refused(b)) return;
         b->claim.number = woken_by;
         b->claim.part = part;
         redis_together_move(b->slot, b->command, &b->args);

@@ -110,7 +110,7 @@ void redis_client_free(struct client *c)
     list_remove(&c->paused);
     buf_done(&c->stream.in);
     buf_done(&c->stream.out);
-    view_reads_forget(c);
+    policy_wait_forget(c);
     mem_free(c->name);
     mem_free(c->lib_name);
     mem_free(c->lib_version);
@@ -196,7 +196,7 @@ void redis_client_enter(struct client *c, u32 keyspace)
     admission_set_keyspace(&c->admission, keyspace);
     redis_quota_enter(c);
     redis_tracking_move(c);
-    view_reads_forget(c);
+    policy_wait_forget(c);
 }
 
 void redis_client_reset(struct client *c)
@@ -220,13 +220,11 @@ static struct level wanted_level(const struct client *c)
     return c->keyspace->level;
 }
 
-/* A cache of another cluster measures its stale= at the leaders, and a replica may be behind them. */
 struct level redis_client_level(const struct client *c)
 {
     struct level level = wanted_level(c);
 
-    if (LIKELY(!c->keyspace->has_link) || !c->keyspace->has_origin || c->asked.past) return level;
-    return level_is_linearizable(level) ? level : (struct level){.kind = LEVEL_LEASE};
+    return LIKELY(!c->keyspace->policies) ? level : redis_policies_read_level(c, level);
 }
 
 nanos redis_client_patience(const struct client *c)

@@ -1,12 +1,12 @@
 /* A client connection: its bytes, its back-pressure and its end. */
 #pragma once
 
+#include "frontend/redis/policy.h"
 #include "server/access/access.h"
 #include "server/gateway/routes.h"
 #include "frontend/redis/admission.h"
 #include "frontend/redis/again.h"
 #include "frontend/redis/commands/whole_database.h"
-#include "feature/consumers/views.h"
 #include "frontend/redis/input.h"
 #include "frontend/redis/orders.h"
 #include "frontend/redis/oversize.h"
@@ -89,7 +89,7 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct subscriber *subscriber; /* pubsub/subscriptions.c; NULL: it listens to nothing */
     struct list monitor;           /* monitor.c: in the door's list; empty: it did not ask */
     struct list paused;            /* pause.c: likewise, while its next request is held */
-    struct client_view_reads *view_reads; /* consumers/views.c, which also uses `paused`; or NULL */
+    struct policy_wait *policy_wait; /* of a policy, which also uses `paused`; or NULL */
     struct transaction *tx;        /* commands/transaction.c; NULL: no MULTI, nothing watched */
     const char *last_command;      /* dispatch.c */
     const struct redis_command *found; /* the latest name's row: mostly the next one is the same */

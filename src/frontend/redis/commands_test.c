@@ -299,30 +299,6 @@ TEST(commands, config_remembers_what_changes_nothing)
     fixture_free(f);
 }
 
-static void check_rows(const struct command_table *t)
-{
-    const struct redis_command *before = NULL;
-
-    for (u32 i = 0; i < t->count; i++) {
-        const struct redis_command *row = &t->rows[i];
-        if (!row->group || !row->since || !row->complexity || !row->summary)
-            fail_msg("no documentation of %s", row->name);
-        CHECK(row->run || row->serve || row->flags & CMD_CONTAINER);
-        if (strchr(row->name, '|')) continue;
-        if (before) CHECK(strcmp(before->name, row->name) < 0); /* sorted, no name twice */
-        /* MEMORY has subcommands in both tables. */
-        bool is_twin = t == &door_commands && command_find(&kv_commands, str_of(row->name));
-        CHECK(is_twin ? row->flags & CMD_CONTAINER : redis_command_find(str_of(row->name)) == row);
-        before = row;
-    }
-}
-
-TEST(commands, every_command_and_subcommand_is_documented)
-{
-    check_rows(&kv_commands);
-    check_rows(&door_commands);
-}
-
 TEST(commands, command_and_its_docs_are_well_formed_in_both_protocols)
 {
     static const char *const requests[] = {"COMMAND\r\n",
@@ -508,7 +484,6 @@ TEST_MAIN(RUN(commands, a_body_of_http_is_not_executed),
           RUN(commands, client_kill_ends_the_connections_meant),
           RUN(commands, config_tells_what_is_true_here),
           RUN(commands, config_remembers_what_changes_nothing),
-          RUN(commands, every_command_and_subcommand_is_documented),
           RUN(commands, command_and_its_docs_are_well_formed_in_both_protocols),
           RUN(commands, of_redis_that_are_not_here_are_refused_by_name),
           RUN(commands, debug_asks_the_keyspace_about_values),

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "frontend/redis/commands/subjects.h"
-#include "frontend/redis/residency.h"
+#include "frontend/redis/extension.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/levels.h"
 #include "model/kv/redis/refusals.h"
@@ -21,9 +21,7 @@
 #include "frontend/redis/quotas.h"
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/etcd_keys.h"
-#include "feature/links/requests.h"
 #include "frontend/redis/monitor.h"
-#include "feature/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/script_retry.h"
@@ -35,15 +33,13 @@
 enum { ENTRY_BLOCK_BYTES = 64 * 1024, SAMPLED_KEYS_MAX = 16 };
 
 static const struct redis_command rows[] = {
-#define COMMAND(name, handler, arity, flags, categories, ...)                                      \
-    {name, arity, flags, categories, .serve = handler, .keys = __VA_ARGS__},
-#define CONTAINER(name, arity, flags, categories, ...)                                             \
-    {name, arity, (flags) | CMD_CONTAINER, categories, .group = __VA_ARGS__},
+#define COMMAND   REDIS_COMMAND_ROW
+#define CONTAINER REDIS_CONTAINER_ROW
 #include "frontend/redis/commands.def"
     {0},
 };
 
-const struct command_table door_commands = {rows, ARRAY_LEN(rows) - 1};
+struct command_table door_commands = {rows, ARRAY_LEN(rows) - 1};
 
 const struct redis_command *redis_command_find(str name)
 {
@@ -57,7 +53,7 @@ const struct redis_command *redis_next_sub(const struct redis_command *row)
     const struct redis_command *next = command_next_sub(row);
     str container = str_from(row->name, strcspn(row->name, "|"));
 
-    if (next || (row >= rows && row < rows + ARRAY_LEN(rows))) return next;
+    if (next || redis_call_number(row) >= kv_commands.count) return next;
     const struct redis_command *twin = command_find(&door_commands, container);
     return twin ? command_next_sub(twin) : NULL;
 }
@@ -84,6 +80,15 @@ static const char *internal_refusal(const struct client *c, const struct redis_c
     if (steers_subscription && argc > 2 && str_begins(argv[2], STR(SUBSCRIPTION_CONSUMER_PREFIX)))
         return "ERR names that begin with consumer: belong to triggers, views and processors";
     return cmd->flags & CMD_INTERNAL ? "ERR only the nodes themselves send this command" : NULL;
+}
+
+/* Of a command that this client or this keyspace does not have at all, or NULL. */
+static const char *command_refusal(const struct client *c, const struct redis_command *cmd,
+                                   const str *argv, u32 argc)
+{
+    const char *refusal = internal_refusal(c, cmd, argv, argc);
+
+    return refusal ? refusal : redis_subjects_refusal(c, cmd, argv, argc);
 }
 
 /* A refused EXEC ends its transaction, any other refused command spoils it. */
@@ -194,15 +199,17 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
 {
     const str *argv = call->argv + from;
     const struct redis_command *cmd = command_of(&kv_commands, argv, call->argc - from);
-    const char *refusal = cmd ? internal_refusal(call->client, cmd, argv, call->argc - from) : NULL;
+    const char *refusal = cmd ? command_refusal(call->client, cmd, argv, call->argc - from) : NULL;
+    struct call inner = {.door = call->door,
+                         .client = call->client,
+                         .command = cmd,
+                         .argv = argv,
+                         .argc = call->argc - from};
     char error[OVERSIZE_ERROR_BYTES];
 
-    if (call->client->keyspace->has_residency && !redis_residency_serves(call, &call->w))
+    if (redis_policies_check(call, CALL_WRAPPER, &call->w) == POLICY_REFUSED) return NULL;
+    if (cmd && !refusal && redis_policies_check(&inner, CALL_INNER, &call->w) == POLICY_REFUSED)
         return NULL;
-    if (cmd && !refusal)
-        refusal = redis_subjects_refusal(call->client, cmd, argv, call->argc - from);
-    if (cmd && !refusal) refusal = view_refuses(call->client, cmd);
-    if (cmd && !refusal) refusal = link_refuses_inner(call->client, cmd);
     if (refusal)
         resp_error(&call->w, refusal);
     else if (!cmd)
@@ -262,62 +269,52 @@ static bool refuse_listener(struct call *call)
     return false;
 }
 
-static bool has_rights(const struct call *call, struct resp_writer *w)
+/* Takes over the error. */
+static void reply_refusal(struct call *call, struct buf *error)
 {
-    return redis_rights_allow(call, call->command, call->argv, call->argc, w);
-}
+    struct resp_writer w = redis_reply_begin(call->client);
 
-/* False: the refusal is replied. */
-static bool may_run(struct call *call, bool (*check)(const struct call *, struct resp_writer *))
-{
-    struct buf refusal = {0};
-    struct resp_writer scratch = {&refusal, call->client->settings.proto};
-    bool may = check(call, &scratch);
-
-    if (!may) {
-        struct resp_writer w = redis_reply_begin(call->client);
-        buf_append_str(w.out, buf_str(&refusal));
-        redis_reply_end(call->client, &w, call->request_bytes);
-        spoil_transaction(call, call->command->serve == door_exec ? "exec" : NULL);
-    }
-    buf_done(&refusal);
-    return may;
+    buf_append_str(w.out, buf_str(error));
+    redis_reply_end(call->client, &w, call->request_bytes);
+    spoil_transaction(call, call->command->serve == door_exec ? "exec" : NULL);
+    buf_done(error);
 }
 
 /* False: the refusal is replied. */
 static bool check_user(struct call *call)
 {
-    if (!may_run(call, has_rights)) return false;
+    struct buf refusal = {0};
+    struct resp_writer scratch = {&refusal, call->client->settings.proto};
+
+    if (!redis_rights_allow(call, call->command, call->argv, call->argc, &scratch)) {
+        reply_refusal(call, &refusal);
+        return false;
+    }
     call->has_user_quota = !call->client->is_internal &&
                            quota_is_set(
                                access_quota(call->door->access, redis_principal(call->client)));
     return true;
 }
 
-/* False: the refusal is replied. */
-static bool check_values(struct call *call)
+/* A refusal is replied. */
+static enum policy_verdict check_policies(struct call *call, enum call_path path)
 {
-    char error[OVERSIZE_ERROR_BYTES];
+    struct buf refusal = {0};
+    struct resp_writer scratch = {&refusal, call->client->settings.proto};
+    enum policy_verdict verdict = redis_policies_check(call, path, &scratch);
 
-    if (call->client->keyspace->has_residency && !may_run(call, redis_residency_accepts))
-        return false;
-    if (call->client->keyspace->is_mvcc && !may_run(call, redis_etcd_accepts)) return false;
-    if (redis_oversize_value(call->client, call->command, call->argv, call->argc, error))
-        return refuse_with(call, error);
-    const char *refusal = call->client->keyspace->has_subjects
-                              ? redis_subjects_refusal(call->client, call->command, call->argv,
-                                                       call->argc)
-                              : NULL;
-    return !refusal || refuse_with(call, refusal);
+    if (verdict != POLICY_REFUSED) return verdict;
+    if (path == CALL_DIRECT && redis_ends_transaction(call->command))
+        redis_transaction_drop(call->client);
+    reply_refusal(call, &refusal);
+    return verdict;
 }
 
 /* False: the refusal is replied. */
 static bool is_enabled(struct call *call)
 {
-    const char *refusal = internal_refusal(call->client, call->command, call->argv, call->argc);
+    const char *refusal = command_refusal(call->client, call->command, call->argv, call->argc);
 
-    if (!refusal)
-        refusal = redis_subjects_refusal(call->client, call->command, call->argv, call->argc);
     if (call->command->flags & CMD_DEBUG && !call->door->config->debug_commands)
         refusal = "ERR DEBUG command not allowed. Start the node with --debug-commands on.";
     return !refusal || refuse_with(call, refusal);
@@ -353,7 +350,7 @@ static bool check_call(struct call *call)
     if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))
         return refuse_with(call, "ERR Command not allowed inside a transaction");
     if (UNLIKELY(routes_fresh(call->door->routes, call->client->keyspace)->checks_commands))
-        return check_values(call);
+        return check_policies(call, CALL_PARSED) == POLICY_RUN;
     return true;
 }
 
@@ -683,30 +680,23 @@ static bool run_call(struct call *call)
     return taken;
 }
 
-/* The keyspace may be a view, or have an origin or a link. */
+/* The keyspace may have policies. */
 static bool run_checked_call(struct call *call)
 {
     struct client *c = call->client;
     const struct call asked = *call;
-    bool has_origin = c->keyspace->has_origin;
-    const char *refusal = NULL;
-    u32 slots = c->queue.count;
-    bool waits;
+    u32 policies = c->keyspace->policies, slots = c->queue.count;
+    enum policy_verdict verdict = check_policies(call, CALL_DIRECT);
 
-    if (c->keyspace->has_link && link_takes(call, &waits, &refusal)) {
-        admission_establish(&c->admission);
-        return !waits || wait_for_room(call);
-    }
-    if (!refusal && has_origin) refusal = origin_refuses(call);
-    if (!refusal && !has_origin && view_holds(call, &refusal)) return wait_for_room(call);
-    if (refusal) {
+    if (verdict == POLICY_WAIT) return wait_for_room(call);
+    if (verdict == POLICY_REFUSED) {
         redis_calls_reject(call->door, call->command);
-        if (redis_ends_transaction(call->command)) redis_transaction_drop(c);
-        return !refuse_with(call, refusal);
+        return true;
     }
     admission_establish(&c->admission);
+    if (verdict == POLICY_TAKEN) return true;
     bool taken = run_call(call);
-    if (has_origin && c->queue.count > slots) origin_keep_order(&asked);
+    if (c->queue.count > slots) redis_policies_submitted(policies, &asked);
     return taken;
 }
 

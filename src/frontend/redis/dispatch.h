@@ -27,7 +27,7 @@ struct call { /* one run of a handler */
 /* Returns false if the command must wait: until the connection's queue is empty, or for room
  * (admission_wait_for_partition). */
 bool redis_dispatch(struct client *c, const str *argv, u32 argc, size_t request_bytes);
-extern const struct command_table door_commands;
+extern struct command_table door_commands; /* with those of features: extension.h */
 /* A command of either table, by its name. */
 const struct redis_command *redis_command_find(str name);
 /* The subcommand behind this one, or the first of a container. Those of MEMORY stand in both tables: what is asked of the

@@ -83,6 +83,7 @@ void *redis_door_new(struct node *n, u32 kind)
     d->txns = node_txns(n);
     d->workplace = workplace_new(d->config->value_bytes_max);
     d->routes = routes_new(node_map(n), node_parts(n));
+    d->routes->policies_of = redis_policies_of;
     d->keyspace = routes_hold(d->routes, CORE_KEYSPACE_DEFAULT);
     d->stop_at = NANOS_NEVER;
     redis_clients_init(&d->clients);

@@ -17,7 +17,6 @@
 #include "frontend/redis/jobs.h"
 #include "frontend/redis/latency_events.h"
 #include "frontend/redis/pause.h"
-#include "feature/privacy/privacy.h"
 #include "frontend/redis/pubsub/others.h"
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/reply.h"
@@ -83,13 +82,10 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct list monitors;         /* monitor.c: clients */
     struct pause pause;           /* pause.c */
     struct jobs jobs;             /* jobs.c */
-    struct private_scans scans;   /* privacy/queries.c */
-    struct origins *origins;      /* origins/supervisor.c */
-    struct links *links;          /* links/supervisor.c */
 };
 
-/* For the supervisors of consumers, origins and links, which are flushed after this frontend. All
- * three ask in every turn, so they share one search for the map. */
+/* For the services of features, which are flushed after this frontend. All ask in every turn, so they
+ * share one search for the map. */
 static inline bool redis_runs_tasks(const struct redis_door *d)
 {
     return d->map_epoch && !d->stopping;

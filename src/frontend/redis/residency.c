@@ -2,6 +2,7 @@
 #include "frontend/redis/residency.h"
 
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/extension.h"
 #include "model/core/residency.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/outcome.h"
@@ -43,11 +44,9 @@ bool redis_residency_serves(const struct call *call, struct resp_writer *w)
 /* What a link of another cluster sends to its source. */
 static bool serves_link(const struct call *call)
 {
-    static const char *const commands[] = {"q.link|hello", "q.link|merge", "q.link|edge"};
     const struct redis_command *cmd = call->command;
 
-    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-        if (strcmp(cmd->name, commands[i]) == 0) return true;
+    if (cmd->serve) return redis_command_has(cmd, COMMAND_LEAVES_CLUSTER);
     bool is_of_subscription = cmd->run == cmd_q_feed_subscribe || cmd->run == cmd_q_feed_fetch ||
                               cmd->run == cmd_q_feed_backfill;
     return is_of_subscription && str_begins(call->argv[2], STR(LINK_SUBSCRIPTION_PREFIX));

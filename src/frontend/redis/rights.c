@@ -1,13 +1,13 @@
 /* See rights.h. */
 #include "frontend/redis/rights.h"
 
+#include "frontend/redis/extension.h"
 #include "server/access/authorize.h"
 #include "frontend/redis/commands/acl_change.h"
 #include "frontend/redis/commands/acl_log.h"
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/commands/transaction.h"
-#include "feature/consumers/consumer.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/place.h"
@@ -34,20 +34,9 @@ static void find_channels(struct auth_request *r, const struct redis_command *cm
     r->has_patterns = cmd->serve == door_psubscribe;
 }
 
-/* A consumer reads other keyspaces with its owner's rights, so its commands need only their own. So do
- * the commands that a link sends to its source. */
 static bool is_about_subscriptions(const struct redis_command *cmd)
 {
-    if (cmd->serve == door_q_link_hello || cmd->serve == door_q_link_yield ||
-        cmd->serve == door_q_link_edge || cmd->serve == door_q_link_merge)
-        return true;
-    return cmd->level >= 3 &&
-           (!strncmp(cmd->name, "q.feed|", 7) || !strncmp(cmd->name, "q.consumer|", 11));
-}
-
-static bool is_about_private_rows(const struct redis_command *cmd)
-{
-    return !strncmp(cmd->name, "q.dataset|", 10) || !strncmp(cmd->name, "q.sum|", 6);
+    return cmd->level >= 3 && !strncmp(cmd->name, "q.feed|", 7);
 }
 
 /* What is about the node or the cluster is about all keyspaces, but for CONFIG, which knows settings of a keyspace. */
@@ -57,7 +46,7 @@ static struct rights_question question_in(str keyspace, bool with_keys,
 {
     struct rights_question q;
     bool is_of_all = cmd->flags & CMD_ADMIN && !redis_config_is_of_keyspace(cmd, argv, argc) &&
-                     !is_about_subscriptions(cmd) && !is_about_private_rows(cmd);
+                     !is_about_subscriptions(cmd) && !redis_command_has(cmd, COMMAND_OF_KEYSPACE);
 
     rights_question_init(&q, cmd, argv, argc, with_keys && !(cmd->flags & CMD_PUBSUB));
     q.request.keyspace = is_of_all ? (str){0} : keyspace;
@@ -200,19 +189,17 @@ static bool refuse_stranger(struct client *c, const struct redis_command *cmd,
     return false;
 }
 
-/* A user who replaces a consumer's function runs code with the rights of the consumer's owner. */
 static bool allow_change_of_functions(struct client *c, const struct redis_command *cmd,
                                       struct resp_writer *w)
 {
     if (!command_changes_functions(cmd)) return true;
     const struct auth_user *u = access_user(c->door->access, &c->principal);
     const struct core *map = routes_map(c->door->routes);
-    if (!u || auth_may_all(u) || !map ||
-        !consumer_of_another_calls_functions(map, c->keyspace->id, principal_name(&c->principal)))
-        return true;
-    resp_error(w, "NOPERM a consumer of another user calls the functions of this keyspace; only "
-                  "that user or an administrator may change them");
-    return false;
+    if (!u || auth_may_all(u) || !map) return true;
+    const char *refusal = extension_refuses_functions(map, c->keyspace->id,
+                                                      principal_name(&c->principal));
+    if (refusal) resp_error(w, refusal);
+    return !refusal;
 }
 
 bool redis_rights_allow(const struct call *call, const struct redis_command *cmd, const str *argv,

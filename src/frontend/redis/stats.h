@@ -14,7 +14,6 @@ struct redis_rate { /* in a second */
 struct redis_stats { /* plain counters are written by whoever meets what they count */
     u64 accepted, rejected, commands, bytes_in, bytes_out, protocol_errors;
     u64 lookup_hits, lookup_misses;
-    u64 dp_answers, dp_refusals, dp_overruns; /* privacy/ */
     /* at the limits */
     u64 too_big;              /* requests refused with TOOBIG */
     u64 pipeline_pauses;      /* times a connection was not parsed on: too much under way, ... */

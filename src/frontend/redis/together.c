@@ -2,6 +2,7 @@
 #include "frontend/redis/together.h"
 
 #include "base/mem.h"
+#include "frontend/redis/extension.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/outcome.h"
 #include "replica/machine/parcel.h"
@@ -10,7 +11,6 @@
 #include "frontend/redis/cut.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
-#include "feature/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/sample_commands.h"
@@ -205,7 +205,7 @@ static void on_done(void *context, const struct txn_result *r)
     struct buf out = {0};
 
     routes_look(c->door->routes);
-    if (r->end == TXN_DENIED && origin_retry_txn(s, r->replies, g->txn)) {
+    if (r->end == TXN_DENIED && extension_retry_txn(s, r->replies, g->txn)) {
         g->txn = copy_of(c->door, g->txn);
         return;
     }
@@ -221,7 +221,7 @@ static void on_done(void *context, const struct txn_result *r)
                                   .hlc = latest(r),
                                   .outcome = r->outcome};
     if (r->end == TXN_BLOCKED) reply.outcome.kind = OUTCOME_OVERLOADED;
-    if (!origin_holds_reply(s, &reply)) {
+    if (!extension_holds_reply(s, &reply)) {
         if (s->finish)
             s->finish(s, &reply);
         else

@@ -32,7 +32,7 @@ void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart);
 
 /* The slot is the first of its connection's that is not answered. */
 void redis_together_begin(struct slot *s);
-/* The origin has loaded the key that it missed: origins/requests.h. */
+/* Runs a transaction again that a feature has taken: retry_txn of extension.h. */
 void redis_together_resume(struct slot *s);
 /* Nobody wants its answer any more. It runs to its end all the same. */
 void redis_together_leave(struct slot *s);

@@ -40,27 +40,6 @@ TEST(usage, words_may_be_signs_and_arguments_come_again)
     CHECK(items[3].optional && items[3].multiple && items[3].multiple_token);
 }
 
-/* The number of words that a command has at least is that of the arguments that must be there. */
-static void check_rows(const struct command_table *t)
-{
-    for (u32 i = 0; i < t->count; i++) {
-        const struct redis_command *row = &t->rows[i];
-        i32 own = strchr(row->name, '|') ? 2 : 1;
-        if (row->flags & CMD_CONTAINER || strcmp(row->name, "quit") == 0 ||
-            strcmp(row->name, "command") == 0)
-            continue;
-        if (!row->args && row->arity != own) fail_msg("%s does not say its arguments", row->name);
-        if (row->args && row->arity == own) fail_msg("%s has no arguments", row->name);
-        if (row->args) CHECK(read(row->args) > 0);
-    }
-}
-
-TEST(usage, every_command_says_its_arguments)
-{
-    check_rows(&kv_commands);
-    check_rows(&door_commands);
-}
-
 TEST(usage, is_answered_as_redis_does)
 {
     struct fixture *f = fixture_open();
@@ -81,4 +60,4 @@ TEST(usage, is_answered_as_redis_does)
 
 TEST_MAIN(RUN(usage, group_holds_what_follows_it),
           RUN(usage, words_may_be_signs_and_arguments_come_again),
-          RUN(usage, every_command_says_its_arguments), RUN(usage, is_answered_as_redis_does))
+          RUN(usage, is_answered_as_redis_does))

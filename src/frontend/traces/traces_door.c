@@ -51,12 +51,6 @@ static void *sender_new(struct node *n, u32 kind)
     return s;
 }
 
-static err sender_open(void *door, char *problem, size_t size)
-{
-    (void)door, (void)problem, (void)size;
-    return OK;
-}
-
 static void sender_free(void *door)
 {
     struct sender *s = door;
@@ -199,7 +193,6 @@ static void put_metrics(const void *door, struct buf *out)
 
 const struct door_ops traces_door_ops = {.name = "traces",
                                          .make = sender_new,
-                                         .open = sender_open,
                                          .free = sender_free,
                                          .on_event = sender_on_event,
                                          .flush = sender_flush,

@@ -139,18 +139,17 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
         make_alone(k);
     bool is_view = map && core_view_of(map, k->id);
     if (is_view) k->entry_flags |= ENTRY_KNOWS_VIEW;
-    k->checks_commands = k->is_mvcc || k->value_bytes_max || is_view;
     const struct core_definition *origin = map ? core_origin_of(map, k->id) : NULL;
     k->has_origin = origin != NULL;
     k->origin_is_restored = origin && !origin->owner.len;
     k->has_link = map && core_owning_link_of(map, k->id);
     if (k->has_link) k->entry_flags |= ENTRY_KNOWS_VIEW; /* a cache has the guard of a view */
-    k->checks_commands |= k->has_origin || k->has_link || quota_is_set(k->quota);
     const struct core_keyspace *row = map ? core_keyspace(map, k->id) : NULL;
     k->has_residency = row && row->settings[CORE_RESIDENCY];
     k->has_subjects = row && row->settings[CORE_SUBJECTS];
     if (k->has_subjects) k->entry_flags |= ENTRY_HAS_SUBJECTS;
-    k->checks_commands |= k->has_residency || k->has_subjects;
+    k->policies = map && r->policies_of ? r->policies_of(map, k) : 0;
+    k->checks_commands = k->policies || quota_is_set(k->quota);
     k->checks_submits = k->is_mvcc || k->fence;
     k->only = k->count == 1 ? find(r, k->items[0].part) : NULL;
     k->version = r->version;

@@ -14,12 +14,16 @@
 #include "server/map/map.h"
 #include "server/self/limits.h"
 
+struct keyspace_routes;
+
 struct routes { /* to be read through the functions below only, as the others */
     const struct map *map; /* NULL: the members of this cluster are fixed */
     struct parts *parts;
     struct list keyspaces;
     u64 map_epoch, parts_epoch; /* at the last look */
     u64 version;                /* one more for each look that found a change */
+    /* The owner may set this before the first routes_hold. It gives keyspace_routes.policies. */
+    u32 (*policies_of)(const struct core *map, const struct keyspace_routes *k);
 };
 
 struct route { /* a partition of the keyspace, in the order of their spans */
@@ -45,8 +49,9 @@ struct keyspace_routes {
     bool has_origin, origin_is_restored; /* the second: no operator has confirmed it yet */
     bool has_link;                       /* it is a mirror or a cache of another cluster */
     bool has_residency, has_subjects;    /* by its settings */
+    u32 policies;                        /* a bit for each, as the frontend numbers them */
     /* Unions of the fields above, so that a request to an ordinary keyspace tests one flag. */
-    bool checks_commands; /* value_bytes_max, is_mvcc, has_origin, has_link, the two above, a quota, a view */
+    bool checks_commands; /* a policy or a quota */
     bool checks_submits;  /* fence or is_mvcc */
     u8 entry_flags;     /* that its requests have besides their connection's */
     struct route *items;

@@ -100,7 +100,7 @@ static err open_doors(struct node *n, char *problem, size_t size)
         n->doors[i].ops = n->door_table[i];
         n->doors[i].door = n->doors[i].ops->make(n, NODE_DOORS + i);
         n->door_count++;
-        e = n->doors[i].ops->open(n->doors[i].door, problem, size);
+        if (n->doors[i].ops->open) e = n->doors[i].ops->open(n->doors[i].door, problem, size);
     }
     return e;
 }

@@ -1,5 +1,5 @@
 /* A door serves the clients of one protocol. The node knows doors by a table alone, which the program hands to it: a new
- * protocol is one more row (frontend/doors.c). */
+ * protocol is one more row (feature/features.c). */
 #pragma once
 
 #include "base/buf.h"
@@ -16,7 +16,7 @@ struct door_counts { /* what a node says of its clients */
 };
 
 /* The functions get what `make` has returned. All of them are called within the node's turn. NULL where a door has nothing
- * to do; `make`, `open`, `free` and `on_event` are always there. */
+ * to do; `make` and `free` are always there. */
 struct door_ops {
     const char *name;
 
@@ -43,5 +43,5 @@ struct door_ops {
     void (*status)(const void *door, struct buf *out);        /* JSON members of /v1/local, each after a comma */
 };
 
-void *node_door(const struct node *n, const struct door_ops *ops); /* an earlier row of the table */
+void *node_door(const struct node *n, const struct door_ops *ops); /* what ops->make has returned */
 void node_put_door_status(const struct node *n, struct buf *out); /* `status` of each frontend */

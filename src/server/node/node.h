@@ -1,7 +1,7 @@
 /* A node: one reactor's worth of WAL, partition, peers, gateway and doors, on an env. The same
  * object runs in the real server and in the simulator; node_turn() is all of its work.
  *
- *   err e = node_new(env, &config, quorate_doors, problem, sizeof problem, &node);   boot: blocks, replays the log
+ *   err e = node_new(env, &config, features_register(), problem, sizeof problem, &node);   boot: blocks, replays the log
  *   for (;;) { wait for an event or the wake time;  while (node_turn(node)) {}  }
  */
 #pragma once
@@ -22,7 +22,7 @@ struct latencies;
 struct sample;
 struct traces;
 
-/* Boot. `doors` is ended by NULL, and outlives the node (frontend/doors.h has all there are). On failure *out is NULL and problem holds one sentence with the remedy. */
+/* Boot. `doors` is ended by NULL, and outlives the node (feature/features.h has all there are). On failure *out is NULL and problem holds one sentence with the remedy. */
 MUST_USE err node_new(struct env *env, const struct node_config *config, const struct door_ops *const *doors,
                       char *problem, size_t problem_size, struct node **out);
 

@@ -24,7 +24,7 @@
 #include "server/series/recorder.h"
 #include "server/txn/txn.h"
 
-#define DOORS_MAX 16
+#define DOORS_MAX 32
 
 struct node {
     struct self self;

@@ -233,7 +233,7 @@ void *node_door(const struct node *n, const struct door_ops *ops)
 {
     u32 at = 0;
 
-    while (at < n->door_count && n->doors[at].ops != ops) at++;
+    while (at < n->door_count && n->doors[at].ops->make != ops->make) at++;
     assert(at < n->door_count);
     return n->doors[at].door;
 }

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/testing/test.h"
 #include "replica/machine/entry.h"
-#include "frontend/doors.h"
+#include "feature/features.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
 #include "server/node/node.h"
@@ -206,7 +206,7 @@ TEST(line_door, a_second_protocol_is_one_row_in_the_table_of_doors)
     static const struct door_ops *doors[32] = {&line_door_ops};
     struct sim_options o;
 
-    for (u32 i = 0; quorate_doors[i]; i++) doors[i + 1] = quorate_doors[i];
+    for (u32 i = 0; features_register()[i]; i++) doors[i + 1] = features_register()[i];
     sim_options_defaults(&o);
     o.doors = doors;
     o.cluster = o.calm = true;

@@ -2,7 +2,7 @@
 #include "verify/sim/links/links.h"
 
 #include "base/assert.h"
-#include "frontend/doors.h"
+#include "feature/features.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/world.h"
@@ -14,7 +14,7 @@
 
 void sim_options_defaults(struct sim_options *o)
 {
-    *o = (struct sim_options){.seed_first = 1, .seed_last = 50, .until = 60 * NANOS_SEC, .jobs = 2, .doors = quorate_doors};
+    *o = (struct sim_options){.seed_first = 1, .seed_last = 50, .until = 60 * NANOS_SEC, .jobs = 2, .doors = features_register()};
 }
 
 void sim_print_help(void)

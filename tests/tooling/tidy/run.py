@@ -109,11 +109,14 @@ LAYERED = {
     "server/engine/ring": ["model/ring"], "server/engine/ledger": ["base"],
     "server/node": ["server/gateway", "server/engine/ring", "server/engine/ledger"],
     "frontend/redis": ["server/node", "model/kv/redis"], "frontend/admin": ["server/node"],
+    "feature/origins": ["frontend/redis"], "feature/links": ["feature/origins"],
 }
 # A folder, the folder that it includes against a rule, and what the finding must contain.
 FORBIDDEN = [
     ("model/ring", "server/map", "only earlier layers"),
     ("frontend/admin", "frontend/redis", "no frontend includes another"),
+    ("frontend/redis", "feature/links", "only earlier layers"),
+    ("feature/origins", "feature/links", "must have an earlier line"),
     ("frontend/redis", "server/engine/ring", "only server/node"),
     ("server/engine/ledger", "server/engine/ring", "share only replica_set"),
     ("server/node", "model/ring", "only through that engine"),
@@ -151,11 +154,13 @@ def check_layers(suite):
     with suite.case("DEPS must list exactly the edges in use"):
         expect_only("does not use wire/resp", declared={"model/ring": ["base", "wire/resp"]})
         expect_only("does not list", declared={"model/ring": []})
-    with suite.case("each folder of a frontend has exactly one line in DEPS"):
+    with suite.case("each folder of a frontend or a feature has exactly one line in DEPS"):
         lines = "".join(f"{folder}: {' '.join(uses)}\n" for folder, uses in LAYERED.items())
         expect_only("more than one line", files={"DEPS": lines + "model/ring: base\n"})
         expect_only("frontend/new has no line",
                     files={"DEPS": lines + "frontend:\n", "frontend/new/a.c": ""})
+        expect_only("feature/new has no line",
+                    files={"DEPS": lines + "feature:\n", "feature/new/a.c": ""})
     with suite.case("a header lies in testing/ exactly if only tests include it"):
         expect_only("only tests may", files={"base/testing/b.h": "",
                                              "base/b.c": '#include "base/testing/b.h"\n'})

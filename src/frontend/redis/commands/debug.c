@@ -1,9 +1,8 @@
 /* DEBUG, where the configuration allows it: what test suites of clients call. */
 #include "base/mem.h"
+#include "frontend/redis/extension.h"
 #include "model/kv/redis/samples.h"
 #include "frontend/redis/dispatch.h"
-#include "feature/privacy/privacy.h"
-#include "frontend/redis/together.h"
 
 static void reply_unknown(struct call *call)
 {
@@ -149,25 +148,10 @@ static void debug_stale_read(struct call *call)
     resp_simple(&call->w, "OK");
 }
 
-/* SUM-ADD contributor round share ...: Q.SUM ADD for a contributor who is no user. */
-static void debug_sum_add(struct call *call)
-{
-    if (call->in_exec)
-        resp_error(&call->w, "ERR this command is not allowed inside a transaction");
-    else if (!redis_has_level(call->client, 3))
-        resp_error(&call->w, "ERR a round needs level 3");
-    else
-        redis_sum_add(call, call->argv[2], call->argv + 3, call->argc - 3);
-}
-
 static void debug_protocol(struct call *call) { kv_reply_sample(&call->w, call->argv[2]); }
 
 /* Redis does not know DEBUG's subcommands as commands, so neither does COMMAND INFO here. */
-static const struct {
-    const char *name;
-    i32 argc; /* negative: at least */
-    void (*handler)(struct call *call);
-} rows[] = {
+static const struct debug_command rows[] = {
     {"change-repl-id", 2, debug_no_effect},
     {"digest-value", -3, debug_digest_value},
     {"error", 3, debug_error},
@@ -182,14 +166,22 @@ static const struct {
     {"set-disable-deny-scripts", 3, debug_no_effect},
     {"sleep", 3, debug_sleep},
     {"stale-read", 3, debug_stale_read},
-    {"sum-add", -5, debug_sum_add},
 };
+
+/* NULL: there are no more. */
+static const struct debug_command *row_at(size_t i)
+{
+    return i < ARRAY_LEN(rows) ? &rows[i] : extension_debug_command(i - ARRAY_LEN(rows));
+}
 
 static void debug_help(struct call *call)
 {
-    resp_array(&call->w, ARRAY_LEN(rows) + 2);
+    size_t count = 0;
+
+    while (row_at(count)) count++;
+    resp_array(&call->w, count + 2);
     resp_simple(&call->w, "DEBUG <subcommand> [<arg> ...]. Subcommands are:");
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) resp_simple(&call->w, rows[i].name);
+    for (size_t i = 0; i < count; i++) resp_simple(&call->w, row_at(i)->name);
     resp_simple(&call->w, "help");
 }
 
@@ -199,11 +191,12 @@ void door_debug(struct call *call)
         debug_help(call);
         return;
     }
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    const struct debug_command *row;
+    for (size_t i = 0; (row = row_at(i)); i++) {
         i32 argc = (i32)call->argc;
-        if (rows[i].argc < 0 ? argc < -rows[i].argc : argc != rows[i].argc) continue;
-        if (!str_is_word(call->argv[1], rows[i].name)) continue;
-        rows[i].handler(call);
+        if (row->argc < 0 ? argc < -row->argc : argc != row->argc) continue;
+        if (!str_is_word(call->argv[1], row->name)) continue;
+        row->handler(call);
         return;
     }
     reply_unknown(call);

@@ -5,7 +5,6 @@
 
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/search.h"
-#include "feature/consumers/views.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/rights.h"
@@ -64,11 +63,8 @@ static void delete_keys(struct slot *s, u64 part, const struct search_results *f
                         .argc = found->count + 1};
     if (!h || !h->gateway)
         resp_error(&w, "TRYAGAIN the partitions of the keyspace have changed; repeat the command");
-    else if (c->keyspace->has_origin)
-        resp_error(&w, "ERR a keyspace with an origin has no FT.DROPINDEX with DD");
-    else if (view_refuses(c, call.command))
-        resp_error(&w, view_refuses(c, call.command));
-    if (!error.len && redis_rights_allow(&call, call.command, argv, call.argc, &w) &&
+    if (!error.len && redis_policies_check(&call, CALL_GENERATED, &w) == POLICY_RUN &&
+        redis_rights_allow(&call, call.command, argv, call.argc, &w) &&
         redis_fence_lets(&call, call.command, argv, STR(""), &w)) {
         s->finish = on_deleted;
         s->req.deadline = 0; /* each step has its own */

@@ -10,13 +10,13 @@
 
 #include "base/mutant.h"
 #include "frontend/redis/commands/subjects.h"
+#include "frontend/redis/extension.h"
 #include "model/kv/redis/scan.h"
 #include "frontend/redis/commands/feed.h"
 #include "frontend/redis/commands/fetch.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/place.h"
-#include "feature/privacy/privacy.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/script_retry.h"
 
@@ -39,7 +39,7 @@ static bool add_number(struct gather_result *g, u64 part, str reply)
 
 static void give_sum(struct gather_result *g, struct resp_writer *w) { resp_integer(w, g->sum); }
 
-static bool add_items(struct gather_result *g, u64 part, str reply)
+bool redis_add_items(struct gather_result *g, u64 part, str reply)
 {
     i64 count;
     str items;
@@ -53,7 +53,7 @@ static bool add_items(struct gather_result *g, u64 part, str reply)
     return true;
 }
 
-static void give_items(struct gather_result *g, struct resp_writer *w)
+void redis_give_items(struct gather_result *g, struct resp_writer *w)
 {
     if (g->too_big) {
         resp_errorf(w,
@@ -66,13 +66,13 @@ static void give_items(struct gather_result *g, struct resp_writer *w)
     buf_append_str(w->out, buf_str(&g->items));
 }
 
-static bool take_ok(struct gather_result *g, u64 part, str reply)
+bool redis_take_ok(struct gather_result *g, u64 part, str reply)
 {
     (void)g, (void)part, (void)reply;
     return true;
 }
 
-static void give_ok(struct gather_result *g, struct resp_writer *w)
+void redis_give_ok(struct gather_result *g, struct resp_writer *w)
 {
     (void)g;
     resp_simple(w, "OK");
@@ -148,34 +148,30 @@ static const struct gather_rule range_rules[] = {
 
 static const struct gather_rule rules[] = {
     {"dbsize", GATEWAY_READ, add_number, give_sum, NULL},
-    {"keys", GATEWAY_READ, add_items, give_items, NULL},
-    {"flushdb", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"flushall", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"q.feed|begin", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"q.feed|end", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"keys", GATEWAY_READ, redis_add_items, redis_give_items, NULL},
+    {"flushdb", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
+    {"flushall", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
+    {"q.feed|begin", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
+    {"q.feed|end", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
     {"q.feed|read", GATEWAY_READ, redis_feed_take, redis_feed_give, NULL},
-    {"q.feed|subscribe", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"q.feed|unsubscribe", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"q.feed|ack", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"q.feed|subscribe", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
+    {"q.feed|unsubscribe", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
+    {"q.feed|ack", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
     {"q.feed|backfill", GATEWAY_WRITE, redis_take_backfill, give_first, NULL},
     {"q.feed|barrier", GATEWAY_READ, redis_take_barrier, give_first, NULL},
-    {"q.feed|subscriptions", GATEWAY_READ, redis_take_subscriptions, give_items, NULL},
-    {"q.consumer|guard", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"q.origin|configure", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"q.origin|counts", GATEWAY_READ, add_items, give_items, NULL},
-    {"q.dataset|scan", GATEWAY_READ, redis_dataset_take_page, redis_dataset_give_page, NULL},
+    {"q.feed|subscriptions", GATEWAY_READ, redis_take_subscriptions, redis_give_items, NULL},
     {"q.subject|mark", GATEWAY_READ, redis_take_highest, give_sum, NULL},
-    {"q.subject|purge", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"function|delete", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"function|flush", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"q.subject|purge", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
+    {"function|delete", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
+    {"function|flush", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
     {"function|load", GATEWAY_WRITE, take_first, give_first, NULL},
-    {"function|restore", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"function|restore", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
     {"function|kill", GATEWAY_READ, take_success, give_first, "-NOTBUSY"},
     {"script|kill", GATEWAY_READ, take_success, give_first, "-NOTBUSY"},
     {"script|load", GATEWAY_WRITE, take_first, give_first, NULL},
     {"script|exists", GATEWAY_READ, take_exists, give_first, NULL},
     {"script|show", GATEWAY_READ, take_success, give_first, "-NOSCRIPT"},
-    {"script|flush", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"script|flush", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
 };
 
 /* --- one partition after the other --- */
@@ -375,6 +371,7 @@ bool redis_submit_whole(const struct call *call, const struct entry *header)
     const struct gather_rule *rule = rule_of(rules, ARRAY_LEN(rules), name);
     u64 cursor = 0;
 
+    if (!rule) rule = extension_gather_rule(name);
     if (!rule && is_range) rule = rule_of(range_rules, ARRAY_LEN(range_rules), name);
     if (!rule && !is_scan && (is_range || strcmp(name, "randomkey"))) return false;
     struct rcbuf *entry = redis_command_entry(call->door, call->command->flags & CMD_WRITE, header,

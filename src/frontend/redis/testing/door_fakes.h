@@ -12,7 +12,6 @@
 #include "server/node/node_calls.h"
 #include "server/txn/txn.h"
 #include "frontend/redis/dispatch.h"
-#include "feature/links/links.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
 
@@ -120,8 +119,6 @@ struct admission *node_admission(const struct node *n)
     return &f->admission;
 }
 struct audit *node_audit(const struct node *n) { return (void)n, NULL; }
-/* Keeps the object layer out of these tests. */
-const struct link_mode link_mode_bucket = {.name = "cache"};
 struct gateway *gateway_of_replica(struct gateway *g, node_id node)
 {
     return (void)g, (void)node, NULL;

@@ -7,7 +7,8 @@
 #include "frontend/redis/txn/run.h"
 
 #include "base/hash.h"
-#include "feature/origins/definition.h"
+#include "frontend/redis/extension.h"
+#include "model/core/definitions.h"
 #include "model/kv/redis/call.h"
 #include "replica/machine/parcel.h"
 
@@ -234,10 +235,7 @@ static err run_some(struct txn *t, u32 keyspace, str commands, u32 count, u32 be
     u8 flags = t->spec.entry_flags | (run->no_memory ? ENTRY_NO_MEMORY : 0);
     const struct core *map = routes_map(t->txns->routes);
     const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
-    struct origin_copy origin;
-    if (origin_copy_init(&origin, map, keyspace))
-        workplace_use_origin(redis_txn_of(t)->workplace, keyspace, &origin.definition.settings);
-    origin_copy_done(&origin);
+    extension_prepare_txn(redis_txn_of(t)->workplace, map, keyspace);
     err e = workplace_run(redis_txn_of(t)->workplace, keyspace,
                           k ? core_stream_nodes(k->settings) : 0, flags, commands, count, &reply);
     if (!e) {

@@ -1,5 +1,6 @@
 /* docs/reference/redis.md lists the commands as their rows say. `make docs` writes the list anew. */
 #include "base/testing/test.h"
+#include "feature/features.h"
 #include "model/registers/registers.h"
 #include "model/ring/ring.h"
 #include "frontend/redis/dispatch.h"
@@ -270,6 +271,7 @@ TEST(docs, list_the_commands_there_are)
 {
     struct buf page = {0}, lists = {0};
 
+    (void)features_register();
     read_page(&page);
     append_lists(&lists);
     const char *text = (const char *)buf_bytes(&page);
