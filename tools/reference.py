@@ -281,12 +281,13 @@ def metrics(text: str, notes: Notes) -> str:
 # ---- errors.md ----
 
 REDIS_ERROR = re.compile(r'(?:"-|\bresp_errorf?\([^,;]+,\s*")([A-Z]{3,}) [^"]')
+ERROR_ROW = re.compile(r"^X\((\w+), (\w+),", re.MULTILINE)
 OUTCOME_ERROR = re.compile(r'(?:=|\(\s*out,)\s*"([A-Z]{3,}) ')
 ADMIN_ERROR = re.compile(r'\badmin_refuse\([^,;]+,\s*(\d+),\s*"([A-Z]+)"')
 
 
 def error_parts(notes: Notes) -> dict[str, str]:
-    """The error prefixes have no table, so the source is searched for them."""
+    """The source is searched for the prefixes that a node sends."""
     server = "\n".join(text for path, text in sources().items()
                        if not path.startswith("cli/") or path.startswith("cli/ledger/"))
     server = re.sub(rf"({STRING})|/\*.*?\*/", lambda token: token[1] or "", server, flags=re.S)
@@ -295,6 +296,10 @@ def error_parts(notes: Notes) -> dict[str, str]:
             *OUTCOME_ERROR.findall(sources()["replica/machine/outcome.c"])}
     noted = {*notes["errors"], *notes["redis-errors"]}
     expect_notes("errors", noted, sent | (noted & literals))
+    applied = dict(ERROR_ROW.findall((ROOT / "src/wire/resp/errors.def").read_text()))
+    for name, note in (notes["errors"] | notes["redis-errors"]).items():
+        if applied.get(name) != ("NO" if note["applied"] in ("no", "no (a read)") else "MAYBE"):
+            raise Failed(f"src/wire/resp/errors.def and the notes disagree on {name}")
 
     statuses: dict[str, set[str]] = {}
     for status, name in ADMIN_ERROR.findall(server):

@@ -58,35 +58,35 @@ bool chaos_client_connect(struct chaos_client *c)
     return wait_for_replies(c);
 }
 
-static bool is_certain_failure(struct sql_reply reply)
+static bool is_certain_failure(struct resp_reply reply)
 {
     static const char *const prefixes[] = {"NOQUORUM", "OVERLOADED", "DISKFULL", "EXECABORT"};
 
     for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
-        if (sql_reply_is_error(reply, prefixes[i])) return true;
+        if (resp_reply_is_error(reply, prefixes[i])) return true;
     return false;
 }
 
 enum history_outcome chaos_client_call(struct chaos_client *c, const str *words, u32 count,
-                                       struct sql_reply *reply)
+                                       struct resp_reply *reply)
 {
     struct buf request = {0};
 
     assert(c->is_open);
-    *reply = (struct sql_reply){.is_bad = true};
+    *reply = (struct resp_reply){.is_bad = true};
     loader_words(&request, words, count);
     bool is_queued = loader_put(&c->loader, &request);
     buf_done(&request);
     if (!is_queued) chaos_client_close(c);
     if (!is_queued || !wait_for_replies(c)) return HISTORY_UNKNOWN;
 
-    struct sql_reply got = {.rest = buf_str(&c->reply)};
-    if (!sql_reply_is_error(got, "")) {
+    struct resp_reply got = {.rest = buf_str(&c->reply)};
+    if (!resp_reply_is_error(got, "")) {
         *reply = got;
         return HISTORY_OK;
     }
     enum history_outcome outcome = is_certain_failure(got) ? HISTORY_FAILED : HISTORY_UNKNOWN;
-    c->is_denied |= sql_reply_is_error(got, "NOPERM") || sql_reply_is_error(got, "NOAUTH");
+    c->is_denied |= resp_reply_is_error(got, "NOPERM") || resp_reply_is_error(got, "NOAUTH");
     (void)snprintf(c->problem, sizeof c->problem, "%s:%u answers %.*s", c->node.host, c->node.port,
                    (int)got.rest.len - 3, (const char *)got.rest.at + 1);
     chaos_client_close(c);

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "cli/common/loader.h"
-#include "cli/sql/reply.h"
 #include "verify/check/history.h"
+#include "wire/resp/reply.h"
 
 struct chaos_client { /* set the first two members; the others begin as zero */
     struct http_place node;
@@ -22,6 +22,6 @@ bool chaos_client_connect(struct chaos_client *c);
 /* One request on the open connection. OK: *reply is no error, and valid until the next call. Any
  * other outcome closes the connection, which ends its WATCH and its MULTI. */
 enum history_outcome chaos_client_call(struct chaos_client *c, const str *words, u32 count,
-                                       struct sql_reply *reply);
+                                       struct resp_reply *reply);
 
 void chaos_client_close(struct chaos_client *c); /* it may connect again */

@@ -120,9 +120,9 @@ static struct step *add_step(struct record *r, enum history_op op, const char *k
 }
 
 /* A read without a result has no effect, so it counts as failed. */
-static void take_value(struct sql_reply *reply, struct step *s)
+static void take_value(struct resp_reply *reply, struct step *s)
 {
-    str value = sql_reply_null(reply) ? STR("") : sql_reply_string(reply);
+    str value = resp_reply_null(reply) ? STR("") : resp_reply_string(reply);
 
     (void)snprintf(s->result, sizeof s->result, "%.*s", STR_ARG(value));
     s->outcome = reply->is_bad ? HISTORY_FAILED : HISTORY_OK;
@@ -131,14 +131,14 @@ static void take_value(struct sql_reply *reply, struct step *s)
 bool chaos_write(struct chaos_actor *a, u32 partition, bool is_counter)
 {
     struct record r;
-    struct sql_reply reply;
+    struct resp_reply reply;
 
     if (!begin(a, is_counter ? CHAOS_INCREMENT : CHAOS_SET, &r)) return false;
     if (is_counter) {
         struct step *s = add_step(&r, HISTORY_INCR, counters[partition]);
         s->outcome = chaos_client_call(&a->client, (str[]){STR("INCR"), str_of(s->key)}, 2, &reply);
         if (s->outcome == HISTORY_OK)
-            (void)snprintf(s->result, sizeof s->result, "%ld", sql_reply_integer(&reply));
+            (void)snprintf(s->result, sizeof s->result, "%ld", resp_reply_integer(&reply));
     } else {
         struct step *s = add_step(&r, HISTORY_SET, registers[partition]);
         make_unique(a, s->value);
@@ -151,7 +151,7 @@ bool chaos_write(struct chaos_actor *a, u32 partition, bool is_counter)
 bool chaos_read(struct chaos_actor *a, u32 partition, bool is_counter)
 {
     struct record r;
-    struct sql_reply reply;
+    struct resp_reply reply;
 
     if (!begin(a, CHAOS_READ, &r)) return false;
     struct step *s = add_step(&r, HISTORY_GET, (is_counter ? counters : registers)[partition]);
@@ -164,7 +164,7 @@ bool chaos_read(struct chaos_actor *a, u32 partition, bool is_counter)
 
 /* Sends a command with the keys of all steps so far. */
 static bool call_with_keys(struct chaos_actor *a, const char *command, const struct record *r,
-                           struct sql_reply *reply)
+                           struct resp_reply *reply)
 {
     str words[1 + ACCOUNTS] = {str_of(command)};
 
@@ -174,9 +174,9 @@ static bool call_with_keys(struct chaos_actor *a, const char *command, const str
 
 static bool read_accounts(struct chaos_actor *a, struct record *r)
 {
-    struct sql_reply reply;
+    struct resp_reply reply;
 
-    if (!call_with_keys(a, "MGET", r, &reply) || sql_reply_array(&reply) != r->count) return false;
+    if (!call_with_keys(a, "MGET", r, &reply) || resp_reply_array(&reply) != r->count) return false;
     for (u32 i = 0; i < r->count; i++) take_value(&reply, &r->steps[i]);
     return !reply.is_bad;
 }
@@ -200,7 +200,7 @@ bool chaos_audit(struct chaos_actor *a)
 static enum history_outcome commit(struct chaos_actor *a, const struct step writes[2])
 {
     struct chaos_client *c = &a->client;
-    struct sql_reply reply;
+    struct resp_reply reply;
 
     if (chaos_client_call(c, (str[]){STR("MULTI")}, 1, &reply) != HISTORY_OK) return HISTORY_FAILED;
     for (u32 i = 0; i < 2; i++) {
@@ -219,7 +219,7 @@ bool chaos_transfer(struct chaos_actor *a)
     u64 to = (from + prng_between(&a->prng, 1, ACCOUNTS - 1)) % ACCOUNTS;
     i64 amount = (i64)prng_between(&a->prng, 1, AMOUNT_MAX);
     struct record r;
-    struct sql_reply reply;
+    struct resp_reply reply;
     char unique[TEXT_BYTES / 2];
 
     if (!begin(a, CHAOS_TRANSFER, &r)) return false;

@@ -131,18 +131,6 @@ static void send_waiting(struct loader *l)
 
 /* ---- answers ---- */
 
-bool loader_error_passes(str error)
-{
-    static const char *const words[] = {"-NOQUORUM", "-UNKNOWN", "-OVERLOADED",  "-MOVED",
-                                        "-TRYAGAIN", "-LOADING", "-CLUSTERDOWN", "-DISKFULL",
-                                        "-NOTREADY", "-BUSY "};
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (error.len >= strlen(words[i]) && memcmp(error.at, words[i], strlen(words[i])) == 0)
-            return true;
-    return false;
-}
-
 static void say_answer(struct loader *l, str reply)
 {
     const struct http_place *p = &l->places[l->place];
@@ -154,7 +142,7 @@ static enum loader_verdict judge(struct loader *l, const struct loader_request *
 {
     if (l->take) return l->take(l->context, r, reply);
     if (reply.at[0] != '-') return LOADER_DONE;
-    if (loader_error_passes(reply)) return LOADER_AGAIN;
+    if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
     say_answer(l, reply);
     return LOADER_FAILED;
 }
@@ -167,7 +155,7 @@ static bool take_reply(struct loader *l, str reply)
     if (r->selects) {
         r->selects = false;
         if (reply.at[0] == '+') return true;
-        if (loader_error_passes(reply)) {
+        if (resp_is_transient(reply, LOADER_RETRIES)) {
             hang_up(l); /* what follows would go to another database */
             return true;
         }
@@ -219,7 +207,7 @@ static bool reject(struct loader *l, str error)
 static bool take_greeting(struct loader *l, str reply)
 {
     l->entering--;
-    if (loader_error_passes(reply)) {
+    if (resp_is_transient(reply, LOADER_RETRIES)) {
         hang_up(l);
     } else if (l->login == LOGIN_ASKS_USERS) {
         if (!str_equal(reply, STR("*1\r\n$7\r\ndefault\r\n"))) return false; /* AUTH's problem */
@@ -368,8 +356,7 @@ static enum loader_verdict keep_reply(void *context, const struct loader_request
     struct buf *out = context;
 
     (void)r;
-    if (reply.at[0] == '-' && loader_error_passes(reply) && memcmp(reply.at, "-MOVED", 6))
-        return LOADER_AGAIN;
+    if (resp_is_transient(reply, RESP_RETRY_FOREIGN)) return LOADER_AGAIN;
     buf_clear(out);
     buf_append_str(out, reply);
     return LOADER_DONE;

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "cli/common/http.h"
+#include "wire/resp/errors.h"
 
 #define LOADER_PLACES_MAX 8
 #define LOADER_WINDOW     4096 /* requests under way */
@@ -85,8 +86,8 @@ static inline const struct loader_request *loader_oldest(const struct loader *l)
     return loader_is_idle(l) ? NULL : &l->ring[l->head % LOADER_WINDOW];
 }
 
-/* An error that passes by itself. */
-bool loader_error_passes(str reply);
+/* The retry classes of a pipeline, for resp_is_transient. */
+#define LOADER_RETRIES (RESP_RETRY_FOREIGN | RESP_RETRY_MOVED)
 
 /* A command as clients send it. */
 void loader_words(struct buf *out, const str *words, u32 count);

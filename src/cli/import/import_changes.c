@@ -28,7 +28,7 @@ static enum loader_verdict take_keys(void *context, const struct loader_request 
     i64 count = 0;
     str key;
 
-    if (loader_error_passes(reply)) return LOADER_AGAIN;
+    if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
     if (!resp_take_number(reply, '*', &count, &reply) || count <= 0) m->all_dirty = true;
     for (; count > 0 && import_take_value(&reply, &key); count--) copy_later(m, (u8)r->tag, key);
     return LOADER_DONE;

@@ -154,7 +154,8 @@ static enum loader_verdict take_here(void *context, const struct loader_request 
     struct looked *k = &b->each[r->tag / QUESTIONS];
     char digits[17] = {0};
 
-    if (reply.at[0] == '-') return loader_error_passes(reply) ? LOADER_AGAIN : LOADER_FAILED;
+    if (reply.at[0] == '-')
+        return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_FAILED;
     if (r->tag % QUESTIONS == DEADLINE) {
         str_to_i64(str_from(reply.at + 1, reply.len - 1), &k->end_here_ms);
     } else if (reply.len > 18) { /* an array of one text, which ends in the number */

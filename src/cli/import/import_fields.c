@@ -98,7 +98,8 @@ static enum loader_verdict take_deadline(void *context, const struct loader_requ
     struct release *page = context;
     i64 count, ms;
 
-    if (reply.at[0] == '-') return loader_error_passes(reply) ? LOADER_AGAIN : LOADER_FAILED;
+    if (reply.at[0] == '-')
+        return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_FAILED;
     if (resp_take_number(reply, '*', &count, &reply) && resp_take_number(reply, ':', &ms, &reply))
         put_u64(buf_bytes(&page->deadlines) + 8 * r->tag, (u64)ms);
     return LOADER_DONE;

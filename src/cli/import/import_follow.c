@@ -208,7 +208,7 @@ static enum loader_verdict take_call(void *context, const struct loader_request 
     struct resp_parser p;
     enum loader_verdict v = LOADER_DONE;
 
-    if (UNLIKELY(reply.at[0] == '-') && loader_error_passes(reply) &&
+    if (UNLIKELY(reply.at[0] == '-') && resp_is_transient(reply, LOADER_RETRIES) &&
         loader_oldest(&w->f->calls) == r)
         reply = repeat_oldest(w, r, reply);
     if (reply.at[0] != '-') {
@@ -223,7 +223,7 @@ static enum loader_verdict take_call(void *context, const struct loader_request 
         return LOADER_FAILED;
     }
     u32 from = words_in_call(&p, r);
-    if (!loader_error_passes(reply)) {
+    if (!resp_is_transient(reply, LOADER_RETRIES)) {
         snprintf(m->why, sizeof m->why, "%.*s", STR_ARG(reply));
         set_aside(m, (u8)r->db, p.args + from, p.argc - from);
         if (fill_number(w, r, reply, p.args + from, p.argc - from) && m->o.is_server &&

@@ -11,7 +11,7 @@ static enum loader_verdict take_set(void *context, const struct loader_request *
 {
     (void)context;
     (void)r;
-    return loader_error_passes(reply) ? LOADER_AGAIN : LOADER_DONE;
+    return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_DONE;
 }
 
 static bool set_group(struct import *m, str key, str group, str last, str read)
@@ -56,7 +56,7 @@ static enum loader_verdict take_groups(void *context, const struct loader_reques
     const struct import_key *k = (const struct import_key *)(uintptr_t)r->tag;
     struct import *m = context;
 
-    if (loader_error_passes(reply)) return import_judge_source_error(m, reply);
+    if (resp_is_transient(reply, LOADER_RETRIES)) return import_judge_source_error(m, reply);
     m->to.db = k->db;
     return set_groups(m, str_from(k->bytes, k->len), reply) ? LOADER_DONE : LOADER_FAILED;
 }

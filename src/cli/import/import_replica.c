@@ -274,7 +274,7 @@ static bool synchronize(struct link *l)
         return follow(l);
     }
     fail(l, "%s", reply);
-    if (!loader_error_passes(str_of(reply)) && strncmp(reply, "-NOMASTERLINK", 13))
+    if (!resp_is_transient(str_of(reply), LOADER_RETRIES) && strncmp(reply, "-NOMASTERLINK", 13))
         atomic_store(&s->phase, REPLICA_REFUSED);
     return false;
 }

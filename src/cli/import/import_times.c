@@ -32,7 +32,8 @@ static enum loader_verdict take_time(void *context, const struct loader_request 
     struct times *t = context;
     i64 ms = -2;
 
-    if (reply.at[0] == '-') return loader_error_passes(reply) ? LOADER_AGAIN : LOADER_FAILED;
+    if (reply.at[0] == '-')
+        return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_FAILED;
     str_to_i64(str_from(reply.at + 1, reply.len - 1), &ms);
     put_u64(buf_bytes(&t->ends) + 8 * r->tag, (u64)ms);
     return LOADER_DONE;

@@ -415,5 +415,5 @@ enum loader_verdict import_judge_source_error(struct import *m, str reply)
                     (int)reply.len - 1, (const char *)reply.at + 1);
         return LOADER_FAILED;
     }
-    return loader_error_passes(reply) ? LOADER_AGAIN : LOADER_FAILED;
+    return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_FAILED;
 }

@@ -67,7 +67,7 @@ static enum loader_verdict take_piece(void *context, const struct loader_request
 
     (void)r;
     if (reply.at[0] != '-' || p->refusal[0]) return LOADER_DONE;
-    if (loader_error_passes(reply)) return LOADER_AGAIN;
+    if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
     snprintf(p->refusal, sizeof p->refusal, "%.*s", STR_ARG(reply));
     return LOADER_DONE;
 }
@@ -196,7 +196,7 @@ static enum loader_verdict take_restored(void *context, const struct loader_requ
         m->keys += r->tag != DEADLINE_TAG;
         return LOADER_DONE;
     }
-    if (loader_error_passes(reply)) return LOADER_AGAIN;
+    if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
     if (r->tag == DEADLINE_TAG) return LOADER_FAILED;
     buf_append_u8(&m->hard, (u8)r->db);
     buf_append_u32(&m->hard, (u32)r->bytes.len);

@@ -55,7 +55,7 @@ static enum loader_verdict take_reply(void *context, const struct loader_request
 {
     (void)context, (void)r;
     if (reply.at[0] != '-') return LOADER_DONE;
-    if (loader_error_passes(reply)) return LOADER_AGAIN;
+    if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
     warn("an invalidation was refused", str_from(reply.at + 1, reply.len - 1));
     return LOADER_DONE;
 }

@@ -63,7 +63,7 @@ static enum loader_verdict take_service(void *context, const struct loader_reque
     str name = name_in(buf_str(&request->bytes));
     struct service s = {0};
 
-    if (loader_error_passes(reply)) return LOADER_AGAIN;
+    if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
     if (str_begins(reply, STR("-WRONGTYPE")) ||
         (reading->is_listing && str_begins(reply, STR(KEY_REFUSAL))))
         return LOADER_DONE;

@@ -4,27 +4,27 @@
 
 /* ---- Definitions ---- */
 
-static bool is_absent(struct sql_reply reply)
+static bool is_absent(struct resp_reply reply)
 {
-    return sql_reply_is_error(reply, "Unknown index") ||
-           sql_reply_is_error(reply, "ERR an index needs");
+    return resp_reply_is_error(reply, "Unknown index") ||
+           resp_reply_is_error(reply, "ERR an index needs");
 }
 
-static struct sql_index *decode_info(struct sql_reply r, str table_name)
+static struct sql_index *decode_info(struct resp_reply r, str table_name)
 {
     struct search_error error = {0};
     struct buf definition = {0};
     str name = table_name;
 
-    for (u64 pairs = sql_reply_array(&r) / 2; pairs; pairs--) {
-        str member = sql_reply_string(&r);
+    for (u64 pairs = resp_reply_array(&r) / 2; pairs; pairs--) {
+        str member = resp_reply_string(&r);
         if (str_equal(member, STR("index_name"))) {
-            name = sql_reply_string(&r);
+            name = resp_reply_string(&r);
         } else if (str_equal(member, STR("definition"))) {
-            for (u64 left = sql_reply_array(&r); left; left--)
-                words_encode((str[]){sql_reply_string(&r)}, 1, &definition);
+            for (u64 left = resp_reply_array(&r); left; left--)
+                words_encode((str[]){resp_reply_string(&r)}, 1, &definition);
         } else {
-            sql_reply_skip(&r);
+            resp_reply_skip(&r);
         }
     }
     struct search_schema *schema = r.is_bad ? NULL
@@ -51,27 +51,27 @@ static struct sql_index *load_index(struct sql_client *client, str table_name, s
 
 /* Leaves *names at the first of *count names. A keyspace that cannot have indexes has none. */
 static bool list_indexes(struct sql_client *client, struct sql_batch *batch,
-                         struct sql_reply *names, u64 *count)
+                         struct resp_reply *names, u64 *count)
 {
     *count = 0;
     sql_batch_begin(batch, "FT._LIST");
     if (!sql_client_call(client, batch)) return false;
     *names = sql_batch_reply(batch, 0);
-    if (sql_reply_is_error(*names, "ERR ")) return true;
-    *count = sql_reply_array(names);
+    if (resp_reply_is_error(*names, "ERR ")) return true;
+    *count = resp_reply_array(names);
     return !names->is_bad || sql_client_reject(client, sql_batch_reply(batch, 0));
 }
 
 struct sql_index *sql_catalog_find(struct sql_client *client, str table_name)
 {
     struct sql_batch batch = {0};
-    struct sql_reply names = {0};
+    struct resp_reply names = {0};
     str name = table_name;
     u64 count, matches = 0;
     bool ok = list_indexes(client, &batch, &names, &count);
 
     for (; count; count--) {
-        str listed = sql_reply_string(&names);
+        str listed = resp_reply_string(&names);
         if (!str_equal_word(listed, table_name)) continue;
         name = listed;
         matches++;
@@ -112,7 +112,7 @@ struct columns_scan {
     struct sql_scan base;
     struct sql_client *client;
     struct sql_batch listing; /* empty before the first rows */
-    struct sql_reply names;
+    struct resp_reply names;
     u64 names_left;
     struct sql_index *index; /* of the current rows */
 };
@@ -148,7 +148,7 @@ static bool next_rows(struct sql_scan *base, struct sql_rows *rows)
     base->is_done = !s->names_left;
     if (base->is_done) return true;
     s->names_left--;
-    str name = sql_reply_string(&s->names);
+    str name = resp_reply_string(&s->names);
     if (s->names.is_bad) return sql_client_reject(s->client, sql_batch_reply(&s->listing, 0));
     sql_index_free(s->index);
     s->index = sql_is_text(name) && !is_shadowed(name) ? load_index(s->client, name, name) : NULL;

@@ -39,11 +39,11 @@ void sql_batch_add_number(struct sql_batch *b, u64 number)
     sql_batch_add_text(b, text);
 }
 
-struct sql_reply sql_batch_reply(const struct sql_batch *b, u32 index)
+struct resp_reply sql_batch_reply(const struct sql_batch *b, u32 index)
 {
     assert(index < b->kept);
     const struct sql_batch_item *item = &b->items[index];
-    return (struct sql_reply){
+    return (struct resp_reply){
         .rest = str_from(buf_bytes(&b->replies) + item->reply_at, item->reply_bytes)};
 }
 
@@ -82,18 +82,18 @@ bool sql_client_may_continue(struct sql_client *c)
     return !sql_has_failed(c->error);
 }
 
-static const char *remedy_of(const struct sql_client *c, struct sql_reply reply)
+static const char *remedy_of(const struct sql_client *c, struct resp_reply reply)
 {
-    if (sql_reply_is_error(reply, "NOAUTH")) return " Log in with a user name and a password";
-    if (!sql_reply_is_error(reply, "NOHISTORY") || c->options.at) return "";
+    if (resp_reply_is_error(reply, "NOAUTH")) return " Log in with a user name and a password";
+    if (!resp_reply_is_error(reply, "NOHISTORY") || c->options.at) return "";
     return c->has_read ? "; the statement has outlasted the keyspace's history or history-bytes"
                        : "; or read without a snapshot, with --no-snapshot";
 }
 
-bool sql_client_reject(struct sql_client *c, struct sql_reply reply)
+bool sql_client_reject(struct sql_client *c, struct resp_reply reply)
 {
     char name[sizeof c->error->name];
-    size_t line = sql_reply_is_error(reply, "") ? resp_value_length(reply.rest) : 0;
+    size_t line = resp_reply_is_error(reply, "") ? resp_value_length(reply.rest) : 0;
 
     if (!line) return sql_fail(c->error, "FAILED", "the reply of a node is malformed");
     str text = str_from(reply.rest.at + 1, line - 3), rest = text, word = str_next_word(&rest);
@@ -123,7 +123,7 @@ static bool fail_connection(struct sql_client *c)
 
 static bool should_retry(struct sql_client *c, str reply)
 {
-    if (!loader_error_passes(reply) && !str_begins(reply, STR("-CLOCKUNSAFE"))) return false;
+    if (!resp_is_transient(reply, LOADER_RETRIES | RESP_RETRY_CLOCK)) return false;
     nanos now = tool_now(c->options.env);
     if (!c->retries_end) c->retries_end = now + RETRY_TIME;
     return now < c->retries_end;
@@ -195,7 +195,7 @@ bool sql_client_read(struct sql_client *c, struct sql_batch *b)
 {
     if (!run_batch(c, b, MUTANT(sql_pages_have_no_timestamp) && c->has_read ? "" : c->timestamp))
         return false;
-    c->has_read = c->has_read || (b->kept && !sql_reply_is_error(sql_batch_reply(b, 0), ""));
+    c->has_read = c->has_read || (b->kept && !resp_reply_is_error(sql_batch_reply(b, 0), ""));
     return true;
 }
 
@@ -218,17 +218,17 @@ bool sql_is_timestamp(const char *text)
     return parse_timestamp(text, env_real_wall_us(), &hlc);
 }
 
-static bool decode_time(struct sql_client *c, struct sql_reply reply, u64 *now_us)
+static bool decode_time(struct sql_client *c, struct resp_reply reply, u64 *now_us)
 {
-    struct sql_reply r = reply;
+    struct resp_reply r = reply;
     i64 seconds, micros;
 
-    if (sql_reply_is_error(reply, "NOPERM"))
+    if (resp_reply_is_error(reply, "NOPERM"))
         return sql_fail(c->error, "NOPERM",
                         "NOPERM this user may not run TIME, which gives the timestamp of the "
                         "snapshot; grant the rule +time");
-    if (sql_reply_array(&r) != 2 || !str_to_i64(sql_reply_string(&r), &seconds) ||
-        !str_to_i64(sql_reply_string(&r), &micros))
+    if (resp_reply_array(&r) != 2 || !str_to_i64(resp_reply_string(&r), &seconds) ||
+        !str_to_i64(resp_reply_string(&r), &micros))
         return sql_client_reject(c, reply);
     *now_us = (u64)seconds * SECOND_US + (u64)micros;
     return true;
@@ -260,7 +260,7 @@ static bool begin_snapshot(struct sql_client *c)
     bool ok = sql_client_call(c, &batch);
     if (ok && !c->options.has_no_snapshot)
         ok = decode_time(c, sql_batch_reply(&batch, 0), &now_us) && fix_timestamp(c, now_us);
-    else if (ok && !sql_reply_is_error(sql_batch_reply(&batch, 0), "NOPERM"))
+    else if (ok && !resp_reply_is_error(sql_batch_reply(&batch, 0), "NOPERM"))
         ok = decode_time(c, sql_batch_reply(&batch, 0), &now_us);
     sql_batch_done(&batch);
     return ok;

@@ -11,7 +11,7 @@
 #include "cli/common/loader.h"
 #include "cli/common/tool_env.h"
 #include "cli/sql/error.h"
-#include "cli/sql/reply.h"
+#include "wire/resp/reply.h"
 
 #include <stdatomic.h>
 
@@ -77,7 +77,7 @@ void sql_batch_begin(struct sql_batch *b, const char *command); /* the next requ
 void sql_batch_add(struct sql_batch *b, str word);
 void sql_batch_add_text(struct sql_batch *b, const char *word);
 void sql_batch_add_number(struct sql_batch *b, u64 number);
-struct sql_reply sql_batch_reply(const struct sql_batch *b, u32 index); /* until the next clear */
+struct resp_reply sql_batch_reply(const struct sql_batch *b, u32 index); /* until the next clear */
 void sql_batch_clear(struct sql_batch *b);
 void sql_batch_done(struct sql_batch *b);
 
@@ -86,7 +86,7 @@ bool sql_client_read(struct sql_client *c, struct sql_batch *b); /* from the sna
 bool sql_client_call(struct sql_client *c, struct sql_batch *b); /* without `AT` */
 
 /* Fails the statement with a reply that is an error, or else as malformed. Returns false. */
-bool sql_client_reject(struct sql_client *c, struct sql_reply reply);
+bool sql_client_reject(struct sql_client *c, struct resp_reply reply);
 
 /* The number of items to request next, after `count` items took `bytes`. Pages start small for
  * statements with a LIMIT, and grow to a fixed size in bytes. */

@@ -31,13 +31,13 @@ static void request_json(const struct sql_key_read *read, struct sql_batch *b)
     sql_batch_add(b, read->key);
 }
 
-static void decode_json(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_json(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
     const struct sql_index *x = sql_index_of(read->table);
     str document;
 
-    if (sql_reply_null(r) || !search_has_prefix_of(x->schema, read->key)) return;
-    if (!sql_index_parse_document(sql_reply_string(r), rows, &document)) {
+    if (resp_reply_null(r) || !search_has_prefix_of(x->schema, read->key)) return;
+    if (!sql_index_parse_document(resp_reply_string(r), rows, &document)) {
         r->is_bad = true;
     } else if (is_json_member(x->schema, read->key, document)) {
         (void)sql_key_add_row(read, rows);
@@ -69,17 +69,17 @@ static void request_hash(const struct sql_key_read *read, struct sql_batch *b)
     sql_batch_add(b, read->key);
 }
 
-static void decode_hash(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_hash(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
     const struct search_schema *schema = sql_index_of(read->table)->schema;
     bool is_member = true;
 
-    if (!sql_reply_integer(&r[1]) || !search_has_prefix_of(schema, read->key)) return;
-    if (sql_reply_array(r) != schema->field_count) r->is_bad = true;
+    if (!resp_reply_integer(&r[1]) || !search_has_prefix_of(schema, read->key)) return;
+    if (resp_reply_array(r) != schema->field_count) r->is_bad = true;
     struct sql_value *row = sql_key_add_row(read, rows);
     for (u32 i = 0; i < schema->field_count; i++) {
-        if (sql_reply_null(r)) continue;
-        str text = sql_reply_string(r);
+        if (resp_reply_null(r)) continue;
+        str text = resp_reply_string(r);
         is_member = is_member && is_indexable(&schema->fields[i], text);
         row[SQL_FIRST_FIELD_COLUMN + i] = sql_index_hash_value(&schema->fields[i], text);
     }

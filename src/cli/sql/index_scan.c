@@ -78,41 +78,41 @@ static void request_page(struct index_scan *s)
     sql_batch_add(b, buf_str(&s->last_key));
 }
 
-static void decode_hash(const struct index_scan *s, struct sql_reply *r, struct sql_value *row)
+static void decode_hash(const struct index_scan *s, struct resp_reply *r, struct sql_value *row)
 {
     const struct search_schema *schema = s->index->schema;
 
-    for (u64 left = sql_reply_array(r) / 2; left && !r->is_bad; left--) {
+    for (u64 left = resp_reply_array(r) / 2; left && !r->is_bad; left--) {
         i64 field = 0;
-        if (!str_to_i64(sql_reply_string(r), &field) || (u64)field >= schema->field_count)
+        if (!str_to_i64(resp_reply_string(r), &field) || (u64)field >= schema->field_count)
             r->is_bad = true;
         else
             row[SQL_FIRST_FIELD_COLUMN + field] = sql_index_hash_value(&schema->fields[field],
-                                                                       sql_reply_string(r));
+                                                                       resp_reply_string(r));
     }
 }
 
-static void decode_json(const struct index_scan *s, struct sql_reply *r, struct sql_rows *rows)
+static void decode_json(const struct index_scan *s, struct resp_reply *r, struct sql_rows *rows)
 {
     str document;
 
-    if (sql_reply_array(r) == 2 && str_equal(sql_reply_string(r), STR("$")) &&
-        sql_index_parse_document(sql_reply_string(r), rows, &document))
+    if (resp_reply_array(r) == 2 && str_equal(resp_reply_string(r), STR("$")) &&
+        sql_index_parse_document(resp_reply_string(r), rows, &document))
         sql_index_fill_json_row(s->index, s->filter, document, rows);
     else
         r->is_bad = true;
 }
 
-static bool decode_page(struct index_scan *s, struct sql_reply r, struct sql_rows *rows)
+static bool decode_page(struct index_scan *s, struct resp_reply r, struct sql_rows *rows)
 {
-    u64 elements = sql_reply_array(&r);
-    u64 remaining = (u64)sql_reply_integer(&r); /* the matches after last_key */
+    u64 elements = resp_reply_array(&r);
+    u64 remaining = (u64)resp_reply_integer(&r); /* the matches after last_key */
 
     if (r.is_bad || !elements) return false;
     u64 count = (elements - 1) / (s->has_content ? 2 : 1);
     if (count != u64_min(remaining, s->page_size)) return false;
     for (u64 i = 0; i < count && !r.is_bad; i++) {
-        str key = sql_reply_string(&r);
+        str key = resp_reply_string(&r);
         struct sql_value *row = sql_rows_add(rows);
         row[SQL_KEY_COLUMN] = sql_string(key);
         if (s->has_content && s->index->schema->on_json)
@@ -133,8 +133,8 @@ static bool next_rows(struct sql_scan *base, struct sql_rows *rows)
 
     request_page(s);
     if (!sql_client_read(s->client, &s->page)) return false;
-    struct sql_reply reply = sql_batch_reply(&s->page, 0);
-    if (sql_reply_is_error(reply, "TOOBIG") && s->page_size > 1) {
+    struct resp_reply reply = sql_batch_reply(&s->page, 0);
+    if (resp_reply_is_error(reply, "TOOBIG") && s->page_size > 1) {
         s->page_size = (s->page_size + 3) / 4;
         return true;
     }

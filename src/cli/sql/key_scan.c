@@ -99,9 +99,9 @@ static void request_listing(struct key_scan *s)
     buf_done(&pattern);
 }
 
-static bool shrinks_page(struct sql_key_read *read, struct sql_reply reply)
+static bool shrinks_page(struct sql_key_read *read, struct resp_reply reply)
 {
-    if (!sql_reply_is_error(reply, "TOOBIG") || read->page_size == 1) return false;
+    if (!resp_reply_is_error(reply, "TOOBIG") || read->page_size == 1) return false;
     read->page_size /= 2;
     read->has_more = true;
     return true;
@@ -116,10 +116,10 @@ static bool find_order(struct key_scan *s)
     sql_batch_add_text(&b, "0");
     sql_batch_add_text(&b, "0");
     bool ok = sql_client_call(s->client, &b);
-    struct sql_reply reply = ok ? sql_batch_reply(&b, 0) : (struct sql_reply){0};
-    if (ok && sql_reply_is_error(reply, "ERR"))
+    struct resp_reply reply = ok ? sql_batch_reply(&b, 0) : (struct resp_reply){0};
+    if (ok && resp_reply_is_error(reply, "ERR"))
         s->order = ORDER_BY_SLOT;
-    else if (ok && sql_reply_is_error(reply, ""))
+    else if (ok && resp_reply_is_error(reply, ""))
         ok = sql_client_reject(s->client, reply);
     else
         s->order = ORDER_BY_KEY;
@@ -157,11 +157,11 @@ static bool list_keys(struct key_scan *s)
     s->key_count = s->key_at = 0;
     request_listing(s);
     if (!sql_client_read(s->client, &s->listing)) return false;
-    struct sql_reply whole = sql_batch_reply(&s->listing, 0), r = whole;
+    struct resp_reply whole = sql_batch_reply(&s->listing, 0), r = whole;
     if (shrinks_page(&s->listed, r)) return true;
-    if (sql_reply_array(&r) != 2 || !sql_key_set_cursor(&s->listed, sql_reply_string(&r)))
+    if (resp_reply_array(&r) != 2 || !sql_key_set_cursor(&s->listed, resp_reply_string(&r)))
         return sql_client_reject(s->client, whole);
-    for (u64 left = sql_reply_array(&r); left; left--) add_key(s, sql_reply_string(&r));
+    for (u64 left = resp_reply_array(&r); left; left--) add_key(s, resp_reply_string(&r));
     s->listed.has_more = strcmp(s->listed.cursor, "0") != 0;
     s->listed.page_size = sql_next_page_size(s->listed.page_size, whole.rest.len, SCAN_COUNT_MAX);
     return r.is_bad ? sql_client_reject(s->client, whole) : drop_repeated_keys(s, cursor);
@@ -199,25 +199,25 @@ static bool request_first_pages(struct key_scan *s)
 }
 
 /* A forbidden command has another message than a forbidden key, and fails the statement. */
-static bool hides_key(struct sql_reply reply, bool is_first_page)
+static bool hides_key(struct resp_reply reply, bool is_first_page)
 {
-    return sql_reply_is_error(reply, "WRONGTYPE") ||
+    return resp_reply_is_error(reply, "WRONGTYPE") ||
            (is_first_page &&
-            sql_reply_is_error(reply,
-                               "NOPERM this user has no permissions to access one of the keys"));
+            resp_reply_is_error(reply,
+                                "NOPERM this user has no permissions to access one of the keys"));
 }
 
 static bool decode_page(struct key_scan *s, const struct sql_batch *b, u32 first,
                         struct sql_rows *rows)
 {
-    struct sql_reply replies[SQL_BATCH_KEPT_MIN] = {0};
+    struct resp_reply replies[SQL_BATCH_KEPT_MIN] = {0};
     size_t bytes = 0;
 
     s->read.has_more = false;
     for (u32 i = 0; i < s->requests_per_key; i++) {
         replies[i] = sql_batch_reply(b, first + i);
         bytes += replies[i].rest.len;
-        if (!sql_reply_is_error(replies[i], "")) continue;
+        if (!resp_reply_is_error(replies[i], "")) continue;
         return hides_key(replies[i], b == &s->first_pages) || shrinks_page(&s->read, replies[i]) ||
                sql_client_reject(s->client, replies[i]);
     }

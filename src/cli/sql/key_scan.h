@@ -27,7 +27,7 @@ struct sql_key_reader {
      * SQL_BATCH_KEPT_MIN. */
     void (*request)(const struct sql_key_read *read, struct sql_batch *batch);
     /* Adds the rows of the replies, none of which is an error. */
-    void (*decode)(struct sql_key_read *read, struct sql_reply *replies, struct sql_rows *rows);
+    void (*decode)(struct sql_key_read *read, struct resp_reply *replies, struct sql_rows *rows);
 };
 
 /* `type` is the TYPE option of SCAN, or empty. */

@@ -42,11 +42,12 @@ static void request_by_cursor(const struct sql_key_read *read, struct sql_batch 
 }
 
 /* Returns the number of strings that follow. */
-static u64 decode_cursor(struct sql_key_read *read, struct sql_reply *r)
+static u64 decode_cursor(struct sql_key_read *read, struct resp_reply *r)
 {
-    if (sql_reply_array(r) != 2 || !sql_key_set_cursor(read, sql_reply_string(r))) r->is_bad = true;
+    if (resp_reply_array(r) != 2 || !sql_key_set_cursor(read, resp_reply_string(r)))
+        r->is_bad = true;
     read->has_more = strcmp(read->cursor, "0") != 0;
-    return sql_reply_array(r);
+    return resp_reply_array(r);
 }
 
 static void advance_offset(struct sql_key_read *read, u64 count)
@@ -69,10 +70,10 @@ static void request_key(const struct sql_key_read *read, struct sql_batch *b)
     if (sql_filter_uses(read->filter, KEYS_TYPE)) begin_request(read, b, "TYPE");
 }
 
-static void decode_key(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_key(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
-    i64 expires_ms = sql_reply_integer(&r[0]);
-    str type = sql_filter_uses(read->filter, KEYS_TYPE) ? sql_reply_string(&r[1]) : STR("");
+    i64 expires_ms = resp_reply_integer(&r[0]);
+    str type = sql_filter_uses(read->filter, KEYS_TYPE) ? resp_reply_string(&r[1]) : STR("");
 
     if (expires_ms == NO_KEY || str_equal(type, STR("none"))) return;
     struct sql_value *row = sql_key_add_row(read, rows);
@@ -96,10 +97,10 @@ static void request_document(const struct sql_key_read *read, struct sql_batch *
     begin_request(read, b, "JSON.GET");
 }
 
-static void decode_value(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_value(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
-    if (sql_reply_null(r)) return;
-    sql_key_add_row(read, rows)[SINGLE_VALUE] = sql_string(sql_reply_string(r));
+    if (resp_reply_null(r)) return;
+    sql_key_add_row(read, rows)[SINGLE_VALUE] = sql_string(resp_reply_string(r));
 }
 
 /* ---- hashes ---- */
@@ -121,14 +122,14 @@ static void request_hash(const struct sql_key_read *read, struct sql_batch *b)
     sql_batch_add(b, *field);
 }
 
-static void decode_hash(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_hash(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
     const str *field = fixed_string(read->filter, HASH_FIELD);
 
-    for (u64 left = field ? !sql_reply_null(r) : decode_cursor(read, r) / 2; left; left--) {
+    for (u64 left = field ? !resp_reply_null(r) : decode_cursor(read, r) / 2; left; left--) {
         struct sql_value *row = sql_key_add_row(read, rows);
-        row[HASH_FIELD] = sql_string(field ? *field : sql_reply_string(r));
-        row[HASH_VALUE] = sql_string(sql_reply_string(r));
+        row[HASH_FIELD] = sql_string(field ? *field : resp_reply_string(r));
+        row[HASH_VALUE] = sql_string(resp_reply_string(r));
     }
 }
 
@@ -146,14 +147,14 @@ static void request_list(const struct sql_key_read *read, struct sql_batch *b)
     sql_batch_add_number(b, read->offset + read->page_size - 1);
 }
 
-static void decode_list(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_list(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
-    u64 count = sql_reply_array(r);
+    u64 count = resp_reply_array(r);
 
     for (u64 i = 0; i < count; i++) {
         struct sql_value *row = sql_key_add_row(read, rows);
         row[LIST_POSITION] = sql_integer((i64)(read->offset + i));
-        row[LIST_VALUE] = sql_string(sql_reply_string(r));
+        row[LIST_VALUE] = sql_string(resp_reply_string(r));
     }
     advance_offset(read, count);
 }
@@ -177,14 +178,14 @@ static void request_set(const struct sql_key_read *read, struct sql_batch *b)
     sql_batch_add(b, *member);
 }
 
-static void decode_set(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_set(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
     const str *member = fixed_string(read->filter, SET_MEMBER);
 
-    if (member && sql_reply_array(r) != 1) r->is_bad = true;
-    for (u64 left = member ? sql_reply_integer(r) != 0 : decode_cursor(read, r); left; left--)
+    if (member && resp_reply_array(r) != 1) r->is_bad = true;
+    for (u64 left = member ? resp_reply_integer(r) != 0 : decode_cursor(read, r); left; left--)
         sql_key_add_row(read,
-                        rows)[SET_MEMBER] = sql_string(member ? *member : sql_reply_string(r));
+                        rows)[SET_MEMBER] = sql_string(member ? *member : resp_reply_string(r));
 }
 
 /* ---- zsets ---- */
@@ -224,16 +225,16 @@ static void request_zset(const struct sql_key_read *read, struct sql_batch *b)
     sql_batch_add_text(b, "WITHSCORES");
 }
 
-static void decode_zset(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_zset(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
     const str *member = fixed_string(read->filter, ZSET_MEMBER);
-    u64 count = member ? !sql_reply_null(r) : sql_reply_array(r) / 2;
+    u64 count = member ? !resp_reply_null(r) : resp_reply_array(r) / 2;
 
     for (u64 i = 0; i < count; i++) {
         struct sql_value *row = sql_key_add_row(read, rows);
         double score = 0;
-        row[ZSET_MEMBER] = sql_string(member ? *member : sql_reply_string(r));
-        if (!search_parse_number(sql_reply_string(r), &score)) r->is_bad = true;
+        row[ZSET_MEMBER] = sql_string(member ? *member : resp_reply_string(r));
+        if (!search_parse_number(resp_reply_string(r), &score)) r->is_bad = true;
         row[ZSET_SCORE] = sql_real(score);
     }
     if (!member) advance_offset(read, count);
@@ -278,27 +279,27 @@ static void request_stream(const struct sql_key_read *read, struct sql_batch *b)
     sql_batch_add_number(b, read->page_size);
 }
 
-static void decode_entry(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_entry(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
-    if (sql_reply_array(r) != 2) r->is_bad = true;
-    str id = sql_reply_string(r);
+    if (resp_reply_array(r) != 2) r->is_bad = true;
+    str id = resp_reply_string(r);
     if (!sql_key_set_cursor(read, id)) r->is_bad = true;
     struct sql_value ms = sql_number(str_from(id.at, strcspn(read->cursor, "-")));
-    u64 count = sql_reply_array(r) / 2;
+    u64 count = resp_reply_array(r) / 2;
 
     for (u64 i = 0; i < count; i++) {
         struct sql_value *row = sql_key_add_row(read, rows);
         row[STREAM_ID] = sql_string(id);
         row[STREAM_MS] = ms;
         row[STREAM_POSITION] = sql_integer((i64)i);
-        row[STREAM_FIELD] = sql_string(sql_reply_string(r));
-        row[STREAM_VALUE] = sql_string(sql_reply_string(r));
+        row[STREAM_FIELD] = sql_string(resp_reply_string(r));
+        row[STREAM_VALUE] = sql_string(resp_reply_string(r));
     }
 }
 
-static void decode_stream(struct sql_key_read *read, struct sql_reply *r, struct sql_rows *rows)
+static void decode_stream(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
-    u64 count = sql_reply_array(r);
+    u64 count = resp_reply_array(r);
 
     for (u64 i = 0; i < count; i++) decode_entry(read, r, rows);
     /* XRANGE refuses to start after the greatest id. */

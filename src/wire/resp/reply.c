@@ -1,13 +1,13 @@
-#include "cli/sql/reply.h"
+#include "wire/resp/reply.h"
 
 #include "wire/resp/resp.h"
 
-static void advance(struct sql_reply *r, size_t bytes)
+static void advance(struct resp_reply *r, size_t bytes)
 {
     r->rest = str_from(r->rest.at + bytes, r->rest.len - bytes);
 }
 
-static i64 take_number(struct sql_reply *r, u8 type)
+static i64 take_number(struct resp_reply *r, u8 type)
 {
     i64 number = 0;
 
@@ -15,7 +15,7 @@ static i64 take_number(struct sql_reply *r, u8 type)
     return r->is_bad ? 0 : number;
 }
 
-u64 sql_reply_array(struct sql_reply *r)
+u64 resp_reply_array(struct resp_reply *r)
 {
     i64 count = take_number(r, '*');
 
@@ -23,9 +23,9 @@ u64 sql_reply_array(struct sql_reply *r)
     return r->is_bad ? 0 : (u64)count;
 }
 
-i64 sql_reply_integer(struct sql_reply *r) { return take_number(r, ':'); }
+i64 resp_reply_integer(struct resp_reply *r) { return take_number(r, ':'); }
 
-str sql_reply_string(struct sql_reply *r)
+str resp_reply_string(struct resp_reply *r)
 {
     str whole, value = STR("");
 
@@ -40,7 +40,7 @@ str sql_reply_string(struct sql_reply *r)
     return value;
 }
 
-bool sql_reply_null(struct sql_reply *r)
+bool resp_reply_null(struct resp_reply *r)
 {
     const str null = STR("$-1\r\n");
     bool is_next = !r->is_bad && str_begins(r->rest, null);
@@ -49,7 +49,7 @@ bool sql_reply_null(struct sql_reply *r)
     return is_next;
 }
 
-void sql_reply_skip(struct sql_reply *r)
+void resp_reply_skip(struct resp_reply *r)
 {
     size_t bytes = r->is_bad ? 0 : resp_value_length(r->rest);
 
@@ -57,8 +57,24 @@ void sql_reply_skip(struct sql_reply *r)
     if (bytes) advance(r, bytes);
 }
 
-bool sql_reply_is_error(struct sql_reply r, const char *prefix)
+bool resp_reply_is_error(struct resp_reply r, const char *prefix)
 {
     return str_begins(r.rest, STR("-")) &&
            str_begins(str_from(r.rest.at + 1, r.rest.len - 1), str_of(prefix));
+}
+
+str resp_line(str reply)
+{
+    if (reply.len >= 3 && reply.at[0] != '*' && reply.at[0] != '$') reply.len -= 2;
+    return reply;
+}
+
+str resp_line_text(str reply)
+{
+    return reply.len ? str_from(reply.at + 1, resp_line(reply).len - 1) : STR("");
+}
+
+bool resp_line_integer(str reply, i64 *out)
+{
+    return str_begins(reply, STR(":")) && str_to_i64(resp_line_text(reply), out);
 }
