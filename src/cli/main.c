@@ -1,6 +1,6 @@
 /* `quorate COMMAND ...`: one row per subcommand. */
+#include "cli/client/dial.h"
 #include "cli/common/commands.h"
-#include "cli/common/dial.h"
 #include "cli/common/output.h"
 #include "cli/spec/spec_cmd.h"
 #include "feature/features.h"

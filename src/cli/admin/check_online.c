@@ -1,10 +1,10 @@
 /* `quorate check --online`: are the clients of this running cluster seeing what they were promised? */
 #include "base/mem.h"
 #include "verify/check/check.h"
+#include "cli/admin/watch.h"
+#include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/values.h"
-#include "cli/admin/watch.h"
-#include "cli/common/who.h"
 #include "runtime/env/env_real.h"
 
 #include <poll.h>

@@ -1,6 +1,6 @@
 /* `quorate feed`: every change of a keyspace, a line of JSON each, in order, for as long as one listens. */
+#include "cli/client/loader.h"
 #include "cli/common/commands.h"
-#include "cli/common/loader.h"
 #include "cli/common/verbs.h"
 
 #include "model/consumer/commands.h"

@@ -1,6 +1,6 @@
 #include "cli/admin/probe.h"
 
-#include "cli/common/loader.h"
+#include "cli/client/loader.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,12 +3,12 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "verify/bench/load.h"
+#include "cli/client/loader.h"
+#include "cli/client/who.h"
 #include "cli/common/commands.h"
-#include "cli/common/loader.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
-#include "cli/common/who.h"
 #include "runtime/env/env_real.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* `quorate saga`: definitions, and what became of their sagas. All of it is done by the functions of saga/saga.lua. */
+#include "cli/client/loader.h"
 #include "cli/common/commands.h"
-#include "cli/common/loader.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"

@@ -1,8 +1,8 @@
 #include "cli/admin/user_keys.h"
 
+#include "cli/client/who.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
-#include "cli/common/who.h"
 #include "runtime/env/env_real.h"
 #include "security/auth/access_key.h"
 

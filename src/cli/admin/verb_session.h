@@ -2,7 +2,7 @@
  * means that the failure is printed. */
 #pragma once
 
-#include "cli/common/loader.h"
+#include "cli/client/loader.h"
 #include "cli/common/table.h"
 #include "cli/common/verbs.h"
 

@@ -4,7 +4,7 @@
 
 #include "verify/check/online.h"
 #include "cli/admin/clocks.h"
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 
 #define WATCH_NODES_MAX  64
 #define WATCH_SEEDS_MAX  8

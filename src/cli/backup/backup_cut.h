@@ -4,7 +4,7 @@
  * change and holds lapse. */
 #pragma once
 
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 #include "wire/json/json.h"
 
 struct backup_node {

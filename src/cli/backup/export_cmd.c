@@ -1,8 +1,8 @@
 /* `quorate export`: a keyspace as of one stamp, as a dump file that Redis 7.0 and all later ones load. The rows are those of a backup. */
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
+#include "cli/client/loader.h"
 #include "cli/common/commands.h"
-#include "cli/common/loader.h"
 #include "cli/common/progress.h"
 #include "cli/common/put_file.h"
 #include "cli/common/table.h"

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cli/backup/backup_file.h"
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 
 struct restore_counts {
     u64 keys;

@@ -3,7 +3,7 @@
 #include "security/auth/acl.h"
 #include "base/hex.h"
 #include "base/mem.h"
-#include "cli/common/who.h"
+#include "cli/client/who.h"
 
 #include <ctype.h>
 

@@ -5,7 +5,7 @@
  * The endpoint and the credentials are those of the process. There is no default endpoint. */
 #pragma once
 
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 
 #define S3_CLIENT_SCHEME "s3://"
 

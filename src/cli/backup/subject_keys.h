@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cli/backup/backup_file.h"
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 #include "model/kv/subject.h"
 
 #define BACKUP_SUBJECT_ROW  27 /* the type of such a row: docs/formats/subjects.md */

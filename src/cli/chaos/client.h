@@ -1,7 +1,7 @@
 /* A blocking connection of the workload to one node. It sends each request at most once. */
 #pragma once
 
-#include "cli/common/loader.h"
+#include "cli/client/loader.h"
 #include "verify/check/history.h"
 #include "wire/resp/reply.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli/chaos/schedule.h"
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 
 #define CHAOS_KEYSPACE_PREFIX "chaos-"
 

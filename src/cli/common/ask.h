@@ -1,7 +1,7 @@
 /* Asking the nodes, one after the other, for what survey/ judges. */
 #pragma once
 
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 #include "cli/common/verbs.h"
 #include "server/survey/look.h"
 

@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "cli/client/dial.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -87,33 +88,9 @@ void value_print_cluster_id(const u8 id[16], char out[33])
     out[32] = 0;
 }
 
-static bool host_port(str text, char host[NODE_HOST_MAX], u16 *port)
-{
-    char digits[8];
-    u64 number;
-    const char *all = (const char *)text.at, *colon = memrchr(all, ':', text.len);
-
-    if (!colon) return false;
-    size_t host_len = (size_t)(colon - all), port_len = text.len - host_len - 1;
-    if (host_len >= 2 && all[0] == '[' && all[host_len - 1] == ']') { /* [::1]:7379 */
-        all++;
-        host_len -= 2;
-    } else if (memchr(all, ':', host_len)) {
-        return false; /* an IPv6 address wants its brackets */
-    }
-    if (host_len == 0 || host_len >= NODE_HOST_MAX || port_len >= sizeof digits) return false;
-    memcpy(digits, colon + 1, port_len);
-    digits[port_len] = 0;
-    if (!value_number(digits, 1, 65535, &number)) return false;
-    memcpy(host, all, host_len);
-    host[host_len] = 0;
-    *port = (u16)number;
-    return true;
-}
-
 bool value_host_port(const char *text, char host[NODE_HOST_MAX], u16 *port)
 {
-    return host_port(str_of(text), host, port);
+    return place_split(str_of(text), host, port);
 }
 
 bool value_peers(const char *text, struct node_member members[NODE_MEMBERS_MAX], u32 *count,
@@ -136,7 +113,7 @@ bool value_peers(const char *text, struct node_member members[NODE_MEMBERS_MAX],
             if (members[i].id == id) return false;
         *why = "an address is not HOST:PORT";
         struct node_member *m = &members[got];
-        if (!host_port(str_from(text, (size_t)(comma - text)), m->host, &m->peer_port))
+        if (!place_split(str_from(text, (size_t)(comma - text)), m->host, &m->peer_port))
             return false;
         m->id = (node_id)id;
         got++;

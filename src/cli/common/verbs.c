@@ -1,12 +1,12 @@
 #include "cli/common/verbs.h"
 
 #include "base/assert.h"
+#include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/complete.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
 #include "cli/common/verb_args.h"
-#include "cli/common/who.h"
 
 #include <stdarg.h>
 #include <stdio.h>

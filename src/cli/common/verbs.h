@@ -2,7 +2,7 @@
  * table of verbs, a file each. */
 #pragma once
 
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 #include "wire/json/json.h"
 
 #define VERB_WORDS_MAX 64

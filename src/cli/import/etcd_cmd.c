@@ -1,7 +1,7 @@
 #include "cli/import/etcd_cmd.h"
 
+#include "cli/client/who.h"
 #include "cli/common/progress.h"
-#include "cli/common/who.h"
 #include "cli/import/etcd_sync.h"
 #include "cli/import/import.h"
 #include "runtime/env/env_real.h"

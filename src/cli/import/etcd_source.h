@@ -2,7 +2,7 @@
  * connection or an expired token it connects and logs in again. */
 #pragma once
 
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 #include "security/tls/tls.h"
 #include "wire/etcd/messages.h"
 #include "wire/grpc/client.h"

@@ -33,8 +33,8 @@
  * write to it. */
 #pragma once
 
+#include "cli/client/loader.h"
 #include "cli/import/import_keys.h"
-#include "cli/common/loader.h"
 
 #include <stdio.h>
 

@@ -1,11 +1,11 @@
 /* `quorate import`: its command line, and what it says: import.h. */
 #include "cli/import/import.h"
 
+#include "cli/client/dial.h"
+#include "cli/client/who.h"
 #include "cli/common/commands.h"
-#include "cli/common/dial.h"
 #include "cli/common/progress.h"
 #include "cli/common/values.h"
-#include "cli/common/who.h"
 #include "cli/import/etcd_cmd.h"
 #include "runtime/env/env_real.h"
 

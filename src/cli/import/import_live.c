@@ -1,7 +1,7 @@
 /* From a running server: its snapshot, then its writes as they come: import.h. */
 #include "cli/import/import_replica.h"
 
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 #include "runtime/env/env_real.h"
 
 #include <dirent.h>

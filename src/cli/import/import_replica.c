@@ -2,7 +2,7 @@
  * writes, of which the replica says each second how many bytes it has. */
 #include "cli/import/import_replica.h"
 
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 #include "cli/common/put_file.h"
 #include "runtime/env/env_real.h"
 

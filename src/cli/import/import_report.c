@@ -1,7 +1,7 @@
 /* What an import prints: its progress, its result, and what it has not taken. See import.h. */
 #include "cli/import/import.h"
 
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 #include "cli/common/output.h"
 #include "cli/common/table.h"
 #include "runtime/env/env_real.h"

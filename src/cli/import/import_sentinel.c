@@ -7,7 +7,7 @@
  * is connected: Sentinel also promotes one that has lost its link a while ago. See import.h. */
 #include "cli/import/import.h"
 
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 #include "runtime/env/env_real.h"
 
 #include <poll.h>

@@ -4,7 +4,7 @@
 #include "cli/import/import_replica.h"
 
 #include "base/hash.h"
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 #include "runtime/env/env_real.h"
 
 #include <poll.h>

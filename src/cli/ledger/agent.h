@@ -1,7 +1,7 @@
 /* `quorate agent`: agent_cmd.c has its command line, agent_clients.c the Redis endpoint, agent_members.c what the ledger says. */
 #pragma once
 
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 
 #include "runtime/env/env_real.h"
 #include "model/ledger/keys.h"

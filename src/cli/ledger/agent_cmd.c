@@ -1,10 +1,10 @@
 /* `quorate agent`: a small Redis endpoint beside an unmodified client. It signs what he writes and believes what f + 1 members of the
  * ledger signed in return, so that no single node can tell him anything. */
-#include "cli/ledger/agent.h"
+#include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/ports.h"
 #include "cli/common/read_file.h"
-#include "cli/common/who.h"
+#include "cli/ledger/agent.h"
 
 #include "base/hex.h"
 #include "base/mem.h"

@@ -1,6 +1,6 @@
 /* What the members of a ledger say to an agent, and which of it is to be believed. */
+#include "cli/client/who.h"
 #include "cli/ledger/agent.h"
-#include "cli/common/who.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,7 +1,7 @@
 /* `quorate ledger`: how a ledger is, and its members' word on who they are. Who has a node's key file speaks for that member; the node that is
  * asked only passes it on. */
+#include "cli/client/loader.h"
 #include "cli/common/commands.h"
-#include "cli/common/loader.h"
 #include "cli/common/read_file.h"
 #include "cli/common/verbs.h"
 

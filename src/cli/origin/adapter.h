@@ -2,7 +2,7 @@
  * notifications into Q.INVALIDATE. An event loop has the sockets, and workers run the statements. */
 #pragma once
 
-#include "cli/common/loader.h"
+#include "cli/client/loader.h"
 #include "cli/origin/postgres.h"
 
 #include <stdatomic.h>

@@ -3,7 +3,7 @@
  *     redis[s]://HOST:PORT[,HOST:PORT...][/KEYSPACE] [user=NAME password-file=FILE] [ca=FILE] [cert=FILE key=FILE] */
 #pragma once
 
-#include "cli/common/loader.h"
+#include "cli/client/loader.h"
 
 #define PARTY_BLANKS " \t\r"
 

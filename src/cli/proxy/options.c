@@ -1,7 +1,7 @@
 #include "cli/proxy/options.h"
 
+#include "cli/client/who.h"
 #include "cli/common/values.h"
-#include "cli/common/who.h"
 #include "wire/http/message.h"
 
 #include <stdio.h>

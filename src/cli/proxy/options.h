@@ -1,7 +1,7 @@
 /* What `quorate proxy` and `quorate service run` read from their command lines. */
 #pragma once
 
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 #include "frontend/proxy/cluster_client.h"
 #include "frontend/proxy/route.h"
 #include "runtime/env/env_real.h"

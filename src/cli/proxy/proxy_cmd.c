@@ -1,8 +1,8 @@
 /* `quorate proxy`: its command line, and frontend/proxy on the real env. */
+#include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/notify.h"
 #include "cli/common/values.h"
-#include "cli/common/who.h"
 #include "cli/proxy/options.h"
 #include "frontend/proxy/proxy.h"
 

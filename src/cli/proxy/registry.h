@@ -2,7 +2,7 @@
  * rules of the command's user. */
 #pragma once
 
-#include "cli/common/loader.h"
+#include "cli/client/loader.h"
 #include "frontend/proxy/services.h"
 
 struct registry {

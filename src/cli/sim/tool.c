@@ -1,7 +1,7 @@
 /* See tool.h. */
 #include "cli/sim/tool.h"
 
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 
 #include <stdarg.h>
 #include <stdio.h>

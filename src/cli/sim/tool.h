@@ -1,7 +1,7 @@
 /* A simulated program with a tool_env, and a connection that is in one keyspace at a time. */
 #pragma once
 
-#include "cli/common/tool_env.h"
+#include "cli/client/tool_env.h"
 #include "verify/sim/program.h"
 #include "verify/sim/reserved_keyspaces.h"
 

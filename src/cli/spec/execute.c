@@ -1,7 +1,7 @@
 /* See execute.h. */
 #include "cli/spec/execute.h"
 
-#include "cli/common/who.h"
+#include "cli/client/who.h"
 #include "cli/spec/fetch.h"
 #include "runtime/env/env_real.h"
 

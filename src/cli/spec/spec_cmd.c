@@ -1,9 +1,9 @@
 /* See spec_cmd.h, and docs/how-to/apply.md. */
 #include "cli/spec/spec_cmd.h"
 
+#include "cli/client/who.h"
 #include "cli/common/read_file.h"
 #include "cli/common/values.h"
-#include "cli/common/who.h"
 #include "cli/spec/execute.h"
 #include "cli/spec/fetch.h"
 #include "cli/spec/report.h"

@@ -8,8 +8,8 @@
  */
 #pragma once
 
-#include "cli/common/loader.h"
-#include "cli/common/tool_env.h"
+#include "cli/client/loader.h"
+#include "cli/client/tool_env.h"
 #include "cli/sql/error.h"
 #include "wire/resp/reply.h"
 
@@ -26,7 +26,7 @@ struct sql_client_options { /* all members are borrowed while the client is open
     const char *keyspace; /* NULL: the user's home keyspace */
     const char *at;       /* see sql_is_timestamp; NULL: now */
     bool has_no_snapshot;
-    bool uses_process_login;         /* that of cli/common/who.h, in place of the next two */
+    bool uses_process_login;         /* that of cli/client/who.h, in place of the next two */
     str user, password;              /* password.at NULL: no AUTH is sent */
     nanos deadline;                  /* by env_real_mono; 0: none */
     const atomic_bool *is_cancelled; /* optional; another thread sets it */

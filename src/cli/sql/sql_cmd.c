@@ -1,8 +1,8 @@
 /* `quorate sql`: the options, and the output of one statement. */
+#include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
-#include "cli/common/who.h"
 #include "cli/sql/listener.h"
 #include "model/core/core.h"
 #include "runtime/env/env_real.h"

@@ -4,11 +4,11 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 #include "cli/common/ports.h"
 #include "cli/common/settings.h"
-#include "cli/start/supervisor.h"
 #include "cli/common/values.h"
+#include "cli/start/supervisor.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,6 +1,6 @@
 #include "base/testing/test.h"
 
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 #include "cli/common/ports.h"
 #include "cli/start/supervisor.h"
 

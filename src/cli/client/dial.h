@@ -30,6 +30,7 @@ struct http_place { /* where a server is */
     u16 port;
     enum place_tls tls;
 };
+bool place_split(str text, char host[NODE_HOST_MAX], u16 *port); /* HOST:PORT or [::1]:PORT */
 /* [SCHEME://]HOST:PORT. */
 bool place_parse(const char *text, struct http_place *out);
 /* Other places that do not say it themselves are spoken to as this one. */

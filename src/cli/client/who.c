@@ -1,4 +1,4 @@
-#include "cli/common/who.h"
+#include "cli/client/who.h"
 
 #include "security/auth/basic.h"
 

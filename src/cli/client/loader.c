@@ -1,9 +1,9 @@
-#include "cli/common/loader.h"
+#include "cli/client/loader.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "cli/common/dial.h"
-#include "cli/common/who.h"
+#include "cli/client/dial.h"
+#include "cli/client/who.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>

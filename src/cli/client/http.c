@@ -1,8 +1,8 @@
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 
 #include "base/assert.h"
-#include "cli/common/dial.h"
-#include "cli/common/who.h"
+#include "cli/client/dial.h"
+#include "cli/client/who.h"
 #include "wire/http/parser.h"
 #include "wire/http/writer.h"
 

@@ -1,4 +1,4 @@
-#include "cli/common/dial.h"
+#include "cli/client/dial.h"
 
 #include <errno.h>
 #include <netdb.h>

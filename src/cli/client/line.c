@@ -1,7 +1,6 @@
 /* See dial.h: a socket, and a session of TLS over it where that is wanted. */
 #include "base/assert.h"
-#include "cli/common/dial.h"
-#include "cli/common/values.h"
+#include "cli/client/dial.h"
 #include "runtime/env/env_real.h"
 #include "security/tls/tls.h"
 
@@ -16,6 +15,30 @@
 enum { PIECE_BYTES = 64 * 1024 };
 
 /* ---- places ---- */
+
+bool place_split(str text, char host[NODE_HOST_MAX], u16 *port)
+{
+    char digits[8];
+    const char *all = (const char *)text.at, *colon = memrchr(all, ':', text.len);
+
+    if (!colon) return false;
+    size_t host_len = (size_t)(colon - all), port_len = text.len - host_len - 1;
+    if (host_len >= 2 && all[0] == '[' && all[host_len - 1] == ']') { /* [::1]:7379 */
+        all++;
+        host_len -= 2;
+    } else if (memchr(all, ':', host_len)) {
+        return false; /* an IPv6 address wants its brackets */
+    }
+    if (host_len == 0 || host_len >= NODE_HOST_MAX || port_len >= sizeof digits) return false;
+    memcpy(digits, colon + 1, port_len);
+    digits[port_len] = 0;
+    u64 number = strtoul(digits, NULL, 10);
+    if (digits[strspn(digits, "0123456789")] || !number || number > UINT16_MAX) return false;
+    memcpy(host, all, host_len);
+    host[host_len] = 0;
+    *port = (u16)number;
+    return true;
+}
 
 bool place_parse(const char *text, struct http_place *out)
 {
@@ -35,7 +58,7 @@ bool place_parse(const char *text, struct http_place *out)
         text += len;
         break;
     }
-    return value_host_port(text, out->host, &out->port);
+    return place_split(str_of(text), out->host, &out->port);
 }
 
 /* ---- settings of the process ---- */
@@ -56,13 +79,16 @@ static const char *variable_of(const char *flag, size_t len)
 /* False: the text is no value of --tls. */
 static bool read_tls_mode(const char *text, bool *is_on)
 {
-    static const char *const also_on[] = {"optional", "require", "required", "always",
-                                          "enable",   "enabled", "y"};
+    enum { OFF_WORDS = 4 };
+    static const char *const words[] = {"off",     "no",       "false",  "0",      "on",
+                                        "yes",     "true",     "1",      "y",      "optional",
+                                        "require", "required", "always", "enable", "enabled"};
 
-    *is_on = true;
-    for (size_t i = 0; i < ARRAY_LEN(also_on); i++)
-        if (str_is_word(str_of(text), also_on[i])) return true;
-    return value_switch(text, is_on);
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        *is_on = i >= OFF_WORDS;
+        if (str_is_word(str_of(text), words[i])) return true;
+    }
+    return false;
 }
 
 int dial_take_flags(int argc, char **argv)

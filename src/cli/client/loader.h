@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "cli/common/http.h"
+#include "cli/client/http.h"
 #include "wire/resp/errors.h"
 
 #define LOADER_PLACES_MAX 8

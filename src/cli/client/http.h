@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/buf.h"
-#include "cli/common/dial.h"
-#include "cli/common/tool_env.h"
+#include "cli/client/dial.h"
+#include "cli/client/tool_env.h"
 #include "server/node/node.h"
 #include "wire/http/message.h"
 #include "wire/json/json.h"
