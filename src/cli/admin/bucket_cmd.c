@@ -59,7 +59,7 @@ static bool check_bucket(struct verb_call *call, str bucket, struct tally *t)
                                  .path = path,
                                  .body = buf_str(&body),
                                  .timeout_ms = ANSWER_MS};
-        if (!(ok = http_ask_json(&q, &call->answer, &a))) break;
+        if (!(ok = cli_admin_ask(&q, &call->answer, &a))) break;
         u32 all = json_get(j, 0, "problems");
         for (u32 p = json_each(j, all, 0); p; p = json_each(j, all, p))
             take_problem(call, bucket, p, t);

@@ -1,5 +1,6 @@
 /* `quorate cert`: certificates for a cluster, by an authority of its own in a directory; what files of them say; and nodes read theirs
  * again. docs/how-to/secure.md. */
+#include "cli/client/backoff.h"
 #include "cli/common/commands.h"
 #include "cli/common/read_file.h"
 #include "cli/common/values.h"
@@ -11,7 +12,6 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -353,8 +353,8 @@ static int reload(struct verb_call *call)
     if (!call_post_here(call, "/v1/certificates")) return call_status(call);
     u64 before = json_get_u64(&call->answer, 0, "loads"), now = before;
 
-    for (u32 i = 0; i < LOAD_LOOKS && now == before; i++) {
-        poll(NULL, 0, LOAD_LOOK_MS);
+    struct backoff wait = {.pause_ms = LOAD_LOOK_MS, .pauses_max = LOAD_LOOKS};
+    while (now == before && backoff_wait(&wait)) {
         if (!call_get_here(call, "/v1/certificates")) return call_status(call);
         now = json_get_u64(&call->answer, 0, "loads");
     }

@@ -7,7 +7,6 @@
 #include "cli/common/values.h"
 #include "runtime/env/env_real.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -148,7 +147,7 @@ static int watch_until_done(struct online_options *o)
         }
         violations += check_once(w);
         tell_silence(w, &told);
-        poll(NULL, 0, LOOK_EVERY_MS);
+        tool_sleep_ms(NULL, LOOK_EVERY_MS);
     }
     watch_end(w);
     print_summary(w, (env_real_mono() - begun) / NANOS_SEC, violations);

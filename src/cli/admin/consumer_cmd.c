@@ -2,11 +2,11 @@
 #include "cli/admin/consumer_cmd.h"
 
 #include "base/escape.h"
-#include "cli/admin/verb_session.h"
 #include "cli/common/commands.h"
+#include "cli/common/listing.h"
+#include "cli/common/verb_redis.h"
 #include "wire/resp/resp.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -26,54 +26,49 @@ static const char *target_of(const struct verb_call *call)
     return keyspace;
 }
 
-static bool ask_about(struct session *s, const char *subcommand, const char *name)
+static bool ask_about(struct verb_call *call, const char *subcommand, const char *name)
 {
-    return session_ask(s, (str[]){STR("Q.CONSUMER"), str_of(subcommand), str_of(name)}, 3);
+    return call_redis(call, MAY_REPEAT,
+                      (str[]){STR("Q.CONSUMER"), str_of(subcommand), str_of(name)}, 3);
 }
 
 /* ---- Listings ---- */
 
-/* Appends the consumers of the session's keyspace to `rows`, as JSON objects. */
-static bool add_consumers(struct session *s, const char *name, struct buf *rows)
+/* Leaves the listing's JSON text in call->redis.reply. An empty name lists all. */
+static bool list(struct verb_call *call, const char *name)
 {
-    return ask_about(s, "LIST", name) && session_add_rows(s, s->loader.keyspace, rows);
-}
-
-/* Leaves the listing's JSON text in s->reply. An empty name lists all. */
-static bool list(struct session *s, const char *name)
-{
-    struct buf rows = {0};
-    bool ok = add_consumers(s, name, &rows) && session_end_listing(s, "consumers", &rows);
-
-    buf_done(&rows);
-    return ok;
+    return ask_about(call, "LIST", name) &&
+           (listing_take(&call->redis, call->redis.loader.keyspace, "consumers", &call->answer) ||
+            call_fail_malformed(call));
 }
 
 /* The same for all keyspaces. */
-static bool list_everywhere(struct session *s, const char *name)
+static bool list_everywhere(struct verb_call *call, const char *name)
 {
-    const struct http_place redis = s->loader.places[0];
     struct buf rows = {0};
     str rest, whole, keyspace;
     i64 count;
 
-    if (!session_ask(s, (str[]){STR("Q.CONSUMER"), STR("KEYSPACES")}, 2)) return false;
-    str keyspaces = str_copy(buf_str(&s->reply));
-    bool ok = resp_take_number(keyspaces, '*', &count, &rest) || session_fail_malformed(s);
+    if (!call_redis(call, MAY_REPEAT, (str[]){STR("Q.CONSUMER"), STR("KEYSPACES")}, 2))
+        return false;
+    str keyspaces = str_copy(call_reply(call));
+    bool ok = resp_take_number(keyspaces, '*', &count, &rest) || call_fail_malformed(call);
     while (ok && resp_take_bulk(&rest, &whole, &keyspace)) {
-        loader_close(&s->loader);
-        loader_open_node(&s->loader, &redis, keyspace);
-        ok = add_consumers(s, name, &rows);
+        loader_select(&call->redis.loader, keyspace);
+        ok = ask_about(call, "LIST", name) &&
+             (listing_add(&call->redis, call->redis.loader.keyspace, &rows) ||
+              call_fail_malformed(call));
     }
-    ok = ok && session_end_listing(s, "consumers", &rows);
+    ok = ok && (listing_end(&call->redis, "consumers", &rows, &call->answer) ||
+                call_fail_malformed(call));
     str_free(&keyspaces);
     buf_done(&rows);
     return ok;
 }
 
-static u32 next_listed(const struct session *s, u32 item)
+static u32 next_listed(const struct verb_call *call, u32 item)
 {
-    return json_each(&s->listing, json_get(&s->listing, 0, "consumers"), item);
+    return json_each(&call->answer, json_get(&call->answer, 0, "consumers"), item);
 }
 
 static str option_of(const struct json *j, u32 consumer, str name)
@@ -87,26 +82,26 @@ static str option_of(const struct json *j, u32 consumer, str name)
     return STR("");
 }
 
-static void print_table(const struct session *s)
+static void print_table(const struct verb_call *call)
 {
     static const char *const headers[] = {"name", "type",       "from",          "into", "state",
                                           ">lag", ">processed", ">dead letters", "error"};
-    const struct json *j = &s->listing;
+    const struct json *j = &call->answer;
     struct table t;
 
     table_init(&t, headers, ARRAY_LEN(headers));
-    for (u32 c = next_listed(s, 0); c; c = next_listed(s, c)) {
-        session_put_cell(&t, json_get_str(j, c, "name"));
+    for (u32 c = next_listed(call, 0); c; c = next_listed(call, c)) {
+        listing_put_cell(&t, json_get_str(j, c, "name"));
         table_str(&t, json_get_str(j, c, "type"));
-        session_put_cell(&t, option_of(j, c, STR("from=")));
-        session_put_cell(&t, json_get_str(j, c, "into"));
+        listing_put_cell(&t, option_of(j, c, STR("from=")));
+        listing_put_cell(&t, json_get_str(j, c, "into"));
         table_str(&t, json_get_str(j, c, "state"));
         table_cell(&t, "%s",
                    json_get_str(j, c, "lag-ms").len ? units_ms(json_get_u64(j, c, "lag-ms")).at
                                                     : "?");
         table_str(&t, json_get_str(j, c, "processed"));
         table_str(&t, json_get_str(j, c, "dead-letters"));
-        session_put_cell(&t, json_get_str(j, c, "error"));
+        listing_put_cell(&t, json_get_str(j, c, "error"));
     }
     table_print(&t, "", stdout);
 }
@@ -115,21 +110,20 @@ static int list_run(struct verb_call *call)
 {
     const char *name = call->word_count ? call->words[0] : "";
     bool is_of_all = !call->row_count;
-    struct session s;
 
     /* SELECT 0 stays in the user's home keyspace. */
-    if (!session_begin(&s, call, is_of_all ? "0" : target_of(call))) return 1;
-    bool ok = is_of_all ? list_everywhere(&s, name) : list(&s, name);
+    if (!call_open_redis(call, is_of_all ? "0" : target_of(call))) return 1;
+    bool ok = is_of_all ? list_everywhere(call, name) : list(call, name);
     if (ok && call->json)
-        printf("%.*s\n", STR_ARG(buf_str(&s.reply)));
-    else if (ok && next_listed(&s, 0))
-        print_table(&s);
+        printf("%.*s\n", STR_ARG(call_reply(call)));
+    else if (ok && next_listed(call, 0))
+        print_table(call);
     else if (ok && is_of_all)
         printf("there is no %sconsumer\n", *name ? "such " : "");
     else if (ok)
         printf("no %sconsumer writes keyspace %s; into= names another keyspace\n",
                *name ? "such " : "", target_of(call));
-    return session_end(&s, ok);
+    return !ok;
 }
 
 /* ---- Changes ---- */
@@ -139,13 +133,12 @@ static int create_run(struct verb_call *call)
     str words[4 + VERB_ROWS_MAX] = {STR("Q.CONSUMER"), STR("CREATE"), str_of(call->words[0]),
                                     str_of(call->noun->name)};
     u32 count = 4;
-    struct session s;
 
     for (u32 i = 0; i < call->row_count; i++)
         if (strncmp(call->rows[i], INTO, strlen(INTO)) != 0) words[count++] = str_of(call->rows[i]);
-    if (!session_begin(&s, call, target_of(call))) return 1;
-    return session_end(&s, session_ask(&s, words, count) &&
-                               session_report(call, call->words[0], "created"));
+    if (!call_open_redis(call, target_of(call))) return 1;
+    return !(call_redis(call, MAY_REPEAT, words, count) &&
+             call_report(call, call->words[0], "created"));
 }
 
 static int control_run(struct verb_call *call)
@@ -156,44 +149,43 @@ static int control_run(struct verb_call *call)
                                              {"resume", "resumed"},
                                              {"skip", "told to skip its failing record"}};
     u32 at = 0;
-    struct session s;
 
     while (strcmp(results[at][0], call->verb->name) != 0) at++;
-    if (!session_begin(&s, call, target_of(call))) return 1;
-    return session_end(&s, ask_about(&s, call->verb->name, call->words[0]) &&
-                               session_report(call, call->words[0], results[at][1]));
+    if (!call_open_redis(call, target_of(call))) return 1;
+    return !(ask_about(call, call->verb->name, call->words[0]) &&
+             call_report(call, call->words[0], results[at][1]));
 }
 
 /* Returns the view's item in the listing, or 0 after a failure. The first listings may still have the
  * error that the request is about to clear. */
-static u32 await_build(struct session *s, const char *name)
+static u32 await_build(struct verb_call *call, const char *name)
 {
     enum { FAILURES_MAX = 50 };
 
-    for (u32 failures = 0; list(s, name); poll(NULL, 0, POLL_MS)) {
-        u32 view = next_listed(s, 0);
-        str state = view ? json_get_str(&s->listing, view, "state") : STR("dropped");
+    for (u32 failures = 0; list(call, name); tool_sleep_ms(NULL, POLL_MS)) {
+        u32 view = next_listed(call, 0);
+        str state = view ? json_get_str(&call->answer, view, "state") : STR("dropped");
         if (str_equal(state, STR("running"))) return view;
         failures = str_equal(state, STR("retrying")) ? failures + 1 : 0;
         if (failures ? failures < FAILURES_MAX : memmem(state.at, state.len, "ing", 3) != NULL)
             continue;
-        str error = view ? json_get_str(&s->listing, view, "error") : STR("");
-        (void)call_fail(s->call, "FAILED", "%s is %.*s%s%.*s", name, STR_ARG(state),
+        str error = view ? json_get_str(&call->answer, view, "error") : STR("");
+        (void)call_fail(call, "FAILED", "%s is %.*s%s%.*s", name, STR_ARG(state),
                         error.len ? ": " : "", STR_ARG(error));
         break;
     }
     return 0;
 }
 
-static bool report_verification(struct session *s, const char *name, u32 view)
+static bool report_verification(struct verb_call *call, const char *name, u32 view)
 {
-    u64 differences = json_get_u64(&s->listing, view, "differences");
+    u64 differences = json_get_u64(&call->answer, view, "differences");
     struct buf key = {0};
 
-    if (!differences) return session_report(s->call, name, "equal to its recomputation");
-    escape_append(&key, json_get_str(&s->listing, view, "different-key"));
+    if (!differences) return call_report(call, name, "equal to its recomputation");
+    escape_append(&key, json_get_str(&call->answer, view, "different-key"));
     (void)call_fail(
-        s->call, "FAILED",
+        call, "FAILED",
         "%s differs from its recomputation in %lu keys, such as %.*s; run `quorate view "
         "rebuild`",
         name, differences, STR_ARG(buf_str(&key)));
@@ -204,31 +196,28 @@ static bool report_verification(struct session *s, const char *name, u32 view)
 static int build_run(struct verb_call *call)
 {
     const char *name = call->words[0];
-    struct session s;
 
-    if (!session_begin(&s, call, target_of(call))) return 1;
-    u32 view = ask_about(&s, call->verb->name, name) ? await_build(&s, name) : 0;
-    return session_end(&s, view && (strcmp(call->verb->name, "verify") != 0
-                                        ? session_report(call, name, "rebuilt")
-                                        : report_verification(&s, name, view)));
+    if (!call_open_redis(call, target_of(call))) return 1;
+    u32 view = ask_about(call, call->verb->name, name) ? await_build(call, name) : 0;
+    return !(view &&
+             (strcmp(call->verb->name, "verify") != 0 ? call_report(call, name, "rebuilt")
+                                                      : report_verification(call, name, view)));
 }
 
 int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, const char *topic)
 {
     struct buf from = {0}, publish = {0};
-    struct session s;
 
-    if (!session_begin(&s, call, keyspace)) return 1;
+    if (!call_open_redis(call, keyspace)) return 1;
     buf_printf(&from, "from=%s", keyspace);
     buf_printf(&publish, "publish=%s", topic);
     const str create[] = {STR("Q.CONSUMER"), STR("CREATE"),  STR(PUBLISHER_NAME),
                           STR("TRIGGER"),    buf_str(&from), buf_str(&publish)};
-    bool ok = *topic ? session_ask(&s, create, ARRAY_LEN(create))
-                     : ask_about(&s, "DROP", PUBLISHER_NAME);
+    bool ok = *topic ? call_redis(call, MAY_REPEAT, create, ARRAY_LEN(create))
+                     : ask_about(call, "DROP", PUBLISHER_NAME);
     buf_done(&from);
     buf_done(&publish);
-    return session_end(
-        &s, ok && session_report(call, keyspace, *topic ? "published" : "not published any more"));
+    return !(ok && call_report(call, keyspace, *topic ? "published" : "not published any more"));
 }
 
 /* ---- The commands ---- */

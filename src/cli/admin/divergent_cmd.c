@@ -36,7 +36,7 @@ static void ask(struct replica *r, const char *path)
     struct http_request q = {.place = r->place, .method = "GET", .path = path, .timeout_ms = 3000};
     struct json j = {0};
 
-    r->answers = http_ask_json(&q, &j, &r->failure);
+    r->answers = cli_admin_ask(&q, &j, &r->failure);
     r->has_replica = r->answers && json_get_true(&j, 0, "has-replica");
     u32 all = r->answers ? json_get(&j, 0, "versions") : 0;
     for (u32 v = all ? json_each(&j, all, 0) : 0; v; v = json_each(&j, all, v))
@@ -48,13 +48,11 @@ static u32 list_nodes(struct verb_call *call, struct replica *out)
 {
     const struct json *j = &call->answer;
     u32 all = json_get(j, 0, "nodes"), count = 0;
-    char address[NODE_HOST_MAX + 8];
 
     for (u32 n = json_each(j, all, 0); n && count < NODES_MAX; n = json_each(j, all, n)) {
         struct replica *r = &out[count];
-        snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "admin")));
         r->node = json_get_u64(j, n, "id");
-        count += place_parse(address, &r->place);
+        count += cli_admin_place(j, n, "admin", &r->place);
     }
     return count;
 }

@@ -16,7 +16,7 @@ static bool ask_node(const struct http_place *place, const char *method, struct 
         .place = *place, .method = method, .path = "/v1/encryption", .timeout_ms = TIMEOUT_MS};
     struct http_answer a;
 
-    bool ok = http_ask_json(&q, out, &a);
+    bool ok = cli_admin_ask(&q, out, &a);
     snprintf(reason, size, "%s", ok ? "" : a.problem);
     return ok;
 }
@@ -56,7 +56,7 @@ static int each_node(struct verb_call *call, const char *method)
         char reason[400] = "the node's admin address is not known";
         bool first = true;
         u64 id = json_get_u64(&call->answer, n, "id");
-        bool ok = survey_place(&call->answer, n, &place) &&
+        bool ok = cli_admin_place(&call->answer, n, "admin", &place) &&
                   ask_node(&place, method, &j, reason, sizeof reason);
         all &= ok;
         add_node(&t, id, &j, reason);

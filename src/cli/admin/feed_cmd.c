@@ -1,7 +1,7 @@
 /* `quorate feed`: every change of a keyspace, a line of JSON each, in order, for as long as one listens. */
-#include "cli/client/loader.h"
+#include "cli/client/backoff.h"
 #include "cli/common/commands.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 
 #include "model/consumer/commands.h"
 #include "model/consumer/record.h"
@@ -10,8 +10,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,9 +18,6 @@ enum { REST_MS = 50, COUNT_MOST = 1000, TRIES = 12, TRY_MS = 250, NOTE_MS = 1000
 
 struct feed_reader {
     struct verb_call *call;
-    struct loader loader;
-    struct http_place nodes[LOADER_PLACES_MAX];
-    u32 node_count;
     char place[CHANGE_PLACE_TEXT];
     const char *file;                  /* which remembers the place; NULL: nobody does */
     u64 noted_ms;                      /* of the place in it */
@@ -31,19 +26,6 @@ struct feed_reader {
     const char *subscription, *prefix; /* NULL: not given */
     bool backfills;
 };
-
-static bool fail(const struct feed_reader *f, const char *name, const char *format, ...)
-    PRINTF_LIKE(3, 4);
-static bool fail(const struct feed_reader *f, const char *name, const char *format, ...)
-{
-    char reason[1024];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(reason, sizeof reason, format, args);
-    va_end(args);
-    return !call_fail(f->call, name, "%s", reason);
-}
 
 /* ---- lines ---- */
 
@@ -127,7 +109,8 @@ static bool read_place(struct feed_reader *f)
     int fd = open(f->file, O_RDONLY | O_CLOEXEC);
 
     if (fd < 0)
-        return errno == ENOENT || fail(f, "FAILED", "cannot read %s: %s", f->file, strerror(errno));
+        return errno == ENOENT ||
+               !call_fail(f->call, "FAILED", "cannot read %s: %s", f->file, strerror(errno));
     ssize_t got = read(fd, buf_reserve(&text, CHANGE_PLACE_TEXT), CHANGE_PLACE_TEXT);
     close(fd);
     str place = str_from(text.data, got > 0 ? (size_t)got : 0);
@@ -136,7 +119,7 @@ static bool read_place(struct feed_reader *f)
     bool good = place.len < CHANGE_PLACE_TEXT && change_place_parse(place, &parsed);
     if (good) snprintf(f->place, sizeof f->place, "%.*s", STR_ARG(place));
     buf_done(&text);
-    return good || fail(f, "FAILED", "%s does not contain a feed position", f->file);
+    return good || !call_fail(f->call, "FAILED", "%s does not contain a feed position", f->file);
 }
 
 static u64 ms_of(str place)
@@ -158,88 +141,69 @@ static bool write_place(struct feed_reader *f)
               fsync(fd) == 0;
     if (fd >= 0) close(fd);
     return (ok && rename(path, f->file) == 0) ||
-           fail(f, "FAILED", "cannot write %s: %s", f->file, strerror(errno));
+           !call_fail(f->call, "FAILED", "cannot write %s: %s", f->file, strerror(errno));
 }
 
 /* ---- asking ---- */
 
-static void open_loader(struct feed_reader *f, u32 first)
-{
-    loader_open_node(&f->loader, &f->nodes[first % f->node_count], str_of(f->call->words[0]));
-    for (u32 i = 1; i < f->node_count; i++)
-        f->loader.places[i] = f->nodes[(first + i) % f->node_count];
-    f->loader.place_count = f->node_count;
-}
-
 /* A node that has just started may not know the keyspace yet: then another one is asked. */
-static bool ask(struct feed_reader *f, const str *words, u32 count, struct buf *reply)
+static bool ask(struct feed_reader *f, const str *words, u32 count)
 {
-    for (u32 try = 1;; try++) {
-        struct buf command = {0};
-        loader_words(&command, words, count);
-        bool ok = loader_ask(&f->loader, &command, reply);
-        buf_done(&command);
-        if (ok) return true;
-        if (try == TRIES && f->loader.failure == LOADER_NO_KEYSPACE)
-            return fail(f, "NOTFOUND", "%s", f->loader.problem);
-        if (try == TRIES || f->loader.failure == LOADER_REJECTED)
-            return fail(f, loader_error(&f->loader), "%s", f->loader.problem);
-        loader_close(&f->loader);
-        poll(NULL, 0, TRY_MS);
-        open_loader(f, try);
-    }
+    struct backoff retry = {.pause_ms = TRY_MS, .pauses_max = TRIES - 1};
+    struct cli_redis *c = &f->call->redis;
+
+    while (!cli_redis_ask(c, MAY_REPEAT, words, count) && !c->reply.len)
+        if (c->loader.failure == LOADER_REJECTED || !backoff_wait(&retry))
+            return !call_fail(f->call,
+                              c->loader.failure == LOADER_NO_KEYSPACE ? "NOTFOUND" : c->error, "%s",
+                              c->problem);
+    return true;
 }
 
-static bool is_error(const struct buf *reply, const char *name)
+static enum resp_error_code error_of(const struct feed_reader *f)
 {
-    size_t len = strlen(name);
-    return reply->len > len && buf_bytes(reply)[0] == '-' &&
-           !memcmp(buf_bytes(reply) + 1, name, len);
+    return resp_error_of(call_reply(f->call));
 }
 
-static bool refused(const struct feed_reader *f, const struct buf *reply)
+static bool refused(const struct feed_reader *f)
 {
-    str text = buf_str(reply), name = text;
-
-    while (text.len && text.at[text.len - 1] <= ' ') text.len--;
-    for (name.len = 1; name.len < text.len && name.at[name.len] != ' ';) name.len++;
+    const char *text = f->call->redis.problem;
     char word[32];
-    snprintf(word, sizeof word, "%.*s", (int)size_min(name.len - 1, 31), (const char *)name.at + 1);
-    return fail(f, word, "%.*s", (int)(text.len - 1), (const char *)text.at + 1);
+
+    snprintf(word, sizeof word, "%.*s", (int)strcspn(text, " "), text);
+    return !call_fail(f->call, word, "%s", text);
 }
 
 /* *more: there was something. */
 static bool read_some(struct feed_reader *f, bool *more)
 {
-    struct buf reply = {0}, lines = {0};
+    struct buf lines = {0};
     char count[24];
     i64 parts, changes = 0;
     str rest, place;
 
     snprintf(count, sizeof count, "%lu", f->count);
     bool ok = ask(
-        f, (str[]){STR("Q.FEED"), STR("READ"), str_of(f->place), STR("COUNT"), str_of(count)}, 5,
-        &reply);
-    rest = buf_str(&reply);
+        f, (str[]){STR("Q.FEED"), STR("READ"), str_of(f->place), STR("COUNT"), str_of(count)}, 5);
+    rest = call_reply(f->call);
     *more = true;
-    if (ok && is_error(&reply, "TOOBIG") && f->count > 1) {
+    if (ok && error_of(f) == RESP_ERROR_TOOBIG && f->count > 1) {
         f->count /= 2;
-    } else if (ok && buf_bytes(&reply)[0] == '-') {
-        ok = refused(f, &reply);
+    } else if (ok && error_of(f)) {
+        ok = refused(f);
     } else if (ok) {
         ok = resp_take_number(rest, '*', &parts, &rest) && parts == 2 && take_text(&rest, &place) &&
              place.len < CHANGE_PLACE_TEXT && resp_take_number(rest, '*', &changes, &rest);
         for (i64 i = 0; i < changes && ok; i++) ok = put_line(&rest, &lines);
-        if (!ok) fail(f, "FAILED", "the node's reply is malformed");
+        if (!ok) call_fail_malformed(f->call);
         ok = ok && (write_lines(buf_str(&lines)) ||
-                    fail(f, "FAILED", "the output was closed by its reader"));
+                    !call_fail(f->call, "FAILED", "the output was closed by its reader"));
         /* Also where nothing was told: of what its user may not see so much may change that an old place is gone. */
         bool is_new = changes || f->place[0] == '$' || ms_of(place) >= f->noted_ms + NOTE_MS;
         if (ok) snprintf(f->place, sizeof f->place, "%.*s", STR_ARG(place));
         ok = ok && (!is_new || write_place(f));
         *more = changes > 0;
     }
-    buf_done(&reply);
     buf_done(&lines);
     return ok;
 }
@@ -247,43 +211,39 @@ static bool read_some(struct feed_reader *f, bool *more)
 /* It begins with who asks first. */
 static bool begin(struct feed_reader *f)
 {
-    struct buf reply = {0};
-    bool ok = ask(f, (str[]){STR("Q.FEED"), STR("READ"), STR("$")}, 3, &reply);
+    bool ok = ask(f, (str[]){STR("Q.FEED"), STR("READ"), STR("$")}, 3);
 
-    if (ok && is_error(&reply, "NOFEED"))
-        ok = ask(f, (str[]){STR("Q.FEED"), STR("BEGIN")}, 2, &reply);
-    if (ok && buf_bytes(&reply)[0] == '-') ok = refused(f, &reply);
-    buf_done(&reply);
+    if (ok && error_of(f) == RESP_ERROR_NOFEED)
+        ok = ask(f, (str[]){STR("Q.FEED"), STR("BEGIN")}, 2);
+    if (ok && error_of(f)) ok = refused(f);
     return ok;
 }
 
 /* ---- a subscription ---- */
 
-static bool ask_feed(struct feed_reader *f, const char *verb, const str *more, u32 count,
-                     struct buf *reply)
+static bool ask_feed(struct feed_reader *f, const char *verb, const str *more, u32 count)
 {
     str words[8] = {STR("Q.FEED"), str_of(verb), str_of(f->subscription)};
 
     for (u32 i = 0; i < count; i++) words[3 + i] = more[i];
-    return ask(f, words, 3 + count, reply) && (buf_bytes(reply)[0] != '-' || refused(f, reply));
+    return ask(f, words, 3 + count) && (!error_of(f) || refused(f));
 }
 
 /* The subscription's first backfill. Once that has ended, this adds nothing. */
-static bool backfill_some(struct feed_reader *f, struct buf *reply)
+static bool backfill_some(struct feed_reader *f)
 {
     i64 state;
 
-    if (!ask_feed(f, "BACKFILL", &STR("1"), 1, reply)) return false;
-    if (!str_to_i64(str_from(buf_bytes(reply) + 1, reply->len - 1), &state) ||
-        state == BACKFILL_BROKEN)
-        return fail(f, "FAILED",
-                    "the backfill was interrupted; begin again with a new subscription");
+    if (!ask_feed(f, "BACKFILL", &STR("1"), 1)) return false;
+    if (!resp_line_integer(call_reply(f->call), &state) || state == BACKFILL_BROKEN)
+        return !call_fail(f->call, "FAILED",
+                          "the backfill was interrupted; begin again with a new subscription");
     f->backfills = state != BACKFILL_DONE;
     return true;
 }
 
 /* The changes are acknowledged after they are written, so a crash between the two repeats them. */
-static bool fetch_some(struct feed_reader *f, struct buf *reply, bool *more)
+static bool fetch_some(struct feed_reader *f, bool *more)
 {
     const str fetch[] = {STR("0"), STR("BLOCK"), STR("1000")};
     struct buf lines = {0};
@@ -291,48 +251,30 @@ static bool fetch_some(struct feed_reader *f, struct buf *reply, bool *more)
     str rest, place = {0};
     i64 count = 0;
 
-    if (!ask_feed(f, "FETCH", fetch, f->ends || f->backfills ? 1 : 3, reply)) return false;
-    bool ok = resp_take_number(buf_str(reply), '*', &count, &rest) && take_text(&rest, &place) &&
-              resp_take_number(rest, '*', &count, &rest);
+    if (!ask_feed(f, "FETCH", fetch, f->ends || f->backfills ? 1 : 3)) return false;
+    bool ok = resp_take_number(call_reply(f->call), '*', &count, &rest) &&
+              take_text(&rest, &place) && resp_take_number(rest, '*', &count, &rest);
     *more = count > 0;
     for (; ok && count > 0 && (ok = record_take_change(&rest, &record)); count--) {
         record_put_json(&record, &lines);
         buf_append_u8(&lines, '\n');
     }
-    ok = (ok || fail(f, "FAILED", "the node's reply is malformed")) &&
-         (write_lines(buf_str(&lines)) || fail(f, "FAILED", "the output was closed by its reader"));
+    ok = (ok || call_fail_malformed(f->call)) &&
+         (write_lines(buf_str(&lines)) ||
+          !call_fail(f->call, "FAILED", "the output was closed by its reader"));
     buf_done(&lines);
     if (ok) snprintf(f->place, sizeof f->place, "%.*s", STR_ARG(place));
-    return ok && (!*more || ask_feed(f, "ACK", (str[]){str_of(f->place)}, 1, reply));
+    return ok && (!*more || ask_feed(f, "ACK", (str[]){str_of(f->place)}, 1));
 }
 
 static bool follow_subscription(struct feed_reader *f)
 {
-    struct buf reply = {0};
     bool more = true;
-    bool ok = !f->prefix || ask_feed(f, "SUBSCRIBE", (str[]){str_of(f->prefix)}, 1, &reply);
+    bool ok = !f->prefix || ask_feed(f, "SUBSCRIBE", (str[]){str_of(f->prefix)}, 1);
 
     while (ok && (more || f->backfills || !f->ends))
-        ok = (!f->backfills || backfill_some(f, &reply)) && fetch_some(f, &reply, &more);
-    buf_done(&reply);
+        ok = (!f->backfills || backfill_some(f)) && fetch_some(f, &more);
     return ok;
-}
-
-static bool add_places(struct feed_reader *f)
-{
-    const struct json *j = &f->call->answer;
-    struct http_place first;
-
-    if (!call_find_redis(f->call, &first)) return false;
-    f->nodes[f->node_count++] = first;
-    u32 nodes = json_get(j, 0, "nodes");
-    for (u32 n = json_each(j, nodes, 0); n && f->node_count < LOADER_PLACES_MAX;
-         n = json_each(j, nodes, n)) {
-        char address[NODE_HOST_MAX + 8];
-        snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "redis")));
-        if (place_parse(address, &f->nodes[f->node_count])) f->node_count++;
-    }
-    return true;
 }
 
 /* verb_args_check has admitted only these. */
@@ -352,6 +294,7 @@ static void take_rows(struct feed_reader *f)
 static int feed_run(struct verb_call *call)
 {
     struct feed_reader f = {.call = call, .place = "$", .count = COUNT_MOST};
+    struct redis_nodes nodes;
     u32 quiet = 0; /* answers without changes, in a row */
     bool more = true;
 
@@ -361,16 +304,17 @@ static int feed_run(struct verb_call *call)
                         "prefix= and backfill= go with subscription=, and after= and file= do not");
         return 2;
     }
-    if ((f.file && !read_place(&f)) || !add_places(&f)) return 1;
-    open_loader(&f, 0);
+    if ((f.file && !read_place(&f)) || !call_find_redis(call, &nodes)) return 1;
+    cli_redis_open(&call->redis, &(struct loader_target){.places = nodes.at,
+                                                         .place_count = nodes.count,
+                                                         .keyspace = str_of(call->words[0])});
     bool ok = f.subscription ? follow_subscription(&f) : begin(&f);
     /* What was done just now may wait for the clock of another partition: a second answer has it. */
     while (ok && !f.subscription && (quiet < 2 || !f.ends)) {
         ok = read_some(&f, &more);
         quiet = more ? 0 : quiet + 1;
-        if (ok && !more) poll(NULL, 0, REST_MS);
+        if (ok && !more) tool_sleep_ms(NULL, REST_MS);
     }
-    loader_close(&f.loader);
     return ok ? 0 : 1;
 }
 

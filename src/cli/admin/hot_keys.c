@@ -1,5 +1,6 @@
 #include "cli/admin/hot_keys.h"
 
+#include "cli/client/admin.h"
 #include "cli/common/table.h"
 #include "wire/json/json.h"
 
@@ -11,7 +12,7 @@ static u32 fetch(const struct http_place *node, struct json *j, u32 out[KEYS_SHO
     struct http_request q = {
         .method = "GET", .path = "/v1/hot-keys?all=1", .place = *node, .timeout_ms = TIMEOUT_MS};
     struct http_answer answer;
-    u32 keys = http_ask_json(&q, j, &answer) ? json_get(j, 0, "hot-keys") : 0, count = 0;
+    u32 keys = cli_admin_ask(&q, j, &answer) ? json_get(j, 0, "hot-keys") : 0, count = 0;
 
     for (u32 k = 0; keys && count < KEYS_SHOWN && (k = json_each(j, keys, k));) out[count++] = k;
     return count;

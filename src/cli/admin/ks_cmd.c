@@ -3,11 +3,10 @@
 #include "base/mem.h"
 #include "cli/admin/consumer_cmd.h"
 #include "cli/admin/pin.h"
-#include "cli/client/loader.h"
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 #include "model/core/core.h"
 #include "model/kv/kv.h"
 #include "server/survey/etcd.h"
@@ -164,17 +163,14 @@ static int ks_set(struct verb_call *call)
 /* In all its databases; an eventual keyspace has one. -1: they cannot be counted just now. */
 static i64 count_keys(struct verb_call *call, bool has_databases)
 {
-    struct http_place redis;
-    struct loader l;
     u64 all = 0, keys;
 
-    if (!call_find_redis(call, &redis)) return -1;
-    loader_open_node(&l, &redis, str_of(call->words[0]));
-    l.patience_max = 10;
+    if (!call_open_redis(call, call->words[0])) return -1;
+    call->redis.loader.patience_max = 10;
     bool ok = true;
     for (u64 db = 0; ok && db < (has_databases ? KV_DATABASES : 1); db++, all += keys)
-        ok = loader_count_keys(&l, db, &keys);
-    loader_close(&l);
+        ok = loader_count_keys(&call->redis.loader, db, &keys);
+    cli_redis_close(&call->redis);
     return ok ? (i64)all : -1;
 }
 

@@ -1,10 +1,10 @@
 /* `quorate link`: the Q.LINK commands. */
-#include "cli/admin/verb_session.h"
 
 #include "cli/common/commands.h"
+#include "cli/common/listing.h"
+#include "cli/common/verb_redis.h"
 #include "wire/resp/resp.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,40 +13,32 @@
 enum { POLL_MS = 20, FAILING_POLLS_MAX = 750 };
 
 /* SELECT 0 stays in the user's home keyspace; a link is found by its name. */
-static bool open_session(struct session *s, struct verb_call *call)
-{
-    return session_begin(s, call, "0");
-}
+static bool open_redis(struct verb_call *call) { return call_open_redis(call, "0"); }
 
 /* Sends the verb with the link's name, the call's options, and `more` unless that is empty. */
-static bool ask_verb(struct session *s, str more)
+static bool ask_verb(struct verb_call *call, str more)
 {
-    const struct verb_call *call = s->call;
     str words[4 + VERB_ROWS_MAX] = {STR("Q.LINK"), str_of(call->verb->name),
                                     str_of(call->words[0])};
     u32 count = 3;
 
     for (u32 i = 0; i < call->row_count; i++) words[count++] = str_of(call->rows[i]);
     if (more.len) words[count++] = more;
-    return session_ask(s, words, count);
+    return call_redis(call, MAY_REPEAT, words, count);
 }
 
 /* ---- status ---- */
 
-/* Leaves the listing's JSON text in s->reply. An empty name lists all. */
-static bool list(struct session *s, const char *name)
+/* Leaves the listing's JSON text in call->redis.reply. An empty name lists all. */
+static bool list(struct verb_call *call, const char *name)
 {
-    struct buf rows = {0};
-    bool ok = session_ask(s, (str[]){STR("Q.LINK"), STR("STATUS"), str_of(name)}, 3) &&
-              session_add_rows(s, NULL, &rows) && session_end_listing(s, "links", &rows);
-
-    buf_done(&rows);
-    return ok;
+    return call_redis(call, MAY_REPEAT, WORDS(STR("Q.LINK"), STR("STATUS"), str_of(name))) &&
+           (listing_take(&call->redis, NULL, "links", &call->answer) || call_fail_malformed(call));
 }
 
-static u32 next_listed(const struct session *s, u32 item)
+static u32 next_listed(const struct verb_call *call, u32 item)
 {
-    return json_each(&s->listing, json_get(&s->listing, 0, "links"), item);
+    return json_each(&call->answer, json_get(&call->answer, 0, "links"), item);
 }
 
 static void put_age(struct table *t, const struct json *j, u32 link, const char *member)
@@ -56,16 +48,16 @@ static void put_age(struct table *t, const struct json *j, u32 link, const char 
     table_cell(t, "%s", is_known ? units_ms(json_get_u64(j, link, member)).at : "?");
 }
 
-static void print_table(const struct session *s)
+static void print_table(const struct verb_call *call)
 {
     static const char *const headers[] = {"name", "mode",    "from",          "into", "state",
                                           ">lag", ">unsent", ">last contact", "error"};
-    const struct json *j = &s->listing;
+    const struct json *j = &call->answer;
     struct table t;
 
     table_init(&t, headers, ARRAY_LEN(headers));
-    for (u32 l = next_listed(s, 0); l; l = next_listed(s, l)) {
-        for (u32 i = 0; i < 5; i++) session_put_cell(&t, json_get_str(j, l, headers[i]));
+    for (u32 l = next_listed(call, 0); l; l = next_listed(call, l)) {
+        for (u32 i = 0; i < 5; i++) listing_put_cell(&t, json_get_str(j, l, headers[i]));
         put_age(&t, j, l, "lag-ms");
         if (json_get_u64(j, l, "unsent-changes"))
             table_cell(&t, "%lu changes", json_get_u64(j, l, "unsent-changes"));
@@ -73,10 +65,10 @@ static void print_table(const struct session *s)
             table_cell(&t, "%s", units_bytes(json_get_u64(j, l, "unsent-bytes")).at);
         put_age(&t, j, l, "last-contact-ms");
         bool is_scanning = str_equal(json_get_str(j, l, "state"), STR("scanning"));
-        session_put_cell(&t, json_get_str(j, l, is_scanning ? "scan-reason" : "error"));
+        listing_put_cell(&t, json_get_str(j, l, is_scanning ? "scan-reason" : "error"));
     }
     table_print(&t, "", stdout);
-    for (u32 l = next_listed(s, 0); l; l = next_listed(s, l))
+    for (u32 l = next_listed(call, 0); l; l = next_listed(call, l))
         if (json_get_u64(j, l, "unmirrored-keys"))
             printf("the source of %.*s has %lu keys outside database 0, which are not mirrored\n",
                    STR_ARG(json_get_str(j, l, "name")), json_get_u64(j, l, "unmirrored-keys"));
@@ -85,17 +77,16 @@ static void print_table(const struct session *s)
 static int status_run(struct verb_call *call)
 {
     const char *name = call->word_count ? call->words[0] : "";
-    struct session s;
 
-    if (!open_session(&s, call)) return 1;
-    bool ok = list(&s, name);
+    if (!open_redis(call)) return 1;
+    bool ok = list(call, name);
     if (ok && call->json)
-        printf("%.*s\n", STR_ARG(buf_str(&s.reply)));
-    else if (ok && next_listed(&s, 0))
-        print_table(&s);
+        printf("%.*s\n", STR_ARG(call_reply(call)));
+    else if (ok && next_listed(call, 0))
+        print_table(call);
     else if (ok)
         printf("there is no %slink\n", *name ? "such " : "");
-    return session_end(&s, ok);
+    return !ok;
 }
 
 /* ---- Changes ---- */
@@ -103,15 +94,14 @@ static int status_run(struct verb_call *call)
 static int create_run(struct verb_call *call)
 {
     struct buf into = {0};
-    struct session s;
 
-    if (!open_session(&s, call)) return 1;
+    if (!open_redis(call)) return 1;
     buf_printf(&into, INTO "%s", call->words[0]);
     for (u32 i = 0; i < call->row_count; i++)
         if (!strncmp(call->rows[i], INTO, strlen(INTO))) buf_clear(&into);
-    bool ok = ask_verb(&s, buf_str(&into)) && session_report(call, call->words[0], "created");
+    bool ok = ask_verb(call, buf_str(&into)) && call_report(call, call->words[0], "created");
     buf_done(&into);
-    return session_end(&s, ok);
+    return !ok;
 }
 
 static str force_word(const struct verb_call *call) { return call->force ? STR("FORCE") : STR(""); }
@@ -119,32 +109,31 @@ static str force_word(const struct verb_call *call) { return call->force ? STR("
 static int drop_run(struct verb_call *call)
 {
     char result[200] = "dropped";
-    struct session s;
     str whole, subscription;
 
-    if (!open_session(&s, call)) return 1;
-    bool ok = ask_verb(&s, force_word(call));
-    str reply = buf_str(&s.reply);
+    if (!open_redis(call)) return 1;
+    bool ok = ask_verb(call, force_word(call));
+    str reply = call_reply(call);
     if (ok && resp_take_bulk(&reply, &whole, &subscription))
         (void)snprintf(
             result, sizeof result, "dropped, but its source was not reached; run %s %.*s there",
             str_begins(subscription, STR("link:")) ? "Q.FEED UNSUBSCRIBE" : "quorate link drop",
             STR_ARG(subscription));
-    return session_end(&s, ok && session_report(call, call->words[0], result));
+    return !(ok && call_report(call, call->words[0], result));
 }
 
 /* The clusters complete the switch by themselves, so the command only watches. */
-static bool await_switch(struct session *s, const char *name)
+static bool await_switch(struct verb_call *call, const char *name)
 {
-    for (u32 failing = 0; list(s, name); poll(NULL, 0, POLL_MS)) {
-        u32 link = next_listed(s, 0);
+    for (u32 failing = 0; list(call, name); tool_sleep_ms(NULL, POLL_MS)) {
+        u32 link = next_listed(call, 0);
         if (!link) return true;
-        if (str_equal(json_get_str(&s->listing, link, "state"), STR("following")))
-            return !call_fail(s->call, "ERR", "the switch was cancelled");
-        str error = json_get_str(&s->listing, link, "error");
+        if (str_equal(json_get_str(&call->answer, link, "state"), STR("following")))
+            return !call_fail(call, "ERR", "the switch was cancelled");
+        str error = json_get_str(&call->answer, link, "error");
         failing = error.len ? failing + 1 : 0;
         if (failing == FAILING_POLLS_MAX)
-            return !call_fail(s->call, "UNKNOWN", "the switch goes on, but keeps failing: %.*s",
+            return !call_fail(call, "UNKNOWN", "the switch goes on, but keeps failing: %.*s",
                               STR_ARG(error));
     }
     return false;
@@ -153,39 +142,34 @@ static bool await_switch(struct session *s, const char *name)
 static int switch_run(struct verb_call *call)
 {
     const char *name = call->words[0];
-    struct session s;
 
-    if (!open_session(&s, call)) return 1;
+    if (!open_redis(call)) return 1;
     if (call->row_count && !strcmp(call->rows[0], "cancel=yes"))
-        return session_end(&s,
-                           ask_verb(&s, STR("")) && session_report(call, name, "still a mirror"));
-    return session_end(&s, ask_verb(&s, STR("")) && await_switch(&s, name) &&
-                               session_report(call, name, "switched: this side takes the writes"));
+        return !(ask_verb(call, STR("")) && call_report(call, name, "still a mirror"));
+    return !(ask_verb(call, STR("")) && await_switch(call, name) &&
+             call_report(call, name, "switched: this side takes the writes"));
 }
 
-static bool print_promotion(struct session *s)
+static bool print_promotion(struct verb_call *call)
 {
     str rest, whole, place;
     i64 count, current_ms;
 
-    if (!resp_take_number(buf_str(&s->reply), '*', &count, &rest) ||
+    if (!resp_take_number(call_reply(call), '*', &count, &rest) ||
         !resp_take_bulk(&rest, &whole, &place) || !resp_take_number(rest, ':', &current_ms, &rest))
-        return session_fail_malformed(s);
-    if (s->call->json)
+        return call_fail_malformed(call);
+    if (call->json)
         printf("{\"name\":\"%s\",\"result\":\"promoted\",\"place\":\"%.*s\",\"current-ms\":%lld}\n",
-               s->call->words[0], STR_ARG(place), (long long)current_ms);
+               call->words[0], STR_ARG(place), (long long)current_ms);
     else
-        printf("%s is promoted; the last place applied is %.*s\n", s->call->words[0],
-               STR_ARG(place));
+        printf("%s is promoted; the last place applied is %.*s\n", call->words[0], STR_ARG(place));
     return true;
 }
 
 static int promote_run(struct verb_call *call)
 {
-    struct session s;
-
-    if (!open_session(&s, call)) return 1;
-    return session_end(&s, ask_verb(&s, force_word(call)) && print_promotion(&s));
+    if (!open_redis(call)) return 1;
+    return !(ask_verb(call, force_word(call)) && print_promotion(call));
 }
 
 /* ---- The command ---- */

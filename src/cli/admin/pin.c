@@ -3,7 +3,8 @@
  * with neighbours that are not, and what it is split into is marked as well. */
 #include "cli/admin/pin.h"
 
-#include <poll.h>
+#include "cli/client/backoff.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -191,11 +192,10 @@ static void foresee(struct pinning *p, const struct bound *b)
 
 static int carry_out(struct pinning *p)
 {
-    for (u32 tries = 0; take_step(p); tries++) {
-        if (tries == STEPS_MAX)
+    for (struct backoff wait = {.pause_ms = LOOK_EVERY_MS, .pauses_max = STEPS_MAX}; take_step(p);) {
+        if (!backoff_wait(&wait))
             return refuse(p->call, "not finished within a minute; quorate group list shows the progress, and the same command resumes "
                                    "the pin: ", p->call->words[1]);
-        (void)poll(NULL, 0, LOOK_EVERY_MS);
     }
     return p->call->status;
 }

@@ -36,18 +36,14 @@ static enum loader_verdict take_read(void *context, const struct loader_request 
 static bool read_at(struct loader *l, u8 kind, u32 times, struct histogram *out)
 {
     struct level level = {.kind = kind, .ms = kind == LEVEL_STALE ? PROBE_STALE_MS : 0};
-    struct buf command = {0}, word = {0};
+    struct buf word = {0};
     bool good = true;
 
     level_print(level, &word);
     const str words[] = {STR("Q.EXPLAIN"), STR("AT"), buf_str(&word), STR("GET"), str_of(key)};
     l->take = take_read;
     l->context = out;
-    for (u32 i = 0; i < times && good; i++) {
-        loader_words(&command, words, ARRAY_LEN(words));
-        good = loader_put(l, &command) && loader_drain(l);
-    }
-    buf_done(&command);
+    for (u32 i = 0; i < times && good; i++) good = loader_put_words(l, words, ARRAY_LEN(words), 0) && loader_drain(l);
     buf_done(&word);
     return good;
 }
@@ -61,7 +57,7 @@ static bool probe_node(const struct look *l, str redis, u32 times, struct prices
 
     snprintf(address, sizeof address, "%.*s", STR_ARG(redis));
     if (!place_parse(address, &place)) return false;
-    loader_open_node(&loader, &place, json_get_str(&l->answer, l->keyspace, "name"));
+    loader_open(&loader, &(struct loader_target){.places = &place, .keyspace = json_get_str(&l->answer, l->keyspace, "name")});
     loader.patience_max = REPLY_MS / LOADER_SLICE_MS;
     for (u8 kind = 0; kind < LEVEL_KINDS && good; kind++) good = read_at(&loader, kind, times, &out->kinds[LATENCY_READ + kind].probed);
     if (!good && !*is_refused) snprintf(problem, size, "%s", loader.problem);

@@ -2,8 +2,8 @@
  * cluster, or on one that it starts for this and takes away again. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "cli/client/backoff.h"
 #include "verify/bench/load.h"
-#include "cli/client/loader.h"
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
@@ -14,7 +14,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -132,14 +131,11 @@ static bool start_nodes(struct protocols *p)
 static bool take_node(struct protocols *p, const struct json *j, u32 n)
 {
     struct http_place redis;
-    char address[NODE_HOST_MAX + 8];
     u32 i = p->node_count;
 
     if (i == NODES_MAX) return false;
-    snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "redis")));
-    if (!place_parse(address, &redis)) return false;
-    snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "admin")));
-    if (!place_parse(address, &p->admins[i])) return false;
+    if (!cli_admin_place(j, n, "redis", &redis)) return false;
+    if (!cli_admin_place(j, n, "admin", &p->admins[i])) return false;
     p->has_tls = place_wants_tls(&redis, &p->tls);
     snprintf(p->hosts[i], sizeof p->hosts[i], "%s", redis.host);
     p->places[i] = (struct load_place){p->hosts[i], redis.port};
@@ -154,7 +150,7 @@ static bool find_nodes(struct protocols *p, struct http_answer *a)
     struct json j = {0};
 
     p->node_count = 0;
-    if (!http_ask_json(&q, &j, a)) return false;
+    if (!cli_admin_ask(&q, &j, a)) return false;
     u32 all = json_get(&j, 0, "nodes");
     u64 self = json_get_u64(&j, 0, "self");
     for (u32 n = json_each(&j, all, 0); n; n = json_each(&j, all, n))
@@ -168,19 +164,19 @@ static bool wait_for_nodes(struct protocols *p)
 {
     struct http_answer a;
 
-    for (u32 waited = 0; !find_nodes(p, &a); waited += 200) {
+    struct backoff retry = {.pause_ms = 200, .pauses_max = PATIENCE_MS / 200};
+    while (!find_nodes(p, &a)) {
         if (a.refused) return !call_fail(p->call, "REFUSED", "%s", a.problem);
         if (p->pid && waitpid(p->pid, NULL, WNOHANG) == p->pid) {
             p->pid = 0;
             call_fail(p->call, "FAILED", "the nodes have exited; see %s/log", p->dir);
             return false;
         }
-        if (!p->pid || waited > PATIENCE_MS) {
+        if (!p->pid || !backoff_wait(&retry)) {
             call_fail(p->call, "UNREACHABLE", "no node answers at %s:%u", p->call->place.host,
                       p->call->place.port);
             return false;
         }
-        poll(NULL, 0, 200);
     }
     return true;
 }
@@ -238,18 +234,15 @@ static struct load_options load_of(const struct protocols *p, const char *keyspa
 static bool try_login(struct protocols *p, const char *keyspace, char *problem, size_t size)
 {
     struct http_place redis = {.port = p->places[0].port};
-    struct buf ping = {0}, reply = {0};
-    struct loader l;
+    struct cli_redis c = {0};
 
     snprintf(redis.host, sizeof redis.host, "%s", p->hosts[0]);
-    loader_open_node(&l, &redis, str_of(keyspace));
-    loader_words(&ping, (str[]){STR("PING")}, 1);
-    bool is_rejected = !loader_ask(&l, &ping, &reply) && l.failure == LOADER_REJECTED;
-    if (is_rejected) snprintf(problem, size, "%s", l.problem);
-    p->needs_login = !l.has_no_users;
-    loader_close(&l);
-    buf_done(&ping);
-    buf_done(&reply);
+    cli_redis_open(&c, &(struct loader_target){.places = &redis, .keyspace = str_of(keyspace)});
+    bool is_rejected = !cli_redis_ask(&c, MAY_REPEAT, WORDS(STR("PING"))) &&
+                       c.loader.failure == LOADER_REJECTED;
+    if (is_rejected) snprintf(problem, size, "%.*s", (int)size - 1, c.problem);
+    p->needs_login = !c.loader.has_no_users;
+    cli_redis_close(&c);
     return !is_rejected;
 }
 
@@ -258,10 +251,9 @@ static bool fill(const struct protocols *p, const char *keyspace, char *problem,
 {
     struct load_options o = load_of(p, keyspace, p->clients);
 
-    for (u32 waited = 0; !load_fill(&o, problem, size); waited += 500) {
-        if (waited > PATIENCE_MS / 2) return false;
-        poll(NULL, 0, 500);
-    }
+    struct backoff retry = {.pause_ms = 500, .pauses_max = PATIENCE_MS / 2 / 500};
+    while (!load_fill(&o, problem, size))
+        if (!backoff_wait(&retry)) return false;
     return true;
 }
 
@@ -296,7 +288,7 @@ static struct counts count_idle(const struct protocols *p)
 {
     struct counts from = count_all(p);
 
-    poll(NULL, 0, 1000);
+    tool_sleep_ms(NULL, 1000);
     struct counts to = count_all(p);
     for (u32 k = 0; k < COUNTERS; k++)
         to.of[k] = (to.of[k] - from.of[k]) * 1e9 / (double)(to.at - from.at);
@@ -317,7 +309,7 @@ static bool try_kind(struct protocols *p, u32 i)
     buf_printf(&body, "name=%s&%s", name, kinds[i].settings);
     q.body = buf_str(&body);
     fprintf(stderr, "%s ...\n", kinds[i].name);
-    found->is_there = http_ask_json(&q, &p->call->answer, &a);
+    found->is_there = cli_admin_ask(&q, &p->call->answer, &a);
     buf_done(&body);
     if (a.refused) return !call_fail(p->call, "REFUSED", "%s", a.problem);
     if (!found->is_there) {

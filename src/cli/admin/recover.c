@@ -3,10 +3,10 @@
 #include "cli/admin/recover.h"
 
 #include "base/mem.h"
+#include "cli/client/backoff.h"
 #include "cli/common/ask.h"
 #include "cli/common/values.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -72,12 +72,10 @@ static bool look(struct found *f, const struct survey *s)
 static bool place_of(const struct survey *s, u64 node, struct http_place *out)
 {
     u32 nodes = json_get(&s->nodes, 0, "nodes");
-    char address[300];
 
     for (u32 n = json_each(&s->nodes, nodes, 0); n; n = json_each(&s->nodes, nodes, n)) {
         if (json_get_u64(&s->nodes, n, "id") != node) continue;
-        snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(&s->nodes, n, "admin")));
-        return place_parse(address, out);
+        return cli_admin_place(&s->nodes, n, "admin", out);
     }
     return false;
 }
@@ -91,21 +89,20 @@ static int refuse(const char *name, const char *text)
 /* What the replica says has come of it. */
 static int await(const struct found *f, const struct http_place *place)
 {
+    struct backoff wait = {.pause_ms = LOOK_MS, .pauses_max = LOOKS_MAX};
     char state[40] = "";
 
-    for (u32 i = 0; i < LOOKS_MAX; i++) {
+    do {
         struct http_request q = {.place = *place, .method = "GET", .path = "/v1/local", .timeout_ms = ASK_MS};
         struct http_answer a;
         struct json j = {0};
-        http_ask(&q, &a);
-        bool ok = a.status == 200 && a.whole && json_parse(&j, buf_str(&a.body)) == OK;
+        bool ok = cli_admin_ask(&q, &j, &a);
         u32 g = ok ? replica_row(&j, f->group) : 0;
         bool leads = g && json_get_true(&j, g, "leads");
         u64 heard = g ? json_get_u64(&j, g, "recovery-heard") : 0;
         snprintf(state, sizeof state, "%.*s", g ? (int)json_get_str(&j, g, "recovery").len : 0,
                  g ? (const char *)json_get_str(&j, g, "recovery").at : "");
         json_done(&j);
-        http_answer_done(&a);
         if (leads || strcmp(state, "done") == 0) {
             printf("group %lu resumes with the log of node %lu, up to %lu; writes that were only in memory are lost (MEMORY_LOSS in its "
                    "log)\n",
@@ -119,8 +116,7 @@ static int await(const struct found *f, const struct http_place *place)
                     f->voters, f->node);
             return 1;
         }
-        poll(NULL, 0, LOOK_MS);
-    }
+    } while (backoff_wait(&wait));
     return refuse("TIMEOUT", "recovery was requested but has not finished yet; see quorate status");
 }
 
@@ -135,15 +131,9 @@ static int ask(struct verb_call *call, const struct survey *s, const struct foun
     struct http_request q = {.place = place, .method = "POST", .path = path, .body = STR("accept-loss=1"), .timeout_ms = ASK_MS};
     struct http_answer a;
     struct json j = {0};
-    http_ask(&q, &a);
-    bool ok = a.status == 200, told = json_parse(&j, buf_str(&a.body)) == OK;
-    if (!ok)
-        fprintf(stderr, "quorate group recover: %.*s: %.*s\n", told ? (int)json_get_str(&j, 0, "error").len : 0,
-                told ? (const char *)json_get_str(&j, 0, "error").at : "",
-                told ? (int)json_get_str(&j, 0, "reason").len : (int)strlen(a.problem),
-                told ? (const char *)json_get_str(&j, 0, "reason").at : a.problem);
+    bool ok = cli_admin_ask(&q, &j, &a);
+    if (!ok) fprintf(stderr, "quorate group recover: %s: %s\n", a.error, a.whole ? a.reason : a.problem);
     json_done(&j);
-    http_answer_done(&a);
     return ok ? await(f, &place) : 1;
 }
 

@@ -49,8 +49,8 @@ static void check_node(struct check *c, u32 node)
 
     (void)snprintf(what, sizeof what, "node %lu (%.*s)", json_get_u64(j, node, "id"),
                    STR_ARG(json_get_str(j, node, "datacentre")));
-    bool has_answered = is_inside ||
-                        (survey_place(j, node, &q.place) && http_ask_json(&q, &own, &a));
+    bool has_answered = is_inside || (cli_admin_place(j, node, "admin", &q.place) &&
+                                      cli_admin_ask(&q, &own, &a));
     if (!is_inside && has_answered)
         replicas = u64_max(replicas, json_get_u64(&own, 0, "stored-here"));
     (void)snprintf(detail, sizeof detail, "%s, %lu replica%s", is_inside ? "inside" : "outside",

@@ -1,14 +1,14 @@
 /* `quorate saga`: definitions, and what became of their sagas. All of it is done by the functions of saga/saga.lua. */
-#include "cli/client/loader.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 
 #include "base/escape.h"
 #include "base/prng.h"
 #include "base/units.h"
 #include "model/saga/saga.h"
+#include "wire/resp/error_texts.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -33,48 +33,30 @@ static const char *row(const struct verb_call *call, const char *name)
 
 /* ---- asking ---- */
 
-static bool open_keyspace(struct verb_call *call, struct loader *l)
+static bool open_keyspace(struct verb_call *call)
 {
-    const char *keyspace = row(call, "keyspace");
-    struct http_place redis;
-
-    if (!call_find_redis(call, &redis)) return false;
-    loader_open_node(l, &redis, str_of(keyspace ? keyspace : "default"));
-    return true;
+    return call_open_redis(call, verb_row(call, "keyspace=", "default"));
 }
 
-static bool ask(struct verb_call *call, struct loader *l, const str *words, u32 count,
-                struct buf *reply)
+static bool ask(struct verb_call *call, const str *words, u32 count)
 {
-    struct buf command = {0};
-
-    loader_words(&command, words, count);
-    bool ok = loader_ask(l, &command, reply);
-    buf_done(&command);
-    if (!ok) return !call_fail(call, loader_error(l), "%s", l->problem);
-    if (buf_bytes(reply)[0] != '-') return true;
-    str text = str_from(buf_bytes(reply) + 1, reply->len - 1);
-    while (text.len && text.at[text.len - 1] <= ' ') text.len--;
-    if (memmem(text.at, text.len, "Function not found", 18))
+    if (cli_redis_ask(&call->redis, MAY_REPEAT, words, count)) return true;
+    if (cli_redis_error_is(&call->redis, RESP_TEXT_NO_FUNCTION))
         return !call_fail(call, "NOSAGA",
                           "no saga is defined in this keyspace: quorate saga define NAME FILE");
-    str rest = text, name = str_next_word(&rest);
-    if (str_equal(name, STR("SAGA"))) text = rest; /* other names, like NOPERM, say something */
-    return !call_fail(call, "REFUSED", "%.*s", STR_ARG(text));
+    /* Other names, like NOPERM, say something. */
+    if (!cli_redis_error_is(&call->redis, "SAGA ")) return call_fail_redis(call);
+    return !call_fail(call, "REFUSED", "%s", call->redis.problem + strlen("SAGA "));
 }
 
 /* One function of the library, in a connection of its own. */
-static bool run(struct verb_call *call, bool is_read, const str *argv, u32 argc, struct buf *reply)
+static bool run(struct verb_call *call, bool is_read, const str *argv, u32 argc)
 {
     str words[WORDS_MAX] = {is_read ? STR("FCALL_RO") : STR("FCALL"), argv[0], STR("1"),
                             STR(SAGA_KEY)};
-    struct loader l;
 
     for (u32 i = 1; i < argc; i++) words[3 + i] = argv[i];
-    if (!open_keyspace(call, &l)) return false;
-    bool ok = ask(call, &l, words, 3 + argc, reply);
-    loader_close(&l);
-    return ok;
+    return open_keyspace(call) && ask(call, words, 3 + argc);
 }
 
 static bool take_text(str *from, str *out)
@@ -101,22 +83,16 @@ static bool read_definition(struct verb_call *call, const char *path, struct buf
 
 static int define_run(struct verb_call *call)
 {
-    struct buf text = {0}, reply = {0};
-    struct loader l;
+    struct buf text = {0};
 
-    bool ok = read_definition(call, call->words[1], &text) && open_keyspace(call, &l);
-    if (ok) {
-        ok = ask(call, &l, (str[]){STR("FUNCTION"), STR("LOAD"), STR("REPLACE"), saga_library()}, 4,
-                 &reply) &&
-             ask(call, &l,
-                 (str[]){STR("FCALL"), STR("saga_define"), STR("1"), STR(SAGA_KEY),
-                         str_of(call->words[0]), buf_str(&text)},
-                 6, &reply);
-        loader_close(&l);
-    }
+    bool ok = read_definition(call, call->words[1], &text) && open_keyspace(call) &&
+              ask(call, (str[]){STR("FUNCTION"), STR("LOAD"), STR("REPLACE"), saga_library()}, 4) &&
+              ask(call,
+                  (str[]){STR("FCALL"), STR("saga_define"), STR("1"), STR(SAGA_KEY),
+                          str_of(call->words[0]), buf_str(&text)},
+                  6);
     if (ok) printf(call->json ? "{\"defined\":\"%s\"}\n" : "%s is defined\n", call->words[0]);
     buf_done(&text);
-    buf_done(&reply);
     return !ok;
 }
 
@@ -127,7 +103,6 @@ static int start_run(struct verb_call *call)
     const char *id = row(call, "id"), *input = call->word_count > 1 ? call->words[1] : "{}";
     char chosen[40];
     u64 chance[2] = {0};
-    struct buf reply = {0};
     str rest, state;
 
     if (!id) {
@@ -138,13 +113,11 @@ static int start_run(struct verb_call *call)
     }
     /* Sent again it starts nothing, as it has an id. */
     bool ok = run(call, false,
-                  (str[]){STR("saga_start"), str_of(call->words[0]), str_of(id), str_of(input)}, 4,
-                  &reply);
-    rest = buf_str(&reply);
+                  (str[]){STR("saga_start"), str_of(call->words[0]), str_of(id), str_of(input)}, 4);
+    rest = call_reply(call);
     if (ok && take_text(&rest, &state))
         printf(call->json ? "{\"id\":\"%s\",\"state\":\"%.*s\"}\n" : "%s %.*s\n", id,
                STR_ARG(state));
-    buf_done(&reply);
     return !ok;
 }
 
@@ -187,15 +160,14 @@ static void put_row(const str *fields)
 static int list_run(struct verb_call *call)
 {
     const char *state = row(call, "state");
-    struct buf reply = {0};
     char most[12];
     i64 count = 0, parts;
     str rest, fields[6];
 
     snprintf(most, sizeof most, "%d", LIST_MOST);
     bool ok = run(call, true, (str[]){STR("saga_list"), str_of(state ? state : ""), str_of(most)},
-                  3, &reply);
-    rest = buf_str(&reply);
+                  3);
+    rest = call_reply(call);
     ok = ok && resp_take_number(rest, '*', &count, &rest);
     if (ok && call->json) fputs("{\"sagas\":[", stdout);
     if (ok && !call->json && count)
@@ -208,7 +180,6 @@ static int list_run(struct verb_call *call)
     }
     if (ok && call->json) puts("]}");
     if (ok && !call->json && !count) puts(state ? "none" : "no saga is running or parked");
-    buf_done(&reply);
     return !ok;
 }
 
@@ -216,36 +187,32 @@ static int list_run(struct verb_call *call)
 
 static int show_run(struct verb_call *call)
 {
-    struct buf reply = {0};
     i64 count = 0;
     str rest, line;
 
-    bool ok = run(call, true, (str[]){STR("saga_show"), str_of(call->words[0])}, 2, &reply);
-    rest = buf_str(&reply);
+    bool ok = run(call, true, (str[]){STR("saga_show"), str_of(call->words[0])}, 2);
+    rest = call_reply(call);
     ok = ok && resp_take_number(rest, '*', &count, &rest);
     for (; count && ok; count--) {
         ok = take_text(&rest, &line);
         if (ok) printf("%.*s\n", STR_ARG(line));
     }
-    buf_done(&reply);
     return !ok;
 }
 
 static int retry_run(struct verb_call *call)
 {
     const char *settled = row(call, "settled");
-    struct buf reply = {0};
     str rest, state;
 
     bool is_yes, is_settled = settled && value_switch(settled, &is_yes) && is_yes;
     bool ok = run(
         call, false,
         (str[]){STR("saga_retry"), str_of(call->words[0]), is_settled ? STR("settled") : STR("")},
-        3, &reply);
-    rest = buf_str(&reply);
+        3);
+    rest = call_reply(call);
     if (ok && take_text(&rest, &state))
         printf(call->json ? "{\"state\":\"%.*s\"}\n" : "%.*s\n", STR_ARG(state));
-    buf_done(&reply);
     return !ok;
 }
 

@@ -258,7 +258,7 @@ static void print_document(const struct verb_call *call, const char *path, bool 
     struct http_answer a = {0};
 
     snprintf(direct, sizeof direct, "%s?leader=1", path);
-    http_relay_path(0, path, relayed, sizeof relayed);
+    cli_admin_relay_path(0, path, relayed, sizeof relayed);
     for (u32 i = of_leader ? 0 : 2; i < ARRAY_LEN(paths) && a.status != 200; i++) {
         struct http_request q = {.place = call->place, .method = "GET", .path = paths[i], .timeout_ms = 2000};
         http_answer_done(&a);

@@ -5,48 +5,43 @@
 #include "cli/common/commands.h"
 #include "wire/resp/resp.h"
 
+#include <stdio.h>
+
 #define KEYS_FILE_ADVICE                                                                           \
     "backups: run quorate backup keys FILE, and destroy all older copies of that file\n"
-
-bool subject_take_integer(const struct session *s, i64 *out)
-{
-    str line = buf_str(&s->reply); /* without its end */
-
-    return (str_begins(line, STR(":")) && str_to_i64(str_from(line.at + 1, line.len - 1), out)) ||
-           session_fail_malformed(s);
-}
 
 static int subject_erase(struct verb_call *call)
 {
     const str words[] = {STR("Q.SUBJECT"), STR("ERASE"), str_of(call->words[1])};
-    struct session s;
     i64 count = 0;
 
     if (!call_confirm(call, "Erase the subject for good, also from all backups?")) return 1;
-    if (!session_begin(&s, call, call->words[0])) return 1;
-    bool ok = session_ask(&s, words, ARRAY_LEN(words)) && subject_take_integer(&s, &count);
+    if (!call_open_redis(call, call->words[0])) return 1;
+    bool ok = call_redis(call, MAY_REPEAT, words, ARRAY_LEN(words)) &&
+              call_reply_integer(call, &count);
     if (ok && call->json)
         printf("{\"deleted\":%ld}\n", count);
     else if (ok)
         printf("deleted %ld key%s, and the subject's encryption key\n"
                "files of the nodes: run quorate subject purge %s\n" KEYS_FILE_ADVICE,
                count, count == 1 ? "" : "s", call->words[0]);
-    return session_end(&s, ok);
+    return !ok;
 }
 
 enum { KEYS, HAS_KEY, ERASED_MS, MARK, FACTS }; /* in the order of the reply */
 
-static bool read_facts(struct session *s, const char *subject, i64 facts[FACTS])
+static bool read_facts(struct verb_call *call, const char *subject, i64 facts[FACTS])
 {
     i64 count;
     str rest, whole, name;
 
-    if (!session_ask(s, (const str[]){STR("Q.SUBJECT"), STR("STATUS"), str_of(subject)}, 3))
+    if (!call_redis(call, MAY_REPEAT,
+                    (const str[]){STR("Q.SUBJECT"), STR("STATUS"), str_of(subject)}, 3))
         return false;
-    bool ok = resp_take_number(buf_str(&s->reply), '*', &count, &rest);
+    bool ok = resp_take_number(call_reply(call), '*', &count, &rest);
     for (u32 i = 0; i < FACTS && ok; i++)
         ok = resp_take_bulk(&rest, &whole, &name) && resp_take_number(rest, ':', &facts[i], &rest);
-    return ok || session_fail_malformed(s);
+    return ok || call_fail_malformed(call);
 }
 
 static void print_status(const struct verb_call *call, const i64 facts[FACTS],
@@ -77,14 +72,13 @@ static int subject_status(struct verb_call *call)
 {
     struct purge_nodes nodes = {0};
     i64 facts[FACTS] = {0};
-    struct session s;
 
-    if (!session_begin(&s, call, call->words[0])) return 1;
-    bool ok = read_facts(&s, call->words[1], facts) &&
+    if (!call_open_redis(call, call->words[0])) return 1;
+    bool ok = read_facts(call, call->words[1], facts) &&
               (!facts[MARK] || purge_nodes_ask(&nodes, call, call->words[0]));
     if (ok) print_status(call, facts, &nodes);
     purge_nodes_done(&nodes);
-    return session_end(&s, ok);
+    return !ok;
 }
 
 static const struct verb verbs[] = {

@@ -1,13 +1,10 @@
 /* The verbs of `quorate subject` that have a file of their own. */
 #pragma once
 
-#include "cli/admin/verb_session.h"
+#include "cli/common/verb_redis.h"
 
 int subject_export(struct verb_call *call);
 int subject_purge(struct verb_call *call);
-
-/* Of the session's latest reply, which must be an integer. False: said. */
-bool subject_take_integer(const struct session *s, i64 *out);
 
 struct purge_node { /* a node, as it reports on the purges of one keyspace */
     u64 id;

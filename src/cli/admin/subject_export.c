@@ -4,6 +4,8 @@
 #include "wire/json/unicode.h"
 #include "wire/resp/resp.h"
 
+#include <stdio.h>
+
 /* Only a script can name a database for one command. */
 #define IN_DATABASE "redis.call('SELECT', ARGV[1]); return redis.call(unpack(ARGV, 2))"
 
@@ -64,7 +66,7 @@ static bool put_reply(struct buf *out, str reply, bool has_pairs)
     return true;
 }
 
-static bool ask_key(struct session *s, i64 db, const char *command, str key,
+static bool ask_key(struct verb_call *call, i64 db, const char *command, str key,
                     const char *const *options)
 {
     char number[24];
@@ -74,31 +76,30 @@ static bool ask_key(struct session *s, i64 db, const char *command, str key,
     (void)snprintf(number, sizeof number, "%ld", db);
     words[4] = str_of(number);
     for (u32 i = 0; options && i < 3 && options[i]; i++) words[count++] = str_of(options[i]);
-    return session_ask(s, words + first, count - first);
+    return call_redis(call, MAY_REPEAT, words + first, count - first);
 }
 
 static const struct reading *reading_of(str reply)
 {
     for (const struct reading *r = readings; r < readings + ARRAY_LEN(readings); r++)
-        if (reply.len && str_equal(str_from(reply.at + 1, reply.len - 1), str_of(r->type)))
-            return r;
+        if (str_equal(resp_line_text(reply), str_of(r->type))) return r;
     return NULL;
 }
 
 /* A key that has gone since the listing is left out. */
-static bool put_key(struct session *s, i64 db, str key, struct buf *out)
+static bool put_key(struct verb_call *call, i64 db, str key, struct buf *out)
 {
     i64 expire_ms;
     str rest, document;
 
-    if (!ask_key(s, db, "TYPE", key, NULL)) return false;
-    if (str_equal(buf_str(&s->reply), STR("+none"))) return true;
-    const struct reading *r = reading_of(buf_str(&s->reply));
-    if (!r) return session_fail_malformed(s);
-    if (!ask_key(s, db, "PEXPIRETIME", key, NULL)) return false;
-    if (!subject_take_integer(s, &expire_ms)) return false;
-    if (!ask_key(s, db, r->command, key, r->options)) return false;
-    str reply = buf_str(&s->reply);
+    if (!ask_key(call, db, "TYPE", key, NULL)) return false;
+    if (str_equal(call_reply(call), STR("+none\r\n"))) return true;
+    const struct reading *r = reading_of(call_reply(call));
+    if (!r) return call_fail_malformed(call);
+    if (!ask_key(call, db, "PEXPIRETIME", key, NULL)) return false;
+    if (!call_reply_integer(call, &expire_ms)) return false;
+    if (!ask_key(call, db, r->command, key, r->options)) return false;
+    str reply = call_reply(call);
     if (str_begins(reply, STR("$-1"))) return true;
     bool is_document = r == &readings[ARRAY_LEN(readings) - 1];
     buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "\n{\"key\":" : ",\n{\"key\":");
@@ -109,23 +110,23 @@ static bool put_key(struct session *s, i64 db, str key, struct buf *out)
     if (is_document && resp_take_bulk(&reply, &rest, &document))
         buf_append_str(out, document);
     else if (!put_reply(out, reply, r->has_pairs))
-        return session_fail_malformed(s);
+        return call_fail_malformed(call);
     buf_append_u8(out, '}');
     return true;
 }
 
-static bool put_keys(struct session *s, str listing, struct buf *out)
+static bool put_keys(struct verb_call *call, str listing, struct buf *out)
 {
     i64 count, two, db;
     str whole, key;
 
-    if (!resp_take_number(listing, '*', &count, &listing)) return session_fail_malformed(s);
+    if (!resp_take_number(listing, '*', &count, &listing)) return call_fail_malformed(call);
     for (; count > 0; count--) {
         if (!resp_take_number(listing, '*', &two, &listing) ||
             !resp_take_number(listing, ':', &db, &listing) ||
             !resp_take_bulk(&listing, &whole, &key))
-            return session_fail_malformed(s);
-        if (!put_key(s, db, key, out)) return false;
+            return call_fail_malformed(call);
+        if (!put_key(call, db, key, out)) return false;
     }
     return true;
 }
@@ -134,21 +135,20 @@ int subject_export(struct verb_call *call)
 {
     const str words[] = {STR("Q.SUBJECT"), STR("KEYS"), str_of(call->words[1])};
     struct buf listing = {0}, out = {0};
-    struct session s;
 
-    if (!session_begin(&s, call, call->words[0])) return 1;
-    bool ok = session_ask(&s, words, ARRAY_LEN(words));
-    buf_append_str(&listing, buf_str(&s.reply));
+    if (!call_open_redis(call, call->words[0])) return 1;
+    bool ok = call_redis(call, MAY_REPEAT, words, ARRAY_LEN(words));
+    buf_append_str(&listing, call_reply(call));
     buf_append_text(&out, "{\"keyspace\":");
     put_bytes(&out, str_of(call->words[0]));
     buf_append_text(&out, ",\"subject\":");
     put_bytes(&out, words[2]);
     buf_append_text(&out, ",\"keys\":[");
-    ok = ok && put_keys(&s, buf_str(&listing), &out);
+    ok = ok && put_keys(call, buf_str(&listing), &out);
     buf_append_text(&out, "\n]}\n");
     if (ok && (fwrite(buf_bytes(&out), 1, out.len, stdout) != out.len || fflush(stdout)))
         ok = !call_fail(call, "FAILED", "cannot write the export to standard output");
     buf_done(&listing);
     buf_done(&out);
-    return session_end(&s, ok);
+    return !ok;
 }

@@ -2,8 +2,7 @@
  * nodes cut their logs, and then each replaces its data keys (server/node/purge.h). */
 #include "cli/admin/subject_cmd.h"
 #include "cli/common/ask.h"
-
-#include <poll.h>
+#include "cli/common/listing.h"
 
 enum { TIMEOUT_MS = 10000, LOOK_MS = 200, BEGINNINGS_MAX = 3 };
 
@@ -12,22 +11,13 @@ enum { TIMEOUT_MS = 10000, LOOK_MS = 200, BEGINNINGS_MAX = 3 };
 /* With a body it is a POST. Returns whether the node is busy with another purge. */
 static bool ask_node(struct purge_node *n, const char *path, const char *body)
 {
-    struct http_request q = {.place = n->place,
-                             .method = body ? "POST" : "GET",
-                             .path = path,
-                             .body = str_of(body ? body : ""),
-                             .timeout_ms = TIMEOUT_MS};
+    struct http_request q = cli_admin_request(&n->place, path, body, TIMEOUT_MS);
     struct http_answer a;
 
-    json_done(&n->report);
-    n->report = (struct json){0};
-    http_ask(&q, &a);
-    bool is_json = a.whole && json_parse(&n->report, buf_str(&a.body)) == OK;
-    str reason = is_json ? json_get_str(&n->report, 0, "reason") : str_of(a.problem);
-    if (!is_json && !reason.len) reason = STR("its answer is malformed");
-    bool is_busy = is_json && str_equal(json_get_str(&n->report, 0, "error"), STR("BUSY"));
-    (void)snprintf(n->problem, sizeof n->problem, "%.*s", STR_ARG(is_busy ? STR("") : reason));
-    http_answer_done(&a);
+    bool ok = cli_admin_ask(&q, &n->report, &a), is_busy = strcmp(a.error, "BUSY") == 0;
+    const char *failure = a.is_json ? a.reason : a.whole ? "its answer is malformed" : a.problem;
+    str reason = ok ? json_get_str(&n->report, 0, "reason") : str_of(is_busy ? "" : failure);
+    (void)snprintf(n->problem, sizeof n->problem, "%.*s", STR_ARG(reason));
     return is_busy;
 }
 
@@ -44,7 +34,7 @@ bool purge_nodes_ask(struct purge_nodes *nodes, struct verb_call *call, const ch
     for (u32 at = json_each(j, all, 0); at; at = json_each(j, all, at)) {
         struct purge_node *n = &nodes->all[nodes->count++];
         n->id = json_get_u64(j, at, "id");
-        if (survey_place(j, at, &n->place))
+        if (cli_admin_place(j, at, "admin", &n->place))
             (void)ask_node(n, nodes->path, NULL);
         else
             (void)snprintf(n->problem, sizeof n->problem, "its admin address is not known");
@@ -91,7 +81,7 @@ bool purge_nodes_print(const struct purge_nodes *nodes, const struct verb_call *
         if (call->json) continue;
         table_cell(&t, "%lu", n->id);
         table_cell(&t, "%s", is_purged ? "yes" : "no");
-        session_put_cell(&t, remark);
+        listing_put_cell(&t, remark);
     }
     if (call->json)
         printf("\"nodes\":%.*s],\"purged\":%s", STR_ARG(buf_str(&list)),
@@ -143,7 +133,7 @@ static bool run_round(struct purge_nodes *nodes, const struct round *r)
     u32 *beginnings = mem_zalloc_array(nodes->count + 1, sizeof *beginnings);
     bool has_all = true;
 
-    for (u32 left = nodes->count; left; poll(NULL, 0, left ? LOOK_MS : 0)) {
+    for (u32 left = nodes->count; left; tool_sleep_ms(NULL, left ? LOOK_MS : 0)) {
         left = 0;
         for (u32 i = 0; i < nodes->count; i++)
             left += !advance(&nodes->all[i], nodes->path, r, &beginnings[i]);
@@ -155,24 +145,25 @@ static bool run_round(struct purge_nodes *nodes, const struct round *r)
 
 /* ---- Partitions ---- */
 
-static bool read_mark(struct session *s, u64 *mark)
+static bool read_mark(struct verb_call *call, u64 *mark)
 {
     i64 number;
 
-    if (!session_ask(s, (const str[]){STR("Q.SUBJECT"), STR("MARK")}, 2)) return false;
-    if (!subject_take_integer(s, &number)) return false;
+    if (!call_redis(call, MAY_REPEAT, (const str[]){STR("Q.SUBJECT"), STR("MARK")}, 2))
+        return false;
+    if (!call_reply_integer(call, &number)) return false;
     *mark = (u64)number;
     return true;
 }
 
-/* The session repeats the command while a subscription has not read the deletions. */
-static bool purge_partitions(struct session *s, u64 mark)
+/* The client repeats the command while a subscription has not read the deletions. */
+static bool purge_partitions(struct verb_call *call, u64 mark)
 {
     char number[24];
 
     (void)snprintf(number, sizeof number, "%lu", mark);
     const str words[] = {STR("Q.SUBJECT"), STR("PURGE"), str_of(number)};
-    return session_ask(s, words, ARRAY_LEN(words));
+    return call_redis(call, MAY_REPEAT, words, ARRAY_LEN(words));
 }
 
 /* Without encryption a purge would cost the feed and the history, and achieve nothing. */
@@ -187,12 +178,10 @@ static bool can_purge(const struct purge_nodes *nodes, struct verb_call *call)
     return true;
 }
 
-static bool purge(struct session *s, struct purge_nodes *nodes, u64 mark)
+static bool purge(struct verb_call *call, struct purge_nodes *nodes, u64 mark)
 {
-    struct verb_call *call = s->call;
-
     if (mark && !is_complete(nodes, mark)) {
-        if (!can_purge(nodes, call) || !purge_partitions(s, mark)) return false;
+        if (!can_purge(nodes, call) || !purge_partitions(call, mark)) return false;
         bool has_all = run_round(nodes, &(struct round){.mark = mark});
         (void)run_round(nodes,
                         &(struct round){.mark = mark, .destroys = true, .is_complete = has_all});
@@ -215,12 +204,11 @@ static bool purge(struct session *s, struct purge_nodes *nodes, u64 mark)
 int subject_purge(struct verb_call *call)
 {
     struct purge_nodes nodes = {0};
-    struct session s;
     u64 mark = 0;
 
-    if (!session_begin(&s, call, call->words[0])) return 1;
-    bool ok = read_mark(&s, &mark) && purge_nodes_ask(&nodes, call, call->words[0]) &&
-              purge(&s, &nodes, mark);
+    if (!call_open_redis(call, call->words[0])) return 1;
+    bool ok = read_mark(call, &mark) && purge_nodes_ask(&nodes, call, call->words[0]) &&
+              purge(call, &nodes, mark);
     purge_nodes_done(&nodes);
-    return session_end(&s, ok);
+    return !ok;
 }

@@ -7,7 +7,6 @@
 #include "cli/common/verbs.h"
 #include "runtime/env/env_real.h"
 
-#include <poll.h>
 #include <stdlib.h>
 
 enum { EVERY_MS = 1000, LINES_ONCE = 48, PAGE = 10 };
@@ -57,7 +56,7 @@ static bool look(struct view *v)
     if (ask(v, &v->place)) return true;
     u32 nodes = json_get(j, 0, "nodes");
     for (u32 n = nodes ? json_each(j, nodes, 0) : 0; n; n = json_each(j, nodes, n))
-        if (survey_place(j, n, &other) && ask(v, &other)) return true;
+        if (cli_admin_place(j, n, "admin", &other) && ask(v, &other)) return true;
     return false;
 }
 
@@ -165,7 +164,7 @@ static int top_run(struct verb_call *call)
         watch(v);
         screen_close();
     } else { /* once */
-        poll(NULL, 0, EVERY_MS);
+        tool_sleep_ms(NULL, EVERY_MS);
         known = look(v);
         top_print(&v->top, LINES_ONCE, false, stdout);
     }

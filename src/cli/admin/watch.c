@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "cli/client/admin.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
 #include "runtime/env/env_real.h"
@@ -22,7 +23,7 @@ static bool ask(const struct http_place *place, const char *method, const char *
     struct http_request q = {.place = *place, .method = method, .path = path, .timeout_ms = TIMEOUT_MS};
 
     *out = (struct json){0};
-    return http_ask_json(&q, out, a);
+    return cli_admin_ask(&q, out, a);
 }
 
 /* ---- who they are ---- */
@@ -50,9 +51,7 @@ static void take_nodes(struct watch *w, const struct json *j, nanos now)
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) {
         struct watch_node *node = find_node(w, json_get_u64(j, n, "id"));
         struct http_place place;
-        char address[NODE_HOST_MAX + 8];
-        snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "admin")));
-        if (!place_parse(address, &place)) continue;
+        if (!cli_admin_place(j, n, "admin", &place)) continue;
         if (!node && w->count < WATCH_NODES_MAX) {
             node = &w->nodes[w->count++];
             *node = (struct watch_node){.id = json_get_u64(j, n, "id")};

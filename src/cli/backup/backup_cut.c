@@ -2,6 +2,8 @@
 
 #include "base/mem.h"
 #include "base/search.h"
+#include "cli/client/admin.h"
+#include "cli/client/backoff.h"
 #include "cli/common/progress.h"
 #include "cli/common/values.h"
 #include "model/core/regions.h"
@@ -61,7 +63,7 @@ static bool ask(struct backup_cut *c, const struct http_place *place, const char
         .place = *place, .method = method, .path = path, .timeout_ms = ASK_MS, .env = c->env};
     struct http_answer a;
 
-    bool ok = http_ask_json(&q, out, &a);
+    bool ok = cli_admin_ask(&q, out, &a);
     if (!ok) say(c, "%s", a.problem);
     c->status = a.status;
     c->is_final |= a.refused;
@@ -374,12 +376,12 @@ static bool gather(struct backup_cut *c, int for_ms,
 static bool drain(struct backup_cut *c)
 {
     nanos until = tool_now(c->env) + u64_min(++c->drains, GROWTH_MAX) * DRAIN_MS * NANOS_MS;
+    struct backoff wait = {.env = c->env, .pause_ms = 2, .deadline = until};
 
     while (gather(c, DRAIN_LEASE_MS, ask_drain)) {
         if (!c->draining) return true;
-        if (tool_now(c->env) > until)
+        if (!backoff_wait(&wait))
             return say(c, "%u groups have unfinished transactions", c->draining);
-        tool_sleep_ms(c->env, 2);
     }
     return false;
 }
@@ -446,12 +448,12 @@ static int readiness(struct backup_cut *c)
 static bool wait_for_cuts(struct backup_cut *c)
 {
     nanos until = tool_now(c->env) + CUT_PATIENCE_MS * NANOS_MS;
+    struct backoff wait = {.env = c->env, .pause_ms = 20, .deadline = until};
     int verdict;
 
     while ((verdict = readiness(c)) == 0) {
-        if (tool_now(c->env) > until)
+        if (!backoff_wait(&wait))
             return say(c, "the snapshot was not ready within %d s", CUT_PATIENCE_MS / 1000);
-        tool_sleep_ms(c->env, 20);
     }
     return verdict > 0;
 }

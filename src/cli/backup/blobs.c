@@ -3,11 +3,11 @@
 #include "base/escape.h"
 #include "base/hex.h"
 #include "cli/backup/target.h"
+#include "cli/client/backoff.h"
 #include "model/bucket/backup.h"
 #include "runtime/env/env_real.h"
 #include "server/node/backup_restore.h"
 
-#include <poll.h>
 #include <sodium.h>
 #include <stdarg.h>
 
@@ -46,7 +46,7 @@ bool backup_is_bucket(const struct json *keyspaces, u32 k)
 static bool ask(struct backup_blobs *b, str bucket, const char *action, str body,
                 struct http_answer *a)
 {
-    nanos until = env_real_mono() + RETRY_TIME;
+    struct backoff retry = {.pause_ms = PAUSE_MS, .deadline = env_real_mono() + RETRY_TIME};
     struct json j = {0};
     char path[128];
 
@@ -60,11 +60,10 @@ static bool ask(struct backup_blobs *b, str bucket, const char *action, str body
         http_ask(&q, a);
         if (a->whole && a->status == 200) return true;
         bool is_transient = a->whole ? a->status == 503 || a->status == 504 : !a->refused;
-        if (!is_transient || env_real_mono() >= until || progress_is_stopped()) break;
+        if (!is_transient || progress_is_stopped() || !backoff_wait(&retry)) break;
         if (b->cut && b->cut->node_count)
             b->place = b->cut->nodes[tries % b->cut->node_count].place;
         http_answer_done(a);
-        poll(NULL, 0, PAUSE_MS);
     }
     b->wants_new_cut = a->status == 404;
     bool has_reason = a->whole && json_parse(&j, buf_str(&a->body)) == OK;

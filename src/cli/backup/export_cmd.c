@@ -1,12 +1,11 @@
 /* `quorate export`: a keyspace as of one stamp, as a dump file that Redis 7.0 and all later ones load. The rows are those of a backup. */
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
-#include "cli/client/loader.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
 #include "cli/common/put_file.h"
 #include "cli/common/table.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 
 #include "base/crc.h"
 #include "model/core/core.h"
@@ -203,24 +202,16 @@ static bool put_group(struct export *x, struct backup_cut *c, const struct backu
  * file does. */
 static bool put_dumped_functions(struct export *x, const char *keyspace)
 {
-    struct loader l;
-    struct http_place redis;
-    struct buf reply = {0}, command = {0};
-    str whole, payload = {0}, rest;
+    struct cli_redis *c = &x->call->redis;
+    str whole, payload;
 
-    if (!call_find_redis(x->call, &redis)) return false;
-    loader_open_node(&l, &redis, str_of(keyspace));
-    loader_words(&command, (str[]){STR("FUNCTION"), STR("DUMP")}, 2);
-    bool ok = loader_ask(&l, &command, &reply) || refuse(x, "%s", l.problem);
-    rest = buf_str(&reply);
-    if (ok && reply.len && rest.at[0] == '-')
-        ok = refuse(x, "cannot fetch the functions: %.*s", STR_ARG(rest));
-    if (ok && resp_take_bulk(&rest, &whole, &payload) && payload.len > RDB_FOOTER_BYTES)
+    if (!call_open_redis(x->call, keyspace)) return false;
+    if (!cli_redis_ask(c, MAY_REPEAT, WORDS(STR("FUNCTION"), STR("DUMP"))))
+        return refuse(x, "%s%s", c->reply.len ? "cannot fetch the functions: -" : "", c->problem);
+    str rest = buf_str(&c->reply);
+    if (resp_take_bulk(&rest, &whole, &payload) && payload.len > RDB_FOOTER_BYTES)
         buf_append(&x->out, payload.at, payload.len - RDB_FOOTER_BYTES);
-    loader_close(&l);
-    buf_done(&command);
-    buf_done(&reply);
-    return ok;
+    return true;
 }
 
 /* Every partition has all libraries of its keyspace, so any one is asked. */

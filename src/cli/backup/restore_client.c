@@ -1,6 +1,7 @@
 #include "cli/backup/restore_client.h"
 
-#include "cli/common/ask.h"
+#include "cli/client/admin.h"
+#include "cli/client/backoff.h"
 #include "server/node/backup_formats.h"
 #include "server/node/backup_restore.h"
 
@@ -61,9 +62,10 @@ static bool explain(struct restore_client *c, const struct http_answer *a)
 /* Asks until the answer is 200 or final. The caller frees `a` in any case. */
 static bool ask(struct restore_client *c, const char *method, str body, struct http_answer *a)
 {
-    nanos until = 0;
+    struct backoff retry = {
+        .env = c->env, .pause_ms = RETRY_MS, .pause_ms_max = RETRY_MS_MAX, .timeout = RETRY_TIME};
 
-    for (u32 pause_ms = RETRY_MS;; pause_ms = (u32)u64_min(2 * (u64)pause_ms, RETRY_MS_MAX)) {
+    for (;;) {
         struct http_request q = {.place = c->place,
                                  .method = method,
                                  .path = c->path,
@@ -72,11 +74,10 @@ static bool ask(struct restore_client *c, const char *method, str body, struct h
                                  .env = c->env};
         http_ask(&q, a);
         if (a->whole && a->status == 200) return true;
-        if (!until) until = tool_now(c->env) + RETRY_TIME;
-        if (!is_transient(a) || tool_now(c->env) >= until) return explain(c, a);
+        if (!is_transient(a)) return explain(c, a);
         if (c->progress && !c->progress(c->context, 0)) return fail(c, "stopped");
+        if (!backoff_wait(&retry)) return explain(c, a);
         http_answer_done(a);
-        tool_sleep_ms(c->env, pause_ms);
     }
 }
 
@@ -176,7 +177,7 @@ static bool open_route(struct restore_client *c, struct tool_env *env,
         c->sink.value_bytes_max = json_get_u64(&j, 0, "value-bytes-max");
         c->id = json_get_u64(&j, 0, "id");
         struct http_place inside; /* of residency=strict, if the asked node is outside */
-        if (json_get(&j, 0, "admin") && survey_place(&j, 0, &inside)) c->place = inside;
+        if (json_get(&j, 0, "admin") && cli_admin_place(&j, 0, "admin", &inside)) c->place = inside;
         if (c->id)
             (void)snprintf(c->path, sizeof c->path, "/v1/keyspaces/%s/%s?id=%lu", escaped, route,
                            c->id);

@@ -1,9 +1,9 @@
 #include "cli/backup/restore_settings.h"
 
 #include "base/hex.h"
+#include "cli/client/backoff.h"
 #include "model/core/core.h"
 
-#include <poll.h>
 #include <stdio.h>
 
 enum { PLACEMENT_SECONDS_MAX = 120, PLACEMENT_LOOK_MS = 100 };
@@ -98,11 +98,12 @@ bool restore_await_placement(struct verb_call *call, const struct json *manifest
     (void)snprintf(name, sizeof name, "%.*s", STR_ARG(json_get_str(manifest, keyspace, "name")));
     if (!url_put(word, sizeof word, name)) return false;
     (void)snprintf(path, sizeof path, "/v1/groups?keyspace=%s", word);
-    for (u32 ms = 0; ms < PLACEMENT_SECONDS_MAX * 1000; ms += PLACEMENT_LOOK_MS) {
+    struct backoff wait = {.pause_ms = PLACEMENT_LOOK_MS,
+                           .pauses_max = PLACEMENT_SECONDS_MAX * 1000 / PLACEMENT_LOOK_MS};
+    do {
         if (!call_get(call, path)) return false;
         if (!has_replica_outside(&call->answer)) return true;
-        (void)poll(NULL, 0, PLACEMENT_LOOK_MS);
-    }
+    } while (backoff_wait(&wait));
     call->status = call_fail(call, "TIMEOUT",
                              "keyspace %s still has replicas outside its datacentres, so none of "
                              "its keys was restored; see quorate rebalance status",

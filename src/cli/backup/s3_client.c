@@ -1,6 +1,7 @@
 #include "cli/backup/s3_client.h"
 
 #include "base/hex.h"
+#include "cli/client/backoff.h"
 #include "cli/common/progress.h"
 #include "cli/common/read_file.h"
 #include "runtime/env/env_real.h"
@@ -8,7 +9,6 @@
 #include "wire/s3/text.h"
 #include "wire/s3/xml.h"
 
-#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -200,10 +200,10 @@ static bool is_confirmed(const struct call *c)
 
 static bool ask(struct call *c)
 {
-    nanos until = 0;
+    struct backoff retry = {
+        .pause_ms = PAUSE_MS, .pause_ms_max = PAUSE_MS_MAX, .timeout = RETRY_TIME};
 
-    for (u32 pause_ms = PAUSE_MS; ask_once(c);
-         pause_ms = (u32)u64_min(2ul * pause_ms, PAUSE_MS_MAX)) {
+    while (ask_once(c)) {
         const struct http_answer *a = &c->answer;
         bool is_error = c->root && s3_xml_is(c->root, "Error");
         bool is_accepted = a->whole && a->status / 100 == 2;
@@ -221,9 +221,7 @@ static bool ask(struct call *c)
         bool is_transient = a->whole ? is_accepted || a->status == 429 || a->status == 500 ||
                                            (a->status >= 502 && a->status <= 504)
                                      : !a->refused;
-        if (!until) until = env_real_mono() + RETRY_TIME;
-        if (!is_transient || env_real_mono() >= until || progress_is_stopped()) break;
-        poll(NULL, 0, (int)pause_ms);
+        if (!is_transient || progress_is_stopped() || !backoff_wait(&retry)) break;
     }
     return false;
 }

@@ -28,40 +28,18 @@ static bool is_error(const struct chaos_control *c, const char *name)
 
 static bool is_target(u64 targets, u32 index) { return targets >> index & 1; }
 
-static void note_failure(struct chaos_control *c, const struct http_place *place,
-                         const struct http_answer *a, bool is_json)
-{
-    str name = str_of(http_error(a));
-
-    if (is_json && !a->refused) name = json_get_str(&c->reply, 0, "error");
-    if (!is_json && a->status == 404) name = STR("NOCHAOS"); /* a release without the route */
-    (void)snprintf(c->error, sizeof c->error, "%.*s", STR_ARG(name));
-    if (!a->whole)
-        (void)fail(c, "%s%s", a->problem, dial_remedy(a->problem));
-    else if (is_json && a->status == 409)
-        (void)fail(c, "%.*s", STR_ARG(json_get_str(&c->reply, 0, "reason")));
-    else
-        (void)fail(c, "%s:%u %s %u: %.*s", place->host, place->port,
-                   a->refused ? "refuses with" : "answers", a->status,
-                   STR_ARG(is_json ? json_get_str(&c->reply, 0, "reason") : buf_str(&a->body)));
-}
-
 static bool ask(struct chaos_control *c, const struct http_place *place, const char *path,
                 const char *form, u32 timeout_ms)
 {
-    struct http_request q = {.place = *place,
-                             .method = form ? "POST" : "GET",
-                             .path = path,
-                             .body = str_of(form ? form : ""),
-                             .timeout_ms = timeout_ms};
+    struct http_request q = cli_admin_request(place, path, form, timeout_ms);
     struct http_answer a;
 
-    http_ask(&q, &a);
-    bool is_json = a.whole && json_parse(&c->reply, buf_str(&a.body)) == OK;
-    bool ok = is_json && a.status == 200;
-    if (!ok) note_failure(c, &q.place, &a, is_json);
-    http_answer_done(&a);
-    return ok;
+    if (cli_admin_ask(&q, &c->reply, &a)) return true;
+    const char *name = a.is_json && !a.refused ? a.error : http_error(&a);
+    if (!a.is_json && a.status == 404) name = "NOCHAOS"; /* a release without the route */
+    (void)snprintf(c->error, sizeof c->error, "%s", name);
+    return fail(c, "%s%s", a.is_json && a.status == 409 ? a.reason : a.problem,
+                dial_remedy(a.problem));
 }
 
 bool chaos_ask_node(struct chaos_control *c, struct chaos_node *n, const char *suffix,
@@ -78,14 +56,6 @@ bool chaos_ask_node(struct chaos_control *c, struct chaos_node *n, const char *s
 bool chaos_lacks_flag(const struct chaos_control *c) { return is_error(c, "NOCHAOS"); }
 
 /* ---- Nodes ---- */
-
-static bool parse_address(str text, struct http_place *out)
-{
-    char address[NODE_HOST_MAX + 8];
-
-    (void)snprintf(address, sizeof address, "%.*s", STR_ARG(text));
-    return place_parse(address, out);
-}
 
 /* A run's id is 8 random digits and their checksum, so no user chooses a scratch name by chance. */
 static void put_checksum(char *run)
@@ -108,8 +78,8 @@ bool chaos_control_open(struct chaos_control *c, const struct http_place *entry)
     for (u32 item = json_each(j, nodes, 0); item; item = json_each(j, nodes, item)) {
         struct chaos_node *n = &c->nodes[c->node_count++];
         n->id = json_get_u64(j, item, "id");
-        if (!parse_address(json_get_str(j, item, "admin"), &n->admin) ||
-            !parse_address(json_get_str(j, item, "redis"), &n->redis))
+        if (!cli_admin_place(j, item, "admin", &n->admin) ||
+            !cli_admin_place(j, item, "redis", &n->redis))
             return fail(c, "the addresses of node %lu are not known yet", n->id);
     }
     return true;

@@ -3,7 +3,6 @@
 #include "cli/sql/statement.h"
 #include "runtime/env/env_real.h"
 
-#include <poll.h>
 #include <stdlib.h>
 
 #define STATEMENT_TIMEOUT (300 * NANOS_SEC)
@@ -94,7 +93,7 @@ static bool evaluate(struct chaos_invariants *v, u32 index)
 }
 
 /* Each check begins at another node. */
-static void rotate_nodes(struct sql_nodes *nodes)
+static void rotate_nodes(struct redis_nodes *nodes)
 {
     struct http_place first = nodes->at[0];
 
@@ -126,7 +125,7 @@ static void *watch(void *context)
     while (!v->is_stopping) {
         u32 round = ++v->rounds_begun;
         if (chaos_invariants_check(v)) v->last_complete_round = round;
-        (void)poll(NULL, 0, PAUSE_MS);
+        tool_sleep_ms(NULL, PAUSE_MS);
     }
     return NULL;
 }

@@ -16,6 +16,35 @@ static const char *const accounts[ACCOUNTS] = {"{a}account1", "{a}account2", "{b
                                                "{b}account2", "{c}account1", "{c}account2",
                                                "{d}account1", "{d}account2"};
 
+/* Drops the connection, which ends its WATCH and its MULTI. Returns false. */
+static bool note_failure(struct chaos_actor *a)
+{
+    struct cli_redis *c = &a->redis;
+    const struct http_place *node = c->loader.places;
+
+    a->is_denied |= c->loader.failure == LOADER_REJECTED || c->code == RESP_ERROR_NOPERM ||
+                    c->code == RESP_ERROR_NOAUTH;
+    loader_reset(&c->loader);
+    problem_clear(&a->problem);
+    return c->reply.len
+               ? problem_set(&a->problem, "%s:%u answers %s", node->host, node->port, c->problem)
+               : problem_set(&a->problem, "%s", c->problem);
+}
+
+/* HISTORY_OK: *reply is no error, and valid until the next request. */
+static enum history_outcome send_request(struct chaos_actor *a, const str *words, u32 count,
+                                         struct resp_reply *reply)
+{
+    assert(a->redis.loader.line.is_open);
+    bool ok = cli_redis_ask(&a->redis, AT_MOST_ONCE, words, count) || note_failure(a);
+    *reply = (struct resp_reply){.rest = ok ? buf_str(&a->redis.reply) : STR(""), .is_bad = !ok};
+    if (ok) return HISTORY_OK;
+    enum resp_error_code code = a->redis.code;
+    bool has_failed = code == RESP_ERROR_NOQUORUM || code == RESP_ERROR_OVERLOADED ||
+                      code == RESP_ERROR_DISKFULL || code == RESP_ERROR_EXECABORT;
+    return has_failed ? HISTORY_FAILED : HISTORY_UNKNOWN;
+}
+
 /* One operation as a client saw it. Several steps are a transaction. */
 struct record {
     enum chaos_operation operation;
@@ -107,7 +136,7 @@ nanos chaos_longest_outage(const struct history *h, nanos from, nanos to)
 
 static bool begin(struct chaos_actor *a, enum chaos_operation operation, struct record *r)
 {
-    if (!chaos_client_connect(&a->client)) return false;
+    if (!cli_redis_connect(&a->redis)) return note_failure(a);
     *r = (struct record){.operation = operation, .invoked = env_real_mono()};
     return true;
 }
@@ -136,14 +165,14 @@ bool chaos_write(struct chaos_actor *a, u32 partition, bool is_counter)
     if (!begin(a, is_counter ? CHAOS_INCREMENT : CHAOS_SET, &r)) return false;
     if (is_counter) {
         struct step *s = add_step(&r, HISTORY_INCR, counters[partition]);
-        s->outcome = chaos_client_call(&a->client, (str[]){STR("INCR"), str_of(s->key)}, 2, &reply);
+        s->outcome = send_request(a, (str[]){STR("INCR"), str_of(s->key)}, 2, &reply);
         if (s->outcome == HISTORY_OK)
             (void)snprintf(s->result, sizeof s->result, "%ld", resp_reply_integer(&reply));
     } else {
         struct step *s = add_step(&r, HISTORY_SET, registers[partition]);
         make_unique(a, s->value);
-        s->outcome = chaos_client_call(
-            &a->client, (str[]){STR("SET"), str_of(s->key), str_of(s->value)}, 3, &reply);
+        s->outcome = send_request(a, (str[]){STR("SET"), str_of(s->key), str_of(s->value)}, 3,
+                                  &reply);
     }
     return log_record(a, &r);
 }
@@ -157,7 +186,7 @@ bool chaos_read(struct chaos_actor *a, u32 partition, bool is_counter)
     struct step *s = add_step(&r, HISTORY_GET, (is_counter ? counters : registers)[partition]);
     const str words[] = {STR("AT"), STR("local"), STR("GET"), str_of(s->key)};
     u32 skipped = a->reads_locally ? 0 : 2;
-    (void)chaos_client_call(&a->client, words + skipped, 4 - skipped, &reply);
+    (void)send_request(a, words + skipped, 4 - skipped, &reply);
     take_value(&reply, s);
     return log_record(a, &r);
 }
@@ -169,7 +198,7 @@ static bool call_with_keys(struct chaos_actor *a, const char *command, const str
     str words[1 + ACCOUNTS] = {str_of(command)};
 
     for (u32 i = 0; i < r->count; i++) words[1 + i] = str_of(r->steps[i].key);
-    return chaos_client_call(&a->client, words, 1 + r->count, reply) == HISTORY_OK;
+    return send_request(a, words, 1 + r->count, reply) == HISTORY_OK;
 }
 
 static bool read_accounts(struct chaos_actor *a, struct record *r)
@@ -199,15 +228,14 @@ bool chaos_audit(struct chaos_actor *a)
 /* Each request waits for the reply before it: after a refused MULTI, a SET would run alone. */
 static enum history_outcome commit(struct chaos_actor *a, const struct step writes[2])
 {
-    struct chaos_client *c = &a->client;
     struct resp_reply reply;
 
-    if (chaos_client_call(c, (str[]){STR("MULTI")}, 1, &reply) != HISTORY_OK) return HISTORY_FAILED;
+    if (send_request(a, (str[]){STR("MULTI")}, 1, &reply) != HISTORY_OK) return HISTORY_FAILED;
     for (u32 i = 0; i < 2; i++) {
         const str words[] = {STR("SET"), str_of(writes[i].key), str_of(writes[i].value)};
-        if (chaos_client_call(c, words, 3, &reply) != HISTORY_OK) return HISTORY_FAILED;
+        if (send_request(a, words, 3, &reply) != HISTORY_OK) return HISTORY_FAILED;
     }
-    enum history_outcome outcome = chaos_client_call(c, (str[]){STR("EXEC")}, 1, &reply);
+    enum history_outcome outcome = send_request(a, (str[]){STR("EXEC")}, 1, &reply);
     if (outcome != HISTORY_OK) return outcome;
     if (str_equal(reply.rest, STR("*-1\r\n"))) return HISTORY_FAILED;
     return str_equal(reply.rest, STR("*2\r\n+OK\r\n+OK\r\n")) ? HISTORY_OK : HISTORY_UNKNOWN;

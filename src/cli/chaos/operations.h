@@ -6,8 +6,10 @@
 #pragma once
 
 #include "base/prng.h"
-#include "cli/chaos/client.h"
+#include "base/problem.h"
+#include "cli/client/redis.h"
 #include "verify/check/findings.h"
+#include "verify/check/history.h"
 
 #include <pthread.h>
 
@@ -32,7 +34,9 @@ struct chaos_log {
 };
 
 struct chaos_actor { /* one client */
-    struct chaos_client client;
+    struct cli_redis redis;
+    bool is_denied;         /* the node refused the login or a command, for lack of rights */
+    struct problem problem; /* the latest */
     struct chaos_log *log;
     struct prng prng;
     bool reads_locally; /* and records the reads as linearizable, for --self-test */

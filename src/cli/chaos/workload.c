@@ -1,6 +1,5 @@
 #include "cli/chaos/workload.h"
 
-#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -26,7 +25,7 @@ struct chaos_workload {
     u32 count, pause_ms;
     atomic_bool is_stopping;
     bool is_denied; /* guarded by the log's mutex, as is `problem` */
-    char problem[512];
+    struct problem problem;
 };
 
 /* Writers visit the partitions in turn, which makes their writes a probe for outages. */
@@ -41,12 +40,12 @@ static bool run_operation(struct worker *w, u32 turn)
     return coin ? chaos_transfer(a) : chaos_audit(a);
 }
 
-static void note_problem(struct chaos_workload *all, const struct chaos_client *c)
+static void note_problem(struct chaos_workload *all, const struct chaos_actor *a)
 {
     pthread_mutex_lock(&all->log->mutex);
-    if (!all->is_denied && c->problem[0]) {
-        (void)snprintf(all->problem, sizeof all->problem, "%s", c->problem);
-        all->is_denied = c->is_denied;
+    if (!all->is_denied && problem_is_set(&a->problem)) {
+        all->problem = a->problem;
+        all->is_denied = a->is_denied;
     }
     pthread_mutex_unlock(&all->log->mutex);
 }
@@ -55,21 +54,26 @@ static void *work(void *context)
 {
     struct worker *w = context;
     struct chaos_workload *all = w->workload;
-    struct chaos_client *client = &w->actor.client;
+    struct cli_redis *client = &w->actor.redis;
 
     for (u32 turn = 0; !all->is_stopping; turn++) {
-        if (!run_operation(w, turn)) note_problem(all, client);
-        (void)poll(NULL, 0, (int)u64_max(all->pause_ms, client->is_open ? 0 : RECONNECT_MS));
+        if (!run_operation(w, turn)) note_problem(all, &w->actor);
+        tool_sleep_ms(NULL,
+                      (u32)u64_max(all->pause_ms, client->loader.line.is_open ? 0 : RECONNECT_MS));
     }
-    chaos_client_close(client);
+    cli_redis_close(client);
     return NULL;
 }
 
 static struct chaos_actor actor_at(const struct chaos_control *c, u32 node, struct chaos_log *log)
 {
-    return (struct chaos_actor){
-        .client = {.node = c->nodes[node % c->node_count].redis, .keyspace = c->keyspace},
-        .log = log};
+    const struct loader_target target = {.places = &c->nodes[node % c->node_count].redis,
+                                         .keyspace = str_of(c->keyspace),
+                                         .begins_in_db0 = true};
+    struct chaos_actor a = {.log = log};
+
+    cli_redis_open(&a.redis, &target);
+    return a;
 }
 
 struct chaos_workload *chaos_workload_start(const struct chaos_control *c,
@@ -115,7 +119,7 @@ bool chaos_workload_is_denied(struct chaos_workload *w, char *problem, size_t si
 {
     pthread_mutex_lock(&w->log->mutex);
     bool is_denied = w->is_denied;
-    (void)snprintf(problem, size, "%s", w->problem);
+    (void)snprintf(problem, size, "%s", w->problem.text);
     pthread_mutex_unlock(&w->log->mutex);
     return is_denied;
 }
@@ -128,6 +132,6 @@ bool chaos_read_all_keys(const struct chaos_control *c, u32 node, struct chaos_l
     bool ok = chaos_audit(&a);
     for (u32 p = 0; p < CHAOS_PARTITIONS && ok; p++)
         ok = chaos_read(&a, p, false) && chaos_read(&a, p, true);
-    chaos_client_close(&a.client);
+    cli_redis_close(&a.redis);
     return ok;
 }

@@ -48,9 +48,9 @@ struct line { /* zero: there is none */
 /* False: problem says why. */
 bool line_dial(struct line *l, const struct http_place *to, u32 timeout_ms, char *problem,
                size_t size);
-/* For HTTP/2, with these TLS options in place of the command's; NULL: without TLS. */
-bool line_dial_http2(struct line *l, const struct http_place *to, const struct tls_options *tls,
-                     u32 timeout_ms, char *problem, size_t size);
+/* With these TLS options in place of the command's; NULL: without TLS. */
+bool line_dial_with(struct line *l, const struct http_place *to, const struct tls_options *tls,
+                    bool is_http2, u32 timeout_ms, char *problem, size_t size);
 void line_close(struct line *l);
 /* After a failed send or receive. True: TLS ended with an error, such as the server's alert about
  * the client certificate, which in TLS 1.3 follows the handshake; problem says which. */

@@ -209,27 +209,6 @@ const char *http_error(const struct http_answer *a)
     return a->status ? "FAILED" : "UNREACHABLE";
 }
 
-bool http_ask_json(struct http_request *q, struct json *out, struct http_answer *a)
-{
-    http_ask(q, a);
-    json_done(out);
-    *out = (struct json){0};
-    bool is_json = a->whole && json_parse(out, buf_str(&a->body)) == OK;
-    bool ok = is_json && a->status == 200;
-    if (!ok && a->whole) {
-        str reason = is_json ? json_get_str(out, 0, "reason") : buf_str(&a->body);
-        while (reason.len && reason.at[reason.len - 1] == '\n') reason.len--;
-        say(a, "%s:%u %s %u: %.*s", q->place.host, q->place.port, a->refused ? "refuses with" : "answers", a->status,
-            STR_ARG(reason));
-    }
-    if (!ok) {
-        json_done(out);
-        *out = (struct json){0};
-    }
-    buf_done(&a->body);
-    return ok;
-}
-
 bool url_put(char *out, size_t size, const char *word)
 {
     static const char hex[] = "0123456789ABCDEF";
@@ -249,13 +228,6 @@ bool url_put(char *out, size_t size, const char *word)
     }
     out[at] = 0;
     return true;
-}
-
-bool http_relay_path(u64 node, const char *path, char *out, size_t size)
-{
-    int used = node ? snprintf(out, size, "/v1/nodes/%lu/relay?path=", node) : snprintf(out, size, "/v1/nodes/leader/relay?path=");
-
-    return (size_t)used < size && url_put(out + used, size - (size_t)used, path);
 }
 
 u32 http_get(const char *host, u16 port, const char *path, int timeout_ms, char *body, size_t size)

@@ -33,20 +33,16 @@ struct http_answer {
     bool refused;    /* for its credentials, rights, address or TLS: the server is up */
     struct buf body; /* the caller's: http_answer_done */
     char problem[400];
+
+    /* Set by cli_admin_decode: */
+    bool is_json;
+    char error[32], reason[1024]; /* these members of a JSON body */
 };
 void http_ask(struct http_request *q, struct http_answer *out);
 void http_answer_done(struct http_answer *a);
 /* The error name for a request that failed: REFUSED, UNREACHABLE or FAILED. */
 const char *http_error(const struct http_answer *a);
 
-/* http_ask for a JSON document. `a` needs no http_answer_done. False: the status is not 200, or the
- * body is no JSON; a->problem says why, with the server's reason. `out` is zero or holds an earlier
- * document, and is the caller's to free in both cases. */
-bool http_ask_json(struct http_request *q, struct json *out, struct http_answer *a);
-
-/* The path at which a node relays another's answer to GET `path`; node 0 is the leader of the
- * metadata service. False: it does not fit. */
-bool http_relay_path(u64 node, const char *path, char *out, size_t size);
 /* A word as one segment of a path or one value; false: too long. */
 bool url_put(char *out, size_t size, const char *word);
 

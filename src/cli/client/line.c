@@ -259,8 +259,8 @@ static bool begin_tls(struct line *l, const struct http_place *to, const struct 
     return shake(l, to, timeout_ms, problem, size);
 }
 
-static bool dial_line(struct line *l, const struct http_place *to, const struct tls_options *tls,
-                      bool is_http2, u32 timeout_ms, char *problem, size_t size)
+bool line_dial_with(struct line *l, const struct http_place *to, const struct tls_options *tls,
+                    bool is_http2, u32 timeout_ms, char *problem, size_t size)
 {
     *l = (struct line){.fd = dial_to(to->host, to->port, timeout_ms, problem, size)};
     if (l->fd < 0) return false;
@@ -277,13 +277,8 @@ bool line_dial(struct line *l, const struct http_place *to, u32 timeout_ms, char
 {
     struct tls_options o;
 
-    return dial_line(l, to, place_wants_tls(to, &o) ? &o : NULL, false, timeout_ms, problem, size);
-}
-
-bool line_dial_http2(struct line *l, const struct http_place *to, const struct tls_options *tls,
-                     u32 timeout_ms, char *problem, size_t size)
-{
-    return dial_line(l, to, tls, true, timeout_ms, problem, size);
+    return line_dial_with(l, to, place_wants_tls(to, &o) ? &o : NULL, false, timeout_ms, problem,
+                          size);
 }
 
 bool line_was_rejected(struct line *l, const struct http_place *to, char *problem, size_t size)

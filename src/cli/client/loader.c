@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "cli/client/dial.h"
 #include "cli/client/who.h"
+#include "wire/resp/error_texts.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -27,10 +28,23 @@ enum {
 enum request_state { WAITING, SENT, DONE, AGAIN };
 enum login_state { LOGIN_DONE, LOGIN_SENT, LOGIN_ASKS_USERS };
 
-void loader_open(struct loader *l, const struct http_place *redis, u64 db)
+void loader_open(struct loader *l, const struct loader_target *t)
 {
-    *l = (struct loader){.places = {*redis}, .place_count = 1, .db = db, .patience_max = PATIENCE};
+    *l = (struct loader){.place_count = t->place_count ? t->place_count : 1,
+                         .has_own_login = t->has_own_login,
+                         .tls_files = t->tls_files,
+                         .begins_in_db0 = t->begins_in_db0,
+                         .patience_max = PATIENCE};
+    assert(l->place_count <= LOADER_PLACES_MAX);
+    mem_copy(l->places, t->places, l->place_count * sizeof *l->places);
     l->ring = mem_zalloc_array(LOADER_WINDOW, sizeof *l->ring);
+    if (t->keyspace.at) loader_select(l, t->keyspace);
+    if (!t->has_own_login)
+        who_ask();
+    else if (t->password.at && t->user.at)
+        loader_words(&l->auth, WORDS(STR("AUTH"), t->user, t->password));
+    else if (t->password.at)
+        loader_words(&l->auth, WORDS(STR("AUTH"), t->password));
 }
 
 static struct loader_request *request_at(struct loader *l, u64 at)
@@ -46,16 +60,6 @@ void loader_words(struct buf *out, const str *words, u32 count)
         buf_append_str(out, words[i]);
         buf_append_text(out, "\r\n");
     }
-}
-
-void loader_open_node(struct loader *l, const struct http_place *redis, str keyspace)
-{
-    loader_open(l, redis, 0);
-    snprintf(l->keyspace, sizeof l->keyspace, "%.*s", STR_ARG(keyspace));
-    /* Also for the default keyspace: a connection begins in its user's home keyspace. */
-    loader_words(&l->enter, (str[]){STR("SELECT"), keyspace}, 2);
-    l->enter_count = 1;
-    who_ask();
 }
 
 const char *loader_error(const struct loader *l)
@@ -84,24 +88,46 @@ static void hang_up(struct loader *l)
     l->place = (l->place + 1) % l->place_count;
 }
 
+void loader_reset(struct loader *l)
+{
+    for (; l->head < l->tail; l->head++) buf_done(&request_at(l, l->head)->bytes);
+    hang_up(l);
+    l->bytes = l->patience = 0;
+    l->refused = l->was_answered = false;
+    l->problem[0] = 0;
+}
+
+void loader_select(struct loader *l, str keyspace)
+{
+    loader_reset(l);
+    l->place = 0;
+    l->has_keyspace = true;
+    snprintf(l->keyspace, sizeof l->keyspace, "%.*s", STR_ARG(keyspace));
+}
+
 static void enter(struct loader *l)
 {
-    buf_append_str(&l->out, buf_str(&l->enter));
-    l->entering = l->enter_count;
+    buf_append_str(&l->out, buf_str(&l->auth));
+    if (l->has_keyspace) loader_words(&l->out, WORDS(STR("SELECT"), str_of(l->keyspace)));
+    l->entering = (u32)(l->auth.len > 0) + l->has_keyspace;
     l->login = LOGIN_DONE;
 }
 
 static bool dial(struct loader *l)
 {
     const struct http_place *p = &l->places[l->place];
+    struct tls_options usual;
+    const struct tls_options *tls = l->tls_files ? l->tls_files : &usual;
 
     l->failure = LOADER_UNREACHABLE;
-    if (!line_dial(&l->line, p, DIAL_MS, l->problem, sizeof l->problem)) {
+    l->refusal = RESP_ERROR_NONE;
+    if (!line_dial_with(&l->line, p, place_wants_tls(p, &usual) ? tls : NULL, false, DIAL_MS,
+                        l->problem, sizeof l->problem)) {
         if (l->line.is_rejected) l->failure = LOADER_REJECTED;
         return false;
     }
     l->conn_db = l->begins_in_db0 ? 0 : UINT64_MAX;
-    l->entering = l->keyspace[0] ? who_enter(&l->out) : 0;
+    l->entering = l->has_own_login ? 0 : who_enter(&l->out);
     l->login = LOGIN_SENT;
     if (!l->entering) enter(l);
     return true;
@@ -135,7 +161,8 @@ static void say_answer(struct loader *l, str reply)
 {
     const struct http_place *p = &l->places[l->place];
 
-    snprintf(l->problem, sizeof l->problem, "%s:%u answers %.*s", p->host, p->port, STR_ARG(reply));
+    snprintf(l->problem, sizeof l->problem, "%s:%u answers %.*s", p->host, p->port,
+             STR_ARG(resp_line(reply)));
 }
 
 static enum loader_verdict judge(struct loader *l, const struct loader_request *r, str reply)
@@ -159,6 +186,7 @@ static bool take_reply(struct loader *l, str reply)
             hang_up(l); /* what follows would go to another database */
             return true;
         }
+        l->refusal = resp_error_of(reply);
         say_answer(l, reply);
         return false;
     }
@@ -178,23 +206,19 @@ static bool take_reply(struct loader *l, str reply)
     return v != LOADER_FAILED;
 }
 
-static bool contains(str text, const char *part)
-{
-    return memmem(text.at, text.len, part, strlen(part)) != NULL;
-}
-
 static bool reject(struct loader *l, str error)
 {
     const struct http_place *p = &l->places[l->place];
-    bool needs_login = l->keyspace[0] && contains(error, "-NOAUTH");
+    bool needs_login = !l->has_own_login && resp_error_of(error) == RESP_ERROR_NOAUTH;
 
+    l->refusal = resp_error_of(error);
     l->failure = LOADER_REJECTED;
     snprintf(l->problem, sizeof l->problem, "%s:%u refuses: %.*s%s", p->host, p->port,
-             (int)error.len - 1, (const char *)error.at + 1,
+             STR_ARG(resp_line_text(error)),
              needs_login ? " Log in to the Redis port with --user NAME and --password-file FILE, "
                            "QUORATE_USER and QUORATE_PASSWORD, or a client certificate"
                          : "");
-    if (l->keyspace[0] && contains(error, "not an integer")) { /* SELECT took it for a number */
+    if (!l->has_own_login && str_begins(error, STR("-" RESP_TEXT_NOT_INTEGER))) {
         l->failure = LOADER_NO_KEYSPACE;
         snprintf(l->problem, sizeof l->problem, "there is no keyspace %s", l->keyspace);
     }
@@ -213,11 +237,12 @@ static bool take_greeting(struct loader *l, str reply)
         if (!str_equal(reply, STR("*1\r\n$7\r\ndefault\r\n"))) return false; /* AUTH's problem */
         l->failure = LOADER_UNREACHABLE;
         l->problem[0] = 0;
+        l->refusal = RESP_ERROR_NONE;
         l->has_no_users = true;
         enter(l);
     } else if (reply.at[0] == '-') {
         reject(l, reply);
-        if (l->login != LOGIN_SENT || !contains(reply, "-WRONGPASS")) return false;
+        if (l->login != LOGIN_SENT || l->refusal != RESP_ERROR_WRONGPASS) return false;
         loader_words(&l->out, (str[]){STR("ACL"), STR("USERS")}, 2);
         l->entering = 1;
         l->login = LOGIN_ASKS_USERS;
@@ -233,8 +258,7 @@ static bool take_replies(struct loader *l)
         size_t len = resp_value_length(buf_str(&l->in));
         bool is_reply = memchr("+-:*$", buf_bytes(&l->in)[0], 5) && (l->flying || l->entering);
         if (!len && is_reply) return true;
-        bool is_line = !memchr("*$", buf_bytes(&l->in)[0], 2);
-        str reply = str_from(buf_bytes(&l->in), is_line ? len - 2 : len);
+        str reply = str_from(buf_bytes(&l->in), len);
         if (!is_reply) {
             snprintf(l->problem, sizeof l->problem, "%s:%u does not speak the Redis protocol",
                      l->places[l->place].host, l->places[l->place].port);
@@ -297,12 +321,11 @@ bool loader_step(struct loader *l, u32 wait_ms)
         if (l->failure == LOADER_REJECTED && !l->was_answered) return false;
         l->patience += DIAL_MS / LOADER_SLICE_MS;
         l->place = (l->place + 1) % l->place_count;
-        l->stopped |= l->stop_fd ? dial_ready(l->stop_fd, POLLIN, LOADER_SLICE_MS)
-                                 : poll(NULL, 0, LOADER_SLICE_MS) > 0;
+        l->stopped |= dial_ready(l->stop_fd ? l->stop_fd : -1, POLLIN, LOADER_SLICE_MS);
         return !give_up(l);
     }
     if (l->again && !l->flying) { /* refused for now: all of them again, a little later */
-        poll(NULL, 0, AGAIN_MS);
+        tool_sleep_ms(NULL, AGAIN_MS);
         l->patience++;
         rewind_all(l);
     }
@@ -334,14 +357,14 @@ bool loader_put_tagged(struct loader *l, struct buf *command, u64 tag)
 
 bool loader_put(struct loader *l, struct buf *command) { return loader_put_tagged(l, command, 0); }
 
-void loader_change(struct loader *l, const struct loader_request *r, struct buf *command)
+bool loader_put_words(struct loader *l, const str *words, u32 count, u64 tag)
 {
-    struct buf *bytes = &l->ring[r - l->ring].bytes;
+    struct buf command = {0};
 
-    l->bytes += command->len - bytes->len;
-    buf_done(bytes);
-    *bytes = *command;
-    *command = (struct buf){0};
+    loader_words(&command, words, count);
+    bool ok = loader_put_tagged(l, &command, tag);
+    buf_done(&command);
+    return ok;
 }
 
 bool loader_drain(struct loader *l)
@@ -376,6 +399,16 @@ bool loader_ask(struct loader *l, struct buf *command, struct buf *reply)
     return ok;
 }
 
+bool loader_ask_words(struct loader *l, const str *words, u32 count, struct buf *reply)
+{
+    struct buf command = {0};
+
+    loader_words(&command, words, count);
+    bool ok = loader_ask(l, &command, reply);
+    buf_done(&command);
+    return ok;
+}
+
 void loader_close(struct loader *l)
 {
     line_close(&l->line);
@@ -384,24 +417,19 @@ void loader_close(struct loader *l)
     l->ring = NULL;
     buf_done(&l->in);
     buf_done(&l->out);
-    buf_done(&l->enter);
+    buf_done(&l->auth);
 }
 
 bool loader_count_keys(struct loader *l, u64 db, u64 *out)
 {
-    struct buf command = {0}, reply = {0};
+    struct buf reply = {0};
     i64 count = 0;
-    str rest;
 
     l->db = db;
-    loader_words(&command, (str[]){STR("DBSIZE")}, 1);
-    bool ok = loader_ask(l, &command, &reply);
+    bool ok = loader_ask_words(l, WORDS(STR("DBSIZE")), &reply);
     if (ok && buf_bytes(&reply)[0] == '-')
-        snprintf(l->problem, sizeof l->problem, "%.*s", (int)reply.len - 1,
-                 (const char *)buf_bytes(&reply) + 1);
-    buf_append_text(&reply, "\r\n");
-    ok = ok && resp_take_number(buf_str(&reply), ':', &count, &rest);
-    buf_done(&command);
+        snprintf(l->problem, sizeof l->problem, "%.*s", STR_ARG(resp_line_text(buf_str(&reply))));
+    ok = ok && resp_line_integer(buf_str(&reply), &count);
     buf_done(&reply);
     *out = (u64)count;
     return ok;

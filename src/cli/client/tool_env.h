@@ -14,8 +14,8 @@ struct tool_env {
     /* One exchange, with the body in `out`. `location` gets that field of the answer. */
     void (*ask_http)(struct tool_env *e, struct http_request *request, struct http_answer *out,
                      char *location, size_t size);
-    /* Repeats the command at any node until it has a reply, which has the form of the loader's and
-     * is valid until the next call. False: no node answers. */
+    /* Repeats the command at any node until it has a reply, which is valid until the next call.
+     * False: no node answers. */
     bool (*ask_redis)(struct tool_env *e, str command, str *reply);
     nanos (*now)(struct tool_env *e);
     void (*sleep_ms)(struct tool_env *e, u32 ms);

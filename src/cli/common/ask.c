@@ -15,7 +15,7 @@ static bool get(const struct http_place *place, const char *path, u32 timeout_ms
     struct http_request q = {.place = *place, .method = "GET", .path = path, .timeout_ms = timeout_ms};
 
     *out = (struct json){0};
-    return http_ask_json(&q, out, a);
+    return cli_admin_ask(&q, out, a);
 }
 
 bool survey_get(const struct http_place *place, const char *path, struct json *out, char *problem, size_t size)
@@ -42,7 +42,7 @@ static bool get_relayed(const struct http_place *named, u64 node, const char *pa
 {
     char relay[1024];
 
-    return http_relay_path(node, path, relay, sizeof relay) && survey_get(named, relay, out, NULL, 0);
+    return cli_admin_relay_path(node, path, relay, sizeof relay) && survey_get(named, relay, out, NULL, 0);
 }
 
 /* With the leader's facts where it is in reach; where it was not once, it is not waited for again. */
@@ -58,21 +58,13 @@ static bool get_facts(struct survey *s, const struct http_place *place, const ch
     return get_named(s, place, path, out);
 }
 
-bool survey_place(const struct json *nodes, u32 node, struct http_place *out)
-{
-    char address[NODE_HOST_MAX + 8];
-
-    snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(nodes, node, "admin")));
-    return place_parse(address, out);
-}
-
 static bool get_of_node(const struct http_place *named, const struct json *nodes, u32 node, const char *path, u32 timeout_ms,
                         struct json *out, struct http_answer *a)
 {
     struct http_place place;
 
     *a = (struct http_answer){.problem = "the node's admin address is not known"};
-    if (!survey_place(nodes, node, &place)) return false;
+    if (!cli_admin_place(nodes, node, "admin", &place)) return false;
     if (get(&place, path, timeout_ms, out, a)) return true;
     return a->refused && get_relayed(named, json_get_u64(nodes, node, "id"), path, out);
 }
@@ -190,4 +182,3 @@ bool look_take(struct look *l, struct verb_call *call)
     call->status = 0;
     return true;
 }
-

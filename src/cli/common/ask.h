@@ -1,7 +1,6 @@
 /* Asking the nodes, one after the other, for what survey/ judges. */
 #pragma once
 
-#include "cli/client/http.h"
 #include "cli/common/verbs.h"
 #include "server/survey/look.h"
 
@@ -14,9 +13,6 @@ bool survey_take_all(struct survey *s, const struct http_place *place);
 
 /* The line above all else, and an empty one: the cluster, and who leads its core. */
 void survey_print_title(const struct survey *s, FILE *to);
-
-/* Where a node of `nodes` has its admin door; false: it says none. */
-bool survey_place(const struct json *nodes, u32 node, struct http_place *out);
 
 /* GET from one node; false: problem says why. */
 bool survey_get(const struct http_place *place, const char *path, struct json *out, char *problem,

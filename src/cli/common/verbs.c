@@ -343,6 +343,7 @@ int noun_main(const struct noun *noun, int argc, char **argv)
     if (wrong) return wrong;
     int status = call.verb->run(&call);
     json_done(&call.answer);
+    cli_redis_close(&call.redis);
     return status;
 }
 
@@ -400,44 +401,12 @@ static bool take_answer(struct verb_call *call, struct http_answer *a)
     return call->status == 0 && !passes_on;
 }
 
-static void ask_named(const struct verb_call *call, struct http_request *q, const char *path, struct http_answer *a)
-{
-    http_answer_done(a);
-    q->place = call->place;
-    q->path = path;
-    http_ask(q, a);
-}
-
-/* As a node of an older release does. A route's own 404 is JSON. */
-static bool lacks_route(const struct http_answer *a)
-{
-    return a->status == 404 && a->body.len && buf_str(&a->body).at[0] != '{';
-}
-
-/* The leader of the metadata service sees all facts. Where it is out of reach, or refuses a client that the named node
- * accepts (a local one without a password), the named node relays the request or answers it. */
-void call_ask_leader(const struct verb_call *call, struct http_request *q, struct http_answer *a)
-{
-    char path[1024];
-    const char *plain = q->path;
-
-    *a = (struct http_answer){0};
-    snprintf(path, sizeof path, "%s%sleader=1", plain, strchr(plain, '?') ? "&" : "?");
-    ask_named(call, q, path, a);
-    bool elsewhere = q->place.port != call->place.port || strcmp(q->place.host, call->place.host) != 0;
-    bool falls_back = (elsewhere && (!a->reached || a->refused || lacks_route(a))) || a->status == 307;
-    if (elsewhere && a->refused && strcmp(q->method, "GET") == 0 && http_relay_path(0, plain, path, sizeof path)) {
-        ask_named(call, q, path, a);
-        falls_back = a->status != 200;
-    }
-    if (falls_back) ask_named(call, q, plain, a);
-}
-
 static bool ask(struct verb_call *call, struct http_request *q)
 {
     struct http_answer a;
 
-    call_ask_leader(call, q, &a);
+    q->place = call->place;
+    cli_admin_ask_leader(q, &a);
     bool taken = take_answer(call, &a);
     http_answer_done(&a);
     return taken;
@@ -470,27 +439,9 @@ bool call_get_addresses(struct verb_call *call)
     struct http_answer a;
 
     call->status = 0;
-    if (http_ask_json(&q, &call->answer, &a)) return true;
+    if (cli_admin_ask(&q, &call->answer, &a)) return true;
     if (a.status == 403 || a.status == 404) return call_get_here(call, "/v1/nodes"); /* an older node */
     call->status = call_fail(call, http_error(&a), "%s%s", a.problem, dial_remedy(a.problem));
-    return false;
-}
-
-bool call_find_redis(struct verb_call *call, struct http_place *out)
-{
-    const struct json *j = &call->answer;
-    char address[NODE_HOST_MAX + 8] = "";
-
-    if (!call_get_addresses(call)) return false;
-    u64 self = json_get_u64(j, 0, "self");
-    u32 nodes = json_get(j, 0, "nodes");
-    for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) {
-        bool alive = json_get_true(j, n, "alive") || json_get_u64(j, n, "id") == self;
-        if (!alive || (address[0] && json_get_u64(j, n, "id") != self)) continue;
-        snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "redis")));
-    }
-    if (place_parse(address, out)) return true;
-    call_fail(call, "UNREACHABLE", "no node of the cluster reports a Redis address");
     return false;
 }
 

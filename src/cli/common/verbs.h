@@ -2,7 +2,8 @@
  * table of verbs, a file each. */
 #pragma once
 
-#include "cli/client/http.h"
+#include "cli/client/admin.h"
+#include "cli/client/redis.h"
 #include "wire/json/json.h"
 
 #define VERB_WORDS_MAX 64
@@ -68,6 +69,7 @@ struct verb_call {
     u32 row_count;
     char **command; /* the arguments after --; NULL: there is no -- */
     struct json answer; /* of the last request */
+    struct cli_redis redis; /* verb_redis.h */
     int status;
     /* The caller tries again: a request that no node could answer is not told, and sets is_unanswered. */
     bool retries, is_unanswered;
@@ -93,8 +95,6 @@ void noun_print_candidates(const struct noun *noun, bool explained); /* verbs an
 /* The value of the row that begins with `name`, which includes its '='. */
 const char *verb_row(const struct verb_call *call, const char *name, const char *otherwise);
 
-/* Sends the request to the leader of the metadata service, or else to the named node. Prints nothing. */
-void call_ask_leader(const struct verb_call *call, struct http_request *q, struct http_answer *a);
 /* A setting's value without the units that people write, where the cluster takes a plain number. */
 void verb_plain_value(const char *name, size_t name_len, const char *value, char *out, size_t size);
 
@@ -106,8 +106,6 @@ bool call_get_here(struct verb_call *call, const char *path);
 bool call_post_here(struct verb_call *call, const char *path);
 /* `self`, and `id`, `redis` and `admin` of all `nodes`, in call->answer. It needs no admin right. */
 bool call_get_addresses(struct verb_call *call);
-/* Where the asked node, or else any living one, takes Redis commands. */
-bool call_find_redis(struct verb_call *call, struct http_place *out);
 /* POST with the call's rows and flags and `more` (encoded, may be empty). */
 bool call_post(struct verb_call *call, const char *path, const char *more);
 /* The same without the call's rows and flags. */

@@ -161,7 +161,8 @@ static bool connect_if_needed(struct etcd_source *s)
     char text[400];
 
     if (s->client) return true;
-    if (!line_dial_http2(&s->line, &s->place, is_tls ? &s->tls : NULL, DIAL_MS, text, sizeof text))
+    if (!line_dial_with(&s->line, &s->place, is_tls ? &s->tls : NULL, true, DIAL_MS, text,
+                        sizeof text))
         return fail(s, !s->line.is_rejected, "the source: %s%s", text,
                     s->line.is_rejected && !s->tls.ca ? " (see --source-ca)" : "");
     (void)snprintf(text, sizeof text, strchr(s->place.host, ':') ? "[%s]:%u" : "%s:%u",

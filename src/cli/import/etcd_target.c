@@ -1,5 +1,7 @@
 #include "cli/import/etcd_target.h"
 
+#include "cli/client/admin.h"
+
 #include <stdio.h>
 
 enum { LOAD_BYTES = 512 * KIB, ANSWER_MS = 60000 };
@@ -23,7 +25,7 @@ static bool create_keyspace(const struct http_place *node, const char *keyspace,
                                    .path = "/v1/keyspaces",
                                    .body = str_of(form),
                                    .timeout_ms = ANSWER_MS};
-    bool ok = http_ask_json(&request, &document, answer);
+    bool ok = cli_admin_ask(&request, &document, answer);
     json_done(&document);
     return ok;
 }
@@ -36,7 +38,7 @@ static bool find_keyspace(const struct http_place *node, const char *keyspace,
         .place = *node, .method = "GET", .path = "/v1/keyspaces", .timeout_ms = ANSWER_MS};
     struct json document = {0};
 
-    bool ok = http_ask_json(&request, &document, answer);
+    bool ok = cli_admin_ask(&request, &document, answer);
     u32 list = json_get(&document, 0, "keyspaces");
     *exists = false;
     for (u32 k = list ? json_each(&document, list, 0) : 0; k; k = json_each(&document, list, k))

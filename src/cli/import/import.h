@@ -233,10 +233,6 @@ bool import_db(const struct import *m, u64 there, u8 *here);
 bool import_is_wanted(const struct import *m, u64 there);
 /* Is this database here one that keys are imported into? */
 bool import_fills(const struct import *m, u8 here);
-/* One command to a server, and its reply; an error is a reply. False: there is none; problem. */
-bool import_ask(struct loader *l, const str *words, u32 count, struct buf *reply);
-/* The same into a pipeline. False: l->problem. */
-bool import_put(struct loader *l, const str *words, u32 count, u64 tag);
 /* Does this reply say that the server lacks the command, or the user the right to it? */
 bool import_is_denied(str reply);
 /* A section of INFO. A refusal fails the import. */

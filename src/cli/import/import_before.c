@@ -73,7 +73,7 @@ bool import_clear_log_conflicts(struct import *m)
         str key = str_from(k->bytes, k->len);
         m->wrote = true;
         m->to.db = k->db;
-        ok = import_put(&m->to, (str[]){STR("DEL"), key}, 2, 0);
+        ok = loader_put_words(&m->to, (str[]){STR("DEL"), key}, 2, 0);
         import_note_replaced(m, k->db, key);
     }
     if (!ok || !loader_drain(&m->to)) return import_fail(m, "%s", m->to.problem);

@@ -48,7 +48,7 @@ static bool ask_for_keys(struct import_feed *f, u8 db, const str *words, u32 cou
     request[0] = STR("COMMAND");
     request[1] = STR("GETKEYS");
     mem_copy(request + 2, words, count * sizeof *words);
-    bool ok = import_put(l, request, count + 2, db) || import_fail(m, "%s", l->problem);
+    bool ok = loader_put_words(l, request, count + 2, db) || import_fail(m, "%s", l->problem);
     mem_free(request);
     return ok;
 }

@@ -94,7 +94,7 @@ static enum loader_verdict take_there(void *context, const struct loader_request
 
     if (reply.at[0] == '-') return import_judge_source_error(b->m, reply);
     if (question == DEADLINE)
-        str_to_i64(str_from(reply.at + 1, reply.len - 1), &k->end_ms);
+        resp_line_integer(reply, &k->end_ms);
     else if (question != VALUE)
         k->clock_ms[question - CLOCK_BEFORE] = read_clock_ms(reply);
     else if (resp_take_bulk(&reply, &whole, &payload) && import_read_dump(payload, &type, &value))
@@ -109,17 +109,17 @@ static bool put_deadline(struct batch *b, u32 i)
     u64 tag = QUESTIONS * i;
 
     if (b->f->has_expiretime)
-        return import_put(l, (str[]){STR("PEXPIRETIME"), key}, 2, tag + DEADLINE);
-    return import_put(l, (str[]){STR("TIME")}, 1, tag + CLOCK_BEFORE) &&
-           import_put(l, (str[]){STR("PTTL"), key}, 2, tag + DEADLINE) &&
-           import_put(l, (str[]){STR("TIME")}, 1, tag + CLOCK_AFTER);
+        return loader_put_words(l, (str[]){STR("PEXPIRETIME"), key}, 2, tag + DEADLINE);
+    return loader_put_words(l, (str[]){STR("TIME")}, 1, tag + CLOCK_BEFORE) &&
+           loader_put_words(l, (str[]){STR("PTTL"), key}, 2, tag + DEADLINE) &&
+           loader_put_words(l, (str[]){STR("TIME")}, 1, tag + CLOCK_AFTER);
 }
 
 static bool put_there(struct batch *b, u32 i)
 {
     str words[] = {STR("DUMP"), key_of(b, &b->each[i])};
 
-    return import_put(&b->f->ask, words, 2, QUESTIONS * i + VALUE) && put_deadline(b, i);
+    return loader_put_words(&b->f->ask, words, 2, QUESTIONS * i + VALUE) && put_deadline(b, i);
 }
 
 /* A PTTL gives the exact deadline if the source's clock shows the same millisecond before and after
@@ -157,7 +157,7 @@ static enum loader_verdict take_here(void *context, const struct loader_request 
     if (reply.at[0] == '-')
         return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_FAILED;
     if (r->tag % QUESTIONS == DEADLINE) {
-        str_to_i64(str_from(reply.at + 1, reply.len - 1), &k->end_here_ms);
+        resp_line_integer(reply, &k->end_here_ms);
     } else if (reply.len > 18) { /* an array of one text, which ends in the number */
         memcpy(digits, reply.at + reply.len - 18, 16);
         k->digest_here = strtoull(digits, NULL, 16);
@@ -171,8 +171,9 @@ static bool put_here(struct batch *b, u32 i)
     str key = key_of(b, &b->each[i]);
 
     l->db = b->each[i].db;
-    return import_put(l, (str[]){STR("OBJECT"), STR("DIGEST"), key}, 3, QUESTIONS * i + VALUE) &&
-           import_put(l, (str[]){STR("PEXPIRETIME"), key}, 2, QUESTIONS * i + DEADLINE);
+    return loader_put_words(l, (str[]){STR("OBJECT"), STR("DIGEST"), key}, 3,
+                            QUESTIONS * i + VALUE) &&
+           loader_put_words(l, (str[]){STR("PEXPIRETIME"), key}, 2, QUESTIONS * i + DEADLINE);
 }
 
 /* ---- both ---- */
@@ -202,7 +203,8 @@ static bool ask_here(struct batch *b, const struct looked *k, const str *words, 
                      struct buf *reply)
 {
     b->m->to.db = k->db;
-    return import_ask(&b->m->to, words, count, reply) || import_fail(b->m, "%s", b->m->to.problem);
+    return loader_ask_words(&b->m->to, words, count, reply) ||
+           import_fail(b->m, "%s", b->m->to.problem);
 }
 
 static bool has_same_value(struct batch *b, const struct looked *k)

@@ -11,7 +11,7 @@ static enum loader_verdict take_exists(void *context, const struct loader_reques
     struct lookup *l = context;
 
     if (reply.at[0] == '-') return import_judge_source_error(l->import, reply);
-    buf_bytes(&l->exists)[r->tag] = str_equal(reply, STR(":1"));
+    buf_bytes(&l->exists)[r->tag] = str_equal(reply, STR(":1\r\n"));
     return LOADER_DONE;
 }
 
@@ -32,7 +32,8 @@ static bool look_up(struct lookup *l, u8 db, str keys)
         f->ask.context = l;
         for (struct reader r = reader_of(keys); ok && reader_left(&r); at++) {
             str key = reader_str(&r, reader_u32(&r));
-            if (import_owns(f, key)) ok = import_put(&f->ask, (str[]){STR("EXISTS"), key}, 2, at);
+            if (import_owns(f, key))
+                ok = loader_put_words(&f->ask, (str[]){STR("EXISTS"), key}, 2, at);
         }
         ok = (ok && loader_drain(&f->ask)) || import_fail(m, "%s", f->ask.problem);
     }
@@ -60,7 +61,7 @@ static bool settle_extra(struct import *m, u8 db, str key, struct comparison *c)
     if (c->doubtful) import_keys_add(c->doubtful, db, key);
     m->to.take = NULL;
     m->to.db = db;
-    return !c->copies || import_put(&m->to, (str[]){STR("DEL"), key}, 2, 0) ||
+    return !c->copies || loader_put_words(&m->to, (str[]){STR("DEL"), key}, 2, 0) ||
            import_fail(m, "%s", m->to.problem);
 }
 

@@ -124,7 +124,7 @@ static bool release_page(struct loader *l, str key, struct release *page)
     for (struct reader r = reader_of(buf_str(&page->pairs)); ok && reader_left(&r); at++) {
         str words[] = {STR("HPEXPIRETIME"), key, STR("FIELDS"), STR("1"), next_field(&r)};
         buf_append_u64(&page->deadlines, 0);
-        ok = import_put(l, words, ARRAY_LEN(words), at);
+        ok = loader_put_words(l, words, ARRAY_LEN(words), at);
     }
     ok = ok && loader_drain(l);
     l->take = NULL;
@@ -135,7 +135,7 @@ static bool release_page(struct loader *l, str key, struct release *page)
         snprintf(text, sizeof text, "%ld", ms);
         str words[] = {STR("HPEXPIREAT"), key,      str_of(text),
                        STR("FIELDS"),     STR("1"), next_field(&r)};
-        if (ms >= 0 && ms < HOLD_BELOW_MS) ok = import_put(l, words, ARRAY_LEN(words), 0);
+        if (ms >= 0 && ms < HOLD_BELOW_MS) ok = loader_put_words(l, words, ARRAY_LEN(words), 0);
     }
     return ok && loader_drain(l);
 }
@@ -152,10 +152,11 @@ bool import_release_fields(struct import *m, u8 db, str key)
     do {
         str words[] = {STR("HSCAN"), key, buf_str(&cursor), STR("COUNT"), STR("1000")};
         buf_clear(&page.pairs);
-        ok = import_ask(&m->to, words, ARRAY_LEN(words), &reply);
+        ok = loader_ask_words(&m->to, words, ARRAY_LEN(words), &reply);
         if (ok && str_begins(buf_str(&reply), STR("-WRONGTYPE"))) break;
         if (ok && !import_take_scan(buf_str(&reply), &cursor, &page.pairs))
-            ok = import_fail(m, "the keyspace refuses HSCAN: %.*s", STR_ARG(buf_str(&reply)));
+            ok = import_fail(m, "the keyspace refuses HSCAN: %.*s",
+                             STR_ARG(resp_line(buf_str(&reply))));
         ok = ok && release_page(&m->to, key, &page);
     } while (ok && !str_equal(buf_str(&cursor), STR("0")));
     buf_done(&page.pairs);

@@ -238,7 +238,7 @@ static bool choose_claims(struct import *m, const struct files *s)
 
     if (s->is_after_6_2) return true;
     m->to.db = 0;
-    bool ok = import_ask(&m->to, words, ARRAY_LEN(words), &reply) ||
+    bool ok = loader_ask_words(&m->to, words, ARRAY_LEN(words), &reply) ||
               import_fail(m, "%s", m->to.problem);
     m->claims_keep_deleted = true;
     m->can_keep_deleted = !str_begins(buf_str(&reply), STR("-ERR"));

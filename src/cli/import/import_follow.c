@@ -224,7 +224,7 @@ static enum loader_verdict take_call(void *context, const struct loader_request 
     }
     u32 from = words_in_call(&p, r);
     if (!resp_is_transient(reply, LOADER_RETRIES)) {
-        snprintf(m->why, sizeof m->why, "%.*s", STR_ARG(reply));
+        snprintf(m->why, sizeof m->why, "%.*s", STR_ARG(resp_line(reply)));
         set_aside(m, (u8)r->db, p.args + from, p.argc - from);
         if (fill_number(w, r, reply, p.args + from, p.argc - from) && m->o.is_server &&
             !str_begins(reply, STR("-CROSSSLOT")) && !str_begins(reply, STR("-TOOBIG")))
@@ -337,13 +337,13 @@ static bool ask_alone(struct follow *w, u8 db, const str *words, u32 count)
     struct buf reply = {0};
 
     w->f->calls.db = db;
-    bool ok = import_ask(&w->f->calls, words, count, &reply) ||
+    bool ok = loader_ask_words(&w->f->calls, words, count, &reply) ||
               import_fail(m, "%s", w->f->calls.problem);
     bool is_refused = ok && buf_bytes(&reply)[0] == '-';
     m->all_dirty |= is_refused;
     if (is_refused && !m->o.is_server)
         import_note_loss(m, KEY_REFUSED, "%.*s: %.*s", (int)size_min(words[0].len, 20), words[0].at,
-                         STR_ARG(buf_str(&reply)));
+                         STR_ARG(resp_line(buf_str(&reply))));
     buf_done(&reply);
     return ok;
 }
@@ -522,12 +522,12 @@ static bool open_session(struct follow *w)
     str words[] = {STR("Q.SESSION"), STR("OPEN"), STR("TTL"), STR(SESSION_TTL_S)}, rest, whole, id;
 
     if (f->state.session[0]) return true;
-    bool ok = import_ask(&f->calls, words, ARRAY_LEN(words), &reply) ||
+    bool ok = loader_ask_words(&f->calls, words, ARRAY_LEN(words), &reply) ||
               import_fail(f->import, "%s", f->calls.problem);
     rest = buf_str(&reply);
     if (ok && (!resp_take_bulk(&rest, &whole, &id) || id.len != 32))
         ok = import_fail(f->import, "cannot open a session in the keyspace: %.*s",
-                         STR_ARG(buf_str(&reply)));
+                         STR_ARG(resp_line(buf_str(&reply))));
     if (ok) snprintf(f->state.session, sizeof f->state.session, "%.*s", STR_ARG(id));
     buf_done(&reply);
     return ok;

@@ -15,7 +15,6 @@
 #define CREATED_FILE    "indexes"
 #define DICTIONARY_TYPE "scdtype00" /* RediSearch's module type for spelling dictionaries */
 #define NAME_BYTES_MAX  1024
-#define WORDS(...)      (const str[]){__VA_ARGS__}, sizeof((const str[]){__VA_ARGS__}) / sizeof(str)
 
 enum kind { INDEX, ALIAS }; /* the database number of a name in a struct import_keys */
 
@@ -32,13 +31,7 @@ static str name_of(const struct import_key *k) { return str_from(k->bytes, k->le
 
 static bool is_error(const struct buf *reply) { return buf_bytes(reply)[0] == '-'; }
 
-static str error_text(const struct buf *reply)
-{
-    str text = str_from(buf_bytes(reply) + 1, reply->len - 1);
-
-    while (text.len && (text.at[text.len - 1] == '\r' || text.at[text.len - 1] == '\n')) text.len--;
-    return text;
-}
+static str error_text(const struct buf *reply) { return resp_line_text(buf_str(reply)); }
 
 static str elements_of(const struct buf *reply)
 {
@@ -54,7 +47,7 @@ static bool ask(struct sync *s, struct loader *l, const str *words, u32 count)
 {
     l->db = l == s->source ? s->source_db : 0;
     buf_clear(&s->reply);
-    return import_ask(l, words, count, &s->reply) || import_fail(s->import, "%s", l->problem);
+    return loader_ask_words(l, words, count, &s->reply) || import_fail(s->import, "%s", l->problem);
 }
 
 /* ---- The report ---- */

@@ -26,7 +26,7 @@ static bool ask(struct import_feed *f, u8 db, const str *words, u32 count, struc
 
     m->to.db = db;
     return follow_settle(f->follow) &&
-           (import_ask(&m->to, words, count, reply) || import_fail(m, "%s", m->to.problem));
+           (loader_ask_words(&m->to, words, count, reply) || import_fail(m, "%s", m->to.problem));
 }
 
 /* Appends the score of the member at this rank, if there is one. */

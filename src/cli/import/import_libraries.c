@@ -39,7 +39,7 @@ static bool next_library(str *walk, struct library *out)
 static bool list(struct import *m, struct loader *l, struct buf *reply)
 {
     l->db = 0;
-    if (!import_ask(l, (str[]){STR("FUNCTION"), STR("LIST"), STR("WITHCODE")}, 3, reply))
+    if (!loader_ask_words(l, (str[]){STR("FUNCTION"), STR("LIST"), STR("WITHCODE")}, 3, reply))
         return import_fail(m, "%s", l->problem);
     if (l == &m->to) m->may_not_list_libraries = str_begins(buf_str(reply), STR("-NOPERM"));
     return true;
@@ -87,9 +87,9 @@ static bool change(struct import *m, str name, const str *words, u32 count)
     struct buf reply = {0};
 
     m->to.db = 0;
-    bool ok = import_ask(&m->to, words, count, &reply) || import_fail(m, "%s", m->to.problem);
+    bool ok = loader_ask_words(&m->to, words, count, &reply) || import_fail(m, "%s", m->to.problem);
     if (ok && buf_bytes(&reply)[0] == '-') {
-        snprintf(m->why, sizeof m->why, "%.*s", STR_ARG(buf_str(&reply)));
+        snprintf(m->why, sizeof m->why, "%.*s", STR_ARG(resp_line(buf_str(&reply))));
         import_set_aside(m, IMPORT_DB_LIBRARY, name,
                          str_begins(buf_str(&reply), STR("-ERR")) ? KEY_UNSUPPORTED : KEY_REFUSED);
     }
@@ -127,7 +127,7 @@ static bool list_master(struct import_feed *f, struct buf *all, bool *has_functi
         buf_append_str(all, library_walk(&reply));
         ok = buf_bytes(&reply)[0] != '-' ||
              import_fail(f->import, "the source's functions cannot be compared: %.*s",
-                         STR_ARG(buf_str(&reply)));
+                         STR_ARG(resp_line(buf_str(&reply))));
     }
     buf_done(&reply);
     return ok;

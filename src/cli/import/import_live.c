@@ -91,11 +91,9 @@ static bool greet(struct import *m)
     u32 patience = m->to.patience_max;
 
     m->to.patience_max = 100;
-    bool ok = import_ask(&m->to, (str[]){STR("PING")}, 1, &reply);
+    bool ok = loader_ask_words(&m->to, (str[]){STR("PING")}, 1, &reply);
     m->to.patience_max = patience;
     buf_done(&reply);
-    if (!ok && m->o.keyspace && strstr(m->to.problem, "not an integer"))
-        return import_fail(m, "there is no keyspace %s", m->o.keyspace);
     return ok || import_fail(m, "%s", m->to.problem);
 }
 
@@ -106,7 +104,7 @@ static bool choose_databases(struct import *m)
     const str probe[] = {STR("AT"), STR("r=1"), STR("EXISTS"), STR("a")};
     struct buf reply = {0};
 
-    bool ok = import_ask(&m->to, probe, ARRAY_LEN(probe), &reply) ||
+    bool ok = loader_ask_words(&m->to, probe, ARRAY_LEN(probe), &reply) ||
               import_fail(m, "%s", m->to.problem);
     m->has_one_db = (m->o.keyspace && m->o.is_server) || str_begins(buf_str(&reply), STR(":"));
     buf_done(&reply);
@@ -120,7 +118,7 @@ bool import_check_keyspace(struct import *m)
     struct buf reply = {0};
 
     if (!greet(m)) return false;
-    bool ok = import_ask(&m->to, (str[]){STR("EXISTS"), STR("a"), STR("b")}, 3, &reply) ||
+    bool ok = loader_ask_words(&m->to, (str[]){STR("EXISTS"), STR("a"), STR("b")}, 3, &reply) ||
               import_fail(m, "%s", m->to.problem);
     if (ok && str_begins(buf_str(&reply), STR("-ONEKEY")))
         ok = import_fail(
@@ -443,9 +441,9 @@ static void close_session(struct import_feed *f)
     struct buf reply = {0};
 
     if (f->state.session[0] && f->calls.ring)
-        (void)!import_ask(&f->calls,
-                          (str[]){STR("Q.SESSION"), STR("CLOSE"), str_of(f->state.session)}, 3,
-                          &reply);
+        (void)!loader_ask_words(&f->calls,
+                                (str[]){STR("Q.SESSION"), STR("CLOSE"), str_of(f->state.session)},
+                                3, &reply);
     buf_done(&reply);
 }
 

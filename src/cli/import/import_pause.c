@@ -6,7 +6,6 @@
 #include "runtime/env/env_real.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
@@ -55,7 +54,7 @@ static bool renew(struct import *m, struct loader *masters, nanos until, bool *r
         nanos now = env_real_mono();
         snprintf(ms, sizeof ms, "%lu", (until > now ? until - now : 0) / NANOS_MS + 1);
         str words[] = {STR("CLIENT"), STR("PAUSE"), str_of(ms), STR("WRITE")};
-        ok = import_ask(&masters[i], words, ARRAY_LEN(words), &reply) ||
+        ok = loader_ask_words(&masters[i], words, ARRAY_LEN(words), &reply) ||
              import_fail(m, "%s", masters[i].problem);
         *refused = ok && buf_bytes(&reply)[0] == '-';
     }
@@ -79,7 +78,7 @@ static void keep(struct import *m)
 
     while (!refused && env_real_mono() < m->pause->end &&
            renew(m, masters, lease_end(m->pause), &refused))
-        poll(NULL, 0, RENEW_MS);
+        tool_sleep_ms(NULL, RENEW_MS);
     close_all(m, masters);
 }
 
@@ -185,7 +184,7 @@ void import_pause_cancel(struct import *m)
      * the lease expires. */
     struct loader *masters = connect_all(m);
     for (u32 i = 0; i < m->feed_count; i++)
-        (void)!import_ask(&masters[i], (str[]){STR("CLIENT"), STR("UNPAUSE")}, 2, &reply);
+        (void)!loader_ask_words(&masters[i], (str[]){STR("CLIENT"), STR("UNPAUSE")}, 2, &reply);
     close_all(m, masters);
     buf_done(&reply);
     forget(m);

@@ -85,32 +85,25 @@ bool import_read_url(const char *text, struct import_source *out, char *problem,
 
 /* ---- connections ---- */
 
-static void enter(struct loader *l, const str *words, u32 count)
-{
-    loader_words(&l->enter, words, count);
-    l->enter_count++;
-}
-
 void import_open_source(struct import *m, const struct import_source *s, struct loader *l)
 {
-    loader_open(l, &s->place, 0);
+    struct loader_target target = {
+        .places = &s->place, .begins_in_db0 = true, .has_own_login = true};
+
+    if (s->user[0]) target.user = str_of(s->user);
+    if (s->password[0]) target.password = str_of(s->password);
+    loader_open(l, &target);
     l->stop_fd = m->stop_fd;
     l->patience_max = 600;
-    l->begins_in_db0 = true;
-    if (!s->password[0]) return;
-    str words[] = {STR("AUTH"), str_of(s->user), str_of(s->password)};
-    if (s->user[0])
-        enter(l, words, 3);
-    else
-        enter(l, (str[]){words[0], words[2]}, 2);
 }
 
 void import_open_target(struct import *m, struct loader *l)
 {
     /* SELECT 0 stays in the user's home keyspace. */
-    loader_open_node(l, &m->o.to[0], str_of(m->o.keyspace ? m->o.keyspace : "0"));
-    mem_copy(l->places, m->o.to, sizeof m->o.to);
-    l->place_count = m->o.to_count;
+    str keyspace = str_of(m->o.keyspace ? m->o.keyspace : "0");
+
+    loader_open(l, &(struct loader_target){
+                       .places = m->o.to, .place_count = m->o.to_count, .keyspace = keyspace});
     l->stop_fd = m->stop_fd;
     l->patience_max = 1500; /* a cluster may be started anew meanwhile */
 }
@@ -138,26 +131,6 @@ bool import_fills(const struct import *m, u8 here)
 
 /* ---- one question ---- */
 
-bool import_ask(struct loader *l, const str *words, u32 count, struct buf *reply)
-{
-    struct buf command = {0};
-
-    loader_words(&command, words, count);
-    bool ok = loader_ask(l, &command, reply);
-    buf_done(&command);
-    return ok;
-}
-
-bool import_put(struct loader *l, const str *words, u32 count, u64 tag)
-{
-    struct buf command = {0};
-
-    loader_words(&command, words, count);
-    bool ok = loader_put_tagged(l, &command, tag);
-    buf_done(&command);
-    return ok;
-}
-
 bool import_is_denied(str reply)
 {
     return str_begins(reply, STR("-NOPERM")) || str_begins(reply, STR("-ERR unknown command"));
@@ -166,10 +139,10 @@ bool import_is_denied(str reply)
 bool import_ask_info(struct import_feed *f, const char *section, struct buf *reply)
 {
     f->ask.db = 0;
-    if (!import_ask(&f->ask, (str[]){STR("INFO"), str_of(section)}, 2, reply))
+    if (!loader_ask_words(&f->ask, (str[]){STR("INFO"), str_of(section)}, 2, reply))
         return import_fail(f->import, "%s", f->ask.problem);
-    return buf_bytes(reply)[0] != '-' ||
-           import_fail(f->import, "the source refuses INFO: %.*s", STR_ARG(buf_str(reply)));
+    return buf_bytes(reply)[0] != '-' || import_fail(f->import, "the source refuses INFO: %.*s",
+                                                     STR_ARG(resp_line(buf_str(reply))));
 }
 
 bool import_take_value(str *rest, str *out)

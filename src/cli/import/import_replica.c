@@ -291,7 +291,7 @@ static void run(struct import_feed *f)
         line_close(&l.line);
         buf_done(&l.in);
         if (atomic_load(&s->phase) < REPLICA_REFUSED) atomic_store(&s->phase, REPLICA_ASKS);
-        poll(NULL, 0, 300 + (s->replid[0] ? 0 : 1000 * (int)s->failed_snapshots));
+        tool_sleep_ms(NULL, 300 + (s->replid[0] ? 0 : 1000 * s->failed_snapshots));
     }
 }
 

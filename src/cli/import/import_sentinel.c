@@ -30,7 +30,7 @@ static bool ask_source(struct import *m, const str *words, u32 count, struct buf
     struct loader *l = &m->feeds[0].ask;
 
     l->db = 0;
-    return import_ask(l, words, count, reply) || import_fail(m, "%s", l->problem);
+    return loader_ask_words(l, words, count, reply) || import_fail(m, "%s", l->problem);
 }
 
 /* Without the right to PUBSUB NUMSUB, INFO can still show that no channel has a subscriber. */

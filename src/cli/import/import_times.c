@@ -34,7 +34,7 @@ static enum loader_verdict take_time(void *context, const struct loader_request 
 
     if (reply.at[0] == '-')
         return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_FAILED;
-    str_to_i64(str_from(reply.at + 1, reply.len - 1), &ms);
+    resp_line_integer(reply, &ms);
     put_u64(buf_bytes(&t->ends) + 8 * r->tag, (u64)ms);
     return LOADER_DONE;
 }
@@ -155,10 +155,11 @@ bool import_scan(struct loader *l, u64 db, struct buf *cursor, struct buf *keys)
     l->db = db;
     if (!cursor->len) buf_append_u8(cursor, '0');
     str words[] = {STR("SCAN"), buf_str(cursor), STR("COUNT"), STR("1000")};
-    bool ok = import_ask(l, words, ARRAY_LEN(words), &reply);
+    bool ok = loader_ask_words(l, words, ARRAY_LEN(words), &reply);
     if (ok && !import_take_scan(buf_str(&reply), cursor, keys)) {
         snprintf(l->problem, sizeof l->problem, "%s:%u refuses SCAN: %.*s",
-                 l->places[l->place].host, l->places[l->place].port, STR_ARG(buf_str(&reply)));
+                 l->places[l->place].host, l->places[l->place].port,
+                 STR_ARG(resp_line(buf_str(&reply))));
         ok = false;
     }
     buf_done(&reply);

@@ -88,7 +88,7 @@ static void probe_close(struct probe *p)
 /* An error reply fails the import. No reply at all only sets p->is_unreachable. */
 static bool probe_ask(struct probe *p, const str *words, u32 count, struct buf *reply)
 {
-    if (!import_ask(&p->loader, words, count, reply)) {
+    if (!loader_ask_words(&p->loader, words, count, reply)) {
         p->is_unreachable = true;
         return false;
     }
@@ -100,7 +100,7 @@ static bool probe_ask(struct probe *p, const str *words, u32 count, struct buf *
     return import_fail(
         p->import, "the role and topology of %s cannot be established without %.*s%s%.*s: %.*s",
         p->address, STR_ARG(words[0]), count > 1 ? " " : "", count > 1 ? (int)words[1].len : 0,
-        (const char *)words[count - 1].at, (int)reply->len - 1, (const char *)buf_bytes(reply) + 1);
+        (const char *)words[count - 1].at, STR_ARG(resp_line_text(buf_str(reply))));
 }
 
 static bool info_says(const struct probe *p, const char *name, const char *value)
@@ -334,13 +334,13 @@ static bool read_features(struct probe *p, struct import_feed *f)
 {
     struct buf reply = {0};
     /* Without a key, so that no slot has to be served: only the kind of error counts. */
-    bool ok = import_ask(&p->loader, (str[]){STR("PEXPIRETIME")}, 1, &reply);
+    bool ok = loader_ask_words(&p->loader, (str[]){STR("PEXPIRETIME")}, 1, &reply);
 
     f->has_expiretime = ok && !str_begins(buf_str(&reply), STR("-ERR unknown command"));
     for (f->databases = 1; ok && f->databases < IMPORT_DATABASES; f->databases++) {
         char number[12];
         snprintf(number, sizeof number, "%u", f->databases);
-        ok = import_ask(&p->loader, (str[]){STR("SELECT"), str_of(number)}, 2, &reply);
+        ok = loader_ask_words(&p->loader, (str[]){STR("SELECT"), str_of(number)}, 2, &reply);
         if (ok && str_begins(buf_str(&reply), STR("-ERR"))) break;
     }
     buf_done(&reply);
@@ -412,7 +412,7 @@ enum loader_verdict import_judge_source_error(struct import *m, str reply)
         import_fail(m,
                     "the source answers %.*s, as during a failover or resharding; run the same "
                     "command when that has ended",
-                    (int)reply.len - 1, (const char *)reply.at + 1);
+                    STR_ARG(resp_line_text(reply)));
         return LOADER_FAILED;
     }
     return resp_is_transient(reply, LOADER_RETRIES) ? LOADER_AGAIN : LOADER_FAILED;

@@ -68,7 +68,7 @@ static enum loader_verdict take_piece(void *context, const struct loader_request
     (void)r;
     if (reply.at[0] != '-' || p->refusal[0]) return LOADER_DONE;
     if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
-    snprintf(p->refusal, sizeof p->refusal, "%.*s", STR_ARG(reply));
+    snprintf(p->refusal, sizeof p->refusal, "%.*s", STR_ARG(resp_line(reply)));
     return LOADER_DONE;
 }
 
@@ -116,7 +116,7 @@ static bool clear_keys(struct loader *l, const struct import_value *values, u32 
     bool ok = true;
 
     for (u32 i = 0; ok && i < count; i++)
-        ok = import_put(l, (str[]){STR("DEL"), values[i].key}, 2, 0);
+        ok = loader_put_words(l, (str[]){STR("DEL"), values[i].key}, 2, 0);
     return ok && loader_drain(l);
 }
 
@@ -247,7 +247,7 @@ bool import_put_deadline(struct import *m, const struct import_value *v)
     m->to.take = take_restored;
     m->to.context = m;
     m->to.db = v->db;
-    return import_put(&m->to, words, ARRAY_LEN(words), DEADLINE_TAG) ||
+    return loader_put_words(&m->to, words, ARRAY_LEN(words), DEADLINE_TAG) ||
            import_fail(m, "%s", m->to.problem);
 }
 

@@ -1,9 +1,8 @@
 /* `quorate ledger`: how a ledger is, and its members' word on who they are. Who has a node's key file speaks for that member; the node that is
  * asked only passes it on. */
-#include "cli/client/loader.h"
 #include "cli/common/commands.h"
 #include "cli/common/read_file.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 
 #include "base/hex.h"
 #include "model/core/core.h"
@@ -18,36 +17,21 @@
 
 /* ---- Asking ---- */
 
-static bool ask(struct verb_call *call, const str *words, u32 count, struct buf *reply)
+static bool ask(struct verb_call *call, const str *words, u32 count)
 {
-    struct buf command = {0};
-    struct http_place redis;
-    struct loader l;
-
-    if (!call_find_redis(call, &redis)) return false;
-    loader_open_node(&l, &redis, str_of(call->words[0]));
-    loader_words(&command, words, count);
-    bool ok = loader_ask(&l, &command, reply);
-    if (!ok) call_fail(call, loader_error(&l), "%s", l.problem);
-    loader_close(&l);
-    buf_done(&command);
-    if (!ok || buf_bytes(reply)[0] != '-') return ok;
-    str text = str_from(buf_bytes(reply) + 1, reply->len - 1);
-    while (text.len && text.at[text.len - 1] <= ' ') text.len--;
-    return !call_fail(call, "REFUSED", "%.*s", STR_ARG(text));
+    return call_open_redis(call, call->words[0]) &&
+           (cli_redis_ask(&call->redis, MAY_REPEAT, words, count) || call_fail_redis(call));
 }
 
 static bool ask_bulk(struct verb_call *call, const str *words, u32 count, struct buf *out)
 {
-    struct buf reply = {0};
-    bool ok = ask(call, words, count, &reply);
-    str rest = buf_str(&reply), whole, value;
+    bool ok = ask(call, words, count);
+    str rest = call_reply(call), whole, value;
 
     if (ok && resp_take_bulk(&rest, &whole, &value))
         buf_append_str(out, value);
     else if (ok)
         ok = !call_fail(call, "FAILED", "the node gave no valid answer");
-    buf_done(&reply);
     return ok;
 }
 
@@ -55,12 +39,11 @@ static bool ask_bulk(struct verb_call *call, const str *words, u32 count, struct
 
 static int status_run(struct verb_call *call)
 {
-    struct buf reply = {0};
     i64 count = 0, number;
     str rest, whole, name, value;
 
-    bool ok = ask(call, (str[]){STR("Q.LEDGER"), STR("STATUS")}, 2, &reply);
-    rest = buf_str(&reply);
+    bool ok = ask(call, (str[]){STR("Q.LEDGER"), STR("STATUS")}, 2);
+    rest = call_reply(call);
     ok = ok && resp_take_number(rest, '*', &count, &rest);
     if (ok && call->json) putchar('{');
     for (i64 i = 0; i + 1 < count && resp_take_bulk(&rest, &whole, &name); i += 2) {
@@ -77,7 +60,6 @@ static int status_run(struct verb_call *call)
         if (!call->json) putchar('\n');
     }
     if (ok && call->json) puts("}");
-    buf_done(&reply);
     return !ok;
 }
 
@@ -186,7 +168,7 @@ static void print_changes(const struct ledger_config *now, const struct ledger_c
 static int sign(struct verb_call *call, struct approval *a)
 {
     u8 signature[LEDGER_SIGNATURE_BYTES];
-    struct buf text = {0}, reply = {0};
+    struct buf text = {0};
     char hash[HEX] = {0};
     i64 count = 0;
 
@@ -204,10 +186,11 @@ static int sign(struct verb_call *call, struct approval *a)
     bool ok = ask(call,
                   (str[]){STR("Q.LEDGER"), STR("APPROVE"), buf_str(&a->next),
                           str_from(signature, sizeof signature)},
-                  4, &reply);
-    str said = buf_str(&reply); /* a line without its end */
-    if (ok && (said.at[0] != ':' || !str_to_i64(str_from(said.at + 1, said.len - 1), &count)))
-        ok = !call_fail(call, "FAILED", "the node's answer is malformed: %.*s", STR_ARG(said));
+                  4);
+    str said = call_reply(call);
+    if (ok && !resp_line_integer(said, &count))
+        ok = !call_fail(call, "FAILED", "the node's answer is malformed: %.*s",
+                        STR_ARG(resp_line(said)));
     u32 needed = ledger_quorum(&a->now);
     if (ok && call->json)
         printf("{\"members\":\"%s\",\"approvals\":%ld,\"needed\":%u}\n", hash, count, needed);
@@ -218,7 +201,6 @@ static int sign(struct verb_call *call, struct approval *a)
     else if (ok)
         printf("%u members have approved: the change takes effect shortly\n", needed);
     buf_done(&text);
-    buf_done(&reply);
     return !ok;
 }
 

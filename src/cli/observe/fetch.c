@@ -11,13 +11,12 @@ enum { TIMEOUT_MS = 5000 };
 bool fetch_document(const struct fetch_source *from, const char *path, struct json *out,
                     struct http_answer *a)
 {
-    struct http_request q = {
-        .place = *from->named, .method = "GET", .path = path, .timeout_ms = TIMEOUT_MS};
+    struct http_request q = cli_admin_request(from->named, path, NULL, TIMEOUT_MS);
 
     json_done(out);
     *out = (struct json){0};
     bool ok = from->nodes ? survey_get_of_node(from->named, from->nodes, from->item, path, out, a)
-                          : http_ask_json(&q, out, a);
+                          : cli_admin_ask(&q, out, a);
     /* Only the answer to an unknown path lists the routes. */
     if (!ok && a->status == 404 && strstr(a->problem, "not found; the"))
         snprintf(a->problem, sizeof a->problem, "its release is too old for %.*s",

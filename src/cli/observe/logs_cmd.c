@@ -4,8 +4,6 @@
 #include "cli/common/commands.h"
 #include "cli/observe/fetch.h"
 
-#include <poll.h>
-
 enum { POLL_MS = 500, POLLS_PER_NODE_LIST = 10, USUAL_SECONDS = 600 };
 
 struct source {
@@ -65,7 +63,7 @@ static bool ask_node(struct follower *f, u32 item, struct http_answer *a)
         snprintf(path, sizeof path, "/v1/logs?seconds=%lu", f->seconds);
     if (fetch_document(&from, path, &s->page, a)) {
         take_page(s);
-        survey_place(&f->nodes, item, &f->living);
+        cli_admin_place(&f->nodes, item, "admin", &f->living);
         return true;
     }
     if (!s->is_failing)
@@ -148,7 +146,7 @@ static int follow(struct follower *f)
         print_merged(f);
         if (fflush(stdout)) return 1;
         if (!f->call->follow) return 0;
-        poll(NULL, 0, POLL_MS);
+        tool_sleep_ms(NULL, POLL_MS);
         if (round % POLLS_PER_NODE_LIST == 0) list_nodes(f, &a);
     }
 }

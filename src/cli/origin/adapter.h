@@ -2,7 +2,7 @@
  * notifications into Q.INVALIDATE. An event loop has the sockets, and workers run the statements. */
 #pragma once
 
-#include "cli/client/loader.h"
+#include "cli/client/admin.h"
 #include "cli/origin/postgres.h"
 
 #include <stdatomic.h>
@@ -12,8 +12,7 @@ struct adapter_options {
     const char *table, *key;
     bool installs;
     const char *keyspace, *prefix;
-    struct http_place nodes[LOADER_PLACES_MAX]; /* their Redis listeners */
-    u32 node_count;
+    struct redis_nodes nodes;
 };
 
 /* Returns after SIGTERM or SIGINT. False: it could not start, and `problem` says why. */

@@ -2,34 +2,32 @@
  * reads no further notification, so they wait in the server's queue. */
 #include "cli/origin/adapter.h"
 
-#include <poll.h>
+#include "cli/client/redis.h"
+
 #include <stdio.h>
 
 enum { WAIT_MS = 200, PATIENCE_SLICES = 25 };
 
-static void open_loader(struct loader *l, const struct adapter_options *options)
+static struct loader_target target_of(const struct adapter_options *o)
 {
-    loader_open_node(l, options->nodes, str_of(options->keyspace));
-    memcpy(l->places, options->nodes, sizeof l->places);
-    l->place_count = options->node_count;
+    return (struct loader_target){
+        .places = o->nodes.at, .place_count = o->nodes.count, .keyspace = str_of(o->keyspace)};
 }
 
 /* The prefix alone is no key of the origin. The keyspace may have no origin yet. */
 bool invalidations_check(const struct adapter_options *options, char *problem, size_t size)
 {
-    struct buf command = {0}, reply = {0};
-    struct loader loader;
+    const struct loader_target target = target_of(options);
+    struct cli_redis c = {0};
 
-    open_loader(&loader, options);
-    loader_words(&command, (str[]){STR("Q.INVALIDATE"), str_of(options->prefix)}, 2);
-    bool is_answered = loader_ask(&loader, &command, &reply);
-    if (!is_answered) (void)snprintf(problem, size, "%s", loader.problem);
-    bool is_refused = is_answered && str_begins(buf_str(&reply), STR("-NOPERM"));
-    if (is_refused) (void)snprintf(problem, size, "this user may not run Q.INVALIDATE on the keys");
-    loader_close(&loader);
-    buf_done(&command);
-    buf_done(&reply);
-    return is_answered && !is_refused;
+    cli_redis_open(&c, &target);
+    bool ok = cli_redis_ask(&c, MAY_REPEAT, WORDS(STR("Q.INVALIDATE"), str_of(options->prefix))) ||
+              (c.reply.len && c.code != RESP_ERROR_NOPERM);
+    if (!ok)
+        (void)snprintf(problem, size, "%s",
+                       c.reply.len ? "this user may not run Q.INVALIDATE on the keys" : c.problem);
+    cli_redis_close(&c);
+    return ok;
 }
 
 static void warn(const char *what, str why)
@@ -56,29 +54,17 @@ static enum loader_verdict take_reply(void *context, const struct loader_request
     (void)context, (void)r;
     if (reply.at[0] != '-') return LOADER_DONE;
     if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
-    warn("an invalidation was refused", str_from(reply.at + 1, reply.len - 1));
+    warn("an invalidation was refused", resp_line_text(reply));
     return LOADER_DONE;
-}
-
-static void open_for_batches(struct loader *l, const struct adapter_options *options)
-{
-    open_loader(l, options);
-    l->take = take_reply;
-    l->patience_max = PATIENCE_SLICES;
 }
 
 static bool send_batch(struct loader *l, const struct batch *b)
 {
-    struct buf command = {0};
-    bool ok = true;
-
-    for (struct reader r = reader_of(buf_str(&b->keys)); ok && reader_left(&r);) {
-        buf_clear(&command);
-        loader_words(&command, (str[]){STR("Q.INVALIDATE"), reader_str(&r, reader_u32(&r))}, 2);
-        ok = loader_put(l, &command);
+    for (struct reader r = reader_of(buf_str(&b->keys)); reader_left(&r);) {
+        str key = reader_str(&r, reader_u32(&r));
+        if (!loader_put_words(l, WORDS(STR("Q.INVALIDATE"), key), 0)) return false;
     }
-    buf_done(&command);
-    return ok && loader_drain(l);
+    return loader_drain(l);
 }
 
 static void listen_again(struct invalidations *i)
@@ -90,16 +76,19 @@ static void listen_again(struct invalidations *i)
             (void)fputs("notifications have resumed\n", stderr);
             return;
         }
-        (void)poll(NULL, 0, WAIT_MS);
+        tool_sleep_ms(NULL, WAIT_MS);
     }
 }
 
 void invalidations_run(struct invalidations *i)
 {
     struct batch b = {.prefix = i->options->prefix};
+    const struct loader_target target = target_of(i->options);
     struct loader loader;
 
-    open_for_batches(&loader, i->options);
+    loader_open(&loader, &target);
+    loader.take = take_reply;
+    loader.patience_max = PATIENCE_SLICES;
     while (!atomic_load(&i->is_stopping)) {
         if (!b.keys.len && !postgres_take_changes(i->pg, i->table, WAIT_MS, add_key, &b))
             listen_again(i);
@@ -108,9 +97,8 @@ void invalidations_run(struct invalidations *i)
             continue;
         }
         warn("invalidations wait for the cluster", str_of(loader.problem));
-        loader_close(&loader);
-        (void)poll(NULL, 0, WAIT_MS);
-        open_for_batches(&loader, i->options);
+        loader_reset(&loader);
+        tool_sleep_ms(NULL, WAIT_MS);
     }
     loader_close(&loader);
     buf_done(&b.keys);

@@ -2,68 +2,24 @@
 #include "base/escape.h"
 #include "cli/common/commands.h"
 #include "cli/common/values.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 #include "cli/origin/adapter.h"
 #include "server/self/address.h"
 #include "wire/resp/resp.h"
 
 #include <stdio.h>
 
-#define FORCE_ADVICE "FORCE"
-
 /* ---- set, show and drop ---- */
 
-static bool fail_with_reply(struct verb_call *call, str reply)
+static bool ask(struct verb_call *call, const str *words, u32 count)
 {
-    str text = str_from(reply.at + 1, reply.len - 1);
-    bool advises_force = text.len > strlen(FORCE_ADVICE) &&
-                         mem_equal(text.at + text.len - strlen(FORCE_ADVICE), FORCE_ADVICE,
-                                   strlen(FORCE_ADVICE));
-
-    if (str_begins(text, STR("ERR "))) (void)str_next_word(&text);
-    if (advises_force) text.len -= strlen(FORCE_ADVICE);
-    return !call_fail(call, "REFUSED", "%.*s%s", STR_ARG(text), advises_force ? "--force" : "");
-}
-
-static bool ask_node(struct verb_call *call, const struct http_place *redis, const str *words,
-                     u32 count, struct buf *reply)
-{
-    struct buf command = {0};
-    struct loader loader;
-
-    loader_open_node(&loader, redis, str_of(call->words[0]));
-    loader_words(&command, words, count);
-    bool is_answered = loader_ask(&loader, &command, reply);
-    if (!is_answered) (void)call_fail(call, loader_error(&loader), "%s", loader.problem);
-    loader_close(&loader);
-    buf_done(&command);
-    return is_answered;
-}
-
-/* A node that may not change the catalogue names another one in parentheses. */
-static bool read_redirection(str reply, struct http_place *out)
-{
-    char error[512], address[256];
-
-    (void)snprintf(error, sizeof error, "%.*s", STR_ARG(reply));
-    return sscanf(error, "-ELSEWHERE %*[^(](%255[^)]", address) == 1 && place_parse(address, out);
-}
-
-static bool ask(struct verb_call *call, const str *words, u32 count, struct buf *reply)
-{
-    struct http_place redis;
-
-    if (!call_find_redis(call, &redis) || !ask_node(call, &redis, words, count, reply))
-        return false;
-    if (read_redirection(buf_str(reply), &redis) && !ask_node(call, &redis, words, count, reply))
-        return false;
-    return !str_begins(buf_str(reply), STR("-")) || fail_with_reply(call, buf_str(reply));
+    return call_open_redis(call, call->words[0]) && call_redis(call, MAY_REPEAT, words, count);
 }
 
 static int change(struct verb_call *call, const str *words, u32 count, const char *result)
 {
-    struct buf reply = {0}, out = {0};
-    bool ok = ask(call, words, count, &reply), is_first = true;
+    struct buf out = {0};
+    bool ok = ask(call, words, count), is_first = true;
 
     if (call->json) {
         buf_append_u8(&out, '{');
@@ -74,7 +30,6 @@ static int change(struct verb_call *call, const str *words, u32 count, const cha
         buf_printf(&out, "the origin of %s is %s", call->words[0], result);
     }
     if (ok) printf("%.*s\n", STR_ARG(buf_str(&out)));
-    buf_done(&reply);
     buf_done(&out);
     return !ok;
 }
@@ -147,17 +102,15 @@ static void put_shown(const struct shown *s, struct buf *out)
 
 static int show_run(struct verb_call *call)
 {
-    struct buf reply = {0}, out = {0};
+    struct buf out = {0};
     struct shown shown = {0};
-    bool ok = ask(call, (str[]){STR("Q.ORIGIN"), STR("SHOW")}, 2, &reply) &&
-              (read_shown(buf_str(&reply), &shown) ||
-               !call_fail(call, "FAILED", "the node's reply is malformed"));
+    bool ok = ask(call, (str[]){STR("Q.ORIGIN"), STR("SHOW")}, 2) &&
+              (read_shown(call_reply(call), &shown) || call_fail_malformed(call));
 
     if (ok) {
         (call->json ? put_shown_json : put_shown)(&shown, &out);
         printf("%.*s\n", STR_ARG(buf_str(&out)));
     }
-    buf_done(&reply);
     buf_done(&out);
     return !ok;
 }
@@ -182,22 +135,6 @@ static const char *read_options(const struct verb_call *call, struct adapter_opt
     return NULL;
 }
 
-static bool find_nodes(struct verb_call *call, struct adapter_options *out)
-{
-    const struct json *j = &call->answer;
-
-    if (!call_find_redis(call, out->nodes)) return false;
-    out->node_count = 1;
-    u32 nodes = json_get(j, 0, "nodes");
-    for (u32 n = json_each(j, nodes, 0); n && out->node_count < LOADER_PLACES_MAX;
-         n = json_each(j, nodes, n)) {
-        char address[NODE_HOST_MAX + 8];
-        (void)snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "redis")));
-        out->node_count += place_parse(address, &out->nodes[out->node_count]);
-    }
-    return true;
-}
-
 static int postgres_run(struct verb_call *call)
 {
     struct adapter_options options;
@@ -208,7 +145,7 @@ static int postgres_run(struct verb_call *call)
         (void)call_fail(call, "USAGE", "%s; see quorate origin --help", usage);
         return 2;
     }
-    if (!find_nodes(call, &options)) return 1;
+    if (!call_find_redis(call, &options.nodes)) return 1;
     if (!invalidations_check(&options, problem, sizeof problem))
         return call_fail(call, "REFUSED", "%s", problem);
     return adapter_run(&options, problem, sizeof problem)

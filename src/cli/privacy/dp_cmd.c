@@ -1,8 +1,9 @@
 /* `quorate dp`: the commands Q.DATASET and Q.DP. */
-#include "cli/admin/verb_session.h"
 
 #include "base/hex.h"
 #include "cli/common/commands.h"
+#include "cli/common/listing.h"
+#include "cli/common/verb_redis.h"
 #include "runtime/env/env_real.h"
 #include "wire/resp/resp.h"
 
@@ -14,9 +15,9 @@
 enum { QUERY_PATIENCE_MS = 300000 };
 
 /* Without keyspace=, SELECT 0 stays in the user's home keyspace. */
-static bool open_session(struct session *s, struct verb_call *call)
+static bool open_redis(struct verb_call *call)
 {
-    return session_begin(s, call, verb_row(call, KEYSPACE, "0"));
+    return call_open_redis(call, verb_row(call, KEYSPACE, "0"));
 }
 
 /* ---- create, set, drop ---- */
@@ -26,14 +27,13 @@ static int change(struct verb_call *call, const char *result)
     str words[3 + VERB_ROWS_MAX] = {STR("Q.DATASET"), str_of(call->verb->name),
                                     str_of(call->words[0])};
     u32 count = 3;
-    struct session s;
 
     for (u32 i = 0; i < call->row_count; i++)
         if (!str_begins(str_of(call->rows[i]), STR(KEYSPACE)))
             words[count++] = str_of(call->rows[i]);
-    if (!open_session(&s, call)) return 1;
-    return session_end(&s, session_ask(&s, words, count) &&
-                               session_report(call, call->words[0], result));
+    if (!open_redis(call)) return 1;
+    return !(call_redis(call, MAY_REPEAT, words, count) &&
+             call_report(call, call->words[0], result));
 }
 
 static bool lacks_epsilon(const struct verb_call *call)
@@ -70,11 +70,11 @@ static void print_datasets(const struct json *j, bool is_of_user)
     for (u32 d = json_each(j, all, 0); d; d = json_each(j, all, d)) {
         u32 list = json_get(j, d, "options");
         for (u32 i = 0; i + 1 < ARRAY_LEN(headers); i++)
-            session_put_cell(&t, json_get_str(j, d, headers[i] + (headers[i][0] == '>')));
+            listing_put_cell(&t, json_get_str(j, d, headers[i] + (headers[i][0] == '>')));
         buf_clear(&options);
         for (u32 o = json_each(j, list, 0); o; o = json_each(j, list, o))
             buf_printf(&options, "%s%.*s", options.len ? " " : "", STR_ARG(json_str(j, o)));
-        session_put_cell(&t, buf_str(&options));
+        listing_put_cell(&t, buf_str(&options));
     }
     table_print(&t, "", stdout);
     buf_done(&options);
@@ -83,28 +83,27 @@ static void print_datasets(const struct json *j, bool is_of_user)
 /* With a name it asks as an analyst. */
 static int list_run(struct verb_call *call)
 {
-    struct buf rows = {0};
-    struct session s;
-
-    if (!open_session(&s, call)) return 1;
+    if (!open_redis(call)) return 1;
     bool ok = call->word_count
-                  ? session_ask(&s, (str[]){STR("Q.DP"), STR("BUDGET"), str_of(call->words[0])}, 3)
-                  : session_ask(&s, (str[]){STR("Q.DATASET"), STR("LIST")}, 2);
-    if (ok && call->word_count) buf_splice(&s.reply, (struct splice){.with = STR("*1\r\n")});
-    ok = ok && session_add_rows(&s, NULL, &rows) && session_end_listing(&s, "datasets", &rows);
+                  ? call_redis(call, MAY_REPEAT,
+                               (str[]){STR("Q.DP"), STR("BUDGET"), str_of(call->words[0])}, 3)
+                  : call_redis(call, MAY_REPEAT, (str[]){STR("Q.DATASET"), STR("LIST")}, 2);
+    if (ok && call->word_count)
+        buf_splice(&call->redis.reply, (struct splice){.with = STR("*1\r\n")});
+    ok = ok &&
+         (listing_take(&call->redis, NULL, "datasets", &call->answer) || call_fail_malformed(call));
     if (ok && call->json)
-        printf("%.*s\n", STR_ARG(buf_str(&s.reply)));
-    else if (ok && rows.len)
-        print_datasets(&s.listing, call->word_count);
+        printf("%.*s\n", STR_ARG(call_reply(call)));
+    else if (ok && json_count(&call->answer, json_get(&call->answer, 0, "datasets")))
+        print_datasets(&call->answer, call->word_count);
     else if (ok)
         printf("there is no data set\n");
-    buf_done(&rows);
-    return session_end(&s, ok);
+    return !ok;
 }
 
 /* ---- count, sum ---- */
 
-static bool print_groups(struct session *s, str rest)
+static bool print_groups(struct verb_call *call, str rest)
 {
     static const char *const headers[] = {"group", ">value"};
     struct buf json = {0};
@@ -117,32 +116,30 @@ static bool print_groups(struct session *s, str rest)
         if (json.len) buf_append_u8(&json, ',');
         json_put(&json, name);
         buf_printf(&json, ":%lld", (long long)value);
-        if (s->call->json) continue;
-        session_put_cell(&t, name);
+        if (call->json) continue;
+        listing_put_cell(&t, name);
         table_cell(&t, "%lld", (long long)value);
     }
-    if (s->call->json)
+    if (call->json)
         printf("{\"groups\":{%.*s}}\n", STR_ARG(buf_str(&json)));
     else
         table_print(&t, "", stdout);
     buf_done(&json);
-    return !rest.len || session_fail_malformed(s);
+    return !rest.len || call_fail_malformed(call);
 }
 
-static bool print_answer(struct session *s)
+static bool print_answer(struct verb_call *call)
 {
     i64 number;
     str rest;
 
-    buf_append_text(&s->reply, str_begins(buf_str(&s->reply), STR(":")) ? "\r\n" : "");
-    if (resp_take_number(buf_str(&s->reply), '*', &number, &rest)) return print_groups(s, rest);
-    if (!resp_take_number(buf_str(&s->reply), ':', &number, &rest))
-        return session_fail_malformed(s);
-    printf(s->call->json ? "{\"value\":%lld}\n" : "%lld\n", (long long)number);
+    if (resp_take_number(call_reply(call), '*', &number, &rest)) return print_groups(call, rest);
+    if (!resp_take_number(call_reply(call), ':', &number, &rest)) return call_fail_malformed(call);
+    printf(call->json ? "{\"value\":%lld}\n" : "%lld\n", (long long)number);
     return true;
 }
 
-/* The session repeats a request after an unknown outcome, so every query has an ID. */
+/* The client repeats a request after an unknown outcome, so every query has an ID. */
 static int query_run(struct verb_call *call)
 {
     const u64 random[] = {env_real_random(), env_real_random()};
@@ -150,7 +147,6 @@ static int query_run(struct verb_call *call)
     char id[2 * sizeof random + 1] = "";
     str words[11] = {STR("Q.DP"), str_of(call->verb->name)};
     u32 count = 2;
-    struct session s;
 
     if (lacks_epsilon(call)) return 2;
     hex_write(random, sizeof random, id);
@@ -161,9 +157,9 @@ static int query_run(struct verb_call *call)
     words[count++] = str_of(verb_row(call, "id=", id));
     if (group) words[count++] = STR("GROUPBY");
     if (group) words[count++] = str_of(group);
-    if (!open_session(&s, call)) return 1;
-    s.loader.patience_max = QUERY_PATIENCE_MS / LOADER_SLICE_MS;
-    return session_end(&s, session_ask(&s, words, count) && print_answer(&s));
+    if (!open_redis(call)) return 1;
+    call->redis.loader.patience_max = QUERY_PATIENCE_MS / LOADER_SLICE_MS;
+    return !(call_redis(call, MAY_REPEAT, words, count) && print_answer(call));
 }
 
 /* ---- The command ---- */

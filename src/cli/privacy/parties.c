@@ -7,13 +7,9 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define FILE_BYTES_MAX (64 * KIB)
-
-static const char *const tls_variables[PARTY_TLS_FILES] = {"QUORATE_TLS_CA", "QUORATE_TLS_CERT",
-                                                           "QUORATE_TLS_KEY"};
 
 /* ---- The file ---- */
 
@@ -30,46 +26,43 @@ static char *path_beside(const char *file, const char *name)
     return copy;
 }
 
-/* These return the problem, or NULL. */
-static const char *add_login(struct loader *l, const char *file, const char *const *options)
+static void choose_tls_files(struct party *p, const char *file, const struct party_line *line)
 {
-    struct buf text = {0};
+    const char **files[PARTY_TLS_FILES] = {&p->tls.ca, &p->tls.cert, &p->tls.key};
 
-    if (!options[PARTY_USER]) return NULL;
-    char *path = path_beside(file, options[PARTY_PASSWORD_FILE]);
-    bool is_read = read_file(path, FILE_BYTES_MAX, &text);
-    buf_append_u8(&text, 0);
-    const char *password = (const char *)buf_bytes(&text);
-    loader_words(&l->enter,
-                 (str[]){STR("AUTH"), str_of(options[PARTY_USER]),
-                         str_from(password, strcspn(password, "\r\n"))},
-                 3);
-    l->enter_count++;
-    mem_free(path);
-    buf_done(&text);
-    return is_read ? NULL : "the password file cannot be read";
+    (void)place_wants_tls(line->places, &p->tls);
+    for (u32 i = 0; i < PARTY_TLS_FILES; i++)
+        if (line->options[i]) *files[i] = p->tls_files[i] = path_beside(file, line->options[i]);
 }
 
+/* Returns the problem, or NULL. */
 static const char *take_party(struct party *p, const char *file, char *text)
 {
-    struct loader *l = &p->session.loader;
+    struct buf secret = {0};
     struct party_line line;
 
     p->url = mem_strdup(text);
     p->url[strcspn(text, PARTY_BLANKS)] = 0;
     const char *problem = party_line_parse(text, &line);
     if (problem) return problem;
-    loader_open(l, line.places, 0);
-    memcpy(l->places, line.places, line.place_count * sizeof *line.places);
-    l->place_count = line.place_count;
-    l->begins_in_db0 = true;
-    problem = add_login(l, file, line.options);
-    if (line.keyspace) loader_words(&l->enter, (str[]){STR("SELECT"), str_of(line.keyspace)}, 2);
-    l->enter_count += line.keyspace != NULL;
-    for (u32 i = 0; i < PARTY_TLS_FILES; i++) {
-        const char *given = line.options[i], *own = getenv(tls_variables[i]);
-        p->tls_files[i] = given ? path_beside(file, given) : own ? mem_strdup(own) : NULL;
+    choose_tls_files(p, file, &line);
+    struct loader_target target = {.places = line.places,
+                                   .place_count = line.place_count,
+                                   .begins_in_db0 = true,
+                                   .has_own_login = true,
+                                   .tls_files = &p->tls};
+    if (line.keyspace) target.keyspace = str_of(line.keyspace);
+    if (line.options[PARTY_USER]) {
+        char *path = path_beside(file, line.options[PARTY_PASSWORD_FILE]);
+        if (!read_file(path, FILE_BYTES_MAX, &secret)) problem = "the password file cannot be read";
+        mem_free(path);
+        buf_append_u8(&secret, 0);
+        const char *password = (const char *)buf_bytes(&secret);
+        target.user = str_of(line.options[PARTY_USER]);
+        target.password = str_from(password, strcspn(password, "\r\n"));
     }
+    cli_redis_open(&p->redis, &target);
+    buf_done(&secret);
     return problem;
 }
 
@@ -83,7 +76,7 @@ static bool take_lines(struct verb_call *call, const char *path, char *text, str
         if (out->count == PARTIES_MAX)
             return !call_fail(call, "USAGE", "%s lists more than %d parties", path, PARTIES_MAX);
         struct party *p = &out->at[out->count++];
-        p->session.call = call;
+        p->call = call;
         const char *problem = take_party(p, path, line);
         if (problem) return !call_fail(call, "USAGE", "%s:%u: %s", path, number, problem);
     }
@@ -114,7 +107,8 @@ bool parties_load(struct verb_call *call, const char *path, struct parties *out)
 void parties_done(struct parties *p)
 {
     for (u32 i = 0; i < p->count; i++) {
-        (void)session_end(&p->at[i].session, true);
+        cli_redis_close(&p->at[i].redis);
+        json_done(&p->at[i].listing);
         for (u32 k = 0; k < PARTY_TLS_FILES; k++) mem_free(p->at[i].tls_files[k]);
         mem_free(p->at[i].url);
     }
@@ -131,24 +125,12 @@ bool party_fail(const struct party *p, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
-    return !call_fail(p->session.call, "REFUSED", "%s: %s", p->url, reason);
+    return !call_fail(p->call, "REFUSED", "%s: %s", p->url, reason);
 }
 
-/* A connection reads the TLS variables when it is dialled, which any request may cause. */
 bool party_ask(struct party *p, const str *words, u32 count)
 {
-    struct session *s = &p->session;
-    struct buf command = {0};
-
-    for (u32 i = 0; i < PARTY_TLS_FILES; i++)
-        setenv(tls_variables[i], p->tls_files[i] ? p->tls_files[i] : "", 1);
-    loader_words(&command, words, count);
-    bool is_answered = loader_ask(&s->loader, &command, &s->reply);
-    buf_done(&command);
-    if (!is_answered)
-        return !call_fail(s->call, loader_error(&s->loader), "%s: %s", p->url, s->loader.problem);
-    str reply = buf_str(&s->reply);
-    if (!str_begins(reply, STR("-"))) return true;
-    size_t skipped = str_begins(reply, STR("-ERR ")) ? strlen("-ERR ") : 1;
-    return party_fail(p, "%.*s", STR_ARG(str_from(reply.at + skipped, reply.len - skipped)));
+    if (cli_redis_ask(&p->redis, MAY_REPEAT, words, count)) return true;
+    size_t skipped = cli_redis_error_is(&p->redis, "ERR ") ? strlen("ERR ") : 0;
+    return !call_fail(p->call, p->redis.error, "%s: %s", p->url, p->redis.problem + skipped);
 }

@@ -4,7 +4,9 @@
  * party. A line without TLS files takes those of the command. */
 #pragma once
 
-#include "cli/admin/verb_session.h"
+#include "cli/common/listing.h"
+#include "cli/common/verb_redis.h"
+#include "security/tls/tls.h"
 
 #define PARTIES_MAX 16
 
@@ -12,8 +14,11 @@ enum { PARTY_TLS_FILES = 3 };
 
 struct party {
     char *url;
-    char *tls_files[PARTY_TLS_FILES]; /* NULL: there is none */
-    struct session session;
+    char *tls_files[PARTY_TLS_FILES]; /* NULL: the line names none */
+    struct tls_options tls;           /* borrows the files */
+    struct verb_call *call;
+    struct cli_redis redis;
+    struct json listing; /* of round_list */
 };
 
 struct parties {
@@ -25,6 +30,6 @@ struct parties {
 bool parties_load(struct verb_call *call, const char *path, struct parties *out);
 void parties_done(struct parties *p); /* also after a failed load */
 
-/* Leaves a reply that is no error in the party's session. */
+/* Leaves a reply that is no error in p->redis. The request may be repeated. */
 bool party_ask(struct party *p, const str *words, u32 count);
 bool party_fail(const struct party *p, const char *format, ...) PRINTF_LIKE(2, 3); /* false */

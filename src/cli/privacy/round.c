@@ -14,25 +14,20 @@
 
 bool round_list(struct party *p, str name)
 {
-    struct buf rows = {0};
-    bool ok = party_ask(p, (str[]){STR("Q.SUM"), STR("INFO"), name}, name.len ? 3 : 2) &&
-              session_add_rows(&p->session, NULL, &rows) &&
-              session_end_listing(&p->session, "rounds", &rows);
-
-    buf_done(&rows);
-    return ok;
+    return party_ask(p, (str[]){STR("Q.SUM"), STR("INFO"), name}, name.len ? 3 : 2) &&
+           (listing_take(&p->redis, NULL, "rounds", &p->listing) || call_fail_malformed(p->call));
 }
 
 static bool take_party(struct parties *all, u32 at, struct shared_round *r)
 {
     struct party *p = &all->at[at];
-    const struct json *j = &p->session.listing;
+    const struct json *j = &p->listing;
     u32 row = json_each(j, json_get(j, 0, "rounds"), 0);
 
     if (!row) return party_fail(p, "there is no round %.*s", STR_ARG(r->name));
     u64 length = json_get_u64(j, row, "length"), bits = json_get_u64(j, row, "fraction-bits");
     if (!length || length > UINT32_MAX || bits >= SHARE_MAGNITUDE_BITS)
-        return session_fail_malformed(&p->session);
+        return call_fail_malformed(p->call);
     if (at && (length != r->length || bits != r->fraction_bits))
         return party_fail(p, "the round has another length= or fraction-bits= than at %s",
                           all->at[0].url);
@@ -105,12 +100,12 @@ static bool freeze(struct party *p, u32 party, str round, struct listing *l)
     i64 count;
 
     if (!party_ask(p, (str[]){STR("Q.SUM"), STR("FREEZE"), round}, 3)) return false;
-    buf_append_str(&l->replies[party], buf_str(&p->session.reply));
+    buf_append_str(&l->replies[party], buf_str(&p->redis.reply));
     if (!resp_take_number(buf_str(&l->replies[party]), '*', &count, &rest))
-        return session_fail_malformed(&p->session);
+        return call_fail_malformed(p->call);
     while (rest.len) {
         if (!resp_take_bulk(&rest, &whole, &one.name) || !resp_take_bulk(&rest, &whole, &one.tag))
-            return session_fail_malformed(&p->session);
+            return call_fail_malformed(p->call);
         l->at = mem_grow(l->at, l->count, &l->cap, sizeof *l->at);
         l->at[l->count++] = one;
     }
@@ -146,9 +141,9 @@ static bool release(struct party *p, const str *words, u32 count, struct buf *su
     str whole, share;
 
     if (!party_ask(p, words, count)) return false;
-    str reply = buf_str(&p->session.reply);
+    str reply = buf_str(&p->redis.reply);
     if (!resp_take_bulk(&reply, &whole, &share) || share.len != sum->len)
-        return session_fail_malformed(&p->session);
+        return call_fail_malformed(p->call);
     share_add(buf_bytes(sum), share);
     return true;
 }
@@ -157,7 +152,7 @@ static bool has_enough(const struct parties *all, const struct shared_round *r, 
                        const char *consequence)
 {
     return count >= r->minimum_most ||
-           !call_fail(all->at[0].session.call, "REFUSED",
+           !call_fail(all->at[0].call, "REFUSED",
                       "%llu contributors have reached every party, and the round needs %llu; %s",
                       (unsigned long long)count, (unsigned long long)r->minimum_most, consequence);
 }

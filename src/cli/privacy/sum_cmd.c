@@ -57,7 +57,7 @@ static bool open_round(struct verb_call *call, struct parties *all)
     struct shared_round r;
 
     return ask_all(all, words, ARRAY_LEN(words)) && round_look_up(all, round_name(call), &r) &&
-           session_report(call, call->words[0], "open");
+           call_report(call, call->words[0], "open");
 }
 
 static int open_run(struct verb_call *call)
@@ -68,7 +68,7 @@ static int open_run(struct verb_call *call)
 static bool drop_round(struct verb_call *call, struct parties *all)
 {
     return ask_all(all, (str[]){STR("Q.SUM"), STR("DROP"), round_name(call)}, 3) &&
-           session_report(call, call->words[0], "dropped");
+           call_report(call, call->words[0], "dropped");
 }
 
 static int drop_run(struct verb_call *call) { return with_parties(call, drop_round); }
@@ -108,7 +108,7 @@ static bool add_vector(struct verb_call *call, struct parties *all)
 
     buf_done(&text);
     buf_done(&vector);
-    return ok && session_report(call, call->words[0], "given this vector");
+    return ok && call_report(call, call->words[0], "given this vector");
 }
 
 static int add_run(struct verb_call *call) { return with_parties(call, add_vector); }
@@ -118,13 +118,13 @@ static int add_run(struct verb_call *call) { return with_parties(call, add_vecto
 static void put_rounds(const struct party *p, const char *const *headers, u32 columns,
                        struct table *t)
 {
-    const struct json *j = &p->session.listing;
+    const struct json *j = &p->listing;
     u32 rounds = json_get(j, 0, "rounds");
 
     for (u32 row = json_each(j, rounds, 0); row; row = json_each(j, rounds, row)) {
-        session_put_cell(t, str_of(p->url));
+        listing_put_cell(t, str_of(p->url));
         for (u32 i = 1; i < columns; i++)
-            session_put_cell(t, json_get_str(j, row, headers[i] + (headers[i][0] == '>')));
+            listing_put_cell(t, json_get_str(j, row, headers[i] + (headers[i][0] == '>')));
     }
 }
 
@@ -139,7 +139,7 @@ static bool show_status(struct verb_call *call, struct parties *all)
         if (!round_list(&all->at[i], round_name(call))) return false;
     table_init(&t, headers, ARRAY_LEN(headers));
     for (const struct party *p = all->at; p < all->at + all->count; p++) {
-        str listing = buf_str(&p->session.reply);
+        str listing = buf_str(&p->redis.reply);
         buf_append_text(&json, json.len ? ",{\"party\":" : "{\"party\":");
         json_put(&json, str_of(p->url));
         buf_printf(&json, ",%.*s", (int)listing.len - 1, (const char *)listing.at + 1);

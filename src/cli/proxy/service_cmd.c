@@ -2,7 +2,7 @@
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 #include "cli/proxy/options.h"
 #include "cli/proxy/registry.h"
 #include "cli/proxy/service_run.h"
@@ -115,25 +115,14 @@ static int run_run(struct verb_call *call)
 
 /* ---- the registry ---- */
 
-static bool open_registry(struct verb_call *call, struct registry *r)
+static int fail_registry(const struct verb_call *call)
 {
-    struct http_place redis;
+    const struct cli_redis *c = &call->redis;
 
-    if (!call_find_redis(call, &redis)) return false;
-    registry_open(r, &redis);
-    return true;
-}
-
-/* Prints the failure, if there was one. Returns the command's status. */
-static int close_registry(const struct verb_call *call, struct registry *r, bool ok)
-{
-    if (!ok)
-        (void)call_fail(call, loader_error(&r->loader), "%s%s", r->loader.problem,
-                        r->loader.failure == LOADER_NO_KEYSPACE
-                            ? "; create it with quorate ks create " SERVICES_KEYSPACE
-                            : "");
-    registry_close(r);
-    return !ok;
+    return call_fail(call, c->error, "%s%s", c->problem,
+                     c->loader.failure == LOADER_NO_KEYSPACE
+                         ? "; create it with quorate ks create " SERVICES_KEYSPACE
+                         : "");
 }
 
 /* ---- add and remove ---- */
@@ -143,23 +132,22 @@ static int change(struct verb_call *call, bool adds)
     struct instance i;
     const char *usage = read_instance(call, call->words[1], &i);
     struct buf value = {0};
-    struct registry r;
 
     if (usage) return refuse(call, usage);
-    if (!open_registry(call, &r)) return 1;
+    if (!call_open_redis(call, SERVICES_KEYSPACE)) return 1;
     instance_write(&i, &value);
     const str words[] = {adds ? STR("HSET") : STR("HDEL"), str_of(call->words[0]),
                          str_of(i.address), buf_str(&value)};
-    bool ok = registry_ask(&r, words, adds ? 4 : 3);
-    const char *result = adds                                       ? "registered"
-                         : str_begins(buf_str(&r.reply), STR(":0")) ? "absent"
-                                                                    : "removed";
+    bool ok = cli_redis_ask(&call->redis, MAY_REPEAT, words, adds ? 4 : 3);
+    const char *result = adds                                      ? "registered"
+                         : str_begins(call_reply(call), STR(":0")) ? "absent"
+                                                                   : "removed";
     if (ok)
         printf(call->json ? "{\"service\":\"%s\",\"address\":\"%s\",\"result\":\"%s\"}\n"
                           : "%s at %s is %s\n",
                call->words[0], i.address, result);
     buf_done(&value);
-    return close_registry(call, &r, ok);
+    return ok ? 0 : fail_registry(call);
 }
 
 static int add_run(struct verb_call *call) { return change(call, true); }
@@ -193,18 +181,17 @@ static int list_run(struct verb_call *call)
     str name = str_of(call->word_count ? call->words[0] : "");
     struct services all = {0};
     struct buf json = {0};
-    struct registry r;
 
     if (name.len && (!service_name_is_valid(name) || service_is_of_nodes(name)))
         return refuse(call, "SERVICE is no registered name; quorate node list shows the nodes");
-    if (!open_registry(call, &r)) return 1;
-    bool ok = registry_read(&r, name, &all);
+    if (!call_open_redis(call, SERVICES_KEYSPACE)) return 1;
+    bool ok = registry_read(&call->redis, name, &all);
     services_write(&all, &json);
     if (ok && call->json) printf("%.*s", STR_ARG(buf_str(&json)));
     if (ok && !call->json) print_table(&all);
     services_done(&all);
     buf_done(&json);
-    return close_registry(call, &r, ok);
+    return ok ? 0 : fail_registry(call);
 }
 
 /* ---- the command ---- */

@@ -1,5 +1,6 @@
 #include "cli/proxy/service_status.h"
 
+#include "cli/client/admin.h"
 #include "cli/common/table.h"
 #include "cli/proxy/registry.h"
 
@@ -30,30 +31,30 @@ static bool find_redis(const struct survey *s, struct http_place *out)
 {
     const struct json *j = &s->nodes;
     u32 nodes = json_get(j, 0, "nodes");
-    char address[DOOR_TEXT_MAX] = "";
 
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n))
         if (json_get_u64(j, n, "id") == json_get_u64(&s->cluster, 0, "self"))
-            (void)snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "redis")));
-    return place_parse(address, out);
+            return cli_admin_place(j, n, "redis", out);
+    return false;
 }
 
 static void take_listing(const struct survey *s, struct listing *out)
 {
     const struct itimerspec limit = {.it_value.tv_sec = READ_SECONDS_MAX};
     struct http_place redis;
-    struct registry r;
+    struct cli_redis r = {0};
 
     *out = (struct listing){.has_registry = has_registry(s) && find_redis(s, &redis)};
     if (!out->has_registry) return;
-    registry_open(&r, &redis);
+    cli_redis_open(&r,
+                   &(struct loader_target){.places = &redis, .keyspace = STR(SERVICES_KEYSPACE)});
     int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
     if (timer > 0 && timerfd_settime(timer, 0, &limit, NULL) == 0) r.loader.stop_fd = timer;
     if (!registry_read(&r, STR(""), &out->services))
-        (void)snprintf(out->problem, sizeof out->problem, "%s",
-                       r.loader.stopped || !r.loader.problem[0] ? "the registry does not answer"
-                                                                : r.loader.problem);
-    registry_close(&r);
+        (void)snprintf(out->problem, sizeof out->problem, "%.511s",
+                       r.loader.stopped || !r.problem[0] ? "the registry does not answer"
+                                                         : r.problem);
+    cli_redis_close(&r);
     if (timer >= 0) (void)close(timer);
 }
 

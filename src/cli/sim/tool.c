@@ -82,7 +82,6 @@ static bool ask_redis(struct tool_env *e, str command, str *reply)
         if (!tool_back_off(t)) return false;
     if (program_reply_is(&t->program, "-") && !tool_back_off(t)) return false;
     *reply = t->program.reply;
-    if (reply->at[0] != '*' && reply->at[0] != '$') reply->len -= 2;
     return true;
 }
 

@@ -5,8 +5,6 @@
 #include "cli/spec/fetch.h"
 #include "runtime/env/env_real.h"
 
-#include <poll.h>
-
 enum { WAIT_POLL_MS = 200 };
 
 /* ---- Rights ---- */
@@ -79,16 +77,18 @@ static enum spec_outcome send_first_request(struct spec_client *c, const struct 
 
 bool spec_execute(struct spec_client *c, const struct spec_step *step)
 {
-    for (u32 i = 0, attempts = 0; i < step->request_count;) {
+    struct backoff retry = SPEC_BACKOFF;
+
+    for (u32 i = 0; i < step->request_count;) {
         enum spec_outcome outcome = i ? send_request(c, step, i, 0) : send_first_request(c, step);
         if (!outcome)
             i++;
-        else if (outcome != SPEC_UNAVAILABLE || !spec_pause(&attempts))
+        else if (outcome != SPEC_UNAVAILABLE || !backoff_wait(&retry))
             return false;
     }
     if (step->password.len && who_password())
         who_become((const char *)step->id.name.at, (const char *)step->password.at);
-    if (step->id.kind == SPEC_USER) spec_client_reconnect(c);
+    if (step->id.kind == SPEC_USER) cli_redis_close(&c->call->redis);
     return true;
 }
 
@@ -141,13 +141,12 @@ static bool is_ready(struct spec_client *c, const struct spec *file)
 
 bool spec_wait(struct spec_client *c, const struct spec *file, nanos timeout)
 {
-    u64 deadline_us = env_real_wall_us() + timeout / 1000;
+    struct backoff wait = {.pause_ms = WAIT_POLL_MS, .deadline = env_real_mono() + timeout};
 
     while (!is_placed(c) || !has_leaders(c) || !is_ready(c, file)) {
         if (!c->error || strcmp(c->error, "REFUSED") == 0) return false;
-        if (env_real_wall_us() >= deadline_us)
+        if (!backoff_wait(&wait))
             return spec_client_fail(c, "TIMEOUT", "the wait has timed out: %s", c->problem);
-        (void)poll(NULL, 0, WAIT_POLL_MS);
     }
     return true;
 }

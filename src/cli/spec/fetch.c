@@ -280,12 +280,12 @@ enum spec_outcome spec_fetch_one(struct spec_client *c, struct spec_id id, struc
 static bool has_keys(struct spec_client *c, const struct spec_object *k)
 {
     bool is_counted = can_have(k, SPEC_INDEX, UINT32_MAX) &&
-                      !spec_command(c, k->id.name, SPEC_WORDS(STR("DBSIZE")));
+                      !spec_command(c, k->id.name, WORDS(STR("DBSIZE")));
     u64 keys = 0;
 
     for (u64 db = 0; is_counted && !keys && db < KV_DATABASES; db++)
-        is_counted = loader_count_keys(&c->redis.loader, db, &keys);
-    spec_client_reconnect(c);
+        is_counted = loader_count_keys(&c->call->redis.loader, db, &keys);
+    cli_redis_close(&c->call->redis);
     return keys;
 }
 

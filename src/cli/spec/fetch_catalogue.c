@@ -2,6 +2,7 @@
 #include "cli/spec/fetch.h"
 
 #include "cli/import/index_definition.h"
+#include "wire/resp/error_texts.h"
 #include "wire/resp/resp.h"
 
 #include <ctype.h>
@@ -15,14 +16,14 @@ static bool next_text(str *rest, str *out)
     return rest->len && resp_take_bulk(rest, &whole, out);
 }
 
-static str reply_of(const struct spec_client *c) { return buf_str(&c->redis.reply); }
+static str reply_of(const struct spec_client *c) { return call_reply(c->call); }
 
 /* ---- Libraries and indexes ---- */
 
 static enum spec_outcome fetch_functions(struct spec_client *c, str keyspace, struct spec *out)
 {
-    enum spec_outcome outcome = spec_command(
-        c, keyspace, SPEC_WORDS(STR("FUNCTION"), STR("LIST"), STR("WITHCODE")));
+    enum spec_outcome outcome = spec_command(c, keyspace,
+                                             WORDS(STR("FUNCTION"), STR("LIST"), STR("WITHCODE")));
 
     if (outcome) return outcome;
     for (str rest = index_info_elements(reply_of(c)), library; index_info_next(&rest, &library);) {
@@ -60,17 +61,17 @@ static void take_definition(struct spec *out, struct spec_object *o, str words)
 
 static enum spec_outcome fetch_indexes(struct spec_client *c, str keyspace, struct spec *out)
 {
-    enum spec_outcome outcome = spec_command(c, keyspace, SPEC_WORDS(STR("FT._LIST")));
+    enum spec_outcome outcome = spec_command(c, keyspace, WORDS(STR("FT._LIST")));
 
     if (outcome) return outcome;
     str names = spec_keep(&out->arena, index_info_elements(reply_of(c)));
     for (str name; next_text(&names, &name);) {
-        if ((outcome = spec_command(c, keyspace, SPEC_WORDS(STR("FT.INFO"), name)))) break;
+        if ((outcome = spec_command(c, keyspace, WORDS(STR("FT.INFO"), name)))) break;
         struct spec_object *o = spec_fetched(out, SPEC_INDEX, keyspace, name);
         take_definition(out, o, index_info_elements(index_info_member(reply_of(c), "definition")));
         if (str_equal(index_info_text(reply_of(c), "indexing"), STR("1")))
             o->facts.pending = STR("building");
-        if ((outcome = spec_command(c, keyspace, SPEC_WORDS(STR("FT.ALIASLIST"), name)))) break;
+        if ((outcome = spec_command(c, keyspace, WORDS(STR("FT.ALIASLIST"), name)))) break;
         for (str rest = index_info_elements(reply_of(c)), alias; next_text(&rest, &alias);)
             (void)spec_add_field(out, spec_fetched(out, SPEC_ALIAS, keyspace, alias), STR("index"),
                                  name);
@@ -95,7 +96,7 @@ enum spec_outcome spec_fetch_datasets(struct spec_client *c, struct spec_object 
                                       struct spec *out)
 {
     enum spec_outcome outcome = spec_command(c, keyspace->id.name,
-                                             SPEC_WORDS(STR("Q.DATASET"), STR("LIST")));
+                                             WORDS(STR("Q.DATASET"), STR("LIST")));
 
     if (outcome) return outcome;
     for (str rest = index_info_elements(reply_of(c)), set; index_info_next(&rest, &set);) {
@@ -143,8 +144,7 @@ static void take_status(struct spec *out, struct spec_object *o, str status)
 
 static enum spec_outcome fetch_consumers(struct spec_client *c, str keyspace, struct spec *out)
 {
-    enum spec_outcome outcome = spec_command(c, keyspace,
-                                             SPEC_WORDS(STR("Q.CONSUMER"), STR("LIST")));
+    enum spec_outcome outcome = spec_command(c, keyspace, WORDS(STR("Q.CONSUMER"), STR("LIST")));
 
     if (outcome) return outcome;
     for (str rest = index_info_elements(reply_of(c)), status; index_info_next(&rest, &status);)
@@ -157,19 +157,18 @@ static enum spec_outcome fetch_consumers(struct spec_client *c, str keyspace, st
 
 static enum spec_outcome fetch_origin(struct spec_client *c, str keyspace, struct spec *out)
 {
-    enum spec_outcome outcome = spec_command(c, keyspace, SPEC_WORDS(STR("Q.ORIGIN"), STR("SHOW")));
+    enum spec_outcome outcome = spec_command(c, keyspace, WORDS(STR("Q.ORIGIN"), STR("SHOW")));
 
     if (!outcome) take_status(out, spec_fetched(out, SPEC_ORIGIN, keyspace, STR("")), reply_of(c));
-    bool has_none = outcome == SPEC_FAILED && c->error &&
-                    (strstr(c->problem, "has no origin") ||
-                     strstr(c->problem, "follows another cluster"));
+    bool has_none = cli_redis_error_is(&c->call->redis, RESP_TEXT_NO_ORIGIN) ||
+                    cli_redis_error_is(&c->call->redis, RESP_TEXT_FOLLOWS_LINK);
     return has_none ? SPEC_OK : outcome;
 }
 
 /* A link with mode=edge is the hub's end of a link that another cluster has created. */
 static enum spec_outcome fetch_links(struct spec_client *c, str keyspace, struct spec *out)
 {
-    enum spec_outcome outcome = spec_command(c, keyspace, SPEC_WORDS(STR("Q.LINK"), STR("STATUS")));
+    enum spec_outcome outcome = spec_command(c, keyspace, WORDS(STR("Q.LINK"), STR("STATUS")));
 
     if (outcome) return outcome;
     for (str rest = index_info_elements(reply_of(c)), status; index_info_next(&rest, &status);) {

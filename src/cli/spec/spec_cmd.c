@@ -10,7 +10,6 @@
 #include "wire/resp/resp.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <sodium.h>
 #include <stdio.h>
 
@@ -87,9 +86,9 @@ static str find_caller(struct round *r)
     str whole, name;
 
     if (who_password() || !spec_next(&r->cluster, SPEC_USER, NULL) ||
-        spec_command(&r->client, STR("0"), SPEC_WORDS(STR("ACL"), STR("WHOAMI"))))
+        spec_command(&r->client, STR("0"), WORDS(STR("ACL"), STR("WHOAMI"))))
         return str_of(who_name());
-    str reply = buf_str(&r->client.redis.reply);
+    str reply = call_reply(r->client.call);
     return resp_take_bulk(&reply, &whole, &name) ? spec_keep(&r->cluster.arena, name)
                                                  : str_of(who_name());
 }
@@ -240,8 +239,10 @@ static int apply_run(struct verb_call *call)
     if (check_flags(call) && read_duration(call, "--timeout", call->timeout, &timeout) &&
         read_duration(call, "--interval", call->interval, &interval) && read_spec(call, &file))
         status = apply_once(call, &file, call->wait ? timeout : 0, true);
-    while (status == EXIT_OK && call->watch && poll(NULL, 0, (int)(interval / NANOS_MS)) <= 0)
+    while (status == EXIT_OK && call->watch) {
+        tool_sleep_ms(NULL, (u32)(interval / NANOS_MS));
         (void)apply_once(call, &file, 0, false);
+    }
     spec_done(&file);
     return status;
 }

@@ -4,6 +4,7 @@
 #include "frontend/redis/commands/moment.h"
 #include "replica/machine/entry.h"
 #include "runtime/env/env_real.h"
+#include "wire/resp/error_texts.h"
 #include "wire/resp/resp.h"
 
 #include <stdio.h>
@@ -104,19 +105,16 @@ bool sql_client_reject(struct sql_client *c, struct resp_reply reply)
                     remedy_of(c, reply));
 }
 
-/* The loader reports a refused AUTH or SELECT only as text. */
 static bool fail_connection(struct sql_client *c)
 {
-    static const char *const refusals[] = {"WRONGPASS", "NOAUTH", "NOPERM", "DENIED"};
     const struct loader *l = &c->loader;
-    const char *name = loader_error(l);
+    bool is_denied = l->refusal == RESP_ERROR_WRONGPASS || l->refusal == RESP_ERROR_NOAUTH ||
+                     l->refusal == RESP_ERROR_NOPERM || l->refusal == RESP_ERROR_DENIED;
 
-    if (l->failure == LOADER_REJECTED && c->options.keyspace &&
-        strstr(l->problem, "not an integer"))
+    if (c->options.keyspace && strstr(l->problem, RESP_TEXT_NOT_INTEGER))
         return sql_fail(c->error, "NOSUCH", "there is no keyspace %s", c->options.keyspace);
-    for (size_t i = 0; i < ARRAY_LEN(refusals) && l->failure == LOADER_REJECTED; i++)
-        if (strstr(l->problem, refusals[i])) name = refusals[i];
-    return sql_fail(c->error, name, "%s", l->problem);
+    return sql_fail(c->error, is_denied ? resp_error_name(l->refusal) : loader_error(l), "%s",
+                    l->problem);
 }
 
 /* ---- Requests ---- */
@@ -142,9 +140,7 @@ static enum loader_verdict take_reply(void *context, const struct loader_request
     if (index >= b->kept) return LOADER_DONE;
     b->items[index].reply_at = b->replies.len;
     buf_append_str(&b->replies, reply);
-    /* The loader strips the line ending from a reply that is a single line. */
-    if (reply.at[0] != '*' && reply.at[0] != '$') buf_append_text(&b->replies, "\r\n");
-    b->items[index].reply_bytes = b->replies.len - b->items[index].reply_at;
+    b->items[index].reply_bytes = reply.len;
     return LOADER_DONE;
 }
 
@@ -266,25 +262,6 @@ static bool begin_snapshot(struct sql_client *c)
     return ok;
 }
 
-static void prepare_login(struct loader *l, const struct sql_client_options *o)
-{
-    if (o->uses_process_login) {
-        loader_open_node(l, o->nodes->at, str_of(o->keyspace ? o->keyspace : "default"));
-        buf_clear(&l->enter); /* its SELECT would leave the user's home keyspace */
-        l->enter_count = 0;
-    } else {
-        loader_open(l, o->nodes->at, 0);
-    }
-    if (o->password.at) {
-        loader_words(&l->enter, (str[]){STR("AUTH"), o->user, o->password}, 3);
-        l->enter_count++;
-    }
-    if (o->keyspace) {
-        loader_words(&l->enter, (str[]){STR("SELECT"), str_of(o->keyspace)}, 2);
-        l->enter_count++;
-    }
-}
-
 bool sql_client_open(struct sql_client *c, const struct sql_client_options *options,
                      struct sql_error *error)
 {
@@ -293,10 +270,14 @@ bool sql_client_open(struct sql_client *c, const struct sql_client_options *opti
     *c = (struct sql_client){.options = *options, .error = error};
     if (options->env) return begin_snapshot(c);
     assert(options->nodes->count > 0);
-    prepare_login(l, options);
-    l->place_count = options->nodes->count;
-    mem_copy(l->places, options->nodes->at, l->place_count * sizeof *l->places);
-    l->begins_in_db0 = true;
+    struct loader_target target = {.places = options->nodes->at,
+                                   .place_count = options->nodes->count,
+                                   .begins_in_db0 = true,
+                                   .has_own_login = !options->uses_process_login,
+                                   .user = options->user,
+                                   .password = options->password};
+    if (options->keyspace) target.keyspace = str_of(options->keyspace);
+    loader_open(l, &target);
     l->take = take_reply;
     l->context = c;
     return begin_snapshot(c);

@@ -8,21 +8,16 @@
  */
 #pragma once
 
-#include "cli/client/loader.h"
+#include "cli/client/admin.h"
 #include "cli/client/tool_env.h"
 #include "cli/sql/error.h"
 #include "wire/resp/reply.h"
 
 #include <stdatomic.h>
 
-struct sql_nodes { /* Redis addresses; the client takes the next one when a connection fails */
-    struct http_place at[LOADER_PLACES_MAX];
-    u32 count;
-};
-
 struct sql_client_options { /* all members are borrowed while the client is open */
     struct tool_env *env;   /* if set, it replaces the nodes, the keyspace and the login */
-    const struct sql_nodes *nodes;
+    const struct redis_nodes *nodes;
     const char *keyspace; /* NULL: the user's home keyspace */
     const char *at;       /* see sql_is_timestamp; NULL: now */
     bool has_no_snapshot;

@@ -1,6 +1,7 @@
 #include "cli/sql/key_scan.h"
 
 #include "base/mutant.h"
+#include "wire/resp/error_texts.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -202,9 +203,7 @@ static bool request_first_pages(struct key_scan *s)
 static bool hides_key(struct resp_reply reply, bool is_first_page)
 {
     return resp_reply_is_error(reply, "WRONGTYPE") ||
-           (is_first_page &&
-            resp_reply_is_error(reply,
-                                "NOPERM this user has no permissions to access one of the keys"));
+           (is_first_page && resp_reply_is_error(reply, RESP_TEXT_NOPERM RESP_TEXT_KEY_ACCESS));
 }
 
 static bool decode_page(struct key_scan *s, const struct sql_batch *b, u32 first,

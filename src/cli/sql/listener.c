@@ -278,7 +278,7 @@ static bool bind_socket(struct sql_listener *l, struct sql_error *error)
 }
 
 /* Without AUTH, a node takes the user from the certificate, which is the listener's. */
-static bool shows_certificate(const struct sql_nodes *nodes)
+static bool shows_certificate(const struct redis_nodes *nodes)
 {
     struct tls_options tls;
 

@@ -2,7 +2,7 @@
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/values.h"
-#include "cli/common/verbs.h"
+#include "cli/common/verb_redis.h"
 #include "cli/sql/listener.h"
 #include "model/core/core.h"
 #include "runtime/env/env_real.h"
@@ -43,29 +43,6 @@ static const char *check_listen_option(const struct verb_call *call, struct http
                ? NULL
                : "--listen must be a loopback address, such as 127.0.0.1:8500; serve other hosts "
                  "through a proxy with TLS";
-}
-
-static bool is_same_place(const struct http_place *a, const struct http_place *b)
-{
-    return a->port == b->port && strcmp(a->host, b->host) == 0;
-}
-
-/* The node of --node comes first. */
-static bool find_nodes(struct verb_call *call, struct sql_nodes *out)
-{
-    const struct json *j = &call->answer;
-
-    if (!call_find_redis(call, &out->at[0])) return false;
-    out->count = 1;
-    u32 nodes = json_get(j, 0, "nodes");
-    for (u32 n = json_each(j, nodes, 0); n && out->count < ARRAY_LEN(out->at);
-         n = json_each(j, nodes, n)) {
-        char address[NODE_HOST_MAX + 8];
-        struct http_place *next = &out->at[out->count];
-        snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "redis")));
-        if (place_parse(address, next) && !is_same_place(next, out->at)) out->count++;
-    }
-    return true;
 }
 
 /* ---- One statement ---- */
@@ -128,7 +105,7 @@ static bool run_statement(struct sql_request request, const char *word, nanos ti
 
 static int run(struct verb_call *call)
 {
-    struct sql_nodes nodes;
+    struct redis_nodes nodes;
     struct sql_error error = {0};
     struct sql_request request = {.format = call->csv                    ? SQL_FORMAT_CSV
                                             : call->json || call->listen ? SQL_FORMAT_JSON
@@ -146,7 +123,7 @@ static int run(struct verb_call *call)
         call_fail(call, "USAGE", "%s; see quorate sql --help", problem);
         return 2;
     }
-    if (!find_nodes(call, &nodes)) return 1;
+    if (!call_find_redis(call, &nodes)) return 1;
     listener.timeout = timeout ? timeout : LISTENER_TIMEOUT;
     bool ok = call->listen ? sql_listen(&listener, &error)
                            : run_statement(request, call->words[0], timeout, &error);

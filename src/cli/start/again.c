@@ -1,11 +1,11 @@
 #include "cli/start/again.h"
 
 #include "base/mem.h"
+#include "cli/client/tool_env.h"
 #include "runtime/env/env_real.h"
 #include "runtime/env/injector.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,5 +53,5 @@ void again_wait(void)
     nanos until = text ? strtoull(text, NULL, 10) : 0, now = env_real_mono();
 
     unsetenv(DOWN_UNTIL);
-    if (until > now) poll(NULL, 0, (int)u64_min((until - now) / NANOS_MS, CHAOS_FAULT_MS_MAX));
+    if (until > now) tool_sleep_ms(NULL, (u32)u64_min((until - now) / NANOS_MS, CHAOS_FAULT_MS_MAX));
 }

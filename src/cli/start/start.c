@@ -1,4 +1,5 @@
 /* `quorate start`: one node on the real env, until it is asked to stop or must. */
+#include "cli/client/tool_env.h"
 #include "cli/common/commands.h"
 
 #include "base/assert.h"
@@ -22,7 +23,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -376,7 +376,7 @@ static err open_node(struct running *r, const struct settings *s, const struct e
             fprintf(stderr, "quorate start: %s; the node resumes automatically when there is space\n", problem[0] ? problem : err_text(e));
         close_env(r);
         notify_manager("STATUS=the disk is full; the node resumes automatically when there is space");
-        poll(NULL, 0, SPACE_LOOK_MS);
+        tool_sleep_ms(NULL, SPACE_LOOK_MS);
     }
 }
 

@@ -147,9 +147,9 @@ static inline void trip_run_call(void)
 
 /* ---- the admin port ---- */
 
-bool survey_place(const struct json *j, u32 node, struct http_place *out)
+bool cli_admin_place(const struct json *j, u32 node, const char *port, struct http_place *out)
 {
-    (void)j, (void)node, (void)out;
+    (void)j, (void)node, (void)port, (void)out;
     return false;
 }
 
