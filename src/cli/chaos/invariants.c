@@ -19,7 +19,7 @@ void chaos_invariants_init(struct chaos_invariants *v, const struct chaos_contro
 }
 
 static bool run_statement(struct chaos_invariants *v, const struct chaos_invariant *x,
-                          struct json *out, struct sql_error *error)
+                          struct json *out, struct problem *error)
 {
     const struct sql_request request = {.text = str_of(x->statement),
                                         .format = SQL_FORMAT_JSON,
@@ -32,7 +32,8 @@ static bool run_statement(struct chaos_invariants *v, const struct chaos_invaria
     struct buf text = {0};
     bool ok = sql_run(&request, &spool, error) &&
               sql_spool_read(&spool, RESULT_BYTES_MAX, &text, error) &&
-              (json_parse(out, buf_str(&text)) == OK || sql_fail(error, "SQL", "%s", out->problem));
+              (json_parse(out, buf_str(&text)) == OK ||
+               problem_set_code(error, "SQL", "%s", out->problem));
 
     buf_done(&text);
     sql_spool_done(&spool);
@@ -40,7 +41,7 @@ static bool run_statement(struct chaos_invariants *v, const struct chaos_invaria
 }
 
 /* As in a WHERE clause, 0 and NULL are false. */
-static bool take_truth(const struct json *j, bool *is_true, struct sql_error *error)
+static bool take_truth(const struct json *j, bool *is_true, struct problem *error)
 {
     u32 rows = json_get(j, 0, "rows"), row = json_each(j, rows, 0);
     u32 value = row ? json_each(j, row, 0) : 0;
@@ -48,16 +49,16 @@ static bool take_truth(const struct json *j, bool *is_true, struct sql_error *er
 
     if (json_count(j, rows) != 1 || json_count(j, row) != 1 ||
         (j->items[value].type != JSON_NUMBER && j->items[value].type != JSON_NULL))
-        return sql_fail(error, "SQL", "the result must be one row with one truth value");
+        return problem_set_code(error, "SQL", "the result must be one row with one truth value");
     (void)snprintf(number, sizeof number, "%.*s", STR_ARG(json_str(j, value)));
     *is_true = strtod(number, NULL) != 0;
     return true;
 }
 
 /* The statement or the data has caused the error, and no fault. */
-static bool is_statement_error(const struct sql_error *error)
+static bool is_statement_error(const struct problem *error)
 {
-    return strcmp(error->name, "SQL") == 0 || strcmp(error->name, "TOOBIG") == 0;
+    return strcmp(error->code, "SQL") == 0 || strcmp(error->code, "TOOBIG") == 0;
 }
 
 /* False: the evaluation is skipped. */
@@ -65,7 +66,7 @@ static bool evaluate(struct chaos_invariants *v, u32 index)
 {
     const struct chaos_invariant *x = &v->options->invariants[index];
     struct chaos_invariant_result *result = &v->results[index];
-    struct sql_error error = {0};
+    struct problem error = {0};
     struct json j = {0};
     bool is_true = false;
     bool ok = run_statement(v, x, &j, &error) && take_truth(&j, &is_true, &error);
@@ -77,16 +78,15 @@ static bool evaluate(struct chaos_invariants *v, u32 index)
                        STR_ARG(json_get_str(&j, 0, "snapshot")));
     } else if (!v->is_stopping && is_statement_error(&error)) {
         if (!v->error[0])
-            (void)snprintf(v->error, sizeof v->error, "--invariant %u: %s", index + 1,
-                           error.reason);
+            (void)snprintf(v->error, sizeof v->error, "--invariant %u: %s", index + 1, error.text);
         ok = true;
     } else if (!v->is_stopping) {
         result->skipped++;
         (void)snprintf(v->problem, sizeof v->problem, "--invariant %u: %s", index + 1,
-                       strcmp(error.name, "NOHISTORY") == 0
+                       strcmp(error.code, "NOHISTORY") == 0
                            ? "the keyspace has no snapshot to read; give it a history with "
                              "quorate ks set KEYSPACE history=10m"
-                           : error.reason);
+                           : error.text);
     }
     json_done(&j);
     return ok;

@@ -97,7 +97,8 @@ static void write_history(struct chaos_run *run)
         if (text.len >= PIECE_BYTES || i + 1 == h->count) ok = write_text(run->history_file, &text);
     }
     if (fclose(run->history_file) != 0 || !ok)
-        chaos_doubt(run, "cannot write %s: %s", path_of(run, HISTORY_NAME).at, strerror(errno));
+        problem_set(&run->doubt, "cannot write %s: %s", path_of(run, HISTORY_NAME).at,
+                    strerror(errno));
     buf_done(&text);
 }
 
@@ -115,12 +116,14 @@ static enum chaos_verdict judge(struct chaos_run *run, const char **reason)
         *reason = "an invariant was violated";
         return CHAOS_FAIL;
     }
-    if (run->invariants.error[0]) chaos_doubt(run, "%s", run->invariants.error);
-    if (f->undecided) chaos_doubt(run, "the checker gave up on %u keys", f->undecided);
+    if (run->invariants.error[0]) problem_set(&run->doubt, "%s", run->invariants.error);
+    if (f->undecided) problem_set(&run->doubt, "the checker gave up on %u keys", f->undecided);
     if (run->options.is_self_test)
-        chaos_doubt(run, "--self-test found no stale read; it needs a partition of a replica");
-    *reason = run->doubt[0] ? run->doubt : "every fault had an effect, and no violation was found";
-    return run->doubt[0] ? CHAOS_INCONCLUSIVE : CHAOS_PASS;
+        problem_set(&run->doubt,
+                    "--self-test found no stale read; it needs a partition of a replica");
+    *reason = problem_is_set(&run->doubt) ? run->doubt.text
+                                          : "every fault had an effect, and no violation was found";
+    return problem_is_set(&run->doubt) ? CHAOS_INCONCLUSIVE : CHAOS_PASS;
 }
 
 /* ---- JSON ---- */

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
@@ -13,16 +12,6 @@
 #define POLL_EVERY (500 * NANOS_MS)
 
 enum { SUCCESSES_MIN = 10 }; /* of each kind of operation */
-
-void chaos_doubt(struct chaos_run *run, const char *format, ...)
-{
-    va_list args;
-
-    if (run->doubt[0]) return;
-    va_start(args, format);
-    (void)vsnprintf(run->doubt, sizeof run->doubt, format, args);
-    va_end(args);
-}
 
 /* ---- Waiting ---- */
 
@@ -57,7 +46,7 @@ static bool sleep_for(struct chaos_run *run, nanos time)
         if (errno != EINTR) break;
     if (ready > 0 && read(run->signals, &info, sizeof info) > 0) {
         run->is_interrupted = true;
-        chaos_doubt(run, "a signal has ended the run");
+        problem_set(&run->doubt, "a signal has ended the run");
         (void)pthread_sigmask(SIG_UNBLOCK, &set, NULL);
     }
     return !run->is_interrupted;
@@ -74,12 +63,13 @@ static bool wait_until(struct chaos_run *run, bool (*holds)(struct chaos_run *ru
     while (chaos_renew_lease(c)) {
         if (holds(run)) return true;
         if (env_real_mono() >= deadline) {
-            chaos_doubt(run, "%s within %lu s: %s", failure, PATIENCE / NANOS_SEC, c->problem);
+            problem_set(&run->doubt, "%s within %lu s: %s", failure, PATIENCE / NANOS_SEC,
+                        c->problem);
             return false;
         }
         if (!sleep_for(run, POLL_EVERY)) return false;
     }
-    chaos_doubt(run, "%s", c->problem);
+    problem_set(&run->doubt, "%s", c->problem);
     return false;
 }
 
@@ -134,12 +124,13 @@ static bool wait_for_invariants(struct chaos_run *run)
         if (!v->is_watching || v->last_complete_round >= first) return true;
         if (has_first_ended && env_real_mono() >= deadline) {
             chaos_invariants_stop(v); /* to read its problem */
-            chaos_doubt(run, "the invariants could not be checked after a fault: %s", v->problem);
+            problem_set(&run->doubt, "the invariants could not be checked after a fault: %s",
+                        v->problem);
             return false;
         }
         if (!sleep_for(run, POLL_EVERY)) return false;
     }
-    chaos_doubt(run, "%s", run->control.problem);
+    problem_set(&run->doubt, "%s", run->control.problem);
     return false;
 }
 
@@ -177,7 +168,7 @@ static bool prepare(struct chaos_run *run)
     run->began = env_real_mono();
     run->workload = chaos_workload_start(c, &run->options, &run->log);
     if (!wait_until(run, has_started_or_is_denied, "the workload did not start"))
-        return refuse(run, "FAILED", run->doubt);
+        return refuse(run, "FAILED", run->doubt.text);
     if (is_denied(run)) return refuse(run, "REFUSED", NULL);
     return chaos_report_open(run) || refuse(run, "FAILED", NULL);
 }
@@ -206,7 +197,7 @@ static bool run_step(struct chaos_run *run, u32 index)
         return false;
     e.began = env_real_mono();
     if (chaos_inject(c, &run->options, &e.step, &e.targets) != CHAOS_INJECTED) {
-        chaos_doubt(run, "the %s fault was not injected: %s", kind, c->problem);
+        problem_set(&run->doubt, "the %s fault was not injected: %s", kind, c->problem);
         return false;
     }
     run->episodes = mem_grow(run->episodes, run->episode_count, &run->episode_cap, sizeof e);
@@ -215,7 +206,7 @@ static bool run_step(struct chaos_run *run, u32 index)
     if (!wait_for_deadline(run, &e) || !wait_until(run, is_healthy, "the cluster did not recover"))
         return false;
     if (!chaos_had_effect(c, e.step.kind, e.targets))
-        chaos_doubt(run, "fault %u (%s): %s", index + 1, kind, c->problem);
+        problem_set(&run->doubt, "fault %u (%s): %s", index + 1, kind, c->problem);
     return wait_for_invariants(run);
 }
 
@@ -245,8 +236,8 @@ static void run_faults(struct chaos_run *run)
     stop_clients(run);
     if (is_complete && wait_until(run, has_read_all_keys, "the final reads did not succeed"))
         (void)wait_until(run, has_checked_invariants, "the invariants could not be checked");
-    if (!run->doubt[0] && !chaos_has_no_other_restarts(&run->control))
-        chaos_doubt(run, "%s", run->control.problem);
+    if (!problem_is_set(&run->doubt) && !chaos_has_no_other_restarts(&run->control))
+        problem_set(&run->doubt, "%s", run->control.problem);
     chaos_release_lease(&run->control);
 }
 

@@ -28,14 +28,12 @@ struct chaos_run {
         nanos began, outage;
     } * episodes;
     u32 episode_count, episode_cap;
-    char doubt[1200]; /* the first reason why the run cannot pass; empty: there is none */
+    struct problem doubt; /* the first reason why the run cannot pass */
 };
 
 /* From the lease to the verdict, on the nodes that chaos_find_targets has found. False: the run was
  * refused before its first fault, and `control` has the error and the problem. */
 bool chaos_run_execute(struct chaos_run *run, enum chaos_verdict *verdict);
-
-void chaos_doubt(struct chaos_run *run, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* report.c */
 bool chaos_report_open(struct chaos_run *run); /* false: control.problem says why */

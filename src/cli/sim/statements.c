@@ -22,15 +22,14 @@ static const char statement[] =
     "     (SELECT CAST(value AS INTEGER) FROM hashes h WHERE h.key = a.key)) AS holds";
 
 /* A node may lack the index, and a wrong clock or a short history may refuse the timestamp. */
-static bool is_expected(const struct sql_error *error)
+static bool is_expected(const struct problem *error)
 {
     static const char *const names[] = {"LEVEL",    "NOHISTORY", "CLOCKUNSAFE", "NOQUORUM",
                                         "TRYAGAIN", "NOTREADY",  "UNREACHABLE", "CHANGED"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (strcmp(error->name, names[i]) == 0) return true;
-    return strstr(error->reason, "no such table: accounts") ||
-           strstr(error->reason, "no such index");
+        if (strcmp(error->code, names[i]) == 0) return true;
+    return strstr(error->text, "no such table: accounts") || strstr(error->text, "no such index");
 }
 
 static void run_statement(struct tool *t)
@@ -39,16 +38,16 @@ static void run_statement(struct tool *t)
         .text = STR(statement), .format = SQL_FORMAT_CSV, .client = {.env = &t->env}};
     struct world *w = t->program.world;
     struct sql_spool result = {0};
-    struct sql_error error = {0};
+    struct problem error = {0};
     bool ok = sql_run(&request, &result, &error);
 
     if (!t->program.is_cancelled)
-        world_say(w, t->program.host, "a statement ends: %s %s", ok ? "OK" : error.name,
-                  error.reason);
+        world_say(w, t->program.host, "a statement ends: %s %s", ok ? "OK" : error.code,
+                  error.text);
     if (ok && !memchr(buf_bytes(&result.memory), '1', result.memory.len))
         world_violation(w, "sql: a statement has read no snapshot of the accounts");
     if (!ok && !is_expected(&error))
-        world_violation(w, "sql: a statement fails with %s %s", error.name, error.reason);
+        world_violation(w, "sql: a statement fails with %s %s", error.code, error.text);
     sql_spool_done(&result);
 }
 

@@ -77,9 +77,10 @@ struct sql_index *sql_catalog_find(struct sql_client *client, str table_name)
         matches++;
     }
     if (matches > 1)
-        ok = sql_fail(client->error, "SQL",
-                      "the names of several indexes differ from %.*s only in case; use an alias",
-                      SHOWN(table_name));
+        ok = problem_set_code(
+            client->error, "SQL",
+            "the names of several indexes differ from %.*s only in case; use an alias",
+            SHOWN(table_name));
     struct sql_index *x = ok ? load_index(client, table_name, name) : NULL;
     sql_batch_done(&batch);
     return x;
@@ -91,9 +92,10 @@ bool sql_catalog_confirm(struct sql_client *client, const struct sql_index *x)
     bool is_same = now && str_equal(now->schema->definition, x->schema->definition);
 
     sql_index_free(now);
-    return is_same || sql_fail(client->error, "CHANGED",
-                               "the index %.*s was changed during the statement; run it again",
-                               SHOWN(x->name));
+    return is_same ||
+           problem_set_code(client->error, "CHANGED",
+                            "the index %.*s was changed during the statement; run it again",
+                            SHOWN(x->name));
 }
 
 /* ---- The table `columns` ---- */
@@ -153,7 +155,7 @@ static bool next_rows(struct sql_scan *base, struct sql_rows *rows)
     sql_index_free(s->index);
     s->index = sql_is_text(name) && !is_shadowed(name) ? load_index(s->client, name, name) : NULL;
     if (s->index) add_columns(&s->index->table, rows);
-    return !sql_has_failed(s->client->error);
+    return !problem_is_set(s->client->error);
 }
 
 static void close_scan(struct sql_scan *base)

@@ -77,10 +77,10 @@ bool sql_client_may_continue(struct sql_client *c)
     const struct sql_client_options *o = &c->options;
 
     if (o->is_cancelled && atomic_load(o->is_cancelled))
-        return sql_fail(c->error, "CANCELLED", "the statement was cancelled");
+        return problem_set_code(c->error, "CANCELLED", "the statement was cancelled");
     if (o->deadline && env_real_mono() >= o->deadline)
-        return sql_fail(c->error, "TIMEOUT", "the statement has run longer than --timeout");
-    return !sql_has_failed(c->error);
+        return problem_set_code(c->error, "TIMEOUT", "the statement has run longer than --timeout");
+    return !problem_is_set(c->error);
 }
 
 static const char *remedy_of(const struct sql_client *c, struct resp_reply reply)
@@ -93,16 +93,16 @@ static const char *remedy_of(const struct sql_client *c, struct resp_reply reply
 
 bool sql_client_reject(struct sql_client *c, struct resp_reply reply)
 {
-    char name[sizeof c->error->name];
+    char name[sizeof c->error->code];
     size_t line = resp_reply_is_error(reply, "") ? resp_value_length(reply.rest) : 0;
 
-    if (!line) return sql_fail(c->error, "FAILED", "the reply of a node is malformed");
+    if (!line) return problem_set_code(c->error, "FAILED", "the reply of a node is malformed");
     str text = str_from(reply.rest.at + 1, line - 3), rest = text, word = str_next_word(&rest);
     snprintf(name, sizeof name, "%.*s", STR_ARG(word));
     bool is_named = word.len && name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ")] == 0 &&
                     strcmp(name, "ERR") != 0;
-    return sql_fail(c->error, is_named ? name : "FAILED", "%.*s%s", STR_ARG(text),
-                    remedy_of(c, reply));
+    return problem_set_code(c->error, is_named ? name : "FAILED", "%.*s%s", STR_ARG(text),
+                            remedy_of(c, reply));
 }
 
 static bool fail_connection(struct sql_client *c)
@@ -112,9 +112,9 @@ static bool fail_connection(struct sql_client *c)
                      l->refusal == RESP_ERROR_NOPERM || l->refusal == RESP_ERROR_DENIED;
 
     if (c->options.keyspace && strstr(l->problem, RESP_TEXT_NOT_INTEGER))
-        return sql_fail(c->error, "NOSUCH", "there is no keyspace %s", c->options.keyspace);
-    return sql_fail(c->error, is_denied ? resp_error_name(l->refusal) : loader_error(l), "%s",
-                    l->problem);
+        return problem_set_code(c->error, "NOSUCH", "there is no keyspace %s", c->options.keyspace);
+    return problem_set_code(c->error, is_denied ? resp_error_name(l->refusal) : loader_error(l),
+                            "%s", l->problem);
 }
 
 /* ---- Requests ---- */
@@ -151,7 +151,7 @@ static bool ask_env(struct sql_client *c, str request, u32 index)
     while (c->options.env->ask_redis(c->options.env, request, &reply))
         if (take_reply(c, &(struct loader_request){.tag = index}, reply) == LOADER_DONE)
             return true;
-    return sql_fail(c->error, "UNREACHABLE", "no node answers");
+    return problem_set_code(c->error, "UNREACHABLE", "no node answers");
 }
 
 static bool send_request(struct sql_client *c, u32 index, const char *timestamp)
@@ -184,7 +184,7 @@ static bool run_batch(struct sql_client *c, struct sql_batch *b, const char *tim
     while (ok && !loader_is_idle(&c->loader) && sql_client_may_continue(c))
         ok = loader_step(&c->loader, LOADER_SLICE_MS);
     c->batch = NULL;
-    return ok ? !sql_has_failed(c->error) : fail_connection(c);
+    return ok ? !problem_is_set(c->error) : fail_connection(c);
 }
 
 bool sql_client_read(struct sql_client *c, struct sql_batch *b)
@@ -220,9 +220,10 @@ static bool decode_time(struct sql_client *c, struct resp_reply reply, u64 *now_
     i64 seconds, micros;
 
     if (resp_reply_is_error(reply, "NOPERM"))
-        return sql_fail(c->error, "NOPERM",
-                        "NOPERM this user may not run TIME, which gives the timestamp of the "
-                        "snapshot; grant the rule +time");
+        return problem_set_code(
+            c->error, "NOPERM",
+            "NOPERM this user may not run TIME, which gives the timestamp of the "
+            "snapshot; grant the rule +time");
     if (resp_reply_array(&r) != 2 || !str_to_i64(resp_reply_string(&r), &seconds) ||
         !str_to_i64(resp_reply_string(&r), &micros))
         return sql_client_reject(c, reply);
@@ -237,7 +238,7 @@ static bool fix_timestamp(struct sql_client *c, u64 now_us)
     u64 hlc;
 
     if (!parse_timestamp(at, now_us, &hlc))
-        return sql_fail(c->error, "USAGE", "%.64s is not a timestamp", at);
+        return problem_set_code(c->error, "USAGE", "%.64s is not a timestamp", at);
     u64 us = hlc_us(hlc);
     if (hlc + 1 == hlc_from_us(us + 1))
         snprintf(c->timestamp, sizeof c->timestamp, "%lu.%06lu", us / SECOND_US, us % SECOND_US);
@@ -263,7 +264,7 @@ static bool begin_snapshot(struct sql_client *c)
 }
 
 bool sql_client_open(struct sql_client *c, const struct sql_client_options *options,
-                     struct sql_error *error)
+                     struct problem *error)
 {
     struct loader *l = &c->loader;
 

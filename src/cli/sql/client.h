@@ -8,9 +8,9 @@
  */
 #pragma once
 
+#include "base/problem.h"
 #include "cli/client/admin.h"
 #include "cli/client/tool_env.h"
-#include "cli/sql/error.h"
 #include "wire/resp/reply.h"
 
 #include <stdatomic.h>
@@ -29,7 +29,7 @@ struct sql_client_options { /* all members are borrowed while the client is open
 
 struct sql_client {
     struct sql_client_options options;
-    struct sql_error *error;
+    struct problem *error;
     struct loader loader;
     char timestamp[32]; /* without `ts:`; empty without a snapshot */
     u64 request_count;
@@ -45,7 +45,7 @@ bool sql_is_timestamp(const char *text);
 /* Logs in and fixes the timestamp. False sets *error, as every later failure does. The caller
  * closes the client in both cases. */
 bool sql_client_open(struct sql_client *c, const struct sql_client_options *options,
-                     struct sql_error *error);
+                     struct problem *error);
 void sql_client_close(struct sql_client *c);
 
 /* False: the statement has failed, timed out or been cancelled. */

@@ -171,7 +171,7 @@ static bool add_table_row(struct sql_writer *w, const struct sql_value *row)
 /* ---- Results ---- */
 
 bool sql_writer_begin(struct sql_writer *w, enum sql_format format, const str *names, u32 count,
-                      struct sql_spool *out, struct sql_error *error)
+                      struct sql_spool *out, struct problem *error)
 {
     *w = (struct sql_writer){.format = format,
                              .out = out,

@@ -15,7 +15,7 @@ struct sql_summary {       /* only JSON shows it */
 struct sql_writer {
     enum sql_format format;
     struct sql_spool *out;
-    struct sql_error *error;
+    struct problem *error;
     u32 width;
     u64 row_count;
     struct buf line;
@@ -30,7 +30,7 @@ struct sql_writer {
 
 /* Each function that returns false has set *error. The caller calls sql_writer_done in any case. */
 bool sql_writer_begin(struct sql_writer *w, enum sql_format format, const str *names, u32 count,
-                      struct sql_spool *out, struct sql_error *error);
+                      struct sql_spool *out, struct problem *error);
 bool sql_writer_add_row(struct sql_writer *w, const struct sql_value *row);
 bool sql_writer_end(struct sql_writer *w, const struct sql_summary *summary); /* seals `out` */
 void sql_writer_done(struct sql_writer *w);

@@ -10,7 +10,7 @@ static void check_output(enum sql_format format, const struct sql_value *values,
 {
     const str names[] = {STR("a"), STR("b")};
     struct sql_spool spool = {0};
-    struct sql_error error = {0};
+    struct problem error = {0};
     struct sql_writer w;
     struct buf out = {0};
 

@@ -46,7 +46,7 @@ static const char *set_parameter(struct sql_request *r, str name, const char *va
     return is_valid ? NULL : "yes or no";
 }
 
-static bool read_parameters(str query, struct sql_http_request *out, struct sql_error *error)
+static bool read_parameters(str query, struct sql_http_request *out, struct problem *error)
 {
     char *room = mem_arena_alloc(&out->strings, query.len + 1);
     struct http_field pair;
@@ -58,28 +58,29 @@ static bool read_parameters(str query, struct sql_http_request *out, struct sql_
                                    ? set_parameter(&out->request, pair.name, value)
                                    : "a value without NUL";
         if (expected)
-            return sql_fail(error, "USAGE", "%.*s=%.64s: expected %s",
-                            (int)size_min(pair.name.len, 64), (const char *)pair.name.at, value,
-                            expected);
+            return problem_set_code(error, "USAGE", "%.*s=%.64s: expected %s",
+                                    (int)size_min(pair.name.len, 64), (const char *)pair.name.at,
+                                    value, expected);
     }
-    if (step == HTTP_FORM_BROKEN) return sql_fail(error, "USAGE", "the query string is malformed");
+    if (step == HTTP_FORM_BROKEN)
+        return problem_set_code(error, "USAGE", "the query string is malformed");
     return !out->request.client.at || !out->request.client.has_no_snapshot ||
-           sql_fail(error, "USAGE", "at= needs snapshot=yes");
+           problem_set_code(error, "USAGE", "at= needs snapshot=yes");
 }
 
 static bool read_login(str authorization, bool needs_login, struct sql_http_request *out,
-                       struct sql_error *error)
+                       struct problem *error)
 {
     struct sql_client_options *o = &out->request.client;
 
     if (!authorization.at && !needs_login) return true;
     return (authorization.at &&
             auth_basic_read(authorization, out->credentials, &o->user, &o->password)) ||
-           sql_fail(error, "NOAUTH", "log in with a user name and a password (Basic)");
+           problem_set_code(error, "NOAUTH", "log in with a user name and a password (Basic)");
 }
 
 bool sql_http_read_head(const struct http_head *head, bool needs_login,
-                        struct sql_http_request *out, struct sql_error *error)
+                        struct sql_http_request *out, struct problem *error)
 {
     const u8 *mark = memchr(head->target.at, '?', head->target.len);
     str path = mark ? str_from(head->target.at, (size_t)(mark - head->target.at)) : head->target;
@@ -87,13 +88,13 @@ bool sql_http_read_head(const struct http_head *head, bool needs_login,
 
     assert(!out->request.client.uses_process_login);
     if (!str_equal(path, STR("/query")))
-        return sql_fail(error, "NOTFOUND", "the only route is POST /query");
+        return problem_set_code(error, "NOTFOUND", "the only route is POST /query");
     if (!str_equal(head->method, STR("POST")))
-        return sql_fail(error, "METHOD", "send the statement as the body of a POST");
+        return problem_set_code(error, "METHOD", "send the statement as the body of a POST");
     /* A browser sends Origin with every POST. Any page could otherwise use the rights of local
      * clients, and read the result after DNS rebinding. */
     if (http_fields_get(head->fields, "origin").at)
-        return sql_fail(error, "DENIED", "requests from web pages are refused");
+        return problem_set_code(error, "DENIED", "requests from web pages are refused");
     return read_login(http_fields_get(head->fields, "authorization"), needs_login, out, error) &&
            read_parameters(query, out, error);
 }
@@ -106,7 +107,7 @@ void sql_http_request_done(struct sql_http_request *r)
 
 /* ---- Responses ---- */
 
-u32 sql_http_status(const struct sql_error *error)
+u32 sql_http_status(const struct problem *error)
 {
     static const struct {
         const char *name;
@@ -119,17 +120,17 @@ u32 sql_http_status(const struct sql_error *error)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(statuses); i++)
-        if (strcmp(error->name, statuses[i].name) == 0) return statuses[i].status;
+        if (strcmp(error->code, statuses[i].name) == 0) return statuses[i].status;
     return 503;
 }
 
 const char *sql_http_content_type(enum sql_format format) { return formats[format].content_type; }
 
-void sql_http_put_error(const struct sql_error *error, struct buf *out)
+void sql_http_put_error(const struct problem *error, struct buf *out)
 {
     buf_append_text(out, "{\"error\":");
-    json_put_unicode(out, str_of(error->name));
+    json_put_unicode(out, str_of(error->code));
     buf_append_text(out, ",\"reason\":");
-    json_put_unicode(out, str_of(error->reason));
+    json_put_unicode(out, str_of(error->text));
     buf_append_text(out, "}\n");
 }

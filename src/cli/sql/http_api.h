@@ -14,9 +14,9 @@ struct sql_http_request { /* must not move: `request` points into it */
 /* Reads all but the statement. out->request has the defaults beforehand, and no login. With
  * `needs_login`, a request without credentials is refused. False sets *error. */
 bool sql_http_read_head(const struct http_head *head, bool needs_login,
-                        struct sql_http_request *out, struct sql_error *error);
+                        struct sql_http_request *out, struct problem *error);
 void sql_http_request_done(struct sql_http_request *r); /* wipes the credentials */
 
-u32 sql_http_status(const struct sql_error *error);
+u32 sql_http_status(const struct problem *error);
 const char *sql_http_content_type(enum sql_format format);
-void sql_http_put_error(const struct sql_error *error, struct buf *out); /* as JSON */
+void sql_http_put_error(const struct problem *error, struct buf *out); /* as JSON */

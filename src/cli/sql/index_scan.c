@@ -165,7 +165,8 @@ static void put_query(struct index_scan *s)
     else if (sql_is_string(first->values[0]))
         buf_append_str(&s->query, first->values[0].bytes);
     else
-        sql_fail(s->client->error, "SQL", "the argument of %s must be text", s->index->table.name);
+        problem_set_code(s->client->error, "SQL", "the argument of %s must be text",
+                         s->index->table.name);
 }
 
 struct sql_scan *sql_index_scan_new(const struct sql_index *x, struct sql_client *client,

@@ -33,7 +33,7 @@ struct query {
     struct sql_http_request http;
     struct buf text;
     struct sql_spool result;
-    struct sql_error error;
+    struct problem error;
 };
 
 struct conn {
@@ -133,7 +133,7 @@ static void finish_query(struct sql_listener *l, struct query *q)
     l->running--;
     if (!q->conn)
         free_query(q);
-    else if (sql_has_failed(&q->error))
+    else if (problem_is_set(&q->error))
         respond_with_error(q);
     else
         respond(&q->conn->http, (struct http_response){
@@ -174,8 +174,8 @@ static void on_end(struct http_conn *c)
     struct sql_listener *l = listener_of(c);
     struct query *q = conn_of(c)->query;
 
-    if (l->is_stopping) sql_fail(&q->error, "CANCELLED", "the listener is stopping");
-    if (sql_has_failed(&q->error))
+    if (l->is_stopping) problem_set_code(&q->error, "CANCELLED", "the listener is stopping");
+    if (problem_is_set(&q->error))
         respond_with_error(q);
     else
         start_query(l, q);
@@ -262,7 +262,7 @@ static void init_server(struct sql_listener *l)
     http_server_init(&l->http, &config);
 }
 
-static bool bind_socket(struct sql_listener *l, struct sql_error *error)
+static bool bind_socket(struct sql_listener *l, struct problem *error)
 {
     const struct http_place *at = &l->options->address;
     char holder[128] = "";
@@ -271,10 +271,12 @@ static bool bind_socket(struct sql_listener *l, struct sql_error *error)
     err e = l->env->ops->listen(l->env, at->host, at->port, &l->socket);
     if (!e) return true;
     if (port_is_free(at->host, at->port))
-        return sql_fail(error, "FAILED", "--listen %s:%u: %s", at->host, at->port, err_text(e));
+        return problem_set_code(error, "FAILED", "--listen %s:%u: %s", at->host, at->port,
+                                err_text(e));
     port_holder(at->port, holder, sizeof holder);
-    return sql_fail(error, "FAILED", "port %u is in use by %s; choose another one with --listen",
-                    at->port, holder);
+    return problem_set_code(error, "FAILED",
+                            "port %u is in use by %s; choose another one with --listen", at->port,
+                            holder);
 }
 
 /* Without AUTH, a node takes the user from the certificate, which is the listener's. */
@@ -285,7 +287,7 @@ static bool shows_certificate(const struct redis_nodes *nodes)
     return place_wants_tls(nodes->at, &tls) && tls.cert;
 }
 
-bool sql_listen(const struct sql_listener_options *options, struct sql_error *error)
+bool sql_listen(const struct sql_listener_options *options, struct problem *error)
 {
     const struct env_real_options env_options = {.dir = "/", .read_only = true};
     const struct http_place *at = &options->address;
@@ -294,7 +296,7 @@ bool sql_listen(const struct sql_listener_options *options, struct sql_error *er
     char problem[256];
 
     if (env_real_new(&env_options, &l.env, problem, sizeof problem))
-        return sql_fail(error, "FAILED", "%s", problem);
+        return problem_set_code(error, "FAILED", "%s", problem);
     sql_sandbox_limit_memory(SQLITE_BYTES_MAX);
     init_server(&l);
     bool is_bound = bind_socket(&l, error), is_ipv6 = strchr(at->host, ':');

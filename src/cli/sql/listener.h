@@ -11,4 +11,4 @@ struct sql_listener_options {
 };
 
 /* Serves until SIGINT or SIGTERM. False: the listener could not start, and *error says why. */
-bool sql_listen(const struct sql_listener_options *options, struct sql_error *error);
+bool sql_listen(const struct sql_listener_options *options, struct problem *error);

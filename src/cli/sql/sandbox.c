@@ -49,7 +49,7 @@ static bool restrict_database(sqlite3 *db)
            sqlite3_set_authorizer(db, authorize, NULL) == SQLITE_OK;
 }
 
-sqlite3 *sql_sandbox_open(struct sql_error *error)
+sqlite3 *sql_sandbox_open(struct problem *error)
 {
     sqlite3 *db = NULL;
     int code = sqlite3_open_v2(":memory:", &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
@@ -60,17 +60,19 @@ sqlite3 *sql_sandbox_open(struct sql_error *error)
     return NULL;
 }
 
-bool sql_sandbox_fail(sqlite3 *db, struct sql_error *error)
+bool sql_sandbox_fail(sqlite3 *db, struct problem *error)
 {
     switch (sqlite3_errcode(db)) {
-    case SQLITE_AUTH: return sql_fail(error, "SQL", "%s", only_select);
-    case SQLITE_NOMEM: return sql_fail(error, "TOOBIG", "the statement needs too much memory");
-    case SQLITE_TOOBIG: return sql_fail(error, "TOOBIG", "%s", sqlite3_errmsg(db));
+    case SQLITE_AUTH: return problem_set_code(error, "SQL", "%s", only_select);
+    case SQLITE_NOMEM:
+        return problem_set_code(error, "TOOBIG", "the statement needs too much memory");
+    case SQLITE_TOOBIG: return problem_set_code(error, "TOOBIG", "%s", sqlite3_errmsg(db));
     case SQLITE_FULL:
     case SQLITE_IOERR:
     case SQLITE_CANTOPEN:
-        return sql_fail(error, "FAILED", "a temporary file of SQLite: %s", sqlite3_errmsg(db));
-    default: return sql_fail(error, "SQL", "%s", sqlite3_errmsg(db));
+        return problem_set_code(error, "FAILED", "a temporary file of SQLite: %s",
+                                sqlite3_errmsg(db));
+    default: return problem_set_code(error, "SQL", "%s", sqlite3_errmsg(db));
     }
 }
 
@@ -94,14 +96,14 @@ static const char *problem_of(sqlite3_stmt *statement)
     return sqlite3_bind_parameter_count(statement) ? "a statement cannot have parameters" : NULL;
 }
 
-sqlite3_stmt *sql_sandbox_prepare(sqlite3 *db, str text, str *missing, struct sql_error *error)
+sqlite3_stmt *sql_sandbox_prepare(sqlite3 *db, str text, str *missing, struct problem *error)
 {
     const str no_table = STR("no such table: ");
     const char *begin = text.len ? (const char *)text.at : "", *tail = NULL;
     sqlite3_stmt *statement = NULL;
 
     if (text.len > INT_MAX || memchr(begin, 0, text.len)) {
-        sql_fail(error, "SQL", "the statement is too long or contains a NUL byte");
+        problem_set_code(error, "SQL", "the statement is too long or contains a NUL byte");
         return NULL;
     }
     if (sqlite3_prepare_v2(db, begin, (int)text.len, &statement, &tail) != SQLITE_OK) {
@@ -116,7 +118,7 @@ sqlite3_stmt *sql_sandbox_prepare(sqlite3 *db, str text, str *missing, struct sq
     if (!problem && !is_blank(db, tail, begin + text.len))
         problem = "only one statement is allowed";
     if (!problem) return statement;
-    sql_fail(error, "SQL", "%s", problem);
+    problem_set_code(error, "SQL", "%s", problem);
     sqlite3_finalize(statement);
     return NULL;
 }

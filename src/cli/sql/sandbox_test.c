@@ -7,14 +7,14 @@
 /* Whether the statement can be prepared and run to its end. */
 static bool runs(str text)
 {
-    struct sql_error error = {0};
+    struct problem error = {0};
     sqlite3 *db = sql_sandbox_open(&error);
     str missing = {0};
     int code = SQLITE_ERROR;
 
     CHECK(db);
     sqlite3_stmt *statement = sql_sandbox_prepare(db, text, &missing, &error);
-    CHECK(statement || sql_has_failed(&error) || missing.len);
+    CHECK(statement || problem_is_set(&error) || missing.len);
     if (statement) code = SQLITE_ROW;
     while (code == SQLITE_ROW) code = sqlite3_step(statement);
     sqlite3_finalize(statement);
@@ -70,13 +70,13 @@ TEST(sandbox, refuses_everything_else)
 
 TEST(sandbox, names_a_missing_table)
 {
-    struct sql_error error = {0};
+    struct problem error = {0};
     sqlite3 *db = sql_sandbox_open(&error);
     str missing = {0};
 
     CHECK(!sql_sandbox_prepare(db, STR("SELECT * FROM \"idx:a \"\"b\""), &missing, &error));
     CHECK_STR(missing, "idx:a \"b");
-    CHECK(!sql_has_failed(&error));
+    CHECK(!problem_is_set(&error));
     sqlite3_close(db);
 }
 

@@ -13,11 +13,12 @@ static const char *directory(void)
     return named && named[0] ? named : "/tmp";
 }
 
-static bool fail_file(struct sql_error *error)
+static bool fail_file(struct problem *error)
 {
-    return sql_fail(error, "FAILED",
-                    "cannot keep the result in a file in %s: %s; choose a directory with TMPDIR",
-                    directory(), strerror(errno));
+    return problem_set_code(
+        error, "FAILED",
+        "cannot keep the result in a file in %s: %s; choose a directory with TMPDIR", directory(),
+        strerror(errno));
 }
 
 static bool write_file(struct sql_spool *s, str bytes)
@@ -39,13 +40,13 @@ static bool move_to_file(struct sql_spool *s)
     return ok;
 }
 
-bool sql_spool_write(struct sql_spool *s, str bytes, struct sql_error *error)
+bool sql_spool_write(struct sql_spool *s, str bytes, struct problem *error)
 {
     assert(!s->bytes_read);
     s->bytes += bytes.len;
     if (s->bytes_max && s->bytes > s->bytes_max)
-        return sql_fail(error, "TOOBIG", "the result has more than %lu bytes; use LIMIT",
-                        s->bytes_max);
+        return problem_set_code(error, "TOOBIG", "the result has more than %lu bytes; use LIMIT",
+                                s->bytes_max);
     if (s->bytes <= SQL_SPOOL_MEMORY_BYTES) {
         buf_append_str(&s->memory, bytes);
         return true;
@@ -53,13 +54,13 @@ bool sql_spool_write(struct sql_spool *s, str bytes, struct sql_error *error)
     return ((s->file || move_to_file(s)) && write_file(s, bytes)) || fail_file(error);
 }
 
-bool sql_spool_seal(struct sql_spool *s, struct sql_error *error)
+bool sql_spool_seal(struct sql_spool *s, struct problem *error)
 {
     return !s->file || (fflush(s->file) == 0 && fseek(s->file, 0, SEEK_SET) == 0) ||
            fail_file(error);
 }
 
-bool sql_spool_read(struct sql_spool *s, size_t bytes, struct buf *out, struct sql_error *error)
+bool sql_spool_read(struct sql_spool *s, size_t bytes, struct buf *out, struct problem *error)
 {
     bytes = u64_min(bytes, sql_spool_unread(s));
     buf_clear(out);

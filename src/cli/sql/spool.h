@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "cli/sql/error.h"
+#include "base/problem.h"
 
 #include <stdio.h>
 
@@ -16,11 +16,11 @@ struct sql_spool { /* zero is empty */
     FILE *file; /* has all bytes, once it exists */
 };
 
-bool sql_spool_write(struct sql_spool *s, str bytes, struct sql_error *error);
+bool sql_spool_write(struct sql_spool *s, str bytes, struct problem *error);
 /* Ends the writing. Only now is it certain that the file has all bytes. */
-bool sql_spool_seal(struct sql_spool *s, struct sql_error *error);
+bool sql_spool_seal(struct sql_spool *s, struct problem *error);
 
 static inline u64 sql_spool_unread(const struct sql_spool *s) { return s->bytes - s->bytes_read; }
 /* Replaces *out with the next `bytes`, or with the rest if that is shorter. */
-bool sql_spool_read(struct sql_spool *s, size_t bytes, struct buf *out, struct sql_error *error);
+bool sql_spool_read(struct sql_spool *s, size_t bytes, struct buf *out, struct problem *error);
 void sql_spool_done(struct sql_spool *s);

@@ -6,7 +6,7 @@ TEST(spool, returns_in_order_what_did_not_fit_into_memory)
 {
     const u64 count = SQL_SPOOL_MEMORY_BYTES / sizeof(u64) + 100;
     struct sql_spool s = {0};
-    struct sql_error error = {0};
+    struct problem error = {0};
     struct buf piece = {0};
 
     for (u64 i = 0; i < count; i++) CHECK(sql_spool_write(&s, str_from(&i, sizeof i), &error));
@@ -24,11 +24,11 @@ TEST(spool, returns_in_order_what_did_not_fit_into_memory)
 TEST(spool, refuses_bytes_beyond_its_limit)
 {
     struct sql_spool s = {.bytes_max = 4};
-    struct sql_error error = {0};
+    struct problem error = {0};
 
     CHECK(sql_spool_write(&s, STR("1234"), &error));
     CHECK(!sql_spool_write(&s, STR("5"), &error));
-    assert_string_equal(error.name, "TOOBIG");
+    assert_string_equal(error.code, "TOOBIG");
     sql_spool_done(&s);
 }
 

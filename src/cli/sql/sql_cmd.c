@@ -47,14 +47,15 @@ static const char *check_listen_option(const struct verb_call *call, struct http
 
 /* ---- One statement ---- */
 
-static bool read_standard_input(struct buf *out, struct sql_error *error)
+static bool read_standard_input(struct buf *out, struct problem *error)
 {
     for (size_t got = 1; got && out->len <= STATEMENT_BYTES_MAX; buf_extend(out, got))
         got = fread(buf_reserve(out, PIECE_BYTES), 1, PIECE_BYTES, stdin);
     if (ferror(stdin))
-        return sql_fail(error, "FAILED", "cannot read the statement: %s", strerror(errno));
+        return problem_set_code(error, "FAILED", "cannot read the statement: %s", strerror(errno));
     return out->len <= STATEMENT_BYTES_MAX ||
-           sql_fail(error, "TOOBIG", "the statement has more than %zu bytes", STATEMENT_BYTES_MAX);
+           problem_set_code(error, "TOOBIG", "the statement has more than %zu bytes",
+                            STATEMENT_BYTES_MAX);
 }
 
 /* The filter of stdout (cli/common/output.h) would change a carriage return in a CSV field, so
@@ -72,7 +73,7 @@ static bool write_output(str bytes)
     return true;
 }
 
-static bool print_result(struct sql_spool *result, struct sql_error *error)
+static bool print_result(struct sql_spool *result, struct problem *error)
 {
     struct buf piece = {0};
     bool ok = true;
@@ -80,13 +81,13 @@ static bool print_result(struct sql_spool *result, struct sql_error *error)
     while (ok && sql_spool_unread(result))
         ok = sql_spool_read(result, PIECE_BYTES, &piece, error) &&
              (write_output(buf_str(&piece)) ||
-              sql_fail(error, "FAILED", "cannot write the result: %s", strerror(errno)));
+              problem_set_code(error, "FAILED", "cannot write the result: %s", strerror(errno)));
     buf_done(&piece);
     return ok;
 }
 
 static bool run_statement(struct sql_request request, const char *word, nanos timeout,
-                          struct sql_error *error)
+                          struct problem *error)
 {
     struct sql_spool result = {0};
     struct buf input = {0};
@@ -106,7 +107,7 @@ static bool run_statement(struct sql_request request, const char *word, nanos ti
 static int run(struct verb_call *call)
 {
     struct redis_nodes nodes;
-    struct sql_error error = {0};
+    struct problem error = {0};
     struct sql_request request = {.format = call->csv                    ? SQL_FORMAT_CSV
                                             : call->json || call->listen ? SQL_FORMAT_JSON
                                                                          : SQL_FORMAT_TABLE,
@@ -127,7 +128,7 @@ static int run(struct verb_call *call)
     listener.timeout = timeout ? timeout : LISTENER_TIMEOUT;
     bool ok = call->listen ? sql_listen(&listener, &error)
                            : run_statement(request, call->words[0], timeout, &error);
-    return ok ? 0 : call_fail(call, error.name, "%s", error.reason);
+    return ok ? 0 : call_fail(call, error.code, "%s", error.text);
 }
 
 static const struct verb verbs[] = {

@@ -12,7 +12,7 @@
 
 struct execution {
     const struct sql_request *request;
-    struct sql_error *error;
+    struct problem *error;
     struct sql_client client;
     struct sql_scan_context context;
     sqlite3 *db;
@@ -54,13 +54,15 @@ static bool has_index(const struct execution *e, str name)
 static bool add_index(struct execution *e, str name)
 {
     if (e->index_count == INDEXES_MAX)
-        return sql_fail(e->error, "SQL", "a statement can read at most %d indexes", INDEXES_MAX);
+        return problem_set_code(e->error, "SQL", "a statement can read at most %d indexes",
+                                INDEXES_MAX);
     struct sql_index *x = has_index(e, name) ? NULL : sql_catalog_find(&e->client, name);
     if (!x)
-        return sql_fail(e->error, "SQL",
-                        "no such table: %.*s; SELECT DISTINCT table_name FROM columns lists the "
-                        "tables",
-                        SHOWN(name));
+        return problem_set_code(
+            e->error, "SQL",
+            "no such table: %.*s; SELECT DISTINCT table_name FROM columns lists the "
+            "tables",
+            SHOWN(name));
     e->indexes[e->index_count++] = x;
     return add_table(e, &x->table);
 }
@@ -73,7 +75,7 @@ static bool prepare(struct execution *e)
         str missing = {0};
         e->statement = sql_sandbox_prepare(e->db, e->request->text, &missing, e->error);
         if (e->statement) return true;
-        if (sql_has_failed(e->error) || !add_index(e, missing)) return false;
+        if (problem_is_set(e->error) || !add_index(e, missing)) return false;
     }
 }
 
@@ -88,7 +90,7 @@ static bool write_header(struct execution *e, struct sql_spool *out)
     for (int i = 0; i < count && ok; i++) {
         const char *name = sqlite3_column_name(e->statement, i);
         if (name) names[i] = str_of(name);
-        ok = name || sql_fail(e->error, "TOOBIG", "the statement needs too much memory");
+        ok = name || problem_set_code(e->error, "TOOBIG", "the statement needs too much memory");
     }
     ok = ok && sql_writer_begin(&e->writer, e->request->format, names, (u32)count, out, e->error);
     mem_free(names);
@@ -112,7 +114,7 @@ static bool write_rows(struct execution *e)
     while (code == SQLITE_ROW && write_row(e, row)) code = sqlite3_step(e->statement);
     mem_free(row);
     if (code != SQLITE_DONE) sql_sandbox_fail(e->db, e->error);
-    return !sql_has_failed(e->error);
+    return !problem_is_set(e->error);
 }
 
 static bool confirm_indexes(struct execution *e)
@@ -131,7 +133,7 @@ static bool mentions_collate(str text)
     return false;
 }
 
-bool sql_run(const struct sql_request *request, struct sql_spool *out, struct sql_error *error)
+bool sql_run(const struct sql_request *request, struct sql_spool *out, struct problem *error)
 {
     struct execution e = {
         .request = request,
@@ -143,7 +145,7 @@ bool sql_run(const struct sql_request *request, struct sql_spool *out, struct sq
                              &(struct sql_summary){e.client.timestamp, e.client.request_count,
                                                    e.context.rows_read});
 
-    assert(ok != sql_has_failed(error));
+    assert(ok != problem_is_set(error));
     sql_writer_done(&e.writer);
     sqlite3_finalize(e.statement);
     sqlite3_close(e.db);

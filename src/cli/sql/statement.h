@@ -14,4 +14,4 @@ struct sql_request {
 
 /* True: the sealed spool has the complete result. False sets *error, and the spool's contents mean
  * nothing. The caller frees the spool in both cases. */
-bool sql_run(const struct sql_request *request, struct sql_spool *out, struct sql_error *error);
+bool sql_run(const struct sql_request *request, struct sql_spool *out, struct problem *error);

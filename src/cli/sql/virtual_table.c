@@ -362,9 +362,9 @@ static int on_column(sqlite3_vtab_cursor *base, sqlite3_context *result, int ind
     } else if (c->argument.type != SQL_NULL) {
         set_result(result, c->argument);
     } else { /* a NULL would silently fail a condition that the nodes never saw */
-        sql_fail(v->context->client->error, "SQL",
-                 "%s is an argument, not a column; write FROM %s('...')", column->name,
-                 v->table->name);
+        problem_set_code(v->context->client->error, "SQL",
+                         "%s is an argument, not a column; write FROM %s('...')", column->name,
+                         v->table->name);
         return SQLITE_ERROR;
     }
     return SQLITE_OK;
