@@ -2,8 +2,7 @@
 #include "cli/origin/adapter.h"
 
 #include "base/hex.h"
-#include "runtime/env/env_real.h"
-#include "server/http/server.h"
+#include "cli/common/job_server.h"
 #include "server/self/address.h"
 
 #include <stdio.h>
@@ -12,29 +11,22 @@
 #define CONNECTIONS_MAX 1024
 #define BODY_BYTES_MAX  (16 * MIB)
 #define BODIES_MAX      (256 * MIB) /* of all requests; beyond it a request gets 503 */
-#define BUFFER_BYTES    (64 * KIB)
-#define POOL_MAX        8 /* connections to PostgreSQL, besides the one that listens */
+#define POOL_MAX        8           /* connections to PostgreSQL, besides the one that listens */
 
 struct adapter {
-    struct http_server http;
-    struct env *env;
-    struct listener socket;
-    nanos now;
+    struct job_server server;
     struct postgres_table table;
     struct postgres *idle[POOL_MAX];
     u32 idle_count;
     struct list waiting; /* exchanges that need a connection */
     size_t body_bytes;
     struct invalidations invalidations;
-    struct env_job invalidations_job;
-    bool is_invalidating;
+    struct job_request invalidations_job; /* without a connection */
 };
 
-/* While its job runs, the event loop may touch only `conn`. */
 struct exchange {
-    struct env_job job;
+    struct job_request base;
     struct list link;
-    struct conn *conn; /* NULL: the connection has closed */
     const struct postgres_table *table;
     struct postgres *pg; /* set while its job runs */
     struct buf key, set_fields, body;
@@ -44,22 +36,21 @@ struct exchange {
     struct postgres_response response;
 };
 
-struct conn {
-    struct http_conn http;
-    struct exchange *exchange; /* from the head of a request to its response */
-};
-
-static struct conn *conn_of(struct http_conn *c) { return CONTAINER_OF(c, struct conn, http); }
-
-static struct adapter *adapter_of(struct http_conn *c)
+static struct exchange *exchange_of(struct job_request *r)
 {
-    return CONTAINER_OF(c->server, struct adapter, http);
+    return CONTAINER_OF(r, struct exchange, base);
 }
 
-static void free_exchange(struct adapter *a, struct exchange *x)
+static struct adapter *adapter_of(struct job_server *s)
 {
-    if (x->conn) x->conn->exchange = NULL;
-    a->body_bytes -= x->body.len;
+    return CONTAINER_OF(s, struct adapter, server);
+}
+
+static void free_exchange(struct job_request *r)
+{
+    struct exchange *x = exchange_of(r);
+
+    adapter_of(r->server)->body_bytes -= x->body.len;
     list_remove(&x->link);
     buf_done(&x->key);
     buf_done(&x->set_fields);
@@ -68,7 +59,7 @@ static void free_exchange(struct adapter *a, struct exchange *x)
     mem_free(x);
 }
 
-static void respond(struct adapter *a, struct exchange *x)
+static void respond(struct exchange *x)
 {
     const struct postgres_response *r = &x->response;
     const struct http_field version = {STR(VERSION_FIELD), str_of(r->version)};
@@ -76,11 +67,11 @@ static void respond(struct adapter *a, struct exchange *x)
         .status = r->status, .fields = {&version, r->version[0] != 0}, .body = buf_str(&r->body)};
 
     if (r->body.len) response.content_type = r->status == 200 ? "application/json" : "text/plain";
-    if (x->conn) {
-        err e = http_conn_respond(&x->conn->http, &response);
+    if (x->base.conn) {
+        err e = http_conn_respond(x->base.conn, &response);
         assert(!e);
     }
-    free_exchange(a, x);
+    job_request_end(&x->base);
 }
 
 /* ---- Statements ---- */
@@ -98,15 +89,18 @@ static void start_waiting(struct adapter *a)
         struct exchange *x = CONTAINER_OF(at, struct exchange, link);
         list_remove(at);
         x->pg = a->idle[--a->idle_count];
-        x->job = (struct env_job){.run = run_exchange, .owner = x, .is_read = true};
-        env_job_submit(a->env, &x->job);
+        x->base.job = (struct env_job){.run = run_exchange, .owner = x, .is_read = true};
+        job_request_start(&x->base);
     }
 }
 
-static void finish_exchange(struct adapter *a, struct exchange *x)
+static void on_job_done(struct job_request *r)
 {
-    a->idle[a->idle_count++] = x->pg;
-    respond(a, x);
+    struct adapter *a = adapter_of(r->server);
+
+    if (r == &a->invalidations_job) return;
+    a->idle[a->idle_count++] = exchange_of(r)->pg;
+    respond(exchange_of(r));
     start_waiting(a);
 }
 
@@ -169,14 +163,13 @@ static bool names_loopback(str field)
     return place_parse(text, &place) && host_is_loopback(place.host);
 }
 
-static void on_head(struct http_conn *c, const struct http_head *head)
+static struct job_request *on_head(struct job_server *s, const struct http_head *head)
 {
-    struct exchange *x = conn_of(c)->exchange = mem_zalloc(sizeof *x);
+    struct exchange *x = mem_zalloc(sizeof *x);
     bool is_patch = str_equal(head->method, STR("PATCH"));
     bool is_write = is_patch || str_equal(head->method, STR("DELETE"));
 
-    x->conn = conn_of(c);
-    x->table = &adapter_of(c)->table;
+    x->table = &adapter_of(s)->table;
     list_init(&x->link);
     if (is_write) x->request.method = is_patch ? POSTGRES_PATCH : POSTGRES_DELETE;
     if (!names_loopback(http_fields_get(head->fields, "Host")))
@@ -193,12 +186,13 @@ static void on_head(struct http_conn *c, const struct http_head *head)
                       read_base(http_fields_get(head->fields, "Quorate-Base"), x)))
         refuse(x, 400, "a PATCH needs Quorate-Series and Quorate-Base");
     buf_append_str(&x->set_fields, http_fields_get(head->fields, "Quorate-Set"));
+    return &x->base;
 }
 
-static void on_body(struct http_conn *c, str piece)
+static void on_body(struct job_request *r, str piece)
 {
-    struct adapter *a = adapter_of(c);
-    struct exchange *x = conn_of(c)->exchange;
+    struct adapter *a = adapter_of(r->server);
+    struct exchange *x = exchange_of(r);
 
     if (a->body_bytes + piece.len > BODIES_MAX)
         refuse(x, 503, "OVERLOADED the adapter holds 256 MiB of requests");
@@ -207,16 +201,16 @@ static void on_body(struct http_conn *c, str piece)
     a->body_bytes += piece.len;
 }
 
-static void on_end(struct http_conn *c)
+static void on_end(struct job_request *r)
 {
-    struct adapter *a = adapter_of(c);
-    struct exchange *x = conn_of(c)->exchange;
+    struct adapter *a = adapter_of(r->server);
+    struct exchange *x = exchange_of(r);
 
-    if (atomic_load(&a->invalidations.is_stopping)) refuse(x, 503, "the adapter is stopping");
+    if (atomic_load(&a->server.is_stopping)) refuse(x, 503, "the adapter is stopping");
     if (x->request.method == POSTGRES_PATCH && x->base_bytes >= x->body.len)
         refuse(x, 400, "the body has no value after its base");
     if (x->response.status) {
-        respond(a, x);
+        respond(x);
         return;
     }
     x->request.key = (const char *)buf_bytes(&x->key);
@@ -232,108 +226,44 @@ static void on_end(struct http_conn *c)
     start_waiting(a);
 }
 
-static void on_writable(struct http_conn *c) { (void)c; } /* no response is streamed */
-
-static struct http_conn *new_conn(struct http_server *server)
-{
-    struct conn *c = mem_zalloc(sizeof *c);
-
-    (void)server;
-    return &c->http;
-}
-
-static void on_close(struct http_conn *c)
-{
-    struct exchange *x = conn_of(c)->exchange;
-
-    if (!x) return;
-    conn_of(c)->exchange = NULL;
-    x->conn = NULL;
-    if (!x->pg) free_exchange(adapter_of(c), x);
-}
-
-static void free_conn(struct http_conn *c) { mem_free(conn_of(c)); }
-
-/* ---- The event loop ---- */
+/* ---- The server ---- */
 
 static void run_invalidations(struct env_job *job) { invalidations_run(job->owner); }
 
-static bool run_iteration(void *context)
+static const struct job_server_config config = {
+    .protocol = "origin",
+    .connections_max = CONNECTIONS_MAX,
+    .limits = {.target_bytes = 8 * KIB, .head_bytes = 16 * KIB, .body_bytes = BODY_BYTES_MAX},
+    .request_timeout = 90 * NANOS_SEC,
+    .on_head = on_head,
+    .on_body = on_body,
+    .on_end = on_end,
+    .on_job_done = on_job_done,
+    .free_request = free_exchange};
+
+static void serve(struct adapter *a)
 {
-    struct adapter *a = context;
-    struct env_event event;
-
-    a->now = env_mono(a->env);
-    while (env_next_event(a->env, &event)) {
-        if (event.kind == ENV_STOP)
-            atomic_store(&a->invalidations.is_stopping, true);
-        else if (event.kind != ENV_JOB_DONE)
-            http_server_on_event(&a->http, &event);
-        else if (event.job == &a->invalidations_job)
-            a->is_invalidating = false;
-        else
-            finish_exchange(a, event.job->owner);
-    }
-    http_server_flush(&a->http);
-    env_wake_at(a->env, http_server_deadline(&a->http));
-    if (!a->is_invalidating && a->idle_count == POOL_MAX) env_real_stop(a->env);
-    return false;
-}
-
-static void init_server(struct adapter *a)
-{
-    static const struct http_handler handler = {.new_conn = new_conn,
-                                                .on_close = on_close,
-                                                .free_conn = free_conn,
-                                                .on_head = on_head,
-                                                .on_body = on_body,
-                                                .on_end = on_end,
-                                                .on_writable = on_writable};
-    const struct http_server_config config = {
-        .env = a->env,
-        .now = &a->now,
-        .handler = &handler,
-        .connections_max = CONNECTIONS_MAX,
-        .limits = {.target_bytes = 8 * KIB, .head_bytes = 16 * KIB, .body_bytes = BODY_BYTES_MAX},
-        .input_bytes = BUFFER_BYTES,
-        .output_bytes = BUFFER_BYTES,
-        .request_timeout = 90 * NANOS_SEC,
-        .idle_timeout = 60 * NANOS_SEC};
-
-    http_server_init(&a->http, &config);
-}
-
-static void serve(struct adapter *a, const struct http_place *at)
-{
-    bool is_ipv6 = strchr(at->host, ':');
-
     while (a->idle_count < POOL_MAX) a->idle[a->idle_count++] = postgres_new();
-    a->invalidations_job = (struct env_job){.run = run_invalidations, .owner = &a->invalidations};
-    a->is_invalidating = true;
-    env_job_submit(a->env, &a->invalidations_job);
-    printf("table %s is at url=http://%s%s%s:%u/$suffix\n", a->table.name, is_ipv6 ? "[" : "",
-           at->host, is_ipv6 ? "]" : "", a->socket.port);
+    a->invalidations.is_stopping = &a->server.is_stopping;
+    a->invalidations_job = (struct job_request){
+        .job = {.run = run_invalidations, .owner = &a->invalidations}, .server = &a->server};
+    job_request_start(&a->invalidations_job);
+    printf("table %s is at url=http://%s/$suffix\n", a->table.name, a->server.address);
     (void)fflush(stdout);
-    env_real_run(a->env, run_iteration, a);
-    a->env->ops->unlisten(a->env, &a->socket);
+    job_server_run(&a->server);
     while (a->idle_count) postgres_free(a->idle[--a->idle_count]);
 }
 
 static bool listen_and_serve(struct adapter *a, const struct http_place *at, char *problem,
                              size_t size)
 {
-    const struct env_real_options env_options = {.dir = "/", .read_only = true};
-
-    if (env_real_new(&env_options, &a->env, problem, size)) return false;
-    init_server(a);
-    a->socket = (struct listener){.owner = a, .protocol = "origin", .refusal = http_server_busy};
-    err e = a->env->ops->listen(a->env, at->host, at->port, &a->socket);
+    if (!job_server_init(&a->server, &config, problem, size)) return false;
+    err e = job_server_listen(&a->server, at);
     if (e)
         (void)snprintf(problem, size, "listen=%s:%u: %s", at->host, at->port, err_text(e));
     else
-        serve(a, at);
-    http_server_done(&a->http);
-    env_real_free(a->env);
+        serve(a);
+    job_server_done(&a->server);
     return !e;
 }
 

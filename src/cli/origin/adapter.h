@@ -24,7 +24,7 @@ struct invalidations {
     const struct adapter_options *options;
     const struct postgres_table *table;
     struct postgres *pg; /* borrowed; it listens already */
-    atomic_bool is_stopping;
+    const atomic_bool *is_stopping;
 };
 
 /* Whether a node accepts the login and has the keyspace. */

@@ -71,7 +71,7 @@ static void listen_again(struct invalidations *i)
 {
     warn("notifications are interrupted, and keys may be stale until their ttl",
          str_of(postgres_error(i->pg)));
-    while (!atomic_load(&i->is_stopping)) {
+    while (!atomic_load(i->is_stopping)) {
         if (postgres_listen(i->pg, i->table)) {
             (void)fputs("notifications have resumed\n", stderr);
             return;
@@ -89,7 +89,7 @@ void invalidations_run(struct invalidations *i)
     loader_open(&loader, &target);
     loader.take = take_reply;
     loader.patience_max = PATIENCE_SLICES;
-    while (!atomic_load(&i->is_stopping)) {
+    while (!atomic_load(i->is_stopping)) {
         if (!b.keys.len && !postgres_take_changes(i->pg, i->table, WAIT_MS, add_key, &b))
             listen_again(i);
         if (!b.keys.len || send_batch(&loader, &b)) {
