@@ -58,6 +58,7 @@ static bool parse(const struct option_row *row, str text, u64 *out)
     case OPTION_IS_DURATION:
         return parse_stored_duration(text, out) ||
                (units_parse_duration(text, out) && *out % NANOS_MS == 0);
+    case OPTION_IS_ARGUMENT:
     case OPTION_IS_CUSTOM: break;
     }
     return false;
@@ -68,6 +69,10 @@ static bool store(const struct option_row *row, str text, void *target)
     void *member = (u8 *)target + row->offset;
     u64 value;
 
+    if (row->type == OPTION_IS_ARGUMENT) {
+        *(const char **)member = (const char *)text.at;
+        return true;
+    }
     if (!parse(row, text, &value) || value < row->min || value > row->max) return false;
     if (row->type == OPTION_IS_DURATION) value /= row->unit;
     assert((row->type == OPTION_IS_TEXT) == (row->size == sizeof(str)));

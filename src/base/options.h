@@ -14,6 +14,7 @@
 enum option_type {
     OPTION_IS_CUSTOM,
     OPTION_IS_TEXT,
+    OPTION_IS_ARGUMENT, /* a const char *; the value must end with a zero byte */
     OPTION_IS_CHOICE,
     OPTION_IS_NUMBER,
     OPTION_IS_BYTES,
@@ -25,9 +26,10 @@ struct option_row {
     const char *expected; /* ends the sentence "NAME= takes ..." */
     /* Of a custom option. False without a problem reports `expected`. */
     bool (*read)(void *target, str value, struct problem *problem);
-    const char *choices; /* like "no|yes"; the member receives the position */
-    u64 min, max;        /* of a text's length, a number, bytes or nanoseconds */
-    nanos unit;          /* in which the member counts a duration */
+    const char *choices;            /* like "no|yes"; the member receives the position */
+    const char *placeholder, *help; /* of a flag of the command line */
+    u64 min, max;                   /* of a text's length, a number, bytes or nanoseconds */
+    nanos unit;                     /* in which the member counts a duration */
     enum option_type type;
     u32 offset, size; /* of the member: a str for a text, and otherwise any integer */
     u32 tags;         /* for the table's owner */

@@ -118,7 +118,7 @@ static int verify_run(struct verb_call *call)
 static const struct verb verbs[] = {
     {"verify", "FILE...",
      "check that no line was changed, removed or reordered; give the oldest file first", 1,
-     VERB_WORDS_MAX, VERB_TELLS, verify_run},
+     VERB_WORDS_MAX, VERB_TELLS, verify_run, NULL},
 };
 
 const struct noun audit_noun = {

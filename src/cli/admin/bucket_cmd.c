@@ -106,7 +106,7 @@ static const struct verb verbs[] = {
     {"check", "[KEYSPACE]",
      "read every fragment of one bucket or of all, and start repairs; exit status 1 if an object "
      "is unreadable",
-     0, 1, VERB_TELLS, check},
+     0, 1, VERB_TELLS, check, NULL},
 };
 
 const struct noun bucket_noun = {

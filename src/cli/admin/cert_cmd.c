@@ -425,14 +425,14 @@ static int show(struct verb_call *call)
 static const struct verb verbs[] = {
     {"create", "node NAME HOST... | user NAME  [dir=DIR] [cluster=NAME] [days=N]",
      "create a certificate and key, and a CA if none exists (default: in certs/, for 365 days)", 2,
-     ISSUE_HOSTS_MAX - 1 /* three are added */, VERB_ROWS, create},
+     ISSUE_HOSTS_MAX - 1 /* three are added */, VERB_ROWS, create, NULL},
     {"renew", "FILE.crt...  [dir=DIR] [cluster=NAME] [days=N]",
      "reissue certificates in place, with the same names and a new key", 1, VERB_WORDS_MAX,
-     VERB_ROWS, renew},
+     VERB_ROWS, renew, NULL},
     {"reload", "",
      "make a running node reload its certificates, like SIGHUP; connections stay open", 0, 0, 0,
-     reload},
-    {"show", "FILE...", "print the details of certificates", 1, VERB_WORDS_MAX, 0, show},
+     reload, NULL},
+    {"show", "FILE...", "print the details of certificates", 1, VERB_WORDS_MAX, 0, show, NULL},
 };
 const struct noun cert_noun = {
     "cert",

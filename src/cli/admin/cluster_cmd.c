@@ -35,7 +35,7 @@ static int settings_run(struct verb_call *call)
 }
 
 static const struct verb settings_verbs[] = {
-    {NULL, "[name=value...]", "", 0, 0, VERB_ROWS | VERB_POSTS, settings_run},
+    {NULL, "[name=value...]", "", 0, 0, VERB_ROWS | VERB_POSTS, settings_run, NULL},
 };
 
 const struct noun settings_noun = {"settings",
@@ -71,9 +71,9 @@ static int rebalance_status(struct verb_call *call)
 
 static const struct verb rebalance_verbs[] = {
     {"status", "", "show running, planned and blocked moves, with remedies", 0, 0,
-     0, rebalance_status},
-    {"pause", "", "start no new moves", 0, 0, VERB_POSTS, rebalance_pause},
-    {"resume", "", "resume rebalancing", 0, 0, VERB_POSTS, rebalance_resume},
+     0, rebalance_status, NULL},
+    {"pause", "", "start no new moves", 0, 0, VERB_POSTS, rebalance_pause, NULL},
+    {"resume", "", "resume rebalancing", 0, 0, VERB_POSTS, rebalance_resume, NULL},
 };
 
 const struct noun rebalance_noun = {
@@ -112,9 +112,9 @@ static int version_show(struct verb_call *call)
 }
 
 static const struct verb version_verbs[] = {
-    {"show", "", "show the cluster's format level and the levels that each node supports", 0, 0, 0, version_show},
+    {"show", "", "show the cluster's format level and the levels that each node supports", 0, 0, 0, version_show, NULL},
     {"raise", "[to=LEVEL]", "raise the format level to the highest that all nodes support; this cannot be undone", 0, 0,
-     VERB_ROWS | VERB_POSTS, version_raise},
+     VERB_ROWS | VERB_POSTS, version_raise, NULL},
 };
 
 const struct noun version_noun = {"version",

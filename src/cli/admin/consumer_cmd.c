@@ -231,7 +231,7 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
 
 static const struct verb trigger_verbs[] = {{"create", CREATE_ARGS("[copy=yes] [publish=TOPIC]"),
                                              "define a trigger, and start it", 1, 1, FLAGS,
-                                             create_run}};
+                                             create_run, NULL}};
 
 const struct noun trigger_noun = {
     "trigger",
@@ -242,11 +242,11 @@ const struct noun trigger_noun = {
 
 static const struct verb view_verbs[] = {
     {"create", CREATE_ARGS("[count=yes] [sum=FIELDS] [top=FIELD] [copy=yes]"),
-     "make an empty keyspace a view of another one", 1, 1, FLAGS, create_run},
+     "make an empty keyspace a view of another one", 1, 1, FLAGS, create_run, NULL},
     {"rebuild", NAMED, "compute the view again while it serves reads, and wait for the end", 1, 1,
-     FLAGS, build_run},
-    {"verify", NAMED, "compute the view again, and fail if any key differs", 1, 1, FLAGS,
-     build_run},
+     FLAGS, build_run, NULL},
+    {"verify", NAMED, "compute the view again, and fail if any key differs", 1, 1, FLAGS, build_run,
+     NULL},
 };
 
 const struct noun view_noun = {
@@ -261,7 +261,7 @@ static const struct verb processor_verbs[] = {
     {"create",
      CREATE_ARGS("[count=yes] [sum=FIELDS] [window=DURATION] [hop=DURATION] [time=FIELD] "
                  "[grace=DURATION] [idle=DURATION] [emit=TARGET] [join=LOOKUP]"),
-     "define a processor, and start it", 1, 1, FLAGS, create_run}};
+     "define a processor, and start it", 1, 1, FLAGS, create_run, NULL}};
 
 const struct noun processor_noun = {
     "processor",
@@ -273,15 +273,17 @@ const struct noun processor_noun = {
 static const struct verb consumer_verbs[] = {
     {"list", "[NAME] [into=KEYSPACE]",
      "show the state, lag and error of each consumer; into= selects a keyspace", 0, 1, FLAGS,
-     list_run},
-    {"pause", NAMED, "pause a consumer; its source retains the changes", 1, 1, FLAGS, control_run},
+     list_run, NULL},
+    {"pause", NAMED, "pause a consumer; its source retains the changes", 1, 1, FLAGS, control_run,
+     NULL},
     {"resume", NAMED, "resume a consumer, or retry the record at which it stopped", 1, 1, FLAGS,
-     control_run},
+     control_run, NULL},
     {"skip", NAMED, "move the failing record to the dead letters, and go on", 1, 1, FLAGS,
-     control_run},
+     control_run, NULL},
     {"adopt", NAMED, "run a consumer with your rights; a restored consumer needs this", 1, 1, FLAGS,
-     control_run},
-    {"drop", NAMED, "remove a consumer; the keys that it wrote stay", 1, 1, FLAGS, control_run},
+     control_run, NULL},
+    {"drop", NAMED, "remove a consumer; the keys that it wrote stay", 1, 1, FLAGS, control_run,
+     NULL},
 };
 
 const struct noun consumer_noun = {"consumer",

@@ -133,7 +133,8 @@ static int divergent_run(struct verb_call *call)
     return status;
 }
 
-static const struct verb verbs[] = {{NULL, "KEYSPACE KEY", "", 2, 2, VERB_TELLS, divergent_run}};
+static const struct verb verbs[] = {
+    {NULL, "KEYSPACE KEY", "", 2, 2, VERB_TELLS, divergent_run, NULL}};
 
 const struct noun why_divergent_noun = {
     "why-divergent",

@@ -96,8 +96,8 @@ static int encryption_rotate(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"rotate", "", "create a new data key on each node, and re-encrypt existing files", 0, 0,
-     VERB_TELLS, encryption_rotate},
-    {NULL, "", "", 0, 0, VERB_TELLS, encryption_show},
+     VERB_TELLS, encryption_rotate, NULL},
+    {NULL, "", "", 0, 0, VERB_TELLS, encryption_show, NULL},
 };
 
 const struct noun encryption_noun = {"encryption",

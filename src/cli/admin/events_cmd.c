@@ -20,7 +20,7 @@ static int events_run(struct verb_call *call)
     return 0;
 }
 
-static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, events_run}};
+static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, events_run, NULL}};
 
 const struct noun events_noun = {"events",
                                  "List recent cluster events: nodes joining, failing and leaving, "

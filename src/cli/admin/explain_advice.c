@@ -94,7 +94,7 @@ static bool is_raft_of_redis(const struct json *j, u32 keyspace)
 
 int explain_advise(struct verb_call *call, const char *name)
 {
-    static const struct verb with_own_json = {.flags = VERB_TELLS};
+    static const struct verb with_own_json = {.traits = VERB_TELLS};
     struct buf level = {0}, out = {0};
     struct advice a = {0};
     char path[300];

@@ -234,7 +234,7 @@ static int explain_run(struct verb_call *call)
     return 0;
 }
 
-static const struct verb verbs[] = {{NULL, "KEYSPACE [tolerate=ANOMALIES]", "", 1, 1, VERB_ROWS | VERB_ONCE, explain_run}};
+static const struct verb verbs[] = {{NULL, "KEYSPACE [tolerate=ANOMALIES]", "", 1, 1, VERB_ROWS | VERB_ONCE, explain_run, NULL}};
 
 const struct noun explain_noun = {"explain",
                                   "Describe the guarantees of a keyspace: consistency, default read level and durability. Each possible "

@@ -321,7 +321,7 @@ static int feed_run(struct verb_call *call)
 static const struct verb verbs[] = {{NULL,
                                      "KEYSPACE [after=PLACE] [file=FILE] [until=now] "
                                      "[subscription=NAME] [prefix=KEY] [backfill=yes]",
-                                     "", 1, 1, VERB_ROWS | VERB_TELLS, feed_run}};
+                                     "", 1, 1, VERB_ROWS | VERB_TELLS, feed_run, NULL}};
 
 const struct noun feed_noun = {
     "feed",

@@ -181,17 +181,17 @@ static int group_transfer(struct verb_call *call)
 static const struct verb verbs[] = {
     {"list", "[KEYSPACE]",
      "list groups: key span, leader, nodes ([learner], ~lagging) and running operation", 0, 1, 0,
-     group_list},
-    {"show", "ID", "show one group and its replicas", 1, 1, 0, group_show},
+     group_list, NULL},
+    {"show", "ID", "show one group and its replicas", 1, 1, 0, group_show, NULL},
     {"move", "ID to=NODE from=NODE", "move a replica to another node; without from=, add a replica",
-     1, 1, VERB_ROWS | VERB_POSTS, group_move},
+     1, 1, VERB_ROWS | VERB_POSTS, group_move, NULL},
     {"split", "ID [at=SLOT|KEY] [node=N]", "split a group at a slot or key (default for slots: the middle); node=N pins the upper half",
-     1, 1, VERB_ROWS | VERB_POSTS, group_split},
-    {"merge", "ID", "merge a group with its right neighbour, on the same nodes", 1, 1, VERB_POSTS, group_merge},
+     1, 1, VERB_ROWS | VERB_POSTS, group_split, NULL},
+    {"merge", "ID", "merge a group with its right neighbour, on the same nodes", 1, 1, VERB_POSTS, group_merge, NULL},
     {"transfer", "ID to=NODE", "transfer leadership to a replica that has caught up", 1, 1,
-     VERB_ROWS | VERB_POSTS, group_transfer},
+     VERB_ROWS | VERB_POSTS, group_transfer, NULL},
     {"recover", "ID", "resume from the longest log after a majority crashed with durability=memory", 1, 1,
-     VERB_POSTS | VERB_LOSS, group_recover},
+     VERB_POSTS, group_recover, &group_recover_flags},
 };
 
 const struct noun group_noun = {

@@ -234,21 +234,21 @@ static const struct verb verbs[] = {
      "create a keyspace; settings: model=redis, partitions=hash:N or range, replicas=N, consistency=eventual, causal or byzantine, "
      "sloppy=on, leader=none, value-bytes-max=BYTES, maxmemory=BYTES, policy=POLICY, history=TIME, description=TEXT, "
      "datacentres=A,B, residency=stored or strict, leaders=A, observers=C:N, subjects=hashtag", 1, 1,
-     VERB_ROWS | VERB_POSTS | VERB_RISK, ks_create},
-    {"list", "", "list all keyspaces", 0, 0, 0, ks_list},
-    {"show", "NAME", "show a keyspace and its settings", 1, 1, 0, ks_show},
+     VERB_ROWS | VERB_POSTS, ks_create, &flags_risk},
+    {"list", "", "list all keyspaces", 0, 0, 0, ks_list, NULL},
+    {"show", "NAME", "show a keyspace and its settings", 1, 1, 0, ks_show, NULL},
     {"set", "NAME name=value...", "change settings: description, replicas, durability, level, value-bytes-max, maxmemory, policy, "
                                   "datacentres, residency, leaders, observers, max-requests, max-connections, "
                                   "samples, history, notify, require-fence, topic, stream-node-max-entries and -bytes; for eventual keyspaces "
                                   "also conflict, read, write, sloppy", 1, 1,
-     VERB_ROWS | VERB_POSTS | VERB_RISK, ks_set},
+     VERB_ROWS | VERB_POSTS, ks_set, &flags_risk},
     {"drop", "NAME", "delete a keyspace and all its data; asks for confirmation only on a terminal", 1, 1,
-     VERB_POSTS | VERB_ASKS, ks_drop},
+     VERB_POSTS, ks_drop, &flags_yes},
     {"erase", "NAME", "delete a keyspace's backup key, which makes its encrypted backups unreadable; live data is not affected", 1, 1,
-     VERB_POSTS | VERB_ASKS, ks_erase},
+     VERB_POSTS, ks_erase, &flags_yes},
     {"pin", "NAME [PREFIX] node=N [group=ID]", "prefer a node for the keyspace's leaders; node=0 removes the pin. With PREFIX and node=N "
                                                "or group=ID, keys with the prefix get their own groups, led there (partitions=range)", 1,
-     2, VERB_ROWS | VERB_POSTS, ks_pin},
+     2, VERB_ROWS | VERB_POSTS, ks_pin, NULL},
 };
 
 const struct noun ks_noun = {

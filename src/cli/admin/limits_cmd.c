@@ -55,7 +55,7 @@ static int limits_run(struct verb_call *call)
     return call_fail(call, "NOTFOUND", "no name begins with %s", wanted);
 }
 
-static const struct verb verbs[] = {{NULL, "[NAME]", "", 0, 1, 0, limits_run}};
+static const struct verb verbs[] = {{NULL, "[NAME]", "", 0, 1, 0, limits_run, NULL}};
 
 const struct noun limits_noun = {"limits",
                                  "Show each limit of a node: its value, current use, how often it was reached, and the setting that "

@@ -184,16 +184,16 @@ static const struct verb verbs[] = {
      "[size=SIZE] [object-max=SIZE] [keep=yes|no] [forget-after=DURATION]",
      "link a keyspace or a bucket, by default NAME, to one of another cluster; or confirm a "
      "restored link",
-     1, 1, WITH_ROWS, create_run},
+     1, 1, WITH_ROWS, create_run, NULL},
     {"status", "[NAME]", "show the state, lag, unsent changes and last contact of each link", 0, 1,
-     VERB_TELLS, status_run},
+     VERB_TELLS, status_run, NULL},
     {"switch", "NAME " BACK " [cancel=yes]",
-     "exchange the roles of a mirror and its source, and lose nothing", 1, 1, WITH_ROWS,
-     switch_run},
-    {"promote", "NAME", "make a mirror writable after the loss of its source", 1, 1,
-     VERB_FORCE | VERB_TELLS, promote_run},
+     "exchange the roles of a mirror and its source, and lose nothing", 1, 1, WITH_ROWS, switch_run,
+     NULL},
+    {"promote", "NAME", "make a mirror writable after the loss of its source", 1, 1, VERB_TELLS,
+     promote_run, &flags_force},
     {"drop", "NAME", "remove a link; a mirror keeps its keys, and a cache is emptied", 1, 1,
-     VERB_FORCE | VERB_TELLS, drop_run},
+     VERB_TELLS, drop_run, &flags_force},
 };
 
 const struct noun link_noun = {

@@ -144,12 +144,12 @@ static int node_remove(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {"list", "", "list nodes, their replica counts and last contact", 0, 0, 0, node_list},
+    {"list", "", "list nodes, their replica counts and last contact", 0, 0, 0, node_list, NULL},
     {"drain", "ID", "move all replicas off a node, so that it can be removed", 1, 1, VERB_POSTS,
-     node_drain},
-    {"undrain", "ID", "let a drained node hold replicas again", 1, 1, VERB_POSTS, node_undrain},
+     node_drain, NULL},
+    {"undrain", "ID", "let a drained node hold replicas again", 1, 1, VERB_POSTS, node_undrain, NULL},
     {"remove", "ID", "remove a node permanently; use --force if the node and its disk are lost", 1, 1,
-     VERB_POSTS | VERB_FORCE, node_remove},
+     VERB_POSTS, node_remove, &flags_force},
 };
 
 const struct noun node_noun = {

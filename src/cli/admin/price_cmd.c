@@ -6,6 +6,15 @@
 #include "cli/admin/probe.h"
 #include "cli/common/table.h"
 
+struct price_flags {
+    bool probe;
+};
+
+static const struct flag_table flag_table = FLAG_TABLE(
+    struct price_flags,
+    FLAG_SWITCH("--probe", struct price_flags, probe,
+                "measure 200 reads of a missing key at each consistency level"));
+
 struct report {
     struct look look;
     struct prices prices;
@@ -396,12 +405,13 @@ static void print_all(const struct report *r)
 
 static int price_run(struct verb_call *call)
 {
+    const struct price_flags *flags = call->flags;
     struct report *r = mem_zalloc(sizeof *r);
 
     if (look_take(&r->look, call)) {
         ask_prices(r, &call->place, call->words[0]); /* before the probe, whose reads count as well */
         bool is_refused = false;
-        if (call->probe && !probe_take(&r->look, &r->prices, &is_refused, r->problem, sizeof r->problem)) {
+        if (flags->probe && !probe_take(&r->look, &r->prices, &is_refused, r->problem, sizeof r->problem)) {
             fprintf(stderr, "quorate price: the probe failed: %s\n", r->problem);
             call->status = is_refused;
         }
@@ -415,7 +425,7 @@ static int price_run(struct verb_call *call)
     return call_status(call);
 }
 
-static const struct verb verbs[] = {{NULL, "KEYSPACE", "", 1, 1, VERB_PROBE, price_run}};
+static const struct verb verbs[] = {{NULL, "KEYSPACE", "", 1, 1, 0, price_run, &flag_table}};
 
 const struct noun price_noun = {"price",
                                 "Show the cost of consistency in a keyspace: the latency of writes and of each read level over the last "

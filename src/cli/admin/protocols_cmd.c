@@ -477,7 +477,7 @@ static int run(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {NULL, "[name=value...]", "", 0, 0, VERB_ROWS | VERB_TELLS, run}};
+    {NULL, "[name=value...]", "", 0, 0, VERB_ROWS | VERB_TELLS, run, NULL}};
 
 static const struct noun protocols_noun = {
     "bench --protocols",

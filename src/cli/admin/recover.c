@@ -11,6 +11,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct recover_flags {
+    bool accept_loss;
+};
+
+const struct flag_table group_recover_flags = FLAG_TABLE(
+    struct recover_flags,
+    FLAG_SWITCH("--accept-loss", struct recover_flags, accept_loss,
+                "accept the loss of acknowledged writes that were only in memory"));
+
 enum { LOOKS_MAX = 100, LOOK_MS = 100, ASK_MS = 5000 };
 
 struct found { /* what there is of the group */
@@ -139,6 +148,8 @@ static int ask(struct verb_call *call, const struct survey *s, const struct foun
 
 static int decide(struct verb_call *call, const struct survey *s, struct found *f)
 {
+    const struct recover_flags *flags = call->flags;
+
     if (!look(f, s)) return refuse("NOSUCH", "there is no such group; quorate group list shows them");
     if (f->leader) return refuse("HASLEADER", "the group has a leader: there is nothing to recover");
     if (f->heard <= f->voters / 2 && f->refusal) return refuse("REFUSED", f->refusal);
@@ -151,7 +162,7 @@ static int decide(struct verb_call *call, const struct survey *s, struct found *
     printf("group %lu: %u of %u voters answer, %u of them crashed with entries in memory; the longest log is on node %lu, up to %lu\n",
            f->group, f->heard, f->voters, f->recovering, f->node, f->last);
     if (call->dry_run) return 0;
-    if (!call->accept_loss)
+    if (!flags->accept_loss)
         return refuse("LOSS", "acknowledged writes that were in memory only may be lost; confirm with --accept-loss");
     return ask(call, s, f);
 }

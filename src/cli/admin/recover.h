@@ -4,3 +4,4 @@
 #include "cli/common/verbs.h"
 
 int group_recover(struct verb_call *call);
+extern const struct flag_table group_recover_flags;

@@ -122,7 +122,7 @@ static int residency_check(struct verb_call *call)
 static const struct verb verbs[] = {
     {"check", "KEYSPACE",
      "check every replica and consumer; exit with 1 if one is outside, or a node does not answer",
-     1, 1, VERB_TELLS, residency_check},
+     1, 1, VERB_TELLS, residency_check, NULL},
 };
 
 const struct noun residency_noun = {

@@ -17,6 +17,15 @@
 
 #include <stdlib.h>
 
+struct status_flags {
+    const char *bundle;
+};
+
+static const struct flag_table flag_table = FLAG_TABLE(
+    struct status_flags,
+    FLAG_TEXT("--bundle", "FILE", struct status_flags, bundle,
+                "read the state from this support bundle, and ask no node"));
+
 enum { GROUPS_SHOWN = 32 };
 
 /* ---- nodes ---- */
@@ -287,14 +296,16 @@ static void print_json(const struct survey *s, const struct verb_call *call)
 
 static void print_all(struct survey *s, const struct verb_call *call)
 {
+    const struct status_flags *flags = call->flags;
+
     survey_print_title(s, stdout);
     print_nodes(s);
     printf("\n");
     print_groups(s);
     print_etcd(s);
     print_topics(s);
-    if (!call->bundle) service_status_print_table(s);
-    if (!call->bundle) hot_keys_print_table(&call->place);
+    if (!flags->bundle) service_status_print_table(s);
+    if (!flags->bundle) hot_keys_print_table(&call->place);
     print_moves(s);
     print_line(s, survey_say_objects);
     print_line(s, survey_say_conflicts);
@@ -323,13 +334,14 @@ static void print_bundle(struct survey *s, const struct verb_call *call, u64 cre
 
 static int status_run(struct verb_call *call)
 {
+    const struct status_flags *flags = call->flags;
     struct survey *s = mem_zalloc(sizeof *s);
     u64 created_ms = 0;
-    bool taken = call->bundle ? bundle_read_survey(call->bundle, s, &created_ms) : survey_take(s, &call->place);
+    bool taken = flags->bundle ? bundle_read_survey(flags->bundle, s, &created_ms) : survey_take(s, &call->place);
 
     if (!taken)
         call_fail(call, s->error, "%s%s", s->problem, dial_remedy(s->problem));
-    else if (call->bundle)
+    else if (flags->bundle)
         print_bundle(s, call, created_ms);
     else if (call->json)
         print_json(s, call);
@@ -340,7 +352,7 @@ static int status_run(struct verb_call *call)
     return taken ? 0 : 1;
 }
 
-static const struct verb verbs[] = {{NULL, "", "", 0, 0, VERB_BUNDLE, status_run}};
+static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, status_run, &flag_table}};
 
 const struct noun status_noun = {"status",
                                  "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, topics, services, hot keys, disks and "

@@ -83,17 +83,17 @@ static int subject_status(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"export", "KEYSPACE SUBJECT", "print all keys of the subject with their values, as JSON", 2, 2,
-     VERB_TELLS, subject_export},
+     VERB_TELLS, subject_export, NULL},
     {"erase", "KEYSPACE SUBJECT",
-     "delete the subject's keys, and the key that encrypts it in backups", 2, 2,
-     VERB_TELLS | VERB_ASKS, subject_erase},
+     "delete the subject's keys, and the key that encrypts it in backups", 2, 2, VERB_TELLS,
+     subject_erase, &flags_yes},
     {"purge", "KEYSPACE",
      "remove all erased subjects from feeds, history, logs and files; exit with 1 unless all nodes "
      "did",
-     1, 1, VERB_TELLS, subject_purge},
+     1, 1, VERB_TELLS, subject_purge, NULL},
     {"status", "KEYSPACE SUBJECT",
      "show what is left of the subject, and which nodes have purged it", 2, 2, VERB_TELLS,
-     subject_status},
+     subject_status, NULL},
 };
 
 const struct noun subject_noun = {

@@ -174,7 +174,7 @@ static int top_run(struct verb_call *call)
     return known ? 0 : 1;
 }
 
-static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, top_run}};
+static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, top_run, NULL}};
 
 const struct noun top_noun = {"top",
                               "Show live cluster activity: warnings, operations per second, load "

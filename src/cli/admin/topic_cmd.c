@@ -300,23 +300,23 @@ static const struct verb verbs[] = {
      "create a topic; settings: partitions=N, replicas=N, retention=TIME, durability=memory, and "
      "Kafka's topic settings, "
      "such as retention.bytes=10gb or cleanup.policy=compact",
-     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_create},
-    {"list", "", "list all topics", 0, 0, 0, topic_list},
+     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_create, NULL},
+    {"list", "", "list all topics", 0, 0, 0, topic_list, NULL},
     {"describe", "NAME",
      "show a topic's settings, the offsets and sizes of its partitions, the lag of its "
      "consumer groups, the queues of its share groups, and its open transactions",
-     1, 1, 0, topic_describe},
+     1, 1, 0, topic_describe, NULL},
     {"alter", "NAME name=value...",
      "change settings or replicas, or add partitions with partitions=TOTAL; the value default "
      "resets a setting",
-     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_alter},
+     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_alter, NULL},
     {"delete", "NAME",
      "delete a topic and all its records; asks for confirmation only on a terminal", 1, 1,
-     VERB_POSTS | VERB_ASKS, topic_delete},
+     VERB_POSTS, topic_delete, &flags_yes},
     {"defaults", "[name=value...]",
      "show or change Kafka's broker settings, which hold for the whole cluster and give topics "
      "their defaults",
-     0, 0, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_defaults},
+     0, 0, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_defaults, NULL},
 };
 
 const struct noun topic_noun = {

@@ -405,25 +405,25 @@ static int explain(struct verb_call *call)
 /* ---- the nouns ---- */
 
 static const struct verb verbs[] = {
-    {"list", "", "list all users and their rules", 0, 0, 0, list},
-    {"get", "NAME", "print the rules in the format that `set` accepts", 1, 1, 0, get},
+    {"list", "", "list all users and their rules", 0, 0, 0, list, NULL},
+    {"get", "NAME", "print the rules in the format that `set` accepts", 1, 1, 0, get, NULL},
     {"set", "NAME RULE...",
      "create a user or change its rules: on, off, role=NAME, +get, -@admin, '~orders:*', "
      "home=KEYSPACE, from=10.0.0.0/8, ... (docs/reference/security.md)",
-     2, VERB_WORDS_MAX, VERB_POSTS | VERB_MINUS, set},
+     2, VERB_WORDS_MAX, VERB_POSTS | VERB_MINUS, set, NULL},
     {"password", "NAME [scram]",
      "set a user's password, from a prompt or one line of standard input; with scram, also for "
      "Kafka's SCRAM",
-     1, 2, VERB_POSTS, password},
+     1, 2, VERB_POSTS, password, NULL},
     {"key", "ACTION [NAME] [KEY-ID] [days=N]",
      "access keys for S3: create NAME prints a new one; import NAME KEY-ID reads its secret from "
      "standard input; drop NAME KEY-ID; list",
-     1, 3, VERB_ROWS | VERB_ONCE | VERB_TELLS, user_key_run},
-    {"del", "NAME", "delete a user and close its connections", 1, 1, VERB_POSTS | VERB_ASKS, del},
+     1, 3, VERB_ROWS | VERB_ONCE | VERB_TELLS, user_key_run, NULL},
+    {"del", "NAME", "delete a user and close its connections", 1, 1, VERB_POSTS, del, &flags_yes},
     {"explain",
      "NAME [keyspace=NAME] [from=ADDRESS] [at=TIME] [cert=NAME] [ou=NAME] COMMAND [KEY...]",
      "show whether a user may run a command, and the deciding rule; exit status 1 if denied", 2,
-     VERB_WORDS_MAX, VERB_MINUS | VERB_TELLS, explain},
+     VERB_WORDS_MAX, VERB_MINUS | VERB_TELLS, explain, NULL},
 };
 
 const struct noun user_noun = {
@@ -441,12 +441,12 @@ const struct noun user_noun = {
     "  quorate user set default off\n"};
 
 static const struct verb role_verbs[] = {
-    {"list", "", "list all roles and their rules", 0, 0, 0, list},
-    {"get", "NAME", "print the rules in the format that `set` accepts", 1, 1, 0, get},
+    {"list", "", "list all roles and their rules", 0, 0, 0, list, NULL},
+    {"get", "NAME", "print the rules in the format that `set` accepts", 1, 1, 0, get, NULL},
     {"set", "NAME RULE...", "create a role or change its rules (docs/reference/security.md)", 2,
-     VERB_WORDS_MAX, VERB_POSTS | VERB_MINUS, set},
+     VERB_WORDS_MAX, VERB_POSTS | VERB_MINUS, set, NULL},
     {"del", "NAME", "delete a role; its users lose the permissions that it granted", 1, 1,
-     VERB_POSTS | VERB_ASKS, del},
+     VERB_POSTS, del, &flags_yes},
 };
 
 const struct noun role_noun = {

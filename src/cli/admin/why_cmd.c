@@ -53,7 +53,7 @@ static int why_run(struct verb_call *call)
     return call_status(call);
 }
 
-static const struct verb verbs[] = {{NULL, "KEYSPACE", "", 1, 1, 0, why_run}};
+static const struct verb verbs[] = {{NULL, "KEYSPACE", "", 1, 1, 0, why_run, NULL}};
 
 const struct noun why_unavailable_noun = {
     "why-unavailable",

@@ -3,6 +3,7 @@
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/blobs.h"
+#include "cli/backup/flags.h"
 #include "cli/backup/restore_snapshot.h"
 #include "cli/backup/s3_client.h"
 #include "cli/backup/target.h"
@@ -294,7 +295,7 @@ static bool write_subject_keys(struct backup *b, struct verb_call *call, struct 
     u64 listed_us;
 
     call->is_unanswered = false;
-    if (!backup_keys_write(b->cut.keys, call, call->keys_file, &listed_us))
+    if (!backup_keys_write(b->cut.keys, call, backup_flags(call)->keys_file, &listed_us))
         return call->is_unanswered &&
                fail_for_now(b, "the cluster did not list the keys of subjects");
     buf_printf(manifest, ",\"subjects-us\":%lu", listed_us);
@@ -347,7 +348,7 @@ static bool keep_keys(struct backup *b, struct verb_call *call, struct backup_ke
     call->retries = true;
     call->is_unanswered = false;
     bool ok = backup_keys_take(keys, call, &b->cut.keyspaces) &&
-              backup_keys_write(keys, call, call->keys_file, &(u64){0});
+              backup_keys_write(keys, call, backup_flags(call)->keys_file, &(u64){0});
     if (ok ? has_all_keys(&call->answer, keys) : !call->is_unanswered) return ok;
     return fail_for_now(b, "the cluster did not confirm the keys of the backup");
 }
@@ -408,9 +409,9 @@ static bool take_all(struct backup *b, struct verb_call *call, struct backup_key
 /* Nobody shall have an encrypted backup and no key to it, the day the cluster is gone. */
 static bool keys_are_kept(struct verb_call *call)
 {
-    bool encrypts = call->master_key_file || call->master_key_command;
+    bool encrypts = backup_flags(call)->master_key_file || backup_flags(call)->master_key_command;
 
-    if (encrypts == (call->keys_file != NULL)) return true;
+    if (encrypts == (backup_flags(call)->keys_file != NULL)) return true;
     return !call_fail(
         call, "USAGE",
         "an encrypted backup needs a master key and --keys FILE; FILE receives the keyspaces' "
@@ -463,8 +464,8 @@ static bool base_is_backup(struct verb_call *call)
     struct json j;
     u32 root;
 
-    if (!call->base) return true;
-    if (!backup_manifest_read(call->base, &j, &root, problem, sizeof problem))
+    if (!backup_flags(call)->base) return true;
+    if (!backup_manifest_read(backup_flags(call)->base, &j, &root, problem, sizeof problem))
         return !call_fail(call, "USAGE", "--base: %s", problem);
     json_done(&j);
     return true;
@@ -477,13 +478,13 @@ static int backup_take(struct verb_call *call)
                        .cut = {.place = call->place,
                                .takes_eventual = true,
                                .takes_topics = true,
-                               .datacentre = call->datacentre}};
+                               .datacentre = backup_flags(call)->datacentre}};
     struct backup_keys keys;
 
     if (!keys_are_kept(call) || !backup_keys_open(&keys, call)) return 2;
     if (keys.cipher) b.cut.keys = &keys;
     b.blobs = (struct backup_blobs){
-        .dir = b.dir, .keys = b.cut.keys, .base = call->base, .cut = &b.cut};
+        .dir = b.dir, .keys = b.cut.keys, .base = backup_flags(call)->base, .cut = &b.cut};
     b.cut.keep_more = backup_blobs_renew;
     b.cut.context = &b.blobs;
     if (!target_make_dir(b.dir)) {
@@ -512,7 +513,8 @@ static int backup_take(struct verb_call *call)
         printf("%s holds all keyspaces as of timestamp %lu: %u groups, %s\n", b.dir, b.cut.stamp,
                b.cut.group_count, units_bytes(b.bytes).at);
         if (count_topics(&b.cut.keyspaces)) printf("topics: %u\n", count_topics(&b.cut.keyspaces));
-        if (call->base) printf("from %s: %s\n", call->base, units_bytes(b.blobs.shared_bytes).at);
+        if (backup_flags(call)->base)
+            printf("from %s: %s\n", backup_flags(call)->base, units_bytes(b.blobs.shared_bytes).at);
         print_left_out(&b.cut);
     }
     backup_cut_done(&b.cut);
@@ -605,7 +607,7 @@ static int backup_check(struct verb_call *call)
     if (!backup_reach_target(call)) return 2;
     if (restore_is_snapshot(call->words[0])) return restore_verify_snapshot(call);
     if (!backup_keys_open(&secrets, call)) return 2;
-    bool found = backup_keys_find(&secrets, call, call->keys_file);
+    bool found = backup_keys_find(&secrets, call, backup_flags(call)->keys_file);
     bool whole = found && backup_verify(call->words[0], &secrets, &totals);
     backup_keys_done(&secrets);
     if (!found) return 1;
@@ -646,13 +648,12 @@ static int backup_keep_keys(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"verify", "DIR", "read a whole backup or etcdctl snapshot, and verify every checksum", 1, 1,
-     VERB_TELLS | VERB_KEYS | VERB_S3, backup_check},
+     VERB_TELLS, backup_check, &backup_check_flags},
     {"keys", "FILE",
      "rewrite the key file of encrypted backups, without the keys of dropped or erased keyspaces "
      "and subjects",
-     1, 1, VERB_TELLS | VERB_KEYS | VERB_DATACENTRE, backup_keep_keys},
-    {NULL, "DIR", "", 1, 1,
-     VERB_TELLS | VERB_KEYS | VERB_S3 | VERB_BASE | VERB_DATACENTRE | VERB_RISK, backup_take},
+     1, 1, VERB_TELLS, backup_keep_keys, &backup_keys_flags},
+    {NULL, "DIR", "", 1, 1, VERB_TELLS, backup_take, &backup_take_flags},
 };
 
 const struct noun backup_noun = {

@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "base/mem.h"
 #include "cli/backup/backup_cut.h"
+#include "cli/backup/flags.h"
 #include "cli/backup/subject_keys.h"
 #include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
@@ -23,7 +24,8 @@ enum { FILE_BYTES_MAX = 1 << 30, SALT_BYTES = 16 }; /* the file has 104 bytes fo
 
 bool backup_keys_open(struct backup_keys *k, struct verb_call *call)
 {
-    struct master_key m = {.file = call->master_key_file, .command = call->master_key_command};
+    struct master_key m = {.file = backup_flags(call)->master_key_file,
+                           .command = backup_flags(call)->master_key_command};
     char problem[512];
 
     *k = (struct backup_keys){0};
@@ -186,12 +188,13 @@ static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u3
     u32 place;
 
     if (json_get(j, at, "residency") && !listed_at(old, name)) {
-        if (!call->datacentre)
+        if (!backup_flags(call)->datacentre)
             return !call_fail(call, "USAGE",
                               "keyspace %.*s has a residency in %.*s: say with --datacentre NAME "
                               "where the keys of its subjects are stored",
                               STR_ARG(name), STR_ARG(json_get_str(j, at, "datacentres")));
-        if (backup_is_confined(&(struct backup_cut){.datacentre = call->datacentre}, j, at))
+        if (backup_is_confined(&(struct backup_cut){.datacentre = backup_flags(call)->datacentre},
+                               j, at))
             return true;
     }
     if (!k->cipher || unwrap(k, json_get_str(j, at, "backup-key"), secret, &place))

@@ -1,6 +1,7 @@
 /* `quorate export`: a keyspace as of one stamp, as a dump file that Redis 7.0 and all later ones load. The rows are those of a backup. */
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
+#include "cli/backup/flags.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
 #include "cli/common/put_file.h"
@@ -327,7 +328,7 @@ static bool put_all(struct export *x, struct backup_cut *c, const char *name)
 static int export_run(struct verb_call *call)
 {
     struct export x = {.call = call, .path = call->words[0], .db = UINT32_MAX};
-    struct backup_cut cut = {.place = call->place, .datacentre = call->datacentre};
+    struct backup_cut cut = {.place = call->place, .datacentre = backup_flags(call)->datacentre};
     const char *name = call->word_count > 1 ? call->words[1] : "default";
 
     progress_hold_signals();
@@ -368,7 +369,7 @@ static int export_run(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {NULL, "FILE.rdb [KEYSPACE]", "", 1, 2, VERB_TELLS | VERB_DATACENTRE | VERB_RISK, export_run}};
+    {NULL, "FILE.rdb [KEYSPACE]", "", 1, 2, VERB_TELLS, export_run, &export_flags}};
 
 const struct noun export_noun = {"export",
                                  "Export all databases of a keyspace, as of one timestamp, to a "

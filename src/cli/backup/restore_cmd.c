@@ -5,6 +5,7 @@
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/blobs.h"
+#include "cli/backup/flags.h"
 #include "cli/backup/subject_keys.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
@@ -387,7 +388,7 @@ static bool look_at_target(struct restore *r)
         if (!is_in_backup(r, str_of(call->words[i])))
             return refuse(r, "%s has no keyspace %s", r->dir, call->words[i]);
     if (!call_get(call, BACKUP_KEYSPACES_PATH)) return false;
-    r->is_whole = call->word_count == 1 && !call->only;
+    r->is_whole = call->word_count == 1 && !backup_flags(call)->only;
     u32 all = json_get(j, 0, "keyspaces");
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         str name = json_get_str(j, k, "name");
@@ -395,7 +396,8 @@ static bool look_at_target(struct restore *r)
     }
     const struct json *m = &r->manifest;
     all = json_get(m, r->root, "keyspaces");
-    for (u32 k = json_each(m, all, 0); k && (!call->only || strcmp(call->only, "keyspaces") == 0);
+    for (u32 k = json_each(m, all, 0);
+         k && (!backup_flags(call)->only || strcmp(backup_flags(call)->only, "keyspaces") == 0);
          k = json_each(m, all, k))
         if (backup_is_topic(m, k) && is_wanted(r, k) && !restore_topic_is_absent(call, j, m, k))
             return false;
@@ -404,7 +406,7 @@ static bool look_at_target(struct restore *r)
 
 static bool wants_only(const struct restore *r, const char *part)
 {
-    return r->call->only && strcmp(r->call->only, part) == 0;
+    return backup_flags(r->call)->only && strcmp(backup_flags(r->call)->only, part) == 0;
 }
 
 static bool load_settings(struct restore *r)
@@ -478,7 +480,7 @@ static bool restore_keyspaces(struct restore *r, u64 bytes, struct target *to)
             !(has_subject_keys(r, k) && prepare(r, k, &to[i].number, &to[i].made)))
             return false;
     /* Users before keys, so that no key is ever open to everybody. */
-    if (!r->call->only && !(load_settings(r) && load_users(r))) return false;
+    if (!backup_flags(r->call)->only && !(load_settings(r) && load_users(r))) return false;
     progress_begin(&r->progress, "restore", bytes);
     i = 0;
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k), i++) {
@@ -557,7 +559,8 @@ static int restore_run(struct verb_call *call)
 
     if (restore_is_snapshot(r.dir)) return restore_snapshot(call);
     bool is_of_cluster = wants_only(&r, "users") || wants_only(&r, "settings");
-    if (is_of_cluster ? call->word_count > 1 : call->only && !wants_only(&r, "keyspaces")) {
+    if (is_of_cluster ? call->word_count > 1
+                      : backup_flags(call)->only && !wants_only(&r, "keyspaces")) {
         call_fail(
             call, "USAGE",
             "--only must be keyspaces, users or settings; users and settings take no KEYSPACE");
@@ -565,7 +568,7 @@ static int restore_run(struct verb_call *call)
     }
     progress_hold_signals();
     if (!backup_keys_open(&r.secrets, call)) return 2;
-    bool ok = backup_keys_find(&r.secrets, call, call->keys_file);
+    bool ok = backup_keys_find(&r.secrets, call, backup_flags(call)->keys_file);
     if (ok && !backup_verify(r.dir, &r.secrets, &totals))
         ok = refuse(&r, "%s is damaged: nothing was written", r.dir);
     if (ok && !backup_manifest_read(r.dir, &r.manifest, &r.root, problem, sizeof problem))
@@ -581,8 +584,7 @@ static int restore_run(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {NULL, "DIR [KEYSPACE...]", "", 1, VERB_WORDS_MAX,
-     VERB_RISK | VERB_TELLS | VERB_KEYS | VERB_ONLY | VERB_KEEP | VERB_S3, restore_run}};
+    {NULL, "DIR [KEYSPACE...]", "", 1, VERB_WORDS_MAX, VERB_TELLS, restore_run, &restore_flags}};
 
 const struct noun restore_noun = {
     "restore",

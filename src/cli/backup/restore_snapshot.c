@@ -3,6 +3,7 @@
 
 #include "base/units.h"
 #include "cli/backup/backup_file.h"
+#include "cli/backup/flags.h"
 #include "cli/backup/restore_client.h"
 #include "cli/common/progress.h"
 #include "model/core/core.h"
@@ -154,7 +155,7 @@ int restore_snapshot(struct verb_call *call)
     struct restore_client client = {0};
     struct restore_counts counts = {0};
 
-    if (call->word_count > 2 || call->only) {
+    if (call->word_count > 2 || backup_flags(call)->only) {
         call_fail(call, "USAGE", "a snapshot has one keyspace: quorate restore FILE [KEYSPACE]");
         return 2;
     }

@@ -1,6 +1,7 @@
 #include "cli/backup/restore_topics.h"
 
 #include "cli/backup/backup_cut.h"
+#include "cli/backup/flags.h"
 #include "model/core/topics.h"
 #include "replica/machine/entry.h"
 #include "runtime/env/env_real.h"
@@ -148,7 +149,8 @@ static bool plan_settings(struct verb_call *call, str topic, struct topic_plan *
             json_get(&call->answer, defaults, info->names[CORE_OF_CLUSTER]))
             core_topic_config_put(config, deleting[i], info->normal);
     }
-    if (call->keep_records) core_topic_config_put(config, CORE_TOPIC_RETENTION_MS, -1);
+    if (backup_flags(call)->keep_records)
+        core_topic_config_put(config, CORE_TOPIC_RETENTION_MS, -1);
 
     i64 min_lag = config->values[CORE_TOPIC_MIN_COMPACTION_LAG_MS];
     if (core_topic_config_has(config, CORE_TOPIC_MAX_COMPACTION_LAG_MS) &&
@@ -205,7 +207,8 @@ void restore_topic_warn_if_expired(const struct verb_call *call, const struct js
     i64 age_ms = ((i64)env_real_wall_us() - (i64)hlc_us(json_get_u64(manifest, root, "stamp"))) /
                  1000;
 
-    if (call->keep_records || !deletes || retention_ms < 0 || age_ms <= retention_ms) return;
+    if (backup_flags(call)->keep_records || !deletes || retention_ms < 0 || age_ms <= retention_ms)
+        return;
     (void)fprintf(stderr,
                   "topic %.*s: the backup is older than retention.ms, so retention deletes the "
                   "restored records; to keep them, delete the topic and restore it with "

@@ -84,8 +84,8 @@ static int stop_verb(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {"stop", "", "end the current run and its fault", 0, 0, VERB_TELLS, stop_verb},
-    {NULL, "", "", 0, 0, VERB_CHAOS | VERB_ASKS | VERB_TELLS, run_verb},
+    {"stop", "", "end the current run and its fault", 0, 0, VERB_TELLS, stop_verb, NULL},
+    {NULL, "", "", 0, 0, VERB_TELLS, run_verb, &chaos_flag_table},
 };
 
 const struct noun chaos_noun = {

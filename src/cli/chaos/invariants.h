@@ -15,7 +15,7 @@ struct chaos_invariant_result {
 struct chaos_invariants { /* the results may be read while no thread runs */
     const struct chaos_options *options;
     struct redis_nodes nodes;
-    struct chaos_invariant_result results[VERB_INVARIANTS_MAX];
+    struct chaos_invariant_result results[CHAOS_INVARIANTS_MAX];
     char problem[1024]; /* of the latest statement that was skipped */
     char error[1024];   /* the first that no fault explains, such as a result without a row */
 

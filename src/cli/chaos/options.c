@@ -6,6 +6,43 @@
 
 #include <stdio.h>
 
+struct chaos_flags {
+    bool majority, self_test;
+    const char *seconds, *faults, *fault_seconds, *seed, *out_dir;
+    const char *invariants[CHAOS_INVARIANTS_MAX];
+    u32 invariant_count; /* may exceed the array */
+};
+
+static bool take_invariant(void *target, str value, struct problem *problem)
+{
+    struct chaos_flags *f = target;
+
+    (void)problem;
+    if (f->invariant_count < CHAOS_INVARIANTS_MAX)
+        f->invariants[f->invariant_count] = (const char *)value.at;
+    f->invariant_count++;
+    return true;
+}
+
+const struct flag_table chaos_flag_table = FLAG_TABLE(
+    struct chaos_flags, FLAG_YES,
+    FLAG_SWITCH("--majority", struct chaos_flags, majority,
+                "strike a majority of the nodes at once, which makes keyspaces unavailable"),
+    FLAG_SWITCH("--self-test", struct chaos_flags, self_test,
+                "record local reads as linearizable; the run must FAIL"),
+    FLAG_TEXT("--seconds", "N", struct chaos_flags, seconds,
+              "run this long, and until each kind of fault has occurred (default: 60)"),
+    FLAG_TEXT("--faults", "KINDS", struct chaos_flags, faults,
+              "some of crash,pause,partition,delay,clock,slow-disk (default: all)"),
+    FLAG_TEXT("--fault-seconds", "N", struct chaos_flags, fault_seconds,
+              "each fault lasts between half of this time and all of it (default: 4)"),
+    FLAG_TEXT("--seed", "N", struct chaos_flags, seed,
+              "repeat the schedule of an earlier run (default: random)"),
+    FLAG_CUSTOM("--invariant", "TEXT", take_invariant,
+                "'KEYSPACE: SELECT ...', which must be true at every snapshot; may be repeated"),
+    FLAG_TEXT("--out", "DIR", struct chaos_flags, out_dir,
+              "the directory for history.jsonl and report.json (default: chaos-RUN)"));
+
 enum {
     SECONDS = 60,
     SELF_TEST_SECONDS = 5,
@@ -39,29 +76,32 @@ static bool parse_invariant(const char *text, struct chaos_invariant *out)
 
 const char *chaos_options_from(const struct verb_call *call, struct chaos_options *out)
 {
+    const struct chaos_flags *flags = call->flags;
+
     *out = (struct chaos_options){
-        .seconds = call->self_test ? SELF_TEST_SECONDS : SECONDS,
+        .seconds = flags->self_test ? SELF_TEST_SECONDS : SECONDS,
         .fault_seconds = FAULT_SECONDS,
         .seed = env_real_random() % RANDOM_SEED_MAX,
-        .kinds = call->self_test ? BIT(CHAOS_PARTITION) : BIT(CHAOS_KINDS) - 1,
-        .allows_majority = call->majority,
-        .is_self_test = call->self_test,
-        .directory = call->out_dir,
+        .kinds = flags->self_test ? BIT(CHAOS_PARTITION) : BIT(CHAOS_KINDS) - 1,
+        .allows_majority = flags->majority,
+        .is_self_test = flags->self_test,
+        .directory = flags->out_dir,
     };
-    if (call->seconds && !value_number(call->seconds, 1, SECONDS_MAX, &out->seconds))
+    if (flags->seconds && !value_number(flags->seconds, 1, SECONDS_MAX, &out->seconds))
         return "--seconds must be a number from 1 to 3600";
-    if (call->fault_seconds &&
-        !value_number(call->fault_seconds, 1, CHAOS_FAULT_MS_MAX / 1000, &out->fault_seconds))
+    if (flags->fault_seconds &&
+        !value_number(flags->fault_seconds, 1, CHAOS_FAULT_MS_MAX / 1000, &out->fault_seconds))
         return "--fault-seconds must be a number from 1 to 30";
-    if (call->seed && !value_number(call->seed, 0, UINT32_MAX, &out->seed))
+    if (flags->seed && !value_number(flags->seed, 0, UINT32_MAX, &out->seed))
         return "--seed must be a number from 0 to 4294967295";
-    if (call->faults && !parse_kinds(call->faults, &out->kinds))
+    if (flags->faults && !parse_kinds(flags->faults, &out->kinds))
         return "--faults must list some of crash,pause,partition,delay,clock,slow-disk";
-    if (call->out_dir && strlen(call->out_dir) > BACKUP_DIR_MAX)
+    if (flags->out_dir && strlen(flags->out_dir) > BACKUP_DIR_MAX)
         return "--out is too long for the name of a directory";
-    if (call->invariants[VERB_INVARIANTS_MAX]) return "--invariant may be given at most 16 times";
-    for (u32 i = 0; call->invariants[i]; i++)
-        if (!parse_invariant(call->invariants[i], &out->invariants[out->invariant_count++]))
+    if (flags->invariant_count > CHAOS_INVARIANTS_MAX)
+        return "--invariant may be given at most 16 times";
+    for (u32 i = 0; i < flags->invariant_count; i++)
+        if (!parse_invariant(flags->invariants[i], &out->invariants[out->invariant_count++]))
             return "--invariant must have the form 'KEYSPACE: SELECT ...'";
     return NULL;
 }

@@ -4,6 +4,10 @@
 #include "cli/common/verbs.h"
 #include "model/core/core.h"
 
+#define CHAOS_INVARIANTS_MAX 16
+
+extern const struct flag_table chaos_flag_table;
+
 struct chaos_invariant {
     char keyspace[CORE_NAME_BYTES_MAX + 1];
     const char *statement;
@@ -14,7 +18,7 @@ struct chaos_options { /* texts are borrowed from the command line */
     u32 kinds; /* BIT(enum chaos_kind) */
     bool allows_majority, is_self_test;
     const char *directory; /* NULL: named after the run */
-    struct chaos_invariant invariants[VERB_INVARIANTS_MAX];
+    struct chaos_invariant invariants[CHAOS_INVARIANTS_MAX];
     u32 invariant_count;
 };
 

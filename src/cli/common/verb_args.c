@@ -152,7 +152,7 @@ static bool check_value(const struct verb_call *call, str placeholder, const cha
 /* A node refuses a repeated setting. Elsewhere the last one overrides, but not in `quorate saga`. */
 static bool may_repeat(const struct verb_call *call, const char *earlier, const char *later)
 {
-    if (call->verb->flags & (VERB_POSTS | VERB_ONCE)) return false;
+    if (call->verb->traits & (VERB_POSTS | VERB_ONCE)) return false;
     return strcmp(call->noun->name, "saga") != 0 || strcmp(earlier, later) == 0;
 }
 

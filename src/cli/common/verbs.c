@@ -17,75 +17,6 @@ enum { GET_TIMEOUT_MS = 5000, POST_TIMEOUT_MS = 15000, ADMIN_PORT = 8379 };
 
 /* ---- the command line ---- */
 
-static const struct {
-    const char *name;
-    u32 needs; /* of the verb's flags */
-    size_t place;
-    const char *help;
-} verb_flags[] = {
-    {"--json", 0, offsetof(struct verb_call, json), "print the result as JSON"},
-    {"--dry-run", VERB_POSTS, offsetof(struct verb_call, dry_run), "show what would happen, but change nothing"},
-    {"--force", VERB_FORCE, offsetof(struct verb_call, force), "confirm the loss: of a node for good, or of an origin's pending writes"},
-    {"--accept-risk", VERB_RISK, offsetof(struct verb_call, accept_risk), "accept a risky choice, such as too few replicas or an even "
-                                                                          "number"},
-    {"--probe", VERB_PROBE, offsetof(struct verb_call, probe), "measure 200 reads of a missing key at each consistency level"},
-    {"--accept-loss", VERB_LOSS, offsetof(struct verb_call, accept_loss),
-     "accept the loss of acknowledged writes that were only in memory"},
-    {"--keep-records", VERB_KEEP, offsetof(struct verb_call, keep_records),
-     "restore topics with retention.ms=-1, so that old records stay"},
-    {"--follow", VERB_FOLLOW, offsetof(struct verb_call, follow), "keep printing new lines"},
-    {"--yes", VERB_ASKS, offsetof(struct verb_call, yes), "do not ask for confirmation"},
-    {"--csv", VERB_SQL, offsetof(struct verb_call, csv), "print the result as CSV"},
-    {"--no-snapshot", VERB_SQL, offsetof(struct verb_call, no_snapshot),
-     "read current values, which need no history but may be from different times"},
-    {"--prune", VERB_SPEC, offsetof(struct verb_call, prune), "also drop the objects that the file does not list"},
-    {"--wait", VERB_APPLY, offsetof(struct verb_call, wait), "wait until replicas are in place and consumers and links run"},
-    {"--watch", VERB_APPLY, offsetof(struct verb_call, watch), "keep running, and correct each drift from the file"},
-    {"--majority", VERB_CHAOS, offsetof(struct verb_call, majority), "strike a majority of the nodes at once, which makes keyspaces unavailable"},
-    {"--self-test", VERB_CHAOS, offsetof(struct verb_call, self_test), "record local reads as linearizable; the run must FAIL"},
-};
-
-static const struct { /* with a value */
-    const char *name, *value;
-    u32 needs;
-    size_t place;
-    const char *help;
-} verb_texts[] = {
-    {"--master-key-file", "FILE", VERB_KEYS, offsetof(struct verb_call, master_key_file), "master key of an encrypted backup, in the same "
-                                                                                          "format as a node's"},
-    {"--master-key-command", "COMMAND", VERB_KEYS, offsetof(struct verb_call, master_key_command), "read the master key from the output of this "
-                                                                                                   "command"},
-    {"--keys", "FILE", VERB_KEYS, offsetof(struct verb_call, keys_file), "file with the keyspaces' backup keys, which are not stored in "
-                                                                         "the backup"},
-    {"--endpoint", "URL", VERB_S3, offsetof(struct verb_call, endpoint), "the S3 server of a DIR that is s3://BUCKET/PREFIX (default: "
-                                                                         "AWS_ENDPOINT_URL)"},
-    {"--base", "DIR", VERB_BASE, offsetof(struct verb_call, base), "an earlier backup in the same file system or S3 server; objects "
-                                                                   "that it has are not copied again"},
-    {"--datacentre", "NAME", VERB_DATACENTRE, offsetof(struct verb_call, datacentre), "where the copy is made and stored; keyspaces "
-                                                                                      "with a residency need it"},
-    {"--since", "DURATION", VERB_SINCE, offsetof(struct verb_call, since), "how far to look back, such as 90s, 10m or 7d"},
-    {"--dir", "DIR", VERB_DIR, offsetof(struct verb_call, dir), "read this data directory, and ask nodes only if --node is given"},
-    {"--bundle", "FILE", VERB_BUNDLE, offsetof(struct verb_call, bundle), "read the state from this support bundle, and ask no node"},
-    {"--only", "PART", VERB_ONLY, offsetof(struct verb_call, only), "restore only keyspaces, users or settings"},
-    {"--ledger", "ID", VERB_PROOF, offsetof(struct verb_call, ledger), "require a proof of this ledger; its members print the ID"},
-    {"--extends", "FILE", VERB_PROOF, offsetof(struct verb_call, extends_file), "require that the history extends this older proof"},
-    {"--keyspace", "NAME", VERB_SQL, offsetof(struct verb_call, keyspace), "the keyspace to read (default: the user's home keyspace)"},
-    {"--at", "TIME", VERB_SQL, offsetof(struct verb_call, at), "the time of the snapshot: -SECONDS ago, or Unix time (default: now)"},
-    {"--timeout", "DURATION", VERB_SQL, offsetof(struct verb_call, timeout), "stop a statement after this time (default: none; 5m with --listen)"},
-    {"--listen", "HOST:PORT", VERB_SQL, offsetof(struct verb_call, listen), "serve POST /query on this loopback address, with each caller's login"},
-    {"-f", "FILE", VERB_SPEC, offsetof(struct verb_call, file), "the spec file; - is standard input"},
-    {"--accept-loss", "NAME", VERB_APPLY, offsetof(struct verb_call, loss), "let the data of this keyspace, bucket or topic:NAME be deleted; "
-                                                                            "may be repeated"},
-    {"--timeout", "DURATION", VERB_APPLY, offsetof(struct verb_call, timeout), "end --wait with a failure after this time (default: 10m)"},
-    {"--interval", "DURATION", VERB_APPLY, offsetof(struct verb_call, interval), "the time between the checks of --watch (default: 10s)"},
-    {"--seconds", "N", VERB_CHAOS, offsetof(struct verb_call, seconds), "run this long, and until each kind of fault has occurred (default: 60)"},
-    {"--faults", "KINDS", VERB_CHAOS, offsetof(struct verb_call, faults), "some of crash,pause,partition,delay,clock,slow-disk (default: all)"},
-    {"--fault-seconds", "N", VERB_CHAOS, offsetof(struct verb_call, fault_seconds), "each fault lasts between half of this time and all of it (default: 4)"},
-    {"--seed", "N", VERB_CHAOS, offsetof(struct verb_call, seed), "repeat the schedule of an earlier run (default: random)"},
-    {"--invariant", "TEXT", VERB_CHAOS, offsetof(struct verb_call, invariants), "'KEYSPACE: SELECT ...', which must be true at every snapshot; may be repeated"},
-    {"--out", "DIR", VERB_CHAOS, offsetof(struct verb_call, out_dir), "the directory for history.jsonl and report.json (default: chaos-RUN)"},
-};
-
 static void print_verb(const struct noun *noun, const struct verb *v, const char *lead)
 {
     printf("%s quorate %s%s%s%s%s\n", lead, noun->name, v->name ? " " : "", v->name ? v->name : "",
@@ -94,22 +25,15 @@ static void print_verb(const struct noun *noun, const struct verb *v, const char
 
 static void print_help(const struct noun *noun)
 {
-    u32 flags = 0;
-
-    for (u32 i = 0; i < noun->verb_count; i++) {
+    for (u32 i = 0; i < noun->verb_count; i++)
         print_verb(noun, &noun->verbs[i], i ? "      " : "Usage:");
-        flags |= noun->verbs[i].flags;
-    }
     printf("\n%s\n\n", noun->summary);
     for (u32 i = 0; i < noun->verb_count; i++)
         if (noun->verbs[i].name)
             printf("  %-10s %s\n", noun->verbs[i].name, noun->verbs[i].summary);
     printf("\n    --node HOST:PORT   the admin address of any node (default: 127.0.0.1:%d)\n", ADMIN_PORT);
     printf("    --user NAME        log in as this user, with --password-file FILE; or set QUORATE_USER and QUORATE_PASSWORD\n");
-    for (size_t i = 0; i < ARRAY_LEN(verb_flags); i++)
-        if ((flags & verb_flags[i].needs) == verb_flags[i].needs) printf("    %-18s %s\n", verb_flags[i].name, verb_flags[i].help);
-    for (size_t i = 0; i < ARRAY_LEN(verb_texts); i++)
-        if (flags & verb_texts[i].needs) printf("    %s %s  %s\n", verb_texts[i].name, verb_texts[i].value, verb_texts[i].help);
+    flags_print_help(noun);
     printf("    --tls-ca FILE      connect with TLS, and verify the node with these CA certificates\n");
     printf("    --tls-cert FILE    log in with this client certificate; needs --tls-key FILE\n");
     printf("\nExamples:\n%s", noun->examples);
@@ -117,12 +41,8 @@ static void print_help(const struct noun *noun)
 
 void noun_print_candidates(const struct noun *noun, bool explained)
 {
-    u32 flags = 0;
-
-    for (u32 i = 0; i < noun->verb_count; i++) {
+    for (u32 i = 0; i < noun->verb_count; i++)
         if (noun->verbs[i].name) complete_offer(noun->verbs[i].name, noun->verbs[i].summary, explained);
-        flags |= noun->verbs[i].flags;
-    }
     complete_offer("--node", "the admin address of any node", explained);
     complete_offer("--tls-ca", "connect with TLS, and verify the node with these CA certificates", explained);
     complete_offer("--tls-cert", "log in with this client certificate", explained);
@@ -130,11 +50,7 @@ void noun_print_candidates(const struct noun *noun, bool explained)
     complete_offer("--user", "log in as this user", explained);
     complete_offer("--password-file", "file with the user's password", explained);
     complete_offer("--help", "", explained);
-    for (size_t i = 0; i < ARRAY_LEN(verb_flags); i++)
-        if ((flags & verb_flags[i].needs) == verb_flags[i].needs) 
-            complete_offer(verb_flags[i].name, verb_flags[i].help, explained);
-    for (size_t i = 0; i < ARRAY_LEN(verb_texts); i++)
-        if (flags & verb_texts[i].needs) complete_offer(verb_texts[i].name, verb_texts[i].help, explained);
+    flags_offer(noun, explained);
 }
 
 static void complain(const struct verb_call *call, const char *error, const char *format, va_list args)
@@ -179,17 +95,6 @@ int call_fail(const struct verb_call *call, const char *error, const char *forma
     return 1;
 }
 
-static bool flag_is(struct verb_call *call, const char *arg)
-{
-    for (size_t i = 0; i < ARRAY_LEN(verb_flags); i++) {
-        if (strcmp(arg, verb_flags[i].name) != 0) continue;
-        if ((call->verb->flags & verb_flags[i].needs) != verb_flags[i].needs) return false;
-        *(bool *)((char *)call + verb_flags[i].place) = true;
-        return true;
-    }
-    return false;
-}
-
 /* --node HOST:PORT or --node=HOST:PORT; how many arguments it took, 0: not it, -1: no address. */
 static int take_node(struct verb_call *call, char **args, int count)
 {
@@ -209,29 +114,11 @@ static int take_node(struct verb_call *call, char **args, int count)
     return args[0][6] == '=' ? 1 : 2;
 }
 
-/* --flag VALUE or --flag=VALUE; how many arguments it took, 0: it is none of these, -1: it has no value. */
-static int take_text(struct verb_call *call, char **args, int count)
-{
-    for (size_t i = 0; i < ARRAY_LEN(verb_texts); i++) {
-        size_t len = strlen(verb_texts[i].name);
-        if (!(call->verb->flags & verb_texts[i].needs) || strncmp(args[0], verb_texts[i].name, len) != 0) continue;
-        const char **to = (const char **)((char *)call + verb_texts[i].place);
-        if (args[0][len] && args[0][len] != '=') continue;
-        if (to == call->invariants)
-            while (*to && to < call->invariants + VERB_INVARIANTS_MAX) to++;
-        *to = args[0][len] ? args[0] + len + 1 : count > 1 ? args[1] : "";
-        if (!**to) return -1;
-        if (to == &call->loss && call->loss_count < ARRAY_LEN(call->losses)) call->losses[call->loss_count++] = *to;
-        return args[0][len] ? 1 : 2;
-    }
-    return 0;
-}
-
 /* Any other argument with a '=' in it, such as JSON, is a word. */
 static bool is_setting(const struct verb *v, const char *arg)
 {
     static const char with_dot[] = ".abcdefghijklmnopqrstuvwxyz0123456789-";
-    size_t len = strspn(arg, v->flags & VERB_DOTS ? with_dot : with_dot + 1);
+    size_t len = strspn(arg, v->traits & VERB_DOTS ? with_dot : with_dot + 1);
 
     return len && arg[len] == '=';
 }
@@ -241,7 +128,7 @@ static bool take_dry_run(struct verb_call *call, const char *arg)
 {
     bool is_on;
 
-    if (!(call->verb->flags & VERB_POSTS) || strncmp(arg, "dry-run=", 8) != 0 || !value_switch(arg + 8, &is_on)) return false;
+    if (!(call->verb->traits & VERB_POSTS) || strncmp(arg, "dry-run=", 8) != 0 || !value_switch(arg + 8, &is_on)) return false;
     call->dry_run |= is_on;
     return true;
 }
@@ -251,24 +138,21 @@ static int take_args(struct verb_call *call, char **args, int count)
     const struct verb *v = call->verb;
 
     for (int i = 0; i < count;) {
-        const char *file = call->file;
+        struct problem wrong = {0};
         int taken = who_take(args + i, count - i);
         if (taken < 0) return 2;
         if (!taken) taken = take_node(call, args + i, count - i);
         if (taken < 0) return refuse(call, "--node must be an admin address, HOST:PORT");
-        if (taken == 0) taken = take_text(call, args + i, count - i);
-        if (taken < 0) return refuse(call, "%s needs a value", args[i]);
-        if (file && file != call->file) return refuse(call, "-f is given twice; a spec is one file");
+        if (taken == 0) taken = flags_take(call, args + i, count - i, &wrong);
+        if (problem_is_set(&wrong)) return refuse(call, "%s", wrong.text);
         if (taken > 0) {
             i += taken;
             continue;
         }
         const char *arg = args[i++];
-        if (arg[0] == '-' && !(v->flags & VERB_MINUS && arg[1] != '-')) {
-            if (!flag_is(call, arg))
-                return refuse(call, "%s is not an option of this command; see quorate %s --help", arg,
-                              call->noun->name);
-        } else if (v->flags & VERB_ROWS && is_setting(v, arg)) {
+        if (arg[0] == '-' && !(v->traits & VERB_MINUS && arg[1] != '-')) {
+            return refuse(call, "%s is not an option of this command; see quorate %s --help", arg, call->noun->name);
+        } else if (v->traits & VERB_ROWS && is_setting(v, arg)) {
             if (take_dry_run(call, arg)) continue;
             if (call->row_count == VERB_ROWS_MAX)
                 return refuse(call, "at most %d settings at once", VERB_ROWS_MAX);
@@ -299,7 +183,7 @@ static void refuse_verb(const struct verb_call *call, const char *word)
 static bool takes_command(const struct noun *noun, const char *verb)
 {
     for (u32 i = 0; i < noun->verb_count; i++)
-        if (noun->verbs[i].flags & VERB_COMMAND && strcmp(verb, noun->verbs[i].name) == 0) return true;
+        if (noun->verbs[i].traits & VERB_COMMAND && strcmp(verb, noun->verbs[i].name) == 0) return true;
     return false;
 }
 
@@ -339,9 +223,10 @@ int noun_main(const struct noun *noun, int argc, char **argv)
             refuse_verb(&call, argv[1]);
         return 2;
     }
-    int wrong = take_args(&call, argv + used, argc - used);
-    if (wrong) return wrong;
-    int status = call.verb->run(&call);
+    if (call.verb->flags && call.verb->flags->size) call.flags = mem_zalloc(call.verb->flags->size);
+    int status = take_args(&call, argv + used, argc - used);
+    if (!status) status = call.verb->run(&call);
+    mem_free(call.flags);
     json_done(&call.answer);
     cli_redis_close(&call.redis);
     return status;
@@ -377,7 +262,7 @@ static bool put_row(struct buf *out, const char *row)
 static bool take_answer(struct verb_call *call, struct http_answer *a)
 {
     str body = buf_str(&a->body);
-    bool ok = a->status == 200 && a->whole, passes_on = call->json && !(call->verb->flags & VERB_TELLS);
+    bool ok = a->status == 200 && a->whole, passes_on = call->json && !(call->verb->traits & VERB_TELLS);
 
     call->status = ok ? 0 : 1;
     json_done(&call->answer);

@@ -4,40 +4,20 @@
 
 #include "cli/client/admin.h"
 #include "cli/client/redis.h"
+#include "cli/common/flags.h"
 #include "wire/json/json.h"
 
 #define VERB_WORDS_MAX 64
 #define VERB_ROWS_MAX  32
-#define VERB_INVARIANTS_MAX 16
 
-enum verb_flags {
+enum verb_trait {
     VERB_ROWS = BIT(0),  /* takes name=value */
     VERB_POSTS = BIT(1), /* changes something: takes --dry-run */
-    VERB_FORCE = BIT(2),
-    VERB_RISK = BIT(3), /* --accept-risk */
-    VERB_PROBE = BIT(4), /* --probe */
-    VERB_LOSS = BIT(5), /* --accept-loss */
-    VERB_ASKS = BIT(6), /* a person at a terminal is asked first, unless --yes */
-    VERB_TELLS = BIT(7), /* its --json is its own, not an answer of a node */
-    VERB_KEYS = BIT(8), /* of encrypted backups: --keys and a master key */
-    VERB_MINUS = BIT(9), /* words may begin with one '-', as -@all */
-    VERB_PROOF = BIT(10), /* of ledgers: --ledger and --extends */
-    VERB_ONLY = BIT(11), /* --only */
-    VERB_DOTS = BIT(12), /* the names of its rows may have dots, as Kafka's settings do */
-    VERB_KEEP = BIT(13), /* --keep-records */
-    VERB_S3 = BIT(14), /* --endpoint */
-    VERB_BASE = BIT(15), /* --base */
-    VERB_ONCE = BIT(16), /* no row may be repeated */
-    VERB_COMMAND = BIT(17), /* a command may follow -- */
-    VERB_DATACENTRE = BIT(21), /* --datacentre */
-    VERB_SPEC = BIT(22), /* -f and --prune */
-    VERB_APPLY = BIT(23), /* the other options of quorate apply */
-    VERB_SQL = BIT(24), /* the options of quorate sql */
-    VERB_CHAOS = BIT(26), /* the options of quorate chaos */
-    VERB_SINCE = BIT(27), /* --since */
-    VERB_FOLLOW = BIT(28), /* --follow */
-    VERB_DIR = BIT(29), /* --dir */
-    VERB_BUNDLE = BIT(30), /* --bundle */
+    VERB_TELLS = BIT(2), /* its --json is its own, not an answer of a node */
+    VERB_MINUS = BIT(3), /* words may begin with one '-', as -@all */
+    VERB_DOTS = BIT(4), /* the names of its rows may have dots, as Kafka's settings do */
+    VERB_ONCE = BIT(5), /* no row may be repeated */
+    VERB_COMMAND = BIT(6), /* a command may follow -- */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
@@ -47,22 +27,8 @@ struct verb_call {
     const struct verb *verb;
     struct http_place place;
     bool named; /* by --node */
-    bool probe;
-    bool json, yes, dry_run, force, accept_risk, accept_loss, keep_records;
-    const char *master_key_file, *master_key_command, *keys_file; /* NULL: not given */
-    const char *ledger, *extends_file, *only, *endpoint, *base, *datacentre;
-    const char *keyspace, *at, *timeout, *listen;
-    bool csv, no_snapshot;
-    const char *file, *interval, *loss; /* `loss` is the last of `losses` */
-    const char *losses[VERB_WORDS_MAX];
-    u32 loss_count;
-    bool prune, wait, watch;
-    const char *seconds, *fault_seconds, *seed, *faults, *out_dir;
-    const char *invariants[VERB_INVARIANTS_MAX + 1]; /* the last is set if there are too many */
-    bool majority, self_test;
-    const char *since, *dir, *bundle;
-    bool follow;
-    char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
+    bool json, yes, dry_run, force, accept_risk; /* the flags that call_post and its like read */
+    void *flags; /* the struct of the verb's flag_table */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;
     const char *rows[VERB_ROWS_MAX]; /* name=value */
@@ -78,8 +44,9 @@ struct verb_call {
 struct verb {
     const char *name; /* NULL: the noun alone */
     const char *args, *summary;
-    u32 words_min, words_max, flags;
+    u32 words_min, words_max, traits;
     int (*run)(struct verb_call *call);
+    const struct flag_table *flags; /* NULL: only those of every verb */
 };
 
 struct noun {

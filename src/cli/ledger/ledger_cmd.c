@@ -356,22 +356,22 @@ static int forget_run(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"status", "KEYSPACE", "show the members, the candidates and the agreed state of a ledger", 1,
-     1, VERB_TELLS, status_run},
+     1, VERB_TELLS, status_run, NULL},
     {"propose", "KEYSPACE LEAVES COMES key=FILE",
      "propose to replace a member, or to readmit it with a new disk; key= is a member's "
      "ledger-N.key",
-     3, 3, VERB_ROWS | VERB_TELLS | VERB_ASKS, propose_run},
+     3, 3, VERB_ROWS | VERB_TELLS, propose_run, &flags_yes},
     {"allow", "KEYSPACE WRITER key=FILE",
      "add a key to the list of permitted writers; `anyone` lets all keys write", 2, 2,
-     VERB_ROWS | VERB_TELLS | VERB_ASKS, allow_run},
+     VERB_ROWS | VERB_TELLS, allow_run, &flags_yes},
     {"deny", "KEYSPACE WRITER key=FILE", "remove a key from the list of permitted writers", 2, 2,
-     VERB_ROWS | VERB_TELLS | VERB_ASKS, deny_run},
+     VERB_ROWS | VERB_TELLS, deny_run, &flags_yes},
     {"keep", "KEYSPACE SPAN key=FILE", "set how much history to retain, like 7d or all", 2, 2,
-     VERB_ROWS | VERB_TELLS | VERB_ASKS, keep_run},
+     VERB_ROWS | VERB_TELLS, keep_run, &flags_yes},
     {"approve", "KEYSPACE HASH key=FILE", "approve another member's proposal", 2, 2,
-     VERB_ROWS | VERB_TELLS | VERB_ASKS, approve_run},
+     VERB_ROWS | VERB_TELLS, approve_run, &flags_yes},
     {"forget", "PARTITION", "delete the rows of a dropped ledger from the node at --node", 1, 1, 0,
-     forget_run},
+     forget_run, NULL},
 };
 
 const struct noun ledger_noun = {

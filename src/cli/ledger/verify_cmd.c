@@ -11,6 +11,17 @@
 #include <stdio.h>
 #include <string.h>
 
+struct verify_flags {
+    const char *ledger, *extends_file;
+};
+
+static const struct flag_table flag_table = FLAG_TABLE(
+    struct verify_flags,
+    FLAG_TEXT("--ledger", "ID", struct verify_flags, ledger,
+              "require a proof of this ledger; its members print the ID"),
+    FLAG_TEXT("--extends", "FILE", struct verify_flags, extends_file,
+              "require that the history extends this older proof"));
+
 enum { PROOF_FILE_MAX = 64 << 20, KEY_HEAD = 1 }; /* docs/formats/ledger.md */
 
 struct seen {
@@ -59,21 +70,22 @@ static u32 signers_of_both(const struct proof *a, const struct proof *b)
 
 static bool relate(struct verb_call *call, const struct proof *new, const struct proof *old)
 {
+    const struct verify_flags *flags = call->flags;
     struct buf who = {0};
 
     if (!digest_equal(&new->ledger, &old->ledger)) {
-        (void)call_fail(call, "UNPROVEN", "%s belongs to another ledger", call->extends_file);
+        (void)call_fail(call, "UNPROVEN", "%s belongs to another ledger", flags->extends_file);
         return false;
     }
     enum proof_relation relation = proof_relate(new, old);
     if (relation == PROOF_CONTRADICTS) {
         put_members(new, signers_of_both(new, old), &who, ", ");
         (void)call_fail(call, "CONTRADICTION", "it contradicts %s; signed both: node %.*s",
-                        call->extends_file, STR_ARG(buf_str(&who)));
+                        flags->extends_file, STR_ARG(buf_str(&who)));
     } else if (relation == PROOF_UNPROVEN) {
         (void)call_fail(call, "UNPROVEN",
                         "it does not show that its history begins with that of %s, up to batch %lu",
-                        call->extends_file, old->latest.index);
+                        flags->extends_file, old->latest.index);
     }
     buf_done(&who);
     return relation == PROOF_EXTENDS;
@@ -154,10 +166,11 @@ static void print_json(const struct proof *p)
 
 static bool is_wanted(struct verb_call *call, const struct proof *p)
 {
+    const struct verify_flags *flags = call->flags;
     struct digest wanted;
 
-    if (!call->ledger) return true;
-    if (!hex_read(str_of(call->ledger), wanted.at, DIGEST_BYTES)) {
+    if (!flags->ledger) return true;
+    if (!hex_read(str_of(flags->ledger), wanted.at, DIGEST_BYTES)) {
         (void)call_fail(call, "USAGE",
                         "--ledger must be %u hexadecimal digits, as printed by the members",
                         2 * DIGEST_BYTES);
@@ -171,13 +184,14 @@ static bool is_wanted(struct verb_call *call, const struct proof *p)
 
 static int verify_run(struct verb_call *call)
 {
+    const struct verify_flags *flags = call->flags;
     struct seen new = {0}, old = {0};
     bool ok = see(call, call->words[0], &new) && is_wanted(call, &new.proof);
 
-    if (ok && call->extends_file)
-        ok = see(call, call->extends_file, &old) && relate(call, &new.proof, &old.proof);
+    if (ok && flags->extends_file)
+        ok = see(call, flags->extends_file, &old) && relate(call, &new.proof, &old.proof);
     if (ok) (call->json ? print_json : print_text)(&new.proof);
-    if (ok && !call->ledger && !call->json)
+    if (ok && !flags->ledger && !call->json)
         printf("To confirm that this is your ledger, compare the first line with the id that its "
                "members print, or give --ledger.\n");
     buf_done(&new.file);
@@ -186,7 +200,7 @@ static int verify_run(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {NULL, "FILE", "", 1, 1, VERB_TELLS | VERB_PROOF, verify_run},
+    {NULL, "FILE", "", 1, 1, VERB_TELLS, verify_run, &flag_table},
 };
 
 const struct noun verify_noun = {

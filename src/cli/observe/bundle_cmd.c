@@ -6,6 +6,15 @@
 
 #include <errno.h>
 
+struct bundle_flags {
+    const char *dir;
+};
+
+static const struct flag_table flag_table = FLAG_TABLE(
+    struct bundle_flags,
+    FLAG_TEXT("--dir", "DIR", struct bundle_flags, dir,
+              "read this data directory, and ask nodes only if --node is given"));
+
 static const struct {
     const char *name;
     const char *path, *history_query; /* one of them */
@@ -77,11 +86,12 @@ static void add_cluster(struct bundle_writer *b, const struct survey *s, struct 
 /* Returns the exit status. */
 static int collect(struct bundle_writer *b, struct survey *s, struct verb_call *call)
 {
+    const struct bundle_flags *flags = call->flags;
     char problem[1024];
 
-    if (call->dir && !bundle_add_directory(b, call->dir, problem, sizeof problem))
+    if (flags->dir && !bundle_add_directory(b, flags->dir, problem, sizeof problem))
         return call_fail(call, "INVALID", "%s", problem);
-    if (call->dir && !call->named) return 0;
+    if (flags->dir && !call->named) return 0;
     if (!survey_take_all(s, &call->place))
         return call_fail(call, s->error, "%s; name another node with --node, or use --dir",
                          s->problem);
@@ -91,6 +101,7 @@ static int collect(struct bundle_writer *b, struct survey *s, struct verb_call *
 
 static void print_result(const struct verb_call *call, const struct survey *s, str missing)
 {
+    const struct bundle_flags *flags = call->flags;
     struct buf out = {0};
     u32 answered = 0;
 
@@ -102,7 +113,7 @@ static void print_result(const struct verb_call *call, const struct survey *s, s
     } else {
         buf_printf(&out, "wrote %s with ", call->words[0]);
         if (s->count) buf_printf(&out, "%u of %u nodes", answered, s->count);
-        if (call->dir) buf_printf(&out, "%sthe directory %s", s->count ? " and " : "", call->dir);
+        if (flags->dir) buf_printf(&out, "%sthe directory %s", s->count ? " and " : "", flags->dir);
     }
     printf("%.*s\n", STR_ARG(buf_str(&out)));
     buf_done(&out);
@@ -131,7 +142,7 @@ static int bundle_run(struct verb_call *call)
     return status;
 }
 
-static const struct verb verbs[] = {{NULL, "FILE", "", 1, 1, VERB_DIR, bundle_run}};
+static const struct verb verbs[] = {{NULL, "FILE", "", 1, 1, 0, bundle_run, &flag_table}};
 
 const struct noun bundle_noun = {
     "bundle",

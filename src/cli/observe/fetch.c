@@ -63,11 +63,12 @@ bool fetch_history(const struct fetch_source *from, const char *query, struct js
 
 bool fetch_since(const struct verb_call *call, u64 usual, u64 *seconds)
 {
+    const struct since_flags *flags = call->flags;
     nanos since = usual * NANOS_SEC;
 
-    if (call->since && !value_duration(call->since, &since)) {
+    if (flags->since && !value_duration(flags->since, &since)) {
         call_fail(call, "USAGE", "--since %.80s is not a duration such as 90s, 10m or 7d",
-                  call->since);
+                  flags->since);
         return false;
     }
     *seconds = u64_min(since / NANOS_SEC + (since % NANOS_SEC != 0), UINT32_MAX);

@@ -193,7 +193,7 @@ static int forecast_run(struct verb_call *call)
     return status;
 }
 
-static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, forecast_run}};
+static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, forecast_run, NULL}};
 
 const struct noun forecast_noun = {
     "forecast",

@@ -136,6 +136,7 @@ static void print_merged(struct follower *f)
 /* Outlasts any outage, but not a refusal by every node. */
 static int follow(struct follower *f)
 {
+    const struct since_flags *flags = f->call->flags;
     struct http_answer a;
 
     if (!list_nodes(f, &a))
@@ -145,7 +146,7 @@ static int follow(struct follower *f)
             return call_fail(f->call, http_error(&a), "no node gave its log");
         print_merged(f);
         if (fflush(stdout)) return 1;
-        if (!f->call->follow) return 0;
+        if (!flags->follow) return 0;
         tool_sleep_ms(NULL, POLL_MS);
         if (round % POLLS_PER_NODE_LIST == 0) list_nodes(f, &a);
     }
@@ -163,7 +164,10 @@ static int logs_run(struct verb_call *call)
     return status;
 }
 
-static const struct verb verbs[] = {{NULL, "", "", 0, 0, VERB_SINCE | VERB_FOLLOW, logs_run}};
+static const struct flag_table flag_table = FLAG_TABLE(
+    struct since_flags,
+    FLAG_SWITCH("--follow", struct since_flags, follow, "keep printing new lines"), FLAG_SINCE);
+static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, logs_run, &flag_table}};
 
 const struct noun logs_noun = {
     "logs",

@@ -110,8 +110,9 @@ static int metrics_run(struct verb_call *call)
     return 0;
 }
 
+static const struct flag_table flag_table = FLAG_TABLE(struct since_flags, FLAG_SINCE);
 static const struct verb verbs[] = {
-    {NULL, "[SERIES...]", "", 0, NAMED_MAX, VERB_SINCE, metrics_run}};
+    {NULL, "[SERIES...]", "", 0, NAMED_MAX, 0, metrics_run, &flag_table}};
 
 const struct noun metrics_noun = {
     "metrics",

@@ -163,16 +163,16 @@ static const struct verb verbs[] = {
      "[refresh-ahead=PERCENT] [write=none|through|behind] [conditional=yes|no] "
      "[on-refusal=keep|drop] [pending-max=N] [timeout=DURATION]",
      "give a keyspace an origin, replace all its options, or confirm a restored one", 1, 1,
-     WITH_ROWS, set_run},
+     WITH_ROWS, set_run, NULL},
     {"show", "KEYSPACE", "show the origin's options, and the writes that it has not confirmed", 1,
-     1, VERB_TELLS, show_run},
+     1, VERB_TELLS, show_run, NULL},
     {"drop", "KEYSPACE",
      "remove the origin and keep the cached keys; --force discards pending writes", 1, 1,
-     VERB_FORCE | VERB_TELLS, drop_run},
+     VERB_TELLS, drop_run, &flags_force},
     {"postgres",
      "KEYSPACE table=TABLE key=COLUMN [prefix=PREFIX] [listen=ADDRESS] [install=yes|no]",
      "serve a PostgreSQL table as an origin; the PG* variables name the database", 1, 1, WITH_ROWS,
-     postgres_run},
+     postgres_run, NULL},
 };
 
 const struct noun origin_noun = {

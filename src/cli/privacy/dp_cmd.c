@@ -172,20 +172,20 @@ static const struct verb verbs[] = {
     {"create",
      "NAME index=NAME unit=FIELD epsilon=EPSILON [per-user=EPSILON] [max-rows=N] "
      "[bounds=FIELD:LOW:HIGH]... [groups=FIELD:NAMES]... [delay=DURATION] " IN_KEYSPACE,
-     "define a data set over an index, with a privacy budget", 1, 1, FLAGS, create_run},
+     "define a data set over an index, with a privacy budget", 1, 1, FLAGS, create_run, NULL},
     {"set", "NAME epsilon=EPSILON [per-user=EPSILON] " IN_KEYSPACE,
      "change the budget, or unlock a restored data set; what was spent stays spent", 1, 1, FLAGS,
-     set_run},
+     set_run, NULL},
     {"list", IN_KEYSPACE, "list the data sets of a keyspace with their budgets", 0, 0, FLAGS,
-     list_run},
+     list_run, NULL},
     {"drop", "NAME " IN_KEYSPACE, "remove a data set and its budget; the keys stay", 1, 1, FLAGS,
-     drop_run},
+     drop_run, NULL},
     {"budget", "NAME " IN_KEYSPACE, "show a data set, and how much this user may still spend", 1, 1,
-     FLAGS, list_run},
+     FLAGS, list_run, NULL},
     {"count", "NAME QUERY " OF_QUERY, "count the matches of a query, with noise", 2, 2,
-     FLAGS | VERB_MINUS, query_run},
+     FLAGS | VERB_MINUS, query_run, NULL},
     {"sum", "NAME QUERY FIELD " OF_QUERY, "add up a field of the matches, with noise", 3, 3,
-     FLAGS | VERB_MINUS, query_run},
+     FLAGS | VERB_MINUS, query_run, NULL},
 };
 
 const struct noun dp_noun = {

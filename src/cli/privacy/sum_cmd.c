@@ -195,15 +195,15 @@ static int collect_run(struct verb_call *call) { return with_parties(call, colle
 
 static const struct verb verbs[] = {
     {"open", "NAME parties=FILE length=N min=N [fraction-bits=N]", "open a round at every party", 1,
-     1, FLAGS, open_run},
+     1, FLAGS, open_run, NULL},
     {"add", "NAME parties=FILE [input=FILE] [min=N]",
      "split a vector of numbers, by default from standard input, and give each party a share", 1, 1,
-     FLAGS, add_run},
+     FLAGS, add_run, NULL},
     {"status", "[NAME] parties=FILE", "show each party's rounds and their numbers of contributors",
-     0, 1, FLAGS, status_run},
+     0, 1, FLAGS, status_run, NULL},
     {"collect", "NAME parties=FILE", "end a round, and print the sum of the complete contributions",
-     1, 1, FLAGS, collect_run},
-    {"drop", "NAME parties=FILE", "remove a round at every party", 1, 1, FLAGS, drop_run},
+     1, 1, FLAGS, collect_run, NULL},
+    {"drop", "NAME parties=FILE", "remove a round at every party", 1, 1, FLAGS, drop_run, NULL},
 };
 
 const struct noun sum_noun = {"sum",

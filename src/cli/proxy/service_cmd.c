@@ -203,12 +203,13 @@ static const struct verb verbs[] = {
      "SERVICE port=PORT [host=HOST] [check=URL] [weight=WEIGHT] [datacentre=NAME] [lease=DURATION] "
      "[drain=DURATION]",
      "keep an instance registered while its check passes; -- COMMAND... also runs the instance", 1,
-     1, WITH_ROWS | VERB_COMMAND, run_run},
-    {"list", "[SERVICE]", "list the registered instances", 0, 1, VERB_TELLS, list_run},
+     1, WITH_ROWS | VERB_COMMAND, run_run, NULL},
+    {"list", "[SERVICE]", "list the registered instances", 0, 1, VERB_TELLS, list_run, NULL},
     {"add", "SERVICE INSTANCE [weight=WEIGHT] [datacentre=NAME] [draining=yes|no]",
-     "register the instance HOST:PORT without a lease, or change it", 2, 2, WITH_ROWS, add_run},
+     "register the instance HOST:PORT without a lease, or change it", 2, 2, WITH_ROWS, add_run,
+     NULL},
     {"remove", "SERVICE INSTANCE", "remove an instance; one that is running registers again", 2, 2,
-     VERB_TELLS, remove_run},
+     VERB_TELLS, remove_run, NULL},
 };
 
 const struct noun service_noun = {

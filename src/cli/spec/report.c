@@ -2,6 +2,7 @@
 #include "cli/spec/report.h"
 
 #include "base/escape.h"
+#include "cli/spec/flags.h"
 
 #include <stdio.h>
 
@@ -129,13 +130,14 @@ void spec_report_failure(struct spec_report *r, const char *error, const char *r
 
 void spec_report_problems(struct spec_report *r, const struct spec_problems *problems)
 {
+    const struct spec_flags *flags = r->call->flags;
     struct buf array = {0}, text = {0};
 
     buf_append_text(&array, "\"problems\":[");
     for (const struct spec_problem *p = problems->all; p < problems->all + problems->count; p++) {
         bool first = true;
         buf_clear(&text);
-        if (p->line) buf_printf(&text, "%s, line %u: ", r->call->file, p->line);
+        if (p->line) buf_printf(&text, "%s, line %u: ", flags->file, p->line);
         buf_append_text(&text, p->text);
         if (!r->call->json)
             (void)fprintf(stderr, "quorate %s: %.*s\n", r->call->noun->name,

@@ -6,6 +6,7 @@
 #include "cli/common/values.h"
 #include "cli/spec/execute.h"
 #include "cli/spec/fetch.h"
+#include "cli/spec/flags.h"
 #include "cli/spec/report.h"
 #include "wire/resp/resp.h"
 
@@ -98,15 +99,16 @@ static void fill_random(void *bytes, size_t count) { randombytes_buf(bytes, coun
 static int make_plan(struct round *r, bool is_only_shown)
 {
     const struct verb_call *call = r->client.call;
+    const struct spec_flags *flags = call->flags;
 
     if (!spec_fetch(&r->client, r->file, &r->cluster) ||
         !spec_fetch_facts(&r->client, r->file, &r->cluster))
         return fail(r);
-    const struct spec_options options = {.prune = call->prune,
+    const struct spec_options options = {.prune = flags->prune,
                                          .accept_risk = call->accept_risk,
                                          .accepts_any_loss = is_only_shown,
-                                         .losses = call->losses,
-                                         .loss_count = call->loss_count,
+                                         .losses = flags->losses,
+                                         .loss_count = flags->loss_count,
                                          .caller = find_caller(r),
                                          .has_password = who_password(),
                                          .random = fill_random};
@@ -117,16 +119,17 @@ static int make_plan(struct round *r, bool is_only_shown)
 
 static bool read_spec(struct verb_call *call, struct spec *out)
 {
+    const struct spec_flags *flags = call->flags;
     struct spec_problems *problems = mem_zalloc(sizeof *problems);
     struct buf text = {0};
 
-    if (!call->file)
+    if (!flags->file)
         (void)spec_fail(problems, 0, "-f FILE is missing; see quorate %s --help", call->noun->name);
-    else if (!read_file(strcmp(call->file, "-") ? call->file : "/dev/stdin", SPEC_FILE_BYTES_MAX,
+    else if (!read_file(strcmp(flags->file, "-") ? flags->file : "/dev/stdin", SPEC_FILE_BYTES_MAX,
                         &text))
-        (void)spec_fail(problems, 0, "cannot read %s: %s", call->file, strerror(errno));
+        (void)spec_fail(problems, 0, "cannot read %s: %s", flags->file, strerror(errno));
     else if (spec_read(buf_str(&text), out, problems))
-        (void)spec_read_files(out, call->file, problems);
+        (void)spec_read_files(out, flags->file, problems);
     bool ok = !problems->count;
     if (!ok) spec_report_problems(&(struct spec_report){.call = call}, problems);
     mem_free(problems);
@@ -220,11 +223,12 @@ static bool read_duration(struct verb_call *call, const char *flag, const char *
 
 static bool check_flags(struct verb_call *call)
 {
+    const struct spec_flags *flags = call->flags;
     const char *problem = NULL;
 
-    if (call->timeout && !call->wait) problem = "--timeout needs --wait";
-    if (call->interval && !call->watch) problem = "--interval needs --watch";
-    if (call->watch && call->loss_count)
+    if (flags->timeout && !flags->wait) problem = "--timeout needs --wait";
+    if (flags->interval && !flags->watch) problem = "--interval needs --watch";
+    if (flags->watch && flags->loss_count)
         problem = "--accept-loss holds for one run, and cannot be combined with --watch";
     return !problem || !call_fail(call, "USAGE", "%s", problem);
 }
@@ -232,14 +236,15 @@ static bool check_flags(struct verb_call *call)
 /* After the first round, --watch reports a failure and goes on. */
 static int apply_run(struct verb_call *call)
 {
+    const struct spec_flags *flags = call->flags;
     nanos timeout = 600 * NANOS_SEC, interval = 10 * NANOS_SEC;
     struct spec file = {0};
     int status = EXIT_INVALID;
 
-    if (check_flags(call) && read_duration(call, "--timeout", call->timeout, &timeout) &&
-        read_duration(call, "--interval", call->interval, &interval) && read_spec(call, &file))
-        status = apply_once(call, &file, call->wait ? timeout : 0, true);
-    while (status == EXIT_OK && call->watch) {
+    if (check_flags(call) && read_duration(call, "--timeout", flags->timeout, &timeout) &&
+        read_duration(call, "--interval", flags->interval, &interval) && read_spec(call, &file))
+        status = apply_once(call, &file, flags->wait ? timeout : 0, true);
+    while (status == EXIT_OK && flags->watch) {
         tool_sleep_ms(NULL, (u32)(interval / NANOS_MS));
         (void)apply_once(call, &file, 0, false);
     }
@@ -251,11 +256,11 @@ static int apply_run(struct verb_call *call)
 
 #define MANUAL "See docs/how-to/apply.md."
 
-static const struct verb spec_verbs[] = {{NULL, "", "", 0, 0, VERB_TELLS, spec_run}};
+static const struct verb spec_verbs[] = {{NULL, "", "", 0, 0, VERB_TELLS, spec_run, NULL}};
 static const struct verb diff_verbs[] = {
-    {NULL, "-f FILE", "", 0, 0, VERB_TELLS | VERB_SPEC | VERB_RISK, diff_run}};
+    {NULL, "-f FILE", "", 0, 0, VERB_TELLS, diff_run, &diff_flags}};
 static const struct verb apply_verbs[] = {
-    {NULL, "-f FILE", "", 0, 0, VERB_TELLS | VERB_SPEC | VERB_RISK | VERB_APPLY, apply_run}};
+    {NULL, "-f FILE", "", 0, 0, VERB_TELLS, apply_run, &apply_flags}};
 
 const struct noun spec_noun = {
     "spec",

@@ -11,6 +11,24 @@
 #include <errno.h>
 #include <unistd.h>
 
+struct sql_flags {
+    bool csv, no_snapshot;
+    const char *keyspace, *at, *timeout, *listen;
+};
+
+static const struct flag_table flag_table = FLAG_TABLE(
+    struct sql_flags, FLAG_SWITCH("--csv", struct sql_flags, csv, "print the result as CSV"),
+    FLAG_SWITCH("--no-snapshot", struct sql_flags, no_snapshot,
+                "read current values, which need no history but may be from different times"),
+    FLAG_TEXT("--keyspace", "NAME", struct sql_flags, keyspace,
+              "the keyspace to read (default: the user's home keyspace)"),
+    FLAG_TEXT("--at", "TIME", struct sql_flags, at,
+              "the time of the snapshot: -SECONDS ago, or Unix time (default: now)"),
+    FLAG_TEXT("--timeout", "DURATION", struct sql_flags, timeout,
+              "stop a statement after this time (default: none; 5m with --listen)"),
+    FLAG_TEXT("--listen", "HOST:PORT", struct sql_flags, listen,
+              "serve POST /query on this loopback address, with each caller's login"));
+
 #define STATEMENT_BYTES_MAX MIB
 #define PIECE_BYTES         (64 * KIB)
 #define LISTENER_TIMEOUT    (300 * NANOS_SEC)
@@ -20,23 +38,27 @@
 
 static const char *check_statement_options(const struct verb_call *call, nanos *timeout)
 {
-    if (call->json && call->csv) return "--csv and --json exclude each other";
-    if (call->at && call->no_snapshot) return "--at and --no-snapshot exclude each other";
-    if (call->at && !sql_is_timestamp(call->at))
+    const struct sql_flags *flags = call->flags;
+
+    if (call->json && flags->csv) return "--csv and --json exclude each other";
+    if (flags->at && flags->no_snapshot) return "--at and --no-snapshot exclude each other";
+    if (flags->at && !sql_is_timestamp(flags->at))
         return "--at must be a timestamp, such as -60 (seconds ago) or 1766582400.25";
-    if (call->keyspace && strlen(call->keyspace) > CORE_NAME_BYTES_MAX)
+    if (flags->keyspace && strlen(flags->keyspace) > CORE_NAME_BYTES_MAX)
         return "--keyspace must be the name of a keyspace";
-    if (call->timeout &&
-        (!value_duration(call->timeout, timeout) || !*timeout || *timeout > TIMEOUT_MAX))
+    if (flags->timeout &&
+        (!value_duration(flags->timeout, timeout) || !*timeout || *timeout > TIMEOUT_MAX))
         return "--timeout must be a duration of at most 365d, such as 30s";
     return NULL;
 }
 
 static const char *check_listen_option(const struct verb_call *call, struct http_place *address)
 {
-    if (!call->listen) return call->word_count ? NULL : "STATEMENT is missing";
+    const struct sql_flags *flags = call->flags;
+
+    if (!flags->listen) return call->word_count ? NULL : "STATEMENT is missing";
     if (call->word_count) return "--listen takes its statements from HTTP requests";
-    if (!value_host_port(call->listen, address->host, &address->port))
+    if (!value_host_port(flags->listen, address->host, &address->port))
         return "--listen must be HOST:PORT, such as 127.0.0.1:8500";
     /* Passwords arrive without TLS, and a node on this host takes every caller for a local one. */
     return host_is_loopback(address->host)
@@ -106,15 +128,16 @@ static bool run_statement(struct sql_request request, const char *word, nanos ti
 
 static int run(struct verb_call *call)
 {
+    const struct sql_flags *flags = call->flags;
     struct redis_nodes nodes;
     struct problem error = {0};
-    struct sql_request request = {.format = call->csv                    ? SQL_FORMAT_CSV
-                                            : call->json || call->listen ? SQL_FORMAT_JSON
-                                                                         : SQL_FORMAT_TABLE,
+    struct sql_request request = {.format = flags->csv                    ? SQL_FORMAT_CSV
+                                            : call->json || flags->listen ? SQL_FORMAT_JSON
+                                                                          : SQL_FORMAT_TABLE,
                                   .client = {.nodes = &nodes,
-                                             .keyspace = call->keyspace,
-                                             .at = call->at,
-                                             .has_no_snapshot = call->no_snapshot}};
+                                             .keyspace = flags->keyspace,
+                                             .at = flags->at,
+                                             .has_no_snapshot = flags->no_snapshot}};
     struct sql_listener_options listener = {.defaults = request};
     nanos timeout = 0;
     const char *problem = check_statement_options(call, &timeout);
@@ -126,13 +149,13 @@ static int run(struct verb_call *call)
     }
     if (!call_find_redis(call, &nodes)) return 1;
     listener.timeout = timeout ? timeout : LISTENER_TIMEOUT;
-    bool ok = call->listen ? sql_listen(&listener, &error)
-                           : run_statement(request, call->words[0], timeout, &error);
+    bool ok = flags->listen ? sql_listen(&listener, &error)
+                            : run_statement(request, call->words[0], timeout, &error);
     return ok ? 0 : call_fail(call, error.code, "%s", error.text);
 }
 
 static const struct verb verbs[] = {
-    {NULL, "[STATEMENT]", "", 0, 1, VERB_SQL | VERB_TELLS | VERB_MINUS, run}};
+    {NULL, "[STATEMENT]", "", 0, 1, VERB_TELLS | VERB_MINUS, run, &flag_table}};
 
 const struct noun sql_noun = {
     "sql",

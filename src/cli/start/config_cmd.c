@@ -118,10 +118,11 @@ static int example_run(struct verb_call *call)
 static const struct verb verbs[] = {
     {"check", "FILE",
      "validate a configuration file and the files that it names, without contacting a node", 1, 1,
-     VERB_MINUS, check_run},
+     VERB_MINUS, check_run, NULL},
     {"show", "", "show the settings of a running node and the source of each value", 0, 0, 0,
-     show_run},
-    {"example", "", "print an example file that explains every setting", 0, 0, 0, example_run},
+     show_run, NULL},
+    {"example", "", "print an example file that explains every setting", 0, 0, 0, example_run,
+     NULL},
 };
 
 const struct noun config_noun = {"config", "Check or show the settings of one node.", verbs,

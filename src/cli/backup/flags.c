@@ -1,0 +1,65 @@
+#include "cli/backup/flags.h"
+
+#include "cli/backup/backup_file.h"
+#include "cli/backup/s3_client.h"
+#include "cli/backup/target.h"
+
+#include <stdio.h>
+
+#define KEYS                                                                                       \
+    FLAG_TEXT("--master-key-file", "FILE", struct backup_flags, master_key_file,                   \
+              "master key of an encrypted backup, in the same format as a node's"),                \
+        FLAG_TEXT("--master-key-command", "COMMAND", struct backup_flags, master_key_command,      \
+                  "read the master key from the output of this command"),                          \
+        FLAG_TEXT("--keys", "FILE", struct backup_flags, keys_file,                                \
+                  "file with the keyspaces' backup keys, which are not stored in the backup")
+#define ENDPOINT                                                                                   \
+    FLAG_TEXT("--endpoint", "URL", struct backup_flags, endpoint,                                  \
+              "the S3 server of a DIR that is s3://BUCKET/PREFIX (default: AWS_ENDPOINT_URL)")
+#define DATACENTRE                                                                                 \
+    FLAG_TEXT("--datacentre", "NAME", struct backup_flags, datacentre,                             \
+              "where the copy is made and stored; keyspaces with a residency need it")
+
+const struct flag_table backup_take_flags = FLAG_TABLE(
+    struct backup_flags, FLAG_RISK, KEYS, ENDPOINT,
+    FLAG_TEXT("--base", "DIR", struct backup_flags, base,
+              "an earlier backup in the same file system or S3 server; objects that it has are not "
+              "copied again"),
+    DATACENTRE);
+const struct flag_table backup_check_flags = FLAG_TABLE(struct backup_flags, KEYS, ENDPOINT);
+const struct flag_table backup_keys_flags = FLAG_TABLE(struct backup_flags, KEYS, DATACENTRE);
+const struct flag_table restore_flags = FLAG_TABLE(
+    struct backup_flags, FLAG_RISK,
+    FLAG_SWITCH("--keep-records", struct backup_flags, keep_records,
+                "restore topics with retention.ms=-1, so that old records stay"),
+    KEYS, ENDPOINT,
+    FLAG_TEXT("--only", "PART", struct backup_flags, only,
+              "restore only keyspaces, users or settings"));
+const struct flag_table export_flags = FLAG_TABLE(struct backup_flags, FLAG_RISK, DATACENTRE);
+
+bool backup_reach_target(struct verb_call *call)
+{
+    struct backup_flags *flags = call->flags;
+
+    char(*dirs)[BACKUP_DIR_MAX + 1] = flags->remote_dirs;
+    const char **words[] = {&call->words[0], &flags->base};
+    bool is_remote = target_is_remote(call->words[0]);
+
+    if (flags->base &&
+        (target_is_remote(flags->base) != is_remote || strlen(flags->base) > BACKUP_DIR_MAX))
+        return !call_fail(call, "USAGE",
+                          "--base and DIR must both be directories, or both s3:// paths");
+    if (!is_remote)
+        return !flags->endpoint ||
+               !call_fail(call, "USAGE", "--endpoint needs a DIR that begins with s3://");
+    for (size_t i = 0; i < ARRAY_LEN(words) && *words[i]; i++) {
+        size_t len = strlen(*words[i]);
+        while (len > strlen(S3_CLIENT_SCHEME) && (*words[i])[len - 1] == '/') len--;
+        snprintf(dirs[i], sizeof dirs[i], "%.*s", (int)len, *words[i]);
+        *words[i] = dirs[i];
+        if (!strchr(dirs[i] + strlen(S3_CLIENT_SCHEME), '/'))
+            return !call_fail(call, "USAGE", "%s must be s3://BUCKET/PREFIX", dirs[i]);
+    }
+    return s3_client_configure(flags->endpoint) ||
+           !call_fail(call, "USAGE", "%s", s3_client_problem());
+}

@@ -1,0 +1,19 @@
+/* The flags of `quorate backup`, `restore` and `export`. */
+#pragma once
+
+#include "cli/common/verbs.h"
+
+struct backup_flags {
+    const char *master_key_file, *master_key_command, *keys_file;
+    const char *endpoint, *base, *datacentre, *only;
+    bool keep_records;
+    char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base in S3, without a final slash */
+};
+
+extern const struct flag_table backup_take_flags, backup_check_flags, backup_keys_flags,
+    restore_flags, export_flags;
+
+static inline struct backup_flags *backup_flags(const struct verb_call *call)
+{
+    return call->flags;
+}
