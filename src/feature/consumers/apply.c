@@ -3,6 +3,7 @@
 #include "feature/consumers/runner.h"
 
 #include "model/core/topic_settings.h"
+#include "wire/resp/error_texts.h"
 
 #include <stdio.h>
 
@@ -20,7 +21,7 @@ static bool error_is_of_setup(const struct job *job)
                                         "NOAUTH ",
                                         "FENCED ",
                                         "READONLY ",
-                                        "ERR Function not found",
+                                        RESP_TEXT_NO_FUNCTION,
                                         "ERR there is no ",
                                         "ERR The user executing the script",
                                         "ERR the keyspace of this connection was dropped"};

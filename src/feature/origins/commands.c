@@ -7,10 +7,9 @@
 #include "feature/origins/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
+#include "wire/resp/error_texts.h"
 
 #include <stdio.h>
-
-#define NO_ORIGIN "ERR this keyspace has no origin"
 
 bool origin_configure(struct job *job, const struct origin_settings *settings)
 {
@@ -92,8 +91,7 @@ static struct catalogue_request *start_request(struct call *call,
     const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
 
     if (k->has_link) {
-        resp_error(&call->w,
-                   "ERR this keyspace follows another cluster; see `quorate link status`");
+        resp_error(&call->w, RESP_TEXT_FOLLOWS_LINK "; see `quorate link status`");
         return NULL;
     }
     if (!catalogue_check_keyspace(call, "an origin needs")) return NULL;
@@ -188,7 +186,7 @@ static bool serve_show(struct catalogue_request *r)
     struct counts counts = {0};
     bool ok = origin_copy_init(&origin, job_map(&r->job), r->keyspace)
                   ? read_counts(r, &counts)
-                  : job_fail(&r->job, NO_ORIGIN);
+                  : job_fail(&r->job, RESP_TEXT_NO_ORIGIN);
 
     if (ok) put_origin(&r->w, &origin, &counts);
     origin_copy_done(&origin);
@@ -240,8 +238,9 @@ static bool serve_drop(struct catalogue_request *r)
     bool is_valid = origin_copy_init(&origin, job_map(&r->job), r->keyspace);
     bool is_forced = r->name.len || !is_valid || MUTANT(origin_drop_discards_writes);
     u64 epoch = origin.definition.settings.epoch;
-    bool ok = (epoch || job_fail(&r->job, NO_ORIGIN)) && (is_forced || drain(r, &origin, &epoch)) &&
-              define(r, epoch, STR("")) && configure_after(r, epoch);
+    bool ok = (epoch || job_fail(&r->job, RESP_TEXT_NO_ORIGIN)) &&
+              (is_forced || drain(r, &origin, &epoch)) && define(r, epoch, STR("")) &&
+              configure_after(r, epoch);
 
     origin_copy_done(&origin);
     return ok;

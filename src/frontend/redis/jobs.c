@@ -5,6 +5,7 @@
 #include "frontend/redis/dispatch.h"
 #include "model/kv/redis/call.h"
 #include "server/access/tokens.h"
+#include "wire/resp/errors.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -59,13 +60,12 @@ bool job_error_is_among(const struct job *job, const char *const *beginnings, si
 /* The same request may succeed later. */
 bool job_error_is_transient(const struct job *job)
 {
-    static const char *const names[] = {
-        "ABORTED ",    "BUSY ",     "CLOCKUNSAFE ",
-        "DISKFULL ",   "NOQUORUM ", "NOTREADY ",
-        "OVERLOADED ", "STALE ",    "TRYAGAIN ",
-        "UNKNOWN ",    "ORIGIN ",   "EXECABORT Transaction discarded because of: NOPERM the rules"};
+    enum resp_error_code code = resp_error_of_text(str_of(job->error));
 
-    return job_error_is_among(job, names, ARRAY_LEN(names));
+    /* A name without a message is a function's own error. */
+    return (strchr(job->error, ' ') &&
+            resp_error_is_transient(code, RESP_RETRY_CLOCK | RESP_RETRY_SLOW)) ||
+           job_error_is(job, "EXECABORT Transaction discarded because of: NOPERM the rules");
 }
 
 /* ---- Scheduling ---- */

@@ -12,6 +12,7 @@
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/place.h"
 #include "security/auth/prefix.h"
+#include "wire/resp/error_texts.h"
 
 /* ---- what a command asks for ---- */
 
@@ -73,7 +74,7 @@ static struct rights_question question_of(const struct client *c, bool with_keys
 static const char *why(const struct auth_verdict *v)
 {
     switch (v->reason) {
-    case AUTH_KEY_DENIED: return "access one of the keys used as arguments";
+    case AUTH_KEY_DENIED: return RESP_TEXT_KEY_ACCESS " used as arguments";
     case AUTH_CHANNEL_DENIED: return "access one of the channels used as arguments";
     default: return NULL;
     }
@@ -105,7 +106,7 @@ static void put_refusal(struct resp_writer *w, const struct auth_request *r,
         resp_errorf(w, "ERR %s option of SORT denied due to insufficient ACL permissions.",
                     sort_option(r, r->keys[v->at].name));
     else if (why(v))
-        resp_errorf(w, "%sNOPERM this user has no permissions to %s", before, why(v));
+        resp_errorf(w, "%s" RESP_TEXT_NOPERM "%s", before, why(v));
     else if (v->reason >= AUTH_FROM_ELSEWHERE)
         resp_errorf(w,
                     "%sNOPERM this user has no permissions to run the '%.*s' command from this "

@@ -7,6 +7,7 @@
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "model/core/topics.h"
+#include "wire/resp/error_texts.h"
 
 static const char bad_password[] = "WRONGPASS invalid username-password pair or user is disabled.";
 
@@ -109,7 +110,7 @@ void door_select(struct call *call)
     } else if (!is_number && names_topic(call)) {
         resp_error(&call->w, "ERR this is a topic's name, and only Kafka clients can use a topic");
     } else if (!is_number) {
-        resp_error(&call->w, "ERR value is not an integer or out of range");
+        resp_error(&call->w, RESP_TEXT_NOT_INTEGER);
     } else if (db < INT32_MIN || db > INT32_MAX) {
         resp_errorf(&call->w, "ERR value is out of range, value must between %d and %d", INT32_MIN,
                     INT32_MAX);

@@ -5,6 +5,7 @@
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/rdb.h"
 #include "model/kv/redis/scripts.h"
+#include "wire/resp/error_texts.h"
 
 enum { RDB_FUNCTION = 245 }; /* before each library of a dump */
 
@@ -17,7 +18,7 @@ static void fcall(struct kv_call *c, bool read_only)
     u32 keys;
 
     if (!library_find_function(&c->machine->kept, c->argv[1], &l, &f)) {
-        resp_error(&c->w, "ERR Function not found");
+        resp_error(&c->w, RESP_TEXT_NO_FUNCTION);
         return;
     }
     if (!kv_script_keys(c, "ERR Bad number of keys provided", &keys)) return;

@@ -6,6 +6,7 @@
 #include "model/kv/hash.h"
 #include "model/kv/redis/origin_commands.h"
 #include "model/kv/redis/origin_base.h"
+#include "wire/resp/error_texts.h"
 
 #include <stdio.h>
 
@@ -26,7 +27,7 @@ bool origin_parse_u64(str text, u64 *out)
 
 bool origin_is_attached(struct kv_call *c)
 {
-    if (!c->machine->kv->origin) resp_error(&c->w, "ERR this keyspace has no origin");
+    if (!c->machine->kv->origin) resp_error(&c->w, RESP_TEXT_NO_ORIGIN);
     return c->machine->kv->origin;
 }
 

@@ -11,6 +11,7 @@
 #include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/subjects.h"
 #include "replica/machine/entry.h"
+#include "wire/resp/errors.h"
 #include "wire/resp/resp.h"
 
 enum { REQUEST_ROOM_BYTES = MIB, AUDIT_LINE_BYTES_MAX = 256 };
@@ -234,15 +235,10 @@ static bool is_repeated_xadd(str request, str reply)
 
 static enum restore_verdict judge(str request, str reply, struct buf *reason)
 {
-    static const char *const transient[] = {"-TRYAGAIN", "-NOQUORUM", "-UNKNOWN",  "-OVERLOADED",
-                                            "-LOADING",  "-NOTREADY", "-DISKFULL", "-BUSY "};
-
     if (reply.len < 3 || reply.at[0] != '-' || is_repeated_xadd(request, reply))
         return RESTORE_DONE;
     buf_append(reason, reply.at + 1, reply.len - 3);
-    for (size_t i = 0; i < ARRAY_LEN(transient); i++)
-        if (str_begins(reply, str_of(transient[i]))) return RESTORE_RETRY;
-    return RESTORE_REFUSED;
+    return resp_is_transient(reply, 0) ? RESTORE_RETRY : RESTORE_REFUSED;
 }
 
 const struct restore_model kv_restore_model = {
