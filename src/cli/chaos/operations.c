@@ -39,10 +39,8 @@ static enum history_outcome send_request(struct chaos_actor *a, const str *words
     bool ok = cli_redis_ask(&a->redis, AT_MOST_ONCE, words, count) || note_failure(a);
     *reply = (struct resp_reply){.rest = ok ? buf_str(&a->redis.reply) : STR(""), .is_bad = !ok};
     if (ok) return HISTORY_OK;
-    enum resp_error_code code = a->redis.code;
-    bool has_failed = code == RESP_ERROR_NOQUORUM || code == RESP_ERROR_OVERLOADED ||
-                      code == RESP_ERROR_DISKFULL || code == RESP_ERROR_EXECABORT;
-    return has_failed ? HISTORY_FAILED : HISTORY_UNKNOWN;
+    return resp_error_may_be_applied(resp_error_of(buf_str(&a->redis.reply))) ? HISTORY_UNKNOWN
+                                                                              : HISTORY_FAILED;
 }
 
 /* One operation as a client saw it. Several steps are a transaction. */

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "model/kv/redis/command.h"
 #include "frontend/redis/door_state.h"
+#include "wire/resp/errors.h"
 
 struct sampled { /* what a request does, as far as the checker knows such */
     const char *op;
@@ -142,14 +143,9 @@ void redis_sample_transaction(struct slot *s, u32 keyspace, str command)
 
 static bool promises_not_done(str reply)
 {
-    static const char *const names[] = {"-NOQUORUM ", "-OVERLOADED ", "-DISKFULL ",  "-NOTREADY ",
-                                        "-MOVED ",    "-CROSSSLOT ",  "-WRONGTYPE ", "-ERR "};
+    enum resp_error_code code = resp_error_of(reply);
 
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        size_t len = strlen(names[i]);
-        if (reply.len >= len && mem_equal(reply.at, names[i], len)) return true;
-    }
-    return false;
+    return code == RESP_ERROR_ERR || !resp_error_may_be_applied(code); /* no script is followed */
 }
 
 /* The text of a simple reply, if it is one of those that our commands give. */

@@ -111,7 +111,22 @@ TEST(sample_commands, answers_from_the_past_where_it_is_told_to)
     fixture_free(f);
 }
 
-TEST_MAIN(RUN(sample_commands, tells_when_a_request_begins_and_ends),
+TEST(sample_commands, calls_failed_only_what_the_error_guarantees)
+{
+    struct fixture *f = fixture_open();
+    struct far_end *e = fixture_connect(f);
+
+    sample_start(&f->sample, 1, 10);
+    fixture_send(f, e, "SET k a\r\nSET k b\r\n");
+    fixture_answer(f, 0, "-OOM no\r\n");
+    fixture_answer(f, 1, "-UNKNOWN perhaps\r\n");
+    CHECK_TOLD(f, 2, "{\"id\":1,\"outcome\":\"failed\"");
+    CHECK_TOLD(f, 2, "{\"id\":2,\"outcome\":\"unknown\"");
+    fixture_free(f);
+}
+
+TEST_MAIN(RUN(sample_commands, calls_failed_only_what_the_error_guarantees),
+          RUN(sample_commands, tells_when_a_request_begins_and_ends),
           RUN(sample_commands, calls_other_what_the_checker_cannot_follow),
           RUN(sample_commands, tells_of_writes_to_the_whole_database_without_a_key),
           RUN(sample_commands, ends_by_itself_and_shows_that_it_did),
