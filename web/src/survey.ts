@@ -95,11 +95,7 @@ export interface Survey {
   why: { part: "headline" | "groups" | "member" | "works" | "remedy"; text: string }[];
   nodes: Node[];
   keyspaces: Keyspace[];
-  consumers: Derived[];
-  indexes: Derived[];
-  links: Derived[];
-  datasets: Derived[];
-  rounds: Derived[];
+  derived: string[]; // the names of the members that are lists of Derived
   groups: Group[];
   "groups-left-out": number;
   moves: Move[];

@@ -1,7 +1,9 @@
 /* See propose.h. */
 #include "feature/catalogue/propose.h"
 
+#include "base/problem.h"
 #include "frontend/redis/door_state.h"
+#include "model/core/definition_kinds.h"
 #include "model/kv/redis/outcome.h"
 
 struct proposal {
@@ -38,8 +40,11 @@ bool catalogue_propose(struct job *job, const struct catalogue_change *change)
                                          .key = change->text,
                                          .epoch = change->epoch};
     struct proposal p = {.wish.done = on_proposed, .job = job};
+    struct problem problem = {0};
 
     if (job->is_cancelled) return job_sleep(job, 0);
+    if (job_map(job) && !core_kinds_allow(job_map(job), &command, &problem))
+        return job_fail(job, "ERR %s", problem.text);
     wish_begin(&job->door->wishes, &p.wish, node_cluster(job->door->node), &command);
     while (!p.is_answered && job_sleep(job, NANOS_NEVER)) {
     }

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/search.h"
 #include "frontend/admin/page.h"
+#include "model/core/definition_kinds.h"
 #include "server/survey/anomalies.h"
 #include "server/survey/derived.h"
 #include "server/survey/etcd.h"
@@ -401,14 +402,11 @@ static void put_keyspaces(struct judge *j, bool *first)
     mem_free(topics);
 }
 
-static void put_derived(struct judge *j, enum derived_kind kind, const char *name, bool *first)
+/* `noun` is the type of a row that names none. */
+static void put_derived(struct judge *j, const char *name, const char *noun, bool *first)
 {
     u32 count, written = 0;
-    struct derived_row *rows = survey_derived(&j->look.survey, kind, &count);
-    const char *type = kind == DERIVED_INDEXES    ? "index"
-                       : kind == DERIVED_DATASETS ? "data set"
-                       : kind == DERIVED_ROUNDS   ? "round"
-                                                  : NULL;
+    struct derived_row *rows = survey_derived(&j->look.survey, name, &count);
 
     json_put_name(j->out, first, name);
     buf_append_u8(j->out, '[');
@@ -418,12 +416,31 @@ static void put_derived(struct judge *j, enum derived_kind kind, const char *nam
         buf_append_u8(j->out, '{');
         json_put_text(j->out, &inner, "keyspace", rows[i].keyspace);
         json_put_text(j->out, &inner, "name", rows[i].name);
-        json_put_text(j->out, &inner, "type", type ? str_of(type) : rows[i].type);
+        json_put_text(j->out, &inner, "type", rows[i].type.len ? rows[i].type : str_of(noun));
         json_put_text(j->out, &inner, "state", rows[i].state);
         buf_append_u8(j->out, '}');
     }
     buf_append_u8(j->out, ']');
     mem_free(rows);
+}
+
+/* A member for each kind, and in `derived` the names of these members. */
+static void put_definitions(struct judge *j, bool *first)
+{
+    struct buf names = {0};
+
+    for (u8 kind = 1; core_kind(kind); kind++) {
+        const char *member = core_kind(kind)->status;
+        for (u8 earlier = 1; member && earlier < kind; earlier++)
+            if (core_kind(earlier)->status && !strcmp(core_kind(earlier)->status, member))
+                member = NULL;
+        if (!member) continue;
+        put_derived(j, member, core_kind(kind)->noun, first);
+        buf_printf(&names, "\"%s\",", member);
+    }
+    put_derived(j, "rounds", "round", first);
+    buf_printf(j->out, ",\"derived\":[%.*s\"rounds\"]", STR_ARG(buf_str(&names)));
+    buf_done(&names);
 }
 
 static void put_members(struct buf *out, const struct json *groups, u32 item, const char *role)
@@ -531,11 +548,7 @@ void page_judge(const struct page_evidence *e, struct buf *out)
     put_nodes(j, places, &first);
     put_fault(j, &first);
     put_keyspaces(j, &first);
-    put_derived(j, DERIVED_CONSUMERS, "consumers", &first);
-    put_derived(j, DERIVED_INDEXES, "indexes", &first);
-    put_derived(j, DERIVED_LINKS, "links", &first);
-    put_derived(j, DERIVED_DATASETS, "datasets", &first);
-    put_derived(j, DERIVED_ROUNDS, "rounds", &first);
+    put_definitions(j, &first);
     put_groups(j, places, &first);
     put_moves(j, &first);
     buf_append_text(out, "}\n");

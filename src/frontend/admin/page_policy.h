@@ -1,5 +1,5 @@
-/* Made by web/build.py from sources of this hash: 8a0d7be7f84a00e99aefc90d6bd78a6360b60520644b4753536f9c6293209c21 */
+/* Made by web/build.py from sources of this hash: f6b577f82f3cee47a2193ad8c7c13d78ede4ab5108c49cdb356d75994628abb8 */
 #pragma once
 
 /* clang-format off */
-#define PAGE_POLICY "default-src 'none'; script-src 'sha256-gvvOtm5BG1eU65eP9nQZih/2jyEkQVhxeA0MuLQ9Jak='; style-src 'sha256-DzA7L+S6WAcXjWnl8tVhCWaqIYGyBonQgfti1lAY69Y='; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+#define PAGE_POLICY "default-src 'none'; script-src 'sha256-MwEe3C9FQ3yqjIqZ5sR22B8rTKuUfoc6D9+ZRrFkbl4='; style-src 'sha256-DzA7L+S6WAcXjWnl8tVhCWaqIYGyBonQgfti1lAY69Y='; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

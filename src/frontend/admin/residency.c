@@ -68,7 +68,7 @@ static void put_nodes(struct buf *out, const struct core *map, const struct core
 
 static const char *kind_name(u8 kind)
 {
-    return kind == CORE_ORIGIN ? "origin" : core_is_link(kind) ? "link" : "consumer";
+    return core_kind(kind)->flow == KIND_FLOWS_BY_OPTIONS ? "consumer" : core_kind(kind)->noun;
 }
 
 static void put_flows(struct buf *out, const struct core *map, const struct core_keyspace *k)

@@ -1,16 +1,11 @@
 /* See definitions.h. The row: docs/formats/core.md. */
 #include "model/core/core_internal.h"
 
+#include "base/problem.h"
 #include "base/search.h"
 #include "model/core/buckets.h"
 
 #define ROW_FMT 1
-
-static const char *const kind_names[CORE_DEFINITION_KINDS] = {
-    [CORE_INDEX] = "index",     [CORE_INDEX_ALIAS] = "alias", [CORE_CONSUMER] = "consumer",
-    [CORE_VIEW] = "view",       [CORE_ORIGIN] = "origin",     [CORE_MIRROR] = "link",
-    [CORE_CACHE_LINK] = "link", [CORE_LINK] = "link",         [CORE_HUB] = "link",
-    [CORE_EDGE] = "link",       [CORE_DATASET] = "data set"};
 
 /* ---- Rows ---- */
 
@@ -133,16 +128,21 @@ const struct core_definition *core_origin_of(const struct core *c, u32 keyspace)
     return first_among(c, keyspace, BIT(CORE_ORIGIN) | BIT(CORE_CACHE_LINK));
 }
 
-const struct core_definition *core_owning_link_of(const struct core *c, u32 keyspace)
+static const struct core_definition *owner_of(const struct core *c, u32 keyspace)
 {
-    return first_among(c, keyspace, BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK));
+    u32 count;
+    const struct core_definition *const *all = core_definitions(c, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (core_kind(all[i]->kind)->ownership == KIND_OWNS_KEYSPACE) return all[i];
+    return NULL;
 }
 
-bool core_has_link(const struct core *c, u32 keyspace)
+const struct core_definition *core_owning_link_of(const struct core *c, u32 keyspace)
 {
-    return first_among(c, keyspace,
-                       BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK) | BIT(CORE_LINK) | BIT(CORE_HUB) |
-                           BIT(CORE_EDGE));
+    const struct core_definition *owner = owner_of(c, keyspace);
+
+    return owner && core_is_link(owner->kind) ? owner : NULL;
 }
 
 /* ---- The command ---- */
@@ -196,40 +196,43 @@ static void drop_all_of_kind(struct core_call *call)
     }
 }
 
+static u32 class_of(const struct core_keyspace *k) /* enum kind_keyspaces, or 0 */
+{
+    if (core_is_bucket(k)) return KIND_IN_BUCKET;
+    if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS) return 0;
+    return core_engine_traits(k)->has_leader ? KIND_IN_REDIS : KIND_IN_LEADERLESS;
+}
+
 static bool keyspace_fits(struct core_call *call)
 {
     const struct core_command *cmd = call->cmd;
     const struct core_keyspace *k = core_find_keyspace(call->core, cmd->keyspace);
+    const struct core_kind *kind = core_kind(cmd->kind);
 
     if (call->core->cluster.version < 3)
         core_refuse(
             call, CORE_VERSION,
             "definitions need format level 3: upgrade all nodes, then run `quorate version raise`");
-    else if (!cmd->kind || cmd->kind >= CORE_DEFINITION_KINDS ||
+    else if (!kind || kind->level > call->core->cluster.version ||
              !(cmd->name.len || cmd->flags & CORE_UNDEFINE))
         core_refuse(call, CORE_INVALID, "a definition needs a known kind and a name");
     else if (!k)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
-    else if (core_is_bucket(k) && cmd->kind == CORE_LINK)
-        return true;
-    else if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS ||
-             (!core_engine_traits(k)->has_leader &&
-              (!core_is_link(cmd->kind) || core_link_owns_keyspace(cmd->kind))))
+    else if (!(kind->keyspaces & class_of(k)))
         core_refuse(call, CORE_INVALID,
-                    "the %s needs a linearizable Redis keyspace with leader=yes",
-                    kind_names[cmd->kind]);
+                    "the %s needs a linearizable Redis keyspace with leader=yes", kind->noun);
     else if (k->settings[CORE_SUBJECTS] && !(cmd->flags & CORE_UNDEFINE) &&
-             (cmd->kind == CORE_VIEW || cmd->kind == CORE_ORIGIN || core_is_link(cmd->kind)))
+             kind->subjects == KIND_REVIVES_SUBJECTS)
         core_refuse(call, CORE_INVALID,
                     "a keyspace with subjects can have no %s, which would bring erased keys back",
-                    kind_names[cmd->kind]);
+                    kind->noun);
     return call->status == CORE_OK;
 }
 
 static bool is_expected(struct core_call *call, const struct core_definition *d)
 {
     const struct core_command *cmd = call->cmd;
-    const char *kind = kind_names[cmd->kind];
+    const char *kind = core_kind(cmd->kind)->noun;
 
     if (!d && (cmd->epoch || cmd->flags & CORE_UNDEFINE))
         core_refuse(call, CORE_NO_SUCH, "there is no such %s", kind);
@@ -237,6 +240,36 @@ static bool is_expected(struct core_call *call, const struct core_definition *d)
         core_refuse(call, CORE_EXISTS, "the keyspace has another %s of that name", kind);
     else if (d && d->changed != cmd->epoch)
         core_refuse(call, CORE_STALE, "the %s was changed meanwhile; try again", kind);
+    return call->status == CORE_OK;
+}
+
+static void refuse_second_owner(struct core_call *call, const struct core_definition *owner)
+{
+    u32 pair = BIT(call->cmd->kind) | BIT(owner->kind);
+
+    if (pair == BIT(CORE_VIEW))
+        core_refuse(call, CORE_EXISTS, "this keyspace is a view already");
+    else if (pair == (BIT(CORE_VIEW) | BIT(CORE_ORIGIN)))
+        core_refuse(call, CORE_INVALID, "a keyspace cannot be a view and have an origin");
+    else if (pair != BIT(CORE_ORIGIN)) /* level 3 relies on the origin's fixed name */
+        core_refuse(call, CORE_INVALID,
+                    "a keyspace can be only one of a view, a mirror and a cache, and this one has "
+                    "the %s '%.*s'",
+                    core_kind(owner->kind)->noun, STR_ARG(core_str(&owner->name)));
+}
+
+static bool fits_other_definitions(struct core_call *call)
+{
+    const struct core_command *cmd = call->cmd;
+    const struct core_definition *owner = owner_of(call->core, cmd->keyspace);
+    struct problem problem = {0};
+
+    if (core_bucket_link(call->core, cmd->keyspace))
+        core_refuse(call, CORE_EXISTS, "this bucket has a link already");
+    else if (owner && core_kind(cmd->kind)->ownership == KIND_OWNS_KEYSPACE)
+        refuse_second_owner(call, owner);
+    else if (call->core->cluster.version >= 4 && !core_kinds_allow(call->core, cmd, &problem))
+        core_refuse(call, CORE_INVALID, "%s", problem.text);
     return call->status == CORE_OK;
 }
 
@@ -301,29 +334,7 @@ void core_do_define(struct core_call *call)
         core_refuse(call, CORE_NO_SUCH, "there is no such index");
         return;
     }
-    if (cmd->kind == CORE_VIEW && !old && core_view_of(c, cmd->keyspace)) {
-        core_refuse(call, CORE_EXISTS, "this keyspace is a view already");
-        return;
-    }
-    if (!old && core_bucket_link(c, cmd->keyspace)) {
-        core_refuse(call, CORE_EXISTS, "this bucket has a link already");
-        return;
-    }
-    const u64 owners = BIT(CORE_VIEW) | BIT(CORE_ORIGIN) | BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK);
-    const struct core_definition *owner = first_among(c, cmd->keyspace, owners);
-    if (!old && owner && owners & BIT(cmd->kind) &&
-        (core_is_link(cmd->kind) || core_is_link(owner->kind))) {
-        core_refuse(call, CORE_INVALID,
-                    "a keyspace can be only one of a view, a mirror and a cache, and this one has "
-                    "the %s '%.*s'",
-                    kind_names[owner->kind], STR_ARG(core_str(&owner->name)));
-        return;
-    }
-    if (cmd->kind == CORE_VIEW ? core_origin_of(c, cmd->keyspace) != NULL
-                               : cmd->kind == CORE_ORIGIN && core_view_of(c, cmd->keyspace)) {
-        core_refuse(call, CORE_INVALID, "a keyspace cannot be a view and have an origin");
-        return;
-    }
+    if (!old && !fits_other_definitions(call)) return;
     if (!core_residency_allows_definition(call)) return;
     if (!has_room(call, old)) return;
     struct core_definition *d = old ? core_find_definition(c, old->id) : add(call);

@@ -7,27 +7,12 @@
 #pragma once
 
 #include "model/core/core.h"
+#include "model/core/definition_kinds.h"
 
 #define CORE_DEFINITION_BYTES_MAX (32 * KIB)
 #define CORE_DEFINITIONS_MAX      1024       /* of one keyspace */
 #define CORE_CATALOGUE_BYTES_MAX  (32 * MIB) /* of all keyspaces */
 #define CORE_ORIGIN_NAME          "origin"
-
-enum core_definition_kind {
-    CORE_INDEX = 1,
-    CORE_INDEX_ALIAS, /* its text is the name of an index, with which it is removed */
-    CORE_CONSUMER,    /* a trigger or a processor that writes the keyspace: model/consumer */
-    CORE_VIEW,        /* the consumer that owns the keyspace; there is one at most */
-    CORE_ORIGIN,      /* of which the keyspace is a cache; its name is CORE_ORIGIN_NAME */
-    /* Links to other clusters: feature/links. */
-    CORE_MIRROR,     /* of which the keyspace is a read-only copy */
-    CORE_CACHE_LINK, /* that is the keyspace's origin */
-    CORE_LINK,       /* of which a bucket is a cache */
-    CORE_HUB,        /* with which an eventual keyspace merges; this cluster dials */
-    CORE_EDGE,       /* the same, seen from the hub */
-    CORE_DATASET,    /* for differentially private queries: feature/privacy */
-    CORE_DEFINITION_KINDS
-};
 
 struct core_definition {
     u64 id; /* the keyspace, then the low 32 bits of `made` */
@@ -50,11 +35,3 @@ const struct core_definition *core_view_of(const struct core *c, u32 keyspace); 
 const struct core_definition *core_origin_of(const struct core *c, u32 keyspace);
 /* Of kind CORE_MIRROR or CORE_CACHE_LINK, or NULL. */
 const struct core_definition *core_owning_link_of(const struct core *c, u32 keyspace);
-bool core_has_link(const struct core *c, u32 keyspace);
-
-static inline bool core_is_link(u8 kind) { return kind >= CORE_MIRROR && kind <= CORE_EDGE; }
-static inline bool core_is_merge_link(u8 kind) { return kind == CORE_HUB || kind == CORE_EDGE; }
-static inline bool core_link_owns_keyspace(u8 kind)
-{
-    return kind == CORE_MIRROR || kind == CORE_CACHE_LINK;
-}

@@ -82,5 +82,41 @@ TEST(definitions, go_with_their_index_and_keyspace_also_in_a_copy)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(definitions, change_by_compare_and_set),
+static u32 define_kind(struct core_fixture *f, u8 kind, const char *name, u8 flags)
+{
+    return DEFINE(f, .kind = kind, .name = str_of(name), .key = STR("base"), .flags = flags);
+}
+
+static bool accepts_pair(u32 level, u8 first, u8 second, u8 flags)
+{
+    struct core_fixture f;
+
+    fixture_init(&f);
+    found_at_level(&f, level);
+    CHECK_EQ(DO(&f, .op = CORE_KS_CREATE, .flags = CORE_ACCEPT_RISK, .name = STR("shop")), CORE_OK);
+    CHECK_EQ(DEFINE(&f, INDEX("base")), CORE_OK);
+    CHECK_EQ(define_kind(&f, first, "first", flags), CORE_OK);
+    bool is_accepted = define_kind(&f, second, "second", flags) == CORE_OK;
+    fixture_done(&f);
+    return is_accepted;
+}
+
+TEST(definitions, exclude_each_other_in_both_orders)
+{
+    for (u8 a = 1; core_kind(a); a++) {
+        for (u8 b = 1; core_kind(b); b++) {
+            const struct core_kind *x = core_kind(a), *y = core_kind(b);
+            bool are_owners = x->ownership && y->ownership;
+            bool is_excluded = x->excludes & BIT(b) || y->excludes & BIT(a);
+            if (a == b || !(x->keyspaces & y->keyspaces & KIND_IN_REDIS)) continue;
+            CHECK_EQ(accepts_pair(4, a, b, 0), !are_owners && !is_excluded);
+            if (x->level > 3 || y->level > 3) continue;
+            CHECK_EQ(accepts_pair(3, a, b, 0), !are_owners);
+            CHECK_EQ(accepts_pair(4, a, b, CORE_SAME_IS_FINE), !are_owners); /* a restore */
+        }
+    }
+}
+
+TEST_MAIN(RUN(definitions, exclude_each_other_in_both_orders),
+          RUN(definitions, change_by_compare_and_set),
           RUN(definitions, go_with_their_index_and_keyspace_also_in_a_copy))

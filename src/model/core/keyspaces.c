@@ -420,17 +420,9 @@ void core_do_ks_drop(struct core_call *call)
                     STR_ARG(core_str(&k->name)));
         return;
     }
-    if (core_has_link(call->core, k->id)) {
-        core_refuse(call, CORE_UNSAFE,
-                    "keyspace %.*s has a link to another cluster; run `quorate link drop` first",
-                    STR_ARG(core_str(&k->name)));
-        return;
-    }
-    if (core_origin_of(call->core, k->id)) {
-        core_refuse(call, CORE_UNSAFE,
-                    "keyspace %.*s may have writes that its origin has not confirmed; run "
-                    "`quorate origin drop` first",
-                    STR_ARG(core_str(&k->name)));
+    const char *refusal = core_drop_refusal(call->core, k->id);
+    if (refusal) {
+        core_refuse(call, CORE_UNSAFE, "keyspace %.*s %s", STR_ARG(core_str(&k->name)), refusal);
         return;
     }
     core_delete_keyspace(call, k);

@@ -42,8 +42,8 @@ bool core_may_propose(const struct core *c, u32 node, const struct core_command 
     case CORE_TOPIC: return creates_on_use(cmd);
     /* S3 clients cannot be sent to another node. Every node knows the access keys anyway, and can delete objects. */
     case CORE_BUCKET: return true;
-    /* Applications create their indexes at whichever node they use, and an index harms no data. */
-    case CORE_DEFINE: return cmd->kind == CORE_INDEX || cmd->kind == CORE_INDEX_ALIAS;
+    case CORE_DEFINE:
+        return core_kind(cmd->kind) && core_kind(cmd->kind)->proposers == KIND_FROM_ANY_NODE;
     default: return false;
     }
 }

@@ -61,8 +61,12 @@ static bool moves_data_of(u8 kind, str text, const struct core_keyspace *target,
     bool is_own = target->id == k->id;
 
     *is_breach = k->settings[CORE_RESIDENCY];
-    if (kind == CORE_ORIGIN || core_is_link(kind)) return is_own;
-    if (kind != CORE_CONSUMER && kind != CORE_VIEW) return false;
+    switch (core_kind(kind)->flow) {
+    case KIND_FLOWS_NOWHERE: return false;
+    case KIND_FLOWS_TO_ORIGIN:
+    case KIND_FLOWS_TO_CLUSTER: return is_own;
+    case KIND_FLOWS_BY_OPTIONS: break;
+    }
     struct consumer_flows flows = consumer_flows_of(text);
     str name = core_str(&k->name);
     *is_breach &= (flows.writes_topic || !(is_own || core_may_flow(k, target))) &&
@@ -85,7 +89,7 @@ static bool check_flow(struct core_call *call, u8 kind, str name, str text,
     bool is_breach;
 
     if (!k || !moves_data_of(kind, text, target, k, &is_breach) || !is_breach) return true;
-    if (kind == CORE_CONSUMER || kind == CORE_VIEW)
+    if (core_kind(kind)->flow == KIND_FLOWS_BY_OPTIONS)
         core_refuse(
             call, CORE_UNSAFE,
             "consumer %.*s would take data of keyspace %.*s out of datacentres=%.*s: it "
@@ -95,7 +99,7 @@ static bool check_flow(struct core_call *call, u8 kind, str name, str text,
         core_refuse(
             call, CORE_UNSAFE,
             "keyspace %.*s cannot have both a residency and %s, whose datacentre is unknown",
-            STR_ARG(core_str(&k->name)), kind == CORE_ORIGIN ? "an origin" : "a link");
+            STR_ARG(core_str(&k->name)), core_is_link(kind) ? "a link" : "an origin");
     return false;
 }
 
@@ -105,7 +109,7 @@ static bool check_definition(struct core_call *call, u8 kind, str name, str text
 {
     struct consumer_flows flows = {0};
 
-    if (kind == CORE_CONSUMER || kind == CORE_VIEW) flows = consumer_flows_of(text);
+    if (core_kind(kind)->flow == KIND_FLOWS_BY_OPTIONS) flows = consumer_flows_of(text);
     if (draft && draft->id == target->id) target = draft;
     const str read[] = {flows.source, flows.joined};
     for (u32 i = 0; i < ARRAY_LEN(read); i++) {

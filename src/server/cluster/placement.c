@@ -399,22 +399,12 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
 
 /* ---- the whole map ---- */
 
-/* A view would lose totals. The partitions of a restored origin do not know its pending writes until
- * an operator confirms the origin. */
-static bool may_evict(const struct core *map, u32 keyspace)
-{
-    const struct core_definition *origin = core_origin_of(map, keyspace);
-
-    if (!origin && core_owning_link_of(map, keyspace)) return false; /* a mirror */
-    return !core_view_of(map, keyspace) && (!origin || origin->owner.len);
-}
-
 /* Keys are spread evenly over slots. By key nobody knows, so each partition may have as much as the
  * others. */
 static struct cache cache_of(const struct core *map, const struct core_keyspace *k,
                              const struct core_part *p)
 {
-    u64 policy = may_evict(map, k->id) ? k->settings[CORE_POLICY] : CACHE_NOEVICTION;
+    u64 policy = core_may_evict(map, k->id) ? k->settings[CORE_POLICY] : CACHE_NOEVICTION;
     struct cache c = {.bytes_max = k->settings[CORE_MAXMEMORY],
                       .policy = (u8)policy,
                       .samples = (u32)k->settings[CORE_SAMPLES]};

@@ -209,33 +209,13 @@ static bool submit_to_one(struct restore_batch *b)
     return to && gateway_room(to->gateway, kind_of(&b->entry)) && !gateway_full(to->gateway);
 }
 
-/* Restored keys would count as writes, and go to that origin. */
-static bool has_live_origin(struct restore_batch *b)
-{
-    const struct keyspace_routes *k = routes_fresh(b->routes, b->table);
-
-    return k->has_origin && !k->origin_is_restored;
-}
-
-/* A consumer's cursor says which changes its target has. A restore would change one without the other. */
-static bool has_live_consumer(const struct restore_batch *b, enum core_definition_kind kind)
+static bool definitions_refuse(const struct restore_batch *b, struct buf *reason)
 {
     const struct core *map = routes_map(b->routes);
-    u32 count = 0;
-    const struct core_definition *const *all = map ? core_definitions(map, b->table->id, &count)
-                                                   : NULL;
+    const char *refusal = map ? core_restore_refusal(map, b->table->id) : NULL;
 
-    for (u32 i = 0; i < count; i++)
-        if (all[i]->kind == kind && all[i]->owner.len) return true;
-    return false;
-}
-
-static bool has_live_link(const struct restore_batch *b)
-{
-    const struct core *map = routes_map(b->routes);
-    const struct core_definition *link = map ? core_owning_link_of(map, b->table->id) : NULL;
-
-    return link ? link->owner.len : map && core_bucket_link(map, b->table->id);
+    if (refusal) buf_printf(reason, "ERR %s; drop that first", refusal);
+    return refusal;
 }
 
 /* Makes b->entry of the next request. False: the batch has failed. */
@@ -258,15 +238,8 @@ static bool decode_next(struct restore_batch *b)
         return true;
     else if (b->entry.is_write && routes_fence(b->routes, b->table))
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
-    else if (b->entry.is_write && has_live_link(b))
-        fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace has a link; drop that first"));
-    else if (b->entry.is_write && has_live_origin(b))
-        fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace has an origin; drop that first"));
-    else if (b->entry.is_write && has_live_consumer(b, CORE_VIEW))
-        fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace is a view; drop that first"));
-    else if (b->entry.is_write && has_live_consumer(b, CORE_CONSUMER))
-        fail(b, b->next, RESTORE_REFUSED,
-             STR("ERR a trigger or processor writes the keyspace; drop that first"));
+    else if (b->entry.is_write && definitions_refuse(b, &reason))
+        fail(b, b->next, RESTORE_REFUSED, buf_str(&reason));
     buf_done(&reason);
     return b->verdict == RESTORE_DONE;
 }

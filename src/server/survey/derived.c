@@ -48,21 +48,14 @@ static struct derived_row read_row(const struct json *j, u32 item)
                                 .into = json_get_str(j, item, "into")};
 }
 
-struct derived_row *survey_derived(const struct survey *s, enum derived_kind kind, u32 *count)
+struct derived_row *survey_derived(const struct survey *s, const char *member, u32 *count)
 {
-    static const char *const members[] = {[DERIVED_CONSUMERS] = "consumers",
-                                          [DERIVED_INDEXES] = "indexes",
-                                          [DERIVED_ORIGINS] = "origins",
-                                          [DERIVED_LINKS] = "links",
-                                          [DERIVED_DATASETS] = "datasets",
-                                          [DERIVED_ROUNDS] = "rounds",
-                                          [DERIVED_FULL_SUBSCRIPTIONS] = "full-subscriptions"};
     struct derived_row *rows = NULL;
     u32 reported = 0, cap = 0;
 
     for (u32 i = 0; i < s->count; i++) {
         const struct json *j = &s->each[i].local;
-        u32 all = s->each[i].answers ? json_get(j, 0, members[kind]) : 0;
+        u32 all = s->each[i].answers ? json_get(j, 0, member) : 0;
         for (u32 at = all ? json_each(j, all, 0) : 0; at; at = json_each(j, all, at)) {
             rows = mem_grow(rows, reported, &cap, sizeof *rows);
             rows[reported++] = read_row(j, at);
@@ -78,7 +71,7 @@ struct derived_row *survey_derived(const struct survey *s, enum derived_kind kin
 bool survey_say_index_builds(const struct survey *s, struct buf *out)
 {
     u32 count, building = 0;
-    struct derived_row *rows = survey_derived(s, DERIVED_INDEXES, &count);
+    struct derived_row *rows = survey_derived(s, "indexes", &count);
 
     for (u32 i = 0; i < count; i++) {
         if (!str_equal(rows[i].state, STR("building")) || building++ >= BUILDS_NAMED) continue;

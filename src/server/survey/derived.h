@@ -4,16 +4,6 @@
 
 #include "server/survey/survey.h"
 
-enum derived_kind {
-    DERIVED_CONSUMERS,
-    DERIVED_INDEXES,
-    DERIVED_ORIGINS,
-    DERIVED_LINKS,
-    DERIVED_DATASETS,
-    DERIVED_ROUNDS,
-    DERIVED_FULL_SUBSCRIPTIONS
-};
-
 struct derived_row { /* its strings are borrowed from the survey; an absent one is empty */
     str keyspace, name;
     str state;          /* of an index: the worst state of any replica */
@@ -21,7 +11,8 @@ struct derived_row { /* its strings are borrowed from the survey; an absent one 
     str consumer, into; /* of a subscription: the consumer that reads it, and its keyspace */
 };
 
-/* One row for each keyspace and name, in that order. The caller frees the result. */
-struct derived_row *survey_derived(const struct survey *s, enum derived_kind kind, u32 *count);
+/* One row for each keyspace and name in this member of /v1/local, in that order.
+ * The caller frees the result. */
+struct derived_row *survey_derived(const struct survey *s, const char *member, u32 *count);
 /* One sentence that names the indexes that are being built. False: there are none. */
 bool survey_say_index_builds(const struct survey *s, struct buf *out);

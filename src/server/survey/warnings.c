@@ -707,11 +707,11 @@ static void warn_of_index(const struct derived_row *r, struct warnings *w)
     buf_done(&name);
 }
 
-static void warn_of_each(const struct survey *s, enum derived_kind kind, struct warnings *w,
+static void warn_of_each(const struct survey *s, const char *member, struct warnings *w,
                          void (*warn_of)(const struct derived_row *r, struct warnings *w))
 {
     u32 count;
-    struct derived_row *rows = survey_derived(s, kind, &count);
+    struct derived_row *rows = survey_derived(s, member, &count);
 
     for (u32 i = 0; i < count; i++) warn_of(&rows[i], w);
     mem_free(rows);
@@ -774,12 +774,12 @@ void warnings_take(struct survey *s, struct warnings *w)
              "%u group%s a replica on a removed node: stop no other node until the rebuild has "
              "finished; see quorate rebalance status",
              short_groups, short_groups == 1 ? " has" : "s have");
-    warn_of_each(s, DERIVED_FULL_SUBSCRIPTIONS, w, warn_of_full_subscription);
-    warn_of_each(s, DERIVED_CONSUMERS, w, warn_of_consumer);
-    warn_of_each(s, DERIVED_ORIGINS, w, warn_of_origin);
-    warn_of_each(s, DERIVED_LINKS, w, warn_of_link);
-    warn_of_each(s, DERIVED_DATASETS, w, warn_of_dataset);
-    warn_of_each(s, DERIVED_INDEXES, w, warn_of_index);
+    warn_of_each(s, "full-subscriptions", w, warn_of_full_subscription);
+    warn_of_each(s, "consumers", w, warn_of_consumer);
+    warn_of_each(s, "origins", w, warn_of_origin);
+    warn_of_each(s, "links", w, warn_of_link);
+    warn_of_each(s, "datasets", w, warn_of_dataset);
+    warn_of_each(s, "indexes", w, warn_of_index);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warn(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));
     if (json_get_true(&s->plan, 0, "paused"))

@@ -128,7 +128,7 @@ static inline void found_at_level(struct core_fixture *f, u32 level)
     struct core_command cmd = {
         .op = CORE_FOUND, .uuid = {{7}}, .version = level, .node_count = 1, .nodes = {spec(1, "a")}};
 
-    cmd.nodes[0].version_max = 3;
+    cmd.nodes[0].version_max = (u32)u64_max(level, 3);
     CHECK_EQ(fixture_do(f, &cmd), CORE_OK);
 }
 
