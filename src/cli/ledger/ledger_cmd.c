@@ -1,5 +1,6 @@
 /* `quorate ledger`: how a ledger is, and its members' word on who they are. Who has a node's key file speaks for that member; the node that is
  * asked only passes it on. */
+#include "base/units.h"
 #include "cli/common/commands.h"
 #include "cli/common/read_file.h"
 #include "cli/common/verb_redis.h"
@@ -312,8 +313,8 @@ static bool read_span(const char *word, u32 *out)
 
     *out = 0;
     if (str_equal(text, STR("all"))) return true;
-    bool has_unit = text.len && (text.at[text.len - 1] < '0' || text.at[text.len - 1] > '9');
-    if (!has_unit || !core_time_parse(text, UINT32_MAX, &seconds) || !seconds) return false;
+    if (!units_parse_duration_in(text, NANOS_SEC, &seconds) || !seconds || seconds > UINT32_MAX)
+        return false;
     *out = (u32)seconds;
     return true;
 }

@@ -4,6 +4,7 @@
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
 #include "model/core/reads.h"
+#include "model/core/setting_units.h"
 
 #include <ctype.h>
 
@@ -15,6 +16,7 @@
 static str spell_for_cluster(struct planner *p, const struct spec_field *f)
 {
     char text[CORE_TEXT_BYTES_MAX + 1];
+    struct units_text room;
     bool is_on;
 
     if (spec_field_is(f, "notify") && str_is_word(f->value, "none")) return STR("");
@@ -25,7 +27,7 @@ static str spell_for_cluster(struct planner *p, const struct spec_field *f)
                      sizeof text);
     for (char *at = text; *at; at++) *at = (char)tolower((u8)*at);
     if (!name_is_among(f->name, "paused public sloppy leader") || !value_switch(text, &is_on))
-        return plan_printf(p, "%s", text);
+        return spec_keep(&p->plan->arena, core_setting_respell(f->name, str_of(text), &room));
     if (spec_field_is(f, "sloppy")) return is_on ? STR("on") : STR("off");
     if (is_on) return STR("yes");
     return spec_field_is(f, "leader") ? STR("none") : STR("no");

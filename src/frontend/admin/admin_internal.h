@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/units.h"
 #include "server/access/access.h"
 #include "frontend/admin/admin.h"
 #include "frontend/admin/chaos.h"
@@ -103,6 +104,7 @@ struct admin_params {
     struct admin_param {
         str name, value;
         bool used;
+        struct units_text respelled;
     } rows[ADMIN_PARAMS_MAX];
     u32 count;
     char text[ADMIN_URL_BYTES_MAX + ADMIN_BODY_BYTES_MAX];

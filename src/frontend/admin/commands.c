@@ -5,6 +5,7 @@
 
 #include "base/hex.h"
 #include "frontend/admin/backup_topics.h"
+#include "model/core/setting_units.h"
 
 #include <stdio.h>
 
@@ -29,7 +30,7 @@ static bool take_rows(struct admin_request *r, struct core_command *cmd)
             return false;
         }
         p->used = true;
-        str value = p->value;
+        str value = core_setting_respell(p->name, p->value, &p->respelled);
         if (str_equal(p->name, STR("notify")) && str_equal(value, STR("none"))) value = STR("");
         cmd->rows[cmd->row_count++] = (struct core_setting_row){p->name, value};
     }

@@ -29,15 +29,19 @@ static bool ends_with(const char *name, const char *end)
 static bool apply_unit(const char *name, str value, i64 *out)
 {
     bool is_time = ends_with(name, ".ms"), is_size = ends_with(name, ".bytes");
-    u64 seconds;
+    u64 number;
 
     if (str_to_i64(value, out)) return false;
     *out = -1;
     if ((is_time || is_size) && str_equal(value, STR("unlimited"))) return true;
-    if (is_size) return str_to_bytes(value, out);
-    if (!is_time || !core_time_parse(value, INT64_MAX / 1000, &seconds)) return false;
-    *out = (i64)seconds * 1000;
-    return true;
+    if (is_time &&
+        core_time_parse(value, INT64_MAX / 1000, &number)) /* beyond the range of nanos too */
+        number *= 1000;
+    else if (!(is_size ? units_parse_bytes(value, UNITS_K_IS_1000, &number)
+                       : is_time && units_parse_duration_in(value, NANOS_MS, &number)))
+        return false;
+    *out = (i64)number;
+    return number <= INT64_MAX;
 }
 
 static enum core_topic_setting setting_named(enum core_topic_scope scope, str name)

@@ -1,3 +1,4 @@
+#include "base/units.h"
 #include "verify/sim/options.h"
 #include "verify/sim/links/links.h"
 
@@ -112,11 +113,9 @@ static bool parse_seeds(const char *text, struct sim_options *o)
 static bool parse_time(const char *text, nanos *out)
 {
     u64 number;
-    if (!parse_u64(text, &text, &number)) return false;
-    if (strcmp(text, "ms") == 0) *out = number * NANOS_MS;
-    else if (strcmp(text, "s") == 0 || *text == 0) *out = number * NANOS_SEC;
-    else if (strcmp(text, "m") == 0) *out = number * 60 * NANOS_SEC;
-    else return false;
+    if (units_parse_duration(str_of(text), out)) return *out > 0 && *out < 60000000 * NANOS_SEC;
+    if (!parse_u64(text, &text, &number) || *text) return false;
+    *out = number * NANOS_SEC;
     return *out > 0 && number < 1000000;
 }
 
