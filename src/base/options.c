@@ -34,6 +34,13 @@ static bool parse_stored_duration(str text, nanos *out)
            units_parse_duration(str_from(lower, text.len), out);
 }
 
+/* 1m is less than 1mb. Where 1mb is the minimum, the user can only mean that. */
+static bool parse_size(str text, u64 min, u64 *out)
+{
+    return (units_parse_bytes(text, UNITS_K_IS_1024, out) && *out == min) ||
+           units_parse_bytes(text, UNITS_K_IS_1000, out);
+}
+
 static bool parse_choice(const char *choices, str text, u64 *out)
 {
     *out = 0;
@@ -54,7 +61,7 @@ static bool parse(const struct option_row *row, str text, u64 *out)
         if (!str_to_i64(text, &number) || number < 0) return false;
         *out = (u64)number;
         return true;
-    case OPTION_IS_BYTES: return units_parse_bytes(text, UNITS_K_IS_1000, out);
+    case OPTION_IS_BYTES: return parse_size(text, row->min, out);
     case OPTION_IS_DURATION:
         return parse_stored_duration(text, out) ||
                (units_parse_duration(text, out) && *out % NANOS_MS == 0);
@@ -105,7 +112,8 @@ static bool needs_respelling(const struct option_row *row, str value)
     nanos duration;
     i64 bytes;
 
-    return (row->type == OPTION_IS_BYTES && !str_to_bytes(value, &bytes)) ||
+    return (row->type == OPTION_IS_BYTES &&
+            (!str_to_bytes(value, &bytes) || (u64)bytes < row->min)) ||
            (row->type == OPTION_IS_DURATION && !parse_stored_duration(value, &duration));
 }
 

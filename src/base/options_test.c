@@ -11,7 +11,7 @@ struct sample {
 
 static const struct option_row rows[] = {
     {"label", OPTION_TEXT(struct sample, label, 1, 3), .expected = "1 to 3 bytes"},
-    {"size", OPTION_BYTES(struct sample, bytes, 1, 4 * MIB), .expected = "up to 4mb"},
+    {"size", OPTION_BYTES(struct sample, bytes, KIB, 4 * MIB), .expected = "up to 4mb"},
     {"ttl", OPTION_DURATION(struct sample, ttl_ms, NANOS_MS, 0, OPTION_DURATION_MAX),
      .expected = "a duration"},
     {"count", OPTION_NUMBER(struct sample, count, 1, 1000), .expected = "1 to 1000"},
@@ -64,7 +64,7 @@ TEST(options, are_stored_as_level_3_reads_them)
 {
     static const char *const cases[][2] = {
         {"size=2MiB", "size=2mb"}, {"size=1.5MB", "size=1536kb"},  {"size=1.5k", "size=1500"},
-        {"size=1m", "size=1m"},    {"size=2048KB", "size=2048KB"}, {"size=01", "size=1"},
+        {"size=1m", "size=1m"},    {"size=2048KB", "size=2048KB"}, {"size=1k", "size=1kb"},
         {"ttl=1.5h", "ttl=90m"},   {"ttl=5min", "ttl=5m"},         {"ttl=2 s", "ttl=2s"},
         {"ttl=120S", "ttl=120S"},  {"ttl=soon", "ttl=soon"},       {"label=5min", "label=5min"}};
 
