@@ -399,6 +399,17 @@ def scrape(node: Node) -> str:
     return str(wait_until(after_write, "the node has timed a request"))
 
 
+def stored_data(node: Node) -> str:
+    kinds = node.ask("/v1/stored")["kinds"]
+    sections = {"Contents and copies": ["what", "copies"], "Space": ["bytes", "freed-by"],
+                "Backup and repair": ["backup", "restore", "scrub"],
+                "Erasure and flows": ["erase", "flows"]}
+    return "\n".join(
+        f"## {title}\n\n" + table(["data", *columns], (
+            [f"`{kind['name']}`", *(kind[column] for column in columns)] for kind in kinds))
+        for title, columns in sections.items())
+
+
 def generate(node: Node, notes: Notes) -> dict[Path, str]:
     """Each page as it should be: its own text, with the generated parts replaced."""
     parts = {
@@ -407,6 +418,7 @@ def generate(node: Node, notes: Notes) -> dict[Path, str]:
                      "keyspace": stored_settings("keyspace", notes), "limits": limits(node, notes)},
         "metrics": {"metrics": metrics(scrape(node), notes)},
         "errors": error_parts(notes),
+        "stored-data": {"kinds": stored_data(node)},
         "admin-api": {"routes": route_table(notes)},
     }
     return dict(filled(ROOT / f"docs/reference/{name}.md", parts[name]) for name in parts)

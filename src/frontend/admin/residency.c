@@ -1,10 +1,9 @@
 /* See residency.h. */
 #include "frontend/admin/residency.h"
 
-#include "model/core/buckets.h"
 #include "model/core/regions.h"
 #include "model/core/residency.h"
-#include "server/host/parts.h"
+#include "server/stored/stored.h"
 
 bool admin_is_outside(struct admin_request *r, const struct core_keyspace *k)
 {
@@ -35,19 +34,21 @@ bool admin_may_back_up(struct admin_request *r, const struct core_keyspace *k)
 
 /* ---- The report ---- */
 
-static u32 count_members_on(const struct core_keyspace *k, u32 node)
+static u32 count_members_on(const struct core *map, const struct core_keyspace *k, u32 node)
 {
     u32 count = 0;
 
-    for (u32 i = 0; k && i < k->part_count; i++)
-        for (u32 m = 0; m < k->parts[i]->member_count; m++)
-            count += k->parts[i]->members[m].node == node;
+    for (const struct stored_kind *kind = stored_kinds; kind->name; kind++) {
+        const struct core_keyspace *holder = stored_holder(kind, map, k);
+        for (u32 i = 0; holder && stored_has_members(kind) && i < holder->part_count; i++)
+            for (u32 m = 0; m < holder->parts[i]->member_count; m++)
+                count += holder->parts[i]->members[m].node == node;
+    }
     return count;
 }
 
 static void put_nodes(struct buf *out, const struct core *map, const struct core_keyspace *k)
 {
-    const struct core_keyspace *pool = core_is_bucket(k) ? core_pool_of(map, k) : NULL;
     u32 count;
     const struct core_node *const *nodes = core_nodes(map, &count);
 
@@ -60,8 +61,7 @@ static void put_nodes(struct buf *out, const struct core *map, const struct core
         json_put_text(out, &first, "admin", core_node_address(n, LISTENER_ADMIN));
         json_put_text(out, &first, "datacentre", core_datacentre(n));
         json_put_bool(out, &first, "inside", core_may_hold(k, n));
-        json_put_number(out, &first, "replicas",
-                        count_members_on(k, n->id) + count_members_on(pool, n->id));
+        json_put_number(out, &first, "replicas", count_members_on(map, k, n->id));
         buf_append_u8(out, '}');
     }
 }
@@ -92,14 +92,18 @@ static void put_flows(struct buf *out, const struct core *map, const struct core
     }
 }
 
-/* Also replicas that the map has dropped and whose rows are still being deleted. */
-static u32 count_stored_here(struct admin_request *r, const struct core_keyspace *k)
+/* Also copies that the map has dropped and that are still being deleted. */
+static u32 count_stored_here(const struct node *n, const struct core *map,
+                             const struct core_keyspace *k)
 {
+    struct stored_copy copy;
     u32 count = 0;
 
-    for (u32 i = 0; i < k->part_count; i++) {
-        const struct partition *h = parts_find(node_parts(r->door->node), k->parts[i]->id);
-        count += h && (h->part || h->store);
+    for (const struct stored_kind *kind = stored_kinds; kind->name; kind++) {
+        const struct core_keyspace *holder = stored_holder(kind, map, k);
+        for (u32 i = 0; holder && kind->place != STORED_WITH_MAIN_DATA && i < holder->part_count;
+             i++)
+            count += stored_measure(kind, n, holder->parts[i], &copy);
     }
     return count;
 }
@@ -120,7 +124,7 @@ void admin_get_residency(struct admin_request *r)
     json_put_text(out, &first, "keyspace", core_str(&k->name));
     json_put_text(out, &first, "residency", buf_str(&word));
     json_put_text(out, &first, "datacentres", k->texts[CORE_DATACENTRES]);
-    json_put_number(out, &first, "stored-here", count_stored_here(r, k));
+    json_put_number(out, &first, "stored-here", count_stored_here(r->door->node, map, k));
     buf_append_text(out, ",\"nodes\":[");
     put_nodes(out, map, k);
     buf_append_text(out, "],\"flows\":[");

@@ -11,6 +11,7 @@
 #include "frontend/admin/residency.h"
 #include "frontend/admin/restore.h"
 #include "frontend/admin/series_json.h"
+#include "frontend/admin/stored_json.h"
 #include "frontend/admin/topics.h"
 
 #include <stdarg.h>
@@ -414,6 +415,9 @@ static const struct route {
      .get = admin_get_settings,
      .make = admin_make_settings,
      .what = "cluster settings; POST changes them"},
+    {.path = "/v1/stored",
+     .get = admin_get_stored,
+     .what = "the kinds of stored data, and this node's copies and bytes of each, by owner"},
     {.path = "/v1/survey",
      .get = page_get_survey,
      .what = "cluster health for the web page: warnings, remedies, groups and moves; refreshed at most once a second"},

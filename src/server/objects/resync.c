@@ -122,3 +122,24 @@ struct objects_resync objects_resync(const struct objects *o)
                           (s.can_complete || (s.can_replace && gets_new_members(&s)));
     return s.result;
 }
+
+bool objects_measure(const struct objects *o, const struct core_part *p, u64 *bytes,
+                     bool *is_intact)
+{
+    bool is_member = false;
+
+    *bytes = 0;
+    *is_intact = false;
+    for (u32 replica = 1; replica < p->next_replica; replica++) {
+        const struct member *m = member_find(o, p->id, replica);
+        if (m && !m->is_retired) *bytes += m->state.bytes;
+    }
+    for (const struct core_member *row = p->members; row < p->members + p->member_count; row++) {
+        if (row->node != o->self->config.self) continue;
+        const struct member *m = member_find(o, p->id, row->replica);
+        is_member = true;
+        *is_intact |= row->role == CORE_VOTER && member_is_of_this_disk(o, row) &&
+                      !is_incomplete(o, p, m) && !(m && m->suspect_count);
+    }
+    return is_member || *bytes;
+}

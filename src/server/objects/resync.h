@@ -7,6 +7,7 @@
 
 #include "base/types.h"
 
+struct core_part;
 struct objects;
 
 struct objects_resync {
@@ -16,3 +17,8 @@ struct objects_resync {
 };
 
 struct objects_resync objects_resync(const struct objects *o);
+
+/* This node's fragments of one chunk group, also those that a former member has yet to delete.
+ * False: the node has neither a member nor a fragment. */
+bool objects_measure(const struct objects *o, const struct core_part *p, u64 *bytes,
+                     bool *is_intact);

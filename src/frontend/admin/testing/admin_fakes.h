@@ -22,6 +22,7 @@
 #include "server/node/purge.h"
 #include "server/objects/objects.h"
 #include "server/series/recorder.h"
+#include "server/stored/stored.h"
 
 #include <stdio.h>
 
@@ -63,6 +64,8 @@ struct self *node_self(const struct node *n) { return &fixture_of(n)->self; }
 void node_members(const struct node *n, struct members_view *out) { (void)n, *out = (struct members_view){0}; }
 const struct member_info *members_find_info(const struct members_view *v, node_id id) { return (void)v, (void)id, NULL; }
 struct objects *node_objects(const struct node *n) { return (void)n, NULL; }
+const struct stored_kind stored_kinds[] = {{0}};
+
 void node_put_index_status(const struct node *n, struct buf *out) { (void)n, (void)out; }
 void objects_put_status(const struct objects *o, struct buf *out) { (void)o, (void)out; }
 static inline void refuse_bucket(struct admin_request *r) { admin_refuse(r->reply, 404, "NOTFOUND", "there is no bucket"); }
