@@ -40,7 +40,6 @@ const struct flag_table export_flags = FLAG_TABLE(struct backup_flags, FLAG_RISK
 bool backup_reach_target(struct verb_call *call)
 {
     struct backup_flags *flags = call->flags;
-
     char(*dirs)[BACKUP_DIR_MAX + 1] = flags->remote_dirs;
     const char **words[] = {&call->words[0], &flags->base};
     bool is_remote = target_is_remote(call->words[0]);

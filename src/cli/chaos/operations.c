@@ -16,8 +16,8 @@ static const char *const accounts[ACCOUNTS] = {"{a}account1", "{a}account2", "{b
                                                "{b}account2", "{c}account1", "{c}account2",
                                                "{d}account1", "{d}account2"};
 
-/* Drops the connection, which ends its WATCH and its MULTI. Returns false. */
-static bool note_failure(struct chaos_actor *a)
+/* Drops the connection, which ends its WATCH and its MULTI. */
+static void note_failure(struct chaos_actor *a)
 {
     struct cli_redis *c = &a->redis;
     const struct http_place *node = c->loader.places;
@@ -26,9 +26,10 @@ static bool note_failure(struct chaos_actor *a)
                     c->code == RESP_ERROR_NOAUTH;
     loader_reset(&c->loader);
     problem_clear(&a->problem);
-    return c->reply.len
-               ? problem_set(&a->problem, "%s:%u answers %s", node->host, node->port, c->problem)
-               : problem_set(&a->problem, "%s", c->problem);
+    if (c->reply.len)
+        problem_set(&a->problem, "%s:%u answers %s", node->host, node->port, c->problem);
+    else
+        problem_set(&a->problem, "%s", c->problem);
 }
 
 /* HISTORY_OK: *reply is no error, and valid until the next request. */
@@ -36,9 +37,10 @@ static enum history_outcome send_request(struct chaos_actor *a, const str *words
                                          struct resp_reply *reply)
 {
     assert(a->redis.loader.line.is_open);
-    bool ok = cli_redis_ask(&a->redis, AT_MOST_ONCE, words, count) || note_failure(a);
+    bool ok = cli_redis_ask(&a->redis, AT_MOST_ONCE, words, count);
     *reply = (struct resp_reply){.rest = ok ? buf_str(&a->redis.reply) : STR(""), .is_bad = !ok};
     if (ok) return HISTORY_OK;
+    note_failure(a);
     return resp_error_may_be_applied(resp_error_of(buf_str(&a->redis.reply))) ? HISTORY_UNKNOWN
                                                                               : HISTORY_FAILED;
 }
@@ -134,7 +136,10 @@ nanos chaos_longest_outage(const struct history *h, nanos from, nanos to)
 
 static bool begin(struct chaos_actor *a, enum chaos_operation operation, struct record *r)
 {
-    if (!cli_redis_connect(&a->redis)) return note_failure(a);
+    if (!cli_redis_connect(&a->redis)) {
+        note_failure(a);
+        return false;
+    }
     *r = (struct record){.operation = operation, .invoked = env_real_mono()};
     return true;
 }

@@ -21,7 +21,7 @@ static void describe_failure(const struct http_place *node, const struct json *j
         (void)snprintf(a->reason, sizeof a->reason, "%.*s", STR_ARG(reason));
         (void)snprintf(a->error, sizeof a->error, "%.*s", STR_ARG(json_get_str(j, 0, "error")));
     }
-    while (reason.len && reason.at[reason.len - 1] == '\n') reason.len--;
+    while (reason.at && reason.len && reason.at[reason.len - 1] == '\n') reason.len--;
     (void)snprintf(a->problem, sizeof a->problem, "%s:%u %s %u: %.*s", node->host, node->port,
                    a->refused ? "refuses with" : "answers", a->status, STR_ARG(reason));
 }
@@ -73,7 +73,7 @@ static void ask_at(const struct http_place *node, const char *path, struct http_
 /* A node of an older release may lack a route. A route's own 404 is JSON. */
 static bool lacks_route(const struct http_answer *a)
 {
-    return a->status == 404 && a->body.len && buf_str(&a->body).at[0] != '{';
+    return a->status == 404 && a->body.len && !str_begins(buf_str(&a->body), STR("{"));
 }
 
 /* The leader sees all facts. If the leader is out of reach, or refuses a client that the named node
