@@ -125,5 +125,3 @@ const struct noun audit_noun = {
     "audit", "Verify a node's audit log (--audit-file), which records refusals and changes.", verbs,
     ARRAY_LEN(verbs),
     "  quorate audit verify /var/log/quorate/audit.log.1 /var/log/quorate/audit.log\n"};
-
-int audit_main(int argc, char **argv) { return noun_main(&audit_noun, argc, argv); }

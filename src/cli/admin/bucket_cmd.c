@@ -116,5 +116,3 @@ const struct noun bucket_noun = {
     verbs, ARRAY_LEN(verbs),
     "  quorate ks create photos model=bucket code=4+2\n"
     "  quorate bucket check photos\n"};
-
-int bucket_main(int argc, char **argv) { return noun_main(&bucket_noun, argc, argv); }

@@ -444,5 +444,3 @@ const struct noun cert_noun = {
     "  quorate cert create user ann\n"
     "  quorate cert show certs/node-1.crt\n"
     "  quorate cert reload --node 10.0.0.1:8379 --tls-ca certs/ca.crt\n"};
-
-int cert_main(int argc, char **argv) { return noun_main(&cert_noun, argc, argv); }

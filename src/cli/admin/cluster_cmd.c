@@ -44,11 +44,6 @@ const struct noun settings_noun = {"settings",
                                    "  quorate settings\n"
                                    "  quorate settings replace-after=10m moves-per-node=4\n"};
 
-int settings_main(int argc, char **argv)
-{
-    return noun_main(&settings_noun, argc, argv);
-}
-
 /* ---- rebalancing ---- */
 
 static int rebalance_pause(struct verb_call *call)
@@ -82,11 +77,6 @@ const struct noun rebalance_noun = {
     rebalance_verbs, ARRAY_LEN(rebalance_verbs),
     "  quorate rebalance status\n"
     "  quorate rebalance pause\n"};
-
-int rebalance_main(int argc, char **argv)
-{
-    return noun_main(&rebalance_noun, argc, argv);
-}
 
 /* ---- the cluster's level ---- */
 

@@ -291,8 +291,3 @@ const struct noun consumer_noun = {"consumer",
                                    consumer_verbs, ARRAY_LEN(consumer_verbs),
                                    "  quorate consumer list into=reports\n"
                                    "  quorate consumer skip audit into=shop\n"};
-
-int trigger_main(int argc, char **argv) { return noun_main(&trigger_noun, argc, argv); }
-int view_main(int argc, char **argv) { return noun_main(&view_noun, argc, argv); }
-int processor_main(int argc, char **argv) { return noun_main(&processor_noun, argc, argv); }
-int consumer_main(int argc, char **argv) { return noun_main(&consumer_noun, argc, argv); }

@@ -144,5 +144,3 @@ const struct noun why_divergent_noun = {
     verbs, ARRAY_LEN(verbs),
     "  quorate why-divergent carts cart:7\n"
     "  quorate why-divergent carts cart:7 --node 10.0.0.2:8379\n"};
-
-int why_divergent_main(int argc, char **argv) { return noun_main(&why_divergent_noun, argc, argv); }

@@ -107,5 +107,3 @@ const struct noun encryption_noun = {"encryption",
                                      verbs, ARRAY_LEN(verbs),
                                      "  quorate encryption\n"
                                      "  quorate encryption rotate\n"};
-
-int encryption_main(int argc, char **argv) { return noun_main(&encryption_noun, argc, argv); }

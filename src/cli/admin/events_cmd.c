@@ -31,5 +31,3 @@ const struct noun events_noun = {"events",
                                  verbs, ARRAY_LEN(verbs),
                                  "  quorate events\n"
                                  "  quorate events --node 10.0.0.2:8379 --json\n"};
-
-int events_main(int argc, char **argv) { return noun_main(&events_noun, argc, argv); }

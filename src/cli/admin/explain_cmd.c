@@ -247,8 +247,3 @@ const struct noun explain_noun = {"explain",
                                   "  quorate explain orders --node 10.0.0.2:8379\n"
                                   "  quorate explain default tolerate=stale-read,unbounded-staleness,reordering\n"
                                   "  redis-cli Q.EXPLAIN GET x     show the guarantees of one request\n"};
-
-int explain_main(int argc, char **argv)
-{
-    return noun_main(&explain_noun, argc, argv);
-}

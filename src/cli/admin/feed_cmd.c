@@ -341,5 +341,3 @@ const struct noun feed_noun = {
     "  quorate feed orders after=7234017283807682560-0-3\n"
     "  quorate feed orders after=0 until=now\n"
     "  quorate feed orders subscription=search prefix=order: backfill=yes\n"};
-
-int feed_main(int argc, char **argv) { return noun_main(&feed_noun, argc, argv); }

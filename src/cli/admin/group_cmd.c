@@ -202,8 +202,3 @@ const struct noun group_noun = {
     "  quorate group split 17 at=4096\n"
     "  quorate group transfer 17 to=2\n"
     "  quorate group recover 17 --accept-loss\n"};
-
-int group_main(int argc, char **argv)
-{
-    return noun_main(&group_noun, argc, argv);
-}

@@ -261,8 +261,3 @@ const struct noun ks_noun = {
     "  quorate ks pin events user: node=2\n"
     "  quorate ks set orders value-bytes-max=1048576\n"
     "  quorate ks drop orders --dry-run\n"};
-
-int ks_main(int argc, char **argv)
-{
-    return noun_main(&ks_noun, argc, argv);
-}

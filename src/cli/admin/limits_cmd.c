@@ -65,8 +65,3 @@ const struct noun limits_noun = {"limits",
                                  "  quorate limits\n"
                                  "  quorate limits gateway\n"
                                  "  quorate limits --node 10.0.0.2:8379\n"};
-
-int limits_main(int argc, char **argv)
-{
-    return noun_main(&limits_noun, argc, argv);
-}

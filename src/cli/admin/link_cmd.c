@@ -206,5 +206,3 @@ const struct noun link_noun = {
     "  quorate link create carts from=rediss://hq:6379/carts mode=merge credentials=hq\n"
     "  quorate link create prices from=rediss://hq:6379/prices mode=cache stale=2s\n"
     "  quorate link create photos from=https://hq:9000/photos mode=cache size=100gb\n"};
-
-int link_main(int argc, char **argv) { return noun_main(&link_noun, argc, argv); }

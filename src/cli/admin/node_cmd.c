@@ -158,8 +158,3 @@ const struct noun node_noun = {
     "  quorate node drain 3 --dry-run\n"
     "  quorate node drain 3 && quorate rebalance status\n"
     "  quorate node remove 3\n"};
-
-int node_main(int argc, char **argv)
-{
-    return noun_main(&node_noun, argc, argv);
-}

@@ -436,8 +436,3 @@ const struct noun price_noun = {"price",
                                 "  quorate price default --probe             200 reads at each level\n"
                                 "  quorate price orders --node 10.0.0.2:8379\n"
                                 "  redis-cli Q.EXPLAIN AT local GET x        show the cost of one request\n"};
-
-int price_main(int argc, char **argv)
-{
-    return noun_main(&price_noun, argc, argv);
-}

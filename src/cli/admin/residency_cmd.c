@@ -128,5 +128,3 @@ static const struct verb verbs[] = {
 const struct noun residency_noun = {
     "residency", "Check that a keyspace with residency=stored or strict is inside its datacentres.",
     verbs, ARRAY_LEN(verbs), "  quorate residency check eu-users\n"};
-
-int residency_main(int argc, char **argv) { return noun_main(&residency_noun, argc, argv); }

@@ -243,5 +243,3 @@ const struct noun saga_noun = {"saga",
                                "  quorate saga list\n"
                                "  quorate saga show order-17\n"
                                "  quorate saga retry order-17\n"};
-
-int saga_main(int argc, char **argv) { return noun_main(&saga_noun, argc, argv); }

@@ -103,5 +103,3 @@ const struct noun secret_noun = {
     "  quorate secret token /var/lib/quorate for=2h > token\n"
     "  quorate start --join 10.0.0.1:7379 --cluster-secret-file token\n"
     "  quorate secret renew --node 10.0.0.2:8379\n"};
-
-int secret_main(int argc, char **argv) { return noun_main(&secret_noun, argc, argv); }

@@ -360,8 +360,3 @@ const struct noun status_noun = {"status",
                                  verbs, ARRAY_LEN(verbs),
                                  "  quorate status\n"
                                  "  quorate status --node 10.0.0.2:8379\n"};
-
-int status_main(int argc, char **argv)
-{
-    return noun_main(&status_noun, argc, argv);
-}

@@ -104,5 +104,3 @@ const struct noun subject_noun = {
     "  quorate subject export people 42\n"
     "  quorate subject erase people 42\n"
     "  quorate subject purge people\n"};
-
-int subject_main(int argc, char **argv) { return noun_main(&subject_noun, argc, argv); }

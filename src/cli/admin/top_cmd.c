@@ -184,5 +184,3 @@ const struct noun top_noun = {"top",
                               verbs, ARRAY_LEN(verbs),
                               "  quorate top\n"
                               "  quorate top --node 10.0.0.2:8379\n"};
-
-int top_main(int argc, char **argv) { return noun_main(&top_noun, argc, argv); }

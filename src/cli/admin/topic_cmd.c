@@ -330,5 +330,3 @@ const struct noun topic_noun = {
     "  quorate topic describe events\n"
     "  quorate topic alter events partitions=12 retention.bytes=10gb\n"
     "  quorate topic defaults auto.create.topics.enable=false\n"};
-
-int topic_main(int argc, char **argv) { return noun_main(&topic_noun, argc, argv); }

@@ -456,7 +456,3 @@ const struct noun role_noun = {
     role_verbs, ARRAY_LEN(role_verbs),
     "  quorate role set clerk +@read '~orders:*' hours=mon-fri/08:00-18:00\n"
     "  quorate user set alice on role=clerk\n"};
-
-int user_main(int argc, char **argv) { return noun_main(&user_noun, argc, argv); }
-
-int role_main(int argc, char **argv) { return noun_main(&role_noun, argc, argv); }

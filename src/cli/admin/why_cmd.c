@@ -64,8 +64,3 @@ const struct noun why_unavailable_noun = {
     "  quorate why-unavailable default\n"
     "  quorate why-unavailable orders --node 10.0.0.2:8379     ask a node that is still up\n"
     "  quorate why-unavailable orders --json\n"};
-
-int why_unavailable_main(int argc, char **argv)
-{
-    return noun_main(&why_unavailable_noun, argc, argv);
-}

@@ -670,5 +670,3 @@ const struct noun backup_noun = {
     "  quorate backup /var/backups/tuesday --master-key-file "
     "/etc/quorate/master.key --keys /safe/backup.keys\n"
     "  quorate restore /var/backups/monday --node 10.1.0.1:8379\n"};
-
-int backup_main(int argc, char **argv) { return noun_main(&backup_noun, argc, argv); }

@@ -377,5 +377,3 @@ const struct noun export_noun = {"export",
                                  verbs, ARRAY_LEN(verbs),
                                  "  quorate export /var/backups/dump.rdb\n"
                                  "  quorate export orders.rdb orders --node 10.1.0.1:8379\n"};
-
-int export_main(int argc, char **argv) { return noun_main(&export_noun, argc, argv); }

@@ -601,5 +601,3 @@ const struct noun restore_noun = {
     "  quorate restore /var/backups/monday --only users\n"
     "  quorate restore s3://backups/monday --endpoint https://s3.example.com\n"
     "  quorate restore snapshot.db\n"};
-
-int restore_main(int argc, char **argv) { return noun_main(&restore_noun, argc, argv); }

@@ -99,5 +99,3 @@ const struct noun chaos_noun = {
     "  quorate chaos --invariant 'shop: SELECT sum(balance) = 1000000 FROM accounts'\n"
     "  quorate chaos --self-test\n"
     "  quorate chaos stop\n"};
-
-int chaos_main(int argc, char **argv) { return noun_main(&chaos_noun, argc, argv); }

@@ -16,56 +16,10 @@ int demo_main(int argc, char **argv);
 int wal_main(int argc, char **argv);
 int version_main(int argc, char **argv);
 int help_main(int argc, char **argv);
-int ks_main(int argc, char **argv);
-int bucket_main(int argc, char **argv);
-int topic_main(int argc, char **argv);
-int node_main(int argc, char **argv);
-int group_main(int argc, char **argv);
-int user_main(int argc, char **argv);
-int role_main(int argc, char **argv);
-int status_main(int argc, char **argv);
-int events_main(int argc, char **argv);
-int metrics_main(int argc, char **argv);
-int forecast_main(int argc, char **argv);
-int logs_main(int argc, char **argv);
-int bundle_main(int argc, char **argv);
-int top_main(int argc, char **argv);
-int price_main(int argc, char **argv);
-int why_unavailable_main(int argc, char **argv);
-int why_divergent_main(int argc, char **argv);
-int explain_main(int argc, char **argv);
-int cert_main(int argc, char **argv);
-int backup_main(int argc, char **argv);
-int restore_main(int argc, char **argv);
 int import_main(int argc, char **argv);
-int sql_main(int argc, char **argv);
-int chaos_main(int argc, char **argv);
-int origin_main(int argc, char **argv);
-int link_main(int argc, char **argv);
-int dp_main(int argc, char **argv);
-int sum_main(int argc, char **argv);
 int proxy_main(int argc, char **argv);
-int service_main(int argc, char **argv);
-int export_main(int argc, char **argv);
-int feed_main(int argc, char **argv);
-int saga_main(int argc, char **argv);
-int trigger_main(int argc, char **argv);
-int view_main(int argc, char **argv);
-int processor_main(int argc, char **argv);
-int consumer_main(int argc, char **argv);
 void import_print_names(void); /* of its flags, for completion */
-int settings_main(int argc, char **argv);
-int config_main(int argc, char **argv);
-int audit_main(int argc, char **argv);
-int verify_main(int argc, char **argv);
 int agent_main(int argc, char **argv);
-int ledger_main(int argc, char **argv);
-int secret_main(int argc, char **argv);
-int encryption_main(int argc, char **argv);
-int residency_main(int argc, char **argv);
-int subject_main(int argc, char **argv);
-int limits_main(int argc, char **argv);
-int rebalance_main(int argc, char **argv);
 int check_command_main(int argc, char **argv);
 int bench_command_main(int argc, char **argv);
 int protocols_main(int argc, char **argv); /* quorate bench --protocols */
@@ -73,9 +27,10 @@ int protocols_main(int argc, char **argv); /* quorate bench --protocols */
 struct noun;
 struct command {
     const char *name, *summary;
-    int (*run)(int argc, char **argv);
-    const struct noun *noun; /* for completion; NULL: it has no verbs */
+    int (*run)(int argc, char **argv); /* NULL: noun_main runs the noun */
+    const struct noun *noun;           /* NULL: it has no verbs */
 };
+int command_run(const struct command *c, int argc, char **argv);
 extern const struct noun audit_noun, cert_noun, secret_noun, config_noun, price_noun, why_unavailable_noun, explain_noun;
 extern const struct noun events_noun, export_noun, backup_noun, restore_noun, status_noun, top_noun, ks_noun, topic_noun, bucket_noun, node_noun, group_noun, settings_noun, limits_noun, rebalance_noun, version_noun;
 extern const struct noun encryption_noun, feed_noun, saga_noun;

@@ -42,7 +42,7 @@ int help_main(int argc, char **argv)
         if (strcmp(argv[1], c->name) != 0) continue;
         if (c->run == help_main) break;
         with_help[0] = argv[1];
-        return c->run(2, with_help);
+        return command_run(c, 2, with_help);
     }
     if (strcmp(argv[1], "help") == 0) {
         print_all();

@@ -112,7 +112,7 @@ static void put_help(const struct command *c, FILE *to)
     fflush(stdout);
     if (!help || out < 0 || dup2(fileno(help), STDOUT_FILENO) < 0) return;
     snprintf(name, sizeof name, "%s", c->name);
-    c->run(2, argv);
+    command_run(c, 2, argv);
     fflush(stdout);
     dup2(out, STDOUT_FILENO);
     close(out);

@@ -232,6 +232,11 @@ int noun_main(const struct noun *noun, int argc, char **argv)
     return status;
 }
 
+int command_run(const struct command *c, int argc, char **argv)
+{
+    return c->run ? c->run(argc, argv) : noun_main(c->noun, argc, argv);
+}
+
 /* ---- asking ---- */
 
 void verb_plain_value(const char *name, size_t name_len, const char *value, char *out, size_t size)

@@ -384,5 +384,3 @@ const struct noun ledger_noun = {
     "  quorate ledger propose accounts 3 5 key=/var/lib/quorate/ledger-7.key\n"
     "  quorate ledger allow accounts 91ae... key=/var/lib/quorate/ledger-7.key\n"
     "  quorate ledger approve accounts 5f0c... key=/var/lib/quorate/ledger-7.key\n"};
-
-int ledger_main(int argc, char **argv) { return noun_main(&ledger_noun, argc, argv); }

@@ -207,5 +207,3 @@ const struct noun verify_noun = {
     "verify",
     "Verify a ledger proof offline. The check trusts no single member and contacts no node.", verbs,
     ARRAY_LEN(verbs), "  quorate verify today.proof --ledger 1f0c... --extends yesterday.proof\n"};
-
-int verify_main(int argc, char **argv) { return noun_main(&verify_noun, argc, argv); }

@@ -1,6 +1,7 @@
 #include "base/hex.h"
 #include "cli/common/commands.h"
 #include "algorithms/merkle/testing/ledger_fixture.h"
+#include "cli/common/verbs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,7 +31,7 @@ static int verify(u8 first, u8 history, const char *extends)
                      (char *)"--extends",
                      (char *)(extends ? extends : path),
                      NULL};
-    int status = verify_main(ARRAY_LEN(words) - 1, words);
+    int status = noun_main(&verify_noun, ARRAY_LEN(words) - 1, words);
     unlink(path);
     buf_done(&file);
     buf_done(&s.bytes);

@@ -153,5 +153,3 @@ const struct noun bundle_noun = {
     "  quorate bundle out.tar.gz\n"
     "  quorate bundle node3.tar.gz --dir /var/lib/quorate\n"
     "  quorate status --bundle out.tar.gz\n"};
-
-int bundle_main(int argc, char **argv) { return noun_main(&bundle_noun, argc, argv); }

@@ -203,5 +203,3 @@ const struct noun forecast_noun = {
     verbs, ARRAY_LEN(verbs),
     "  quorate forecast\n"
     "  quorate forecast --json\n"};
-
-int forecast_main(int argc, char **argv) { return noun_main(&forecast_noun, argc, argv); }

@@ -177,5 +177,3 @@ const struct noun logs_noun = {
     verbs, ARRAY_LEN(verbs),
     "  quorate logs --since 1h\n"
     "  quorate logs --follow --json\n"};
-
-int logs_main(int argc, char **argv) { return noun_main(&logs_noun, argc, argv); }

@@ -123,5 +123,3 @@ const struct noun metrics_noun = {
     "  quorate metrics\n"
     "  quorate metrics writes write-latency --since 10m\n"
     "  quorate metrics disk --since 30d --node 10.0.0.2:8379\n"};
-
-int metrics_main(int argc, char **argv) { return noun_main(&metrics_noun, argc, argv); }

@@ -184,5 +184,3 @@ const struct noun origin_noun = {
     "  quorate origin postgres products table=products key=id\n"
     "  quorate origin set products url='http://127.0.0.1:8400/$suffix' type=hash write=behind "
     "conditional=yes\n"};
-
-int origin_main(int argc, char **argv) { return noun_main(&origin_noun, argc, argv); }

@@ -198,5 +198,3 @@ const struct noun dp_noun = {
     "epsilon=10\n"
     "  quorate dp count visits '@age:[60 +inf]' epsilon=0.5\n"
     "  quorate dp sum visits '*' cost epsilon=0.5\n"};
-
-int dp_main(int argc, char **argv) { return noun_main(&dp_noun, argc, argv); }

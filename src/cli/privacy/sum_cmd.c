@@ -216,5 +216,3 @@ const struct noun sum_noun = {"sum",
                               "  quorate sum open round7 parties=parties.txt length=3 min=10\n"
                               "  echo 4 0 -2 | quorate sum add round7 parties=parties.txt min=10\n"
                               "  quorate sum collect round7 parties=parties.txt\n"};
-
-int sum_main(int argc, char **argv) { return noun_main(&sum_noun, argc, argv); }

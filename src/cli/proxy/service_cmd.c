@@ -220,5 +220,3 @@ const struct noun service_noun = {
     "  quorate service run api port=8080 check=/healthz -- ./api-server --port 8080\n"
     "  quorate service add pg 10.0.0.7:5432 weight=3\n"
     "  quorate service list\n"};
-
-int service_main(int argc, char **argv) { return noun_main(&service_noun, argc, argv); }

@@ -284,7 +284,3 @@ const struct noun apply_noun = {
     "  quorate apply -f cluster.yaml --wait\n"
     "  quorate apply -f cluster.yaml --prune --accept-loss old-orders\n"
     "  quorate apply -f cluster.yaml --watch --interval 1m\n"};
-
-int spec_main(int argc, char **argv) { return noun_main(&spec_noun, argc, argv); }
-int diff_main(int argc, char **argv) { return noun_main(&diff_noun, argc, argv); }
-int apply_main(int argc, char **argv) { return noun_main(&apply_noun, argc, argv); }

@@ -4,7 +4,3 @@
 #include "cli/common/verbs.h"
 
 extern const struct noun spec_noun, diff_noun, apply_noun;
-
-int spec_main(int argc, char **argv);
-int diff_main(int argc, char **argv);
-int apply_main(int argc, char **argv);

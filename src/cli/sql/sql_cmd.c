@@ -169,5 +169,3 @@ const struct noun sql_noun = {
     "  quorate sql --keyspace shop --at -60 --csv \"SELECT * FROM hashes WHERE key = 'order:7'\"\n"
     "  quorate sql --no-snapshot \"SELECT type, count(*) FROM keys GROUP BY 1\"\n"
     "  quorate sql --listen 127.0.0.1:8500\n"};
-
-int sql_main(int argc, char **argv) { return noun_main(&sql_noun, argc, argv); }

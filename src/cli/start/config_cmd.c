@@ -130,5 +130,3 @@ const struct noun config_noun = {"config", "Check or show the settings of one no
                                  "  quorate config example > quorate.yaml\n"
                                  "  quorate config check quorate.yaml\n"
                                  "  quorate config show --node 10.0.0.2:8379\n"};
-
-int config_main(int argc, char **argv) { return noun_main(&config_noun, argc, argv); }

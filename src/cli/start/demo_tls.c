@@ -1,6 +1,7 @@
 #include "cli/start/demo_tls.h"
 
 #include "cli/common/commands.h"
+#include "cli/common/verbs.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +21,7 @@ static bool make(const char *dir, const char *cert)
 
     if (access(cert, F_OK) == 0) return true;
     snprintf(place, sizeof place, "dir=%s/certs", dir);
-    return cert_main(ARRAY_LEN(words) - 1, words) == 0;
+    return noun_main(&cert_noun, ARRAY_LEN(words) - 1, words) == 0;
 }
 
 bool demo_tls_begin(const struct settings *s, const char *dir)
