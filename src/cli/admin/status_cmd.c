@@ -1,6 +1,7 @@
 /* `quorate status`: nodes, groups, leaders, lag, disks, and what deserves a look. */
 #include "base/mem.h"
 #include "cli/admin/hot_keys.h"
+#include "cli/admin/status_stored.h"
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
@@ -19,12 +20,14 @@
 
 struct status_flags {
     const char *bundle;
+    bool stored;
 };
 
 static const struct flag_table flag_table = FLAG_TABLE(
     struct status_flags,
     FLAG_TEXT("--bundle", "FILE", struct status_flags, bundle,
-                "read the state from this support bundle, and ask no node"));
+                "read the state from this support bundle, and ask no node"),
+    FLAG_SWITCH("--stored", struct status_flags, stored, "list each kind of data by owner, with its intact copies and bytes"));
 
 enum { GROUPS_SHOWN = 32 };
 
@@ -335,6 +338,8 @@ static void print_bundle(struct survey *s, const struct verb_call *call, u64 cre
 static int status_run(struct verb_call *call)
 {
     const struct status_flags *flags = call->flags;
+
+    if (flags->stored && flags->bundle) return call_fail(call, "INVALID", "--stored asks a running cluster, and cannot read a --bundle");
     struct survey *s = mem_zalloc(sizeof *s);
     u64 created_ms = 0;
     bool taken = flags->bundle ? bundle_read_survey(flags->bundle, s, &created_ms) : survey_take(s, &call->place);
@@ -343,6 +348,8 @@ static int status_run(struct verb_call *call)
         call_fail(call, s->error, "%s%s", s->problem, dial_remedy(s->problem));
     else if (flags->bundle)
         print_bundle(s, call, created_ms);
+    else if (flags->stored)
+        taken = status_print_stored(s, call);
     else if (call->json)
         print_json(s, call);
     else

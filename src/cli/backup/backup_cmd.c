@@ -46,7 +46,7 @@ static bool fail_for_now(struct backup *b, const char *problem)
 
 static bool is_left_out(const struct backup *b, u32 k)
 {
-    return backup_leaves_out(&b->cut.keyspaces, k) ||
+    return backup_uses(&b->cut.keyspaces, k, STORED_BACKUP_MISSING) ||
            backup_is_confined(&b->cut, &b->cut.keyspaces, k);
 }
 
@@ -217,10 +217,11 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
     for (size_t i = 0; i < ARRAY_LEN(settings); i++)
         if (json_get(j, k, settings[i]))
             json_put_text(out, &first, settings[i], json_get_str(j, k, settings[i]));
-    for (size_t i = 0; i < ARRAY_LEN(copies) && backup_is_eventual(j, k); i++)
+    for (size_t i = 0; i < ARRAY_LEN(copies) && backup_uses(j, k, STORED_BACKUP_MERGED); i++)
         json_put_text(out, &first, copies[i], json_get_str(j, k, copies[i]));
     if (json_get(j, k, "model")) json_put_text(out, &first, "model", json_get_str(j, k, "model"));
-    if (backup_is_of_registers(j, k)) json_put_text(out, &first, "leader", STR("none"));
+    if (backup_uses(j, k, STORED_BACKUP_FROM_MAJORITY))
+        json_put_text(out, &first, "leader", STR("none"));
     for (const char *const *s = backup_late_settings; *s; s++)
         if (json_get(j, k, *s)) json_put_text(out, &first, *s, json_get_str(j, k, *s));
     for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++) {
@@ -273,7 +274,7 @@ static bool take_blobs(struct backup *b, struct progress *progress, struct buf *
     backup_cut_end(&b->cut);
     b->blobs.progress = progress;
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
-        for (u32 i = 0; backup_is_bucket(j, k) && i < b->cut.group_count; i++) {
+        for (u32 i = 0; backup_uses(j, k, STORED_BACKUP_BLOBS) && i < b->cut.group_count; i++) {
             if (b->cut.groups[i].keyspace != json_get_u64(j, k, "id")) continue;
             snprintf(file, sizeof file, "group-%lu.rows", b->cut.groups[i].id);
             if (json_get(j, k, "residency"))
@@ -424,7 +425,7 @@ static void print_left_out(const struct backup_cut *c)
     u32 all = json_get(j, 0, "keyspaces");
 
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
-        if (backup_leaves_out(j, k))
+        if (backup_uses(j, k, STORED_BACKUP_MISSING))
             printf("skipped %.*s: ledgers are not backed up; keep their members in several "
                    "locations\n",
                    STR_ARG(json_get_str(j, k, "name")));

@@ -102,17 +102,6 @@ static u32 find_keyspace(const struct json *j, str name)
     return 0;
 }
 
-bool backup_is_eventual(const struct json *keyspaces, u32 k)
-{
-    str kind = json_get_str(keyspaces, k, "consistency");
-    return str_equal(kind, STR("eventual")) || str_equal(kind, STR("causal"));
-}
-
-bool backup_is_of_registers(const struct json *keyspaces, u32 k)
-{
-    return str_equal(json_get_str(keyspaces, k, "leader"), STR("none"));
-}
-
 bool backup_is_topic(const struct json *keyspaces, u32 k)
 {
     return str_equal(json_get_str(keyspaces, k, "model"), STR("topic"));
@@ -121,12 +110,6 @@ bool backup_is_topic(const struct json *keyspaces, u32 k)
 bool backup_is_coordinator(const struct json *keyspaces, u32 k)
 {
     return str_equal(json_get_str(keyspaces, k, "model"), STR("coordinator"));
-}
-
-/* A ledger's copies are its members. */
-bool backup_leaves_out(const struct json *keyspaces, u32 k)
-{
-    return str_equal(json_get_str(keyspaces, k, "consistency"), STR("byzantine"));
 }
 
 bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces, u32 k)
@@ -162,8 +145,8 @@ static void list_groups(struct backup_cut *c)
     for (u32 g = json_each(j, all, 0); g; g = json_each(j, all, g)) {
         str keyspace = json_get_str(j, g, "keyspace");
         u32 k = find_keyspace(&c->keyspaces, keyspace);
-        bool is_eventual = k && backup_is_eventual(&c->keyspaces, k);
-        bool is_left_out = k && (backup_leaves_out(&c->keyspaces, k) ||
+        bool is_eventual = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_MERGED);
+        bool is_left_out = k && (backup_uses(&c->keyspaces, k, STORED_BACKUP_MISSING) ||
                                  backup_is_confined(c, &c->keyspaces, k) ||
                                  (!c->takes_topics && backup_is_of_kafka(&c->keyspaces, k)));
         if (str_equal(keyspace, STR("core")) || is_left_out ||
@@ -171,7 +154,9 @@ static void list_groups(struct backup_cut *c)
             c->others[c->other_count++] = json_get_u64(j, g, "id");
             continue;
         }
-        u32 majority = k && backup_is_of_registers(&c->keyspaces, k) ? majority_of(j, g) : 0;
+        u32 majority = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_FROM_MAJORITY)
+                           ? majority_of(j, g)
+                           : 0;
         c->groups[c->group_count++] = (struct backup_group){
             .id = json_get_u64(j, g, "id"),
             .keyspace = k ? json_get_u64(&c->keyspaces, k, "id") : 0,

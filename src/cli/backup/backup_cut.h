@@ -4,6 +4,7 @@
  * change and holds lapse. */
 #pragma once
 
+#include "cli/backup/backup_method.h"
 #include "cli/client/http.h"
 #include "wire/json/json.h"
 
@@ -54,17 +55,13 @@ struct backup_cut {
     char problem[512];              /* of the latest call that returned false */
 };
 
-bool backup_is_eventual(const struct json *keyspaces, u32 k);
-bool backup_is_of_registers(const struct json *keyspaces, u32 k);
 bool backup_is_topic(const struct json *keyspaces, u32 k);
 bool backup_is_coordinator(const struct json *keyspaces, u32 k);
 static inline bool backup_is_of_kafka(const struct json *keyspaces, u32 k)
 {
     return backup_is_topic(keyspaces, k) || backup_is_coordinator(keyspaces, k);
 }
-/* This one; whoever made the backup says so. */
-bool backup_leaves_out(const struct json *keyspaces, u32 k);
-/* Its residency forbids a copy in the cut's datacentre, so it is left out too. */
+/* Its residency forbids a copy in the cut's datacentre, so it is left out. */
 bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces, u32 k);
 
 /* Settings of a keyspace that come back behind its keys: it would drop, refuse or note them as they come. NULL ends them. */

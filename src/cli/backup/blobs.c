@@ -101,7 +101,9 @@ static bool hold_all(struct backup_blobs *b)
     b->renew_at = NANOS_NEVER;
     for (u32 k = json_each(&b->held, all, 0); k; k = json_each(&b->held, all, k)) {
         struct json j = {0};
-        if (!backup_is_bucket(&b->held, k) || backup_is_confined(b->cut, &b->held, k)) continue;
+        if (!backup_uses(&b->held, k, STORED_BACKUP_BLOBS) ||
+            backup_is_confined(b->cut, &b->held, k))
+            continue;
         bool is_held = ask(b, json_get_str(&b->held, k, "name"), "hold", str_of(body), &a) &&
                        json_parse(&j, buf_str(&a.body)) == OK;
         u64 lasts_ms = is_held ? json_get_u64(&j, 0, "lasts-ms") : HOLD_MS;
@@ -140,7 +142,7 @@ bool backup_blobs_hold_covers_cut(struct backup_blobs *b)
     u32 all = json_get(j, 0, "keyspaces");
 
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
-        if (backup_is_bucket(j, k) && !is_held(&b->held, json_get_u64(j, k, "id")))
+        if (backup_uses(j, k, STORED_BACKUP_BLOBS) && !is_held(&b->held, json_get_u64(j, k, "id")))
             return fail(b, "bucket %.*s is new", STR_ARG(json_get_str(j, k, "name")));
     return true;
 }

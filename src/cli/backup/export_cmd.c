@@ -273,7 +273,7 @@ static bool may_export(const struct export *x, const struct backup_cut *c, const
     if (!k || backup_is_of_kafka(j, k)) return refuse(x, "there is no keyspace %s", name);
     if (str_equal(json_get_str(j, k, "model"), STR("bucket")))
         return refuse(x, "keyspace %s is a bucket; use quorate backup or an S3 client", name);
-    if (backup_is_eventual(j, k))
+    if (backup_uses(j, k, STORED_BACKUP_MERGED))
         return refuse(x,
                       "keyspace %s has concurrent values that a dump file cannot represent; use "
                       "quorate backup",
@@ -282,7 +282,7 @@ static bool may_export(const struct export *x, const struct backup_cut *c, const
         return refuse(
             x, "keyspace %s has model=etcd, which a dump file cannot represent; use quorate backup",
             name);
-    if (backup_leaves_out(j, k))
+    if (backup_uses(j, k, STORED_BACKUP_MISSING))
         return refuse(x, "keyspace %s is a ledger and cannot be exported", name);
     if (backup_is_confined(c, j, k))
         return refuse(
@@ -312,7 +312,7 @@ static bool put_all(struct export *x, struct backup_cut *c, const char *name)
     buf_append_text(&x->out, "REDIS0010");
     x->has_origin = json_get_true(&c->keyspaces, described, "origin");
     /* Where there is no leader there are no functions. */
-    bool lacks_functions = !backup_is_of_registers(&c->keyspaces, described);
+    bool lacks_functions = !backup_uses(&c->keyspaces, described, STORED_BACKUP_FROM_MAJORITY);
     bool ok = true;
     progress_begin(&progress, "export", all);
     for (u32 i = 0; i < c->group_count && ok; i++) {

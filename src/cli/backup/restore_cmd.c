@@ -77,7 +77,7 @@ static bool create(struct restore *r, u32 k)
     static const char *const eventual[] = {"partitions", "consistency", "replicas", "read",
                                            "write",      "conflict",    "residency"};
     const struct json *j = &r->manifest;
-    bool is_eventual = backup_is_eventual(j, k);
+    bool is_eventual = backup_uses(j, k, STORED_BACKUP_MERGED);
     const char *const *names = is_eventual ? eventual : settings;
     size_t count = is_eventual ? ARRAY_LEN(eventual) : ARRAY_LEN(settings);
     char name[256], plain[256], value[300];
@@ -238,7 +238,8 @@ static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
                 r, "keyspace %.*s was created, but this node does not know it yet; try again",
                 STR_ARG(name));
     }
-    bool counts = !backup_is_of_registers(&r->call->answer, named(&r->call->answer, name));
+    bool counts = !backup_uses(&r->call->answer, named(&r->call->answer, name),
+                               STORED_BACKUP_FROM_MAJORITY);
     if (found_before && !counts && !r->call->accept_risk)
         return refuse(r,
                       "keyspace %.*s already exists, and its keys cannot be counted: drop it, or "
@@ -310,7 +311,7 @@ static bool load_files(struct restore *r, u32 k, const char *list)
         if (json_get_u64(j, f, "keyspace") != id) continue;
         client.sink.partition = (u32)json_get_u64(j, f, "slot-first");
         str file = json_get_str(j, f, "file");
-        ok = !backup_is_bucket(j, k) || backup_blobs_restore(&blobs, name, file);
+        ok = !backup_uses(j, k, STORED_BACKUP_BLOBS) || backup_blobs_restore(&blobs, name, file);
         ok = ok && restore_client_load(&client, r->dir, file, &r->secrets, &r->counts);
     }
     ok = ok && restore_client_finish(&client);

@@ -416,6 +416,7 @@ static const struct route {
      .make = admin_make_settings,
      .what = "cluster settings; POST changes them"},
     {.path = "/v1/stored",
+     .told = true,
      .get = admin_get_stored,
      .what = "the kinds of stored data, and this node's copies and bytes of each, by owner"},
     {.path = "/v1/survey",

@@ -5,6 +5,7 @@
 #include "model/core/conflict.h"
 #include "model/core/core_internal.h"
 #include "model/core/reads.h"
+#include "model/core/sketch.h"
 #include "replica/machine/cache.h"
 #include "replica/machine/notices.h"
 #include "replica/machine/stream_nodes.h"
@@ -401,6 +402,11 @@ bool core_keyspace_settings_take(struct core_call *call, u64 values[CORE_KEYSPAC
 {
     return take(call, keyspace_settings, CORE_KEYSPACE_SETTINGS, creating, values, texts) &&
            model_allows(call, values, texts);
+}
+
+bool core_resolve_keyspace_setting(enum core_keyspace_setting s, str text, u64 *out)
+{
+    return parse(&keyspace_settings[s], text, out);
 }
 
 u32 core_reads(const struct core_keyspace *k)

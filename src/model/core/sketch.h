@@ -28,3 +28,5 @@ bool core_resolve_keyspace(const struct core_command *create, struct core_keyspa
 
 /* keyspaces.c: sets what follows from the consistency of a new keyspace. */
 void core_derive_settings(u64 settings[CORE_KEYSPACE_SETTINGS]);
+/* One setting by itself. False: the text is no value of that setting. */
+bool core_resolve_keyspace_setting(enum core_keyspace_setting s, str text, u64 *out);
