@@ -206,11 +206,11 @@ static bool probe_aliases(struct sync *s)
 
 /* ---- Indexes ---- */
 
-typedef bool (*definition_fn)(str info, struct buf *out, struct search_error *error);
+typedef bool (*definition_fn)(str info, struct buf *out, struct problem *error);
 
 static bool agree_by(definition_fn read, str info, str other_info)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct buf a = {0}, b = {0};
     bool agree = read(info, &a, &error) && read(other_info, &b, &error) &&
                  str_equal(buf_str(&a), buf_str(&b));
@@ -264,7 +264,7 @@ static bool check_synonyms(struct sync *s, str index)
 
 static bool copy_index(struct sync *s, str name)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct buf definition = {0};
 
     if (!ask(s, s->source, WORDS(STR("FT.INFO"), name))) return false;

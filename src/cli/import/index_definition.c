@@ -89,7 +89,7 @@ static const struct {
     {"indexes_all", NULL, ""},
 };
 
-static bool put_rule_member(str name, str value, struct buf *out, struct search_error *error)
+static bool put_rule_member(str name, str value, struct buf *out, struct problem *error)
 {
     if (str_equal(name, STR("prefixes"))) {
         put_list(out, "PREFIX", value);
@@ -102,7 +102,7 @@ static bool put_rule_member(str name, str value, struct buf *out, struct search_
             put_option(out, rule_members[i].option, text_of(value));
         return true;
     }
-    return search_fail(error, "ERR the option '%.*s' is not supported", SHOWN(name));
+    return problem_set(error, "ERR the option '%.*s' is not supported", SHOWN(name));
 }
 
 /* ---- Fields ---- */
@@ -115,7 +115,7 @@ static bool is_among(str word, const char *const *names, u32 count)
 }
 
 /* `rest` follows the type. WEIGHT and SEPARATOR have a value, and flags have none. */
-static bool put_field_options(str name, str rest, struct buf *out, struct search_error *error)
+static bool put_field_options(str name, str rest, struct buf *out, struct problem *error)
 {
     for (str value; index_info_next(&rest, &value);) {
         str word = text_of(value);
@@ -127,7 +127,7 @@ static bool put_field_options(str name, str rest, struct buf *out, struct search
         } else if (is_among(word, search_field_flag_names, FIELD_FLAGS)) {
             put_word(out, word);
         } else {
-            return search_fail(error, "ERR the option '%.*s' of field '%.*s' is not supported",
+            return problem_set(error, "ERR the option '%.*s' of field '%.*s' is not supported",
                                SHOWN(word), SHOWN(name));
         }
     }
@@ -145,15 +145,15 @@ static bool take_member(str *rest, const char *name, str *text)
     return true;
 }
 
-static bool put_field(str attribute, struct buf *out, struct search_error *error)
+static bool put_field(str attribute, struct buf *out, struct problem *error)
 {
     str rest = index_info_elements(attribute), identifier, name, type;
 
     if (!take_member(&rest, "identifier", &identifier) || !take_member(&rest, "attribute", &name) ||
         !take_member(&rest, "type", &type))
-        return search_fail(error, "ERR FT.INFO describes a field in an unknown format");
+        return problem_set(error, "ERR FT.INFO describes a field in an unknown format");
     if (!is_among(type, search_field_type_names, FIELD_TYPES))
-        return search_fail(error, "ERR the type %.*s of field '%.*s' is not supported", SHOWN(type),
+        return problem_set(error, "ERR the type %.*s of field '%.*s' is not supported", SHOWN(type),
                            SHOWN(name));
     put_word(out, identifier);
     if (!str_equal(name, identifier)) put_option(out, "AS", name);
@@ -163,7 +163,7 @@ static bool put_field(str attribute, struct buf *out, struct search_error *error
 
 /* ---- Definitions ---- */
 
-static bool is_valid(const struct buf *definition, struct search_error *error)
+static bool is_valid(const struct buf *definition, struct problem *error)
 {
     struct search_schema *schema = search_schema_new(buf_str(definition), error);
     bool has_parsed = schema != NULL;
@@ -172,13 +172,13 @@ static bool is_valid(const struct buf *definition, struct search_error *error)
     return has_parsed;
 }
 
-bool index_definition_rebuild(str info, struct buf *out, struct search_error *error)
+bool index_definition_rebuild(str info, struct buf *out, struct problem *error)
 {
     str rule = index_info_elements(index_info_member(info, "index_definition"));
     str attributes = index_info_elements(index_info_member(info, "attributes")), name, value;
 
     if (!rule.len || !attributes.len)
-        return search_fail(error, "ERR FT.INFO describes the index in an unknown format");
+        return problem_set(error, "ERR FT.INFO describes the index in an unknown format");
     while (index_info_next(&rule, &name) && index_info_next(&rule, &value))
         if (!put_rule_member(text_of(name), value, out, error)) return false;
     put_elements(out, index_info_member(info, "index_options"));
@@ -189,7 +189,7 @@ bool index_definition_rebuild(str info, struct buf *out, struct search_error *er
     return is_valid(out, error);
 }
 
-bool index_definition_read(str info, struct buf *out, struct search_error *error)
+bool index_definition_read(str info, struct buf *out, struct problem *error)
 {
     str original = index_info_member(info, "definition");
 

@@ -16,5 +16,5 @@ str index_info_text(str info, const char *name); /* the same, as the text of a s
  *
  * Quorate's FT.INFO has the original arguments, which the first function prefers. The second one
  * ignores them, so it gives the same words for two spellings of one definition. */
-bool index_definition_read(str info, struct buf *out, struct search_error *error);
-bool index_definition_rebuild(str info, struct buf *out, struct search_error *error);
+bool index_definition_read(str info, struct buf *out, struct problem *error);
+bool index_definition_rebuild(str info, struct buf *out, struct problem *error);

@@ -31,7 +31,7 @@ static void encode_array(str *text, struct buf *out)
 static void check_info(const char *info, bool is_supported, const char *expected)
 {
     struct buf reply = {0}, definition = {0}, text = {0};
-    struct search_error error = {0};
+    struct problem error = {0};
     str rest = str_of(info), *words;
     u32 count;
 

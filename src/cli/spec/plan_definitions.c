@@ -2,10 +2,10 @@
  * server's own parsers check them. */
 #include "cli/spec/plan_internal.h"
 
+#include "base/options.h"
 #include "feature/consumers/cycles.h"
 #include "feature/links/links.h"
 #include "feature/origins/definition.h"
-#include "model/consumer/options.h"
 
 /* ---- Options ---- */
 

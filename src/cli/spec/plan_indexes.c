@@ -19,7 +19,7 @@ void index_encode(const struct spec_object *o, struct buf *out)
     }
 }
 
-static struct search_schema *schema_of(const struct spec_object *o, struct search_error *error)
+static struct search_schema *schema_of(const struct spec_object *o, struct problem *error)
 {
     struct buf text = {0};
 
@@ -82,7 +82,7 @@ static void add_command(struct planner *p, const str *head, u32 head_count,
 static void change_index(struct planner *p, const struct spec_object *o,
                          const struct search_schema *wanted, const struct spec_object *now)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_schema *old = schema_of(now, &error);
 
     if (!old || !extends(wanted, old)) {
@@ -104,7 +104,7 @@ static void change_index(struct planner *p, const struct spec_object *o,
 void plan_index(struct planner *p, const struct spec_object *o)
 {
     const struct spec_object *now = spec_find(p->cluster, o->id);
-    struct search_error error = {0};
+    struct problem error = {0};
 
     if (!plan_has_only(p, o, "definition")) return;
     struct search_schema *wanted = schema_of(o, &error);

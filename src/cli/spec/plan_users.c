@@ -4,7 +4,6 @@
 
 #include "frontend/admin/admin_internal.h"
 #include "frontend/redis/commands/acl_words.h"
-#include "model/consumer/options.h"
 #include "security/auth/scram.h"
 
 enum {

@@ -12,7 +12,7 @@ static bool is_absent(struct resp_reply reply)
 
 static struct sql_index *decode_info(struct resp_reply r, str table_name)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct buf definition = {0};
     str name = table_name;
 

@@ -4,7 +4,7 @@
 
 static struct sql_index *index_of(const char *words)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct buf definition = {0};
 
     for (str rest = str_of(words); rest.len;)

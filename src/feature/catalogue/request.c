@@ -1,6 +1,7 @@
 /* See request.h. */
 #include "feature/catalogue/request.h"
 
+#include "base/options.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 
@@ -63,4 +64,14 @@ bool catalogue_check_size(struct call *call, const char *what)
     if (call->request_bytes <= CORE_DEFINITION_BYTES_MAX) return true;
     resp_errorf(&call->w, "ERR %s has at most 32 KiB", what);
     return false;
+}
+
+void catalogue_reply_options(struct resp_writer *w, str options)
+{
+    size_t count = 0;
+    str option;
+
+    for (struct reader r = reader_of(options); options_next(&r, &option);) count++;
+    resp_array(w, count);
+    for (struct reader r = reader_of(options); options_next(&r, &option);) resp_bulk(w, option);
 }

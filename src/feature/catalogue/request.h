@@ -24,6 +24,9 @@ struct catalogue_request {
 struct catalogue_request *catalogue_request_start(struct call *call,
                                                   bool (*serve)(struct catalogue_request *r));
 
+/* An array of the stored options (base/options.h). */
+void catalogue_reply_options(struct resp_writer *w, str options);
+
 /* ---- Checks for a handler. False: the error is written ---- */
 
 /* Only a linearizable Redis keyspace with a leader passes. `who_needs` is like "an origin needs". */

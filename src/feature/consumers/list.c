@@ -5,7 +5,6 @@
 #include "feature/consumers/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
-#include "model/consumer/options.h"
 #include "model/kv/redis/subscription_commands.h"
 #include "security/auth/prefix.h"
 
@@ -110,7 +109,7 @@ static void put_consumer(struct resp_writer *w, const struct consumer *c, i64 la
     put_text(w, "state", str_of(consumer_state(c)));
     put_text(w, "owner", c->owner);
     resp_bulk_text(w, "options");
-    options_reply(w, c->definition.options);
+    catalogue_reply_options(w, c->definition.options);
     put_text(w, "subscription", c->definition.is_from_topic ? STR("") : str_of(c->id));
     put_number(w, "lag-ms", lag_ms, lag_ms != LAG_UNKNOWN);
     put_number(w, "processed", (i64)cursor->processed, true);

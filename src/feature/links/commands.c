@@ -2,6 +2,7 @@
 #include "feature/links/links.h"
 
 #include "base/hex.h"
+#include "base/options.h"
 #include "feature/catalogue/guard.h"
 #include "feature/catalogue/propose.h"
 #include "feature/catalogue/request.h"
@@ -9,7 +10,6 @@
 #include "feature/links/feature.h"
 #include "feature/links/merge.h"
 #include "frontend/redis/dispatch.h"
-#include "model/consumer/options.h"
 #include "model/core/buckets.h"
 #include "model/kv/kv.h"
 

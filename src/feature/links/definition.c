@@ -1,8 +1,8 @@
 /* See definition.h. */
 #include "feature/links/definition.h"
 
+#include "base/options.h"
 #include "feature/links/links.h"
-#include "model/consumer/options.h"
 #include "model/kv/redis/subscription_commands.h"
 #include "wire/s3/request.h"
 

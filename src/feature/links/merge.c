@@ -2,8 +2,8 @@
  * their requests to the hub go in pipelines. */
 #include "feature/links/merge.h"
 
+#include "base/options.h"
 #include "frontend/redis/door_state.h"
-#include "model/consumer/options.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,11 +1,11 @@
 /* The hub's side of mode merge (merge.h): Q.LINK EDGE, Q.LINK MERGE, and the entry of an edge. */
 #include "feature/links/merge.h"
 
+#include "base/options.h"
 #include "feature/catalogue/request.h"
 #include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
-#include "model/consumer/options.h"
 #include "server/node/node_calls.h"
 
 #include <inttypes.h>

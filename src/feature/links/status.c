@@ -5,7 +5,6 @@
 #include "feature/catalogue/status.h"
 #include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
-#include "model/consumer/options.h"
 
 static const char *state_of(const struct link *l, bool is_failing)
 {
@@ -89,7 +88,7 @@ static void put_link(struct catalogue_request *r, struct link *l, bool is_valid,
     put_number(w, "unmirrored-keys", cursor->other_keys);
     put_text(w, "error", str_of(error));
     resp_bulk_text(w, "options");
-    options_reply(w, l->definition.options);
+    catalogue_reply_options(w, l->definition.options);
 }
 
 static bool serve_status(struct catalogue_request *r)

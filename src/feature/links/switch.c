@@ -16,10 +16,10 @@
 
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "base/options.h"
 #include "feature/catalogue/request.h"
 #include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
-#include "model/consumer/options.h"
 #include "server/host/parts.h"
 #include "server/node/node_calls.h"
 

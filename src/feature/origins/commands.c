@@ -6,7 +6,6 @@
 #include "feature/catalogue/request.h"
 #include "feature/origins/feature.h"
 #include "frontend/redis/dispatch.h"
-#include "model/consumer/options.h"
 #include "wire/resp/error_texts.h"
 
 #include <stdio.h>
@@ -173,7 +172,7 @@ static void put_origin(struct resp_writer *w, const struct origin_copy *origin,
     resp_bulk_text(w, "state");
     resp_bulk_text(w, state_of(origin, counts));
     resp_bulk_text(w, "options");
-    options_reply(w, origin->definition.options);
+    catalogue_reply_options(w, origin->definition.options);
     resp_bulk_text(w, "pending");
     resp_integer(w, counts->pending);
     resp_bulk_text(w, "error");

@@ -4,8 +4,8 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "base/options.h"
 #include "feature/origins/source.h"
-#include "model/consumer/options.h"
 #include "server/http/allow_list.h"
 
 #define SECOND_US     ((u64)1000000)

@@ -2,11 +2,11 @@
  * +q.dp gives an analyst nothing else. */
 #include "feature/privacy/definition.h"
 
+#include "base/options.h"
 #include "feature/catalogue/propose.h"
 #include "feature/privacy/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
-#include "model/consumer/options.h"
 #include "security/privacy/laplace.h"
 
 #define MAP_POLL (5 * NANOS_MS)

@@ -2,7 +2,6 @@
 #include "feature/privacy/definition.h"
 
 #include "frontend/redis/dispatch.h"
-#include "model/consumer/options.h"
 #include "security/privacy/laplace.h"
 
 bool dataset_copy_parse(struct job *job, str text, struct dataset_copy *d)
@@ -51,7 +50,7 @@ bool dataset_copy_index(struct catalogue_request *r, struct dataset_copy *d)
     const struct dataset *set = &d->dataset;
     struct job *job = &r->job;
     const struct core_definition *index = core_index_named(job_map(job), r->keyspace, set->index);
-    struct search_error error = {0};
+    struct problem error = {0};
 
     if (!index) return job_fail(job, "ERR %.*s: no such index", SHOWN(set->index));
     d->schema = search_schema_new(index->text, &error);

@@ -48,15 +48,15 @@ static bool take_option(struct query *q, struct search_words *w)
     if (!q->epsilon && words_take(w, "epsilon"))
         return (words_next(w, "EPSILON", &value) && epsilon_parse(value, &q->epsilon) &&
                 q->epsilon) ||
-               search_fail(w->error, "ERR EPSILON needs " EPSILON_FORM);
+               problem_set(w->error, "ERR EPSILON needs " EPSILON_FORM);
     if (!q->id.len && words_take(w, "id"))
         return (words_next(w, "ID", &q->id) && q->id.len && q->id.len <= BUDGET_ID_BYTES_MAX) ||
-               search_fail(w->error, "ERR an ID has 1 to %d bytes", BUDGET_ID_BYTES_MAX);
-    if (q->groups || !words_take(w, "groupby")) return search_fail(w->error, "ERR syntax error");
+               problem_set(w->error, "ERR an ID has 1 to %d bytes", BUDGET_ID_BYTES_MAX);
+    if (q->groups || !words_take(w, "groupby")) return problem_set(w->error, "ERR syntax error");
     if (!words_next(w, "GROUPBY", &value)) return false;
     q->groups = dataset_groups_of(&q->set.dataset, without_at(value));
     return q->groups ||
-           search_fail(w->error, "ERR the data set lists no groups of '%.*s'", SHOWN(value));
+           problem_set(w->error, "ERR the data set lists no groups of '%.*s'", SHOWN(value));
 }
 
 static bool parse(struct query *q, struct search_words *w, bool is_sum)
@@ -69,11 +69,11 @@ static bool parse(struct query *q, struct search_words *w, bool is_sum)
         if (!words_next(w, "SUM", &field)) return false;
         q->summed = dataset_bounds_of(&q->set.dataset, without_at(field));
         if (!q->summed)
-            return search_fail(w->error, "ERR the data set has no bounds of '%.*s'", SHOWN(field));
+            return problem_set(w->error, "ERR the data set has no bounds of '%.*s'", SHOWN(field));
     }
     while (words_left(w))
         if (!take_option(q, w)) return false;
-    if (!q->epsilon) return search_fail(w->error, "ERR a query needs EPSILON");
+    if (!q->epsilon) return problem_set(w->error, "ERR a query needs EPSILON");
     const str args[] = {q->text, STR("DIALECT"), STR("2")};
     bool is_valid = search_request_parse(&request, FT_SEARCH, q->set.schema, args, ARRAY_LEN(args),
                                          w->error);
@@ -312,7 +312,7 @@ static void reply(const struct query *q, struct resp_writer *w)
 static bool serve(struct catalogue_request *r, bool is_sum)
 {
     struct query q = {.request = r, .id = STR("")};
-    struct search_error error = {0};
+    struct problem error = {0};
     str *args;
     u32 count;
     bool is_whole = words_decode(buf_str(&r->text), &args, &count);

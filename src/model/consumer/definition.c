@@ -2,7 +2,7 @@
 #include "model/consumer/definition.h"
 
 #include "base/assert.h"
-#include "model/consumer/options.h"
+#include "base/options.h"
 #include "model/consumer/template.h"
 #include "model/core/consumer_flows.h"
 #include "model/kv/redis/subscription_commands.h"

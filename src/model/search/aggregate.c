@@ -4,7 +4,7 @@
 
 struct pipeline {
     struct search_request *r;
-    struct search_error *error;
+    struct problem *error;
     bool is_grouped, loads_all;
 };
 
@@ -39,7 +39,7 @@ static bool find_column(void *context, str name, u32 *out)
     *out = shown_column(p->r, name);
     if (*out) return true;
     if (p->is_grouped || !(f || p->loads_all || str_equal(name, STR("__key"))))
-        return search_fail(p->error, "ERR Property `%.*s` not loaded nor in %s", SHOWN(name),
+        return problem_set(p->error, "ERR Property `%.*s` not loaded nor in %s", SHOWN(name),
                            p->is_grouped ? "pipeline" : "schema");
     if (f) return add_column(p, request_sort_column(f), out);
     return request_describe_column(p->r, name, true, &c, p->error) && add_column(p, c, out);
@@ -69,7 +69,7 @@ static bool take_load(struct pipeline *p, struct search_words *w)
     struct search_column c;
     u32 at;
 
-    if (p->is_grouped) return search_fail(p->error, "ERR LOAD cannot follow GROUPBY");
+    if (p->is_grouped) return problem_set(p->error, "ERR LOAD cannot follow GROUPBY");
     if (words_take(w, "*")) {
         bool is_new = !p->loads_all;
         p->loads_all = true;
@@ -120,10 +120,10 @@ static bool take_limit(struct pipeline *p, struct search_words *w)
     return sort && request_take_limit(sort, w);
 }
 
-static bool has_room_for_key(const struct search_step *step, struct search_error *error)
+static bool has_room_for_key(const struct search_step *step, struct problem *error)
 {
     return step->key_count < SEARCH_KEYS_MAX ||
-           search_fail(error, "ERR SORTBY and GROUPBY take at most %d fields", SEARCH_KEYS_MAX);
+           problem_set(error, "ERR SORTBY and GROUPBY take at most %d fields", SEARCH_KEYS_MAX);
 }
 
 static bool take_sort_by(struct pipeline *p, struct search_words *w)
@@ -163,7 +163,7 @@ static bool take_reducer_kind(struct search_words *w, enum reducer_kind *out)
     *out = REDUCE_COUNT_DISTINCT;
     if (words_take(w, "count_distinctish")) return true;
     return words_next(w, "REDUCE", &name) &&
-           search_fail(w->error, "ERR the reducer '%.*s' is not supported", SHOWN(name));
+           problem_set(w->error, "ERR the reducer '%.*s' is not supported", SHOWN(name));
 }
 
 static bool take_reducer_arguments(struct pipeline *p, struct search_words args,
@@ -175,13 +175,13 @@ static bool take_reducer_arguments(struct pipeline *p, struct search_words args,
     if (x->kind == REDUCE_QUANTILE) {
         if (!words_next(&args, "QUANTILE", &word)) return false;
         if (!search_parse_number(word, &x->quantile) || x->quantile < 0 || x->quantile > 1)
-            return search_fail(p->error, "ERR QUANTILE needs a number from 0 to 1");
+            return problem_set(p->error, "ERR QUANTILE needs a number from 0 to 1");
     }
     if (x->kind == REDUCE_FIRST_VALUE && words_take(&args, "by")) {
         if (!take_column(p, &args, "BY", &x->by.column)) return false;
         x->by.descends = !words_take(&args, "asc") && words_take(&args, "desc");
     }
-    return !words_left(&args) || search_fail(p->error, "ERR REDUCE has too many arguments");
+    return !words_left(&args) || problem_set(p->error, "ERR REDUCE has too many arguments");
 }
 
 /* The name that RediSearch gives a reducer without AS. */

@@ -247,7 +247,7 @@ bool parser_take_tags(struct query_parser *p, const struct search_field *f)
         struct query_node n = node_of(p, &l, field_is(f, FIELD_CASESENSITIVE));
         n.field = number_of(p, f);
         if (n.kind == QUERY_WORD && !n.text.len && !field_is(f, FIELD_INDEXEMPTY))
-            return search_fail(p->error, "ERR Use `INDEXEMPTY` in field creation in order to index "
+            return problem_set(p->error, "ERR Use `INDEXEMPTY` in field creation in order to index "
                                          "and query for empty strings");
         if (!parser_emit(p, n) ||
             (!is_first && !parser_emit(p, (struct query_node){.kind = QUERY_OR})))
@@ -277,7 +277,7 @@ static bool read_bound(struct query_parser *p, str word, bool is_number, struct 
         !value_of(p, str_from(out->text.at + name_at, out->text.len - name_at), &out->text))
         return false;
     if (is_number && !search_parse_number(out->text, &out->number))
-        return search_fail(p->error, "ERR Syntax error: '%.*s' is not a number", SHOWN(out->text));
+        return problem_set(p->error, "ERR Syntax error: '%.*s' is not a number", SHOWN(out->text));
     if (is_negated) out->number = -out->number;
     return true;
 }
@@ -303,13 +303,13 @@ static bool emit_circle(struct query_parser *p, const struct search_field *f,
                            .center = {b[0].number, b[1].number}};
 
     if (!geo_is_valid(n.center) || b[2].number < 0)
-        return search_fail(p->error,
+        return problem_set(p->error,
                            "ERR Invalid GeoFilter: a coordinate or the radius is out of range");
     for (u32 i = 0; i < ARRAY_LEN(units); i++) {
         n.radius = b[2].number * units[i].metres;
         if (str_is_word(b[3].text, units[i].name)) return parser_emit(p, n);
     }
-    return search_fail(p->error, "ERR Invalid GeoFilter unit '%.*s': use m, km, mi or ft",
+    return problem_set(p->error, "ERR Invalid GeoFilter unit '%.*s': use m, km, mi or ft",
                        SHOWN(b[3].text));
 }
 
@@ -372,7 +372,7 @@ bool search_query_narrow(struct search_query *q, enum search_field_type type,
 
     if (!f) return false;
     if (f->type != type)
-        return search_fail(w->error, "ERR '%.*s' is not a %s field", SHOWN(f->name),
+        return problem_set(w->error, "ERR '%.*s' is not a %s field", SHOWN(f->name),
                            search_field_type_names[type]);
     return emit_bounds(&p, f, w->at + 1, (u32)(w->end - w->at) - 1) &&
            parser_emit(&p, (struct query_node){.kind = QUERY_AND});

@@ -62,7 +62,7 @@ struct search_expression {
 struct parser {
     struct search_expression *e;
     const struct search_names *names;
-    struct search_error *error;
+    struct problem *error;
     str whole, text;
     struct operation waiting[STACK_MAX];
     u32 waiting_count, values;
@@ -72,7 +72,7 @@ struct parser {
 
 static bool refuse(struct parser *p, const char *problem)
 {
-    return search_fail(p->error, "ERR Syntax error at offset %zu of the expression '%.*s': %s",
+    return problem_set(p->error, "ERR Syntax error at offset %zu of the expression '%.*s': %s",
                        p->whole.len - p->text.len, SHOWN(p->whole), problem);
 }
 
@@ -168,7 +168,7 @@ static bool take_named(struct parser *p, bool *is_done)
     if (str_is_word(name, "inf") || str_is_word(name, "null")) return emit(p, o);
     if (!name.len || !take(p, "(")) return refuse(p, "expected a value; a field is written @name");
     o = (struct operation){OP_CALL, 1, .function = search_function_named(name)};
-    if (!o.function) return search_fail(p->error, "ERR Unknown function name '%.*s'", SHOWN(name));
+    if (!o.function) return problem_set(p->error, "ERR Unknown function name '%.*s'", SHOWN(name));
     *is_done = false;
     return push(p, o);
 }
@@ -202,7 +202,7 @@ static bool close_bracket(struct parser *p)
     struct operation o = p->waiting[--p->waiting_count];
     if (o.opcode != OP_CALL) return true;
     if (o.number < o.function->least || o.number > o.function->most)
-        return search_fail(p->error, "ERR wrong number of arguments for the function '%s'",
+        return problem_set(p->error, "ERR wrong number of arguments for the function '%s'",
                            o.function->name);
     return emit(p, o);
 }
@@ -238,7 +238,7 @@ static bool parse(struct parser *p)
 }
 
 struct search_expression *search_expression_new(str text, const struct search_names *names,
-                                                struct search_error *error)
+                                                struct problem *error)
 {
     if (!text.len) text = STR("");
     struct parser p = {

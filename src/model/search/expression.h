@@ -19,7 +19,7 @@ struct search_names { /* what the names in an expression mean */
 
 /* NULL sets the error. */
 struct search_expression *search_expression_new(str text, const struct search_names *names,
-                                                struct search_error *error);
+                                                struct problem *error);
 void search_expression_free(struct search_expression *e); /* NULL is accepted */
 
 struct search_scratch { /* the strings that expressions make for one row; zero is empty */

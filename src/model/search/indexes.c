@@ -89,7 +89,7 @@ static void drop(struct search_indexes *x, u32 at)
 /* A definition that a newer program wrote may not parse here; queries then say why. */
 static void add(struct search_indexes *x, str definition)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_schema *schema = search_schema_new(definition, &error);
 
     if (!schema) return;

@@ -42,7 +42,7 @@ struct yard {
 
 bool parser_refuse(struct query_parser *p, const char *problem)
 {
-    return search_fail(p->error, "ERR Syntax error at offset %zu near '%.*s': %s",
+    return problem_set(p->error, "ERR Syntax error at offset %zu near '%.*s': %s",
                        p->whole.len - p->text.len, (int)size_min(p->text.len, 24),
                        (const char *)p->text.at, problem);
 }
@@ -85,7 +85,7 @@ bool parser_emit(struct query_parser *p, struct query_node node)
     struct search_query *q = p->query;
 
     if (q->count == QUERY_NODES_MAX || q->strings.is_full)
-        return search_fail(p->error, "ERR the query has more than %d conditions and operators",
+        return problem_set(p->error, "ERR the query has more than %d conditions and operators",
                            QUERY_NODES_MAX);
     node.begin = node.kind > QUERY_NOT ? q->count : q->nodes[q->count - 1].begin;
     if (node.kind < QUERY_NOT) node.begin = q->nodes[node.begin - 1].begin;
@@ -99,9 +99,9 @@ const struct search_field *parser_field(struct query_parser *p, str name)
     const struct search_field *f = search_field_named(p->options->schema, name);
 
     if (!f)
-        (void)search_fail(p->error, "ERR Unknown field '%.*s'", SHOWN(name));
+        (void)problem_set(p->error, "ERR Unknown field '%.*s'", SHOWN(name));
     else if (field_is(f, FIELD_NOINDEX))
-        (void)search_fail(p->error, "ERR the field '%.*s' has NOINDEX", SHOWN(name));
+        (void)problem_set(p->error, "ERR the field '%.*s' has NOINDEX", SHOWN(name));
     else
         return f;
     return NULL;
@@ -128,14 +128,14 @@ void search_set_parameters(struct query_options *o, struct search_words pairs)
 }
 
 struct query_parameter *search_parameter(const struct query_options *o, str name,
-                                         struct search_error *error)
+                                         struct problem *error)
 {
     u32 at;
 
     LOWER_BOUND(at, o->parameter_count, str_compare(o->parameters[at].pair[0], name) < 0);
     if (at < o->parameter_count && str_equal(o->parameters[at].pair[0], name))
         return &o->parameters[at];
-    (void)search_fail(error, "ERR No such parameter '%.*s'", SHOWN(name));
+    (void)problem_set(error, "ERR No such parameter '%.*s'", SHOWN(name));
     return NULL;
 }
 
@@ -207,7 +207,7 @@ static bool take_text_fields(struct yard *y, const struct search_field *f)
 
     for (;;) {
         if (f->type != FIELD_TEXT)
-            return search_fail(p->error, "ERR Syntax error: '%.*s' is a %s field; write %s",
+            return problem_set(p->error, "ERR Syntax error: '%.*s' is a %s field; write %s",
                                SHOWN(f->name), search_field_type_names[f->type],
                                f->type == FIELD_TAG ? "@field:{value}" : "its bounds in [ ]");
         bits |= f->text_bit;
@@ -246,7 +246,7 @@ static bool take_missing(struct query_parser *p)
     const struct search_field *f = parser_field(p, parser_take_name(p));
     if (!f) return false;
     if (!field_is(f, FIELD_INDEXMISSING))
-        return search_fail(
+        return problem_set(
             p->error, "ERR 'ismissing' requires field '%.*s' to be defined with 'INDEXMISSING'",
             SHOWN(f->name));
     if (!parser_take(p, ")")) return parser_refuse(p, "expected ')'");
@@ -267,7 +267,7 @@ static bool take_operand_or_prefix(struct yard *y, bool *is_done, bool *is_void)
     }
     if (parser_take(p, "@")) return take_field(y, is_done);
     if (parser_take(p, "ismissing(")) return take_missing(p);
-    if (c == '%') return search_fail(p->error, "ERR fuzzy matching is not supported");
+    if (c == '%') return problem_set(p->error, "ERR fuzzy matching is not supported");
     if (c == '*' && !begins_word(next) && next != '$') {
         parser_advance(p, 1);
         return parser_emit(p, (struct query_node){.kind = QUERY_ALL});
@@ -300,7 +300,7 @@ static bool take_operator(struct yard *y)
     struct query_parser *p = &y->p;
 
     if (parser_take(p, "=>"))
-        return search_fail(p->error, "ERR %s not supported",
+        return problem_set(p->error, "ERR %s not supported",
                            parser_peek(p) == '[' ? "vector search is" : "query attributes are");
     enum operator kind = parser_take(p, "|")       ? OP_OR
     : y->after_word && begins_word(parser_peek(p)) ? OP_WORDS
@@ -309,13 +309,13 @@ static bool take_operator(struct yard *y)
 }
 
 bool search_query_parse(struct search_query *q, str text, const struct query_options *o,
-                        struct search_error *error)
+                        struct problem *error)
 {
     if (!text.len) text = STR("");
     struct yard y = {.p = {q, o, error, text, text, o->text_bits}};
 
     if (text.len > QUERY_BYTES_MAX)
-        return search_fail(error, "ERR the query has more than %zu bytes", QUERY_BYTES_MAX);
+        return problem_set(error, "ERR the query has more than %zu bytes", QUERY_BYTES_MAX);
     for (bool has_more = skip_punctuation(&y.p); has_more;) {
         if (!take_operand(&y)) return false;
         has_more = y.p.text.len > 0;

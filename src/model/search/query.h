@@ -75,7 +75,7 @@ struct query_options {
 
 /* All return false with the error set. */
 bool search_query_parse(struct search_query *q, str text, const struct query_options *o,
-                        struct search_error *error);
+                        struct problem *error);
 /* For the arguments FILTER and GEOFILTER: takes a field and its bounds, which must hold as well. */
 bool search_query_narrow(struct search_query *q, enum search_field_type type,
                          struct search_words *w, const struct query_options *o);
@@ -83,7 +83,7 @@ bool search_query_narrow(struct search_query *q, enum search_field_type type,
 void search_set_parameters(struct query_options *o, struct search_words pairs);
 /* The first of this name. NULL sets the error. */
 struct query_parameter *search_parameter(const struct query_options *o, str name,
-                                         struct search_error *error);
+                                         struct problem *error);
 void search_query_done(struct search_query *q);
 
 /* ---- match.c ---- */

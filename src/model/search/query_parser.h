@@ -6,7 +6,7 @@
 struct query_parser {
     struct search_query *query;
     const struct query_options *options;
-    struct search_error *error;
+    struct problem *error;
     str whole, text;
     u64 text_bits; /* of the innermost `@field:` */
 };

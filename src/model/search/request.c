@@ -24,17 +24,17 @@ static const struct search_unsupported unsupported[] = {
 };
 
 bool request_add_column(struct search_request *r, struct search_column c, u32 *out,
-                        struct search_error *error)
+                        struct problem *error)
 {
     r->columns = mem_grow(r->columns, r->column_count, &r->column_cap, sizeof *r->columns);
     *out = r->column_count;
     r->columns[r->column_count++] = c;
     return r->column_count <= SEARCH_COLUMNS_MAX ||
-           search_fail(error, "ERR a request has at most %d fields", SEARCH_COLUMNS_MAX);
+           problem_set(error, "ERR a request has at most %d fields", SEARCH_COLUMNS_MAX);
 }
 
 bool request_describe_column(const struct search_request *r, str identifier, bool is_typed,
-                             struct search_column *out, struct search_error *error)
+                             struct search_column *out, struct problem *error)
 {
     const struct search_field *f = search_field_named(r->schema, identifier);
 
@@ -58,10 +58,10 @@ struct search_column request_sort_column(const struct search_field *f)
 }
 
 struct search_step *request_add_step(struct search_request *r, enum step_kind kind,
-                                     struct search_error *error)
+                                     struct problem *error)
 {
     if (r->step_count == SEARCH_STEPS_MAX) {
-        (void)search_fail(error, "ERR a request has at most %d steps", SEARCH_STEPS_MAX - 1);
+        (void)problem_set(error, "ERR a request has at most %d steps", SEARCH_STEPS_MAX - 1);
         return NULL;
     }
     r->steps = mem_grow(r->steps, r->step_count, &r->step_cap, sizeof *r->steps);
@@ -89,7 +89,7 @@ static bool find_parameters(struct search_request *r, struct search_words w)
         if (!str_is_word(w.at[0], "params") || !str_to_i64(w.at[1], &count)) continue;
         w.at++;
         if (count % 2 || count > PARAMETERS_MAX)
-            return search_fail(w.error, "ERR PARAMS needs pairs of a name and a value, at most %d",
+            return problem_set(w.error, "ERR PARAMS needs pairs of a name and a value, at most %d",
                                PARAMETERS_MAX / 2);
         if (!words_list(&w, "PARAMS", &pairs)) return false;
         search_set_parameters(&r->options, pairs);
@@ -104,7 +104,7 @@ static bool take_language(struct search_request *r, struct search_words *w)
 
     if (!words_next(w, "LANGUAGE", &name)) return false;
     struct search_stemmer *stemmer = search_stemmer_new(name);
-    if (!stemmer) return search_fail(w->error, "ERR Invalid language '%.*s'", SHOWN(name));
+    if (!stemmer) return problem_set(w->error, "ERR Invalid language '%.*s'", SHOWN(name));
     if (r->options.stemmer != r->schema->stemmer) search_stemmer_free(r->options.stemmer);
     r->options.stemmer = stemmer;
     return true;
@@ -127,7 +127,7 @@ bool request_take_option(struct search_request *r, struct search_words *w)
     if (!words_take(w, "dialect")) return words_refuse(w, unsupported);
     if (!words_number(w, "DIALECT", &r->options.dialect)) return false;
     return r->options.dialect == 1 || r->options.dialect == 2 ||
-           search_fail(w->error, "ERR DIALECT %llu is not supported: use 1 or 2",
+           problem_set(w->error, "ERR DIALECT %llu is not supported: use 1 or 2",
                        (unsigned long long)r->options.dialect);
 }
 
@@ -163,7 +163,7 @@ static bool take_in_fields(struct search_request *r, struct search_words *w)
     if (!words_list(w, "INFIELDS", &list)) return false;
     for (r->options.text_bits = 0; words_left(&list); list.at++) {
         const struct search_field *f = search_field_named(r->schema, *list.at);
-        if (!f) return search_fail(w->error, "ERR Unknown field '%.*s'", SHOWN(*list.at));
+        if (!f) return problem_set(w->error, "ERR Unknown field '%.*s'", SHOWN(*list.at));
         r->options.text_bits |= f->text_bit;
     }
     return true;
@@ -176,11 +176,11 @@ static bool take_sort_by(struct search_request *r, struct search_words *w)
 
     if (!words_next(w, "SORTBY", &name)) return false;
     if (sort->key_count)
-        return search_fail(w->error, "ERR FT.SEARCH sorts by one field; use FT.AGGREGATE for more");
+        return problem_set(w->error, "ERR FT.SEARCH sorts by one field; use FT.AGGREGATE for more");
     if (str_begins(name, STR("@"))) name = str_from(name.at + 1, name.len - 1);
     const struct search_field *f = search_field_named(r->schema, name);
     if (!f)
-        return search_fail(w->error, "ERR Property `%.*s` not loaded nor in schema", SHOWN(name));
+        return problem_set(w->error, "ERR Property `%.*s` not loaded nor in schema", SHOWN(name));
     sort->keys[0].descends = !words_take(w, "asc") && words_take(w, "desc");
     sort->key_count = 1;
     return request_add_column(r, request_sort_column(f), &sort->keys[0].column, w->error);
@@ -189,9 +189,9 @@ static bool take_sort_by(struct search_request *r, struct search_words *w)
 static bool take_narrowing(struct search_options *o, struct search_words *w, u32 count)
 {
     if (w->end - w->at < count)
-        return search_fail(w->error, "ERR %.*s needs %u arguments", SHOWN(w->at[-1]), count);
+        return problem_set(w->error, "ERR %.*s needs %u arguments", SHOWN(w->at[-1]), count);
     if (o->narrowing_count == NARROWINGS_MAX)
-        return search_fail(w->error, "ERR a search has at most %d filters", NARROWINGS_MAX);
+        return problem_set(w->error, "ERR a search has at most %d filters", NARROWINGS_MAX);
     o->narrowings[o->narrowing_count++] = (struct search_words){w->at, w->at + count, w->error};
     w->at += count;
     return true;
@@ -217,7 +217,7 @@ static bool take_search_option(struct search_request *r, struct search_options *
 }
 
 static bool add_content(struct search_request *r, struct search_words *returned,
-                        struct search_error *error)
+                        struct problem *error)
 {
     struct search_column c = {.source = COLUMN_ALL, .is_late = true, .is_shown = true};
     u32 at;
@@ -253,13 +253,13 @@ static bool plan_search(struct search_request *r, str query, struct search_words
 
 /* ---- FT.TAGVALS: one group, with a list of the tags of all documents ---- */
 
-static bool plan_tag_values(struct search_request *r, str name, struct search_error *error)
+static bool plan_tag_values(struct search_request *r, str name, struct problem *error)
 {
     const struct search_field *f = search_field_named(r->schema, name);
     struct search_reducer list = {.kind = REDUCE_TOLIST};
 
     if (!f || f->type != FIELD_TAG)
-        return search_fail(error, f ? "ERR Not a tag field" : "ERR No such field");
+        return problem_set(error, f ? "ERR Not a tag field" : "ERR No such field");
     struct search_step *group = request_add_step(r, STEP_GROUP, error);
     (void)request_add_column(r, (struct search_column){.source = COLUMN_TAGS, .field = f},
                              &list.input, error);
@@ -288,7 +288,7 @@ static bool plan(struct search_request *r, struct search_words *w)
 
 bool search_request_parse(struct search_request *r, enum search_command command,
                           struct search_schema *schema, const str *args, u32 count,
-                          struct search_error *error)
+                          struct problem *error)
 {
     struct search_words w = {args, args + count, error};
     u32 key_column;

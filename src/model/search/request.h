@@ -92,20 +92,20 @@ struct search_request {
  * error; the request has to be done either way. */
 bool search_request_parse(struct search_request *r, enum search_command command,
                           struct search_schema *schema, const str *args, u32 count,
-                          struct search_error *error);
+                          struct problem *error);
 void search_request_done(struct search_request *r);
 
 /* ---- Between request.c and aggregate.c ---- */
 
 /* These set the error when they return false or NULL. */
 bool request_add_column(struct search_request *r, struct search_column c, u32 *out,
-                        struct search_error *error);
+                        struct problem *error);
 /* The column that gives a field's value, or that of a path or a hash's field outside the schema. */
 bool request_describe_column(const struct search_request *r, str identifier, bool is_typed,
-                             struct search_column *out, struct search_error *error);
+                             struct search_column *out, struct problem *error);
 struct search_column request_sort_column(const struct search_field *f);
 struct search_step *request_add_step(struct search_request *r, enum step_kind kind,
-                                     struct search_error *error);
+                                     struct problem *error);
 bool request_take_limit(struct search_step *sort, struct search_words *w);
 bool request_take_option(struct search_request *r, struct search_words *w); /* of both commands */
 bool request_take_pipeline(struct search_request *r, struct search_words *w);

@@ -290,7 +290,7 @@ static struct search_stats stats_of(const struct local_index *l, const struct se
 }
 
 static bool add_visited_columns(struct search_request *q, const struct search_visitor *visitor,
-                                struct search_error *error)
+                                struct problem *error)
 {
     struct search_column c;
     u32 at;
@@ -309,7 +309,7 @@ static bool compute(const struct search_call *call, struct search_schema *schema
 {
     struct run r = {
         .call = call, .view = call->view, .meter = {.limit = UINT64_MAX, .charge = charge}};
-    struct search_error error = {0};
+    struct problem error = {0};
 
     r.source = (struct search_source){.view = r.view, .meter = &r.meter};
     r.valid_until_us = usable ? UINT64_MAX : 0;
@@ -380,7 +380,7 @@ static bool run_with_index(struct search_indexes *x, struct local_index *l,
 static bool run_without_index(const struct search_call *call, struct buf *share,
                               struct resp_writer *w)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_schema *schema = search_schema_new(call->definition, &error);
     u64 until_us;
 

@@ -19,14 +19,14 @@ static const struct search_unsupported unsupported[] = {
 };
 
 bool search_place_parse(const struct search_schema *s, str identifier, struct search_place *out,
-                        struct search_error *error)
+                        struct problem *error)
 {
     struct doc_problem problem;
 
     *out = (struct search_place){.identifier = identifier};
     if (!s->on_json) return true;
     out->path = doc_path_new(identifier, &problem);
-    return out->path || search_fail(error, "ERR Invalid JSONPath '%.*s': %s at byte %zu",
+    return out->path || problem_set(error, "ERR Invalid JSONPath '%.*s': %s at byte %zu",
                                     SHOWN(identifier), problem.text, problem.at);
 }
 
@@ -62,10 +62,10 @@ static bool take_field_options(struct search_words *w, struct search_field *f)
         if (f->type == FIELD_TEXT && words_take(w, "weight")) {
             if (!words_next(w, "WEIGHT", &f->weight)) return false;
             if (!search_parse_number(f->weight, &weight))
-                return search_fail(w->error, "ERR WEIGHT needs a number");
+                return problem_set(w->error, "ERR WEIGHT needs a number");
         } else if (f->type == FIELD_TAG && words_take(w, "separator")) {
             if (!words_next(w, "SEPARATOR", &word)) return false;
-            if (word.len != 1) return search_fail(w->error, "ERR SEPARATOR needs one character");
+            if (word.len != 1) return problem_set(w->error, "ERR SEPARATOR needs one character");
             f->separator = word.at[0];
         } else {
             return !words_left(w) || !str_is_word(*w->at, "phonetic") ||
@@ -80,7 +80,7 @@ static bool take_type(struct search_words *w, struct search_field *f)
         if (words_take(w, search_field_type_names[f->type])) return true;
     if (words_left(w) && (str_is_word(*w->at, "vector") || str_is_word(*w->at, "geoshape")))
         return words_refuse(w, unsupported);
-    return search_fail(w->error,
+    return problem_set(w->error,
                        "ERR Invalid field type for field '%.*s': use TEXT, TAG, NUMERIC or GEO",
                        SHOWN(f->name));
 }
@@ -94,15 +94,15 @@ static bool take_field(struct search_schema *s, struct search_words *w)
     if (words_take(w, "as") && !words_next(w, "AS", &f.name)) return false;
     if (!take_type(w, &f) || !take_field_options(w, &f)) return false;
     if (search_field_named(s, f.name))
-        return search_fail(w->error, "ERR Duplicate field in schema - %.*s", SHOWN(f.name));
+        return problem_set(w->error, "ERR Duplicate field in schema - %.*s", SHOWN(f.name));
     if (f.type == FIELD_TEXT && !field_is(&f, FIELD_NOINDEX)) {
         f.text_bit = s->text_bits + 1;
         if (!f.text_bit)
-            return search_fail(w->error, "ERR an index has at most %d TEXT fields",
+            return problem_set(w->error, "ERR an index has at most %d TEXT fields",
                                SEARCH_TEXT_FIELDS_MAX);
     }
     if (s->field_count == SEARCH_FIELDS_MAX)
-        return search_fail(w->error, "ERR an index has at most %d fields", SEARCH_FIELDS_MAX);
+        return problem_set(w->error, "ERR an index has at most %d fields", SEARCH_FIELDS_MAX);
     if (!search_place_parse(s, identifier, &f.place, w->error)) return false;
     if (field_is(&f, FIELD_SORTABLE) &&
         (s->on_json || f.type == FIELD_NUMERIC || field_is(&f, FIELD_CASESENSITIVE)))
@@ -143,7 +143,7 @@ static bool take_option(struct search_schema *s, struct search_words *w)
     if (words_take(w, "on")) {
         s->on_json = words_take(w, "json");
         return s->on_json || words_take(w, "hash") ||
-               search_fail(w->error, "ERR ON needs HASH or JSON");
+               problem_set(w->error, "ERR ON needs HASH or JSON");
     }
     if (words_take(w, "prefix")) return take_list(w, "PREFIX", &s->prefixes, &s->prefix_count);
     if (words_take(w, "stopwords"))
@@ -157,7 +157,7 @@ static bool take_option(struct search_schema *s, struct search_words *w)
 
 struct filter_names {
     struct search_schema *schema;
-    struct search_error *error;
+    struct problem *error;
 };
 
 /* The name is borrowed from the expression, which the schema owns. */
@@ -171,7 +171,7 @@ static bool filter_column(void *context, str name, u32 *out)
     *out = 0;
     if (str_equal(name, STR("__key"))) return true;
     if (s->filter_place_count == SEARCH_FILTER_PLACES_MAX)
-        return search_fail(n->error, "ERR FILTER names more than %d fields",
+        return problem_set(n->error, "ERR FILTER names more than %d fields",
                            SEARCH_FILTER_PLACES_MAX);
     if (!search_place_parse(s, f ? f->place.identifier : name, &place, n->error)) return false;
     s->filter_places = mem_resize_array(s->filter_places, s->filter_place_count + 1, sizeof place);
@@ -181,21 +181,21 @@ static bool filter_column(void *context, str name, u32 *out)
     return true;
 }
 
-static bool parse(struct search_schema *s, struct search_error *error)
+static bool parse(struct search_schema *s, struct problem *error)
 {
     if (!words_decode(s->definition, &s->words, &s->word_count))
-        return search_fail(error, "ERR the definition of the index is malformed");
+        return problem_set(error, "ERR the definition of the index is malformed");
     struct search_words w = {s->words, s->words + s->word_count, error};
     while (!words_take(&w, "schema")) {
         if (!words_left(&w))
-            return search_fail(error, "ERR No schema found: SCHEMA and fields are missing");
+            return problem_set(error, "ERR No schema found: SCHEMA and fields are missing");
         if (!take_option(s, &w)) return false;
     }
     if (s->stop_word_count > STOP_WORDS_MAX)
-        return search_fail(error, "ERR an index has at most %d stop words", STOP_WORDS_MAX);
+        return problem_set(error, "ERR an index has at most %d stop words", STOP_WORDS_MAX);
     s->stemmer = search_stemmer_new(s->language);
-    if (!s->stemmer) return search_fail(error, "ERR Invalid language '%.*s'", SHOWN(s->language));
-    if (!words_left(&w)) return search_fail(error, "ERR Fields arguments are missing");
+    if (!s->stemmer) return problem_set(error, "ERR Invalid language '%.*s'", SHOWN(s->language));
+    if (!words_left(&w)) return problem_set(error, "ERR Fields arguments are missing");
     while (words_left(&w))
         if (!take_field(s, &w)) return false;
     if (!s->filter_text.at) return true;
@@ -204,7 +204,7 @@ static bool parse(struct search_schema *s, struct search_error *error)
     return s->filter != NULL;
 }
 
-struct search_schema *search_schema_new(str definition, struct search_error *error)
+struct search_schema *search_schema_new(str definition, struct problem *error)
 {
     struct search_schema *s = mem_zalloc(sizeof *s);
 

@@ -69,7 +69,7 @@ struct search_schema { /* used by one thread at a time; all strings lie in `defi
 };
 #define SEARCH_FILTER_PLACES_MAX 32
 
-struct search_schema *search_schema_new(str definition, struct search_error *error); /* or NULL */
+struct search_schema *search_schema_new(str definition, struct problem *error); /* or NULL */
 static inline struct search_schema *search_schema_ref(struct search_schema *s)
 {
     s->refs++;
@@ -84,4 +84,4 @@ bool search_is_stop_word(const struct search_schema *s, str folded);
 
 /* The caller frees out->path. False sets the error. */
 bool search_place_parse(const struct search_schema *s, str identifier, struct search_place *out,
-                        struct search_error *error);
+                        struct problem *error);

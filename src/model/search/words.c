@@ -4,20 +4,8 @@
 #include "wire/resp/resp.h"
 
 #include <math.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-bool search_fail(struct search_error *e, const char *format, ...)
-{
-    va_list args;
-
-    if (e->text[0]) return false;
-    va_start(args, format);
-    vsnprintf(e->text, sizeof e->text, format, args);
-    va_end(args);
-    return false;
-}
 
 bool words_take(struct search_words *w, const char *keyword)
 {
@@ -30,7 +18,7 @@ bool words_take(struct search_words *w, const char *keyword)
 bool words_next(struct search_words *w, const char *option, str *out)
 {
     if (!words_left(w)) {
-        (void)search_fail(w->error, "ERR %s needs another argument", option);
+        (void)problem_set(w->error, "ERR %s needs another argument", option);
         return false;
     }
     *out = *w->at++;
@@ -47,7 +35,7 @@ bool words_number(struct search_words *w, const char *option, u64 *out)
         *out = (u64)number;
         return true;
     }
-    (void)search_fail(w->error, "ERR %s needs an integer that is not negative, not '%.*s'", option,
+    (void)problem_set(w->error, "ERR %s needs an integer that is not negative, not '%.*s'", option,
                       SHOWN(word));
     return false;
 }
@@ -58,7 +46,7 @@ bool words_list(struct search_words *w, const char *option, struct search_words 
 
     if (!words_number(w, option, &count)) return false;
     if (count > (u64)(w->end - w->at)) {
-        (void)search_fail(w->error, "ERR %s has fewer arguments than its count says", option);
+        (void)problem_set(w->error, "ERR %s has fewer arguments than its count says", option);
         return false;
     }
     *out = (struct search_words){w->at, w->at + count, w->error};
@@ -70,8 +58,8 @@ bool words_refuse(struct search_words *w, const struct search_unsupported *known
 {
     for (; known->keyword; known++)
         if (str_is_word(*w->at, known->keyword))
-            return search_fail(w->error, "ERR %s is not supported: %s", known->keyword, known->why);
-    return search_fail(w->error, "ERR Unknown argument '%.*s'", SHOWN(*w->at));
+            return problem_set(w->error, "ERR %s is not supported: %s", known->keyword, known->why);
+    return problem_set(w->error, "ERR Unknown argument '%.*s'", SHOWN(*w->at));
 }
 
 void words_encode(const str *words, size_t count, struct buf *out)

@@ -4,16 +4,9 @@
 #include "base/buf.h"
 #include "base/problem.h"
 
-struct search_error {
-    char text[320]; /* a RESP error without its '-'; empty: there is none */
-};
-
-/* Keeps the first error. Returns false. */
-bool search_fail(struct search_error *e, const char *format, ...) PRINTF_LIKE(2, 3);
-
 struct search_words {
     const str *at, *end;
-    struct search_error *error;
+    struct problem *error; /* in all of search, its text is a RESP error without the '-' */
 };
 
 static inline bool words_left(const struct search_words *w) { return w->at < w->end; }

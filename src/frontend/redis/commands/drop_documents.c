@@ -79,14 +79,14 @@ static void delete_keys(struct slot *s, u64 part, const struct search_results *f
 static bool delete_share(struct slot *s, u64 part, str share)
 {
     struct dropping *d = s->state;
-    struct search_error problem = {0};
+    struct problem problem = {0};
     struct search_merge m;
     struct buf error = {0};
     str words = str_copy(str_from(buf_bytes(&s->bytes), d->words_len));
 
     if (search_merge_begin(&m, FT_SEARCH, words, SIZE_MAX / 4, &problem)) {
         if (!search_results_merge(&m.results, share))
-            (void)search_fail(&problem, "ERR a partition's reply is malformed");
+            (void)problem_set(&problem, "ERR a partition's reply is malformed");
         bool has_keys = m.results.count > 0;
         d->has_found |= has_keys;
         if (has_keys && !problem.text[0]) delete_keys(s, part, &m.results);

@@ -41,7 +41,7 @@ static void propose(struct slot *s, struct core_command cmd)
 }
 
 /* Replies with the error if there is one. */
-static void change(struct call *call, const struct search_error *error, struct core_command cmd)
+static void change(struct call *call, const struct problem *error, struct core_command cmd)
 {
     if (error->text[0]) {
         resp_error(&call->w, error->text);
@@ -51,11 +51,11 @@ static void change(struct call *call, const struct search_error *error, struct c
     propose(redis_slot_push(call->client, call->request_bytes), cmd);
 }
 
-static bool is_new_name(const struct call *call, struct search_error *error)
+static bool is_new_name(const struct call *call, struct problem *error)
 {
     return redis_may_have_indexes(call->client, error) &&
            ((call->argv[1].len && call->argv[1].len <= CORE_TEXT_BYTES_MAX) ||
-            search_fail(error, "ERR a name has 1 to %d bytes", CORE_TEXT_BYTES_MAX));
+            problem_set(error, "ERR a name has 1 to %d bytes", CORE_TEXT_BYTES_MAX));
 }
 
 static const struct core_definition *named(const struct call *call, u8 kind, str name)
@@ -65,23 +65,23 @@ static const struct core_definition *named(const struct call *call, u8 kind, str
 }
 
 /* Only a user who may read every key that an index can have changes the index or its aliases. */
-static void check_definition(const struct call *call, str text, struct search_error *error)
+static void check_definition(const struct call *call, str text, struct problem *error)
 {
     if (text.len > CORE_DEFINITION_BYTES_MAX) {
-        (void)search_fail(error, "ERR a definition has at most %zu bytes",
+        (void)problem_set(error, "ERR a definition has at most %zu bytes",
                           CORE_DEFINITION_BYTES_MAX);
         return;
     }
     struct search_schema *s = search_schema_new(text, error);
     for (u32 i = 0; s && (!i || i < s->prefix_count); i++)
         if (!redis_rights_read_prefix(call, s->prefix_count ? s->prefixes[i] : STR("")))
-            (void)search_fail(
+            (void)problem_set(
                 error, "NOPERM this user may not read all keys with the prefixes of the index");
     search_schema_unref(s);
 }
 
 static void check_index_of(const struct call *call, const struct core_definition *d,
-                           struct search_error *error)
+                           struct problem *error)
 {
     if (d && d->kind == CORE_INDEX_ALIAS) d = named(call, CORE_INDEX, d->text);
     if (d) check_definition(call, d->text, error);
@@ -91,13 +91,13 @@ static void check_index_of(const struct call *call, const struct core_definition
 
 void door_ft_create(struct call *call)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct buf text = {0};
 
     words_encode(call->argv + 2, call->argc - 2, &text);
-    if (call->client->settings.db) (void)search_fail(&error, "ERR Cannot create index on db != 0");
+    if (call->client->settings.db) (void)problem_set(&error, "ERR Cannot create index on db != 0");
     if (is_new_name(call, &error) && named(call, CORE_INDEX_ALIAS, call->argv[1]))
-        (void)search_fail(&error, "ERR an alias has this name");
+        (void)problem_set(&error, "ERR an alias has this name");
     check_definition(call, buf_str(&text), &error);
     change(call, &error,
            (struct core_command){.kind = CORE_INDEX, .name = call->argv[1], .key = buf_str(&text)});
@@ -106,7 +106,7 @@ void door_ft_create(struct call *call)
 
 void door_ft_alter(struct call *call)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_words w = {call->argv + 2, call->argv + call->argc, &error};
     const struct core_definition *index = redis_find_index(call->client, call->argv[1],
                                                            "Unknown index name", &error);
@@ -115,7 +115,7 @@ void door_ft_alter(struct call *call)
 
     (void)words_take(&w, "skipinitialscan");
     if (!words_take(&w, "schema") || !words_take(&w, "add"))
-        (void)search_fail(&error, "ERR syntax error: FT.ALTER index SCHEMA ADD field type ...");
+        (void)problem_set(&error, "ERR syntax error: FT.ALTER index SCHEMA ADD field type ...");
     if (index) {
         buf_append_str(&text, index->text);
         words_encode(w.at, (size_t)(w.end - w.at), &text);
@@ -136,14 +136,14 @@ void redis_drop_index(struct slot *s, str name, u64 epoch)
 
 void door_ft_dropindex(struct call *call)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     const struct core_definition *index = redis_find_index(call->client, call->argv[1], no_index,
                                                            &error);
     bool drops_documents = call->argc == 3 && str_is_word(call->argv[2], "dd");
 
     /* redis-py sends an empty word in place of DD. */
     if (call->argc > 3 || (call->argc == 3 && !drops_documents && call->argv[2].len))
-        (void)search_fail(&error, "ERR syntax error: FT.DROPINDEX index [DD]");
+        (void)problem_set(&error, "ERR syntax error: FT.DROPINDEX index [DD]");
     check_index_of(call, index, &error);
     if (!index || error.text[0]) {
         resp_error(&call->w, error.text);
@@ -200,16 +200,16 @@ void door_ft_list(struct call *call)
 
 static void set_alias(struct call *call, bool replaces)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct core_command cmd = {
         .kind = CORE_INDEX_ALIAS, .name = call->argv[1], .key = call->argv[2]};
 
     if (is_new_name(call, &error)) {
         const struct core_definition *old = named(call, CORE_INDEX_ALIAS, cmd.name);
         if (!named(call, CORE_INDEX, cmd.key))
-            (void)search_fail(&error, "Unknown index name (or name is an alias itself)");
+            (void)problem_set(&error, "Unknown index name (or name is an alias itself)");
         if (named(call, CORE_INDEX, cmd.name))
-            (void)search_fail(&error, "ERR an index has this name");
+            (void)problem_set(&error, "ERR an index has this name");
         check_index_of(call, old, &error);
         check_index_of(call, named(call, CORE_INDEX, cmd.key), &error);
         cmd.epoch = old && replaces ? old->changed : 0;
@@ -228,7 +228,7 @@ static bool is_alias_of(const struct core_definition *d, const struct core_defin
 
 void door_ft_aliaslist(struct call *call)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     const struct core_definition *index = redis_find_index(call->client, call->argv[1], no_index,
                                                            &error);
     u32 count, aliases = 0;
@@ -247,12 +247,12 @@ void door_ft_aliaslist(struct call *call)
 
 void door_ft_aliasdel(struct call *call)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     const struct core_definition *alias = redis_may_have_indexes(call->client, &error)
                                               ? named(call, CORE_INDEX_ALIAS, call->argv[1])
                                               : NULL;
 
-    if (!alias) (void)search_fail(&error, "%s", no_alias);
+    if (!alias) (void)problem_set(&error, "%s", no_alias);
     check_index_of(call, alias, &error);
     change(call, &error,
            (struct core_command){.kind = CORE_INDEX_ALIAS,

@@ -8,35 +8,35 @@
 #include "frontend/redis/rights.h"
 #include "model/kv/redis/search.h"
 
-bool redis_may_have_indexes(const struct client *c, struct search_error *error)
+bool redis_may_have_indexes(const struct client *c, struct problem *error)
 {
     const struct core *map = routes_map(c->door->routes);
     const struct keyspace_routes *k = c->keyspace;
 
     if (!map || !core_cluster(map))
-        return search_fail(error, "%s",
+        return problem_set(error, "%s",
                            routes_map_is_awaited(c->door->routes)
                                ? redis_absent_text
                                : "ERR this cluster has fixed members and no indexes");
     return !(k->merges_writes || k->single_key || k->is_mvcc) ||
-           search_fail(error, "ERR an index needs a linearizable Redis keyspace with leader=yes");
+           problem_set(error, "ERR an index needs a linearizable Redis keyspace with leader=yes");
 }
 
 const struct core_definition *redis_find_index(const struct client *c, str name, const char *absent,
-                                               struct search_error *error)
+                                               struct problem *error)
 {
     if (!redis_may_have_indexes(c, error)) return NULL;
     const struct core_definition *d = core_index_named(routes_map(c->door->routes), c->keyspace->id,
                                                        name);
-    if (!d && absent) (void)search_fail(error, "%s", absent);
-    if (!d && !absent) (void)search_fail(error, "ERR %.*s: no such index", SHOWN(name));
+    if (!d && absent) (void)problem_set(error, "%s", absent);
+    if (!d && !absent) (void)problem_set(error, "ERR %.*s: no such index", SHOWN(name));
     return d;
 }
 
 /* ---- Merging ---- */
 
 bool search_merge_begin(struct search_merge *m, enum search_command command, str words,
-                        size_t bytes_max, struct search_error *error)
+                        size_t bytes_max, struct problem *error)
 {
     u32 count;
     bool is_whole = words_decode(words, &m->words, &count);
@@ -60,7 +60,7 @@ void search_merge_done(struct search_merge *m)
 }
 
 static bool merge_items(struct search_merge *m, const struct gather_result *g,
-                        struct search_error *error)
+                        struct problem *error)
 {
     const enum search_command *command = g->slot->state;
     str items = buf_str(&g->items), whole, share;
@@ -72,7 +72,7 @@ static bool merge_items(struct search_merge *m, const struct gather_result *g,
         if (resp_take_bulk(&items, &whole, &share) && search_results_merge(&m->results, share))
             continue;
         search_merge_done(m);
-        (void)search_fail(error,
+        (void)problem_set(error,
                           "ERR a partition has answered in a form that this node cannot read");
         return false;
     }
@@ -84,7 +84,7 @@ static void leave_as_it_is(void *context) { (void)context; }
 /* Shares merge into a share, so the number of partitions does not decide how much is held. */
 static bool take_share(struct gather_result *g, u64 part, str reply)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_merge m;
     struct buf share = {0};
 
@@ -103,7 +103,7 @@ static bool take_share(struct gather_result *g, u64 part, str reply)
 
 static void give_result(struct gather_result *g, struct resp_writer *w)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_merge m;
 
     if (!merge_items(&m, g, &error)) {
@@ -123,7 +123,7 @@ void redis_search_submit(const struct call *call, const struct entry *header)
                                             NULL};
     struct client *c = call->client;
     enum search_command command = kv_search_command_of(call->command);
-    struct search_error error = {0};
+    struct problem error = {0};
     const struct core_definition *index = redis_find_index(
         c, call->argv[1], command == FT_INFO ? "Unknown index name" : NULL, &error);
 

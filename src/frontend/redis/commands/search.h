@@ -17,8 +17,8 @@ void redis_search_submit(const struct call *call, const struct entry *header);
 
 /* By its name or an alias. NULL sets the error, which is `absent` if only the name is unknown. */
 const struct core_definition *redis_find_index(const struct client *c, str name, const char *absent,
-                                               struct search_error *error);
-bool redis_may_have_indexes(const struct client *c, struct search_error *error);
+                                               struct problem *error);
+bool redis_may_have_indexes(const struct client *c, struct problem *error);
 
 /* A request and the shares of its partitions. */
 struct search_merge {
@@ -28,5 +28,5 @@ struct search_merge {
 };
 /* `words`: as words_encode writes them; borrowed. False sets the error, and nothing is to be done. */
 bool search_merge_begin(struct search_merge *m, enum search_command command, str words,
-                        size_t bytes_max, struct search_error *error);
+                        size_t bytes_max, struct problem *error);
 void search_merge_done(struct search_merge *m);

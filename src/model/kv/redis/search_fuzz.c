@@ -67,7 +67,7 @@ static void open_keyspace(struct keyspace *k)
 
 static void merge(const str *argv, u32 argc, str share)
 {
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_schema *schema = search_schema_new(argv[1], &error);
     struct search_request request;
     struct search_results results;

@@ -109,7 +109,7 @@ static inline void put_flat(str reply, struct buf *out)
 static inline str ask(struct search_fixture *s, const char *line)
 {
     struct resp_parser words = words_of(line);
-    struct search_error error = {0};
+    struct problem error = {0};
     struct search_request request;
     struct search_results results;
     str argv[64] = {words.args[0], buf_str(&s->definition)}, whole, share;
