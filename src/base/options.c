@@ -2,7 +2,6 @@
 #include "base/options.h"
 
 #include "base/assert.h"
-#include "base/units.h"
 
 const struct option_row *option_find(const struct option_table *t, str option, str *value)
 {
@@ -117,19 +116,23 @@ static bool needs_respelling(const struct option_row *row, str value)
            (row->type == OPTION_IS_DURATION && !parse_stored_duration(value, &duration));
 }
 
+str option_respell_value(const struct option_row *row, str text, struct units_text *room)
+{
+    u64 value;
+
+    if (!needs_respelling(row, text) || !parse(row, text, &value)) return text;
+    *room = row->type == OPTION_IS_BYTES ? units_exact_bytes(value) : units_exact_duration(value);
+    return str_of(room->at);
+}
+
 void option_respell(const struct option_table *t, str option, struct buf *out)
 {
-    str text;
-    u64 value;
-    const struct option_row *row = t ? option_find(t, option, &text) : NULL;
+    struct units_text room;
+    str value;
+    const struct option_row *row = t ? option_find(t, option, &value) : NULL;
 
-    if (row && needs_respelling(row, text) && parse(row, text, &value)) {
-        struct units_text exact = row->type == OPTION_IS_BYTES ? units_exact_bytes(value)
-                                                               : units_exact_duration(value);
-        buf_printf(out, "%s=%s", row->name, exact.at);
-    } else {
-        buf_append_str(out, option);
-    }
+    buf_append(out, option.at, option.len - (row ? value.len : 0));
+    if (row) buf_append_str(out, option_respell_value(row, value, &room));
 }
 
 void options_put(const struct option_table *t, const str *options, u32 count, struct buf *out)

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/problem.h"
+#include "base/units.h"
 
 enum option_type {
     OPTION_IS_CUSTOM,
@@ -66,6 +67,8 @@ bool option_take(const struct option_table *t, const struct option_row *row, str
                  void *target, u64 *given, struct problem *problem);
 /* Appends the option, with its size or duration in a spelling that every release reads. */
 void option_respell(const struct option_table *t, str option, struct buf *out);
+/* The same for a value alone. Returns `text` itself, or a text in `room`. */
+str option_respell_value(const struct option_row *row, str text, struct units_text *room);
 
 /* A stored list has `len:u32 | NAME=VALUE` for each option. With a table, options are respelled. */
 void options_put(const struct option_table *t, const str *options, u32 count, struct buf *out);

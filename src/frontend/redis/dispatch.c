@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "frontend/redis/commands/feed_sizes.h"
 #include "frontend/redis/commands/subjects.h"
 #include "frontend/redis/extension.h"
 #include "model/kv/redis/call.h"
@@ -493,10 +494,13 @@ static void submit_to(struct partition *h, const struct call *call, const struct
     if (UNLIKELY(cmd->flags & CMD_AS_SCRIPT)) redis_script_hold(s, call, h->id);
     if (answers_briefly(call)) redis_slot_expect_short(s);
     if (UNLIKELY(c->asked.explains || c->settings.price)) redis_price_want(s);
-    struct rcbuf *entry = redis_command_entry(call->door, is_write, header, c->settings.db,
-                                              call->argv, call->argc);
+    bool is_whole = redis_is_whole(cmd);
+    struct rcbuf *entry = UNLIKELY(is_whole)
+                              ? redis_keyless_entry(call, header)
+                              : redis_command_entry(call->door, is_write, header, c->settings.db,
+                                                    call->argv, call->argc);
     if (UNLIKELY(!access_is_open(c->door->access))) entry = redis_rights_carry(c, cmd, entry);
-    if (UNLIKELY(redis_is_whole(cmd)) && routes_map(call->door->routes)) {
+    if (UNLIKELY(is_whole) && routes_map(call->door->routes)) {
         struct rcbuf *whole = redis_entry_for(call->door, rcbuf_str(entry), h->id);
         rcbuf_unref(entry);
         entry = whole;

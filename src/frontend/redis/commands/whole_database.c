@@ -9,6 +9,7 @@
 #include "frontend/redis/commands/whole_database.h"
 
 #include "base/mutant.h"
+#include "frontend/redis/commands/feed_sizes.h"
 #include "frontend/redis/commands/subjects.h"
 #include "frontend/redis/extension.h"
 #include "model/kv/redis/scan.h"
@@ -374,8 +375,7 @@ bool redis_submit_whole(const struct call *call, const struct entry *header)
     if (!rule) rule = extension_gather_rule(name);
     if (!rule && is_range) rule = rule_of(range_rules, ARRAY_LEN(range_rules), name);
     if (!rule && !is_scan && (is_range || strcmp(name, "randomkey"))) return false;
-    struct rcbuf *entry = redis_command_entry(call->door, call->command->flags & CMD_WRITE, header,
-                                              c->settings.db, call->argv, call->argc);
+    struct rcbuf *entry = redis_keyless_entry(call, header);
     entry = redis_rights_carry(c, call->command, entry);
     if (rule) {
         redis_gather(redis_slot_push(c, call->request_bytes), rule, entry);
