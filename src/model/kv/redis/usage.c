@@ -21,7 +21,9 @@ struct kv_usage kv_machine_usage(const struct machine *base)
 
     for (u32 i = 0; m->subscriptions && i < m->subscriptions->count; i++)
         usage.backlogs += changes_log_bytes(&m->subscriptions->all[i]->log);
-    for (u32 i = 0; m->indexes && i < m->indexes->count; i++)
-        usage.indexes += m->indexes->at[i]->reported;
+    for (u32 i = 0; m->indexes && i < m->indexes->count; i++) {
+        const struct local_index *l = m->indexes->at[i];
+        if (l->index) usage.indexes += search_index_stats(l->index).bytes + l->cache.bytes;
+    }
     return usage;
 }
