@@ -261,13 +261,15 @@ bool checkpoint_owns(const struct part *p, const struct env_job *job)
  * what a running snapshot transfer still needs, unless a write waits for that room. */
 void checkpoint_compact(struct part *p)
 {
-    u64 limit = p->checkpoint.marker.index;
+    u64 limit = p->checkpoint.marker.index, most = p->options.raft.tail_bytes_max;
+    u64 keep = u64_min(checkpoint_keep_bytes(p), most - u64_min(most, p->checkpoint.wanted_bytes));
 
     if (raft_tail_bytes(p->raft) <= 7 * p->options.log_bytes_keep && !p->checkpoint.wanted) limit = u64_min(limit, shipping_pins(p));
     p->checkpoint.wanted = false; /* who still finds no room says so again */
+    p->checkpoint.wanted_bytes = 0;
     u64 floor = u64_min(merge_log_floor(p), p->apply.reported);
     limit = u64_max(u64_min(limit, p->apply.reported), floor);
-    compact(p, cut_place(p, limit, floor, checkpoint_keep_bytes(p)));
+    compact(p, cut_place(p, limit, floor, keep));
 }
 
 void checkpoint_found_space(struct part *p)

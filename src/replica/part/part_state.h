@@ -312,12 +312,13 @@ struct part {
         u64 tail_share;                     /* part_set_tail_share */
         nanos last_at;
         bool stopping;
-        bool wanted;     /* a write waits for room in the tail */
-        u64 at_least;    /* one of this index or more is wanted: shipping.c */
-        u64 forget_to;   /* part_forget_log */
-        nanos forget_at; /* also if a member still lacks those entries */
-        bool pressed;    /* the node holds too much in memory */
-        bool no_space;   /* the latest one found none */
+        bool wanted;      /* a write waits for room in the tail */
+        u64 wanted_bytes; /* of that write */
+        u64 at_least;     /* one of this index or more is wanted: shipping.c */
+        u64 forget_to;    /* part_forget_log */
+        nanos forget_at;  /* also if a member still lacks those entries */
+        bool pressed;     /* the node holds too much in memory */
+        bool no_space;    /* the latest one found none */
         nanos retry_at;
         bool held; /* frozen; the job starts when the log on disk reaches as far */
         u64 wait_lsn;

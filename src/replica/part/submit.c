@@ -272,6 +272,7 @@ static void note_full_raft(struct part *p, size_t bytes)
     const struct raft_options *o = &p->options.raft;
 
     p->checkpoint.wanted = raft_tail_bytes(p->raft) + bytes > o->tail_bytes_max;
+    p->checkpoint.wanted_bytes = p->checkpoint.wanted ? bytes : 0;
     if (p->checkpoint.wanted)
         held_by(p, "raft.tail-bytes", &p->stats.tail_full);
     else

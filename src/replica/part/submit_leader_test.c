@@ -14,6 +14,22 @@ TEST(submit, writes_that_are_more_than_the_log_in_memory_takes_go_in_parts)
     one_free(o);
 }
 
+/* The batch of a consumer can be that large. */
+TEST(submit, a_write_that_needs_the_whole_log_in_memory_displaces_the_kept_entries)
+{
+    char command[KIB] = "k ";
+
+    one_tail_max = KIB;
+    one_tail_keep = 256;
+    struct one *o = one_new();
+    run(o, "k value");
+    memset(command + 2, 'v', sizeof command - 3);
+    run(o, command);
+    CHECK_EQ(o->part->checkpoint.wanted_bytes, 0);
+    run(o, "k value");
+    one_free(o);
+}
+
 static void take_refusal(void *context, const struct part_answer *a)
 {
     struct one *o = context;
@@ -96,7 +112,8 @@ TEST(submit, a_proposed_write_has_an_unknown_outcome_when_leadership_ends)
     one_free(o);
 }
 
-TEST_MAIN(RUN(submit, a_write_that_is_longer_than_the_log_takes_is_refused),
+TEST_MAIN(RUN(submit, a_write_that_needs_the_whole_log_in_memory_displaces_the_kept_entries),
+          RUN(submit, a_write_that_is_longer_than_the_log_takes_is_refused),
           RUN(submit, writes_that_are_more_than_the_log_in_memory_takes_go_in_parts),
           RUN(submit, a_pipelined_read_waits_for_the_write_before_it),
           RUN(submit, a_proposed_write_has_an_unknown_outcome_when_leadership_ends))
