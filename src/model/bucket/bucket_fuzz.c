@@ -1,13 +1,32 @@
 /* Any body is applied or read without an error, except that a newer operation is ERR_UNSUPPORTED.
  * Reads change nothing, and the state survives a restart. Each step of the input is a body as it
  * stands, or a request made of a few names and ids, so that requests meet each other's rows. */
+#include "base/hash.h"
 #include "model/bucket/testing/fixture.h"
 
 #define STEPS_MAX 64
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
-static void run(struct fixture *f, str body)
+/* The invariants assume that no restore is under way, and that each new blob has a new id. `used` has
+ * a bit for each blob so far. */
+static bool breaks_assumptions(str body, u64 *used)
+{
+    struct bucket_request r;
+    struct blob_record blob;
+
+    if (!bucket_request_decode(body, &r)) return false;
+    if (r.op == BUCKET_RESTORE_ROW || r.op == BUCKET_RESTORE_BLOB) return true;
+    bool is_put = r.op == BUCKET_PUT || r.op == BUCKET_APPEND || r.op == BUCKET_PUT_PART;
+    bool is_inline_put = is_put && blob_record_decode(r.blob, &blob) && blob.is_inline;
+    if (!is_inline_put && r.op != BUCKET_BEGIN_BLOB) return false;
+    u64 bit = (u64)1 << hash_mix(hash64(r.name.at, r.name.len), r.id.bytes[0]) % 64;
+    bool is_reused = *used & bit;
+    *used |= bit;
+    return is_reused;
+}
+
+static void run(struct fixture *f, u64 *used_ids, str body)
 {
     struct entry entry = {.op = ENTRY_COMMAND, .body = body};
     struct buf name = {0};
@@ -17,6 +36,7 @@ static void run(struct fixture *f, str body)
     assert(!e && fixture_digest(f) == digest);
     fixture_status(f);
     bool is_newer = f->m->ops->requests.newer(f->m, &entry, &name);
+    f->checks.is_off |= breaks_assumptions(body, used_ids);
     e = fixture_apply(f, ENTRY_COMMAND, body);
     assert(e == (is_newer ? ERR_UNSUPPORTED : OK));
     if (!e) fixture_status(f);
@@ -93,18 +113,19 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
 {
     struct reader r = reader_of(str_from(data, size));
     struct fixture f;
+    u64 used_ids = 0;
 
     fixture_init(&f);
     for (u32 step = 0; step < STEPS_MAX && reader_left(&r) >= 8; step++, f.now_us++) {
         u8 kind = reader_u8(&r);
         if (kind < 192) {
-            run(&f, make_request(&f, kind % 48, reader_take(&r, 7)));
+            run(&f, &used_ids, make_request(&f, kind % 48, reader_take(&r, 7)));
             continue;
         }
         u8 bytes = reader_u8(&r);
         str body = reader_str(&r, size_min(bytes, reader_left(&r)));
         if (kind & 1) {
-            run(&f, body);
+            run(&f, &used_ids, body);
         } else {
             err e = fixture_apply(&f, ENTRY_TICK, body);
             assert(!e);

@@ -82,6 +82,7 @@ bucket_handler bucket_get_blob, bucket_list_garbage, bucket_begin_blob, bucket_e
 void bucket_changes_note(struct bucket_changes *c, str name, u64 now_us);
 void bucket_changes_forget(struct bucket_changes *c, u64 now_us); /* all readers lose their place */
 void bucket_changes_merge(struct bucket_changes *left, const struct bucket_changes *right);
+void bucket_changes_check(const struct bucket_changes *c);
 void bucket_changes_fields(struct codec c, struct bucket_changes *changes);
 
 bucket_handler bucket_watch, bucket_list_changes;
@@ -104,3 +105,7 @@ bucket_handler bucket_restore_row;
 
 err bucket_backup_row(const struct machine_backup *b, u32 keyspace, str key, str value, u64 *from,
                       struct buf *out, bool *told);
+
+/* ---- check.c ---- */
+
+MUST_USE err bucket_check(struct machine *base);

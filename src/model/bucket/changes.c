@@ -52,6 +52,17 @@ void bucket_changes_merge(struct bucket_changes *left, const struct bucket_chang
     bucket_changes_forget(left, 0);
 }
 
+void bucket_changes_check(const struct bucket_changes *c)
+{
+    u64 previous = c->floor, position;
+
+    for (struct reader r = reader_of(buf_str(&c->names)); reader_left(&r); previous = position) {
+        take_change(&r, &position);
+        assert(position > previous);
+    }
+    assert(previous == c->last);
+}
+
 void bucket_changes_fields(struct codec c, struct bucket_changes *changes)
 {
     str names = buf_str(&changes->names);

@@ -357,6 +357,7 @@ static const struct machine_ops bucket_ops = {
     .loss.note = note_loss,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .check = bucket_check,
 };
 
 struct machine *bucket_machine_new(struct store *store, u32 keyspace_first, u32 keyspace_count)

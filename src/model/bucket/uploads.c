@@ -46,7 +46,8 @@ enum bucket_status bucket_put_part(struct bucket_call *call)
     if (!get_upload(call, &upload)) return BUCKET_NO_UPLOAD;
     bucket_row_get(call, BUCKET_UPLOAD_PARTS, bucket_part_key(call, part.number), &value);
     struct reader stored = reader_of(value);
-    if (part_record_next(&stored, &old)) bucket_blob_kill(call, &old.blob);
+    if (part_record_next(&stored, &old) && !MUTANT(replaced_part_stays_live))
+        bucket_blob_kill(call, &old.blob);
     bucket_blob_publish(call);
     part.blob = call->request->id;
     part.size = blob.size;

@@ -48,7 +48,10 @@ static void decode_all(struct fixture *f, str input)
 static bool run_bytes(struct fixture *f, str body)
 {
     u64 digest = fixture_digest(f);
+    u8 kind = body.len > 1 ? body.at[1] : 0;
 
+    /* The invariants assume that a restored transaction comes from a backup. */
+    f->checks.is_off |= kind == COORDINATOR_RESTORE_TRANSACTION;
     fixture_read_bytes(f, body);
     assert(fixture_digest(f) == digest);
     if (fixture_apply(f, ENTRY_COMMAND, body)) return false;
@@ -108,7 +111,7 @@ static void run_producer(struct fixture *f, struct producer *p, u8 action, size_
     case 6: complete(f, p->serial); break;
     case 7: list_transactions(f, choice % 2 ? TRANSACTION_ONLY_UNFINISHED : 0); break;
     case 8:
-        if (choice % 2) t.producer.epoch = TRANSACTION_EPOCH_END - 1;
+        if (choice % 2) t.writer.epoch = t.producer.epoch = TRANSACTION_EPOCH_END - 1;
         if (t.id.len) restore_transaction(f, t);
         break;
     case 9: unstable(f); break;

@@ -240,3 +240,7 @@ enum coordinator_status coordinator_delete(struct coordinator_call *call);
 void coordinator_timeouts_find(struct coordinator *c, const struct machine_look *look,
                                struct buf *body);
 MUST_USE err coordinator_timeouts_apply(struct coordinator *c, str body);
+
+/* ---- check.c ---- */
+
+MUST_USE err coordinator_check(struct machine *base);

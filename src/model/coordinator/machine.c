@@ -238,6 +238,7 @@ static const struct machine_ops coordinator_ops = {
     .reads.direct = read_direct,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .check = coordinator_check,
 };
 
 struct machine *coordinator_machine_new(struct store *store, u32 keyspace)

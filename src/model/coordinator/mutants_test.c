@@ -128,8 +128,9 @@ static const struct claim {
 static bool holds(const struct claim *c)
 {
     struct fixture *f = fixture_new();
-    bool is_so = c->holds(f);
 
+    f->checks.is_off = true; /* a mutant must reach its claim */
+    bool is_so = c->holds(f);
     fixture_free(f);
     return is_so;
 }

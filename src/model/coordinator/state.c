@@ -281,7 +281,8 @@ void coordinator_member_delete(struct coordinator *c, struct group *g, struct me
     mem_remove(table->at, member_place(table, m->is.id), &table->count, sizeof(void *));
     account(c, g, 0, record_bytes(g->is.id, m->record.len));
     free_member(m);
-    if (!g->members.count && !g->pending.count) list_remove(&g->occupied);
+    if (!g->members.count && !g->pending.count && !MUTANT(empty_group_stays_occupied))
+        list_remove(&g->occupied);
 }
 
 void coordinator_offsets_delete(struct coordinator *c, struct group *g,

@@ -1,5 +1,6 @@
 /* The versions of a key: finding one through the links (rows.h), adding one, and removing those
  * that a compaction has made unreachable. Only this file writes keys, changes and values. */
+#include "base/mutant.h"
 #include "model/mvcc/mvcc_internal.h"
 
 /* ---- Reading ---- */
@@ -152,7 +153,8 @@ static void remove_change(struct mvcc *m, struct mvcc_link link, u32 bytes)
     str key = mvcc_position_key(link.at, &room);
 
     mvcc_table_delete(m, MVCC_TABLE_CHANGES, key);
-    if (link.flags & MVCC_HAS_VALUE_ROW) mvcc_table_delete(m, MVCC_TABLE_VALUES, key);
+    if (link.flags & MVCC_HAS_VALUE_ROW && !MUTANT(etcd_sweep_keeps_value_row))
+        mvcc_table_delete(m, MVCC_TABLE_VALUES, key);
     subtract(&m->state.changes, 1);
     subtract(&m->state.bytes, bytes);
 }

@@ -326,6 +326,12 @@ static err recount(struct machine *base)
     return take_failure(m);
 }
 
+static err check(struct machine *base)
+{
+    mvcc_check(mine(base));
+    return take_failure(mine(base));
+}
+
 static err digest(struct machine *base, u64 *out)
 {
     struct mvcc *m = mine(base);
@@ -415,6 +421,7 @@ static const struct machine_ops mvcc_ops = {
     .loss.note = note_loss,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .check = check,
 };
 
 struct machine *mvcc_machine_new(struct store *store, const struct mvcc_options *options)

@@ -2,6 +2,7 @@
  * a read, and its replies must decode. The whole input also goes to every other decoder. */
 #include "model/mvcc/backup.h"
 #include "model/mvcc/mvcc_internal.h"
+#include "replica/machine/testing/checks.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
@@ -56,7 +57,8 @@ static void decode_as_stored(str input)
     }
 }
 
-static void apply(struct machine *m, const struct entry *e, struct buf *out)
+static void apply(struct machine *m, struct machine_checks *checks, const struct entry *e,
+                  struct buf *out)
 {
     struct machine_work work;
 
@@ -65,6 +67,7 @@ static void apply(struct machine *m, const struct entry *e, struct buf *out)
         err failed = m->ops->apply(m, e, 0, out);
         assert(!failed);
     } while (m->ops->long_entries->works(m, &work));
+    machine_check_entry(m, checks);
 }
 
 static void check_reply(str bytes)
@@ -76,7 +79,7 @@ static void check_reply(str bytes)
     decode_as_reply(reply.body);
 }
 
-static void run_body(struct machine *m, str body)
+static void run_body(struct machine *m, struct machine_checks *checks, str body)
 {
     struct entry e = {
         .op = ENTRY_COMMAND, .hlc = machine_clock_hlc(m) + hlc_from_us(MICROS_SEC), .body = body};
@@ -87,12 +90,13 @@ static void run_body(struct machine *m, str body)
     assert(!failed);
     check_reply(buf_str(&out));
     if (!m->ops->requests.newer(m, &e, &out)) {
-        apply(m, &e, &out);
+        apply(m, checks, &e, &out);
         check_reply(buf_str(&out));
     }
     m->ops->maintenance->find(m, &(struct machine_look){hlc_us(e.hlc), 60 * NANOS_SEC, false},
                               &tick);
-    apply(m, &(struct entry){.op = ENTRY_TICK, .hlc = e.hlc + 1, .body = buf_str(&tick)}, &out);
+    apply(m, checks, &(struct entry){.op = ENTRY_TICK, .hlc = e.hlc + 1, .body = buf_str(&tick)},
+          &out);
     buf_done(&out);
     buf_done(&tick);
 }
@@ -104,7 +108,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
     struct store *store = store_new(
         kvs, &(struct store_options){.part = 3, .by_key = true, .memory_bytes_max = 64 * MIB});
     struct machine *m = mvcc_machine_new(store, &(struct mvcc_options){100, 1});
-    struct mvcc *inner = CONTAINER_OF(m, struct mvcc, base);
+    struct machine_checks checks = {0};
     struct buf body = {0};
 
     decode_as_reply(reader_of(str_from(data, size)));
@@ -113,11 +117,8 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
         buf_clear(&body);
         buf_append_u8(&body, MVCC_FORMAT);
         buf_append_str(&body, reader_str(&r, reader_u8(&r)));
-        run_body(m, buf_str(&body));
+        run_body(m, &checks, buf_str(&body));
     }
-    struct mvcc_state kept = inner->state;
-    mvcc_recount(inner);
-    assert(kept.keys == inner->state.keys && kept.bytes == inner->state.bytes);
     buf_done(&body);
     m->ops->free(m);
     store_free(store);

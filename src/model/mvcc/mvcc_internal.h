@@ -245,3 +245,7 @@ enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *expor
 /* ---- fetch.c ---- */
 
 u64 mvcc_fetch(struct mvcc *m, const struct mvcc_request *request); /* a ticket of store_fetch */
+
+/* ---- check.c ---- */
+
+void mvcc_check(struct mvcc *m);

@@ -388,6 +388,7 @@ static const struct machine_ops topic_ops = {
     .loss.recount = recount,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .check = topic_check,
 };
 
 struct machine *topic_machine_new(const struct topic_options *options)

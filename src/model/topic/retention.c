@@ -51,7 +51,7 @@ void topic_trim(struct topic *t, u64 offset)
     assert(offset <= t->state.end);
     t->state.start = offset;
     topic_epochs_drop_before(&t->epochs, offset);
-    topic_aborted_drop_before(&t->aborted, offset);
+    if (!MUTANT(topic_trim_keeps_aborted)) topic_aborted_drop_before(&t->aborted, offset);
     segments_drop_before(t->segments, offset);
 }
 

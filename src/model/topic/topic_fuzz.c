@@ -59,11 +59,14 @@ static void mark(struct fixture *f, u64 serial, struct reader r)
 /* False: the entry is one that stops a replica. */
 static bool run_step(struct fixture *f, u8 action, str bytes)
 {
+    struct topic_request request;
     struct topic_reply reply;
 
     switch (action % 8) {
     case 0: return !fixture_apply(f, ENTRY_TICK, bytes);
     case 1:
+        /* The invariants assume that a load comes from a backup. */
+        f->checks.is_off |= !topic_request_decode(bytes, &request) && request.kind == TOPIC_LOAD;
         if (fixture_apply(f, ENTRY_COMMAND, bytes)) return false;
         break;
     case 2:

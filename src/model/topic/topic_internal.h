@@ -152,3 +152,7 @@ void topic_compaction_load(struct topic *t); /* the files were exchanged as a wh
 void topic_compaction_forget_from(struct topic *t, u64 offset); /* some were, from this offset */
 void topic_compaction_look_soon(struct topic *t);
 u64 topic_compaction_turn(struct topic *t); /* returns the time of the next, or TOPIC_UNLIMITED */
+
+/* ---- check.c ---- */
+
+MUST_USE err topic_check(struct machine *base);

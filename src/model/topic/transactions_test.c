@@ -167,6 +167,7 @@ TEST(restore, of_a_transaction_that_begins_beyond_the_end_leaves_readable_rows)
     struct fixture *f = new_fixture();
     struct target t = target_new(f->options);
 
+    t.f->checks.is_off = true; /* the backup is damaged */
     send(f, 7, 1, 0);
     struct buf records = back_up(f);
     put_u64(buf_bytes(&records) + records.len - sizeof(u64), 100); /* its first offset */

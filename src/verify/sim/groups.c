@@ -8,6 +8,7 @@
 #include "base/search.h"
 #include "replica/machine/entry.h"
 #include "verify/sim/disk.h"
+#include "verify/sim/machines.h"
 #include "verify/sim/reactors.h"
 #include "verify/sim/steps.h"
 #include "verify/sim/swarm/invariants.h"
@@ -125,6 +126,7 @@ static void note_digest(struct seat *s, u64 index)
 
     g->digests = mem_reach(g->digests, place, &g->digest_cap, sizeof *g->digests);
     if (part_digest(s->part, &digest)) return; /* the node stops by itself */
+    machines_check(part_machine(s->part), part_store(s->part));
     struct seen_digest *d = &g->digests[place];
     if (d->by && d->value != digest)
         group_say(s, "differs from replica %u in its state at applied index %llu", d->by, (unsigned long long)index);

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "verify/sim/churn.h"
+#include "verify/sim/machines.h"
 #include "verify/sim/sides.h"
 #include "verify/sim/swarm/ledgers.h"
 #include "verify/sim/swarm/regions.h"
@@ -204,6 +205,7 @@ static void compare_group(struct world *w, struct group *g)
             group_say(s, "cannot read its own state");
             return;
         }
+        machines_check(part_machine(s->part), part_store(s->part));
         if (seen++ == 0) first = digest;
         by_key = part_span(s->part) && part_span(s->part)->by_key;
         env = &seat_host(s)->env;

@@ -15,8 +15,10 @@
 #include "server/node/node_calls.h"
 #include "storage/segments/segments.h"
 #include "verify/sim/groups.h"
+#include "verify/sim/machines.h"
 
 #define WITNESS_TURN_STEPS 1111
+#define WITNESS_CHECKS     512 /* of the invariants, spread evenly over a log */
 
 struct replay {
     struct kvs_image *image;
@@ -151,6 +153,7 @@ static bool replay_entry(struct world *w, struct replay *r, const struct witness
                         part, at, (int)size_min(reply->len, 60), (const char *)buf_bytes(reply), c->by);
         return false;
     }
+    if (index % (log->count / WITNESS_CHECKS + 1) == 0) machines_check(r->machine, r->store);
     (void)store_tidy(r->store, 4);
     return true;
 }

@@ -6,6 +6,7 @@
 #include "model/bucket/request.h"
 #include "model/kv/view.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/testing/checks.h"
 
 #define FIXTURE_KEYSPACES 1000 /* of each partition */
 #define FIXTURE_BEGINS_US ((u64)1700000000000000)
@@ -15,6 +16,7 @@ struct fixture {
     struct kvs *kvs;
     struct store *store;
     struct machine *m;
+    struct machine_checks checks;
     u32 part;
     u64 now_us, ver;
     struct buf body, out;
@@ -93,7 +95,9 @@ static inline err fixture_apply(struct fixture *f, u8 op, str body)
     struct entry entry = {.op = op, .hlc = hlc_from_us(f->now_us), .body = body};
 
     buf_clear(&f->out);
-    return f->m->ops->apply(f->m, &entry, ++f->ver, &f->out);
+    err e = f->m->ops->apply(f->m, &entry, ++f->ver, &f->out);
+    machine_check_entry(f->m, &f->checks);
+    return e;
 }
 
 static inline err fixture_read(struct fixture *f, str body)

@@ -4,6 +4,7 @@
 
 #include "model/coordinator/assignor.h"
 #include "model/coordinator/coordinator_internal.h"
+#include "replica/machine/testing/checks.h"
 #include "storage/store/kvs.h"
 #include "storage/store/store.h"
 
@@ -20,6 +21,7 @@ struct fixture {
     struct kvs *kvs;
     struct store *store;
     struct machine *m;
+    struct machine_checks checks;
     u64 now_us, hlc, serving_since_us;
     struct assignor_topic topics[2]; /* "a" and "b" */
     u64 map_epoch;
@@ -84,8 +86,10 @@ static inline err fixture_apply(struct fixture *f, u8 op, str body)
 {
     f->hlc = u64_max(f->hlc + 1, hlc_from_us(f->now_us));
     buf_clear(&f->bytes);
-    return f->m->ops->apply(f->m, &(struct entry){.op = op, .hlc = f->hlc, .seed = 7, .body = body},
-                            f->hlc, &f->bytes);
+    err e = f->m->ops->apply(
+        f->m, &(struct entry){.op = op, .hlc = f->hlc, .seed = 7, .body = body}, f->hlc, &f->bytes);
+    machine_check_entry(f->m, &f->checks);
+    return e;
 }
 
 static inline u8 fixture_decode_reply(struct fixture *f)

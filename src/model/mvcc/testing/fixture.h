@@ -4,6 +4,7 @@
 #include "model/mvcc/mvcc_internal.h"
 
 #include "base/testing/test.h"
+#include "replica/machine/testing/checks.h"
 
 #define FIXTURE_KEYSPACE 100
 
@@ -12,6 +13,7 @@ struct fixture {
     struct kvs *kvs;
     struct store *store;
     struct machine *machine;
+    struct machine_checks checks;
     size_t memory_bytes;
     u32 turn_rows;
     u64 hlc;
@@ -107,6 +109,7 @@ static inline void fixture_apply(struct fixture *f, u8 op, str body)
         CHECK_OK(ops->apply(f->machine, &e, 0, &f->out));
     }
     CHECK_EQ(machine_clock_hlc(f->machine), f->hlc);
+    machine_check_entry(f->machine, &f->checks);
 }
 
 /* Sends f->body as the write or read that it is, and empties it. */

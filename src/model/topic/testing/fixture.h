@@ -8,6 +8,7 @@
 #include "model/topic/machine.h"
 #include "replica/machine/files.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/testing/checks.h"
 #include "storage/segments/testing/segments_rig.h"
 #include "wire/kafka/batch.h"
 
@@ -21,6 +22,7 @@ struct logged_entry {
 struct fixture {
     struct segments_rig *rig;
     struct machine *m;
+    struct machine_checks checks;
     struct topic_options options;
     struct topic_settings settings;
     u64 now_ms, hlc, term;
@@ -104,6 +106,7 @@ FAKE err fixture_apply(struct fixture *f, u8 op, str body)
     f->log = mem_grow(f->log, f->log_count, &f->log_cap, sizeof *f->log);
     f->log[f->log_count++] = logged;
     f->turn_at_us = 1;
+    machine_check_entry(f->m, &f->checks);
     return e;
 }
 
