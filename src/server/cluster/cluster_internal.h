@@ -196,6 +196,9 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
 bool placement_save_catalog(
     struct cluster *c); /* false: there is no space, and it is tried again */
 
+/* first_election.c: for a replica that has just started */
+void first_election_begin(struct cluster *c, const struct replica_row *row);
+
 /* placement_gone.c */
 struct part_list {
     const struct core_part **items;

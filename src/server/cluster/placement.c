@@ -8,8 +8,6 @@
  * keeps its epoch. */
 #include "replica/machine/notices.h"
 #include "model/core/definitions.h"
-#include "model/core/topics.h"
-#include "replica/part/new_group.h"
 #include "replica/part/reshape.h"
 #include "replica/part/status.h"
 #include "server/cluster/cluster_internal.h"
@@ -206,27 +204,6 @@ static u32 first_row_from(const struct cluster *c, u64 part)
     return at;
 }
 
-/* The placer puts the preferred leader first. It spreads leaders over all topics, but otherwise only
- * within a keyspace, so small keyspaces take turns here. */
-static replica_id first_candidate(const struct core *map, const struct core_part *p)
-{
-    const struct core_keyspace *k = core_keyspace(map, p->keyspace);
-    bool takes_turns = !core_is_topic(k) && !k->texts[CORE_LEADERS].len &&
-                       k->part_count < p->member_count;
-
-    return p->members[takes_turns ? k->id % p->member_count : 0].replica;
-}
-
-static void begin_first_election(struct cluster *c, const struct replica_row *row)
-{
-    const struct core *map = map_newest(c->map);
-    const struct core_part *p = core_part(map, row->part);
-    struct partition *h = parts_find(c->parts, row->part);
-
-    if (!p || p->leader_term || !h || !h->part || !core_part_traits(map, p)->has_leader) return;
-    part_boot_new_group(h->part, c->started_at, row->replica == first_candidate(map, p));
-}
-
 /* No replica with a partition id below `from` is waiting to start. */
 static void start_noted_from(struct cluster *c, u64 from)
 {
@@ -247,7 +224,7 @@ static void start_noted_from(struct cluster *c, u64 from)
             self_fail(c->self, "a replica cannot be started", e);
             return;
         }
-        begin_first_election(c, row);
+        first_election_begin(c, row);
         c->placement.starts_unsaved = true;
     }
     c->placement.started_lsn = wal_staged(c->host->wal);
