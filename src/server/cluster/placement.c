@@ -11,7 +11,6 @@
 #include "replica/part/reshape.h"
 #include "replica/part/status.h"
 #include "server/cluster/cluster_internal.h"
-#include "server/host/leftover.h"
 
 #include "base/search.h"
 #include "replica/machine/cache.h"

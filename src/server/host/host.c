@@ -128,6 +128,17 @@ void host_erase_rest(struct replica_host *host)
         if (host->replicas.rows[i].deleting) host_erase(host, &host->replicas.rows[i]);
 }
 
+bool host_has_leftover(struct replica_host *host, const struct replica_row *row)
+{
+    struct parts_place place = place_of(host, row);
+    struct store *store = parts_open_store(host->parts, row->part, &place);
+    struct raft_config members = {0};
+
+    bool has_checkpoint = part_stored_members(store, &members) && members.count;
+    store_free(store);
+    return has_checkpoint && !raft_config_find(&members, row->replica);
+}
+
 /* ---- what others ask ---- */
 
 /* The founding replicas had entries, whatever is left of them. */

@@ -44,6 +44,10 @@ MUST_USE err host_open_store(struct replica_host *host, const struct part_host *
                              const struct parts_ways *ways, char *problem, size_t size);
 MUST_USE err host_open_log(struct replica_host *host, char *problem, size_t size);
 void host_erase_rest(struct replica_host *host); /* deletions that a stop interrupted */
+/* The store has a checkpoint of this partition whose members do not include `row`'s replica: a store
+ * that returns to an older state has the rows of deleted replicas again. No replica of the partition
+ * may be running here. */
+bool host_has_leftover(struct replica_host *host, const struct replica_row *row);
 MUST_USE err host_forget_accepted(struct replica_host *host); /* a loss is accepted for one start */
 void host_close(struct replica_host *host);                   /* after parts_free */
 

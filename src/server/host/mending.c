@@ -21,28 +21,27 @@ struct mending {
     struct replica_host *host;
     struct owner *owners;
     u32 count, cap;
-    struct store_budget budget; /* of stores that are read a little */
 };
 
 static void add_owner(void *context, u64 part)
 {
     struct mending *m = context;
     const struct replica_row *row = replicas_find(&m->host->replicas, part);
-    struct store_options so = {.part = part, .by_key = row && row->by_key, .budget = &m->budget};
+    struct parts_place place = {.by_key = row && row->by_key};
 
     for (u32 i = 0; i < m->count; i++)
         if (m->owners[i].part == part) return;
     if (part >= PARTITIONS_MAX) return;
-    host_place_of(part, &so.keyspace_first, &so.keyspace_count);
+    host_place_of(part, &place.keyspace_first, &place.keyspace_count);
     m->owners = mem_grow(m->owners, m->count, &m->cap, sizeof *m->owners);
-    m->owners[m->count++] = (struct owner){
-        .part = part, .replica = row ? row->replica : 0, .store = store_new(m->host->kvs, &so)};
+    m->owners[m->count++] = (struct owner){.part = part,
+                                           .replica = row ? row->replica : 0,
+                                           .store = parts_open_store(m->host->parts, part, &place)};
 }
 
 /* All that have rows here, also one that the catalog has not heard of yet: the child of a split. */
 static void find_owners(struct mending *m)
 {
-    m->budget.bytes_max = MIB;
     for (u32 i = 0; i < m->host->replicas.count; i++) add_owner(m, m->host->replicas.rows[i].part);
     store_each_part(m->host->kvs, add_owner, m);
 }

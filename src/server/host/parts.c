@@ -118,7 +118,7 @@ static struct partition *partition_new(struct parts *ps, u64 id)
 
 struct partition *parts_add_remote(struct parts *ps, u64 id) { return partition_new(ps, id); }
 
-static struct store *open_store(struct parts *ps, u64 id, const struct parts_place *place)
+struct store *parts_open_store(struct parts *ps, u64 id, const struct parts_place *place)
 {
     struct store_options so = {.part = id,
                                .by_key = place->by_key,
@@ -130,7 +130,7 @@ static struct store *open_store(struct parts *ps, u64 id, const struct parts_pla
 
 err parts_add(struct parts *ps, const struct part_options *options, const struct parts_place *place)
 {
-    struct store *store = open_store(ps, options->id, place);
+    struct store *store = parts_open_store(ps, options->id, place);
     struct machine *machine = place->machine(place->context, store, place);
     struct part *p;
 
@@ -166,7 +166,7 @@ void parts_erase_rest(struct parts *ps, u64 id, const struct parts_place *place)
     struct partition *h = parts_find(ps, id);
 
     if (!h) h = partition_new(ps, id);
-    h->store = open_store(ps, id, place);
+    h->store = parts_open_store(ps, id, place);
     retire_erase(ps, h);
 }
 

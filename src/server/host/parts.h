@@ -116,6 +116,8 @@ MUST_USE err parts_add(struct parts *ps, const struct part_options *options,
 void parts_on_replay(void *parts, const struct wal_replayed *r);
 void parts_on_damage(void *parts, const struct wal_damage *d);
 MUST_USE err parts_boot(struct parts *ps, struct wal *wal);
+/* The rows of a partition that has no running replica here. The caller frees the store. */
+struct store *parts_open_store(struct parts *ps, u64 id, const struct parts_place *place);
 /* Rows of a replica that was being deleted when the node stopped. */
 void parts_erase_rest(struct parts *ps, u64 id, const struct parts_place *place);
 

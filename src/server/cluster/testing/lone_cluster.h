@@ -7,7 +7,6 @@
 #include "replica/part/new_group.h"
 #include "server/cluster/cluster_internal.h"
 #include "server/gateway/gateway.h"
-#include "server/host/leftover.h"
 #include "server/map/testing/lone_map.h"
 #include "server/self/founder.h"
 
@@ -134,7 +133,7 @@ void host_erase(struct replica_host *h, const struct replica_row *row)
     (void)h, (void)row;
     lone.erased++;
 }
-bool host_has_leftover(const struct replica_host *h, const struct replica_row *row) { return (void)h, (void)row, lone.has_leftover; }
+bool host_has_leftover(struct replica_host *h, const struct replica_row *row) { return (void)h, (void)row, lone.has_leftover; }
 err host_start(struct replica_host *h, const struct replica_row *row)
 {
     lone.started[lone.started_count++] = *row;
