@@ -14,7 +14,6 @@
 #include "frontend/redis/rights.h"
 #include "model/consumer/commands.h"
 #include "model/kv/redis/call.h"
-#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/subscription_commands.h"
 
 #define WAIT_MAX         (2 * NANOS_SEC) /* then the client may have gone */
@@ -197,25 +196,18 @@ static bool take_records(struct gather_result *g, u64 part, str reply)
  * acknowledged ones. A reader with such a position has lost its state, or another has acknowledged. */
 static void give_records(struct gather_result *g, struct resp_writer *w)
 {
-    if (g->sum || g->too_big || !g->count)
+    const struct fetch *f = g->slot->state;
+
+    if (!f->request.reports_gaps || g->sum || g->too_big || !g->count)
         redis_feed_give(g, w);
     else
         resp_error(w, KV_FETCH_HAS_GAP);
 }
 
-/* Clients of the releases keep their position after their own ACK or RESTART, and expect the fetch
- * to begin at the acknowledged one. Links and consumers never do. */
-static bool reports_gaps(str subscription)
-{
-    return str_begins(subscription, STR(LINK_SUBSCRIPTION_PREFIX)) ||
-           str_begins(subscription, STR(SUBSCRIPTION_CONSUMER_PREFIX));
-}
-
 static void on_barrier(struct slot *s, const struct gateway_reply *reply)
 {
-    static const struct gather_rule rules[] = {
-        [false] = {"q.feed|fetch", GATEWAY_READ, take_records, redis_feed_give, NULL},
-        [true] = {"q.feed|fetch", GATEWAY_READ, take_records, give_records, NULL}};
+    static const struct gather_rule rule = {"q.feed|fetch", GATEWAY_READ, take_records,
+                                            give_records, NULL};
     const struct fetch *f = s->state;
     struct client *c = s->client;
     struct change_place end = place_in(reply->bytes);
@@ -229,8 +221,7 @@ static void on_barrier(struct slot *s, const struct gateway_reply *reply)
     }
     if (change_place_compare(&end, &f->request.until) < 0) end = f->request.until;
     s->finish = NULL;
-    const struct gather_rule *rule = &rules[reports_gaps(buf_str(&s->bytes))];
-    redis_gather(s, rule, redis_rights_carry(c, f->command, fetch_entry(s, end)));
+    redis_gather(s, &rule, redis_rights_carry(c, f->command, fetch_entry(s, end)));
 }
 
 void redis_fetch_submit(const struct call *call, const struct entry *header)

@@ -23,6 +23,7 @@ struct fetch_request { /* Q.FEED FETCH name position [COUNT n] [BLOCK ms] [UNTIL
     struct change_place until; /* an idle partition advances its clock to here; zero: not given */
     u64 count, block_ms;
     bool blocks;
+    bool reports_gaps; /* a property of the subscription: see KV_FETCH_HAS_GAP */
 };
 bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct resp_writer *w);
 

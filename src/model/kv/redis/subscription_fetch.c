@@ -2,6 +2,7 @@
  * both in the same way: the position up to which it is complete, and the records. */
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/subscription_commands.h"
 #include "model/kv/redis/types.h"
 #include "model/kv/state.h"
@@ -16,9 +17,18 @@
 #define REPLY_BYTES     (256 * KIB) /* then the reply ends with the current transaction */
 #define REPLY_BYTES_MAX (4 * MIB)   /* then it ends inside one */
 
+/* Clients of the releases keep their position after their own ACK or RESTART, and expect the fetch
+ * to begin at the acknowledged one. Links and consumers never do. The stored subscription has no
+ * field for its kind of reader, so the property follows from the prefix. */
+static bool reports_gaps(str subscription)
+{
+    return str_begins(subscription, STR(LINK_SUBSCRIPTION_PREFIX)) ||
+           str_begins(subscription, STR(SUBSCRIPTION_CONSUMER_PREFIX));
+}
+
 bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct resp_writer *w)
 {
-    *out = (struct fetch_request){.count = COUNT_DEFAULT};
+    *out = (struct fetch_request){.count = COUNT_DEFAULT, .reports_gaps = reports_gaps(argv[2])};
     if (!kv_read_position(argv[3], &out->after, w)) return false;
     for (u32 at = 4; at < argc; at += 2) {
         i64 number = -1;
