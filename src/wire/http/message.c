@@ -1,7 +1,5 @@
 #include "wire/http/message.h"
 
-#include "base/assert.h"
-
 static const struct {
     u32 status;
     const char *text;
@@ -22,7 +20,7 @@ bool http_fields_next(struct http_fields *rest, struct http_field *out)
 
     if (!text.len) return false;
     const u8 *colon = memchr(text.at, ':', text.len), *end = memchr(text.at, '\n', text.len);
-    assert(colon && end && colon < end);
+    if (!colon || !end || colon > end) return false;
     rest->text = str_from(end + 1, text.len - (size_t)(end + 1 - text.at));
 
     const u8 *value = colon + 1;

@@ -52,7 +52,8 @@ struct http_fields {
     str text;
 };
 
-/* Removes the first field from `rest`. False: there is none. */
+/* Removes the first field from `rest`. False: there is none, or the text is malformed, as the
+ * headers of an object from a backup or from another cluster may be. */
 bool http_fields_next(struct http_fields *rest, struct http_field *out);
 
 /* The value of the last field with this name, in any case. `at` is NULL if there is none. */

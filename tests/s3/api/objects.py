@@ -2,10 +2,12 @@
 import base64
 import contextlib
 import hashlib
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.report import expect
 from lib.s3 import KIB, MIB, data, fill, md5, module, names, read, refused, same, verify
+from lib.single import request
 
 SMALL, LARGE = 1000, 300 * KIB  # in a row, and in chunks
 
@@ -188,6 +190,26 @@ def ignored_headers(cluster, s3, box):
     verify(s3, box, {"k": b"1"})
 
 
+def restore_empty_object(cluster, box, key, headers):
+    """A RESTORE_ROW for the table of objects (docs/formats/objects.md)."""
+    def text(value):
+        return struct.pack("<I", len(value)) + value
+
+    record = bytes(34) + text(b"etag") + b"\0" + text(headers) + text(b"")
+    row = (bytes([0xb1, 42, 0, 0]) + text(key.encode()) + struct.pack("<40xQ12x", 5)
+           + text(b"") + text(record) + text(b"") * 4)
+    answer = request(cluster.node(1), "POST", f"/v1/keyspaces/{box}/restore", b"\0" + text(row))
+    same(answer, (200, "\1\0\0\0"))
+
+
+def damaged_headers(cluster, s3, box):
+    s3.put_object(Bucket=box, Key="k")
+    for damage in b"no colon\n", b"no:end", b"late\n:colon\n":
+        restore_empty_object(cluster, box, "k", b"x-amz-meta-a:1\n" + damage)
+        reply = cluster.raw("GET", f"/{box}/k")
+        same((reply.status, reply.headers["x-amz-meta-a"]), (200, "1"))
+
+
 CASES = [
     ("a write is refused rather than done in another way than asked", ignored_headers),
     ("objects of every size come back through every node", sizes),
@@ -201,5 +223,6 @@ CASES = [
     ("a copy outlives its source", copies),
     ("appends", appends),
     ("tags", tags),
+    ("a restored object with damaged headers stops no node", damaged_headers),
     ("other features get 501, and change nothing", not_implemented),
 ]
