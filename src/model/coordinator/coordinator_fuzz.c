@@ -52,8 +52,10 @@ static bool run_bytes(struct fixture *f, str body)
 
     /* The invariants assume that a restored transaction comes from a backup. */
     f->checks.is_off |= kind == COORDINATOR_RESTORE_TRANSACTION;
-    fixture_read_bytes(f, body);
+    u8 status = fixture_read_bytes(f, body);
     assert(fixture_digest(f) == digest);
+    if (kind == COORDINATOR_SHARE_HEARTBEAT && status == COORDINATOR_UNKNOWN_MEMBER)
+        return true; /* a frontend proposes no such join */
     if (fixture_apply(f, ENTRY_COMMAND, body)) return false;
     fixture_decode_reply(f);
     return true;

@@ -9,6 +9,8 @@
 
 #define COORDINATOR_FORMAT 1
 
+#define COORDINATOR_UUID_BYTES 36 /* each member id that the machine makes ends with a UUID */
+
 /* The limits are rules of applying an entry, so a change needs a format level. */
 #define COORDINATOR_NAME_BYTES_MAX  512  /* ids, and names of protocols */
 #define COORDINATOR_PROTOCOLS_MAX   16   /* of a member */

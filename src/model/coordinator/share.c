@@ -58,6 +58,10 @@ enum coordinator_status coordinator_share_heartbeat(struct coordinator_call *cal
     if (!r->member.len || r->epoch < COORDINATOR_EPOCH_LEAVE) return COORDINATOR_MALFORMED;
     if (has_other_type(g)) return COORDINATOR_WRONG_TYPE;
     if (!m && r->epoch) return COORDINATOR_UNKNOWN_MEMBER;
+    /* A pending member of this id would share the row. Only a read refuses, because an entry must
+     * apply as at format level 3. */
+    if (!m && g && !call->is_write && coordinator_member_find(&g->pending, r->member))
+        return COORDINATOR_UNKNOWN_MEMBER;
     if (m && !call->is_write && (m->is_timing_out || r->epoch < 0)) return COORDINATOR_NEEDS_WRITE;
     call->epoch = r->epoch;
     if (r->epoch < 0) {

@@ -186,6 +186,16 @@ def one_name(cluster):
     equal(sharers.offsets(), {0: (1, 0)})
 
 
+def pending_id(cluster):
+    q = new_queue(cluster, 1)
+    pending = q.ask("JoinGroup", 5, group_id=q.group, session_timeout_ms=600000,
+                    rebalance_timeout_ms=60000, protocol_type="consumer",
+                    protocols=[{"name": "range"}])
+    equal(pending.error_code, Error.MEMBER_ID_REQUIRED)
+    equal(q.heartbeat(pending.member_id).error_code, Error.UNKNOWN_MEMBER_ID)
+    equal(q.heartbeat(pending.member_id + "x").error_code, Error.NONE)
+
+
 def metrics(cluster):
     q, node = new_queue(cluster, 5), cluster.node(1)
     add_dead_topic(q)
@@ -221,5 +231,6 @@ CASES = [
     (f"a partition serves at most {QUEUES_MAX} share groups", many_groups),
     ("a recreated topic has a new queue", recreated_topic),
     ("a name belongs to a share group or to a consumer group", one_name),
+    ("no member takes an id that JoinGroup has handed out", pending_id),
     ("a fetch that names and forgets unknown partitions does not wait", unknown_partitions),
 ]

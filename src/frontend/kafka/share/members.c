@@ -91,7 +91,9 @@ void kafka_handle_share_heartbeat(struct kafka_call *call)
                       .flags = names.at ? COORDINATOR_HAS_TOPICS : 0,
                       .rack = r->rack_id,
                       .topics = kafka_group_sorted_names(call, names)}};
-    submit(call, r->member_epoch > 0 ? KAFKA_GROUP_READ : KAFKA_GROUP_WRITE);
+    /* Only a read refuses an id that JoinGroup has handed out. */
+    bool may_be_pending = !r->member_epoch && r->member_id.len >= COORDINATOR_UUID_BYTES;
+    submit(call, r->member_epoch > 0 || may_be_pending ? KAFKA_GROUP_READ : KAFKA_GROUP_WRITE);
 }
 
 /* ---- ShareGroupDescribe ---- */
