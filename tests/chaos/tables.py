@@ -244,6 +244,30 @@ def joining(suite, cluster, keys):
     suite.say(f"{file}: {keys} keys on each replica, the new one too")
 
 
+def leftover(cluster, keys):
+    """A store from before a move has the rows of the deleted replica again. The next replica there begins at their checkpoint."""
+    def move(source, target):
+        administer(cluster, "group", "move", str(GROUP), f"from={source.id}", f"to={target.id}")
+        wait_until(lambda: members(cluster) == {n.id for n in cluster.nodes if n is not source}, f"node {source.id} has left")
+
+    node = next(n for n in cluster.nodes if n.id in members(cluster))
+    other = next(n for n in cluster.nodes if n.id not in members(cluster))
+    store, older = os.path.join(node.dir, "store"), node.dir + ".store"
+    node.terminate()
+    shutil.copytree(store, older)
+    cluster.start()
+    move(node, other)
+    wait_until(lambda: "is no longer a member and is deleted" in node.log_since_start(), "the replica is deleted")
+    with other.client() as c:
+        c.must("DEL", *(f"k{i:07}" for i in range(keys // 2, keys)))
+    node.terminate()
+    shutil.rmtree(store)
+    os.rename(older, store)
+    cluster.start()
+    move(other, node)
+    wait_whole(cluster, keys // 2, "leftover", [n for n in cluster.nodes if n is not other])
+
+
 def alone(suite, directory, keys):
     """It says what nobody can give back, and goes on with the rest when that is accepted."""
     with Cluster(directory, nodes=1, flags=IN_THE_STORE_SOON) as cluster:
@@ -295,6 +319,8 @@ def main():
                 backed_up(suite, cluster, keys)
             with suite.case("a node that joins has all keys"):
                 joining(suite, cluster, keys)
+            with suite.case("a replica that finds the rows of an earlier one catches up from them"):
+                leftover(cluster, keys)
         with suite.case("a node that is alone goes on with what is left, by an operator's word"):
             alone(suite, os.path.join(suite.dir, "alone"), 8000)
 

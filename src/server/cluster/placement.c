@@ -187,7 +187,8 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
     }
     row.started = !row.founders.len && !core_member_has_incarnation(m) && may_have_new_disk(c);
     /* The checkpoint of another log would name this replica no member, and no leader would replace
-     * it. The replica is noted again after the deletion. */
+     * it. The replica is noted again after the deletion. For a Raft replica, a leftover checkpoint is
+     * an old snapshot of the same log, from which the replica catches up like any follower. */
     row.deleting = has_own_log && host_has_leftover(c->host, &row);
     replicas_add(c->replicas, &row);
     buf_done(&encoded);
