@@ -5,15 +5,19 @@ includes. Our includes are spelled from src/, so a regular expression finds them
 headers are not compared: after upgrading a library, remove ~/.cache/quorate/lint.
 """
 import hashlib
-import os
 import re
 import subprocess
+import sys
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorate/lint")
+sys.path.insert(0, str(ROOT / "tests"))
+
+from lib.cache import CACHE  # noqa: E402
+
+RESULTS = CACHE / "lint"
 # Tables of X macros are also included through a macro that names the file.
 INCLUDE = re.compile(rb'^\s*#\s*(?:include|define\s+\w+)\s+"([^"]+\.(?:h|c|def))"', re.MULTILINE)
 
@@ -49,11 +53,11 @@ def unless_clean(name: str, command: list[str], check: Callable[[], list[str]]) 
     digest = hashlib.sha256(context_of(command[0]) + "\0".join(command).encode())
     for file in files_read(name):
         digest.update(f"\0{file}\0".encode() + scan(file)[0])
-    mark = CACHE / digest.hexdigest()
+    mark = RESULTS / digest.hexdigest()
     if mark.exists():
         return []
     findings = check()
     if not findings:
-        CACHE.mkdir(parents=True, exist_ok=True)
+        RESULTS.mkdir(parents=True, exist_ok=True)
         mark.touch()
     return findings

@@ -18,12 +18,13 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from lib.cache import CACHE
 from lib.cluster import DIE_WITH_PARENT, ROOT, Cluster, Node, http_get, run_limited
 from lib.install import install
 from lib.report import WATCHDOG, Failed, expect, wait_until
 
 GO_SOURCES = Path(ROOT, "tests/etcd/go")
-PEERS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorate/peers")
+PEERS = CACHE / "peers"
 UPSTREAM = {"etcd": "go.etcd.io/etcd/server/v3", "etcdctl": "go.etcd.io/etcd/etcdctl/v3"}
 BUILD_SECONDS = 3000
 

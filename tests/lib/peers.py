@@ -4,6 +4,7 @@ import fcntl
 import os
 import shutil
 
+from lib.cache import CACHE
 from lib.install import install
 from lib.report import Skip
 
@@ -21,8 +22,7 @@ def server_program(name):
         if not found:
             raise Skip(f"there is no {program}")
         return found
-    cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
-    prefix = os.path.join(cache, "quorate", "peers", name)
+    prefix = os.path.join(CACHE, "peers", name)
     path = os.path.join(prefix, "bin", program)
     os.makedirs(os.path.dirname(prefix), exist_ok=True)
     with open(prefix + ".lock", "w", encoding="utf-8") as lock:

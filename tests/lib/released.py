@@ -6,6 +6,7 @@ import os
 import subprocess
 import tempfile
 
+from lib.cache import CACHE
 from lib.cluster import ROOT, Cluster
 from lib.patience import administer
 from lib.report import WATCHDOG, Failed, Skip, wait_until
@@ -14,7 +15,7 @@ RELEASED = "899dde3"  # the first release, of format level 1
 LEVEL_2 = "8a6c1c4"
 LEVEL_3 = "8547c5c2"
 VARIABLES = {RELEASED: "QUORATE_RELEASED", LEVEL_2: "QUORATE_RELEASED_8A6C1C4", LEVEL_3: "QUORATE_RELEASED_8547C5C2"}
-CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "quorate", "released")
+BUILDS = os.path.join(CACHE, "released")
 BUILD_SECONDS = 1800
 
 
@@ -36,7 +37,7 @@ def released_binary(release=RELEASED):
     given = os.environ.get(VARIABLES[release])
     if given:
         return os.path.abspath(given)
-    program = os.path.join(CACHE, release, "quorate")
+    program = os.path.join(BUILDS, release, "quorate")
     os.makedirs(os.path.dirname(program), exist_ok=True)
     with open(f"{program}.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # suites run at the same time

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from lib.cache import CACHE
+
 # With another value of one of these, a suite does something else.
 VARIABLES = ("LONG", "SERVER", "SEED", "ONLY", "NODE_FLAGS", "FUZZ_SECONDS", "QUORATE_BIN")
 
@@ -30,9 +32,8 @@ def record_of(config, name):
     and outside a git checkout."""
     if not config.option.resume or not (config.rootpath / ".git").exists():
         return None
-    cache = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
     folder = f"{fingerprint(config.rootpath)}-{config.option.tier}"
-    return Path(cache, "quorate/passed", folder, name.replace("/", "-"))
+    return Path(CACHE, "passed", folder, name.replace("/", "-"))
 
 
 def read_record(record):

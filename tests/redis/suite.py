@@ -27,6 +27,7 @@ from typing import Callable, Dict, List, Optional
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
+from lib.cache import CACHE
 from lib.cluster import DIE_WITH_PARENT, binary, port_range
 
 VERSION = "7.0.15"
@@ -70,8 +71,7 @@ class Outcome:
 
 
 def cache_directory() -> str:
-    base = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
-    return os.path.join(base, "quorate", f"redis-{VERSION}")
+    return os.path.join(CACHE, f"redis-{VERSION}")
 
 
 def suite_directory() -> str:

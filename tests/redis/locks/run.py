@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
+from lib.cache import CACHE
 from lib.cluster import DIE_WITH_PARENT
 from lib.install import install
 from lib.keyspaces import CONFIGURATIONS, Keyspace
@@ -56,8 +57,7 @@ def count_through_a_kill(cluster, python, keyspace):
 
 
 def python_with_redis():
-    cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
-    place = os.path.join(cache, "quorate", REDIS_PY)
+    place = os.path.join(CACHE, REDIS_PY)
     if not os.path.exists(f"{place}/installed"):
         install([sys.executable, "-m", "venv", place])
         install([f"{place}/bin/pip", "install", "-q", REDIS_PY, "xxhash==3.5.0"])

@@ -17,7 +17,7 @@ import links  # noqa: E402
 import patterns  # noqa: E402
 import tiers  # noqa: E402
 
-LINT_TOOLS = ("tools/lint.py", "tools/lint_cache.py")
+LINT_TOOLS = ("tools/lint.py", "tools/lint_cache.py", "tests/lib/cache.py")
 ATOI = "#include <stdlib.h>\n\nstatic inline int parse(const char *text) { return atoi(text); }\n"
 # File, content, and what the finding must contain.
 PLANTED = [
