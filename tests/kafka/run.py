@@ -77,8 +77,7 @@ def without_rights(cluster):
 def body(suite):
     with KafkaCluster(suite.dir, tls=True) as cluster:
         cluster.start()
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        cluster.login = ("admin", "password")
+        cluster.add_admin()
         with suite.case("a topic is created on first use, and takes each compression"):
             compressed(cluster)
         with suite.case("an idempotent producer loses and repeats nothing when the leader dies"):

@@ -347,10 +347,10 @@ class Cluster:
             node.flags += [f"--{protocol}", f"{keyspace}127.0.0.1:{self.listener_port(protocol, node)}"]
         return node
 
-    def add_admin(self):
-        administer(self, "user", "set", ADMIN[0], "on", f">{ADMIN[1]}", "role=admin")
-        os.environ.update(QUORATE_USER=ADMIN[0], QUORATE_PASSWORD=ADMIN[1])
-        self.login = ADMIN
+    def add_admin(self, password=ADMIN[1]):
+        administer(self, "user", "set", ADMIN[0], "on", f">{password}", "role=admin")
+        os.environ.update(QUORATE_USER=ADMIN[0], QUORATE_PASSWORD=password)
+        self.login = ADMIN[0], password
         wait_until(lambda: all(n.ask("/v1/keyspaces") for n in self.nodes if n.serving()), "all nodes accept the administrator")
 
     def node(self, number):

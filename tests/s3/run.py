@@ -63,8 +63,7 @@ def deleted(cluster, s3):
 def body(suite):
     with S3Cluster(suite.dir, tls=True) as cluster:
         cluster.start()
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+        cluster.add_admin()
         cluster.key = cluster.add_user("admin")
         s3 = cluster.s3(cluster.node(1))
         s3.create_bucket(Bucket="photos")

@@ -121,10 +121,9 @@ def through_kills(cluster):
 
 def example(cluster):
     """The workers have only the rights that they need."""
-    administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
+    cluster.add_admin()
     administer(cluster, "user", "set", "worker", "on", ">password", "allow=read:topic:jobs",
                "allow=read:group:workers")
-    cluster.login = ("admin", "password")
     env = os.environ | {"PYTHONPATH": str(Path(confluent_kafka().__file__).parents[1])}
     log = Path(cluster.dir, "results")
 

@@ -14,9 +14,8 @@ PROMPT = {"reconnect.backoff.max.ms": 100, "topic.metadata.refresh.interval.ms":
 
 def copies_through_kills(cluster):
     kafka, values = confluent_kafka(), [str(n) for n in range(ROUNDS * RECORDS)]
-    administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
+    cluster.add_admin()
     administer(cluster, "user", "set", "copier", "on", ">password", *RIGHTS)
-    cluster.login = ("admin", "password")
     for topic in "in", "out":
         cluster.create_topic(topic)
     cluster.produce("in", 0, values)

@@ -23,8 +23,7 @@ def started(cluster):
         os.environ.pop(name, None)
     with cluster:
         cluster.start()
-        administer(cluster, "user", "set", "admin", "on", f">{PASSWORD}", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD=PASSWORD)
+        cluster.add_admin(PASSWORD)
         administer(cluster, "user", "set", "default", "off")
         yield cluster
 

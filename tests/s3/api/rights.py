@@ -19,8 +19,7 @@ WITHOUT_ROW = {"ListBuckets", "HeadBucket", "GetBucketLocation", "PostObject", "
 
 def secure(cluster):
     if "QUORATE_USER" not in os.environ:
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+        cluster.add_admin()
         cluster.key = cluster.add_user("admin")
 
 

@@ -15,7 +15,6 @@ import minio_go
 from lib.cluster import run_limited
 from lib.etcd import conda
 from lib.kafka import output_of, running
-from lib.patience import administer
 from lib.report import WATCHDOG, expect, run_cases, wait_until
 from lib.s3 import KIB, MIB, S3Cluster, data, same
 
@@ -101,8 +100,7 @@ def on_new_cluster(case, directory):
     key.chmod(0o600)
     with S3Cluster(directory, flags=["--master-key-file", str(key)], tls=True) as cluster:
         cluster.start()
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+        cluster.add_admin()
         cluster.key = cluster.add_user("admin")
         case(cluster, make_tree(f"{directory}/tree"))
         cluster.wait_ready()  # fails if a node has crashed

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from subjects import issue
 
-from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.kafka_wire import Connection
 from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client
-from lib.tls import Authority
 
+LISTENERS = ("etcd", "kafka", "s3")
 SECRET = b"a secret of the issuer, which is long enough"
 # `etcd` keeps its first rules, `edited` does not, and `ann` and `late` are an administrator's.
 AUTOMATIC, MADE = ("default", "etcd", "edited"), ("ann", "late")
@@ -36,10 +36,7 @@ class Listeners:
     def __init__(self, node):
         self.node = node
         self.etcd_port, self.kafka_port, self.s3_port = (
-            EXTRA_PORT + node.cluster.offset + i for i in range(3))
-        node.flags += ["--etcd", f"etcd=127.0.0.1:{self.etcd_port}",
-                       "--kafka", f"127.0.0.1:{self.kafka_port}",
-                       "--s3", f"127.0.0.1:{self.s3_port}"]
+            node.cluster.listener_port(protocol, node) for protocol in LISTENERS)
 
     def serves(self, port, context, path, body=None, bearer=None):
         with contextlib.closing(HTTPSConnection(self.node.host, port, timeout=WATCHDOG,
@@ -79,13 +76,11 @@ class Listeners:
 
 def names_select_no_automatic_user(directory):
     directory = os.path.join(directory, "automatic")
-    authority, secret = Authority(os.path.join(directory, "certs")), Path(directory, "secret")
-    secret.write_bytes(SECRET)
-    flags = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *authority.node_flags(),
-             "--jwt-key-file", str(secret)]
-    with Cluster(directory, 1, flags, extra_ports=3) as cluster:
-        cluster.tls, cluster.command_flags = authority.context(), ["--tls-ca", authority.ca]
-        listeners = Listeners(cluster.node(1))
+    secret = Path(directory, "secret")
+    flags = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, "--jwt-key-file", str(secret)]
+    with Cluster(directory, 1, flags, listeners=LISTENERS, tls=True) as cluster:
+        secret.write_bytes(SECRET)
+        authority, listeners = cluster.authority, Listeners(cluster.node(1))
         cluster.start()
         cluster.make_keyspace("etcd", "model=etcd", "replicas=1")
         cluster.make_keyspace("edited", "replicas=1")

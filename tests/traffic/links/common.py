@@ -62,8 +62,7 @@ class Side(Cluster):
             restart(usual)
 
     def add_users(self):
-        administer(self, "user", "set", "admin", "on", f">{PASSWORD}", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD=PASSWORD)
+        self.add_admin(PASSWORD)
         administer(self, "settings", "merge-bytes=0")
         administer(self, "user", "set", "mirror", "on", f">{PASSWORD}", *MIRROR_RIGHTS)
         administer(self, "user", "set", "cache", "on", f">{PASSWORD}", *CACHE_RIGHTS)

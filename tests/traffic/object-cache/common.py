@@ -4,7 +4,6 @@ import json
 import os
 from pathlib import Path
 
-from lib.patience import administer
 from lib.report import Failed, expect, wait_until
 from lib.s3 import S3Cluster, module
 
@@ -23,8 +22,7 @@ def start_with_users(side):
     os.environ.pop("QUORATE_USER", None)
     os.environ.pop("QUORATE_PASSWORD", None)
     side.start()
-    administer(side, "user", "set", "admin", "on", ">password", "role=admin")
-    os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+    side.add_admin()
 
 
 class Pair:

@@ -338,9 +338,8 @@ def secured(directory):
     ):
         cluster.start()
         cluster.make_keyspace("services")
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
         anonymous = dict(os.environ)
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+        cluster.add_admin()
         stack.callback(
             lambda: [os.environ.pop(name) for name in ("QUORATE_USER", "QUORATE_PASSWORD")]
         )

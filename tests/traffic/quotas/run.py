@@ -33,8 +33,7 @@ def started(cluster):
         os.environ.pop(name, None)
     with cluster:
         cluster.start()
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+        cluster.add_admin()
         yield cluster
 
 
@@ -210,7 +209,6 @@ def s3(directory):
 
 def kafka(directory):
     with started(KafkaCluster(directory, 1, LONG_REQUEST_TIMEOUT, tls=True)) as cluster:
-        cluster.login = ("admin", "password")
         cluster.create_topic("events")
         add_user(cluster, "ann", "quota=requests:20")
         add_user(cluster, "bob", "quota=connections:1")

@@ -30,8 +30,7 @@ def started(cluster, far="nyc"):
         for name in ("core", "default"):
             administer(cluster, "ks", "set", name, "datacentres=fra")
             wait_for_members(cluster, name, FRA, 0)
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+        cluster.add_admin()
         yield cluster
 
 
