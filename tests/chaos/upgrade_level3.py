@@ -38,7 +38,7 @@ class EtcdPuts(Worker):
         self.token = self.cluster.etcd("auth/authenticate", name=USER, password=PASSWORD)["token"]
 
     def open(self, node):
-        return self.cluster.http("etcd", node)
+        return self.cluster.http(node)
 
     def request(self, connection, number):
         put = json.dumps({"key": b64(f"/{number}"), "value": b64(str(number))})
@@ -109,7 +109,7 @@ class Objects(Worker):
         return random.Random(number).randbytes(100 if number % 4 else 70_000)
 
     def open(self, node):
-        return self.cluster.http("s3", node)
+        return self.cluster.s3_connection(node)
 
     def request(self, connection, number):
         reply = self.cluster.try_s3(connection, "PUT", f"/photos/{number}", self.body(number))

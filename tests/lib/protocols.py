@@ -1,24 +1,25 @@
-"""A cluster that serves all four protocols, with clients that need no package.
+"""A cluster that serves all four protocols, with the clients of lib/kafka.py, etcd.py and s3.py.
+The requests of this module need no package.
 
     with FourProtocols(directory) as cluster:
         cluster.start()
         cluster.etcd("kv/put", key=b64("a"), value=b64("1"))
         cluster.produce("events", 0, ["b"])              # see lib/kafka.py
-        cluster.s3("PUT", "/photos/c", b"body").status
+        cluster.must_s3("PUT", "/photos/c", b"body").status
 """
 
 import contextlib
 import hashlib
 import hmac
-import http.client
 import json
 import time
 import urllib.parse
 from types import SimpleNamespace
 
+from lib import etcd, s3
 from lib.cluster import Cluster
 from lib.kafka import Brokers
-from lib.report import WATCHDOG, expect
+from lib.report import expect
 
 
 def signed_headers(key, seconds, method, target, headers):
@@ -46,23 +47,16 @@ def exchange(connection, method, target, body, headers):
     return SimpleNamespace(status=reply.status, headers=reply.headers, body=reply.read())
 
 
-class FourProtocols(Brokers, Cluster):
-    key = ("anybody", "any-secret")  # of S3 requests
+class FourProtocols(Brokers, etcd.Endpoints, s3.Endpoints, Cluster):
+    """`client_env` is etcd's."""
 
     def __init__(self, directory, nodes=3, flags=(), **options):
         super().__init__(directory, nodes, flags, listeners=["etcd", "kafka", "s3"], **options)
 
-    def http(self, listener, at=None):
-        node = at or next(node for node in self.nodes if node.serving())
-        address = node.host, self.listener_port(listener, node)
-        if self.tls:
-            return http.client.HTTPSConnection(*address, timeout=WATCHDOG, context=self.tls)
-        return http.client.HTTPConnection(*address, timeout=WATCHDOG)
-
     def etcd(self, rpc, at=None, /, token=None, **fields):
         """The reply of the JSON gateway. An error fails the test."""
         headers = {"Authorization": token} if token else {}
-        with contextlib.closing(self.http("etcd", at)) as connection:
+        with contextlib.closing(self.http(at)) as connection:
             reply = exchange(connection, "POST", f"/v3/{rpc}", json.dumps(fields), headers)
         expect(reply.status == 200, f"{rpc} {fields}: {reply.body!r}")
         return json.loads(reply.body)
@@ -74,9 +68,9 @@ class FourProtocols(Brokers, Cluster):
         signed = signed_headers(self.key, seconds, method, target, headers)
         return exchange(connection, method, target, body, signed)
 
-    def s3(self, method, target, body=None, headers=None, at=None):
+    def must_s3(self, method, target, body=None, headers=None, at=None):
         """The reply's status, headers and body. An error fails the test."""
-        with contextlib.closing(self.http("s3", at)) as connection:
+        with contextlib.closing(self.s3_connection(at)) as connection:
             reply = self.try_s3(connection, method, target, body, headers)
         expect(reply.status < 300, f"{method} {target}: {reply.status} {reply.body!r}")
         return reply

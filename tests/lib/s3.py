@@ -128,7 +128,7 @@ class Endpoints:
         env.pop("AWS_CA_BUNDLE", None)
         return env | ({"AWS_CA_BUNDLE": self.authority.ca} if self.authority else {})
 
-    def connect(self, at=None):
+    def s3_connection(self, at=None):
         if self.authority:
             return http.client.HTTPSConnection(self.s3_host, self.s3_port(at), timeout=WATCHDOG,
                                                context=self.tls)
@@ -147,7 +147,7 @@ class Endpoints:
     def raw(self, method, target, body=None, headers=None, signed=True, at=None):
         """`target` may be a presigned URL."""
         target = target.removeprefix(self.url(at))
-        with contextlib.closing(self.connect(at)) as c:
+        with contextlib.closing(self.s3_connection(at)) as c:
             c.request(method, target, body,
                       self.sign(method, target, headers, at) if signed else headers or {})
             reply = c.getresponse()

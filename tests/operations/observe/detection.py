@@ -6,14 +6,24 @@ import threading
 import time
 from contextlib import ExitStack, contextmanager
 
-from fixture import FAST, attempt, connect, quorate, restart, samples, secured, started
+from fixture import (
+    FAST,
+    attempt,
+    connect,
+    quorate,
+    restart,
+    samples,
+    secured,
+    serving,
+    started,
+    with_all_protocols,
+)
 from history import write_history
 from lib.cluster import DIE_WITH_PARENT, ROOT, binary, run_limited
 from lib.patience import administer
 from lib.report import SCRIPT_WATCHDOG, WATCHDOG, expect, wait_until
 from lib.resp import Closed
 from load import targets
-from protocols import serving, with_all_protocols
 
 LONG = bool(os.environ.get("LONG"))
 FLOORS = {"read-latency": 10e3, "write-latency": 20e3, "log-write-latency": 20e3,

@@ -5,16 +5,17 @@ from contextlib import contextmanager
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
 from lib.patience import administer
+from lib.protocols import FourProtocols
 from lib.report import expect, wait_until
 
 FAST = ["--history-interval", "200ms"]
 PASSWORD = "canary-admin-password"
 
 
-def secured(directory, name, flags=(), nodes=3, **options):
+def secured(directory, name, flags=(), nodes=3, kind=Cluster, **options):
     place = os.path.join(directory, name)
-    return Cluster(place, nodes, ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *flags],
-                   tls=True, **options)
+    return kind(place, nodes, ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *flags],
+                tls=True, **options)
 
 
 @contextmanager
@@ -25,6 +26,27 @@ def started(cluster):
         cluster.start()
         cluster.add_admin(PASSWORD)
         administer(cluster, "user", "set", "default", "off")
+        yield cluster
+
+
+def with_all_protocols(directory, name, flags=(), nodes=3):
+    return secured(directory, name, flags, nodes, FourProtocols)
+
+
+@contextmanager
+def serving(cluster):
+    """Starts the cluster, with the topic `orders` and the bucket `photos`."""
+    with started(cluster):
+        administer(cluster, "settings", "chunk-groups=4")
+        cluster.make_keyspace("etcd", "model=etcd", f"replicas={len(cluster.nodes)}")
+        cluster.make_keyspace("photos", "model=bucket", f"replicas={len(cluster.nodes)}")
+        made = json.loads(quorate(cluster.node(1), "user", "key", "create", "admin", "--json"))
+        cluster.user = f"admin:{PASSWORD}"
+        cluster.key = (made["id"], made["secret"])
+        cluster.create_topic("orders", partitions=3, replicas=len(cluster.nodes))
+        for node in cluster.nodes:
+            wait_until(lambda n=node: cluster.raw("HEAD", "/photos", at=n).status == 200,
+                       f"node {node.id} knows the access key")
         yield cluster
 
 

@@ -3,11 +3,10 @@ import json
 import signal
 import subprocess
 
-from fixture import FAST, PASSWORD, connect, samples
+from fixture import FAST, PASSWORD, connect, samples, serving, with_all_protocols
 from lib.cluster import DIE_WITH_PARENT, binary, run_limited
 from lib.report import WATCHDOG, expect, wait_until
 from lib.s3 import names
-from protocols import serving, with_all_protocols
 
 LOGIN = ["--user", "admin", "--pass", PASSWORD]
 SMALL = ["--keys", "40", "--connections", "6", "--warmup", "0s"]
@@ -17,13 +16,12 @@ def targets(cluster, nodes=None):
     def command(port_of, *words):
         places = [f"127.0.0.1:{port_of(node)}" for node in nodes or cluster.nodes]
         return [binary(), "bench", "load", *places, *cluster.command_flags, *SMALL, *words]
-    key, secret = cluster.s3.key
+    key, secret = cluster.key
     return {
         "redis": command(lambda node: node.redis_port, *LOGIN),
-        "etcd": command(cluster.etcd.etcd_port, "--protocol", "etcd", *LOGIN),
-        "kafka": command(cluster.kafka.kafka_port, "--protocol", "kafka", "--topic", "orders",
-                         *LOGIN),
-        "s3": command(cluster.s3.s3_port, "--protocol", "s3", "--bucket", "photos",
+        "etcd": command(cluster.etcd_port, "--protocol", "etcd", *LOGIN),
+        "kafka": command(cluster.kafka_port, "--protocol", "kafka", "--topic", "orders", *LOGIN),
+        "s3": command(cluster.s3_port, "--protocol", "s3", "--bucket", "photos",
                       "--user", key, "--pass", secret)}
 
 
@@ -34,7 +32,7 @@ def measure(command, *words):
 
 
 def records(cluster):
-    return [cluster.kafka.offset_at("orders", partition) for partition in range(3)]
+    return [cluster.offset_at("orders", partition) for partition in range(3)]
 
 
 def check_refusals(cluster):
@@ -65,8 +63,8 @@ def every_protocol(directory):
             expect(not result["errors"] and result["all_us"]["count"] == 100
                    and result["get_us"]["count"] and result["set_us"]["count"]
                    and (protocol == "kafka" or not result["misses"]), f"{protocol}: {result}")
-        expect(len(names(cluster.s3.s3(), "photos")) == 40, "the objects are in the bucket")
-        expect(len(cluster.etcd.etcdctl_json("get", "--prefix", "key:")["kvs"]) == 40,
+        expect(len(names(cluster.s3(), "photos")) == 40, "the objects are in the bucket")
+        expect(len(cluster.etcdctl_json("get", "--prefix", "key:")["kvs"]) == 40,
                "the keys are in etcd")
 
         before = records(cluster)
@@ -91,7 +89,7 @@ def through_a_kill(directory):
             for protocol, command in targets(cluster).items()}
         try:
             wait_progress(cluster)
-            cluster.kafka.partition_leader("orders").kill9()
+            cluster.partition_leader("orders").kill9()
             wait_progress(cluster)
             for run in runs.values():
                 run.send_signal(signal.SIGINT)
@@ -110,8 +108,8 @@ def wait_progress(cluster):
     def state():
         with connect(next(node for node in cluster.nodes if node.serving())) as client:
             values = client.call("MGET", *(f"key:{n:012}" for n in range(40)))
-        listed = cluster.s3.s3().list_objects_v2(Bucket="photos").get("Contents", [])
-        return [values, cluster.etcd.etcdctl_json("get", "x")["header"]["revision"],
+        listed = cluster.s3().list_objects_v2(Bucket="photos").get("Contents", [])
+        return [values, cluster.etcdctl_json("get", "x")["header"]["revision"],
                 [entry["ETag"] for entry in listed], *records(cluster)]
     before = state()
     wait_until(lambda: all(a != b for a, b in zip(state(), before, strict=True)),

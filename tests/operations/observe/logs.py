@@ -3,11 +3,21 @@ import json
 import os
 import subprocess
 
-from fixture import PASSWORD, attempt, command_line, connect, quorate, restart, secured, started
+from fixture import (
+    PASSWORD,
+    attempt,
+    command_line,
+    connect,
+    quorate,
+    restart,
+    secured,
+    serving,
+    started,
+    with_all_protocols,
+)
 from lib.cluster import DIE_WITH_PARENT, binary, run_limited
 from lib.patience import administer
 from lib.report import expect, wait_until
-from protocols import serving, with_all_protocols
 
 
 def mark(node, *texts):
@@ -86,17 +96,17 @@ def copied_to_a_topic(directory):
         first, second = cluster.node(1), cluster.node(2)
 
         def arrives(*wanted):
-            wait_until(lambda: set(wanted) <= set(marks(cluster.kafka.try_kcat(
+            wait_until(lambda: set(wanted) <= set(marks(cluster.try_kcat(
                 "-C", "-t", "__logs", "-e", "-q").stdout)), f"the topic has {wanted}", every=0.3)
 
         mark(first, *(f"{n}-{'x' * 200}" for n in range(2000)))
         for node in cluster.nodes:
             mark(node, f"early-{node.id}")
         wait_until(lambda: first.metric("log_topic_failures_total"), "the missing topic is counted")
-        cluster.kafka.create_topic("__logs", partitions=2, configs={"max.message.bytes": "20000"})
+        cluster.create_topic("__logs", partitions=2, configs={"max.message.bytes": "20000"})
         arrives(*((n, f"early-{n}") for n in (1, 2, 3)))
         dropped = first.metric("log_topic_dropped_lines_total")
-        copied = {line["line"] for line in map(json.loads, cluster.kafka.kcat(
+        copied = {line["line"] for line in map(json.loads, cluster.kcat(
             "-C", "-t", "__logs", "-e", "-q").splitlines()) if line["node"] == 1}
         expect(dropped and len(copied) + dropped == max(copied), f"{dropped} lines are dropped")
 
@@ -110,7 +120,7 @@ def copied_to_a_topic(directory):
         failures = second.metric("log_topic_failures_total")
         wait_until(lambda: mark(second, "lost") or
                    second.metric("log_topic_failures_total") > failures, "the topic is missed")
-        cluster.kafka.create_topic("__logs", replicas=1)
+        cluster.create_topic("__logs", replicas=1)
         for node in cluster.nodes:
             mark(node, "again")
         arrives(*((n, "again") for n in (1, 2, 3)))

@@ -9,13 +9,12 @@ from contextlib import closing
 from pathlib import Path
 
 from collector import Collector
-from fixture import PASSWORD, connect, restart, secured, started
+from fixture import PASSWORD, connect, restart, secured, serving, started, with_all_protocols
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.etcd import b64
 from lib.kafka import confluent_kafka, python_package
 from lib.released import LEVEL_2, released_binary
 from lib.report import WATCHDOG, expect, wait_until
-from protocols import serving, with_all_protocols
 
 KEY, VALUE = "canary-key", "canary-value"
 
@@ -75,10 +74,9 @@ def etcd_write(cluster, node, context):
 
     def field(number, text):
         return bytes([number << 3 | 2, len(text)]) + text.encode()
-    _, login = cluster.etcd.post("/v3/auth/authenticate", {"name": "admin", "password": PASSWORD},
-                                 node)
+    _, login = cluster.post("/v3/auth/authenticate", {"name": "admin", "password": PASSWORD}, node)
     trust = grpc.ssl_channel_credentials(Path(cluster.authority.ca).read_bytes())
-    with grpc.secure_channel(f"127.0.0.1:{cluster.etcd.etcd_port(node)}", trust,
+    with grpc.secure_channel(f"127.0.0.1:{cluster.etcd_port(node)}", trust,
                              [("grpc.enable_http_proxy", 0)]) as channel:
         channel.unary_unary("/etcdserverpb.KV/Put")(
             field(1, KEY) + field(2, VALUE), timeout=WATCHDOG,
@@ -86,12 +84,12 @@ def etcd_write(cluster, node, context):
 
 
 def kafka_write(cluster, node, context):
-    cluster.kafka.kcat("-P", "-t", "orders", "-k", KEY, "-z", "zstd", "-H", f"other={VALUE}",
-                       "-H", f"traceparent={context.header}", at=node, text=VALUE * 50)
+    cluster.kcat("-P", "-t", "orders", "-k", KEY, "-z", "zstd", "-H", f"other={VALUE}",
+                 "-H", f"traceparent={context.header}", at=node, text=VALUE * 50)
 
 
 def s3_client(cluster, node, context):
-    client = cluster.s3.s3(node)
+    client = cluster.s3(node)
     client.meta.events.register("before-sign.s3", lambda request, **_: request.headers.add_header(
         "traceparent", context.header))
     return client
@@ -137,8 +135,8 @@ def every_protocol(directory):
         expect(admin_post(cluster, cluster.node(1), Context(), "/v1/keyspaces", "", "wrong") == 401,
                "a wrong password is accepted")
         for method, target in (("GET", "/photos/a"), ("OPTIONS", "/photos/a"), ("POST", "/photos")):
-            expect(cluster.s3.raw(method, target, headers={"traceparent": Context().header},
-                                  signed=False, at=cluster.node(1)).status >= 400, method)
+            expect(cluster.raw(method, target, headers={"traceparent": Context().header},
+                               signed=False, at=cluster.node(1)).status >= 400, method)
 
         cluster.node(2).kill9()
         restart(cluster.node(2))
@@ -198,7 +196,7 @@ def large_object(collector, cluster):
         wait_children(collector, fragment, "disk write")
     client.get_object(Bucket="photos", Key=KEY)["Body"].read()
     wait_children(collector, request_span(collector, context, "GetObject"), "fragment read")
-    expect(cluster.s3.raw("GET", f"/photos/{KEY}2", headers={
+    expect(cluster.raw("GET", f"/photos/{KEY}2", headers={
         "traceparent": (context := Context()).header}).status == 404, "the object exists")
     missing = request_span(collector, context, "GetObject")
     expect(missing.is_error and missing.attributes["error.type"] == "NoSuchKey", f"{missing}")
@@ -206,7 +204,7 @@ def large_object(collector, cluster):
 
 def records_of_many_traces(collector, cluster):
     contexts = [Context("00"), *(Context() for _ in range(20))]
-    producer = confluent_kafka().Producer(cluster.kafka.librdkafka_config() | {
+    producer = confluent_kafka().Producer(cluster.librdkafka_config() | {
         "linger.ms": 60000, "batch.num.messages": len(contexts) + 1})
     producer.list_topics("orders", WATCHDOG)
     for header in ("nonsense", *(c.header for c in contexts)):
@@ -222,11 +220,10 @@ def other_requests(directory):
         redis_requests(collector, cluster)
         large_object(collector, cluster)
         records_of_many_traces(collector, cluster)
-        _, login = cluster.etcd.post("/v3/auth/authenticate",
-                                     {"name": "admin", "password": PASSWORD})
-        cluster.etcd.post("/v3/kv/range", {"key": b64(KEY), "revision": 99},
-                          headers={"Authorization": login["token"],
-                                   "traceparent": (context := Context()).header})
+        _, login = cluster.post("/v3/auth/authenticate", {"name": "admin", "password": PASSWORD})
+        cluster.post("/v3/kv/range", {"key": b64(KEY), "revision": 99},
+                     headers={"Authorization": login["token"],
+                              "traceparent": (context := Context()).header})
         failed = request_span(collector, context, "etcdserverpb.KV/Range")
         expect(failed.is_error and wait_children(collector, failed, "read"), f"{failed}")
         expect(not any(b"canary" in body for body in collector.bodies), "a span has user data")

@@ -78,10 +78,10 @@ def finish_transaction(cluster, identity):
 
 def finish_upload(cluster, name, upload):
     target = f"/coded/{name}?uploadId={upload}"
-    (etag,) = level3.elements(cluster.s3("GET", target), "ETag")
+    (etag,) = level3.elements(cluster.must_s3("GET", target), "ETag")
     part = f"<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
-    cluster.s3("POST", target, f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>")
-    body = cluster.s3("GET", f"/coded/{name}").body
+    cluster.must_s3("POST", target, f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>")
+    body = cluster.must_s3("GET", f"/coded/{name}").body
     expect(hashlib.md5(body).hexdigest() in etag, f"the upload {name} has other bytes")
 
 

@@ -98,12 +98,12 @@ def kafka_state(cluster):
 
 def bucket_state(cluster, node, bucket):
     def described(key):
-        reply = cluster.s3("GET", f"/{bucket}/{key}", at=node)
+        reply = cluster.must_s3("GET", f"/{bucket}/{key}", at=node)
         names = ("ETag", "Last-Modified", "Content-Type", "x-amz-meta-owner", "x-amz-tagging-count")
         return [hashlib.sha256(reply.body).hexdigest(), *(reply.headers[name] for name in names)]
 
-    keys = elements(cluster.s3("GET", f"/{bucket}?list-type=2", at=node), "Key")
-    uploads = cluster.s3("GET", f"/{bucket}?uploads", at=node)
+    keys = elements(cluster.must_s3("GET", f"/{bucket}?list-type=2", at=node), "Key")
+    uploads = cluster.must_s3("GET", f"/{bucket}?uploads", at=node)
     return {
         "objects": {key: described(key) for key in keys},
         "uploads": dict(zip(elements(uploads, "Key"), elements(uploads, "UploadId"), strict=True)),

@@ -174,12 +174,12 @@ def fill_buckets(cluster):
     for bucket, code in BUCKETS.items():
         cluster.make_keyspace(bucket, "model=bucket", f"code={code}")
         for key, size in ("small", 100), ("large", FRAGMENTED_BYTES), ("deleted", 100):
-            cluster.s3("PUT", f"/{bucket}/{key}", random.Random(key).randbytes(size), headers)
-        cluster.s3("DELETE", f"/{bucket}/deleted")
+            cluster.must_s3("PUT", f"/{bucket}/{key}", random.Random(key).randbytes(size), headers)
+        cluster.must_s3("DELETE", f"/{bucket}/deleted")
     for name, size in zip(OPEN, (100, FRAGMENTED_BYTES), strict=True):
-        (upload,) = level3.elements(cluster.s3("POST", f"/coded/{name}?uploads"), "UploadId")
+        (upload,) = level3.elements(cluster.must_s3("POST", f"/coded/{name}?uploads"), "UploadId")
         part = f"/coded/{name}?partNumber=1&uploadId={upload}"
-        cluster.s3("PUT", part, random.Random(name).randbytes(size))
+        cluster.must_s3("PUT", part, random.Random(name).randbytes(size))
 
 
 def make(directory, program):
@@ -201,7 +201,7 @@ def make(directory, program):
         # These writes are only in the logs.
         cluster.etcd("kv/put", key=b64("/newer"), value=b64("than the backup"))
         cluster.produce("events", 0, ["newer"])
-        cluster.s3("PUT", "/copies/newer", b"than the backup")
+        cluster.must_s3("PUT", "/copies/newer", b"than the backup")
         write(cluster, "people", "SET name:{43} Bobby")
         expected["level 3"] = {
             "backup": at_backup,

@@ -115,7 +115,7 @@ def wrong_bodies(cluster, s3, box):
     for size in (SMALL, 2 * MIB):
         for fields in wrong:
             same(cluster.raw("PUT", f"/{box}/k", data(size), fields).status, 400, str(fields))
-        with contextlib.closing(cluster.connect()) as c:
+        with contextlib.closing(cluster.s3_connection()) as c:
             c.request("PUT", f"/{box}/k", data(size),
                       cluster.sign("PUT", f"/{box}/k") | {"Content-Length": size + 1})
     same(names(s3, box), [])

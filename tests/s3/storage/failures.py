@@ -309,7 +309,7 @@ def garbage(directory):
         for bucket in (box, box, dropped):
             keys = fill(s3, bucket, [MIB] * 3)
         upload = upload_parts(s3, box, "aborted", [data(MIB)])
-        with contextlib.closing(cluster.connect(cluster.node(3))) as c:
+        with contextlib.closing(cluster.s3_connection(cluster.node(3))) as c:
             before = len(cluster.fragments())
             c.request("PUT", f"/{box}/interrupted", data(8 * MIB), cluster.sign(
                 "PUT", f"/{box}/interrupted", at=cluster.node(3)) | {"Content-Length": 9 * MIB})

@@ -36,7 +36,7 @@ def transfer(cluster):
 
     reply = cluster.raw("PUT", "/box/huge", pieces(), {"Content-Length": str(HUGE_MIB * MIB)})
     same((reply.status, reply.headers["ETag"]), (200, f'"{sent.hexdigest()}"'), reply.body)
-    with contextlib.closing(cluster.connect()) as c:
+    with contextlib.closing(cluster.s3_connection()) as c:
         c.request("GET", "/box/huge", headers=cluster.sign("GET", "/box/huge"))
         stream = c.getresponse()
         while block := stream.read(MIB):
@@ -81,7 +81,7 @@ def many_deletes(directory):
         cluster.start()
         box, node = cluster.bucket("box"), cluster.node(1)
         fill(cluster.s3(node), box, [1])
-        connections = [stack.enter_context(contextlib.closing(cluster.connect(node)))
+        connections = [stack.enter_context(contextlib.closing(cluster.s3_connection(node)))
                        for _ in range(300)]
         for c in connections:
             c.request("POST", f"/{box}?delete", body, cluster.sign("POST", f"/{box}?delete"))
@@ -151,7 +151,8 @@ def stalled_strangers(directory):
         box = cluster.bucket("box", "replicas=1", "public=yes")
         bodies = fill(cluster.s3(), box, [32 * MIB])
         cluster.key = cluster.add_user("admin", ">password", "role=admin")
-        strangers = [stack.enter_context(contextlib.closing(cluster.connect())) for _ in range(8)]
+        strangers = [stack.enter_context(contextlib.closing(cluster.s3_connection()))
+                     for _ in range(8)]
         for c in strangers:
             c.request("GET", f"/{box}/o0000")
         responses = [c.getresponse() for c in strangers]  # nobody reads their bodies

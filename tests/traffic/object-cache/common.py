@@ -109,7 +109,7 @@ def get(s3, bucket, key, **more):
 @contextlib.contextmanager
 def stalled_get(edge, target):
     """A response whose body the client does not read yet."""
-    with contextlib.closing(edge.connect()) as connection:
+    with contextlib.closing(edge.s3_connection()) as connection:
         connection.request("GET", target, headers=edge.sign("GET", target))
         yield connection.getresponse()
 

@@ -21,7 +21,7 @@ def create(pair, bucket, cache):
 
 def begin_put(cluster, node, target, body):
     """All but the last byte is sent."""
-    connection = cluster.connect(node)
+    connection = cluster.s3_connection(node)
     headers = cluster.sign("PUT", target, {"Content-Length": str(len(body))}, node)
     connection.request("PUT", target, body[:-1], headers)
     return contextlib.closing(connection)
@@ -80,7 +80,7 @@ def missed_drop(pair):
     cache = pair.link(bucket)
     requests = [("DELETE", f"/{cache}/k"), ("GET", f"/{cache}/k"), ("GET", f"/{cache}")]
     with contextlib.ExitStack() as stack:
-        connections = {request: stack.enter_context(contextlib.closing(edge.connect(node)))
+        connections = {request: stack.enter_context(contextlib.closing(edge.s3_connection(node)))
                        for request in requests}
         for connection in connections.values():
             connection.connect()
