@@ -1,6 +1,6 @@
 #include "cli/backup/restore_settings.h"
 
-#include "base/hex.h"
+#include "base/percent.h"
 #include "cli/client/backoff.h"
 #include "model/core/core.h"
 
@@ -28,14 +28,6 @@ bool restore_keyspace_is_untouched(const struct json *keyspaces, u32 keyspace)
     return is_untouched;
 }
 
-static void append_percent_encoded(struct buf *out, str text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        buf_append_u8(out, '%');
-        hex_append(out, text.at + i, 1);
-    }
-}
-
 static void append_text_setting(struct buf *body, const struct json *manifest, u32 keyspace,
                                 enum core_text_setting s)
 {
@@ -43,7 +35,7 @@ static void append_text_setting(struct buf *body, const struct json *manifest, u
 
     if (!text.len) return;
     buf_printf(body, "%s%s=", body->len ? "&" : "", core_text_setting_name(s));
-    append_percent_encoded(body, text);
+    percent_append(body, text, "");
 }
 
 void restore_append_regions(struct buf *body, const struct json *manifest, u32 keyspace)

@@ -1,11 +1,10 @@
 #include "cli/backup/restore_users.h"
 
+#include "base/percent.h"
 #include "security/auth/acl.h"
 #include "base/hex.h"
 #include "base/mem.h"
 #include "cli/client/who.h"
-
-#include <ctype.h>
 
 enum { ASK_MS = 5000, POST_WORDS_MAX = 32, POST_BYTES_MAX = 4096 }; /* older nodes: 40, 8 KiB */
 
@@ -23,22 +22,12 @@ struct accounts {
 
 /* ---- requests ---- */
 
-static void put_escaped(struct buf *out, str text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if (isalnum(text.at[i]))
-            buf_append_u8(out, text.at[i]);
-        else
-            buf_printf(out, "%%%02X", text.at[i]);
-    }
-}
-
 static bool post(struct verb_call *call, bool is_role, str name, const char *verb, str body)
 {
     struct buf path = {0};
 
     buf_append_text(&path, is_role ? "/v1/roles/" : "/v1/users/");
-    put_escaped(&path, name);
+    percent_append(&path, name, "");
     buf_append_text(&path, verb);
     buf_append_u8(&path, 0);
     bool ok = call_post_plain(call, (const char *)buf_bytes(&path), body);
@@ -64,7 +53,7 @@ static bool set_rules(struct verb_call *call, const struct account *a, bool stay
             words = 0;
         }
         buf_append_text(&body, "&word=");
-        put_escaped(&body, word);
+        percent_append(&body, word, "");
     }
     if (is_on && !stays_off) buf_append_text(&body, "&word=on");
     ok = ok && post(call, a->is_role, a->name, "", buf_str(&body));
@@ -237,7 +226,7 @@ static bool become_administrator(struct restore_users *u)
     (void)snprintf(name, sizeof name, "restore-%08x", get_u32(salt + AUTH_SALT_BYTES));
     auth_hash_password(str_of(u->password), salt, &hash);
     buf_append_text(&body, "word=on&word=role%3Dadmin&word=");
-    put_escaped(&body, buf_str(&hash));
+    percent_append(&body, buf_str(&hash), "");
     bool ok = post(u->call, false, str_of(name), "", buf_str(&body));
     buf_done(&hash);
     buf_done(&body);

@@ -1,6 +1,7 @@
 #include "cli/backup/s3_client.h"
 
 #include "base/hex.h"
+#include "base/percent.h"
 #include "cli/client/backoff.h"
 #include "cli/common/progress.h"
 #include "cli/common/read_file.h"
@@ -164,7 +165,7 @@ static bool ask_once(struct call *c)
 
     call_done(c);
     buf_append_u8(&target, '/');
-    s3_uri_encode(c->path, S3_KEEP_SLASHES, &target);
+    percent_append(&target, c->path, PERCENT_PATH);
     if (c->query.len) buf_printf(&target, "?%.*s", STR_ARG(c->query));
     bool is_valid = append_signed_fields(c, buf_str(&target), &fields);
     buf_append_u8(&target, 0);
@@ -293,7 +294,7 @@ bool s3_client_copy(const char *from, const char *to)
 {
     struct buf source = {0};
 
-    s3_uri_encode(without_scheme(from), S3_KEEP_SLASHES, &source);
+    percent_append(&source, without_scheme(from), PERCENT_PATH);
     bool ok = ask_and_forget((struct call){"PUT", without_scheme(to),
                                            .extra = {STR("x-amz-copy-source"), buf_str(&source)},
                                            .result = "CopyObjectResult"});
@@ -313,7 +314,7 @@ bool s3_client_list(const char *dir, struct buf *names)
     struct buf query = {0};
 
     buf_append_text(&query, "list-type=2&prefix=");
-    s3_uri_encode(prefix, S3_ENCODE_SLASHES, &query);
+    percent_append(&query, prefix, PERCENT_UNRESERVED);
     buf_append_text(&query, "%2F");
     c.query = buf_str(&query);
     bool ok = ask(&c) && ((c.root && s3_xml_is(c.root, "ListBucketResult")) ||
@@ -348,7 +349,7 @@ static bool begin_upload(struct s3_upload *u, const char *path)
     str id = ok && c.root ? s3_xml_text(c.root, "UploadId") : STR("");
 
     if (id.len) buf_append_text(&u->id, "uploadId=");
-    s3_uri_encode(id, S3_ENCODE_SLASHES, &u->id);
+    percent_append(&u->id, id, PERCENT_UNRESERVED);
     buf_append_text(&u->parts, "<CompleteMultipartUpload>");
     call_done(&c);
     return u->id.len || (ok && fail("%s names no upload", s3_here.host));

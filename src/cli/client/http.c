@@ -1,12 +1,12 @@
 #include "cli/client/http.h"
 
 #include "base/assert.h"
+#include "base/percent.h"
 #include "cli/client/dial.h"
 #include "cli/client/who.h"
 #include "wire/http/parser.h"
 #include "wire/http/writer.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -211,23 +211,13 @@ const char *http_error(const struct http_answer *a)
 
 bool url_put(char *out, size_t size, const char *word)
 {
-    static const char hex[] = "0123456789ABCDEF";
-    size_t at = 0;
+    struct buf text = {0};
 
-    for (; *word; word++) {
-        u8 c = (u8)*word;
-        bool plain = isalnum(c) || c == '-' || c == '_' || c == '.' || c == ':';
-        if (at + 4 > size) return false;
-        if (plain) {
-            out[at++] = (char)c;
-        } else {
-            out[at++] = '%';
-            out[at++] = hex[c >> 4];
-            out[at++] = hex[c & 15];
-        }
-    }
-    out[at] = 0;
-    return true;
+    for (; *word && text.len + sizeof "%XX" <= size; word++) percent_append(&text, str_from(word, 1), "-_.:");
+    mem_copy(out, buf_bytes(&text), text.len);
+    out[text.len] = 0;
+    buf_done(&text);
+    return !*word;
 }
 
 u32 http_get(const char *host, u16 port, const char *path, int timeout_ms, char *body, size_t size)

@@ -1,7 +1,7 @@
 /* See adapter.h. */
 #include "cli/origin/adapter.h"
 
-#include "base/hex.h"
+#include "base/percent.h"
 #include "cli/common/job_server.h"
 #include "server/self/address.h"
 
@@ -119,18 +119,11 @@ static bool read_key(str target, struct buf *out)
     const u8 *slash = memrchr(target.at, '/', target.len), *end = target.at + target.len;
 
     if (!slash || memchr(target.at, '?', target.len)) return false;
-    for (const u8 *at = slash + 1; at < end; at++) {
-        int byte = *at;
-        if (byte == '%') {
-            if (end - at < 3 || hex_digit(at[1]) < 0 || hex_digit(at[2]) < 0) return false;
-            byte = hex_digit(at[1]) << 4 | hex_digit(at[2]);
-            at += 2;
-        }
-        if (!byte) return false;
-        buf_append_u8(out, (u8)byte);
-    }
+    if (!percent_decode(str_from(slash + 1, (size_t)(end - slash - 1)), PERCENT_STRICT, out) ||
+        !out->len || memchr(buf_bytes(out), 0, out->len))
+        return false;
     buf_append_u8(out, 0);
-    return out->len > 1;
+    return true;
 }
 
 static bool read_number(str text, char out[24])

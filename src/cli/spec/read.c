@@ -1,8 +1,7 @@
 /* From YAML to a spec, through libyaml's events. Each level of the format has a function, so the
  * input cannot deepen the stack. A value is text, whatever type YAML would give it. */
+#include "base/base64.h"
 #include "cli/spec/spec.h"
-
-#include "security/auth/scram.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -92,7 +91,6 @@ static bool decode_scalar(struct spec_reader *r)
 {
     str value = str_from(r->event.data.scalar.value, r->event.data.scalar.length);
     const char *tag = (const char *)r->event.data.scalar.tag;
-    size_t bytes;
 
     buf_clear(&r->scalar);
     if (r->event.data.scalar.anchor || (tag && strcmp(tag, "tag:yaml.org,2002:binary") != 0))
@@ -101,9 +99,8 @@ static bool decode_scalar(struct spec_reader *r)
         buf_append_str(&r->scalar, value);
         return true;
     }
-    if (!scram_base64_read(value, buf_reserve(&r->scalar, value.len + 1), value.len, &bytes))
+    if (!base64_decode(value, BASE64_PADDED, &r->scalar))
         return spec_fail(r->problems, line_of(r), "!!binary needs Base64 on one line");
-    buf_extend(&r->scalar, bytes);
     return true;
 }
 

@@ -1,8 +1,8 @@
 /* The steps and the problems of a plan. */
+#include "base/percent.h"
 #include "cli/spec/plan_internal.h"
 
 #include "cli/common/values.h"
-#include "wire/s3/text.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -115,9 +115,9 @@ str plan_printf(struct planner *p, const char *format, ...)
 void form_put(struct buf *body, str name, str value)
 {
     if (body->len) buf_append_u8(body, '&');
-    s3_uri_encode(name, S3_ENCODE_SLASHES, body);
+    percent_append(body, name, PERCENT_UNRESERVED);
     buf_append_u8(body, '=');
-    s3_uri_encode(value, S3_ENCODE_SLASHES, body);
+    percent_append(body, value, PERCENT_UNRESERVED);
 }
 
 /* ---- Steps ---- */
@@ -170,7 +170,7 @@ void step_post(struct planner *p, const char *prefix, str name, const char *suff
     struct buf path = {0};
 
     buf_append_text(&path, prefix);
-    s3_uri_encode(name, S3_ENCODE_SLASHES, &path);
+    percent_append(&path, name, PERCENT_UNRESERVED);
     buf_append_text(&path, suffix);
     add_request(p, (struct spec_request){.path = (const char *)plan_take(p, &path).at,
                                          .body = body ? plan_take(p, body) : STR("")});

@@ -1,7 +1,6 @@
 /* From a spec to YAML in block style. */
+#include "base/base64.h"
 #include "cli/spec/spec.h"
-
-#include "security/auth/scram.h"
 
 #include <ctype.h>
 
@@ -48,7 +47,7 @@ static void put_scalar(struct buf *out, str s)
         buf_append_u8(out, '"');
     } else {
         buf_append_text(out, "!!binary \"");
-        scram_base64_append(out, s.at, s.len);
+        base64_append(out, s, BASE64_PADDED);
         buf_append_u8(out, '"');
     }
 }

@@ -2,9 +2,9 @@
 #include "feature/origins/definition.h"
 
 #include "base/hash.h"
-#include "base/hex.h"
 #include "base/mutant.h"
 #include "base/options.h"
+#include "base/percent.h"
 #include "feature/origins/source.h"
 #include "server/http/allow_list.h"
 
@@ -44,14 +44,10 @@ static u8 take_byte(str *text)
 /* Only the unreserved characters of RFC 3986 stay as they are. */
 static void put_escaped(str bytes, struct buf *out)
 {
-    for (size_t i = 0; i < bytes.len; i++) {
-        u8 byte = bytes.at[i], letter = byte | 0x20;
-        if ((letter >= 'a' && letter <= 'z') || (byte >= '0' && byte <= '9') ||
-            (byte && strchr("-._~", byte)) || MUTANT(origin_url_not_escaped))
-            buf_append_u8(out, byte);
-        else
-            buf_printf(out, "%%%02X", byte);
-    }
+    if (MUTANT(origin_url_not_escaped))
+        buf_append_str(out, bytes);
+    else
+        percent_append(out, bytes, PERCENT_UNRESERVED);
 }
 
 void origin_put_url(const struct origin_definition *d, str key, struct buf *out)
@@ -75,9 +71,8 @@ static void put_decoded_path(str url, struct buf *out)
     for (size_t i = 0; url.at && i < url.len && url.at[i] != '?'; i++) {
         buf_append_u8(out, url.at[i]);
         while (out->len >= 3) {
-            const u8 *last = buf_bytes(out) + out->len - 3;
             u8 byte;
-            if (last[0] != '%' || !hex_read(str_from(last + 1, 2), &byte, 1)) break;
+            if (!percent_read_escape(buf_str(out), out->len - 3, &byte)) break;
             buf_truncate(out, out->len - 3);
             buf_append_u8(out, byte);
         }

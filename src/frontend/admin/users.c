@@ -1,6 +1,6 @@
 /* Users and roles as people read and write them: rules in the words of auth/rules.h. Hashes of passwords leave for a backup
  * alone; others are told that there is one. */
-#include "base/hex.h"
+#include "base/percent.h"
 #include "security/auth/access_key.h"
 #include "security/auth/scram.h"
 #include "server/access/access.h"
@@ -10,21 +10,8 @@
 
 str admin_decode_name(str name)
 {
-    u8 *at = (u8 *)(uintptr_t)name.at;
-    size_t len = 0;
-
-    for (size_t i = 0; i < name.len; i++) {
-        bool is_code = name.at[i] == '%' && i + 2 < name.len;
-        i32 high = is_code ? hex_digit(name.at[i + 1]) : -1,
-            low = is_code ? hex_digit(name.at[i + 2]) : -1;
-        u8 c = name.at[i];
-        if (high >= 0 && low >= 0) {
-            c = (u8)(high << 4 | low);
-            i += 2;
-        }
-        at[len++] = c;
-    }
-    return str_from(at, len);
+    percent_read(name, PERCENT_LENIENT, (u8 *)(uintptr_t)name.at, &name);
+    return name;
 }
 
 static str name_of(const struct admin_request *r) { return admin_decode_name(r->name); }

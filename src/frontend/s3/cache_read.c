@@ -1,6 +1,7 @@
 /* GetObject and HeadObject in a cache. A miss stores a lease under the name, fetches the whole object,
  * and sends its client's range while the bytes pass into the bucket. Other readers wait for that lease.
  * Whatever the cache cannot answer goes to the source. */
+#include "base/base64.h"
 #include "frontend/s3/cache.h"
 
 #include "base/hex.h"
@@ -118,7 +119,7 @@ static enum s3_error init_source(struct cached_read *r)
     u8 md5[16];
     bool has_md5 = !r->object.part_count && hex_read(r->object.etag, md5, sizeof md5);
 
-    if (has_md5) s3_base64_append(str_from(md5, sizeof md5), &text);
+    if (has_md5) base64_append(&text, str_from(md5, sizeof md5), BASE64_PADDED);
     struct http_field digest = {STR("content-md5"), s3_keep_buf(r->call, &text)};
     enum s3_error error = s3_source_init_other(
         &r->source, r->call, &(struct s3_request){.headers = {&digest, has_md5}}, S3_NO_ALGORITHM);
@@ -178,7 +179,8 @@ static enum s3_error fetch(struct cached_read *r)
                     .method = STR("GET"), .key = r->name, .query = STR("quorate-link=fetch")});
 
     if (error) return error;
-    bool is_valid = s3_base64_decode(http_fields_get(remote->fields, CACHE_RECORD_HEADER), &record);
+    bool is_valid = base64_decode(http_fields_get(remote->fields, CACHE_RECORD_HEADER),
+                                  BASE64_PADDED, &record);
     r->record = s3_keep_buf(r->call, &record);
     return is_valid && object_record_decode(r->record, &r->object) &&
                    r->object.size == remote->length

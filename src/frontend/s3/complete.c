@@ -1,5 +1,6 @@
 /* CompleteMultipartUpload. The frontend checks the client's list against the stored parts and
  * computes the digests. The entry then names each part's blob, and fails if one has been replaced. */
+#include "base/base64.h"
 #include "frontend/s3/s3_internal.h"
 
 #define TRIES_MAX 3
@@ -31,7 +32,8 @@ static enum s3_error check_order(const struct s3_element *root)
 static bool is_base64_of(str text, struct object_checksum checksum)
 {
     struct buf bytes = {0};
-    bool is = s3_base64_decode(text, &bytes) && str_equal(buf_str(&bytes), checksum.digest);
+    bool is = base64_decode(text, BASE64_PADDED, &bytes) &&
+              str_equal(buf_str(&bytes), checksum.digest);
 
     buf_done(&bytes);
     return is;

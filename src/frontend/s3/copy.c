@@ -1,5 +1,6 @@
 /* CopyObject and UploadPartCopy. A blob has one owner, so a copy reads and writes the bytes, except
  * onto the object itself. */
+#include "base/percent.h"
 #include "frontend/s3/cache.h"
 
 #include "model/core/buckets.h"
@@ -19,7 +20,7 @@ static enum s3_error parse_source(struct s3_call *call, struct copy *c)
 {
     str version = s3_amz(call, "x-amz-copy-source"), path = s3_take_until(&version, '?');
     struct buf decoded = {0};
-    bool is_valid = s3_uri_decode(path, &decoded);
+    bool is_valid = percent_decode(path, PERCENT_STRICT, &decoded);
 
     c->name = s3_keep_buf(call, &decoded);
     s3_take_prefix(&c->name, "/");

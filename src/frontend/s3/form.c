@@ -1,5 +1,6 @@
 /* PostObject: an upload from an HTML form. The form's fields take the place of the request's
  * headers, so the rest is as in PutObject. */
+#include "base/percent.h"
 #include "frontend/s3/cache.h"
 
 #include "server/node/node.h"
@@ -117,7 +118,7 @@ static enum s3_error redirect(struct s3_call *call, str target, str etag)
     buf_append_str(&url, target);
     buf_printf(&url, "%cbucket=%.*s&key=", memchr(target.at, '?', target.len) ? '&' : '?',
                STR_ARG(call->request.bucket));
-    s3_uri_encode(call->request.key, S3_ENCODE_SLASHES, &url);
+    percent_append(&url, call->request.key, PERCENT_UNRESERVED);
     buf_printf(&url, "&etag=%%22%.*s%%22", STR_ARG(etag));
     s3_add_field(call, STR("Location"), s3_keep_buf(call, &url));
     return s3_respond(call, 303);
@@ -133,7 +134,7 @@ static enum s3_error respond(struct s3_call *call, str host, str etag)
     bool by_tls = call->http && call->http->stream.is_encrypted;
     buf_printf(&url, "http%s://%.*s/", by_tls ? "s" : "", STR_ARG(host));
     if (!call->request.is_virtual_hosted) buf_printf(&url, "%.*s/", STR_ARG(call->request.bucket));
-    s3_uri_encode(call->request.key, S3_KEEP_SLASHES, &url);
+    percent_append(&url, call->request.key, PERCENT_PATH);
     str location = s3_keep_buf(call, &url);
     s3_add_field(call, STR("Location"), location);
     if (!str_equal(status, STR("201")))

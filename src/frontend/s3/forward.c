@@ -1,5 +1,7 @@
 /* Requests that pass through a cache. The source gets a new request with the link's signature: only
  * the listed parameters and headers of the client, and a body that this node has verified. */
+#include "base/base64.h"
+#include "base/percent.h"
 #include "frontend/s3/cache.h"
 
 #include "wire/s3/xml.h"
@@ -85,9 +87,9 @@ static enum s3_error copy_query(struct forwarding *f)
                                                   "partNumber tagging uploadId uploads"))
             continue;
         if (f->query.len) buf_append_u8(&f->query, '&');
-        s3_uri_encode(p.name, S3_ENCODE_SLASHES, &f->query);
+        percent_append(&f->query, p.name, PERCENT_UNRESERVED);
         buf_append_u8(&f->query, '=');
-        s3_uri_encode(p.value, S3_ENCODE_SLASHES, &f->query);
+        percent_append(&f->query, p.value, PERCENT_UNRESERVED);
     }
     return S3_OK;
 }
@@ -163,7 +165,7 @@ static enum s3_error ask_with_body(struct forwarding *f, struct s3_source *body)
     buf_append_text(&last, "0\r\n");
     if (algorithm) {
         buf_printf(&last, "%s:", names.header);
-        s3_base64_append(s3_digest_str(&body->summary.checksum), &last);
+        base64_append(&last, s3_digest_str(&body->summary.checksum), BASE64_PADDED);
         buf_append_text(&last, "\r\n");
     }
     buf_append_text(&last, "\r\n");
@@ -298,7 +300,7 @@ enum s3_error s3_forward_copy(struct s3_call *call, str source_name)
 
     begin(&f, call);
     buf_printf(&path, "%s/", call->cache->link.source_name);
-    s3_uri_encode(source_name, S3_KEEP_SLASHES, &path);
+    percent_append(&path, source_name, PERCENT_PATH);
     add_field(&f, STR("x-amz-copy-source"), s3_keep_buf(call, &path));
     return end(&f, ask_and_relay(&f));
 }

@@ -1,5 +1,6 @@
 /* The source's side of a cache in another cluster: the changed names, and pages of listings. The
  * source keeps nothing about a cache, and never waits for one. */
+#include "base/base64.h"
 #include "frontend/s3/cache.h"
 
 #include "model/core/buckets.h"
@@ -42,7 +43,7 @@ void s3_add_record(struct s3_call *call)
 {
     struct buf text = {0};
 
-    s3_base64_append(call->answer.reply.record, &text);
+    base64_append(&text, call->answer.reply.record, BASE64_PADDED);
     s3_add_field(call, STR(CACHE_RECORD_HEADER), buf_str(&text));
     buf_done(&text);
 }

@@ -1,5 +1,7 @@
 /* Listings of objects and of open uploads. A listing reads one partition after the other, so it is
  * no snapshot. It names every object that exists for its whole duration, once and in order. */
+#include "base/base64.h"
+#include "base/percent.h"
 #include "frontend/s3/cache.h"
 
 #define ENTRIES_MAX 1000
@@ -26,7 +28,7 @@ static void put_name(const struct listing *l, struct buf *out, const char *eleme
 {
     struct buf encoded = {0};
 
-    if (l->encodes_names) s3_uri_encode(name, S3_KEEP_SLASHES, &encoded);
+    if (l->encodes_names) percent_append(&encoded, name, PERCENT_PATH);
     s3_xml_put(out, element, l->encodes_names ? buf_str(&encoded) : name);
     buf_done(&encoded);
 }
@@ -186,8 +188,9 @@ enum s3_error s3_list_objects_v2(struct s3_call *call)
     struct listing l = {call, BUCKET_OBJECTS, .put = put_object};
     str token = s3_parameter(call, "continuation-token"), after = s3_parameter(call, "start-after");
     struct buf text = {0};
-    enum s3_error error = token.len && !s3_base64_decode(token, &text) ? S3_BAD_ARGUMENT
-                                                                       : begin(&l, "max-keys");
+    enum s3_error error = token.len && !base64_decode(token, BASE64_PADDED, &text)
+                              ? S3_BAD_ARGUMENT
+                              : begin(&l, "max-keys");
 
     if (!error) error = gather(&l, token.len ? buf_str(&text) : after, NULL);
     s3_xml_begin(&call->body, "ListBucketResult");
@@ -195,7 +198,7 @@ enum s3_error s3_list_objects_v2(struct s3_call *call)
     if (token.at) s3_xml_put(&call->body, "ContinuationToken", token);
     if (after.len) put_name(&l, &call->body, "StartAfter", after);
     buf_clear(&text);
-    s3_base64_append(buf_str(&l.last_name), &text);
+    base64_append(&text, buf_str(&l.last_name), BASE64_PADDED);
     if (l.is_truncated) s3_xml_put(&call->body, "NextContinuationToken", buf_str(&text));
     buf_done(&text);
     return finish(&l, error, "ListBucketResult");

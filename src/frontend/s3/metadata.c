@@ -1,5 +1,6 @@
 /* What an object has beside its bytes, from requests and into responses. Stored headers are lines of
  * `name:value`, as http_fields_next reads them. */
+#include "base/base64.h"
 #include "frontend/s3/s3_internal.h"
 
 #include "base/hex.h"
@@ -198,7 +199,7 @@ struct s3_algorithm_names s3_names_of(u8 algorithm)
 
 void s3_checksum_append(struct object_checksum checksum, u32 part_count, struct buf *out)
 {
-    s3_base64_append(checksum.digest, out);
+    base64_append(out, checksum.digest, BASE64_PADDED);
     if (checksum.is_composite && part_count) buf_printf(out, "-%u", part_count);
 }
 

@@ -1,6 +1,7 @@
 /* Lookups of topics and of the coordinator, and topic names and ids. See topics.h. */
 #include "model/core/topics.h"
 
+#include "base/base64.h"
 #include "base/hash.h"
 #include "model/core/topics_internal.h"
 
@@ -104,30 +105,16 @@ const struct core_keyspace *core_topic_with_id(const struct core *c, const u8 id
     return NULL;
 }
 
-static const char id_digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
 void core_topic_id_print(const u8 id[16], char out[CORE_TOPIC_ID_TEXT_BYTES])
 {
-    for (u32 bit = 0; bit < 128; bit += 6) {
-        u32 pair = (u32)id[bit / 8] << 8 | (bit / 8 < 15 ? id[bit / 8 + 1] : 0);
-        *out++ = id_digits[pair >> (10 - bit % 8) & 63];
-    }
-    *out = 0;
+    out[base64_write(str_from(id, 16), BASE64_URL, out)] = 0;
 }
 
 bool core_topic_id_parse(str text, u8 out[16])
 {
-    u8 bytes[17] = {0};
+    u8 bytes[16];
 
-    if (text.len != CORE_TOPIC_ID_TEXT_BYTES - 1) return false;
-    for (u32 bit = 0; bit < 128; bit += 6) {
-        const char *digit = memchr(id_digits, text.at[bit / 6], sizeof id_digits - 1);
-        if (!digit) return false;
-        u32 pair = (u32)(digit - id_digits) << (10 - bit % 8);
-        bytes[bit / 8] |= (u8)(pair >> 8);
-        bytes[bit / 8 + 1] |= (u8)pair;
-    }
-    if (bytes[16]) return false;
+    if (!base64_read_exact(text, BASE64_URL, bytes, 16)) return false;
     mem_copy(out, bytes, 16);
     return true;
 }

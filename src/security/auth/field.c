@@ -2,6 +2,7 @@
 #include "security/auth/field.h"
 
 #include "base/hex.h"
+#include "base/percent.h"
 
 bool auth_field_read(str *text, struct buf *out)
 {
@@ -9,8 +10,7 @@ bool auth_field_read(str *text, struct buf *out)
         u8 byte = text->at[0];
         size_t taken = byte == '%' ? 3 : 1;
 
-        if (text->len < taken) return false;
-        if (byte == '%' && !hex_read(str_from(text->at + 1, 2), &byte, 1)) return false;
+        if (byte == '%' && !percent_read_escape(*text, 0, &byte)) return false;
         buf_append_u8(out, byte);
         *text = str_from(text->at + taken, text->len - taken);
     }

@@ -4,6 +4,7 @@
  *     $argon2id$v=19$m=19456,t=2,p=1$<salt>$<hash>     both in base64 without padding
  *
  * or "#" and 64 hex digits, SHA-256 as in an ACL file of Redis, or bcrypt (bcrypt.h). */
+#include "base/base64.h"
 #include "security/auth/auth.h"
 #include "base/assert.h"
 #include "security/auth/bcrypt.h"
@@ -16,14 +17,6 @@
 
 static const char prefix[] = "$argon2id$v=19$m=19456,t=2,p=1$";
 
-static void put_base64(const u8 *data, size_t bytes, struct buf *out)
-{
-    char text[64];
-
-    sodium_bin2base64(text, sizeof text, data, bytes, sodium_base64_VARIANT_ORIGINAL_NO_PADDING);
-    buf_append_text(out, text);
-}
-
 void auth_hash_password(str password, const u8 salt[AUTH_SALT_BYTES], struct buf *out)
 {
     u8 hash[HASH_BYTES];
@@ -34,9 +27,9 @@ void auth_hash_password(str password, const u8 salt[AUTH_SALT_BYTES], struct buf
                       MEMORY_BYTES, crypto_pwhash_ALG_ARGON2ID13))
         panic("auth: no memory to hash a password");
     buf_append_text(out, prefix);
-    put_base64(salt, AUTH_SALT_BYTES, out);
+    base64_append(out, str_from(salt, AUTH_SALT_BYTES), BASE64_UNPADDED);
     buf_append_u8(out, '$');
-    put_base64(hash, sizeof hash, out);
+    base64_append(out, str_from(hash, sizeof hash), BASE64_UNPADDED);
 }
 
 static bool is_sha256(str password, str hex)
@@ -70,12 +63,6 @@ str auth_find_hash(str hashes, str password)
     return (str){0};
 }
 
-static bool is_base64(u8 c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '+' ||
-           c == '/';
-}
-
 /* Only our own figures: others would let a hash ask for any amount of memory. */
 bool auth_is_hash(str hash)
 {
@@ -91,7 +78,8 @@ bool auth_is_hash(str hash)
     }
     if (hash.len != len + 22 + 1 + 43 || memcmp(hash.at, prefix, len)) return false;
     for (size_t i = len; i < hash.len; i++)
-        if (i == len + 22 ? hash.at[i] != '$' : !is_base64(hash.at[i])) return false;
+        if (i == len + 22 ? hash.at[i] != '$' : base64_digit(hash.at[i], BASE64_UNPADDED) < 0)
+            return false;
     return true;
 }
 

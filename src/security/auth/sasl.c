@@ -1,6 +1,7 @@
 /* See sasl.h. */
 #include "security/auth/sasl.h"
 
+#include "base/base64.h"
 #include "base/mutant.h"
 #include "security/auth/auth.h"
 #include "security/auth/basic.h"
@@ -119,7 +120,8 @@ bool sasl_scram_read_first(struct sasl_scram *s, str message)
     bool is_valid = read_gs2_header(&bare, &acts_as) && read_first_bare(s, bare) &&
                     (!acts_as.len || str_equal(buf_str(&acts_as), buf_str(&s->user)));
 
-    if (is_valid) scram_base64_append(&s->binding, message.at, message.len - bare.len);
+    if (is_valid)
+        base64_append(&s->binding, str_from(message.at, message.len - bare.len), BASE64_PADDED);
     buf_done(&acts_as);
     return is_valid;
 }
@@ -132,7 +134,7 @@ void sasl_scram_challenge(struct sasl_scram *s, const struct scram_credential *c
     s->credential = *credential;
     buf_append_str(&s->nonce, nonce);
     buf_printf(out, "r=%.*s,s=", STR_ARG(buf_str(&s->nonce)));
-    scram_base64_append(out, credential->salt, credential->salt_bytes);
+    base64_append(out, str_from(credential->salt, credential->salt_bytes), BASE64_PADDED);
     buf_printf(out, ",i=%u", credential->iterations);
     buf_append_u8(&s->auth_message, ',');
     buf_append(&s->auth_message, buf_bytes(out) + start, out->len - start);
@@ -161,7 +163,8 @@ bool sasl_scram_read_final(struct sasl_scram *s, str message, struct buf *out)
     str signed_part = str_from(message.at, (size_t)(comma - message.at));
     str last = str_from(comma + 1, message.len - signed_part.len - 1);
     if (!take_prefix(&last, STR("p=")) ||
-        !scram_base64_read(last, proof, sizeof proof, &proof_bytes) || proof_bytes != key_bytes)
+        !base64_read(last, BASE64_PADDED, proof, sizeof proof, &proof_bytes) ||
+        proof_bytes != key_bytes)
         return false;
 
     str rest = signed_part;
@@ -176,7 +179,7 @@ bool sasl_scram_read_final(struct sasl_scram *s, str message, struct buf *out)
         return false;
     scram_server_signature(&s->credential, buf_str(&s->auth_message), signature);
     buf_append_text(out, "v=");
-    scram_base64_append(out, signature, key_bytes);
+    base64_append(out, str_from(signature, key_bytes), BASE64_PADDED);
     return true;
 }
 

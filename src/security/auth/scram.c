@@ -1,6 +1,7 @@
 /* See scram.h. */
 #include "security/auth/scram.h"
 
+#include "base/base64.h"
 #include "security/auth/auth.h"
 
 #include <sodium.h>
@@ -25,23 +26,6 @@ size_t scram_key_bytes(enum scram_mechanism m)
 
 /* ---- the stored word ---- */
 
-void scram_base64_append(struct buf *out, const u8 *data, size_t bytes)
-{
-    size_t room = sodium_base64_encoded_len(bytes, sodium_base64_VARIANT_ORIGINAL);
-
-    sodium_bin2base64((char *)buf_reserve(out, room), room, data, bytes,
-                      sodium_base64_VARIANT_ORIGINAL);
-    buf_extend(out, room - 1); /* without the NUL */
-}
-
-bool scram_base64_read(str text, u8 *out, size_t room, size_t *bytes)
-{
-    for (size_t i = 0; i < text.len; i++)
-        if (text.at[i] > '~') return false; /* libsodium 1.0.18 takes such bytes for digits */
-    return text.len && sodium_base642bin(out, room, (const char *)text.at, text.len, NULL, bytes,
-                                         NULL, sodium_base64_VARIANT_ORIGINAL) == 0;
-}
-
 static str next_field(str *text)
 {
     const u8 *end = text->len ? memchr(text->at, '$', text->len) : NULL;
@@ -53,9 +37,7 @@ static str next_field(str *text)
 
 static bool read_key(str text, enum scram_mechanism m, u8 *out)
 {
-    size_t bytes;
-
-    return scram_base64_read(text, out, SCRAM_KEY_BYTES_MAX, &bytes) && bytes == scram_key_bytes(m);
+    return base64_read_exact(text, BASE64_PADDED, out, scram_key_bytes(m));
 }
 
 bool scram_credential_parse(str word, struct scram_credential *out)
@@ -70,7 +52,8 @@ bool scram_credential_parse(str word, struct scram_credential *out)
     if (!c.mechanism || !str_to_i64(next_field(&word), &iterations)) return false;
     if (iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX) return false;
     c.iterations = (u32)iterations;
-    if (!scram_base64_read(next_field(&word), c.salt, sizeof c.salt, &c.salt_bytes)) return false;
+    if (!base64_read(next_field(&word), BASE64_PADDED, c.salt, sizeof c.salt, &c.salt_bytes))
+        return false;
     if (!read_key(next_field(&word), c.mechanism, c.stored_key)) return false;
     if (!read_key(word, c.mechanism, c.server_key)) return false;
     *out = c;
@@ -80,11 +63,11 @@ bool scram_credential_parse(str word, struct scram_credential *out)
 void scram_credential_print(const struct scram_credential *c, struct buf *out)
 {
     buf_printf(out, SCRAM_WORD_PREFIX "%s$%u$", scram_hash_name(c->mechanism), c->iterations);
-    scram_base64_append(out, c->salt, c->salt_bytes);
+    base64_append(out, str_from(c->salt, c->salt_bytes), BASE64_PADDED);
     buf_append_u8(out, '$');
-    scram_base64_append(out, c->stored_key, scram_key_bytes(c->mechanism));
+    base64_append(out, str_from(c->stored_key, scram_key_bytes(c->mechanism)), BASE64_PADDED);
     buf_append_u8(out, '$');
-    scram_base64_append(out, c->server_key, scram_key_bytes(c->mechanism));
+    base64_append(out, str_from(c->server_key, scram_key_bytes(c->mechanism)), BASE64_PADDED);
 }
 
 const struct auth_word *scram_find(const struct auth_set *s, enum scram_mechanism m)

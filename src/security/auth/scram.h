@@ -41,10 +41,6 @@ bool scram_proof_is_right(const struct scram_credential *c, str auth_message, co
 void scram_server_signature(const struct scram_credential *c, str auth_message,
                             u8 out[SCRAM_KEY_BYTES_MAX]);
 
-/* Base64 with padding. Reading fails unless the text gives at most `room` bytes. */
-void scram_base64_append(struct buf *out, const u8 *data, size_t bytes);
-MUST_USE bool scram_base64_read(str text, u8 *out, size_t room, size_t *bytes);
-
 /* What a challenge shows of the tool that made a credential. */
 struct scram_shape {
     u32 iterations, salt_bytes;

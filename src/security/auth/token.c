@@ -3,10 +3,11 @@
  *     format:u8 = 1 | key id:8 | user changed:u64 | expires:u64 | name length:u8 | name | MAC:24 */
 #include "security/auth/token.h"
 
+#include "base/base64.h"
+
 #include <sodium.h>
 
 #define FORMAT    1
-#define BASE64    sodium_base64_VARIANT_URLSAFE_NO_PADDING
 #define BYTES_MAX (18 + AUTH_TOKEN_KEY_ID_BYTES + AUTH_TOKEN_NAME_BYTES_MAX + AUTH_TOKEN_MAC_BYTES)
 
 static void put_claims(const struct auth_token *t, struct buf *out)
@@ -52,13 +53,11 @@ bool auth_token_verify(const struct auth_token *t, const u8 secret[AUTH_TOKEN_KE
 
 void auth_token_print(const struct auth_token *t, struct buf *out)
 {
-    char text[sodium_base64_ENCODED_LEN(BYTES_MAX, BASE64)];
     struct buf bytes = {0};
 
     put_claims(t, &bytes);
     buf_append(&bytes, t->mac, sizeof t->mac);
-    sodium_bin2base64(text, sizeof text, buf_bytes(&bytes), bytes.len, BASE64);
-    buf_append_text(out, text);
+    base64_append(out, buf_str(&bytes), BASE64_URL);
     buf_done(&bytes);
 }
 
@@ -68,11 +67,7 @@ bool auth_token_parse(str text, struct auth_token *out)
     size_t len;
     struct auth_token t = {0};
 
-    for (size_t i = 0; i < text.len; i++)
-        if (text.at[i] >= 0x80) return false; /* libsodium 1.0.18 takes these for digits */
-    if (!text.len || sodium_base642bin(bytes, sizeof bytes, (const char *)text.at, text.len, NULL,
-                                       &len, NULL, BASE64))
-        return false;
+    if (!base64_read(text, BASE64_URL, bytes, sizeof bytes, &len)) return false;
     struct reader r = reader_of(str_from(bytes, len));
     u8 format = reader_u8(&r);
     str key_id = reader_str(&r, sizeof t.key_id);

@@ -1,5 +1,7 @@
 #include "security/jwt/public_text.h"
 
+#include "base/base64.h"
+
 #include <sodium.h>
 
 static bool decode_hex(str digits, struct buf *out)
@@ -15,13 +17,8 @@ static bool decode_hex(str digits, struct buf *out)
 
 static void decode_base64(struct buf *digits, struct buf *out)
 {
-    size_t bytes;
-
     while (digits->len % 4) buf_append_u8(digits, 'A'); /* also completes a truncated text */
-    if (!sodium_base642bin(buf_reserve(out, digits->len), digits->len,
-                           (const char *)buf_bytes(digits), digits->len, NULL, &bytes, NULL,
-                           sodium_base64_VARIANT_ORIGINAL_NO_PADDING))
-        buf_extend(out, bytes);
+    base64_decode(buf_str(digits), BASE64_LENIENT, out);
 }
 
 static void wipe(struct buf *b)
@@ -39,8 +36,7 @@ void public_text_decode(str text, struct buf *out)
     for (size_t i = 0; i < text.len; i++) {
         u8 c = text.at[i];
         if (memchr(skipped, c, sizeof skipped)) continue;
-        if (c == '-') c = '+';
-        buf_append_u8(&digits, c == '_' ? '/' : c);
+        buf_append_u8(&digits, c >= 0x80 ? '/' : c); /* a stray character must not hide a key */
     }
     if (digits.len && !decode_hex(buf_str(&digits), out)) decode_base64(&digits, out);
     wipe(&digits);

@@ -2,6 +2,7 @@
 #include "server/object_cache/remote.h"
 
 #include "base/hex.h"
+#include "base/percent.h"
 #include "server/object_cache/connection.h"
 #include "wire/s3/signature.h"
 #include "wire/s3/text.h"
@@ -225,7 +226,7 @@ static void put_target(const struct remote_call *call, const struct remote_reque
                        struct buf *out)
 {
     buf_printf(out, "/%s%s", call->link->source_name, request->key.len ? "/" : "");
-    s3_uri_encode(request->key, S3_KEEP_SLASHES, out);
+    percent_append(out, request->key, PERCENT_PATH);
     if (request->query.len) buf_printf(out, "?%.*s", STR_ARG(request->query));
 }
 

@@ -1,5 +1,7 @@
 #include "server/self/metric.h"
 
+#include "base/percent.h"
+
 #include <inttypes.h>
 
 void metric_head(struct buf *out, const char *name, const char *type, const char *help)
@@ -57,7 +59,7 @@ void metric_put_label(str text, struct buf *out)
         u8 first = text.at[0];
         u32 len = first < 0x80 ? 1 : str_utf8(text);
         if (!len || first < ' ' || first == 0x7f || first == '%' || first == '"' || first == '\\')
-            buf_printf(out, "%%%02X", first);
+            percent_append_escape(out, first);
         else
             buf_append(out, text.at, len);
         len += !len;

@@ -1,12 +1,12 @@
 /* The generator's S3 client: GetObject and PutObject in path style, one request at a time. Payloads
  * are unsigned, so that hashing does not limit the generator. */
 #include "base/mem.h"
+#include "base/percent.h"
 #include "runtime/env/env_real.h"
 #include "verify/bench/load_conn.h"
 #include "wire/http/parser.h"
 #include "wire/http/writer.h"
 #include "wire/s3/signature.h"
-#include "wire/s3/text.h"
 #include "wire/s3/xml.h"
 
 #include <stdio.h>
@@ -92,7 +92,7 @@ static void send_batch(struct load *l, struct load_conn *c)
     u8 key[LOAD_KEY_BYTES];
 
     buf_printf(&target, "/%s/", l->options->bucket);
-    s3_uri_encode(load_next_key(l, key), S3_KEEP_SLASHES, &target);
+    percent_append(&target, load_next_key(l, key), PERCENT_PATH);
     put_fields(l, c, &fields);
     struct s3_head head = {
         c->batch.writes ? STR("PUT") : STR("GET"), buf_str(&target), {buf_str(&fields)}};

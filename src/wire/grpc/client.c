@@ -1,6 +1,7 @@
 #include "wire/grpc/client.h"
 
 #include "base/list.h"
+#include "base/percent.h"
 #include "wire/grpc/frame.h"
 #include "wire/grpc/http2.h"
 
@@ -118,7 +119,7 @@ static void on_field(struct http2_stream *s, str name, str value)
         call->has_status = true;
     } else if (str_equal(name, STR("grpc-message"))) {
         buf_clear(&call->message);
-        grpc_message_unescape(value, &call->message);
+        percent_decode(value, PERCENT_LENIENT, &call->message);
     }
 }
 

@@ -1,5 +1,6 @@
 /* From JSON to the protobuf encoding. The length of a nested message is not known at its start, so
  * it is written as a varint that is padded to LENGTH_BYTES. */
+#include "base/base64.h"
 #include "wire/grpc/json.h"
 #include "wire/json/unicode.h"
 
@@ -126,36 +127,15 @@ static bool parse_integer(str text, ProtobufCType type, u64 *out)
     return value <= max;
 }
 
-static int base64_digit(u8 c)
-{
-    if (c >= 'A' && c <= 'Z') return c - 'A';
-    if (c >= 'a' && c <= 'z') return c - 'a' + 26;
-    if (is_digit(c)) return c - '0' + 52;
-    if (c == '+' || c == '-') return 62;
-    return c == '/' || c == '_' ? 63 : -1;
-}
-
 /* Line breaks are skipped, since the `base64` program writes them. */
 static bool append_base64(struct buf *out, str text)
 {
     size_t digits = 0;
-    u32 bits = 0, count = 0;
 
     while (text.len && (text.at[text.len - 1] == '=' || text.at[text.len - 1] == '\n')) text.len--;
     for (size_t i = 0; i < text.len; i++) digits += text.at[i] != '\n' && text.at[i] != '\r';
-    if (digits % 4 == 1) return false;
     append_varint(out, digits * 3 / 4);
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.at[i] == '\n' || text.at[i] == '\r') continue;
-        int digit = base64_digit(text.at[i]);
-        if (digit < 0) return false;
-        bits = (bits << 6 | (u32)digit) & 0xffff;
-        count += 6;
-        if (count < 8) continue;
-        count -= 8;
-        buf_append_u8(out, (u8)(bits >> count));
-    }
-    return true;
+    return base64_decode(text, BASE64_LENIENT, out);
 }
 
 /* An unknown name is an error: ignoring it would run the request with another meaning. */

@@ -1,4 +1,5 @@
 /* From a message to JSON, by a walk over its descriptor. */
+#include "base/base64.h"
 #include "wire/grpc/json.h"
 #include "wire/json/unicode.h"
 
@@ -14,20 +15,9 @@ struct level {
 
 static void append_base64(struct buf *out, str bytes)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    size_t length = (bytes.len + 2) / 3 * 4 + 2;
-    u8 *at = buf_reserve(out, length);
-
-    *at++ = '"';
-    for (size_t i = 0; i < bytes.len; i += 3) {
-        size_t count = size_min(3, bytes.len - i);
-        u32 group = 0;
-        for (size_t k = 0; k < count; k++) group |= (u32)bytes.at[i + k] << (16 - 8 * k);
-        for (size_t k = 0; k < 4; k++)
-            *at++ = (u8)(k <= count ? digits[group >> (18 - 6 * k) & 63] : '=');
-    }
-    *at = '"';
-    buf_extend(out, length);
+    buf_append_u8(out, '"');
+    base64_append(out, bytes, BASE64_PADDED);
+    buf_append_u8(out, '"');
 }
 
 static size_t value_size(ProtobufCType type)

@@ -1,6 +1,6 @@
 #include "wire/grpc/status.h"
 
-#include "base/hex.h"
+#include "base/percent.h"
 
 #include <stdio.h>
 
@@ -32,21 +32,9 @@ void grpc_message_escape(str text, struct buf *out)
         u8 c = text.at[i];
         bool is_outer_blank = c == ' ' && (i == 0 || i + 1 == text.len); /* HTTP/2 forbids it */
         if (c < ' ' || c > '~' || c == '%' || is_outer_blank)
-            buf_printf(out, "%%%02X", c);
+            percent_append_escape(out, c);
         else
             buf_append_u8(out, c);
-    }
-}
-
-void grpc_message_unescape(str value, struct buf *out)
-{
-    for (size_t i = 0; i < value.len; i++) {
-        u8 c = value.at[i], decoded;
-        if (c == '%' && i + 2 < value.len && hex_read(str_from(value.at + i + 1, 2), &decoded, 1)) {
-            c = decoded;
-            i += 2;
-        }
-        buf_append_u8(out, c);
     }
 }
 

@@ -38,9 +38,8 @@ struct grpc_status {
 const char *grpc_code_name(enum grpc_code code);
 u32 grpc_code_http_status(enum grpc_code code);
 
-/* The percent-encoding of grpc-message. Both append. Decoding keeps an invalid escape as it is. */
+/* Appends the percent-encoding of grpc-message, which a reader decodes with PERCENT_LENIENT. */
 void grpc_message_escape(str text, struct buf *out);
-void grpc_message_unescape(str value, struct buf *out);
 
 /* The value of grpc-timeout: up to 8 digits and a unit. A longer time than fits is NANOS_NEVER. */
 MUST_USE err grpc_timeout_parse(str value, nanos *out);

@@ -1,3 +1,4 @@
+#include "base/percent.h"
 #include "wire/grpc/status.h"
 
 #include "base/testing/test.h"
@@ -31,7 +32,7 @@ TEST(message, is_percent_encoded)
     grpc_message_escape(STR(" a b%\n\xff "), &out);
     CHECK_STR(buf_str(&out), "%20a b%25%0A%FF%20");
     buf_clear(&out);
-    grpc_message_unescape(STR("%zz%4a%4"), &out);
+    percent_decode(STR("%zz%4a%4"), PERCENT_LENIENT, &out);
     CHECK_STR(buf_str(&out), "%zzJ%4");
     buf_done(&out);
 }

@@ -1,7 +1,7 @@
 #include "wire/s3/checksum.h"
 
+#include "base/base64.h"
 #include "base/crc.h"
-#include "wire/s3/text.h"
 
 #include <isa-l/crc.h>
 #include <openssl/evp.h>
@@ -47,7 +47,7 @@ str s3_digest_str(const struct s3_digest *d)
 bool s3_digest_read(enum s3_algorithm algorithm, str base64, struct s3_digest *out)
 {
     *out = (struct s3_digest){.algorithm = algorithm};
-    return s3_base64_read(base64, out->bytes, rows[algorithm].bytes);
+    return base64_read_exact(base64, BASE64_PADDED, out->bytes, rows[algorithm].bytes);
 }
 
 static void put_number(u8 *at, u32 bytes, u64 value)

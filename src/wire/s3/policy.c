@@ -1,4 +1,5 @@
 /* The policy of a form upload. See form.h. */
+#include "base/base64.h"
 #include "base/hex.h"
 #include "wire/json/json.h"
 #include "wire/s3/form.h"
@@ -37,7 +38,7 @@ static void spell_as_utf8(str text, struct buf *out)
 static bool parse(struct check *c)
 {
     struct buf decoded = {0}, text = {0};
-    bool ok = s3_base64_decode(s3_field(c->form->fields, "policy"), &decoded);
+    bool ok = base64_decode(s3_field(c->form->fields, "policy"), BASE64_PADDED, &decoded);
 
     spell_as_utf8(buf_str(&decoded), &text);
     ok = ok && !json_parse(&c->policy, buf_str(&text)) && c->policy.items[0].type == JSON_OBJECT;

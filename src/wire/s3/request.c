@@ -1,6 +1,6 @@
 #include "wire/s3/request.h"
 
-#include "base/hex.h"
+#include "base/percent.h"
 #include "wire/http/form.h"
 #include "wire/s3/text.h"
 
@@ -122,18 +122,7 @@ static enum s3_error collect_amz(struct s3_request *r, struct mem_arena *arena)
 /* Unlike in a query, a plus sign stays. */
 static bool decode_path(str text, struct mem_arena *arena, str *out)
 {
-    u8 *decoded = mem_arena_alloc(arena, text.len + 1);
-    size_t len = 0;
-
-    for (size_t i = 0; i < text.len; i++, len++) {
-        decoded[len] = text.at[i];
-        if (text.at[i] != '%') continue;
-        if (text.len - i < 3 || !hex_read(str_from(text.at + i + 1, 2), &decoded[len], 1))
-            return false;
-        i += 2;
-    }
-    *out = str_from(decoded, len);
-    return true;
+    return percent_read(text, PERCENT_STRICT, mem_arena_alloc(arena, text.len + 1), out);
 }
 
 static bool is_alphanumeric(u8 c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); }

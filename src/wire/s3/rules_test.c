@@ -1,10 +1,10 @@
 /* Tags, CORS and lifecycle rules, forms with their policies, and signing as a client. */
+#include "base/base64.h"
 #include "base/testing/test.h"
 #include "wire/s3/cors.h"
 #include "wire/s3/form.h"
 #include "wire/s3/lifecycle.h"
 #include "wire/s3/testing/exchange.h"
-#include "wire/s3/text.h"
 
 #define DAY_S ((i64)86400)
 
@@ -307,7 +307,7 @@ static enum s3_error check_policy_at(const char *conditions, i64 now_s)
     for (size_t i = 0; i < policy.len; i++)
         if (buf_bytes(&policy)[i] == '\'') buf_bytes(&policy)[i] = '"';
     buf_clear(&text);
-    s3_base64_append(buf_str(&policy), &text);
+    base64_append(&text, buf_str(&policy), BASE64_PADDED);
     buf_done(&policy);
     const struct http_field fields[] = {{STR("key"), STR("up/\xc3\xa9")},
                                         {STR("policy"), buf_str(&text)},

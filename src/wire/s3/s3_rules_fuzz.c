@@ -1,5 +1,6 @@
 /* The input is tried as a tagging header, as a document of tags or rules, as a form after a line with
  * its content type, and as the policy of a form. Whatever is accepted is also used. */
+#include "base/base64.h"
 #include "wire/s3/cors.h"
 #include "wire/s3/form.h"
 #include "wire/s3/lifecycle.h"
@@ -86,7 +87,7 @@ static void try_policy(str policy)
     struct s3_policy_limits limits;
     struct buf encoded = {0};
 
-    s3_base64_append(policy, &encoded);
+    base64_append(&encoded, policy, BASE64_PADDED);
     const struct http_field fields[] = {{STR("key"), STR("up/a")},
                                         {STR("policy"), buf_str(&encoded)}};
     const struct s3_form form = {.fields = {.at = fields, .count = ARRAY_LEN(fields)}};

@@ -2,6 +2,7 @@
 #include "wire/s3/signature.h"
 
 #include "base/hex.h"
+#include "base/percent.h"
 #include "wire/s3/text.h"
 
 #include <openssl/crypto.h>
@@ -24,7 +25,7 @@ static void hmac(str key, str text, u8 out[S3_SIGNATURE_BYTES])
 static str encoded(str text, struct mem_arena *arena, struct buf *scratch)
 {
     buf_clear(scratch);
-    s3_uri_encode(text, S3_ENCODE_SLASHES, scratch);
+    percent_append(scratch, text, PERCENT_UNRESERVED);
     u8 *copy = mem_arena_alloc(arena, scratch->len + 1);
     mem_copy(copy, buf_bytes(scratch), scratch->len);
     return str_from(copy, scratch->len);
@@ -47,7 +48,7 @@ static void put_query(const struct s3_request *r, struct buf *out)
         if (i) buf_append_u8(out, '&');
         buf_append_str(out, pairs[i].name);
         buf_append_u8(out, '=');
-        s3_uri_encode(pairs[i].value, S3_ENCODE_SLASHES, out);
+        percent_append(out, pairs[i].value, PERCENT_UNRESERVED);
     }
     buf_done(&scratch);
     mem_arena_done(&arena);
@@ -86,7 +87,7 @@ static bool hash_request(const struct s3_request *r, const struct s3_credential 
 
     buf_append_str(&text, r->method);
     buf_append_u8(&text, '\n');
-    s3_uri_encode(r->path, S3_KEEP_SLASHES, &text);
+    percent_append(&text, r->path, PERCENT_PATH);
     buf_append_u8(&text, '\n');
     put_query(r, &text);
     buf_append_u8(&text, '\n');

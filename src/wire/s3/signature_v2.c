@@ -1,6 +1,6 @@
 /* Signature version 2, which boto3 and aws-cli 1 use by default in presigned URLs. */
+#include "base/base64.h"
 #include "wire/s3/signature.h"
-#include "wire/s3/text.h"
 
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
@@ -68,6 +68,6 @@ bool s3_signature_v2_matches(const struct s3_request *r, const struct s3_credent
     if (!HMAC(EVP_sha1(), secret.at, (int)secret.len, buf_bytes(&text), text.len, wanted, NULL))
         panic("OpenSSL cannot compute an HMAC");
     buf_done(&text);
-    return s3_base64_read(c->signature, given, sizeof given) &&
+    return base64_read_exact(c->signature, BASE64_PADDED, given, sizeof given) &&
            !CRYPTO_memcmp(given, wanted, sizeof given);
 }

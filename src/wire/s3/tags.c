@@ -1,7 +1,7 @@
 #include "wire/s3/tags.h"
 
+#include "base/percent.h"
 #include "wire/http/form.h"
-#include "wire/s3/text.h"
 
 enum { KEY_CHARACTERS_MAX = 128, VALUE_CHARACTERS_MAX = 256 };
 
@@ -67,9 +67,9 @@ void s3_tags_encode(const struct s3_tags *tags, struct buf *out)
 {
     for (u32 i = 0; i < tags->count; i++) {
         if (i) buf_append_u8(out, '&');
-        s3_uri_encode(tags->at[i].name, S3_ENCODE_SLASHES, out);
+        percent_append(out, tags->at[i].name, PERCENT_UNRESERVED);
         buf_append_u8(out, '=');
-        s3_uri_encode(tags->at[i].value, S3_ENCODE_SLASHES, out);
+        percent_append(out, tags->at[i].value, PERCENT_UNRESERVED);
     }
 }
 

@@ -1,11 +1,6 @@
 #include "wire/s3/text.h"
 
-#include "base/hex.h"
-
-#include <sodium.h>
 #include <time.h>
-
-#define BASE64 sodium_base64_VARIANT_ORIGINAL
 
 str s3_take_until(str *text, u8 separator)
 {
@@ -45,70 +40,6 @@ bool s3_read_decimal(str text, u64 *out)
     }
     if (text.len) *out = value;
     return text.len;
-}
-
-static bool is_unreserved(u8 c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-           c == '.' || c == '_' || c == '~';
-}
-
-void s3_uri_encode(str text, enum s3_slashes slashes, struct buf *out)
-{
-    static const char digits[] = "0123456789ABCDEF";
-
-    for (size_t i = 0; i < text.len; i++) {
-        u8 c = text.at[i];
-        if (is_unreserved(c) || (c == '/' && slashes == S3_KEEP_SLASHES))
-            buf_append_u8(out, c);
-        else
-            buf_append(out, (char[]){'%', digits[c >> 4], digits[c & 15]}, 3);
-    }
-}
-
-void s3_base64_append(str bytes, struct buf *out)
-{
-    size_t room = sodium_base64_encoded_len(bytes.len, BASE64);
-
-    sodium_bin2base64((char *)buf_reserve(out, room), room, bytes.at, bytes.len, BASE64);
-    buf_extend(out, room - 1);
-}
-
-bool s3_uri_decode(str text, struct buf *out)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        u8 c = text.at[i];
-        if (c == '%' && (text.len - i < 3 || !hex_read(str_from(text.at + i + 1, 2), &c, 1)))
-            return false;
-        if (text.at[i] == '%') i += 2;
-        buf_append_u8(out, c);
-    }
-    return true;
-}
-
-/* libsodium takes bytes beyond ASCII for digits. */
-static bool decode_base64(str text, u8 *out, size_t room, size_t *found)
-{
-    for (size_t i = 0; i < text.len; i++)
-        if (text.at[i] >= 0x80) return false;
-    return text.len && !sodium_base642bin(out, room, (const char *)text.at, text.len, NULL, found,
-                                          NULL, BASE64);
-}
-
-bool s3_base64_read(str text, u8 *out, size_t bytes)
-{
-    size_t found;
-
-    return decode_base64(text, out, bytes, &found) && found == bytes;
-}
-
-bool s3_base64_decode(str text, struct buf *out)
-{
-    size_t found;
-
-    if (!decode_base64(text, buf_reserve(out, text.len), text.len, &found)) return false;
-    buf_extend(out, found);
-    return true;
 }
 
 static void append_time(i64 seconds, bool is_iso, struct buf *out)

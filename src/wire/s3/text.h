@@ -1,4 +1,4 @@
-/* The small text forms of the S3 API: lists, percent-encoding, base64 and times. */
+/* The small text forms of the S3 API: lists, numbers and times. */
 #pragma once
 
 #include "base/buf.h"
@@ -8,18 +8,6 @@ str s3_take_until(str *text, u8 separator);
 bool s3_take_prefix(str *text, const char *prefix); /* false: `text` lacks it, and is unchanged */
 str s3_trim(str text);                              /* without blanks and tabs at its ends */
 bool s3_read_decimal(str text, u64 *out);           /* only digits, at most INT64_MAX */
-
-enum s3_slashes { S3_ENCODE_SLASHES, S3_KEEP_SLASHES };
-/* Percent-encodes all but RFC 3986's unreserved characters, in upper case. */
-void s3_uri_encode(str text, enum s3_slashes slashes, struct buf *out);
-/* Appends the text with its escapes decoded. False: one is broken. */
-bool s3_uri_decode(str text, struct buf *out);
-
-void s3_base64_append(str bytes, struct buf *out);
-/* False: the text is not the padded base64 of exactly `bytes` bytes. */
-bool s3_base64_read(str text, u8 *out, size_t bytes);
-
-bool s3_base64_decode(str text, struct buf *out); /* appends any number of bytes */
 
 /* Times are seconds since 1970. */
 void s3_iso_time_append(i64 seconds, struct buf *out);  /* 2013-05-24T00:00:00.000Z */
