@@ -1,10 +1,11 @@
 #include "security/auth/basic.h"
 
+#include "base/base64.h"
+
 #include <sodium.h>
 
 void auth_basic_print(str name, str password, struct buf *out)
 {
-    char text[sodium_base64_ENCODED_LEN(AUTH_BASIC_BYTES_MAX, sodium_base64_VARIANT_ORIGINAL)];
     struct buf plain = {0};
 
     buf_append_str(&plain, name);
@@ -12,10 +13,8 @@ void auth_basic_print(str name, str password, struct buf *out)
     buf_append_str(&plain, password);
     if (plain.len > AUTH_BASIC_BYTES_MAX)
         plain.len = AUTH_BASIC_BYTES_MAX; /* no user has such a one */
-    sodium_bin2base64(text, sizeof text, buf_bytes(&plain), plain.len,
-                      sodium_base64_VARIANT_ORIGINAL);
-    buf_printf(out, "Basic %s", text);
-    sodium_memzero(text, sizeof text);
+    buf_append_text(out, "Basic ");
+    base64_append(out, buf_str(&plain), BASE64_PADDED);
     sodium_memzero(buf_bytes(&plain), plain.len);
     buf_done(&plain);
 }
@@ -36,10 +35,8 @@ bool auth_basic_read(str text, char room[AUTH_BASIC_BYTES_MAX], str *name, str *
     size_t bytes;
 
     if (!auth_scheme_is(&text, "basic")) return false;
-    if (sodium_base642bin((u8 *)room, AUTH_BASIC_BYTES_MAX, (const char *)text.at, text.len, NULL,
-                          &bytes, NULL, sodium_base64_VARIANT_ORIGINAL))
-        return false;
-    const char *colon = bytes ? memchr(room, ':', bytes) : NULL;
+    if (!base64_read(text, BASE64_PADDED, (u8 *)room, AUTH_BASIC_BYTES_MAX, &bytes)) return false;
+    const char *colon = memchr(room, ':', bytes);
     if (!colon) return false;
     *name = str_from(room, (size_t)(colon - room));
     *password = str_from(colon + 1, bytes - name->len - 1);

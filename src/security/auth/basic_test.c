@@ -17,6 +17,8 @@ TEST(basic, name_and_password_come_back)
     auth_basic_print(STR("Aladdin"), STR("open sesame"), &out);
     CHECK(str_equal(buf_str(&out), STR("Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="))); /* RFC 7617, 2 */
     buf_done(&out);
+    CHECK(reads("Basic YTo/", "a", "?"));
+    CHECK(!reads("Basic YTo\xff", "a", "?"));
     CHECK(reads("basic   QWxhZGRpbjpvcGVuIHNlc2FtZQ==", "Aladdin", "open sesame"));
     CHECK(reads("Basic YTpiOmM=", "a", "b:c"));
     CHECK(reads("Basic Og==", "", ""));

@@ -1,6 +1,8 @@
 /* See bcrypt.h. */
 #include "security/auth/bcrypt.h"
 
+#include "base/base64.h"
+
 #include <crypt.h>
 #include <sodium.h>
 
@@ -52,8 +54,6 @@ bool auth_bcrypt_from_base64(str text, u8 out[AUTH_BCRYPT_BYTES])
 {
     size_t len;
 
-    return text.len &&
-           sodium_base642bin(out, AUTH_BCRYPT_BYTES, (const char *)text.at, text.len, NULL, &len,
-                             NULL, sodium_base64_VARIANT_ORIGINAL) == 0 &&
+    return base64_read(text, BASE64_PADDED, out, AUTH_BCRYPT_BYTES, &len) &&
            auth_is_bcrypt(str_from(out, len));
 }

@@ -1,5 +1,7 @@
 #include "security/jwt/jwk.h"
 
+#include "base/base64.h"
+
 #include <openssl/core_names.h>
 #include <openssl/param_build.h>
 #include <sodium.h>
@@ -14,10 +16,14 @@ struct member {
 static void decode_member(const struct json *j, u32 key, const char *name, struct member *out)
 {
     str text = json_get_str(j, key, name);
+    struct buf digits = {0};
 
-    if (sodium_base642bin(out->bytes, sizeof out->bytes, (const char *)text.at, text.len, "=",
-                          &out->len, NULL, sodium_base64_VARIANT_URLSAFE_NO_PADDING))
+    for (size_t i = 0; i < text.len; i++)
+        if (text.at[i] && text.at[i] != '=') buf_append_u8(&digits, text.at[i]);
+    if (!base64_read(buf_str(&digits), BASE64_URL, out->bytes, sizeof out->bytes, &out->len))
         out->len = 0;
+    if (digits.len) sodium_memzero(buf_bytes(&digits), digits.len);
+    buf_done(&digits);
 }
 
 /* Frees the builder. NULL: the parameters are no key. */

@@ -1,6 +1,7 @@
 #include "security/jwt/jwt.h"
 
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/mem.h"
 #include "security/jwt/key_set.h"
 #include "wire/json/json.h"
@@ -124,19 +125,13 @@ static str next_part(str *token)
     return part;
 }
 
-static bool decode(str part, u8 *out, size_t room, size_t *bytes)
-{
-    return part.len && sodium_base642bin(out, room, (const char *)part.at, part.len, NULL, bytes,
-                                         NULL, sodium_base64_VARIANT_URLSAFE_NO_PADDING) == 0;
-}
-
 /* The token's part as JSON, which lives in `room`. */
 static bool read_object(str part, u8 room[TOKEN_BYTES_MAX], struct json *out)
 {
     size_t bytes;
 
     *out = (struct json){0};
-    return decode(part, room, TOKEN_BYTES_MAX, &bytes) &&
+    return base64_read(part, BASE64_URL, room, TOKEN_BYTES_MAX, &bytes) &&
            json_parse(out, str_from(room, bytes)) == OK && out->items[0].type == JSON_OBJECT;
 }
 
@@ -208,7 +203,8 @@ enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[J
     user[0] = 0;
     if (token.len > TOKEN_BYTES_MAX) return JWT_MALFORMED;
     str head = next_part(&rest), body = next_part(&rest), sign = next_part(&rest);
-    if (!head.len || !body.len || rest.len || !decode(sign, signature, sizeof signature, &bytes))
+    if (!head.len || !body.len || rest.len ||
+        !base64_read(sign, BASE64_URL, signature, sizeof signature, &bytes))
         return JWT_MALFORMED;
 
     struct json header, claims;

@@ -91,6 +91,8 @@ TEST(jwt, each_changed_letter_is_found)
         token[i] = token[i] == 'A' ? 'B' : 'A';
         if (token[i] != es256_token[i])
             CHECK(check(es256_key, (struct jwt_claims){0}, token, NOW) != JWT_GOOD);
+        token[i] = '\xff';
+        CHECK(check(es256_key, (struct jwt_claims){0}, token, NOW) != JWT_GOOD);
         token[i] = es256_token[i];
     }
     mem_free(token);
