@@ -1,14 +1,59 @@
 /* Bytes from several clients, in pieces, answered late and in any order, while the gateway fills
  * up, clients stop reading and hang up: the door must not trip, every request must be answered or
  * cancelled, and what is sent must be whole RESP values. Every second input begins in a keyspace of
- * several partitions. */
+ * several partitions. The features' commands run too, but not their background tasks. */
+#include "feature/consumers/feature.h"
+#include "feature/links/bucket.h"
+#include "feature/links/feature.h"
+#include "feature/links/links.h"
+#include "feature/origins/feature.h"
+#include "feature/privacy/feature.h"
 #include "frontend/redis/testing/door_cluster.h"
 
 #include <strings.h>
 
 enum { CLIENTS = 3 };
 
+int LLVMFuzzerInitialize(int *argc, char ***argv);
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
+
+static const struct door_ops *const service_ops[] = {&privacy_service, &origins_service,
+                                                     &links_service};
+static void *services[ARRAY_LEN(service_ops)];
+
+void *node_door(const struct node *n, const struct door_ops *ops)
+{
+    for (u32 i = 0; i < ARRAY_LEN(services); i++)
+        if (service_ops[i] == ops) return services[i];
+    return ((const struct fixture *)(const void *)n)->door;
+}
+
+/* This node has no replicas and no objects. */
+u32 parts_count(const struct parts *ps) { return (void)ps, 0; }
+struct partition *parts_at(struct parts *ps, u32 i) { return (void)ps, (void)i, NULL; }
+u64 parts_turns(const struct parts *ps) { return (void)ps, 0; }
+static bool refuse_bucket(struct job *job, const struct core_keyspace *k, bool is_source)
+{
+    return (void)k, (void)is_source, job_fail(job, "ERR no bucket");
+}
+const struct link_mode link_mode_bucket = {
+    .name = "cache", .kind = CORE_LINK, .check_keyspace = refuse_bucket};
+
+/* features_register would link the other frontends, and with them the real node. */
+int LLVMFuzzerInitialize(int *argc, char ***argv)
+{
+    (void)argc, (void)argv;
+    redis_commands_register(&consumer_commands);
+    redis_commands_register(&privacy_commands);
+    redis_commands_register(&origin_commands);
+    redis_commands_register(&link_commands);
+    redis_policy_register(&view_policy);
+    redis_policy_register(&origin_policy);
+    redis_policy_register(&link_policy);
+    redis_hooks_register(&consumer_hooks);
+    redis_hooks_register(&origin_hooks);
+    return 0;
+}
 
 /* Something the gateway could say to this kind of request. */
 static str answer_for(const struct gateway_request *req, u8 chance)
@@ -109,12 +154,14 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
     if (has_word(data, size, "multi") &&
         (has_word(data, size, "reply") || has_word(data, size, "subscribe")))
         return 0;
-    struct cluster_fixture cf = cluster_fixture_new();
+    struct cluster_fixture cf = cluster_new_at(data[0] & 0x40 ? QUORATE_LEVEL_MAX : 2);
     struct fixture *f = cf.f;
     bool in_many = data[0] & 0x80;
     f->self.config.value_bytes_max = (size_t)16 << (data[0] % 12);
     f->self.config.memory_bytes = 0;
     f->door = redis_door_new((struct node *)(void *)f, NODE_DOORS);
+    for (u32 i = 0; i < ARRAY_LEN(services); i++)
+        services[i] = service_ops[i]->make((struct node *)(void *)f, NODE_DOORS + 1 + i);
     err failed = redis_door_open(f->door, problem, sizeof problem);
     assert(failed == OK);
     for (u32 i = 0; i < CLIENTS; i++) {
@@ -135,6 +182,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
         check_output(&f->ends[i]);
     }
     redis_door_free(f->door);
+    for (u32 i = 0; i < ARRAY_LEN(services); i++) service_ops[i]->free(services[i]);
     txns_free(f->txns);
     access_free(f->access);
     for (u32 i = 0; i < f->request_count; i++) assert(!f->requests[i]);
