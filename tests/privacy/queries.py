@@ -385,7 +385,6 @@ def spec_and_survey(shared):
     with shared.another(1) as site:
         make_clinic(site.begin(), "listed")
         create(site, "listed", "d", "epsilon=1")
-        fails(site.command("admin", "spec"), "leaves out data sets, such as d", 0)
         file = Path(site.dir, "cluster.yaml")
         file.write_text("version: 1\nkeyspaces: {listed: {replicas: 1}}\n", encoding="ascii")
         fails(site.command("admin", "apply", "-f", str(file), "--prune"), "data set d needs", 2)

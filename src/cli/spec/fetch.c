@@ -226,7 +226,8 @@ static bool fetch_definitions(struct spec_client *c, struct spec_object *k, stru
                                     c->problem);
     }
     if (!can_have(k, SPEC_INDEX, out->level)) return true;
-    enum spec_outcome outcome = spec_fetch_datasets(c, k, out);
+    enum spec_outcome outcome = spec_fetch_nested(c, SPEC_DATASET, k->id.name, out);
+    if (outcome) k->facts.dataset_refusal = spec_keep(&out->arena, str_of(c->problem));
     return !outcome || is_refusal(c, outcome);
 }
 

@@ -13,9 +13,6 @@ enum spec_outcome spec_fetch_one(struct spec_client *c, struct spec_id id, struc
 
 /* Adds an object, or returns the one that a node has listed before. */
 struct spec_object *spec_fetched(struct spec *out, enum spec_kind kind, str keyspace, str name);
-/* fetch_catalogue.c: a spec has no data sets. Marks the keyspace and the indexes that have one. */
-enum spec_outcome spec_fetch_datasets(struct spec_client *c, struct spec_object *keyspace,
-                                      struct spec *out);
 /* fetch_catalogue.c: the objects of a nested kind. All consumers come together, and all links. */
 enum spec_outcome spec_fetch_nested(struct spec_client *c, enum spec_kind kind, str keyspace,
                                     struct spec *out);

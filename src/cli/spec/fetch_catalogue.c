@@ -1,4 +1,4 @@
-/* The objects that Redis commands describe: libraries, indexes, consumers, origins and links. */
+/* The objects that Redis commands describe: libraries and definitions. */
 #include "cli/spec/fetch.h"
 
 #include "cli/import/index_definition.h"
@@ -79,35 +79,6 @@ static enum spec_outcome fetch_indexes(struct spec_client *c, str keyspace, stru
     return outcome;
 }
 
-/* ---- Data sets ---- */
-
-static void mark_index(struct spec *out, const struct spec_object *keyspace, str option)
-{
-    const str prefix = STR("index=");
-
-    if (option.len < prefix.len || !str_equal_word(str_from(option.at, prefix.len), prefix)) return;
-    str name = str_from(option.at + prefix.len, option.len - prefix.len);
-    struct spec_object *o = spec_find(out, (struct spec_id){SPEC_INDEX, keyspace->id.name, name});
-    if (!o) o = spec_find(out, (struct spec_id){SPEC_ALIAS, keyspace->id.name, name});
-    if (o) o->facts.dataset = keyspace->facts.dataset;
-}
-
-enum spec_outcome spec_fetch_datasets(struct spec_client *c, struct spec_object *keyspace,
-                                      struct spec *out)
-{
-    enum spec_outcome outcome = spec_command(c, keyspace->id.name,
-                                             WORDS(STR("Q.DATASET"), STR("LIST")));
-
-    if (outcome) return outcome;
-    for (str rest = index_info_elements(reply_of(c)), set; index_info_next(&rest, &set);) {
-        keyspace->facts.dataset = spec_keep(&out->arena, index_info_text(set, "name"));
-        for (str options = index_info_elements(index_info_member(set, "options")), option;
-             next_text(&options, &option);)
-            mark_index(out, keyspace, option);
-    }
-    return SPEC_OK;
-}
-
 /* ---- Objects with options ---- */
 
 static void take_option(struct spec *out, struct spec_object *o, str option)
@@ -180,6 +151,38 @@ static enum spec_outcome fetch_links(struct spec_client *c, str keyspace, struct
     return SPEC_OK;
 }
 
+/* The budget is not printed. Otherwise a printed spec, applied before a restore, would give the
+ * restored rows their whole budget again. */
+static void take_dataset(struct spec *out, struct spec_object *o, str status)
+{
+    str option;
+
+    for (str rest = index_info_elements(index_info_member(status, "options"));
+         next_text(&rest, &option);)
+        if (!str_begins(option, STR("unit-source="))) take_option(out, o, option);
+    if (!str_equal(index_info_text(status, "state"), STR("locked"))) {
+        o->facts.epsilon = spec_keep(&out->arena, index_info_text(status, "epsilon"));
+        o->facts.per_user = spec_keep(&out->arena, index_info_text(status, "per-user"));
+    }
+    for (enum spec_kind kind = SPEC_INDEX; kind <= SPEC_ALIAS; kind++) {
+        struct spec_object *index = spec_find(
+            out, (struct spec_id){kind, o->id.keyspace, spec_value(o, "index")});
+        if (index) index->facts.dataset = o->id.name;
+    }
+}
+
+static enum spec_outcome fetch_datasets(struct spec_client *c, str keyspace, struct spec *out)
+{
+    enum spec_outcome outcome = spec_command(c, keyspace, WORDS(STR("Q.DATASET"), STR("LIST")));
+
+    if (outcome) return outcome;
+    for (str rest = index_info_elements(reply_of(c)), status; index_info_next(&rest, &status);)
+        take_dataset(out,
+                     spec_fetched(out, SPEC_DATASET, keyspace, index_info_text(status, "name")),
+                     status);
+    return SPEC_OK;
+}
+
 enum spec_outcome spec_fetch_nested(struct spec_client *c, enum spec_kind kind, str keyspace,
                                     struct spec *out)
 {
@@ -189,6 +192,7 @@ enum spec_outcome spec_fetch_nested(struct spec_client *c, enum spec_kind kind, 
     case SPEC_ALIAS: return fetch_indexes(c, keyspace, out);
     case SPEC_ORIGIN: return fetch_origin(c, keyspace, out);
     case SPEC_LINK: return fetch_links(c, keyspace, out);
+    case SPEC_DATASET: return fetch_datasets(c, keyspace, out);
     default: return fetch_consumers(c, keyspace, out);
     }
 }

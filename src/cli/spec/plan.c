@@ -25,9 +25,9 @@ static bool sketch_object(struct planner *p, const struct spec_object *o)
 /* Users come before keyspaces, because the first user brings one for each keyspace. */
 static bool sketch_cluster(struct planner *p)
 {
-    static const enum spec_kind order[] = {SPEC_ROLE,  SPEC_USER,      SPEC_KEYSPACE, SPEC_BUCKET,
-                                           SPEC_TOPIC, SPEC_INDEX,     SPEC_ALIAS,    SPEC_TRIGGER,
-                                           SPEC_VIEW,  SPEC_PROCESSOR, SPEC_ORIGIN,   SPEC_LINK};
+    static const enum spec_kind order[] = {
+        SPEC_ROLE,    SPEC_USER, SPEC_KEYSPACE,  SPEC_BUCKET, SPEC_TOPIC, SPEC_INDEX,  SPEC_ALIAS,
+        SPEC_TRIGGER, SPEC_VIEW, SPEC_PROCESSOR, SPEC_ORIGIN, SPEC_LINK,  SPEC_DATASET};
 
     if (!sketch_map(p)) return false;
     for (u32 i = 0; i < ARRAY_LEN(order); i++)
@@ -58,9 +58,11 @@ static bool is_readable(struct planner *p, const struct spec_object *o)
 {
     const struct spec_object *k = spec_find_keyspace(p->cluster, o->id.keyspace);
 
-    return !k || !(k->facts.unread & BIT(o->id.kind)) ||
-           plan_fail(p, o, 0, "the %s of the keyspace cannot be listed: %.*s",
-                     spec_kinds[o->id.kind].section, STR_ARG(k->facts.refusal));
+    if (!k) return true;
+    str refusal = k->facts.unread & BIT(o->id.kind) ? k->facts.refusal : STR("");
+    if (o->id.kind == SPEC_DATASET) refusal = k->facts.dataset_refusal;
+    return !refusal.len || plan_fail(p, o, 0, "the %s of the keyspace cannot be listed: %.*s",
+                                     spec_kinds[o->id.kind].section, STR_ARG(refusal));
 }
 
 static void check_names(struct planner *p)
@@ -249,7 +251,7 @@ static void plan_caller(struct planner *p, const struct spec_object *caller)
 /* ---- The order ---- */
 
 /* A definition may replace another one, so drops come first. An alias moves to its new index before
- * the old one is dropped. */
+ * the old one is dropped. No data set is pruned, because a new one would have a new budget. */
 static void plan_catalogue(struct planner *p)
 {
     static const enum spec_kind dropped_first[] = {SPEC_TRIGGER, SPEC_VIEW, SPEC_PROCESSOR,
@@ -268,6 +270,7 @@ static void plan_catalogue(struct planner *p)
     plan_each(p, SPEC_VIEW, plan_consumer);
     plan_each(p, SPEC_TRIGGER, plan_consumer);
     plan_each(p, SPEC_PROCESSOR, plan_consumer);
+    plan_each(p, SPEC_DATASET, plan_dataset);
 }
 
 static void plan_all(struct planner *p)

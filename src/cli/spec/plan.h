@@ -8,6 +8,7 @@
 struct spec_options {
     bool prune, accept_risk;
     bool accepts_any_loss;     /* for a plan that is only shown */
+    bool corrects_drift;       /* a later round of --watch */
     const char *const *losses; /* keyspaces, buckets and topic:NAME whose data may be deleted */
     u32 loss_count;
     str caller; /* the user who sends the steps */

@@ -1,11 +1,13 @@
-/* Consumers, origins and links, whose fields are the NAME=VALUE options of their commands. The
- * server's own parsers check them. */
+/* Consumers, origins, links and data sets, whose fields are the NAME=VALUE options of their
+ * commands. The server's own parsers check them. */
 #include "cli/spec/plan_internal.h"
 
 #include "base/options.h"
 #include "feature/consumers/cycles.h"
 #include "feature/links/links.h"
 #include "feature/origins/definition.h"
+#include "feature/privacy/definition.h"
+#include "security/privacy/laplace.h"
 
 /* ---- Options ---- */
 
@@ -21,9 +23,10 @@ static str yes_or_no(const struct spec_field *f)
 
 static const struct option_table *options_of(enum spec_kind kind)
 {
-    return kind == SPEC_ORIGIN ? &origin_options
-           : kind == SPEC_LINK ? &link_options
-                               : &consumer_options;
+    return kind == SPEC_ORIGIN    ? &origin_options
+           : kind == SPEC_LINK    ? &link_options
+           : kind == SPEC_DATASET ? &dataset_options
+                                  : &consumer_options;
 }
 
 /* As the cluster stores them, so that 1.5h in a file equals 90m in the cluster. */
@@ -41,14 +44,14 @@ static void put_options(const struct spec_object *o, struct buf *out)
     buf_done(&option);
 }
 
-/* The text of the catalogue's entry. */
+/* The text of the catalogue's entry. The sketch needs none for a data set. */
 static void encode(const struct spec_object *o, struct buf *out)
 {
     enum spec_kind kind = o->id.kind;
 
     if (kind == SPEC_INDEX) index_encode(o, out);
     if (kind == SPEC_ALIAS) buf_append_str(out, spec_value(o, "index"));
-    if (kind == SPEC_INDEX || kind == SPEC_ALIAS) return;
+    if (kind == SPEC_INDEX || kind == SPEC_ALIAS || kind == SPEC_DATASET) return;
     if (kind == SPEC_ORIGIN)
         origin_encode(NULL, 0, out);
     else if (kind == SPEC_LINK)
@@ -132,8 +135,10 @@ static bool fail_with(struct planner *p, const struct spec_object *o, const char
 static struct core_command define(struct planner *p, const struct spec_object *o)
 {
     static const u8 kinds[SPEC_KINDS] = {
-        [SPEC_INDEX] = CORE_INDEX, [SPEC_ALIAS] = CORE_INDEX_ALIAS,  [SPEC_TRIGGER] = CORE_CONSUMER,
-        [SPEC_VIEW] = CORE_VIEW,   [SPEC_PROCESSOR] = CORE_CONSUMER, [SPEC_ORIGIN] = CORE_ORIGIN};
+        [SPEC_INDEX] = CORE_INDEX,        [SPEC_ALIAS] = CORE_INDEX_ALIAS,
+        [SPEC_TRIGGER] = CORE_CONSUMER,   [SPEC_VIEW] = CORE_VIEW,
+        [SPEC_PROCESSOR] = CORE_CONSUMER, [SPEC_ORIGIN] = CORE_ORIGIN,
+        [SPEC_DATASET] = CORE_DATASET};
     const struct core_keyspace *k = core_keyspace_named(p->map, o->id.keyspace);
     struct core_command cmd = {.op = CORE_DEFINE,
                                .keyspace = k ? k->id : 0,
@@ -154,10 +159,17 @@ static struct core_command define(struct planner *p, const struct spec_object *o
 
 bool sketch_definition(struct planner *p, const struct spec_object *o)
 {
-    const struct core_command cmd = define(p, o);
+    struct core_command cmd = define(p, o);
+    struct problem problem = {0};
     bool is_search = o->id.kind == SPEC_INDEX || o->id.kind == SPEC_ALIAS;
     u8 rival = o->id.kind == SPEC_INDEX ? CORE_INDEX_ALIAS : CORE_INDEX;
 
+    /* The cluster may have an excluded pair from level 3. */
+    if (o == spec_find(p->cluster, o->id)) cmd.flags = CORE_SAME_IS_FINE;
+    if (!core_kinds_allow(p->map, &cmd, &problem)) {
+        buf_append_text(&p->reason, problem.text);
+        return false;
+    }
     if (!is_search || !core_definition_named(p->map, cmd.keyspace, rival, cmd.name))
         return core_sketch_try(p->map, &cmd, &p->reason);
     buf_append_text(&p->reason, "an index and an alias cannot have the same name");
@@ -360,4 +372,83 @@ void plan_link(struct planner *p, const struct spec_object *o)
                 (str[]){STR("Q.LINK"), STR("CREATE"), o->id.name,
                         plan_printf(p, "into=%.*s", STR_ARG(o->id.keyspace))},
                 4);
+}
+
+/* ---- Data sets ---- */
+
+static struct spec_object without_budget(struct planner *p, const struct spec_object *o)
+{
+    struct spec_object rest = {.id = o->id, .line = o->line};
+
+    rest.fields = mem_arena_alloc(&p->plan->arena, (o->field_count + 1) * sizeof *o->fields);
+    for (u32 i = 0; i < o->field_count; i++)
+        if (!name_is_among(o->fields[i].name, "epsilon per-user"))
+            rest.fields[rest.field_count++] = o->fields[i];
+    return rest;
+}
+
+static bool parse_dataset(struct planner *p, const struct spec_object *o, struct dataset *out)
+{
+    str *options = mem_arena_alloc(&p->plan->arena, (o->field_count + 1) * sizeof *options);
+    struct buf text = {0};
+    struct problem problem;
+    u32 count = 0;
+
+    put_options(o, &text);
+    for (struct reader r = reader_of(plan_take(p, &text)); reader_left(&r);)
+        (void)options_next(&r, &options[count++]);
+    if (!dataset_parse(options, count, out, &problem)) return fail_with(p, o, problem.text);
+    return !out->unit_source.len || fail_with(p, o, "unit-source is set by the index");
+}
+
+static bool check_budget(struct planner *p, const struct spec_object *o, const char *name,
+                         str granted)
+{
+    const struct spec_field *f = spec_field(o, name);
+    u64 wanted;
+
+    if (!f) return true;
+    if (!epsilon_parse(f->value, &wanted))
+        return plan_fail(p, o, f->line, "%s is 0 or " EPSILON_FORM, name);
+    return !granted.len || str_equal(granted, str_of(epsilon_print(wanted).at)) ||
+           plan_fail(p, o, f->line,
+                     "%s is %.*s in the cluster, and apply changes no budget. Correct the file, or "
+                     "run `quorate dp set`",
+                     name, STR_ARG(granted));
+}
+
+static bool check_new_dataset(struct planner *p, const struct spec_object *o,
+                              const struct dataset *d)
+{
+    struct problem problem = {0};
+
+    if (p->options->corrects_drift)
+        return plan_fail(p, o, 0, "the data set was dropped, and --watch grants no new budget");
+    if (!sketch_definition(p, o)) return plan_fail_reason(p, o);
+    struct search_schema *schema = dataset_schema_new(
+        d, p->map, core_keyspace_named(p->map, o->id.keyspace)->id, &problem);
+    if (!schema) return fail_with(p, o, problem.text);
+    search_schema_unref(schema);
+    return true;
+}
+
+/* The only step is Q.DATASET CREATE, which the cluster refuses for an existing data set. */
+void plan_dataset(struct planner *p, const struct spec_object *o)
+{
+    const struct spec_object *now = spec_find(p->cluster, o->id);
+    const struct spec_object definition = without_budget(p, o);
+    struct dataset d;
+
+    if (!parse_dataset(p, &definition, &d) ||
+        !check_budget(p, o, "epsilon", now ? now->facts.epsilon : STR("")) ||
+        !check_budget(p, o, "per-user", now ? now->facts.per_user : STR("")))
+        return;
+    if (now) {
+        (void)has_same_options(p, now, &definition);
+    } else if (check_new_dataset(p, o, &d)) {
+        (void)step_begin(p, o, SPEC_CREATE);
+        step_note_fields(p, o);
+        add_command(p, o, (str[]){STR("Q.DATASET"), STR("CREATE"), o->id.name, STR("epsilon=0")},
+                    spec_field(o, "epsilon") ? 3 : 4);
+    }
 }

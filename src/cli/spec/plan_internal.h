@@ -94,11 +94,12 @@ void index_encode(const struct spec_object *o, struct buf *out);
 void plan_index(struct planner *p, const struct spec_object *o);
 void plan_alias(struct planner *p, const struct spec_object *o);
 
-/* Puts an index, alias, consumer, origin or link into the sketch. False: p->reason. */
+/* Puts a definition into the sketch. False: p->reason. */
 bool sketch_definition(struct planner *p, const struct spec_object *o);
 void plan_consumer(struct planner *p, const struct spec_object *o);
 void plan_origin(struct planner *p, const struct spec_object *o);
 void plan_link(struct planner *p, const struct spec_object *o);
+void plan_dataset(struct planner *p, const struct spec_object *o);
 void drop_definition(struct planner *p, const struct spec_object *d); /* or a library */
 /* The consumer reads or writes the keyspace or the topic. */
 bool consumer_refers_to(const struct spec_object *consumer, struct spec_id id);

@@ -165,7 +165,8 @@ static bool add_field(struct spec_reader *r, struct spec_object *o, struct key k
 static const char *separator_of(str name)
 {
     if (str_equal(name, STR("keys")) || str_equal(name, STR("definition")) ||
-        str_equal(name, STR("password-file")))
+        str_equal(name, STR("password-file")) || str_equal(name, STR("bounds")) ||
+        str_equal(name, STR("groups")))
         return NULL;
     return str_equal(name, STR("rules")) ? " " : ",";
 }

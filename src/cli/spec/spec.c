@@ -25,6 +25,7 @@ const struct spec_kind_info spec_kinds[SPEC_KINDS] = {
     [SPEC_PROCESSOR] = {"processors", "processor", NULL, false},
     [SPEC_ORIGIN] = {"origin", "origin", NULL, true},
     [SPEC_LINK] = {"links", "link", NULL, false},
+    [SPEC_DATASET] = {"datasets", "dataset", NULL, false},
 };
 
 bool spec_fail(struct spec_problems *p, u32 line, const char *format, ...)

@@ -28,6 +28,7 @@ enum spec_kind {
     SPEC_PROCESSOR,
     SPEC_ORIGIN,
     SPEC_LINK,
+    SPEC_DATASET,
     SPEC_KINDS
 };
 
@@ -68,10 +69,12 @@ struct spec_facts {     /* of an object in a cluster */
     str pending;        /* its state, while that is one that --wait waits to end */
     u64 serial;         /* differs if it was dropped and created again */
     str rack;
-    bool has_keys; /* known only of a keyspace that is to get a view or a link */
-    u32 unread;    /* of a keyspace: a bit for each nested kind whose listing was refused */
-    str refusal;   /* the latest of those refusals */
-    str dataset;   /* one of the data sets of a keyspace, or on an index or an alias */
+    bool has_keys;         /* known only of a keyspace that is to get a view or a link */
+    u32 unread;            /* of a keyspace: a bit for each nested kind whose listing was refused */
+    str refusal;           /* the latest of those refusals */
+    str dataset_refusal;   /* apart from `unread`, because no warning reports this refusal */
+    str dataset;           /* of an index or an alias: a data set that needs it */
+    str epsilon, per_user; /* the budget of a data set, unless that is locked */
     u32 password_count;
     bool has_scram;
     enum spec_password password; /* compared with the file's */

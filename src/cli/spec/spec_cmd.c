@@ -31,11 +31,6 @@ static int spec_run(struct verb_call *call)
     if (ok && (fwrite(buf_bytes(&text), 1, text.len, stdout) != text.len || fflush(stdout)))
         ok = !call_fail(call, "FAILED", "cannot write the spec: %s", strerror(errno));
     if (ok) spec_warn_of_unread(call, &cluster);
-    SPEC_EACH (k, &cluster, SPEC_KEYSPACE)
-        if (ok && k->facts.dataset.len)
-            (void)fprintf(
-                stderr, "quorate spec: warning: a spec leaves out data sets, such as %.*s of %s\n",
-                STR_ARG(k->facts.dataset), spec_label(k->id).text);
     if (ok && cluster.level >= 2 && !(cluster.sections & BIT(SPEC_USER)))
         (void)fprintf(
             stderr, "quorate spec: warning: users and roles need +admin.users, and are left out\n");
@@ -54,6 +49,7 @@ struct round {
     struct spec_plan plan;
     struct spec_report report;
     struct spec_problems problems;
+    bool corrects_drift;
 };
 
 static struct round *round_new(struct verb_call *call, const struct spec *file)
@@ -107,6 +103,7 @@ static int make_plan(struct round *r, bool is_only_shown)
     const struct spec_options options = {.prune = flags->prune,
                                          .accept_risk = call->accept_risk,
                                          .accepts_any_loss = is_only_shown,
+                                         .corrects_drift = r->corrects_drift,
                                          .losses = flags->losses,
                                          .loss_count = flags->loss_count,
                                          .caller = find_caller(r),
@@ -203,8 +200,9 @@ static void record_drift(struct round *r)
 static int apply_once(struct verb_call *call, const struct spec *file, nanos timeout, bool is_first)
 {
     struct round *r = round_new(call, file);
-    int status = make_plan(r, false);
 
+    r->corrects_drift = !is_first;
+    int status = make_plan(r, false);
     if (status == EXIT_OK && is_first) spec_warn_of_unread(call, &r->cluster);
     if (status == EXIT_OK) status = send_plan(r, timeout);
     if (!is_first && r->report.count) record_drift(r);

@@ -31,11 +31,12 @@ bool dataset_copy_find(struct catalogue_request *r, str name, struct dataset_cop
     return dataset_copy_parse(&r->job, found->text, d);
 }
 
-static bool has_field(struct job *job, const struct dataset_copy *d, str name)
+static bool has_field(const struct dataset *set, const struct search_schema *schema, str name,
+                      struct problem *problem)
 {
-    return search_field_named(d->schema, name) ||
-           job_fail(job, "ERR the index '%.*s' has no field '%.*s'", SHOWN(d->dataset.index),
-                    SHOWN(name));
+    return search_field_named(schema, name) ||
+           problem_set(problem, "ERR the index '%.*s' has no field '%.*s'", SHOWN(set->index),
+                       SHOWN(name));
 }
 
 str dataset_unit_source(const struct dataset_copy *d)
@@ -45,20 +46,30 @@ str dataset_unit_source(const struct dataset_copy *d)
     return f ? f->place.identifier : d->dataset.unit;
 }
 
+struct search_schema *dataset_schema_new(const struct dataset *set, const struct core *map,
+                                         u32 keyspace, struct problem *problem)
+{
+    const struct core_definition *index = core_index_named(map, keyspace, set->index);
+    struct search_schema *schema = index ? search_schema_new(index->text, problem) : NULL;
+
+    if (!index) (void)problem_set(problem, "ERR %.*s: no such index", SHOWN(set->index));
+    if (!schema) return NULL;
+    bool ok = str_equal(set->unit, STR("__key")) || has_field(set, schema, set->unit, problem);
+    for (u32 i = 0; ok && i < set->bounds_count; i++)
+        ok = has_field(set, schema, set->bounds[i].field, problem);
+    for (u32 i = 0; ok && i < set->groups_count; i++)
+        ok = has_field(set, schema, set->groups[i].field, problem);
+    if (ok) return schema;
+    search_schema_unref(schema);
+    return NULL;
+}
+
 bool dataset_copy_index(struct catalogue_request *r, struct dataset_copy *d)
 {
-    const struct dataset *set = &d->dataset;
-    struct job *job = &r->job;
-    const struct core_definition *index = core_index_named(job_map(job), r->keyspace, set->index);
-    struct problem error = {0};
+    struct problem problem = {0};
 
-    if (!index) return job_fail(job, "ERR %.*s: no such index", SHOWN(set->index));
-    d->schema = search_schema_new(index->text, &error);
-    if (!d->schema) return job_fail(job, "%s", error.text);
-    bool ok = str_equal(set->unit, STR("__key")) || has_field(job, d, set->unit);
-    for (u32 i = 0; ok && i < set->bounds_count; i++) ok = has_field(job, d, set->bounds[i].field);
-    for (u32 i = 0; ok && i < set->groups_count; i++) ok = has_field(job, d, set->groups[i].field);
-    return ok;
+    d->schema = dataset_schema_new(&d->dataset, job_map(&r->job), r->keyspace, &problem);
+    return d->schema || job_fail(&r->job, "%s", problem.text);
 }
 
 void dataset_copy_done(struct dataset_copy *d)

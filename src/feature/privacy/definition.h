@@ -19,6 +19,11 @@ struct dataset_copy { /* zero is empty */
     struct search_schema *schema; /* after dataset_copy_index */
 };
 
+/* The schema of the data set's index. NULL: the index or a field is missing, and the problem is an
+ * error reply. */
+struct search_schema *dataset_schema_new(const struct dataset *set, const struct core *map,
+                                         u32 keyspace, struct problem *problem);
+
 /* A result of false sets the job's error. The copy has to be done either way. */
 bool dataset_copy_parse(struct job *job, str text, struct dataset_copy *d);
 bool dataset_copy_find(struct catalogue_request *r, str name, struct dataset_copy *d);

@@ -317,6 +317,64 @@ def level_2(site):
         expect(old.accepts("ann", "ann's first") and not old.changes(text), "ann's new rules")
 
 
+DATASET = """    datasets:
+      d:
+        index: visits
+        unit: who
+        bounds: ["age:0:99", "cost:0:9"]
+        groups: ward:a,b
+        delay: 0.001s
+        epsilon: 2.50
+        per-user: 2
+"""
+CLINIC = ("version: 1\nkeyspaces:\n  clinic:\n    indexes:\n"
+          "      visits: SCHEMA id AS who TAG ward TAG age NUMERIC cost NUMERIC\n")
+
+
+def budget(site):
+    with site.connect("clinic") as owner:
+        return b" ".join(owner.must("Q.DP", "BUDGET", "d")[3:8:2]).decode()
+
+
+def datasets(site):
+    text, backup = CLINIC + DATASET, f"{site.dir}/clinic-backup"
+    for old, new, says in (("2.50", "much", "epsilon is 0 or"),
+                           ("x: visits", "x: v", "no such index"),
+                           ("age:0:99", "age:9:0", "LOW below HIGH")):
+        site.refuses(edited(old, new, text), new, says)
+    site.apply(edited("unit: who", "unit: name", text), status=2, says="has no field 'name'")
+    expect(site.changes(text, "--wait")[-1] == "create dataset d", "the data set is not created")
+    with site.connect("clinic") as owner:
+        owner.must("Q.DP", "COUNT", "d", "*", "EPSILON", 1)
+    printed = site.run("spec")
+    unlisted = re.sub(r"    datasets:\n(      .*\n)+", "", printed)
+    expect(unlisted != printed and not site.changes(text) and not site.changes(printed, "--prune")
+           and not site.changes(unlisted, "--prune"), "a second apply has changes")
+    for old, new, says in (("2.50", "3.5", "no budget"), ("user: 2", "user: 0", "no budget"),
+                           ("a,b", "a,c", "fixed at creation")):
+        site.refuses(edited(old, new, text), new, says)
+    site.run("user", "set", "blind", "on", f">{PASSWORD}", "~*", "+@all", "-q.dataset",
+             "+admin.write")
+    expect(not site.changes(CLINIC, user="blind"), "a file without data sets needs their right")
+    site.refuses(text, "  d:", "cannot be listed", user="blind")
+    expect(budget(site) == "open 2.5 1", budget(site))
+
+    site.run("backup", backup)
+    with site.running_apply(text, "--watch", "--interval", "100ms") as (_, output):
+        expect("no changes\n" in output, "the first round has failed")
+        site.run("dp", "drop", "d", "keyspace=clinic")
+        line = next(line for line in output if "--watch" in line or "applied" in line)
+        expect("grants no new budget" in line, line)
+    site.run("ks", "drop", "clinic")
+    site.run("restore", backup, "clinic")
+    expect(not site.changes(text, "--wait") and budget(site) == "locked 0 0", budget(site))
+    site.run("ks", "drop", "clinic")
+    site.apply(printed, "--wait")
+    site.run("restore", backup, "clinic")
+    expect(budget(site) == "exhausted 0 0", f"a printed spec grants a budget: {budget(site)}")
+    site.run("ks", "drop", "clinic")
+
+
 CASES = [
     ("a second apply changes nothing, and the objects work", second_apply),
     ("a file as editors save it gives the same result, or names the cause", editors),
@@ -329,6 +387,7 @@ CASES = [
     ("restricted users see no secret, and change nothing without every right", restricted_users),
     ("a keyspace that refuses a listing does not hide the others", refused_listing),
     ("--watch corrects drift and records an event", watching),
+    ("a data set is created, and its budget never changes", datasets),
     ("the spec of a cluster builds an empty one; links follow", copy_and_links),
     ("a level-2 cluster takes what it knows, and the rest is refused", level_2),
     ("an apply is repeated after kill -9 of the command and of the leader", kills),
