@@ -127,7 +127,7 @@ function DerivedData({ rows }: { rows: Derived[] }): JSX.Element {
       <tbody>
         {rows.map((r) => (
           <tr key={`${r.type} ${r.name}`}>
-            <th scope="row">{r.name}</th>
+            <th scope="row">{r.name || r.keyspace}</th>
             <td>{r.type}</td>
             <td class={`state ${NEEDS_ATTENTION.has(r.state) ? "trouble" : "well"}`}>{r.state === "over-limit" ? "over the memory limit" : r.state}</td>
           </tr>
