@@ -175,6 +175,7 @@ void redis_drop_indexes_after_flush(const struct call *call)
                    (call->command->run == cmd_flushdb && !c->settings.db);
     u32 count;
 
+    if (c->job) return; /* a cache that empties itself keeps its indexes */
     if (!flushes || !map || !c->queue.count || !core_definitions(map, c->keyspace->id, &count))
         return;
     struct slot *s = CONTAINER_OF(c->queue.slots.prev, struct slot, link);
