@@ -103,7 +103,7 @@ bool dataset_parse(const str *options, u32 count, struct dataset *out, struct pr
         str value = options[i], name = str_cut(&value, '=');
         const struct option_row *row = option_find(&dataset_options, options[i], &value);
         if (!row) return problem_set(problem, "a data set has no option '%.*s'", SHOWN(name));
-        if (!value.len && !row->read)
+        if (!value.len && !row->read && !(given & BIT(row - rows)))
             return problem_set(problem, "%.*s= needs a value", SHOWN(name));
         if (!option_take(&dataset_options, row, value, out, &given, problem)) return false;
     }
