@@ -19,7 +19,9 @@ const struct stored_kind stored_kinds[] = {
     /* ---- The main data of each model and engine ---- */
 
     {.name = "keys",
-     .what = "The keys of a linearizable Redis keyspace, with its sagas and prepared transactions.",
+     .what =
+         "The keys of a linearizable Redis keyspace, with its sagas, its prepared transactions, "
+         "and the encryption keys of its subjects.",
      IN(REDIS, RAFT),
      .place = STORED_IN_REPLICAS,
      .measure = measure_replica,
@@ -28,7 +30,8 @@ const struct stored_kind stored_kinds[] = {
      .backup = STORED_BACKUP_FROM_LEADER,
      .restore = "Into an empty keyspace of the same name.",
      .scrub = STORE_SCRUB,
-     .erase = "With subjects=hashtag, `subject erase` and `subject purge`.",
+     .erase = "With subjects=hashtag, `subject erase` and `subject purge`. A hash of the "
+              "subject stays.",
      .flows = "Indexes, history, the feed, consumers, origins, links, key events, `quorate "
               "export`, and the services that a saga calls. " STORED_MISSING
               "`residency check` does not list another cluster's mirror."},
@@ -52,7 +55,7 @@ const struct stored_kind stored_kinds[] = {
      .place = STORED_IN_REPLICAS,
      .measure = measure_replica,
      .bytes = IN_STORE,
-     .freed_by = "Deletes and `ks drop`.",
+     .freed_by = "Deletes and expiry, once all replicas know of them, and `ks drop`.",
      .backup = STORED_BACKUP_FROM_MAJORITY,
      .restore = "Into a new keyspace, or with --accept-risk into an existing one.",
      .scrub = STORE_SCRUB,
@@ -216,7 +219,7 @@ const struct stored_kind stored_kinds[] = {
      .place = STORED_WITH_MAIN_DATA,
      .measure = measure_scripts,
      .bytes = IN_MEMORY_AND_STORE,
-     .freed_by = "SCRIPT FLUSH and FUNCTION DELETE.",
+     .freed_by = "SCRIPT FLUSH, FUNCTION DELETE and FUNCTION FLUSH.",
      .backup = STORED_BACKUP_WITH_MAIN_DATA,
      .restore = "An existing library of the same name stays.",
      .scrub = STORE_SCRUB,
@@ -346,7 +349,8 @@ const struct stored_kind stored_kinds[] = {
      .bytes = "Counted among the shares.",
      .freed_by = "Dropping the data set.",
      .backup = STORED_BACKUP_LEFT_OUT,
-     .restore = "The data set is locked, so no budget is spent twice.",
+     .restore = "The data set is locked, so no budget is spent twice. " STORED_MISSING
+                "a data set that exists before the restore keeps its own budget.",
      .scrub = STORE_SCRUB,
      .erase = "A budget belongs to no subject.",
      .flows = NOWHERE},
@@ -367,16 +371,17 @@ const struct stored_kind stored_kinds[] = {
      .flows = "The other replicas."},
 
     {.name = "diagnostics",
-     .what = "The arguments in the slow log, and the names of hot keys.",
+     .what = "The arguments in the slow log, the key names in ACL LOG, and the names of hot keys.",
      EVERYWHERE,
      .place = STORED_ON_NODE,
      .measure = measure_nothing,
      .bytes = "In memory only, with a fixed number of entries.",
-     .freed_by = "Newer entries, SLOWLOG RESET, and a restart.",
+     .freed_by = "Newer entries, SLOWLOG RESET, ACL LOG RESET, and a restart.",
      .backup = STORED_BACKUP_LEFT_OUT,
      .restore = "Nothing is restored.",
      .scrub = "Nothing is on disk.",
-     .erase = "`subject purge` clears the slow log.",
+     .erase = "`subject purge` clears the slow log. " STORED_MISSING
+              "a purge clears neither ACL LOG nor the hot keys.",
      .flows = "Status and the page name a hot key to a user who may read that key."},
 
     {0},
