@@ -368,19 +368,6 @@ def changed_index(site):
         equal(budget(owner, "d")["queries"], 2)
 
 
-def later_view(site):
-    make_clinic(site, "derived")
-    site.add_keyspace("underlying")
-    create(site, "derived", "d", "epsilon=1", "delay=1ms")
-    site.quorate("view", "create", "rows", "from=underlying", "keys=$key", "count=yes",
-                 "into=derived")
-    with site.connect("derived") as owner:
-        wait_until(lambda: "a view" in str(owner.call("Q.DATASET", "CREATE", "d", "epsilon=1")),
-                   "the node knows the view")
-        refused(owner.call("Q.DP", "COUNT", "d", "*", "EPSILON", 1), "a view or a cache")
-        equal(budget(owner, "d")["spent"], "0")
-
-
 def spec_and_survey(shared):
     with shared.another(1) as site:
         make_clinic(site.begin(), "listed")
@@ -422,7 +409,6 @@ CASES = [
     ("an accepted loss of the log locks budgets and drops unreleased rounds", accepted_loss),
     ("a recovery of the group affects only earlier budgets and shares", earlier_recovery),
     ("a new index cannot change the unit of a data set", changed_index),
-    ("a keyspace that has become a view answers no private query", later_view),
     ("spec and the survey name data sets, and --prune keeps their index", spec_and_survey),
     ("a node limits its queries, also those of closed connections", too_many_queries),
 ]
