@@ -31,8 +31,8 @@ def load(cluster):
         client.call("HSET", "d:1", "tag", "a", "body", "x" * (MIB // 4))
     administer(cluster, "topic", "create", "events")
     cluster.produce("events", 0, ["r" * 100_000])
-    cluster.s3("PUT", "/photos")
-    cluster.s3("PUT", "/photos/large", b"p" * MIB)
+    cluster.must_s3("PUT", "/photos")
+    cluster.must_s3("PUT", "/photos/large", b"p" * MIB)
 
 
 @pytest.mark.quick
