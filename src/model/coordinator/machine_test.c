@@ -268,6 +268,20 @@ TEST(consumer, evicts_a_member_that_does_not_revoke_in_time)
     fixture_free(f);
 }
 
+TEST(consumer, evicts_a_member_that_commits_without_heartbeats)
+{
+    struct fixture *f = fixture_new();
+    struct client c = {0};
+
+    CHECK(reconcile_all(f, &c, 1));
+    for (u32 ms = 0; ms < SESSION_MS; ms += 1000) {
+        CHECK_EQ(commit(f, &c, ms), COORDINATOR_OK);
+        fixture_pass(f, 1000);
+    }
+    CHECK_EQ(consumer_heartbeat(f, &c), COORDINATOR_UNKNOWN_MEMBER);
+    fixture_free(f);
+}
+
 TEST(consumer, follows_the_topics_of_a_regular_expression)
 {
     struct fixture *f = fixture_new();
@@ -420,6 +434,7 @@ TEST_MAIN(RUN(classic, gives_each_member_its_assignment),
           RUN(consumer, moves_a_partition_when_its_owner_has_released_it),
           RUN(consumer, answers_the_heartbeats_of_a_stable_group_without_entries),
           RUN(consumer, evicts_a_member_that_does_not_revoke_in_time),
+          RUN(consumer, evicts_a_member_that_commits_without_heartbeats),
           RUN(consumer, follows_the_topics_of_a_regular_expression),
           RUN(consumer, keeps_the_partitions_of_a_static_member_for_its_successor),
           RUN(groups, change_their_protocol_only_while_empty),

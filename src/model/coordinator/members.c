@@ -39,7 +39,10 @@ enum coordinator_status coordinator_identify(const struct coordinator_call *call
 
     if (!g || g->is.type != type) return COORDINATOR_UNKNOWN_MEMBER;
     enum coordinator_status status = find(g, call->request->member, call->request->instance, out);
-    if (!status) (*out)->heard_us = call->time_us;
+    /* As in Kafka, a commit renews the session only in the classic protocol. */
+    bool renews = type == COORDINATOR_CLASSIC ||
+                  call->request->kind == COORDINATOR_CONSUMER_HEARTBEAT;
+    if (!status && renews) (*out)->heard_us = call->time_us;
     return status;
 }
 
