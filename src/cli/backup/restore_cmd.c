@@ -211,10 +211,10 @@ static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
             (!*number && r->is_whole &&
              restore_keyspace_is_untouched(&r->call->answer, named(&r->call->answer, name)));
     if (found && json_get_true(&r->call->answer, named(&r->call->answer, name), "origin"))
-        return refuse(r,
-                      "keyspace %.*s has an origin: run quorate origin drop first, or quorate link "
-                      "drop if the origin is another cluster",
-                      STR_ARG(name));
+        return refuse(r, "keyspace %.*s has an origin: run quorate %s drop first", STR_ARG(name),
+                      json_get_true(&r->call->answer, named(&r->call->answer, name), "linked")
+                          ? "link"
+                          : "origin");
     if (found && json_get_true(&r->manifest, k, "origin") &&
         evicts(&r->call->answer, named(&r->call->answer, name)))
         return refuse(r,

@@ -93,6 +93,7 @@ static void put_keyspace(struct buf *out, const struct core *map, const struct c
     json_put_number(out, &first, "changed", k->changed);
     if (k->settings[CORE_RESIDENCY]) json_put_number(out, &first, "replicas-outside", core_replicas_outside(map, k));
     if (core_origin_of(map, k->id)) json_put_bool(out, &first, "origin", true);
+    if (core_owning_link_of(map, k->id)) json_put_bool(out, &first, "linked", true);
     if (k->key.len) {
         buf_clear(&value);
         hex_append(&value, k->key.bytes, k->key.len);
