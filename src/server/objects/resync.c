@@ -139,7 +139,7 @@ bool objects_measure(const struct objects *o, const struct core_part *p, u64 *by
         const struct member *m = member_find(o, p->id, row->replica);
         is_member = true;
         *is_intact |= row->role == CORE_VOTER && member_is_of_this_disk(o, row) &&
-                      !is_incomplete(o, p, m) && !(m && m->suspect_count);
+                      !is_incomplete(o, p, m) && !(m && (m->suspect_count || m->health.lost));
     }
     return is_member || *bytes;
 }
