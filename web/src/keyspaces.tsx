@@ -148,7 +148,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
   const selected = rows.find((r) => r.name === chosen) ?? rows.find((r) => r.name === "default") ?? rows[0];
   const history = selected && live.history.keyspaces.get(selected.name);
   const etcd = selected && survey.keyspaces[selected.place]?.etcd;
-  const derived = survey.derived.flatMap((member) => Reflect.get(survey, member) as Derived[]).filter((d) => d.keyspace === selected?.name);
+  const derived = [...survey.derived].sort().flatMap((member) => Reflect.get(survey, member) as Derived[]).filter((d) => d.keyspace === selected?.name);
   const rate = selected && live.rates.get(selected.name);
   return (
     <div class="keyspaces">
