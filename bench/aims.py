@@ -42,6 +42,9 @@ def measure(suite: str) -> bool:
 
 
 def main() -> int:
+    if "--help" in sys.argv:
+        print(__doc__)
+        return 0
     print(f"{'suite':18} {'worst':>9} {'aim':>9}")
     outcomes = [measure(suite) for suite in sys.argv[1:] or suites_with_aims()]
     return 0 if all(outcomes) else 1
