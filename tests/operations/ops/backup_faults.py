@@ -62,7 +62,9 @@ def key_flags(directory, name):
     master = os.path.join(directory, "faults.master")
     with open(master, "w", encoding="ascii") as file:
         file.write("5a" * 32 + "\n")
-    return ["--master-key-file", master, "--keys", os.path.join(directory, name + ".keys")]
+    folder = os.path.join(directory, name + ".keys")  # a backup locks the folder of its keys file
+    os.makedirs(folder, exist_ok=True)
+    return ["--master-key-file", master, "--keys", os.path.join(folder, "keys")]
 
 
 @contextlib.contextmanager

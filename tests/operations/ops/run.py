@@ -124,7 +124,8 @@ def every_limit_has_a_name_and_a_place(directory):
         one = cluster.node(1)
         limits = {row["name"]: row for row in asked("limits", node=one)["limits"]}
         expect(len(limits) > 40, f"limits: {sorted(limits)}")
-        expect(limits.pop("keyspace.maxmemory")["value"] == 0, "a keyspace has a limit of memory only if it is given one")
+        for quota in "keyspace.maxmemory", "keyspace.max-requests", "keyspace.max-connections", "user.requests", "user.connections":
+            expect(limits.pop(quota)["value"] == 0, f"{quota} has a value although none was set")
         for row in limits.values():
             expect(row["value"] > 0 and row["unit"] and row["owner"] and row["change"] and row["what"], f"limits: {row}")
             expect(row.get("use", 0) <= row["value"], f"exceeded at rest: {row}")

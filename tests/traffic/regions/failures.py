@@ -108,7 +108,8 @@ def resync_while_paused(directory):
         observer.start()
         cluster.wait_ready()
         wait_for_own_copy(observer, b"second")
-        expect("needs a snapshot" in observer.log_since_start(), "the observer asked by itself")
+        # The observer asks for the snapshot, unless its leader has cut the log meanwhile.
+        expect("snapshot installed" in observer.log_since_start(), "the observer got no snapshot")
         equal([(m["replica"], m["node"], m["role"]) for m in groups(cluster)[0]["members"]],
               [(m["replica"], m["node"], m["role"]) for m in merged["members"]])
 
