@@ -10,7 +10,7 @@ static void count_field(void *count, str field) { *(size_t *)count += field.len;
 static void check(str text)
 {
     struct consumer_definition d, again;
-    struct problem problem = {{0}};
+    struct problem problem = {0};
     struct buf changed = {0};
     size_t field_bytes = 0;
 

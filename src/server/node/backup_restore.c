@@ -209,13 +209,16 @@ static bool submit_to_one(struct restore_batch *b)
     return to && gateway_room(to->gateway, kind_of(&b->entry)) && !gateway_full(to->gateway);
 }
 
-static bool definitions_refuse(const struct restore_batch *b, struct buf *reason)
+static void check_definitions(struct restore_batch *b)
 {
     const struct core *map = routes_map(b->routes);
     const char *refusal = map ? core_restore_refusal(map, b->table->id) : NULL;
+    struct buf reason = {0};
 
-    if (refusal) buf_printf(reason, "ERR %s; drop that first", refusal);
-    return refusal;
+    if (!refusal) return;
+    buf_printf(&reason, "ERR %s; drop that first", refusal);
+    fail(b, b->next, RESTORE_REFUSED, buf_str(&reason));
+    buf_done(&reason);
 }
 
 /* Makes b->entry of the next request. False: the batch has failed. */
@@ -238,8 +241,8 @@ static bool decode_next(struct restore_batch *b)
         return true;
     else if (b->entry.is_write && routes_fence(b->routes, b->table))
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
-    else if (b->entry.is_write && definitions_refuse(b, &reason))
-        fail(b, b->next, RESTORE_REFUSED, buf_str(&reason));
+    else if (b->entry.is_write)
+        check_definitions(b);
     buf_done(&reason);
     return b->verdict == RESTORE_DONE;
 }
