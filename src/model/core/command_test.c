@@ -142,7 +142,7 @@ TEST(rows, have_the_bytes_of_the_format_page)
         .changed = 9,
         .next_replica = 3,
         .member_count = 2,
-        .members = {{1, 1, {{0xCD}}, CORE_VOTER}, {2, 4, {{0xEF}}, CORE_LEARNER}},
+        .members = {{1, 1, {{0xCD}}, CORE_VOTER, 0}, {2, 4, {{0xEF}}, CORE_LEARNER, 0}},
         .leader_term = 5,
         .leader = 1,
         .op = {.kind = CORE_OP_MOVE, .step = 1, .in = 2, .out = 1, .begun = 8}};
@@ -179,7 +179,7 @@ TEST(rows, survive_encoding_and_refuse_every_shorter_form)
                              .to = STR("m"),
                              .next_replica = 2,
                              .member_count = 1,
-                             .members = {{1, 1, {{0xCD}}, CORE_VOTER}},
+                             .members = {{1, 1, {{0xCD}}, CORE_VOTER, 0}},
                              .op = {.kind = CORE_OP_SPLIT, .step = 2, .other = 9, .key = STR("c")}};
     struct core_part got;
 

@@ -59,7 +59,7 @@ static void found_in_racks(struct core_fixture *f, const char *racks, u32 level)
     CHECK_EQ(fixture_do(f, &cmd), CORE_OK);
 }
 
-static u8 create_without_4_and_5(struct core_fixture *f)
+static enum core_status create_without_4_and_5(struct core_fixture *f)
 {
     return DO(f, .op = CORE_KS_CREATE, .name = STR("orders"),
               .unreachable = STR("\4\0\0\0\5\0\0\0"), .row_count = 1,

@@ -255,7 +255,7 @@ static void settle(struct core_fixture *f)
         else if (p->op.kind == CORE_OP_REMOVE || p->op.step == CORE_STEP_SWAP)
             DO(f, .op = CORE_PART_DONE, .part = p->id, .epoch = p->epoch);
     }
-    CHECK(!"the planner comes to rest");
+    fail_msg("the planner does not come to rest");
 }
 
 static bool lies_on(struct core_fixture *f, str nodes)

@@ -11,8 +11,8 @@ static const char *const changes[] = {
     "HSET %s f%u 0123456789012345678901234567890123456789012345678901234567890123456789",
     "RPUSH %s 012345678901234567890123456789012345678901234567890123456789%u",
     "LPOP %s 2",
-    "EVAL \"redis.call('del',KEYS[1]) for i=1,50 do "
-    "redis.call('hset',KEYS[1],i,string.rep('x',60)) end\" 1 %s"};
+    ("EVAL \"redis.call('del',KEYS[1]) for i=1,50 do "
+     "redis.call('hset',KEYS[1],i,string.rep('x',60)) end\" 1 %s")};
 
 static void change(struct set *s)
 {

@@ -105,7 +105,7 @@ static i64 fetch(str *rest)
 {
     char line[128];
     str whole, text;
-    i64 records, number;
+    i64 records = 0, number;
 
     (void)snprintf(line, sizeof line, "Q.FEED FETCH s %s", place);
     *rest = read_now(&source, line);

@@ -17,12 +17,13 @@ static inline struct answers *answers_take(u32 reads, u32 writes, u32 wait, str 
 {
     struct answers *a = mem_zalloc(sizeof *a);
 
-    a->options = (struct load_options){.places = {{"there", 1}}, .place_count = 1, .wait = wait};
+    a->options = (struct load_options){
+        .places = {{.host = "there", .port = 1}}, .place_count = 1, .wait = wait};
     a->conn = (struct load_conn){.state = LOAD_BUSY,
                                  .batch = {.due = 1000, .reads = reads, .writes = writes}};
     a->load = (struct load){.options = &a->options,
                             .result = &a->result,
-                            .addresses = {{"there", 1}},
+                            .addresses = {{.host = "there", .port = 1}},
                             .busy = 1,
                             .now = 6000,
                             .until = NANOS_NEVER,
