@@ -236,9 +236,12 @@ static bool has_to_wait(struct part *p, struct queued *q)
         if (l->reads && e.op != ENTRY_PREPARE && count_keys(p, q->req.entry, l->read, 0))
             return true;
     }
-    return machine_waits(p->machine, &e,
-                         q->req.kind == PART_VERSIONS ? MACHINE_VERSIONS : MACHINE_ADMITS,
-                         &q->since);
+    bool waits = machine_waits(p->machine, &e,
+                               q->req.kind == PART_VERSIONS ? MACHINE_VERSIONS : MACHINE_ADMITS,
+                               &q->since);
+    /* A new leader may have yet to apply the PREPARE of an acknowledged transaction. */
+    if (!part_has_applied_own_term(p)) q->since = 0;
+    return waits;
 }
 
 static void note_write(struct locked *l, struct rcbuf *entry, int by)

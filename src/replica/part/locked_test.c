@@ -62,7 +62,8 @@ static bool letter_waits(const struct machine *m, const struct entry *e, enum ma
 {
     str letters;
 
-    (void)m, (void)asks, (void)since;
+    (void)m;
+    if (asks == MACHINE_ADMITS && !*since) *since = 1;
     if (e->op != ENTRY_PREPARE) return holder_of(letters_of(e));
     struct machine_txn t = read_txn(e, &letters);
     u64 holder = holder_of(letters);
@@ -193,6 +194,29 @@ TEST(locked, younger_ones_stand_back_for_an_older_one_that_waits)
     CHECK(!answers[30]);
     end(o, 5);
     CHECK_EQ(answer_to(o, 30), 'y');
+    one_free(o);
+}
+
+/* A query waits only for the transactions that were prepared at its `since`. */
+TEST(locked, a_new_leader_fixes_no_start_of_a_wait_before_it_has_caught_up)
+{
+    struct one *o = one_with(make_letters);
+    struct queued read = {.req = {.kind = PART_READ,
+                                  .entry = entry_make(&(struct entry){.apply_ver = ENTRY_APPLY_VER,
+                                                                      .op = ENTRY_COMMAND})}};
+
+    memset(holders, 0, sizeof holders);
+    o->part->host.answer = note_answer;
+    tell(o, ENTRY_PREPARE, 10, false, "a");
+    CHECK_EQ(answer_to(o, 10), 'y');
+    o->part->apply.applied_term--;
+    (void)locked_would_hold(o->part, &read);
+    CHECK_EQ(read.since, 0);
+    o->part->apply.applied_term++;
+    (void)locked_would_hold(o->part, &read);
+    CHECK_EQ(read.since, 1);
+    end(o, 10);
+    rcbuf_unref(read.req.entry);
     one_free(o);
 }
 
@@ -373,7 +397,8 @@ TEST(locked, a_write_waits_with_the_one_before_it_and_lets_others_pass)
     one_free(o);
 }
 
-TEST_MAIN(RUN(locked, a_write_waits_with_the_one_before_it_and_lets_others_pass),
+TEST_MAIN(RUN(locked, a_new_leader_fixes_no_start_of_a_wait_before_it_has_caught_up),
+          RUN(locked, a_write_waits_with_the_one_before_it_and_lets_others_pass),
           RUN(locked, who_waits_behind_a_read_goes_on_when_the_read_has_given_up),
           RUN(locked, later_transactions_stand_back_for_any_request_that_waits),
           RUN(locked, a_backup_waits_for_what_is_about_to_be_prepared),
