@@ -60,6 +60,7 @@ struct gateway {
     struct engine *engine; /* has the requests; NULL: the partition has a leader */
     struct {               /* outside.c */
         u64 map_epoch;     /* of `is_strict` */
+        u32 keyspace;      /* 0: the map has never named the partition */
         bool is_strict;
         struct list refused; /* REQUEST_OUTSIDE */
         nanos refuse_at;

@@ -7,17 +7,19 @@
 
 #define REFUSAL_DELAY (5 * NANOS_MS) /* so that a caller that tries again at once does not spin */
 
-static const struct core_keyspace *keyspace_of(const struct gateway *g)
+/* A merge removes the partition from the map, while requests for it are still under way. */
+static const struct core_keyspace *keyspace_of(struct gateway *g)
 {
     const struct core *map = map_newest(g->map);
     const struct core_part *p = map ? core_part(map, g->partition->id) : NULL;
 
-    return p ? core_keyspace(map, p->keyspace) : NULL;
+    if (p) g->outside.keyspace = p->keyspace;
+    return map ? core_keyspace(map, g->outside.keyspace) : NULL;
 }
 
 static bool is_member(const struct core_part *p, node_id node)
 {
-    for (u32 i = 0; i < p->member_count; i++)
+    for (u32 i = 0; p && i < p->member_count; i++)
         if (p->members[i].node == node) return true;
     return false;
 }
@@ -30,13 +32,15 @@ bool gateway_excludes(struct gateway *g, node_id node, str entry)
     if (UNLIKELY(g->outside.map_epoch != map_epoch(g->map))) {
         const struct core_keyspace *k = keyspace_of(g);
         g->outside.map_epoch = map_epoch(g->map);
-        g->outside.is_strict = k && k->settings[CORE_RESIDENCY] == CORE_RESIDENCY_STRICT;
+        if (k) g->outside.is_strict = k->settings[CORE_RESIDENCY] == CORE_RESIDENCY_STRICT;
     }
     if (LIKELY(!g->outside.is_strict)) return false;
     const struct core *map = map_newest(g->map);
     const struct core_keyspace *k = keyspace_of(g);
     u8 op = entry_op(entry);
-    return k && !core_may_serve(map, k, node) && (!entry_is_of_txn(op) || op == ENTRY_PREPARE) &&
+    /* Nobody knows the datacentres of a dropped keyspace. */
+    bool is_outside = k ? !core_may_serve(map, k, node) : node != g->self->config.self;
+    return is_outside && (!entry_is_of_txn(op) || op == ENTRY_PREPARE) &&
            !is_member(core_part(map, g->partition->id), node);
 }
 

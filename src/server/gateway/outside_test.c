@@ -1,0 +1,58 @@
+#include "server/gateway/testing/gateway_world.h"
+
+#include "model/core/sketch.h"
+#include "server/gateway/gateway_internal.h"
+
+enum { SELF = 1, INSIDE, OUTSIDE };
+
+static void apply(struct core *map, struct core_command cmd)
+{
+    struct buf reason = {0};
+
+    if (!core_sketch_try(map, &cmd, &reason)) fail_msg("%.*s", STR_ARG(buf_str(&reason)));
+    buf_done(&reason);
+}
+
+static struct core *map_with_strict_keyspace(void)
+{
+    u64 settings[CORE_CLUSTER_SETTINGS];
+    struct core_keyspace plain = {0};
+
+    core_settings_default(settings);
+    core_keyspace_settings_default(plain.settings);
+    struct core *map = core_sketch_new(3, settings, &(struct core_topic_config){0});
+    core_sketch_node(map, SELF, STR("fra/a"), CORE_UP);
+    core_sketch_node(map, INSIDE, STR("fra/b"), CORE_UP);
+    core_sketch_node(map, OUTSIDE, STR("nyc/a"), CORE_UP);
+    core_sketch_keyspace(map, STR("core"), &plain);
+    core_sketch_keyspace(map, STR("default"), &plain);
+    apply(map, (struct core_command){.op = CORE_KS_CREATE,
+                                     .flags = CORE_ACCEPT_RISK,
+                                     .name = STR("people"),
+                                     .row_count = 3,
+                                     .rows = {{STR("replicas"), STR("1")},
+                                              {STR("datacentres"), STR("fra")},
+                                              {STR("residency"), STR("strict")}}});
+    return map;
+}
+
+TEST(outside, a_partition_that_has_left_the_map_keeps_its_residency)
+{
+    struct core *map = map_with_strict_keyspace();
+    struct partition partition = {.id = core_keyspace_named(map, STR("people"))->parts[0]->id};
+    struct gateway g = {.self = &w.self, .map = &(struct map){0}, .partition = &partition};
+
+    w.map = map;
+    w.self.config.self = SELF;
+    CHECK(gateway_excludes(&g, OUTSIDE, STR("")));
+    partition.id++; /* as after a merge, the map has the keyspace without this partition */
+    CHECK(gateway_excludes(&g, OUTSIDE, STR("")));
+    CHECK(!gateway_excludes(&g, INSIDE, STR("")));
+    apply(map, (struct core_command){
+                   .op = CORE_KS_DROP, .keyspace = CORE_KEYSPACE_FIRST, .name = STR("people")});
+    CHECK(gateway_excludes(&g, OUTSIDE, STR("")));
+    CHECK(!gateway_excludes(&g, SELF, STR("")));
+    core_free(map);
+}
+
+TEST_MAIN(RUN(outside, a_partition_that_has_left_the_map_keeps_its_residency))
