@@ -10,10 +10,10 @@ static int run_on_cluster(struct verb_call *call, struct chaos_run *run)
 
     if (is_possible && !call_confirm(call, "Inject faults into this cluster? Its clients will see "
                                            "errors and delays."))
-        return verdict;
+        return (int)verdict;
     if (!is_possible || !chaos_run_execute(run, &verdict))
         call_fail(call, c->error[0] ? c->error : "FAILED", "%s", c->problem);
-    return verdict;
+    return (int)verdict;
 }
 
 /* Status 1 means FAIL, so a refused run ends with 2. */
