@@ -68,8 +68,10 @@ static int compare_dots(struct dot a, struct dot b)
 
 static void join_registers(struct leaf *out, const struct side *a, const struct side *b)
 {
-    const struct leaf_register *x = a->leaf->registers, *x_end = x + a->leaf->register_count;
-    const struct leaf_register *y = b->leaf->registers, *y_end = y + b->leaf->register_count;
+    const struct leaf_register *x = a->leaf->registers,
+                               *x_end = x ? x + a->leaf->register_count : NULL;
+    const struct leaf_register *y = b->leaf->registers,
+                               *y_end = y ? y + b->leaf->register_count : NULL;
 
     while (x < x_end || y < y_end) {
         int order = x == x_end ? 1 : y == y_end ? -1 : compare_dots(x->dot, y->dot);
@@ -100,8 +102,8 @@ static struct leaf_amount join_two(const struct leaf_amount *x, const struct lea
 
 static void join_amounts(struct leaf *out, const struct side *a, const struct side *b)
 {
-    const struct leaf_amount *x = a->leaf->amounts, *x_end = x + a->leaf->amount_count;
-    const struct leaf_amount *y = b->leaf->amounts, *y_end = y + b->leaf->amount_count;
+    const struct leaf_amount *x = a->leaf->amounts, *x_end = x ? x + a->leaf->amount_count : NULL;
+    const struct leaf_amount *y = b->leaf->amounts, *y_end = y ? y + b->leaf->amount_count : NULL;
 
     while (x < x_end || y < y_end) {
         if (x < x_end && y < y_end && x->dot.actor == y->dot.actor) {

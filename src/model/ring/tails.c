@@ -112,7 +112,7 @@ static enum where find_place(struct ring *r, str end, const struct tail *t,
 static void put_under(struct tail *t, const struct sequence_place *last, u32 levels)
 {
     t->above_count -= levels;
-    memmove(t->above, t->above + levels, t->above_count * sizeof *t->above);
+    if (levels) memmove(t->above, t->above + levels, t->above_count * sizeof *t->above);
     if (!last->parent.counter) t->is_cut = false;
     t->last = *last;
 }

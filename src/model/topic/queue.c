@@ -252,7 +252,7 @@ static void drop_dead(struct topic_queue *q)
 /* A producer's sequence belongs to one partition, so another partition needs a new producer id. */
 static void begin_dead_letters(struct topic_queue *q, const struct share_dead_letters *next)
 {
-    const struct queue_range *r = q->ranges.at, *end = r + q->ranges.count;
+    const struct queue_range *r = q->ranges.at, *end = r ? r + q->ranges.count : NULL;
     struct share_dead_letters *d = &q->dead;
 
     while (r < end && !is_dead(r)) r++;

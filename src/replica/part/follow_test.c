@@ -158,6 +158,7 @@ static void fixture_free(struct fixture *x)
     fifo_done(&x->p.read.ready);
     raft_free(x->p.raft);
     buf_done(&x->p.read.reply);
+    buf_done(&x->p.told);
     buf_done(&x->frame);
     buf_done(&x->replies);
     mem_free(x);

@@ -25,6 +25,10 @@ void world_free(struct world *w)
     if (!w) return;
     buf_done(&w->no_memory);
     mem_free(w->swarm);
+    for (size_t i = 0; i < w->heap.count; i++) { /* these events own their context */
+        const struct event *e = &w->heap.items[i];
+        if (e->kind == EVENT_DISK || e->kind == EVENT_JOB_RUN || e->kind == EVENT_JOB_DONE) mem_free(e->context);
+    }
     heap_done(&w->heap);
     mem_free(w->keys_seen);
     for (u32 i = 0; i < w->violation_count && i < WORLD_VIOLATIONS_MAX; i++)

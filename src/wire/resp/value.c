@@ -21,6 +21,7 @@ size_t resp_value_length(str bytes)
     size_t at = 0;
     u64 wanted = 1;
 
+    if (!bytes.len) return 0;
     while (wanted) {
         u8 type = 0;
         i64 number = 0;

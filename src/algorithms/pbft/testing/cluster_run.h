@@ -220,7 +220,8 @@ static inline void work(struct world *w, struct host *h)
 static inline void put_in(struct world *w, struct host *h, struct flying *f)
 {
     if (h->inbox_first + h->inbox_count == h->inbox_cap) {
-        memmove(h->inbox, h->inbox + h->inbox_first, h->inbox_count * sizeof *h->inbox);
+        if (h->inbox_first)
+            memmove(h->inbox, h->inbox + h->inbox_first, h->inbox_count * sizeof *h->inbox);
         h->inbox_first = 0;
         h->inbox = mem_grow(h->inbox, h->inbox_count, &h->inbox_cap, sizeof *h->inbox);
     }

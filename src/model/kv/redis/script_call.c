@@ -485,7 +485,8 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
     v->steps = h.before + script_steps(engine) / STEPS_PER_STEP;
     /* One of its commands met a limit, and the script did not catch the error. Or its own reply is
      * the one upon which a gateway runs it again. */
-    str reply = str_from(buf_bytes(c->w.out) + from, c->w.out->len - from);
+    str reply = c->w.out->len ? str_from(buf_bytes(c->w.out) + from, c->w.out->len - from)
+                              : STR("");
     bool is_stopped = end == SCRIPT_DONE && !v->old_rules &&
                       (kv_reply_is_stop(reply) || kv_script_need_of(reply) == KV_NEEDS_TEXT);
     if ((end > SCRIPT_NOT_COMPILED || is_stopped) && v->applying) {

@@ -157,7 +157,7 @@ TEST(search, a_split_takes_keys_out_of_the_index)
     CHECK(kv_key_count(s.f.kv) < 100);
     snprintf(left, sizeof left, "%u", (u32)kv_key_count(s.f.kv));
     expect(&s, "FT.SEARCH * LIMIT 0 0", left);
-    mem_free(extents.at);
+    extents_done(&extents);
     buf_done(&child);
     search_done(&s);
 }

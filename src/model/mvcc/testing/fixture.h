@@ -140,6 +140,7 @@ static inline struct buf fixture_look(struct fixture *f, nanos serving_for, bool
 
     if (f->machine->ops->maintenance->is_possible(f->machine))
         f->machine->ops->maintenance->find(f->machine, &look, &body);
+    if (!body.len) buf_done(&body);
     return body;
 }
 

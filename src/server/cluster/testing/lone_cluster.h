@@ -99,6 +99,7 @@ static inline void lone_close(void)
 {
     mem_free(lone.c.controller.groups);
     mem_free(lone.c.placement.ops);
+    mem_free(lone.c.placement.births);
     mem_free(lone.c.reports.groups);
     buf_done(&lone.c.reports.body);
     buf_done(&lone.sent);

@@ -48,7 +48,7 @@ static void note_acks(struct kafka_checker *k, struct fate *fates)
 {
     const struct kafka_queue_history *q = &k->history->queue;
 
-    for (const struct kafka_job_ack *a = q->acks.at; a < q->acks.at + q->acks.count; a++) {
+    for (const struct kafka_job_ack *a = q->acks.at; a && a < q->acks.at + q->acks.count; a++) {
         if (a->offset >= q->stored.count || a->outcome == KAFKA_JOB_REFUSED) continue;
         struct fate *f = &fates[a->offset];
         f->may_be_accepted |= !a->rejects;
