@@ -58,13 +58,13 @@ TEST(together, it_holds_from_one_moment_on_everywhere)
     fixture_vote(t.f, 1, 9000, "*1\r\n+OK\r\n");
     struct entry decide = fixture_entry(t.f, 2);
     CHECK_EQ(get_u64(decide.body.at + KV_TXID_BYTES), 9000);
+    CHECK_EQ(txn_not_before_us(&decide), hlc_us(9000) + 1);
     fixture_answer(t.f, 2, "c");
     struct entry resolve = fixture_entry(t.f, 3);
     struct reader r = reader_of(resolve.body);
     CHECK(txn_next_resolve(&r, &x));
     CHECK_EQ(x.hlc, 9000);
     CHECK_EQ(txn_not_before_us(&resolve), hlc_us(9000) + 1);
-    CHECK_EQ(txn_not_before_us(&decide), hlc_us(9000) + 1);
     cluster_close(&t.cf);
 }
 

@@ -13,7 +13,7 @@ static inline void spread_close(struct buf *out, size_t from, str news)
 {
     struct buf reply = {0};
 
-    buf_append(&reply, buf_bytes(out) + from, out->len - from);
+    if (out->len > from) buf_append(&reply, buf_bytes(out) + from, out->len - from);
     buf_truncate(out, from);
     buf_append_u8(out, SPREAD_MARK);
     buf_append_u32(out, (u32)news.len);

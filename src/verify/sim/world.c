@@ -27,7 +27,9 @@ void world_free(struct world *w)
     mem_free(w->swarm);
     for (size_t i = 0; i < w->heap.count; i++) { /* these events own their context */
         const struct event *e = &w->heap.items[i];
-        if (e->kind == EVENT_DISK || e->kind == EVENT_JOB_RUN || e->kind == EVENT_JOB_DONE) mem_free(e->context);
+        if (e->kind == EVENT_DISK || e->kind == EVENT_JOB_RUN || e->kind == EVENT_JOB_DONE ||
+            e->kind == EVENT_DATAGRAM)
+            mem_free(e->context);
     }
     heap_done(&w->heap);
     mem_free(w->keys_seen);

@@ -233,11 +233,12 @@ static inline void put_in(struct world *w, struct host *h, struct flying *f)
 
 static inline void arrive(struct world *w, struct flying *f)
 {
-    struct host *h = &w->all[f->host];
-
     if (f->kind == FLY_REPLY) {
         on_reply(w, f);
-    } else if (f->kind == FLY_START) {
+        return;
+    }
+    struct host *h = &w->all[f->host];
+    if (f->kind == FLY_START) {
         if (!h->p) host_start(w, h);
     } else if (f->kind == FLY_WORK) {
         h->is_busy = h->inbox_count > 0;

@@ -217,6 +217,7 @@ static inline bool ring_bring_page(struct ring_world *w, u32 from, u32 to, struc
     buf_done(&news);
     buf_done(row);
     *row = f.rows_to;
+    if (!row->len) buf_done(row);
     return row->len != 0;
 }
 
