@@ -68,6 +68,20 @@ TEST(removals, of_a_very_large_key_rest_often_and_leave_nothing)
     ring_world_done(&w);
 }
 
+TEST(removals, take_a_value_whose_successor_has_not_arrived)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    ring_say(&w, 0, "SET k old");
+    tell_all(&w, 0);
+    ring_say(&w, 0, "SET k new");
+    ring_say(&w, 0, "FLUSHDB");
+    tell_all(&w, 0);
+    CHECK_STR(ring_say(&w, 1, "DBSIZE"), ":0\r\n");
+    ring_world_done(&w);
+}
+
 TEST(removals, of_all_keys_are_one_change_however_many_there_are)
 {
     struct ring_world w;
@@ -125,6 +139,7 @@ TEST(removals, rest_as_often_when_they_are_told_behind_another_change)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(removals, rest_as_often_when_they_are_told_behind_another_change),
+TEST_MAIN(RUN(removals, take_a_value_whose_successor_has_not_arrived),
+          RUN(removals, rest_as_often_when_they_are_told_behind_another_change),
           RUN(removals, of_a_very_large_key_rest_often_and_leave_nothing),
           RUN(removals, of_all_keys_are_one_change_however_many_there_are))

@@ -77,12 +77,16 @@ TEST(checkpoint, entries_that_all_members_have_leave_memory_before_it)
 {
     struct one *o = one_new();
 
-    submit(o, 'a', 10000);
+    submit(o, 'a', 1);
+    fixture_run(&o->f, has_answers);
+    checkpoint(o);
+    u64 marker = part_marker(o->part);
+    submit(o, 'b', 10000);
     fixture_run(&o->f, has_answers);
     turn(o);
     CHECK(raft_log_bytes(part_raft(o->part)) > o->part->options.log_bytes_keep / 2);
     CHECK(raft_tail_bytes(part_raft(o->part)) <= o->part->options.log_bytes_keep / 2);
-    CHECK_EQ(part_marker(o->part), 0);
+    CHECK_EQ(part_marker(o->part), marker);
 
     shipping_begin(o->part, 9); /* a snapshot of what the log goes on from, and not of less */
     turn(o);                    /* asks for it, */
@@ -90,6 +94,29 @@ TEST(checkpoint, entries_that_all_members_have_leave_memory_before_it)
     CHECK(o->part->checkpoint.running);
     fixture_run(&o->f, has_no_checkpoint);
     CHECK(part_marker(o->part) >= raft_first(part_raft(o->part)).index);
+    one_free(o);
+}
+
+static bool counts_in_memory(struct fixture *f)
+{
+    turn(one_of(f));
+    return part_durability(one_of(f)->part).memory;
+}
+
+TEST(checkpoint, waits_for_the_log_where_entries_count_in_memory)
+{
+    struct one *o = one_new();
+
+    part_set_memory(o->part, true);
+    fixture_run(&o->f, counts_in_memory);
+    submit(o, 'a', 1);
+    while (!has_answers(&o->f)) continue; /* no event is taken, so no write of the log ends */
+    part_checkpoint(o->part);
+    turn(o);
+    CHECK(part_durable(o->part) < part_applied(o->part));
+    CHECK(o->part->checkpoint.held);
+    fixture_run(&o->f, has_no_checkpoint);
+    CHECK_EQ(part_marker(o->part), part_applied(o->part));
     one_free(o);
 }
 
@@ -164,5 +191,6 @@ TEST_MAIN(RUN(checkpoint, a_follower_that_takes_a_snapshot_keeps_its_log_beyond_
           RUN(checkpoint, a_replica_fits_its_log_into_its_share),
           RUN(checkpoint, the_members_of_a_marker_are_those_of_its_entries),
           RUN(checkpoint, entries_that_all_members_have_leave_memory_before_it),
+          RUN(checkpoint, waits_for_the_log_where_entries_count_in_memory),
           RUN(checkpoint, waits_for_readers_of_the_state_as_it_was),
           RUN(checkpoint, sessions_of_one_that_found_no_space_are_in_the_next))
