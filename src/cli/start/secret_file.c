@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "cli/common/read_file.h"
+#include "wire/remedy/remedy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -32,11 +33,8 @@ bool secret_file_read(const char *path, struct secrets *secret, struct join_toke
                         secrets_parse(str_from(text, bytes), secret));
     explicit_bzero(text, sizeof text);
     if (!ok)
-        snprintf(problem, size,
-                 "%s %s%s: give the file `" SECRET_FILE
-                 "` of a member's directory, a token of `quorate secret token`, or one line of at "
-                 "least %d characters that are hard to guess",
-                 path, errno ? "cannot be read: " : "has no secret", errno ? strerror(errno) : "",
+        snprintf(problem, size, REMEDY_SECRET_FILE_INVALID, path,
+                 errno ? "cannot be read: " : "has no secret", errno ? strerror(errno) : "",
                  SECRET_TEXT_MIN);
     return ok;
 }

@@ -20,6 +20,7 @@
 #include "runtime/reactor/reactors.h"
 #include "feature/features.h"
 #include "server/self/address.h"
+#include "wire/remedy/remedy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -102,9 +103,7 @@ static bool file_limit_raise(const struct settings *s, struct node_config *c, ch
     if (settings_is_set(s, SET_CLIENTS_MAX) || possible == 0) {
         settings_spell(s, SET_CLIENTS_MAX, name, sizeof name);
         snprintf(problem, size,
-                 "the open-file limit is %lu, but %s %u needs %lu: raise it (ulimit -n %lu, or "
-                 "LimitNOFILE in "
-                 "the service)%s",
+                 REMEDY_FILE_LIMIT,
                  (unsigned long)limit.rlim_cur, name, c->clients_max, (unsigned long)need,
                  (unsigned long)need, possible ? " or ask for fewer clients" : "");
         return false;
@@ -145,34 +144,24 @@ static err open_kvs(void *context, const struct keys *keys, struct kvs **out, ch
     return kvs_rocks_open(place->path, &options, out, problem, problem_size);
 }
 
+static void explain_port(const char *host, u16 port, const char *flag)
+{
+    char holder[128];
+
+    if (!port || port_is_free(host, port)) return;
+    port_holder(port, holder, sizeof holder);
+    fprintf(stderr, REMEDY_PORT_IN_USE, port, holder, flag);
+}
+
 /* node_new says that an address is in use; say here which, whose, and what to do. */
 static void explain_ports(const struct node_config *c)
 {
-    const struct {
-        u16 port;
-        const char *flag;
-    } doors[] = {{c->redis_port, "--redis-port"},
-                 {c->peer_port, "--peer-port"},
-                 {c->admin_port, "--admin-port"}};
-
-    for (u32 i = 0; i < ARRAY_LEN(doors); i++) {
-        char holder[128];
-        if (port_is_free(c->host, doors[i].port)) continue;
-        port_holder(doors[i].port, holder, sizeof holder);
-        fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with %s\n",
-                doors[i].port, holder, doors[i].flag);
-    }
-    for (const struct node_etcd_listener *l = c->etcd; l < c->etcd + c->etcd_count; l++) {
-        char holder[128];
-        if (port_is_free(l->host, l->port)) continue;
-        port_holder(l->port, holder, sizeof holder);
-        fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with --etcd\n", l->port, holder);
-    }
-    if (c->kafka_port && !port_is_free(c->kafka_host, c->kafka_port)) {
-        char holder[128];
-        port_holder(c->kafka_port, holder, sizeof holder);
-        fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with --kafka\n", c->kafka_port, holder);
-    }
+    explain_port(c->host, c->redis_port, "--redis-port");
+    explain_port(c->host, c->peer_port, "--peer-port");
+    explain_port(c->host, c->admin_port, "--admin-port");
+    for (u32 i = 0; i < c->etcd_count; i++) explain_port(c->etcd[i].host, c->etcd[i].port, "--etcd");
+    explain_port(c->kafka_host, c->kafka_port, "--kafka");
+    explain_port(c->s3_host, c->s3_port, "--s3");
 }
 
 static void warn_of_mount(struct env *env, const char *dir)

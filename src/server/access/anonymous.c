@@ -3,6 +3,7 @@
 
 #include "server/self/address.h"
 #include "server/self/guard.h"
+#include "wire/remedy/remedy.h"
 
 /* The map's setting holds at once, also while the node's own file cannot be written. */
 bool anonymous_is_served(const struct access *a, const struct core *map)
@@ -71,8 +72,8 @@ const char *access_how_to_close(struct access *a)
 {
     const struct core *map = a->map ? map_newest(a->map) : NULL;
 
-    if (a->self->config.is_insecure) return "start it without --insecure";
+    if (a->self->config.is_insecure) return REMEDY_ANONYMOUS_BY_FLAG;
     if (map && core_cluster(map) && core_cluster(map)->version < 3)
-        return "after `quorate version raise`, run `quorate settings anonymous=local`";
-    return "run `quorate settings anonymous=local`";
+        return REMEDY_ANONYMOUS_BY_LEVEL;
+    return REMEDY_ANONYMOUS_BY_SETTING;
 }

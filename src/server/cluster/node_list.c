@@ -3,6 +3,7 @@
 
 #include "server/peers/lives.h"
 #include "server/self/address.h"
+#include "wire/remedy/remedy.h"
 
 #define TELL_AGAIN (2 * NANOS_SEC)
 
@@ -69,11 +70,8 @@ nanos node_list_watch_own_row(struct cluster *c, const struct core *map)
     bool is_removed = me && me->state == CORE_REMOVED && !gateways_need_node(c->parts, me->id);
 
     if (is_removed && !MUTANT(removed_node_goes_on))
-        self_fail(c->self, REMOVED_TEXT, OK);
+        self_fail(c->self, REMEDY_NODE_REMOVED, OK);
     else if (level < QUORATE_LEVEL_MIN || level > node_level_max(&c->self->config))
-        self_fail(c->self,
-                  "the cluster uses a format level that this program does not support; install a "
-                  "newer version",
-                  OK);
+        self_fail(c->self, REMEDY_LEVEL_UNSUPPORTED, OK);
     return me && !is_removed ? tell_rack(c, me) : NANOS_NEVER;
 }

@@ -5,6 +5,7 @@
 #include "server/gateway/engine.h"
 #include "server/gateway/standins.h"
 #include "server/peers/lives.h"
+#include "wire/remedy/remedy.h"
 
 u64 wal_durable(const struct wal *w) { return (void)w, 0; }
 u64 wal_staged(const struct wal *w) { return (void)w, 0; }
@@ -462,7 +463,7 @@ TEST(placement, a_node_that_was_removed_stops)
     lone.self.config.self = 4;
     LONE_DO(.op = CORE_NODE_REMOVE, .flags = CORE_FORCE, .node = 4);
     later(c);
-    CHECK(lone.self.failure.is_set && strcmp(lone.self.failure.text, REMOVED_TEXT) == 0);
+    CHECK(lone.self.failure.is_set && strcmp(lone.self.failure.text, REMEDY_NODE_REMOVED) == 0);
     lone_close();
 }
 

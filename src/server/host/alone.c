@@ -8,6 +8,7 @@
 #include "replica/part/status.h"
 #include "server/host/host.h"
 #include "server/self/directory.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -25,12 +26,7 @@ bool alone_is_node(const struct replica_host *host)
 
 err alone_lacks(bool log, char *problem, size_t size)
 {
-    snprintf(problem, size,
-             "%s is missing, outdated or damaged, and this is the only node, so no replica can "
-             "repair it. Check that its disk is mounted. Then put it back, restore a backup "
-             "into an empty --dir (quorate restore), or continue with the remaining data (%s): "
-             "create a file `" ACCEPT_LOSS "` in the directory and start again",
-             log ? "the log in wal/" : "the state in store/",
+    snprintf(problem, size, REMEDY_ONLY_COPY_LOST, log ? "the log in wal/" : "the state in store/",
              log ? "without the latest writes" : "almost none");
     return ERR_NOT_FOUND;
 }

@@ -8,6 +8,7 @@
 #include "server/host/mending.h"
 #include "server/self/directory.h"
 #include "storage/segments/pool.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -25,9 +26,7 @@ static err name_founders(struct replica_host *host, char *problem, size_t size)
     for (u32 id = 1; id <= c->member_count; id++) {
         if (c->member_count <= FOUNDERS_MAX && raft_config_find(&founders, id)) continue;
         snprintf(problem, size,
-                 "a cluster is founded by 1 to %u members with the ids 1, 2, 3 and so on; further "
-                 "nodes use --join. If the cluster already runs and this node lost its disk, "
-                 "--join it as a new node, then run quorate node remove %u",
+                 REMEDY_FOUNDER_IDS,
                  FOUNDERS_MAX, c->self);
         return ERR_INVALID;
     }
@@ -73,8 +72,7 @@ static err knows_others(const struct replica_host *host, char *problem, size_t s
         return OK;
     snprintf(
         problem, size,
-        "the directory's file `members`, which lists the addresses of the other nodes, is missing. "
-        "Put it back, or name this node and one other: --node %u --peers %u=HOST:PORT,N=HOST:PORT",
+        REMEDY_MEMBERS_MISSING,
         host->self->config.self, host->self->config.self);
     return ERR_NOT_FOUND;
 }
@@ -85,13 +83,14 @@ static err add_replicas(struct replica_host *host, char *problem, size_t size)
     bool is_founder = !host->self->identity.has_joined, found;
 
     err e = replicas_open(env, &host->replicas, &found);
-    if (e)
-        snprintf(problem, size, "the file `replicas` of the directory cannot be read: %s%s",
-                 err_text(e), e == ERR_CORRUPT ? ". " DIRECTORY_REMEDY : "");
+    if (e == ERR_CORRUPT)
+        snprintf(problem, size, REMEDY_CATALOG_DAMAGED, err_text(e));
+    else if (e)
+        snprintf(problem, size, "the file `replicas` of the directory cannot be read: %s",
+                 err_text(e));
     if (!e && !replicas_are_of(&host->replicas, host->self->config.self)) {
         snprintf(problem, size,
-                 "the directory's file `replicas`, which lists its replicas, belongs to another "
-                 "node. " DIRECTORY_REMEDY);
+                 REMEDY_CATALOG_OF_OTHER_NODE);
         e = ERR_WRONG_IDENTITY;
     }
     host->has_catalog = found || is_founder;
@@ -135,8 +134,7 @@ static void explain_keys(err e, char *problem, size_t size)
 
     if (e == ERR_WRONG_KEY)
         snprintf(problem + len, size - len,
-                 ". The directory's file `keys` is outdated or belongs to another directory: put "
-                 "the newest one back");
+                 REMEDY_KEYS_OUTDATED);
 }
 
 err host_open_store(struct replica_host *host, const struct part_host *calls,
@@ -203,8 +201,7 @@ err host_open_log(struct replica_host *host, char *problem, size_t size)
     if (!e) e = parts_boot(host->parts, host->wal);
     if (e == ERR_STALE)
         snprintf(problem, size,
-                 "the log is newer than the directory's file `boot`. Put the newest `boot` back, "
-                 "or remove the file so that the node picks a boot number above all earlier ones");
+                 REMEDY_BOOT_OUTDATED);
     else if (e)
         snprintf(problem, size, "cannot open the log in wal/r0: %s", err_text(e));
     explain_keys(e, problem, size);

@@ -5,6 +5,7 @@
 #include "replica/part/status.h"
 #include "server/host/host.h"
 #include "server/self/directory.h"
+#include "wire/remedy/remedy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -165,12 +166,9 @@ static void refuse(const struct mending *m, char *problem, size_t size)
 
     buf_append_text(&b, "the store is damaged, and no other node has the lost data of ");
     tell_lost(m, &b);
-    buf_printf(&b,
-               ": %s. Nothing was changed. Restore a backup into an empty --dir (quorate restore)",
-               k->ops->loss(m->host->kvs)->what);
+    buf_printf(&b, REMEDY_ONLY_STORE_DAMAGED, k->ops->loss(m->host->kvs)->what);
     buf_append_text(&b, may_go_on(m)
-                            ? ", or continue with the readable data: create a file `" ACCEPT_LOSS
-                              "` in the directory and start again"
+                            ? REMEDY_ONLY_STORE_READABLE
                             : ". The node cannot continue with the remaining data, because the "
                               "list of keyspaces is lost");
     buf_append_u8(&b, 0);

@@ -2,6 +2,7 @@
 #include "model/kv/redis/outcome.h"
 #include "server/node/node_state.h"
 #include "wire/peer/join.h"
+#include "wire/remedy/remedy.h"
 
 /* Nodes of level 1 know of no outcomes, and hand Redis's bytes on to their clients. */
 static str in_old_words(const struct node *n, const struct part_answer *a, struct forward_reply *r,
@@ -450,7 +451,7 @@ bool node_on_blank(void *context)
 void node_on_removed(void *context)
 {
     struct node *n = context;
-    self_fail(&n->self, REMOVED_TEXT, OK);
+    self_fail(&n->self, REMEDY_NODE_REMOVED, OK);
 }
 
 void node_on_join(void *context, u64 ticket, str body)

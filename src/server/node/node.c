@@ -4,6 +4,7 @@
 #include "server/node/node_state.h"
 #include "server/node/series.h"
 #include "server/self/guard.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -17,11 +18,7 @@
 static void take_disk(struct node *n, const struct env_event *ev)
 {
     err e = wal_on_disk_done(n->host.wal, ev->op, n->self.now);
-    if (e)
-        self_fail(&n->self,
-                  "a write to the log failed, and the state on disk is unknown; check the disk and "
-                  "start again",
-                  e);
+    if (e) self_fail(&n->self, REMEDY_LOG_WRITE_FAILED, e);
 }
 
 /* The log and the replicas set no `done`: their errors stop the node, and a replica may have moved to

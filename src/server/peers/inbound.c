@@ -11,6 +11,7 @@
 
 #include "server/self/guard.h"
 #include "wire/peer/join.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -180,10 +181,8 @@ static bool refuse_value_max(struct peers *p, struct inbound *in, u64 theirs)
 {
     char reason[JOIN_TEXT_MAX];
 
-    snprintf(reason, sizeof reason,
-             "--value-max must be the same on every node: this one has %llu bytes; start it with "
-             "--value-max %llu, as the cluster has",
-             (unsigned long long)theirs, (unsigned long long)p->self->config.value_bytes_max);
+    snprintf(reason, sizeof reason, REMEDY_JOIN_VALUE_MAX, (unsigned long long)theirs,
+             (unsigned long long)p->self->config.value_bytes_max);
     return refuse_join(p, in, str_of(reason), "it asks to join with another --value-max");
 }
 
@@ -266,11 +265,7 @@ static bool take_proof(struct peers *p, struct inbound *in, str body)
     bool needs_proof = in->join.len ? !may_join_unproven(p, in) : self_wants_proofs(p->self);
     if (!shown && (proof.kind || needs_proof)) {
         if (in->join.len)
-            return refuse_join(p, in,
-                               STR("this cluster requires its secret or a valid join token: run "
-                                   "`quorate secret token DIR` on a member's machine, and pass the "
-                                   "output with --cluster-secret-file"),
-                               PEER_OTHER_SECRET);
+            return refuse_join(p, in, STR(REMEDY_JOIN_NEEDS_SECRET), PEER_OTHER_SECRET);
         tell_stranger(p, &in->stream, PEER_OTHER_SECRET);
         return false;
     }

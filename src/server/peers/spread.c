@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "server/self/address.h"
 #include "server/self/guard.h"
+#include "wire/remedy/remedy.h"
 
 #include <sodium.h>
 
@@ -216,7 +217,7 @@ void peers_say_unproven(const struct peers *p, struct buf *out)
     if (self_wants_proofs(self) || host_is_loopback(self->config.host)) return;
     if (!self->secrets.newest.generation) {
         if (self->serves_others && !guard_serves_anonymous(self))
-            buf_append_text(out, "it has no secret yet; run `quorate secret renew`");
+            buf_append_text(out, REMEDY_SECRET_MISSING);
         return;
     }
     for (u32 i = 0; i < p->count; i++) {
@@ -225,10 +226,10 @@ void peers_say_unproven(const struct peers *p, struct buf *out)
         buf_printf(out, "%snode %u", lacking++ ? ", " : "the cluster's secret has not reached ", q->id);
     }
     if (lacking)
-        buf_printf(out, "; start %s with this version, or use `quorate node remove`",
+        buf_printf(out, REMEDY_SECRET_NOT_SPREAD,
                    lacking == 1 ? "that node" : "those nodes");
     else
-        buf_append_text(out, "the secret is required from level 2 on; run `quorate version raise`");
+        buf_append_text(out, REMEDY_SECRET_NEEDS_LEVEL);
 }
 
 void peers_agree(struct peers *p, bool may)

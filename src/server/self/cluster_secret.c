@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/hex.h"
 #include "server/self/self.h"
+#include "wire/remedy/remedy.h"
 
 #include <inttypes.h>
 #include <sodium.h>
@@ -224,11 +225,7 @@ err self_open_secrets(struct self *s, char *problem, size_t size)
     err e = read_secrets(s);
     if (!e) return OK;
     if (e != ERR_NOT_FOUND) {
-        snprintf(problem, size,
-                 "the directory's file `" SECRET_FILE
-                 "` cannot be read (%s): copy it from another node, or remove it and pass "
-                 "--cluster-secret-file",
-                 err_text(e));
+        snprintf(problem, size, REMEDY_SECRET_DAMAGED, err_text(e));
         return e;
     }
     if (c->secret.newest.generation) {

@@ -1,6 +1,7 @@
 #include "server/self/directory.h"
 
 #include "base/mutant.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -53,11 +54,7 @@ err directory_may_be_named(struct env *env, const struct node_config *c, char *p
                 c->self);
         return OK;
     }
-    snprintf(problem, size,
-             "the directory has a node's %s, but its file `identity`, which names the node, is "
-             "missing. " DIRECTORY_REMEDY ". A single node can continue with --node N --cluster-id "
-             "ID (see quorate status, or the start of an earlier log)",
-             past);
+    snprintf(problem, size, REMEDY_IDENTITY_MISSING, past);
     return ERR_WRONG_IDENTITY;
 }
 
@@ -80,11 +77,7 @@ err directory_lacks_replicas(struct env *env, const struct node_config *c, char 
     if (c->member_count == 1 && directory_has(env, ACCEPT_LOSS))
         return OK; /* others would be misled by forgotten votes */
     if (MUTANT(lost_catalog_made_anew)) return OK;
-    snprintf(
-        problem, size,
-        "the directory's file `replicas`, which lists its replicas, is missing. " DIRECTORY_REMEDY
-        ". A single node can continue with the remaining data if you create a file `" ACCEPT_LOSS
-        "` in the directory: the latest writes may be missing");
+    snprintf(problem, size, REMEDY_CATALOG_MISSING);
     return ERR_NOT_FOUND;
 }
 

@@ -5,10 +5,6 @@
 
 #include "server/self/config.h"
 
-/* Of a member's piece that nothing replaces. */
-#define DIRECTORY_REMEDY                                                                           \
-    "Put it back. If other nodes have all its data, the node can start on an empty --dir instead"
-
 bool directory_has(struct env *env, const char *file);
 
 /* There is no `identity`. ERR_WRONG_IDENTITY: a node has worked here, and nobody says which. */

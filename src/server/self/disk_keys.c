@@ -3,6 +3,7 @@
 
 #include "base/hex.h"
 #include "server/self/directory.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -22,10 +23,7 @@ static void explain(const struct disk_keys *s, const u8 needed[MASTER_NAME_BYTES
                  "was given. Nothing was changed",
                  theirs, ours);
     else if (e == ERR_NOT_FOUND || e == ERR_CORRUPT)
-        snprintf(problem, size,
-                 "the directory is encrypted, and its file `" FILE_NAME
-                 "`, which is needed to decrypt it, is %s. " DIRECTORY_REMEDY,
-                 e == ERR_CORRUPT ? "damaged" : "gone");
+        snprintf(problem, size, REMEDY_KEYS_MISSING, e == ERR_CORRUPT ? "damaged" : "gone");
     else
         snprintf(problem, size, "cannot read the directory's file `" FILE_NAME "`: %s",
                  err_text(e));
@@ -100,9 +98,7 @@ err disk_keys_open(struct disk_keys *s, struct env *env, const struct node_confi
     if (!e && !file.len) e = ERR_CORRUPT; /* without keys all that follows would be plain */
     if (e == ERR_NOT_FOUND && !is_encrypted) e = OK;
     if (!c->read_master && (is_encrypted || file.len)) {
-        snprintf(problem, size,
-                 "the directory is encrypted: pass the same --master-key-file or "
-                 "--master-key-command as at the last start");
+        snprintf(problem, size, REMEDY_MASTER_KEY_MISSING);
         e = ERR_WRONG_KEY;
     } else if (e) {
         explain(s, s->master, e, problem, size);

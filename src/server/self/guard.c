@@ -3,6 +3,7 @@
 #include "server/self/address.h"
 #include "server/self/directory.h"
 #include "wire/peer/frame.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -49,9 +50,7 @@ err guard_open(struct self *s, char *problem, size_t size)
 {
     err e = read(s);
     if (e && e != ERR_NOT_FOUND) {
-        snprintf(problem, size,
-                 "the directory's file `" GUARD_FILE "` cannot be read (%s): remove it",
-                 err_text(e));
+        snprintf(problem, size, REMEDY_GUARD_DAMAGED, err_text(e));
         return e;
     }
     if (e) s->inherits = s->serves_others = has_served_all(s);

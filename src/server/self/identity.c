@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "base/mutant.h"
 #include "server/self/directory.h"
+#include "wire/remedy/remedy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -137,8 +138,7 @@ static err check_identity(const struct node_config *c, const struct identity *id
 
     if (c->self && id->node && c->self != id->node) {
         snprintf(problem, size,
-                 "the directory belongs to node %u, but node %u was asked for; start it as --node "
-                 "%u, or give node %u its own --dir",
+                 REMEDY_DIRECTORY_OF_OTHER_NODE,
                  id->node, c->self, id->node, c->self);
         return ERR_WRONG_IDENTITY;
     }
@@ -146,8 +146,7 @@ static err check_identity(const struct node_config *c, const struct identity *id
     hex(id->cluster_id, has);
     hex(c->cluster_id, asked);
     snprintf(problem, size,
-             "the directory belongs to cluster %s, but --cluster-id says %s; leave that out, or "
-             "use another --dir",
+             REMEDY_DIRECTORY_OF_OTHER_CLUSTER,
              has, asked);
     return ERR_WRONG_IDENTITY;
 }
@@ -269,7 +268,7 @@ err identity_open(struct env *env, struct node_config *c, char *problem, size_t 
     err e = env->ops->dir_lock(env, "lock", &holder);
     if (e && !MUTANT(directory_not_locked)) {
         if (e == ERR_LOCKED)
-            snprintf(problem, size, "the directory is in use by process %" PRIu64 "; stop it or use another --dir", holder);
+            snprintf(problem, size, REMEDY_DIRECTORY_IN_USE, holder);
         else
             snprintf(problem, size, "the directory's file `lock` cannot be written: %s", err_text(e));
         return e;
@@ -283,14 +282,13 @@ err identity_open(struct env *env, struct node_config *c, char *problem, size_t 
     else if (e == ERR_CORRUPT)
         snprintf(
             problem, size,
-            "the directory's file `identity`, which names the node, is damaged. " DIRECTORY_REMEDY);
+            REMEDY_IDENTITY_DAMAGED);
     if (!e) e = disk_keys_open(&out->disk_keys, env, c, out->is_encrypted, problem, size);
     if (!e && !out->is_found)
         e = c->seed_count ? pending_identity(env, out) : found_identity(env, c, out);
     if (!e && !out->node && !c->seed_count) {
         snprintf(problem, size,
-                 "the directory has not finished joining a cluster; start it with --join "
-                 "HOST:PORT, or use another --dir");
+                 REMEDY_JOIN_UNFINISHED);
         return ERR_WRONG_IDENTITY;
     }
     if (!e &&

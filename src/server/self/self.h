@@ -53,10 +53,6 @@ static inline bool self_wants_proofs(const struct self *s)
     return s->secrets.agreed.generation != 0;
 }
 
-#define REMOVED_TEXT                                                                               \
-    "this node was removed from the cluster; to come back, start it with an empty --dir and "      \
-    "--join"
-
 /* The node must stop, for the first reason given. `e` is appended in words; OK: `why` says it all. */
 void self_fail(struct self *s, const char *why, err e);
 

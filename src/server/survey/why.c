@@ -3,6 +3,7 @@
 #include "base/units.h"
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -35,7 +36,7 @@ static const char *const states[VOTER_STATES] = {
     [VOTER_RECOVERS] = "answers, but cannot vote until it has resynced",
     [VOTER_ABSENT] = "answers, but has no replica of the group yet",
     [VOTER_CUT] = "is cut off: it answers this client, but the leader cannot reach it",
-    [VOTER_REFUSES] = "is up, but refuses this client: run the command on its machine, or log in",
+    [VOTER_REFUSES] = REMEDY_WHY_NODE_REFUSES,
 };
 
 static u32 node_item(const struct survey *s, u64 id)
@@ -216,10 +217,7 @@ static void say_cuts(const struct why *y)
     for (u32 a = 0; a < s->count; a++)
         for (u32 b = a + 1; b < s->count; b++)
             if (look_are_cut(l, a, b))
-                say(y, WHY_REMEDY,
-                    "repair the network between nodes %lu and %lu: they cannot reach each other's "
-                    "peer ports",
-                    s->each[a].id, s->each[b].id);
+                say(y, WHY_REMEDY, REMEDY_WHY_NETWORK_CUT, s->each[a].id, s->each[b].id);
 }
 
 /* Replicas that crashed while entries counted in memory stay down until they can be refilled, or somebody gives those entries up. */
@@ -235,13 +233,18 @@ static void say_recoveries(const struct why *y)
         struct survey_voters v = survey_voters_of(&l->survey, g->item);
         if (look_serves(g) || !survey_needs_loss(&v)) continue;
         shown++;
-        say(y, WHY_REMEDY,
-            "run quorate group recover %lu --accept-loss to resume without the writes that were "
-            "only in memory:\n"
-            "    %u of %u replicas crashed (durability=memory), so the group cannot recover "
-            "automatically",
-            g->id, v.crashed, v.all);
+        say(y, WHY_REMEDY, REMEDY_WHY_NEEDS_RECOVER, g->id, v.crashed, v.all);
     }
+}
+
+/* The peer address of a node that answers. */
+static str join_address(const struct survey *s)
+{
+    for (u32 i = 0; i < s->count; i++) {
+        str peer = json_get_str(&s->nodes, node_item(s, s->each[i].id), "peer");
+        if (s->each[i].answers && peer.len) return peer;
+    }
+    return STR("HOST:PORT");
 }
 
 /* Nodes where nobody listens: one sentence for all of them. */
@@ -259,21 +262,13 @@ static void say_start(const struct why *y)
                    STR_ARG(json_get_str(j, n, "admin")));
         latest = n;
     }
+    str peer = join_address(&l->survey);
     if (count == 1)
-        say(y, WHY_REMEDY,
-            "start node %lu again on its directory (admin %.*s); service resumes automatically. If "
-            "the machine is lost, start the node\n"
-            "    on an empty directory, or add a spare node and wait for replace-after. To remove "
-            "it permanently: quorate node remove %lu --force",
-            json_get_u64(j, latest, "id"), STR_ARG(json_get_str(j, latest, "admin")),
-            json_get_u64(j, latest, "id"));
+        say(y, WHY_REMEDY, REMEDY_WHY_NODE_DOWN, json_get_u64(j, latest, "id"),
+            STR_ARG(json_get_str(j, latest, "admin")), json_get_u64(j, latest, "id"),
+            STR_ARG(peer));
     else if (count)
-        say(y, WHY_REMEDY,
-            "start nodes %.*s again on their directories; service resumes automatically.\n"
-            "    If a machine is lost, start its node on an empty directory, or add a spare node "
-            "and wait for replace-after.\n"
-            "    To remove a node permanently: quorate node remove ID --force",
-            STR_ARG(buf_str(&which)));
+        say(y, WHY_REMEDY, REMEDY_WHY_NODES_DOWN, STR_ARG(buf_str(&which)), STR_ARG(peer));
     buf_done(&which);
 }
 
@@ -286,13 +281,8 @@ static void say_of_nodes(const struct why *y)
     say_start(y);
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) {
         u64 id = json_get_u64(j, n, "id");
-        if (has_member(l, id, VOTER_HANGS))
-            say(y, WHY_REMEDY,
-                "resume node %lu (kill -CONT if it was stopped), or kill and restart it; check its "
-                "disk",
-                id);
-        if (is_refilled(l, id))
-            say(y, WHY_REMEDY, "wait for node %lu to catch up: quorate status shows its lag", id);
+        if (has_member(l, id, VOTER_HANGS)) say(y, WHY_REMEDY, REMEDY_WHY_NODE_HANGS, id);
+        if (is_refilled(l, id)) say(y, WHY_REMEDY, REMEDY_WHY_NODE_BEHIND, id);
     }
 }
 
@@ -306,19 +296,13 @@ static void say_remedies(const struct why *y, const struct why_counts *c)
     say_of_nodes(y);
     for (u32 i = 0; i < l->survey.count && c->full; i++)
         if (l->survey.each[i].answers && json_get_true(&l->survey.each[i].local, 0, "disk-full"))
-            say(y, WHY_REMEDY, "free disk space at node %lu (%s left); writes resume automatically",
-                l->survey.each[i].id,
+            say(y, WHY_REMEDY, REMEDY_WHY_DISK_FULL, l->survey.each[i].id,
                 units_bytes(json_get_u64(&l->survey.each[i].local, 0, "disk-free")).at);
     if (c->unavailable && !undecided && has_member(l, 0, VOTER_DOWN))
-        say(y, WHY_REMEDY,
-            "if a majority of the disks is lost, restore a backup (quorate restore --help); writes "
-            "acknowledged after that backup are lost");
+        say(y, WHY_REMEDY, REMEDY_WHY_MAJORITY_LOST);
     say_recoveries(y);
     say_cuts(y);
-    if (undecided)
-        say(y, WHY_REMEDY,
-            "try again in a second; if nothing changes, check that the nodes can reach each "
-            "other's peer ports (quorate node list)");
+    if (undecided) say(y, WHY_REMEDY, REMEDY_WHY_NO_LEADER);
 }
 
 static bool is_led_by_none(const struct look *l)
@@ -353,9 +337,8 @@ static void say_full_members(const struct why *y)
 
     for (u32 i = 0; i < s->count; i++)
         if (is_full_member(y->look, s->each[i].id))
-            say(y, WHY_REMEDY,
-                "free disk space at node %lu (%s left); the node resumes automatically",
-                s->each[i].id, units_bytes(json_get_u64(&s->each[i].local, 0, "disk-free")).at);
+            say(y, WHY_REMEDY, REMEDY_WHY_MEMBER_FULL, s->each[i].id,
+                units_bytes(json_get_u64(&s->each[i].local, 0, "disk-free")).at);
 }
 
 /* Its members go by their own wall clocks, as they believe nobody else's: one that is off votes for nothing. */
@@ -387,15 +370,8 @@ static void say_ledger(const struct why *y, str keyspace)
     else
         say_of_nodes(y);
     say_full_members(y);
-    if (has_outsider)
-        say(y, WHY_REMEDY,
-            "admit the node that has no vote with quorate ledger propose; if its log is damaged or "
-            "outdated, first restart it with an empty directory");
-    if (timely < well)
-        say(y, WHY_REMEDY,
-            "synchronise the wall clocks: %lu members must be within 10 s of each other; quorate "
-            "status names the nodes with wrong clocks",
-            needed);
+    if (has_outsider) say(y, WHY_REMEDY, REMEDY_WHY_LEDGER_OUTSIDER);
+    if (timely < well) say(y, WHY_REMEDY, REMEDY_WHY_LEDGER_CLOCKS, needed);
 }
 
 /* Of a keyspace: a leader of one of its groups refuses writes for its clock. 0: none does. */
@@ -457,10 +433,8 @@ static void say_eventual(const struct why *y, str keyspace)
             break;
         }
     if (!is_led_by_none(l))
-        say(y, WHY_WORKS,
-            "reads AT local; quorate ks set %.*s write=%u read=%u lets each side serve requests "
-            "independently",
-            STR_ARG(keyspace), fewest ? fewest : 1, fewest ? fewest : 1);
+        say(y, WHY_WORKS, REMEDY_WHY_FEW_REPLICAS, STR_ARG(keyspace), fewest ? fewest : 1,
+            fewest ? fewest : 1);
     say_cuts(y);
     say_of_nodes(y);
     say_full_members(y);
@@ -503,19 +477,11 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
         say(&y, WHY_HEADLINE, "%s: %u of %u groups accept no writes; %u of %u nodes answer", what,
             c.full, l->count, answering, l->survey.count);
     else if (unsafe_leader(l))
-        say(&y, WHY_HEADLINE,
-            "%s refuses writes (CLOCKUNSAFE): the clock of node %lu may be off by more than half "
-            "of clock-bound; synchronise all clocks with NTP, or raise clock-bound",
-            what, unsafe_leader(l));
+        say(&y, WHY_HEADLINE, REMEDY_WHY_CLOCK_UNSAFE, what, unsafe_leader(l));
     else if (alarmed.len)
-        say(&y, WHY_HEADLINE,
-            "keyspace %.*s refuses writes while an alarm is active; run etcdctl alarm disarm",
-            STR_ARG(alarmed));
+        say(&y, WHY_HEADLINE, REMEDY_WHY_ETCD_ALARM, STR_ARG(alarmed));
     else if (may_have_unreadable_objects(l))
-        say(&y, WHY_HEADLINE,
-            "some large objects have too few fragments in reach; %u of %u nodes answer. Start the "
-            "missing nodes; quorate bucket check names the objects",
-            answering, l->survey.count);
+        say(&y, WHY_HEADLINE, REMEDY_WHY_OBJECTS_UNREADABLE, answering, l->survey.count);
     else if (c.weak)
         say(&y, WHY_HEADLINE,
             "%s is available, with reduced redundancy: %u of %u groups lack a replica; %u of %u "
