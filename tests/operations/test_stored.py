@@ -59,7 +59,8 @@ def test_status_counts_the_copies_and_bytes_of_each_kind_through_a_kill(tmp_path
                        for kind, place, size in least)
 
         wait_until(has_bytes, lambda: status(asked), every=0.2)
-        assert "disk-bytes" not in rows["keys", "keys"], "an unmeasured figure must be absent"
+        assert rows["keys", "keys"]["disk-bytes"] > 0
+        assert "memory-bytes" not in rows["events", "records"], "an unmeasured figure is absent"
         victim.kill9()
         wait_until(lambda: has_copies(2, [victim.id]), lambda: status(asked), every=0.2)
         victim.start()

@@ -69,6 +69,7 @@ MUST_USE err view_evict(struct view *v, str body);
 
 /* What the rows of all databases take in memory, if all of them are there. */
 u64 kv_used_bytes(const struct kv *kv);
+bool kv_is_measured(const struct kv *kv); /* kv_bytes covers all rows */
 u64 kv_row_bytes(str key, const struct kv_row *row);
 /* After a start or a split the number is a guess, by the rows looked at so far. Look at about so
  * many more; *more: there are some left. */

@@ -61,6 +61,8 @@ err kv_measure(struct kv *kv, u32 rows, bool *more)
     return OK;
 }
 
+bool kv_is_measured(const struct kv *kv) { return !kv->meter.is_partial; }
+
 /* In proportion, or many partitions would take all of a small limit. */
 static u64 empty_bytes(const struct kv *kv)
 {

@@ -51,7 +51,7 @@ struct machine_ops {
     struct machine_loss_hooks loss;
     /* How far stamps are ahead of the time they tell, after a stamp from the future. */
     u64 (*ahead_us)(const struct machine *m);
-    u64 (*bytes)(const struct machine *m); /* about so much a copy takes */
+    u64 (*bytes)(const struct machine *m); /* of the live data; UINT64_MAX: not counted */
     /* Works for about a millisecond on data that this replica derives from its state, such as an
      * index. Sets *more if there is more to do. */
     err (*derive)(struct machine *m, bool *more);

@@ -1,6 +1,8 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
 #include "replica/part/transfers.h"
 
+#include "storage/store/size.h"
+
 /* Who is alone in a log has rows that no other replica has. Those of a neighbour's directory are
  * not what this one promised. */
 static bool is_anothers(const struct part *p)
@@ -497,7 +499,14 @@ err part_digest(struct part *p, u64 *out)
 
 u64 part_bytes(const struct part *p)
 {
-    return p->machine->ops->bytes ? p->machine->ops->bytes(p->machine) : 0;
+    u64 counted = p->machine->ops->bytes ? p->machine->ops->bytes(p->machine) : 0;
+
+    return counted == UINT64_MAX ? store_disk_bytes(p->store) : counted;
+}
+
+u64 part_disk_bytes(const struct part *p)
+{
+    return part_segments(p) ? part_bytes(p) : store_disk_bytes(p->store);
 }
 
 bool part_is_damaged(const struct part *p)

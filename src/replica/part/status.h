@@ -11,7 +11,11 @@ nanos part_leader_changed_at(const struct part *p); /* 0: it has known none sinc
 u64 part_applied(const struct part *p);
 u64 part_durable(const struct part *p); /* so much of it is on disk */
 u64 part_marker(const struct part *p);
-u64 part_bytes(const struct part *p); /* about so much a copy of it takes; 0: not known */
+/* The live data, which is about what a new copy takes. A delete lowers the figure at once. */
+u64 part_bytes(const struct part *p);
+/* What this copy takes: store_disk_bytes, or the segment files of a topic. Both figures are O(1) and
+ * may differ between replicas, so no rule of applying an entry may read them. */
+u64 part_disk_bytes(const struct part *p);
 bool part_is_blank(const struct part *p);
 bool part_is_damaged(const struct part *p);
 /* No member any more, or its number is another disk's: it serves nobody and may be deleted. */

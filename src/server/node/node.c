@@ -190,6 +190,7 @@ static void tell_status(struct node *n)
     }
     peers_send_status(n->peers, &s, epoch);
     gossip_say(n->gossip, load_now(n), epoch);
+    sizes_step(&n->sizes, n->host.parts);
     node_sample_series(n); /* here, so that other iterations pay nothing for it */
 }
 

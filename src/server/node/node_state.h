@@ -17,6 +17,7 @@
 #include "server/node/space.h"
 #include "server/node/traces.h"
 #include "server/cluster/duties.h"
+#include "server/host/sizes.h"
 #include "server/objects/objects.h"
 #include "server/peers/event_spread.h"
 #include "server/peers/gossip.h"
@@ -69,6 +70,7 @@ struct node {
     struct space space;
     struct encryption encryption;
     struct purge purge;
+    struct sizes sizes;
     struct series_recorder series;
     bool keeps_accept_loss; /* the file: alone_has_logged_loss */
     bool resigned, stopped;

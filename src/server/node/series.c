@@ -35,8 +35,7 @@ static void read_replicas(const struct node *n, double *v)
         if (!p) continue;
         v[SERIES_REPLICAS]++;
         v[SERIES_LEADERS] += raft_is_leader(part_raft(p));
-        /* The first is only a guess for hash partitions, and the second is 0 for some models. */
-        v[SERIES_DATA] += (double)u64_max(part_bytes(p), part_used_bytes(p));
+        v[SERIES_DATA] += (double)part_bytes(p);
         v[SERIES_ELECTIONS] += (double)part_stats(p)->elections;
     }
     v[SERIES_REPLICATION_LAG] = (double)node_replication_lag_ms(n) * 1000;

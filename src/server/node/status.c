@@ -272,7 +272,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .commit = raft_commit(r),
                                .applied = part_applied(h->part),
                                .last = raft_last(r).index,
-                               .bytes = part_bytes(h->part),
+                               .bytes = part_disk_bytes(h->part),
                                .used_bytes = part_used_bytes(h->part),
                                .proposed = s->proposed,
                                .reads = s->reads_lease + s->reads_index,

@@ -7,9 +7,8 @@
 #define IN(model, engine) IN_WITH(model, engine, STORED_ALWAYS)
 #define EVERYWHERE        .models = STORED_ALWAYS, .engines = STORED_ALWAYS, .definitions = STORED_ALWAYS
 
-#define NO_DISK_FIGURE      STORED_MISSING "the bytes on disk."
-#define IN_STORE            "In the store and its memtable, for the keyspace. " NO_DISK_FIGURE
-#define IN_MEMORY_AND_STORE "All in memory and in the store, for the keyspace. " NO_DISK_FIGURE
+#define IN_STORE            "In the store and its memtable, for the keyspace."
+#define IN_MEMORY_AND_STORE "All in memory, for the keyspace. On disk, counted among the keys."
 #define AMONG_KEYS          "Counted among the keys."
 #define STORE_SCRUB         STORED_MISSING "only a read or a compaction verifies a store file."
 #define NO_SUBJECTS         STORED_MISSING "no erasure by subject."

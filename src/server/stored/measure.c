@@ -8,6 +8,7 @@
 #include "server/node/resync.h"
 #include "server/objects/resync.h"
 #include "storage/segments/segments.h"
+#include "storage/store/size.h"
 
 /* Also a replica that the map has dropped, and whose rows are still being deleted. */
 static const struct partition *find(const struct node *n, const struct core_part *group,
@@ -42,6 +43,7 @@ bool measure_replica(const struct node *n, const struct core_part *group, struct
 
     if (!h) return false;
     out->is_intact = h->part && is_voter(n, group) && is_intact(h->part);
+    out->disk_bytes = store_disk_bytes(h->store);
     out->memory_bytes = store_memory_bytes(h->store);
     return true;
 }
@@ -51,7 +53,8 @@ bool measure_topic(const struct node *n, const struct core_part *group, struct s
     const struct partition *h = find(n, group, false);
 
     if (!h || !measure_replica(n, group, out)) return false;
-    if (h->part && part_segments(h->part)) out->disk_bytes = segments_bytes(part_segments(h->part));
+    if (h->part && part_segments(h->part))
+        out->disk_bytes += segments_bytes(part_segments(h->part));
     out->memory_bytes = STORED_UNMEASURED;
     return true;
 }
@@ -60,8 +63,10 @@ bool measure_stand_in(const struct node *n, const struct core_part *group, struc
 {
     const struct partition *h = find(n, group, true);
 
-    if (h) out->memory_bytes = store_memory_bytes(h->store);
-    return h;
+    if (!h) return false;
+    out->disk_bytes = store_disk_bytes(h->store);
+    out->memory_bytes = store_memory_bytes(h->store);
+    return true;
 }
 
 bool measure_fragments(const struct node *n, const struct core_part *group, struct stored_copy *out)

@@ -27,8 +27,7 @@ bool survey_move_of(struct survey *s, u32 group, struct survey_move *out)
     out->behind = json_get_u64(l, peer, "behind");
     out->by_snapshot = json_get(l, peer, "snapshot-sent") != 0;
     out->sent = json_get_u64(l, peer, "snapshot-sent");
-    u64 bytes = u64_max(json_get_u64(l, led, "bytes"),
-                        json_get_u64(l, led, "used-bytes")); /* the first may be a guess */
+    u64 bytes = json_get_u64(l, led, "bytes");
     out->all = u64_max(bytes, out->sent);
     return true;
 }

@@ -102,6 +102,7 @@ struct kvs_ops {
     void (*reclaim)(struct kvs *k, struct kvs_range range);
 
     u64 (*bytes_on_disk)(struct kvs *k);
+    u64 (*range_bytes)(struct kvs *k, struct kvs_range range); /* the range's share, to a block in each file; blocks */
     const char *(*problem)(struct kvs *k); /* the engine's words for its first failure, or "" */
     void (*close)(struct kvs *k);
 };

@@ -308,6 +308,12 @@ static u64 memory_bytes_on_disk(struct kvs *k)
     return root ? root->bytes : 0;
 }
 
+static u64 memory_range_bytes(struct kvs *k, struct kvs_range range)
+{
+    const struct treap *root = memory_of(k)->image->root;
+    return treap_bytes_below(root, range.upper) - treap_bytes_below(root, range.lower);
+}
+
 static const char *memory_problem(struct kvs *k)
 {
     err e = memory_of(k)->image->fault;
@@ -352,6 +358,7 @@ static const struct kvs_ops memory_ops = {
     .mend = memory_mend,
     .forget_loss = memory_forget_loss,
     .bytes_on_disk = memory_bytes_on_disk,
+    .range_bytes = memory_range_bytes,
     .problem = memory_problem,
     .close = memory_close,
 };

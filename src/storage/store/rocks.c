@@ -300,6 +300,18 @@ static u64 rocks_bytes_on_disk(struct kvs *k)
     return failed ? 0 : bytes;
 }
 
+static u64 rocks_range_bytes(struct kvs *k, struct kvs_range range)
+{
+    const char *lower = (const char *)range.lower.at, *upper = (const char *)range.upper.at;
+    char *problem = NULL;
+    uint64_t bytes = 0;
+
+    rocksdb_approximate_sizes(rocks_of(k)->db, 1, &lower, &range.lower.len, &upper, &range.upper.len,
+                              &bytes, &problem);
+    rocksdb_free(problem); /* reads and compactions report a damaged file */
+    return bytes;
+}
+
 /* ---- open and close ---- */
 
 static void rocks_close(struct kvs *k)
@@ -363,6 +375,7 @@ static const struct kvs_ops rocks_ops = {
     .renew_manifest = rocks_renew_manifest,
     .reclaim = rocks_reclaim,
     .bytes_on_disk = rocks_bytes_on_disk,
+    .range_bytes = rocks_range_bytes,
     .problem = rocks_problem,
     .close = rocks_close,
 };

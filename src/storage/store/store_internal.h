@@ -413,6 +413,13 @@ struct store {
     struct slabs *slabs;   /* one for all stores of a kvs: they hand rows over */
     u64 clean_rows;        /* in live keyspaces */
 
+    struct store_size { /* size.c: the latest measurement */
+        u64 bytes;
+        u64 version, checkpoint_bytes; /* of the kvs and of `stats` at its start */
+        bool is_final;                 /* no job was writing the store then */
+        bool is_awaited;               /* the next measurement has begun */
+    } size;
+
     struct prefetch prefetch;
     struct fetches fetches;
     struct resident_table resident;

@@ -131,3 +131,15 @@ static u64 hash_rows(const struct treap *n, u64 hash)
 }
 
 u64 treap_hash(const struct treap *t) { return hash_rows(t, 0); }
+
+u64 treap_bytes_below(const struct treap *n, str key)
+{
+    u64 bytes = 0;
+
+    while (n) {
+        bool is_below = str_compare(treap_key(n), key) < 0;
+        if (is_below) bytes += n->bytes - (n->right ? n->right->bytes : 0);
+        n = is_below ? n->right : n->left;
+    }
+    return bytes;
+}

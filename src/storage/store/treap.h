@@ -43,3 +43,4 @@ struct treap *treap_without(struct treap *t, str lower, str upper); /* [lower, u
 struct treap *treap_with(struct treap *t, str key, struct treap *row);
 const struct treap *treap_find(const struct treap *t, str key);
 u64 treap_hash(const struct treap *t); /* of all rows, in order */
+u64 treap_bytes_below(const struct treap *t, str key);

@@ -104,6 +104,11 @@ static const char *sim_problem(struct kvs *k) { return inner(k)->ops->problem(in
 
 static u64 sim_bytes_on_disk(struct kvs *k) { return inner(k)->ops->bytes_on_disk(inner(k)); }
 
+static u64 sim_range_bytes(struct kvs *k, struct kvs_range range)
+{
+    return inner(k)->ops->range_bytes(inner(k), range);
+}
+
 static void sim_close(struct kvs *k)
 {
     inner(k)->ops->close(inner(k));
@@ -188,6 +193,7 @@ err engine_open(void *engine, const struct keys *keys, struct kvs **out, char *p
     e->ops.forget_loss = sim_forget_loss;
     e->ops.problem = sim_problem;
     e->ops.bytes_on_disk = sim_bytes_on_disk;
+    e->ops.range_bytes = sim_range_bytes;
     e->ops.close = sim_close;
     k->base.ops = &e->ops;
     *out = &k->base;

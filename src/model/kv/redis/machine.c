@@ -24,7 +24,6 @@
 
 #define TICK_KEYS_MAX   64
 #define FETCH_KEYS_MAX  1024
-#define ROW_BYTES_GUESS 128
 #define ROW_HEAD_BYTES  64 /* beside key and value */
 
 static struct kv *kv_of(const struct machine *m) { return kv_machine_of(m)->kv; }
@@ -534,13 +533,11 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     origin_forget_loss_term(kv_machine_of(left));
 }
 
-/* By the number of keys where nobody counts their bytes. */
 static u64 bytes(const struct machine *m)
 {
     const struct kv *kv = kv_of(m);
 
-    return kv_span(kv)->by_key ? kv_bytes(kv) + kv_key_count(kv) * ROW_HEAD_BYTES
-                               : kv_key_count(kv) * ROW_BYTES_GUESS;
+    return kv_is_measured(kv) ? kv_bytes(kv) + kv_key_count(kv) * ROW_HEAD_BYTES : UINT64_MAX;
 }
 
 static void backup_begin(const struct machine *m, struct buf *state, u64 *rows)
