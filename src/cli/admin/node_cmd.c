@@ -1,4 +1,5 @@
 /* `quorate node`: who belongs to the cluster. */
+#include "cli/admin/tolerance.h"
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
@@ -145,6 +146,10 @@ static int node_remove(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"list", "", "list nodes, their replica counts and last contact", 0, 0, 0, node_list, NULL},
+    {"ok-to-stop", "ID...", "exit 0 if every keyspace, topic and bucket keeps serving without these nodes, else 1", 1, VERB_WORDS_MAX,
+     VERB_TELLS, tolerance_ok_to_stop, &tolerance_flags},
+    {"ok-to-wipe", "ID...", "the same, and no acknowledged data is only on the disks of these nodes", 1, VERB_WORDS_MAX, VERB_TELLS,
+     tolerance_ok_to_wipe, &tolerance_flags},
     {"drain", "ID", "move all replicas off a node, so that it can be removed", 1, 1, VERB_POSTS,
      node_drain, NULL},
     {"undrain", "ID", "let a drained node hold replicas again", 1, 1, VERB_POSTS, node_undrain, NULL},
@@ -155,6 +160,7 @@ static const struct verb verbs[] = {
 const struct noun node_noun = {
     "node", "Manage the nodes of the cluster. To add a node, run quorate start --join HOST:PORT.", verbs, ARRAY_LEN(verbs),
     "  quorate node list\n"
+    "  quorate node ok-to-stop 2 --wait\n"
     "  quorate node drain 3 --dry-run\n"
     "  quorate node drain 3 && quorate rebalance status\n"
     "  quorate node remove 3\n"};

@@ -408,7 +408,7 @@ static int price_run(struct verb_call *call)
     const struct price_flags *flags = call->flags;
     struct report *r = mem_zalloc(sizeof *r);
 
-    if (look_take(&r->look, call)) {
+    if (look_take(&r->look, call, false)) {
         ask_prices(r, &call->place, call->words[0]); /* before the probe, whose reads count as well */
         bool is_refused = false;
         if (flags->probe && !probe_take(&r->look, &r->prices, &is_refused, r->problem, sizeof r->problem)) {

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "cli/admin/hot_keys.h"
 #include "cli/admin/status_stored.h"
+#include "cli/admin/tolerance.h"
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
@@ -13,6 +14,7 @@
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
 #include "server/survey/rebalancing.h"
+#include "server/survey/tolerance.h"
 #include "server/survey/topics.h"
 #include "server/survey/warnings.h"
 
@@ -20,14 +22,15 @@
 
 struct status_flags {
     const char *bundle;
-    bool stored;
+    bool stored, tolerance;
 };
 
 static const struct flag_table flag_table = FLAG_TABLE(
     struct status_flags,
     FLAG_TEXT("--bundle", "FILE", struct status_flags, bundle,
                 "read the state from this support bundle, and ask no node"),
-    FLAG_SWITCH("--stored", struct status_flags, stored, "list each kind of data by owner, with its intact copies and bytes"));
+    FLAG_SWITCH("--stored", struct status_flags, stored, "list each kind of data by owner, with its intact copies and bytes"),
+    FLAG_SWITCH("--tolerance", struct status_flags, tolerance, "list how many more nodes and racks each keyspace, topic and bucket can lose"));
 
 enum { GROUPS_SHOWN = 32 };
 
@@ -262,6 +265,12 @@ static void print_line(const struct survey *s, bool (*say)(const struct survey *
     buf_done(&line);
 }
 
+static bool say_tolerance(const struct survey *s, struct buf *out)
+{
+    survey_say_tolerance(s, STR(""), out);
+    return true;
+}
+
 /* The leader's document if it is to be had, or else the named node's. */
 static void print_document(const struct verb_call *call, const char *path, bool of_leader)
 {
@@ -290,6 +299,8 @@ static void print_json(const struct survey *s, const struct verb_call *call)
         printf("%s\"%s\":", i ? "," : "{", strrchr(paths[i], '/') + 1);
         print_document(call, paths[i], i > 0);
     }
+    printf(",\"tolerance\":");
+    print_document(call, "/v1/tolerance", false);
     printf(",\"hot-keys\":");
     hot_keys_print_json(&call->place);
     printf(",\"services\":");
@@ -314,6 +325,7 @@ static void print_all(struct survey *s, const struct verb_call *call)
     print_line(s, survey_say_conflicts);
     print_line(s, survey_say_index_builds);
     print_line(s, survey_say_anomalies);
+    print_line(s, say_tolerance);
     print_warnings(s);
 }
 
@@ -340,6 +352,8 @@ static int status_run(struct verb_call *call)
     const struct status_flags *flags = call->flags;
 
     if (flags->stored && flags->bundle) return call_fail(call, "INVALID", "--stored asks a running cluster, and cannot read a --bundle");
+    if (flags->tolerance && (flags->stored || flags->bundle)) return call_fail(call, "INVALID", "--tolerance cannot be combined with --stored or --bundle");
+    if (flags->tolerance) return tolerance_print_table(call);
     struct survey *s = mem_zalloc(sizeof *s);
     u64 created_ms = 0;
     bool taken = flags->bundle ? bundle_read_survey(flags->bundle, s, &created_ms) : survey_take(s, &call->place);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
+#include "server/survey/tolerance.h"
 #include "server/survey/why.h"
 
 #include <stdio.h>
@@ -18,7 +19,18 @@ static void print_part(void *context, enum why_part part, const char *text)
     *latest = part;
 }
 
-static void print_json(const struct look *l, const char *name)
+static void print_text(struct look *l, str name)
+{
+    enum why_part latest = WHY_HEADLINE;
+    struct buf line = {0};
+
+    why_say(l, name, print_part, &latest);
+    survey_say_tolerance(&l->survey, name, &line);
+    printf("%s%.*s\n", latest == WHY_HEADLINE ? "" : "\n", STR_ARG(buf_str(&line)));
+    buf_done(&line);
+}
+
+static void print_json(const struct look *l, const char *name, const struct survey_tolerance *t)
 {
     static const char *const words[VOTER_STATES] = {"well", "down", "hangs", "recovers", "absent", "cut", "refuses"};
 
@@ -32,21 +44,24 @@ static void print_json(const struct look *l, const char *name)
             printf("%s{\"node\":%lu,\"state\":\"%s\"}", v ? "," : "", g->voters[v].node, words[g->voters[v].state]);
         printf("]}");
     }
-    printf("]}\n");
+    printf("]");
+    if (t->name.len) printf(",\"stop-nodes\":%ld,\"loss-nodes\":%ld", t->stop_nodes, t->loss_nodes);
+    printf("}\n");
 }
 
 static int why_run(struct verb_call *call)
 {
     struct look *l = mem_zalloc(sizeof *l);
-    enum why_part latest = WHY_HEADLINE;
+    struct survey_tolerance t = {0};
 
-    if (look_take(l, call)) {
+    if (look_take(l, call, true)) {
+        bool is_known = survey_tolerance(&l->survey, str_of(call->words[0]), &t) && !json_get(&l->survey.tolerance, 0, "unknown");
         if (call->json)
-            print_json(l, call->words[0]);
+            print_json(l, call->words[0], &t);
         else
-            why_say(l, str_of(call->words[0]), print_part, &latest);
+            print_text(l, str_of(call->words[0]));
         struct why_counts c = why_count(l);
-        call->status = c.unavailable || c.full || !l->count;
+        call->status = is_known ? t.stop_nodes < 0 : c.unavailable || c.full || !l->count;
     }
     look_done(l);
     mem_free(l);
@@ -63,4 +78,5 @@ const struct noun why_unavailable_noun = {
     verbs, ARRAY_LEN(verbs),
     "  quorate why-unavailable default\n"
     "  quorate why-unavailable orders --node 10.0.0.2:8379     ask a node that is still up\n"
+    "  quorate why-unavailable topic:clicks\n"
     "  quorate why-unavailable orders --json\n"};

@@ -102,6 +102,7 @@ static bool take(struct survey *s, const struct http_place *place, bool also_sil
     for (u32 n = json_each(&s->nodes, nodes, 0); n && s->count < SURVEY_NODES_MAX;
          n = json_each(&s->nodes, nodes, n))
         ask_node(s, place, n, also_silent);
+    survey_get(place, "/v1/tolerance", &s->tolerance, NULL, 0);
     return true;
 }
 
@@ -164,7 +165,7 @@ static void ask_who_hears_whom(struct look *l, const struct http_place *named)
     }
 }
 
-bool look_take(struct look *l, struct verb_call *call)
+bool look_take(struct look *l, struct verb_call *call, bool takes_labels)
 {
     char name[256], path[300];
     struct http_place place;
@@ -173,12 +174,13 @@ bool look_take(struct look *l, struct verb_call *call)
     call->status = 1;
     if (!url_put(name, sizeof name, call->words[0]) || !survey_somebody(l, call, &place)) return false;
     snprintf(path, sizeof path, "/v1/keyspaces/%s", name);
-    if (!survey_get(&place, path, &l->answer, l->survey.problem, sizeof l->survey.problem))
+    if (takes_labels && strchr(call->words[0], ':')) look_at_groups(l, str_of(call->words[0]));
+    if (!l->count && !survey_get(&place, path, &l->answer, l->survey.problem, sizeof l->survey.problem))
         return !call_fail(call, "FAILED", "%s", l->survey.problem);
     l->keyspace = json_get(&l->answer, 0, "keyspace");
     ask_who_hears_whom(l, &place);
     call->place = place;
-    look_at_groups(l, json_get_str(&l->answer, l->keyspace, "name"));
+    look_at_groups(l, l->keyspace ? json_get_str(&l->answer, l->keyspace, "name") : str_of(call->words[0]));
     call->status = 0;
     return true;
 }

@@ -23,5 +23,6 @@ bool survey_get(const struct http_place *place, const char *path, struct json *o
 bool survey_get_of_node(const struct http_place *named, const struct json *nodes, u32 node,
                         const char *path, struct json *out, struct http_answer *a);
 
-/* The keyspace that the call names, also when a majority is down. False: nobody answers, or there is no such keyspace; that is said. */
-bool look_take(struct look *l, struct verb_call *call);
+/* The keyspace that the call names, also when a majority is down. False: nobody answers, or there is no such keyspace; that is said.
+ * With `takes_labels` the name may be one like topic:NAME, for which l->keyspace is 0. */
+bool look_take(struct look *l, struct verb_call *call, bool takes_labels);

@@ -62,7 +62,7 @@ void bundle_done(struct bundle_writer *b)
 
 /* ---- reading ---- */
 
-enum { MANIFEST, CLUSTER, NODES, GROUPS, PLAN, SHARED_DOCUMENTS };
+enum { MANIFEST, CLUSTER, NODES, GROUPS, PLAN, TOLERANCE, SHARED_DOCUMENTS };
 
 /* A parsed value takes 24 bytes, and its text may take two. The documents of a cluster with the
  * most partitions have about 20 million names and values. */
@@ -77,7 +77,8 @@ struct texts {
 static struct buf *select_text(void *context, const char *path)
 {
     static const char *const names[SHARED_DOCUMENTS] = {"manifest.json", "cluster.json",
-                                                        "nodes.json", "groups.json", "plan.json"};
+                                                        "nodes.json",    "groups.json",
+                                                        "plan.json",     "tolerance.json"};
     const char *top = strstr(path, TOP_FOLDER);
     struct texts *t = context;
     char *rest;
@@ -141,15 +142,16 @@ static bool parse_nodes(const struct texts *t, const struct json *manifest, stru
 
 static const char *parse_survey(const struct texts *t, struct json *manifest, struct survey *s)
 {
-    struct json *const into[SHARED_DOCUMENTS] = {manifest, &s->cluster, &s->nodes, &s->groups,
-                                                 &s->plan};
+    struct json *const into[SHARED_DOCUMENTS] = {manifest,   &s->cluster, &s->nodes,
+                                                 &s->groups, &s->plan,    &s->tolerance};
 
     if (has_too_many_values(t)) return "its documents exceed 30 million values";
     if (json_parse(manifest, buf_str(&t->shared[MANIFEST]))) return "it has no bundle's manifest";
     if (json_get_u64(manifest, 0, "format") != FORMAT) return "a newer program has written it";
     if (!t->shared[CLUSTER].len) return "it was made with --dir, and has no cluster state";
     for (u32 i = CLUSTER; i < SHARED_DOCUMENTS; i++)
-        if (json_parse(into[i], buf_str(&t->shared[i]))) return "a document is missing or damaged";
+        if (json_parse(into[i], buf_str(&t->shared[i])) && (i != TOLERANCE || t->shared[i].len))
+            return "a document is missing or damaged";
     s->leader_silent = json_get_true(manifest, 0, "leader-silent");
     return parse_nodes(t, manifest, s) ? NULL : "a node's document is damaged";
 }

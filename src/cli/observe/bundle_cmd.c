@@ -72,6 +72,7 @@ static void add_cluster(struct bundle_writer *b, const struct survey *s, struct 
     bundle_add(b, "", "nodes", &s->nodes);
     bundle_add(b, "", "groups", &s->groups);
     bundle_add(b, "", "plan", &s->plan);
+    if (s->tolerance.count) bundle_add(b, "", "tolerance", &s->tolerance);
     if (fetch_document(&from, "/v1/keyspaces?kafka=1", &call->answer, &a))
         bundle_add(b, "", "keyspaces", &call->answer);
     else

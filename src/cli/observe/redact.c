@@ -18,6 +18,7 @@ static const struct {
     {"nodes", "state peer redis admin protocol keyspace address rack member incarnation refused"},
     {"groups", "keyspace leader role kind step"},
     {"plan", "kind why reason blocked"},
+    {"tolerance", "name reason unknown"},
     {"keyspaces", "name model partitions consistency durability level policy notify read write "
                   "require-fence sloppy conflict leader auth code public datacentres leaders "
                   "observers residency subjects cleanup.policy"},

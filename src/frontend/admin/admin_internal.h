@@ -85,6 +85,7 @@ struct admin_door {
     struct list bucket_jobs; /* buckets.c */
     struct chaos_lease chaos; /* chaos.c */
     struct page_survey *survey; /* page_survey.c; NULL: nobody has asked yet */
+    struct verdict *verdict;    /* verdict.c; likewise */
 };
 
 struct admin_reply {

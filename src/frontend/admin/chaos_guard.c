@@ -1,6 +1,6 @@
 #include "frontend/admin/chaos_guard.h"
 
-#include "model/core/buckets.h"
+#include "server/tolerance/group.h"
 
 #include <stdio.h>
 
@@ -9,13 +9,6 @@ bool chaos_is_target(const struct chaos_targets *targets, node_id node)
     for (u32 i = 0; i < targets->count; i++)
         if (targets->at[i] == node) return true;
     return false;
-}
-
-static u32 quorum_of(const struct core_keyspace *k, const struct core_part *p, u32 voters)
-{
-    if (p->is_chunk_group) return core_chunk_write_quorum(core_code_of(k), voters);
-    if (core_engine_traits(k)->self_governed) return voters - (voters - 1) / 3;
-    return voters / 2 + 1;
 }
 
 static bool loses_quorum(const struct core_keyspace *k, const struct core_part *p,
@@ -28,7 +21,9 @@ static bool loses_quorum(const struct core_keyspace *k, const struct core_part *
         voters++;
         struck += chaos_is_target(targets, m->node);
     }
-    return struck && voters - struck < quorum_of(k, p, voters);
+    u32 quorum = core_engine_traits(k)->merges_writes ? voters / 2 + 1
+                                                      : group_write_quorum(k, voters);
+    return struck && voters - struck < quorum;
 }
 
 /* The wall clocks of a majority are the cluster's time. */

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "frontend/admin/buckets.h"
+#include "frontend/admin/verdict.h"
 #include "server/self/limits.h"
 
 #include <stdio.h>
@@ -46,6 +47,7 @@ void admin_door_free(void *door)
     http_server_done(&d->http);
     admin_buckets_done(d);
     page_survey_free(d);
+    verdict_free(d);
     if (d->listening) d->env->ops->unlisten(d->env, &d->listener);
     mem_free(d);
 }
@@ -65,6 +67,7 @@ bool admin_door_turn(void *door)
     struct admin_door *d = door;
 
     page_peers_turn(d);
+    verdict_turn(d);
     page_survey_turn(d);
     admin_wait_look(d); /* what it asks other nodes leaves with this turn */
     return false;
@@ -79,7 +82,12 @@ void admin_door_flush(void *door)
     http_server_flush(&d->http);
 }
 
-static nanos deadline(const void *door) { return wishes_deadline(&((const struct admin_door *)door)->wishes); }
+static nanos deadline(const void *door)
+{
+    const struct admin_door *d = door;
+
+    return u64_min(wishes_deadline(&d->wishes), verdict_deadline(d));
+}
 
 static void put_limits(const void *door, struct limits_now *out)
 {

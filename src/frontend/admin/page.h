@@ -42,6 +42,7 @@ struct page_evidence {
     u32 count;
     node_id reached[NODE_MEMBERS_MAX]; /* somebody takes connections there, whatever he says */
     u32 reached_count;
+    struct buf tolerance; /* as GET /v1/tolerance answers */
 };
 void page_judge(const struct page_evidence *e, struct buf *out);
 

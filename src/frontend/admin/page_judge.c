@@ -9,6 +9,7 @@
 #include "server/survey/moves.h"
 #include "server/survey/objects.h"
 #include "server/survey/rebalancing.h"
+#include "server/survey/tolerance.h"
 #include "server/survey/topics.h"
 #include "server/survey/warnings.h"
 #include "server/survey/why.h"
@@ -75,6 +76,7 @@ static void read_all(struct judge *j, const struct page_evidence *e)
         look_hear(&j->look, survey_place_of(s, q->node), &view);
     }
     json_done(&view);
+    if (json_parse(&s->tolerance, buf_str(&e->tolerance))) json_done(&s->tolerance);
     look_at_groups(&j->look, (str){0});
 }
 
@@ -189,6 +191,17 @@ static void put_why(struct judge *j, bool *first)
     buf_append_u8(j->out, '[');
     why_say(&j->look, (str){0}, put_part, &w);
     buf_append_u8(j->out, ']');
+}
+
+static void put_tolerance(struct judge *j, str document, bool *first)
+{
+    struct buf text = {0};
+
+    json_put_name(j->out, first, "tolerance");
+    buf_append_str(j->out, document.len ? str_cut(&document, '\n') : STR("null"));
+    survey_say_tolerance(&j->look.survey, STR(""), &text);
+    json_put_text(j->out, first, "tolerance-text", buf_str(&text));
+    buf_done(&text);
 }
 
 /* ---- nodes ---- */
@@ -545,6 +558,7 @@ void page_judge(const struct page_evidence *e, struct buf *out)
     copy_number(out, &first, "core-leader", &j->look.survey.cluster, 0);
     put_warnings(j, &first);
     put_why(j, &first);
+    put_tolerance(j, buf_str(&e->tolerance), &first);
     put_nodes(j, places, &first);
     put_fault(j, &first);
     put_keyspaces(j, &first);

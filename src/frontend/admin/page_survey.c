@@ -3,6 +3,7 @@
 #include "frontend/admin/page.h"
 
 #include "base/mem.h"
+#include "frontend/admin/verdict.h"
 #include "server/peers/peers.h"
 #include "server/survey/survey.h"
 
@@ -91,6 +92,7 @@ static void drop_evidence(struct page_survey *s)
     mem_free(s->evidence.all);
     s->evidence.all = NULL;
     s->evidence.count = 0;
+    buf_done(&s->evidence.tolerance);
 }
 
 static void on_judged(struct env_job *job)
@@ -111,6 +113,7 @@ void page_survey_turn(struct admin_door *d)
     struct page_survey *s = d->survey;
 
     if (!s || !s->is_asking) return;
+    if (!s->evidence.tolerance.len && !verdict_put(d, s->began, &s->evidence.tolerance)) return;
     for (u32 i = 0; i < s->evidence.count; i++)
         if (s->evidence.all[i].is_open) return;
     note_reached(d, &s->evidence);

@@ -13,6 +13,7 @@
 #include "frontend/admin/series_json.h"
 #include "frontend/admin/stored_json.h"
 #include "frontend/admin/topics.h"
+#include "frontend/admin/verdict.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -59,7 +60,7 @@ static void get_ready(struct admin_request *q)
     struct node_local local = {0};
     if (view.serving) node_local(d->node, &local);
     if (view.serving && !local.is_refilling && !local.unready_reason) {
-        buf_append_text(&r->body, "ok\n");
+        verdict_get_ready(q);
         return;
     }
     r->status = 503;
@@ -87,14 +88,6 @@ static void get_ready(struct admin_request *q)
         buf_append_text(&r->body, "this node is the leader, but no majority has confirmed it recently\n");
     else
         buf_printf(&r->body, "the leader, node %u, is not connected\n", view.leader);
-}
-
-static void get_metrics(struct admin_request *q)
-{
-    struct admin_door *d = q->door;
-    struct admin_reply *r = q->reply;
-    r->type = "text/plain; version=0.0.4; charset=utf-8";
-    node_metrics(d->node, &r->body);
 }
 
 static void get_cluster(struct admin_request *q)
@@ -152,7 +145,7 @@ static const struct route {
      .what = "liveness check: 200 while the node runs"},
     {.path = "/metrics",
      .right = ADMIN_RIGHT_METRICS,
-     .get = get_metrics,
+     .get = verdict_get_metrics,
      .what = "metrics in Prometheus text format"},
     {.path = "/readyz",
      .right = ADMIN_RIGHT_NONE,
@@ -422,6 +415,9 @@ static const struct route {
     {.path = "/v1/survey",
      .get = page_get_survey,
      .what = "cluster health for the web page: warnings, remedies, groups and moves; refreshed at most once a second"},
+    {.path = "/v1/tolerance",
+     .get = verdict_get,
+     .what = "how many more nodes and racks each keyspace, topic and bucket can lose; stop=IDS or wipe=IDS asks about these nodes"},
     {.path = "/v1/topics",
      .also = FOR_WRITE | FOR_BACKUP,
      .get = admin_get_topics,
@@ -630,6 +626,7 @@ bool admin_tell(struct admin_door *d, node_id to, str path, struct buf *out)
     const u8 *query = path.len ? memchr(path.at, '?', path.len) : NULL;
 
     if (str_equal(path, STR(HOT_KEYS_QUESTION))) return admin_tell_hot_keys(d, to, out);
+    if (str_equal(path, STR(VERDICT_QUESTION))) return verdict_tell(d, out);
     if (query) r.path.len = (size_t)(query - path.at);
     if (query && !admin_params_add(&params, str_from(query + 1, path.len - r.path.len - 1)))
         return false;

@@ -201,6 +201,7 @@ struct gateway_lag { /* of another replica, behind this node's */
     u64 changes;
     nanos age; /* of the oldest of them, at least */
     bool is_learner, resyncs;
+    bool has_all; /* it has confirmed every change, also the newest */
 };
 /* For an engine's own commands: the gateway to that node's replica, which stays until its requests have
  * ended. NULL: the replica is not in reach. `g` may be NULL. */

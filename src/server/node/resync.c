@@ -61,21 +61,33 @@ static bool has_lost_voter(const struct node *n, const struct core *map, const s
     return has;
 }
 
-static void count_replicas(const struct node *n, struct node_local *out)
+static bool needs_resync(const struct node *n, const struct partition *h, bool *is_automatic)
 {
     const struct core *map = map_newest(node_map(n));
+    const struct core_part *p = map && core_cluster(map) ? core_part(map, h->id) : NULL;
+    bool is_replaceable = false;
+    struct engine_status status = status_of(h);
+    bool lacks = h->part && resync_lacks_rows(h->part);
+    bool is_lost = p && has_lost_voter(n, map, p, lacks, &is_replaceable);
+    bool takes = p && status.takes_state && is_voter(p, n->self.config.self);
 
+    *is_automatic |= (is_lost && is_replaceable) || (status.repairs_itself && lacks) || takes;
+    return is_lost || lacks || takes;
+}
+
+bool resync_is_needed(const struct node *n, const struct partition *h)
+{
+    bool is_automatic = false;
+
+    return needs_resync(n, h, &is_automatic);
+}
+
+static void count_replicas(const struct node *n, struct node_local *out)
+{
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         const struct partition *h = parts_at(n->host.parts, i);
-        const struct core_part *p = map && core_cluster(map) ? core_part(map, h->id) : NULL;
-        bool is_replaceable = false;
         struct engine_status status = status_of(h);
-        bool lacks = h->part && resync_lacks_rows(h->part);
-        bool is_lost = p && has_lost_voter(n, map, p, lacks, &is_replaceable);
-        bool takes = p && status.takes_state && is_voter(p, n->self.config.self);
-        out->resyncing += is_lost || lacks || takes;
-        out->is_refilling |= (is_lost && is_replaceable) || (status.repairs_itself && lacks) ||
-                             takes;
+        out->resyncing += needs_resync(n, h, &out->is_refilling);
         out->unconfirmed += status.unconfirmed;
         out->conflicts += status.conflicts;
         out->overwritten += status.overwritten;

@@ -5,6 +5,8 @@
 
 /* It lost data that it had acknowledged, and does not count in quorums. */
 bool resync_lacks_rows(struct part *part);
+/* The same, or the replica belongs to an earlier disk, or is copying the whole state. */
+bool resync_is_needed(const struct node *n, const struct partition *h);
 /* Adds to `resyncing` and the fields behind it. Missing fragments give an `unready_reason`. */
 void resync_count(const struct node *n, struct node_local *out);
 void resync_metrics(const struct node *n, struct buf *out);

@@ -22,6 +22,7 @@ struct member {
     struct chunk_dir_state state; /* once it is open. `fence` may be ahead of the disk */
     u64 durable_fence;
     struct list writes; /* serve.c: the fragments that are arriving */
+    u32 hints;          /* serve.c: times that another node has reported a missing fragment */
 
     /* upkeep.c */
     nanos due; /* of the next pass; NANOS_NEVER: none is needed */
@@ -36,6 +37,8 @@ struct member {
         bool is_known;
         i32 least_spare; /* INT32_MAX: there is no chunk */
         u32 degraded, lost;
+        erasure_set compared; /* the members whose whole lists it had, with this one */
+        u32 hints;            /* at its start */
     } health;
 
     struct { /* repair.c, for resync.c */

@@ -364,7 +364,7 @@ enum pass_result repair_pass(struct coroutine *co, struct member *m)
     struct pass p = {.co = co,
                      .objects = objects_of(co),
                      .member = m,
-                     .health = {.is_known = true, .least_spare = INT32_MAX}};
+                     .health = {.is_known = true, .least_spare = INT32_MAX, .hints = m->hints}};
 
     if (!begin_pass(&p)) return PASS_UNFINISHED;
     u32 counted_before = m->state.fragments;
@@ -377,6 +377,7 @@ enum pass_result repair_pass(struct coroutine *co, struct member *m)
     m->health = p.health;
     bool is_finished = !p.is_unfinished && !coroutine_is_cancelled(co) &&
                        (!p.is_move || has_enough_lists(&p));
+    if (is_finished) m->health.compared = p.answered | BIT(p.position);
     note_resync(&p, is_finished);
     if (!is_finished) return PASS_UNFINISHED;
     return p.is_uneven || p.answered != p.others ? PASS_COMPLETE : PASS_SETTLED;

@@ -7,6 +7,7 @@
 
 #include "base/types.h"
 
+struct core_member;
 struct core_part;
 struct objects;
 
@@ -22,3 +23,12 @@ struct objects_resync objects_resync(const struct objects *o);
  * False: the node has neither a member nor a fragment. */
 bool objects_measure(const struct objects *o, const struct core_part *p, u64 *bytes,
                      bool *is_intact);
+
+struct fragments_state { /* of one member on this node */
+    bool is_lost, is_full;
+    u32 confirmed; /* a bit for each position that is known to have every chunk that this member has */
+    u32 spare; /* of the weakest chunk that a member lacks; UINT32_MAX: no such chunk is known */
+};
+
+struct fragments_state objects_fragments_state(const struct objects *o, const struct core_part *p,
+                                               const struct core_member *row);

@@ -231,6 +231,7 @@ void serve_request(struct objects *o, struct chunk_caller from, const struct chu
     if (r->op == CHUNK_ABORT) {
         if (write) abort_write(write);
     } else if (r->op == CHUNK_REPAIR) {
+        m->hints++;
         if (r->id.bucket) upkeep_suspect(o, m, &r->id);
         upkeep_schedule(o, m, NANOS_SEC);
     } else if (r->op != CHUNK_WRITE || (!write && !r->offset)) {

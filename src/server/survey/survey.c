@@ -13,6 +13,7 @@ void survey_done(struct survey *s)
     json_done(&s->nodes);
     json_done(&s->groups);
     json_done(&s->plan);
+    json_done(&s->tolerance);
     for (u32 i = 0; i < s->count; i++) json_done(&s->each[i].local);
     mem_free(s->rows);
     s->rows = NULL;

@@ -23,6 +23,7 @@ struct survey_row { /* where a node tells of its replica of a group */
 
 struct survey {
     struct json cluster, nodes, groups, plan;
+    struct json tolerance; /* empty: the node that was asked runs an earlier release */
     struct survey_node each[SURVEY_NODES_MAX];
     u32 count;
     struct survey_row *rows; /* by group and node; made at the first question */

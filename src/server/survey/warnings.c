@@ -1,6 +1,7 @@
 /* See warnings.h. This file has the list and the order of its subjects. */
 #include "server/survey/warnings_internal.h"
 
+#include "server/survey/tolerance.h"
 #include "wire/remedy/remedy.h"
 
 #include <stdarg.h>
@@ -22,6 +23,20 @@ void warnings_add(struct warnings *w, enum warning_kind kind, const char *format
     va_end(args);
 }
 
+/* The other warnings name causes. This one makes sure that none of the verdict's goes unreported. */
+static void warn_of_tolerance(const struct survey *s, struct warnings *w)
+{
+    struct survey_tolerance t;
+
+    if (!survey_tolerance(s, STR(""), &t) || !t.missing) return;
+    enum warning_kind kind = t.stop_nodes < 0 ? WARNING_OUTAGE : WARNING_TROUBLE;
+    for (u32 i = 0; i < w->count; i++)
+        if (w->rows[i].kind >= kind) return;
+    warnings_add(w, kind, "%.*s %s: %.*s", STR_ARG(t.name),
+                 t.stop_nodes < 0 ? "refuses some requests" : "has reduced redundancy",
+                 STR_ARG(t.reason));
+}
+
 void warnings_take(struct survey *s, struct warnings *w)
 {
     u32 blocked = json_get(&s->plan, 0, "blocked");
@@ -30,6 +45,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     warnings_of_objects(s, w);
     warnings_of_security(s, w);
     warnings_of_groups(s, w);
+    warn_of_tolerance(s, w);
     warnings_of_definitions(s, w);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warnings_add(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));

@@ -3,6 +3,7 @@
 #include "base/units.h"
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
+#include "server/survey/tolerance.h"
 #include "wire/remedy/remedy.h"
 
 #include <stdarg.h>
@@ -14,6 +15,7 @@ struct why { /* who is told */
     struct look *look;
     why_fn say;
     void *context;
+    bool fails_elsewhere; /* the verdict knows of an outage that the groups do not show */
 };
 
 static void say(const struct why *y, enum why_part part, const char *format, ...) PRINTF_LIKE(3, 4);
@@ -93,10 +95,10 @@ static void put_cause(const struct look_group *g, struct buf *out)
                    well, g->count);
 }
 
-static const char *works(const struct look_group *g)
+static const char *works(const struct why *y, const struct look_group *g)
 {
     if (look_serves(g) && g->full) return "reads at every level; writes are refused (-DISKFULL)";
-    if (look_serves(g)) return "everything";
+    if (look_serves(g)) return y->fails_elsewhere ? "what needs only these groups" : "everything";
     if (!g->has_state)
         return "nothing: no reachable replica has loaded readable data since it started";
     return "reads AT local; AT stale:MS for MS after the quorum was lost; AT sequential and "
@@ -179,7 +181,7 @@ static void say_groups(const struct why *y)
         put_cause(g, &text);
         say(y, WHY_GROUPS, "%.*s", STR_ARG(buf_str(&text)));
         say_missing(y, g);
-        say(y, WHY_WORKS, "%s", works(g));
+        say(y, WHY_WORKS, "%s", works(y, g));
         buf_done(&text);
     }
 }
@@ -257,7 +259,12 @@ static void say_start(const struct why *y)
     u32 latest = 0;
 
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) {
-        if (!has_member(l, json_get_u64(j, n, "id"), VOTER_DOWN)) continue;
+        u32 place = survey_place_of(&l->survey, json_get_u64(j, n, "id"));
+        bool is_down = place < l->survey.count && !l->survey.each[place].answers &&
+                       !l->survey.each[place].reached;
+        if (!has_member(l, json_get_u64(j, n, "id"), VOTER_DOWN) &&
+            !(y->fails_elsewhere && is_down))
+            continue;
         buf_printf(&which, "%s%lu (admin %.*s)", count++ ? ", " : "", json_get_u64(j, n, "id"),
                    STR_ARG(json_get_str(j, n, "admin")));
         latest = n;
@@ -451,7 +458,8 @@ static bool may_have_unreadable_objects(const struct look *l)
 
 void why_say(struct look *l, str keyspace, why_fn fn, void *context)
 {
-    struct why y = {l, fn, context};
+    struct why y = {l, fn, context, false};
+    struct survey_tolerance t = {0};
     struct why_counts c = why_count(l);
     u32 answering = 0;
     struct buf name = {0};
@@ -470,6 +478,8 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
     buf_append_u8(&name, 0);
     const char *what = (const char *)buf_bytes(&name);
     str alarmed = alarmed_keyspace(&l->survey, keyspace);
+    survey_tolerance(&l->survey, keyspace, &t);
+    y.fails_elsewhere = t.missing && t.stop_nodes < 0 && !c.unavailable && !c.full;
     if (c.unavailable)
         say(&y, WHY_HEADLINE, "%s: %u of %u groups unavailable; %u of %u nodes answer", what,
             c.unavailable, l->count, answering, l->survey.count);
@@ -482,6 +492,12 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
         say(&y, WHY_HEADLINE, REMEDY_WHY_ETCD_ALARM, STR_ARG(alarmed));
     else if (may_have_unreadable_objects(l))
         say(&y, WHY_HEADLINE, REMEDY_WHY_OBJECTS_UNREADABLE, answering, l->survey.count);
+    else if (y.fails_elsewhere)
+        say(&y, WHY_HEADLINE, "keyspace %.*s refuses some requests: %.*s", STR_ARG(t.name),
+            STR_ARG(t.reason));
+    else if (t.missing && !c.weak)
+        say(&y, WHY_HEADLINE, "%s is available, with reduced redundancy: %.*s", what,
+            STR_ARG(t.reason));
     else if (c.weak)
         say(&y, WHY_HEADLINE,
             "%s is available, with reduced redundancy: %u of %u groups lack a replica; %u of %u "
@@ -493,7 +509,7 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
             "alive and voting; %u of %u nodes answer, no disk is full",
             what, l->count, l->count == 1 ? "group" : "groups", answering, l->survey.count);
     buf_done(&name);
-    if (!c.unavailable && !c.full && !c.weak) return;
+    if (!c.unavailable && !c.full && !c.weak && !t.missing) return;
     say_groups(&y);
     say_remedies(&y, &c);
 }

@@ -129,6 +129,8 @@ def looking(q: Shell) -> None:
     q("looker", "version", "show", says="node 4 knows")
     q("looker", "encryption", says="MASTER KEY")
     q("looker", "rebalance", "status", says="\n")
+    q("looker", "node", "ok-to-stop", "1", "2", "3", says="core would stop", status=1)
+    q("looker", "node", "ok-to-wipe", "1", "2", "3", "4", says="could lose data", status=1)
     q("looker", "node", "list", says=q.cluster.admin_address())
 
 

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "algorithms/raft/raft.h"
+#include "frontend/admin/verdict.h"
 #include "server/admission/admission.h"
 #include "server/gateway/gateway.h"
 #include "server/node/door.h"
@@ -73,6 +74,18 @@ void admin_post_bucket_hold(struct admin_request *r) { refuse_bucket(r); }
 void admin_post_bucket_read(struct admin_request *r) { refuse_bucket(r); }
 void admin_post_bucket_restore(struct admin_request *r) { refuse_bucket(r); }
 void admin_post_bucket_check(struct admin_request *r) { refuse_bucket(r); }
+void verdict_get(struct admin_request *r) { r->reply->status = 503; }
+void verdict_get_metrics(struct admin_request *r)
+{
+    r->reply->type = "text/plain; version=0.0.4; charset=utf-8";
+    node_metrics(r->door->node, &r->reply->body);
+}
+void verdict_get_ready(struct admin_request *r) { buf_append_text(&r->reply->body, "ok\n"); }
+bool verdict_put(struct admin_door *d, nanos since, struct buf *out) { return (void)d, (void)since, (void)out, true; }
+bool verdict_tell(struct admin_door *d, struct buf *out) { return (void)d, (void)out, false; }
+void verdict_turn(struct admin_door *d) { (void)d; }
+nanos verdict_deadline(const struct admin_door *d) { return (void)d, NANOS_NEVER; }
+void verdict_free(struct admin_door *d) { (void)d; }
 void admin_buckets_done(struct admin_door *d) { (void)d; }
 bool admin_may_restore_bucket(struct admin_client *c, str bucket) { return (void)c, (void)bucket, false; }
 struct audit *node_audit(const struct node *n) { return (void)n, NULL; }

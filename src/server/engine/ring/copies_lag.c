@@ -44,11 +44,12 @@ static struct gateway_lag lag_of(const struct copies *c, const struct copy *at,
     struct dots missing = {0};
     bool is_away = !replica_set_is_in_reach(&c->set, &at->member);
 
-    if (dots_covers(&at->said, &at->sample)) return lag;
-    if (!is_away && at->said_at < at->sampled_at + REPORT_AFTER) return lag;
     ring_machine_clock(own, &missing);
+    lag.has_all = dots_covers(&at->said, &missing);
     dots_remove(&missing, &at->said);
-    lag.changes = at->said_at ? dots_count(&missing) : stats->indexed;
+    if (!dots_covers(&at->said, &at->sample) &&
+        (is_away || at->said_at >= at->sampled_at + REPORT_AFTER))
+        lag.changes = at->said_at ? dots_count(&missing) : stats->indexed;
     lag.age = lag.changes ? c->set.front->self->now - at->sampled_at : 0;
     dots_done(&missing);
     return lag;

@@ -1,0 +1,140 @@
+/* See local.h. */
+#include "server/tolerance/local.h"
+
+#include "replica/part/status.h"
+#include "server/gateway/gateway.h"
+#include "server/node/node_state.h"
+#include "server/node/resync.h"
+#include "server/objects/resync.h"
+#include "server/stored/stored.h"
+#include "server/tolerance/inventory.h"
+
+enum { BEHIND_AFTER_MS = 2000 };
+
+_Static_assert(NODE_MEMBERS_MAX <= INVENTORY_PEERS_MAX, "an inventory lists all peers");
+
+static const struct core_member *member_on(const struct core_part *p, node_id node)
+{
+    for (u32 i = 0; i < p->member_count; i++)
+        if (p->members[i].node == node && p->members[i].role != CORE_LEARNER) return &p->members[i];
+    return NULL;
+}
+
+static u16 bit_of(const struct core_part *p, node_id node)
+{
+    const struct core_member *m = member_on(p, node);
+
+    return m ? (u16)BIT(m - p->members) : 0;
+}
+
+/* By every row of the table of stored data that has its copies in this group. */
+static u8 verified_state(const struct node *n, const struct core *map, const struct core_part *p)
+{
+    const struct core_keyspace *k = core_keyspace(map, p->keyspace);
+    struct stored_copy copy;
+
+    for (const struct stored_kind *kind = stored_kinds; kind->name; kind++) {
+        if (!stored_has_members(kind) || stored_holder(kind, map, k) != k) continue;
+        if (!stored_measure(kind, n, p, &copy) || !copy.is_intact) return COPY_UNVERIFIED;
+    }
+    return COPY_INTACT;
+}
+
+static void add_followers(const struct partition *h, const struct core_part *p,
+                          const struct node_group *g, struct copy_report *copy)
+{
+    u64 in_memory = g->last - raft_first(part_raft(h->part)).index;
+
+    if (g->has_lease) copy->flags |= COPY_LEADS;
+    for (const struct node_group_peer *peer = g->peers; peer < g->peers + g->peer_count; peer++) {
+        bool is_far = peer->snapshot || (peer->behind > in_memory && peer->behind < g->last);
+        if (!peer->learner && (is_far || peer->impaired || peer->behind_ms > BEHIND_AFTER_MS))
+            copy->behind |= bit_of(p, peer->node);
+    }
+}
+
+static void add_leaderless_peers(const struct partition *h, const struct core_part *p, node_id self,
+                                 struct copy_report *copy)
+{
+    struct gateway_lag lags[CORE_MEMBERS_MAX];
+    u32 count = h->gateway ? gateway_lags(h->gateway, lags, ARRAY_LEN(lags)) : 0;
+
+    copy->unconfirmed = (u16)~bit_of(p, self);
+    for (u32 i = 0; i < count; i++) {
+        if (lags[i].changes) copy->behind |= bit_of(p, lags[i].node);
+        if (lags[i].has_all) copy->unconfirmed &= (u16)~bit_of(p, lags[i].node);
+    }
+}
+
+static void add_replica(const struct node *n, const struct core *map, u32 index, struct buf *out)
+{
+    const struct partition *h = parts_at(n->host.parts, index);
+    const struct core_part *p = core_part(map, h->id);
+    const struct replica_row *row = replicas_find(&n->host.replicas, h->id);
+    const struct core_member *own = p ? member_on(p, n->self.config.self) : NULL;
+    struct copy_report copy = {.group = h->id, .state = COPY_HINTS, .spare = COPY_SPARE_ANY};
+    struct node_group g;
+
+    if (!p || p->is_chunk_group) return;
+    if (!node_group(n, index, &g)) {
+        if (!own || !resync_is_needed(n, h)) return;
+        copy.replica = own->replica;
+        copy.state = COPY_LOST;
+    } else if (!row || !replica_stands_in(row->replica)) {
+        if (!own) return;
+        copy.replica = row ? row->replica : own->replica;
+        copy.state = g.recovering || resync_is_needed(n, h) ? COPY_LOST : verified_state(n, map, p);
+        copy.flags = g.full ? COPY_FULL : 0;
+        if (core_part_traits(map, p)->has_leader)
+            add_followers(h, p, &g, &copy);
+        else
+            add_leaderless_peers(h, p, own->node, &copy);
+    }
+    inventory_add(&copy, out);
+}
+
+static void add_fragments(const struct node *n, const struct core *map, const struct core_part *p,
+                          struct buf *out)
+{
+    const struct core_member *own = member_on(p, n->self.config.self);
+
+    if (!own) return;
+    struct fragments_state s = objects_fragments_state(n->objects, p, own);
+    struct copy_report copy = {.group = p->id,
+                               .replica = own->replica,
+                               .state = s.is_lost ? COPY_LOST : verified_state(n, map, p),
+                               .flags = s.is_full ? COPY_FULL : 0,
+                               .spare = (u8)u64_min(s.spare, COPY_SPARE_ANY)};
+    for (u32 i = 0; i < p->member_count; i++)
+        if (!(s.confirmed & BIT(p->members[i].position))) copy.unconfirmed |= (u16)BIT(i);
+    inventory_add(&copy, out);
+}
+
+void tolerance_put_inventory(const struct node *n, struct buf *out)
+{
+    const struct core *map = n->cluster ? map_newest(node_map(n)) : NULL;
+    u32 count;
+
+    if (!map || !core_cluster(map) || n->stop_asked_at) return;
+    struct inventory head = {.epoch = core_cluster(map)->epoch};
+    head.peer_count = peers_connected(n->peers, QUORATE_LEVEL_MIN, head.peers);
+    inventory_begin(&head, out);
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) add_replica(n, map, i, out);
+    const struct core_part *const *parts = core_parts(map, &count);
+    for (u32 i = 0; i < count; i++)
+        if (parts[i]->is_chunk_group) add_fragments(n, map, parts[i], out);
+}
+
+bool tolerance_has_lost_copy(const struct node *n)
+{
+    struct inventory inventory;
+    struct copy_report copy;
+    struct buf bytes = {0};
+    bool is_lost = false;
+
+    tolerance_put_inventory(n, &bytes);
+    if (inventory_decode(buf_str(&bytes), &inventory))
+        while (inventory_next(&inventory, &copy)) is_lost |= copy.state == COPY_LOST;
+    buf_done(&bytes);
+    return is_lost;
+}

@@ -1,0 +1,105 @@
+"""Every signal of health follows the one verdict on fault tolerance."""
+import contextlib
+import json
+
+import pytest
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, http_get, run_limited
+from lib.patience import administer
+from lib.protocols import FourProtocols
+from lib.report import WATCHDOG, wait_until
+
+LARGE = b"p" * (1 << 20)
+
+
+def command(cluster, *words):
+    at = next(node for node in cluster.nodes if node.serving())
+    return run_limited([cluster.binary, *words, "--node", f"{at.host}:{at.admin_port}",
+                        *cluster.command_flags])
+
+
+def await_figures(cluster, **wanted):
+    """For each keyspace, the nodes that may fail before a stop and before a loss."""
+    def have_arrived():
+        rows = cluster.ask("/v1/tolerance")["keyspaces"]
+        figures = {row["name"].split(":")[-1]: (row["stop-nodes"], row["loss-nodes"])
+                   for row in rows}
+        return wanted.items() <= figures.items()
+
+    wait_until(have_arrived, lambda: cluster.ask("/v1/tolerance"), every=0.2)
+
+
+@pytest.mark.quick
+def test_all_signals_agree_with_requests_through_a_kill(tmp_path):
+    with FourProtocols(tmp_path, flags=LONG_REQUEST_TIMEOUT) as cluster:
+        cluster.start()
+        administer(cluster, "settings", "chunk-groups=4")
+        cluster.make_keyspace("cold", "model=bucket", "code=2+1")
+        cluster.make_keyspace("carts", "consistency=eventual")
+        cluster.make_keyspace("flags", "leader=none")
+        administer(cluster, "topic", "create", "events")
+        cluster.must_s3("PUT", "/cold/large", LARGE)
+        healthy = {"default": (1, 2), "carts": (1, 2), "flags": (1, 1), "events": (1, 2),
+                   "cold": (0, 1)}
+        await_figures(cluster, **healthy)
+        assert "cold would stop: chunk group" in command(cluster, "node", "ok-to-stop", "3").stdout
+        cluster.quorate("node", "ok-to-stop", "3", "--except", "cold", "--wait")
+
+        cluster.node(3).kill9()
+        await_figures(cluster, default=(0, 1), carts=(0, 1), flags=(0, 0), cold=(-1, 0))
+        with contextlib.closing(cluster.s3_connection(cluster.node(1))) as connection:
+            assert cluster.try_s3(connection, "PUT", "/cold/next", LARGE).status == 503
+        why = command(cluster, "why-unavailable", "cold")
+        assert why.returncode == 1 and "works: everything" not in why.stdout
+        assert "some requests fail now" in cluster.quorate("status")
+        wait_until(lambda: not command(cluster, "why-unavailable", "topic:events").returncode,
+                   "the topic is available")
+        gauge = 'tolerated_nodes{keyspace="cold",before="stop"}'
+        assert cluster.node(1).metric(gauge) == -1
+        assert "outage" in {warning["kind"] for warning in cluster.ask("/v1/survey")["warnings"]}
+        refused = command(cluster, "node", "ok-to-wipe", "2", "--json")
+        assert refused.returncode == 1
+        assert any(text.startswith("cold could lose data")
+                   for text in json.loads(refused.stdout)["reasons"])
+
+        cluster.node(3).start()
+        await_figures(cluster, **healthy)
+
+
+def test_no_signal_is_green_while_a_repair_waits_for_the_operator(tmp_path):
+    with FourProtocols(tmp_path, flags=LONG_REQUEST_TIMEOUT) as cluster:
+        cluster.start()
+        administer(cluster, "settings", "chunk-groups=4")
+        cluster.make_keyspace("cold", "model=bucket", "code=2+1")
+        cluster.must_s3("PUT", "/cold/large", LARGE)
+        administer(cluster, "rebalance", "pause")
+        node = cluster.node(3)
+        node.kill9()
+        node.wipe()
+        node.start()
+
+        def names_the_lost_copy():
+            with contextlib.suppress(OSError):
+                status, body = http_get(node.host, node.admin_port, "/readyz", WATCHDOG)
+                assert status == 503
+                return "has lost its copy" in body
+            return False
+
+        wait_until(names_the_lost_copy, "/readyz gives the reason", every=0.05)
+        assert "copy lost on node 3" in command(cluster, "node", "ok-to-wipe", "2").stdout
+        administer(cluster, "rebalance", "resume")
+        await_figures(cluster, cold=(0, 1), default=(1, 2))
+        cluster.wait_ready()
+
+
+def test_an_unknown_state_is_never_a_yes(tmp_path):
+    with Cluster(tmp_path, tls=True, users=True) as cluster:
+        cluster.start()
+        cluster.quorate("node", "ok-to-wipe", "3", "--wait")
+        assert "not a member" in command(cluster, "node", "ok-to-stop", "9", "--wait").stderr
+        cluster.node(2).pause()
+        assert command(cluster, "node", "ok-to-stop", "3").returncode == 1
+        cluster.node(3).kill9()
+        wait_until(lambda: cluster.node(1).metric("tolerance_known") == 0, "the lease ends")
+        done = command(cluster, "node", "ok-to-wipe", "3", "--except", "core,default",
+                       "--timeout", "1s")
+        assert done.returncode == 1 and "the state is unknown" in done.stdout
