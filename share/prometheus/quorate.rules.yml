@@ -37,6 +37,52 @@ groups:
             Writes to these partitions fail. `quorate group list --node HOST:8379` lists the partitions, and `quorate
             why-unavailable KEYSPACE` shows the cause. Start the nodes that hold the other replicas.
 
+      # Each node reports a lower bound by the nodes that it reaches, so the best figure counts.
+      - alert: QuorateKeyspaceStopped
+        expr: max without (instance, pod, before) (quorate_tolerated_nodes{before="stop"}) < 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The keyspace, topic or bucket {{ $labels.keyspace }} refuses some requests"
+          description: >-
+            Too many of its replicas or fragments are absent, or on full disks. `quorate why-unavailable {{ $labels.keyspace }}
+            --node HOST:8379` names the nodes and the remedy.
+
+      - alert: QuorateDataAtRisk
+        expr: >-
+          max without (instance, pod, before) (quorate_tolerated_nodes{before="loss"}) < 1
+          and min without (instance, pod) (quorate_missing_copies) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "One more lost disk could destroy data of {{ $labels.keyspace }}"
+          description: >-
+            Stop no node and replace no disk unless `quorate node ok-to-wipe ID --node HOST:8379` agrees. `quorate status
+            --tolerance` names the missing copies. Start their nodes, or add a node.
+
+      - alert: QuorateRedundancyReduced
+        expr: min without (instance, pod) (quorate_missing_copies) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.keyspace }} lacks {{ $value }} replicas or fragment sets"
+          description: >-
+            The cluster has not repaired them by itself. `quorate status --tolerance --node HOST:8379` names the missing
+            copies, and `quorate rebalance status` shows what blocks the repair.
+
+      - alert: QuorateToleranceUnknown
+        expr: max without (instance, pod) (quorate_tolerance_known) == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No node knows how many failures the cluster can take"
+          description: >-
+            The metadata service has no quorum, or an upgrade is not finished. `quorate status --node HOST:8379` says which.
+
       - alert: QuorateDiskFilling
         expr: >-
           quorate_disk_free_bytes < 0.1 * quorate_disk_size_bytes

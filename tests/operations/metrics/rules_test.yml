@@ -147,3 +147,45 @@ tests:
       - expr: ALERTS{alertstate="firing",alertname=~"QuorateNodeDown|QuorateNoQuorum|QuoratePartitionsWithoutLeader"}
         eval_time: 0m
         exp_samples: []
+
+  # The bucket `cold` lacks fragments. Node b is cut off, and `scratch` has one replica on purpose.
+  - interval: 30s
+    input_series:
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="a",keyspace="cold",before="stop"}'
+        values: '-1x60'
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="a",keyspace="cold",before="loss"}'
+        values: '0x60'
+      - series: 'quorate_missing_copies{job="quorate",instance="a",keyspace="cold"}'
+        values: '8x60'
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="a",keyspace="orders",before="stop"}'
+        values: '1x60'
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="a",keyspace="orders",before="loss"}'
+        values: '2x60'
+      - series: 'quorate_missing_copies{job="quorate",instance="a",keyspace="orders"}'
+        values: '0x60'
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="b",keyspace="orders",before="stop"}'
+        values: '-1x60'
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="b",keyspace="orders",before="loss"}'
+        values: '-1x60'
+      - series: 'quorate_missing_copies{job="quorate",instance="b",keyspace="orders"}'
+        values: '2x60'
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="a",keyspace="scratch",before="stop"}'
+        values: '0x60'
+      - series: 'quorate_tolerated_nodes{job="quorate",instance="a",keyspace="scratch",before="loss"}'
+        values: '0x60'
+      - series: 'quorate_missing_copies{job="quorate",instance="a",keyspace="scratch"}'
+        values: '0x60'
+      - series: 'quorate_tolerance_known{job="quorate",instance="a"}'
+        values: '0x60'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="QuorateKeyspaceStopped",alertstate="firing",severity="critical",job="quorate",keyspace="cold"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateDataAtRisk",alertstate="firing",severity="warning",job="quorate",keyspace="cold"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateRedundancyReduced",alertstate="firing",severity="warning",job="quorate",keyspace="cold"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateToleranceUnknown",alertstate="firing",severity="warning",job="quorate"}'
+            value: 1
