@@ -1,5 +1,7 @@
-/** What remains on either side of a cut: a group is written where a majority of its voters is, and read at the weak levels where any replica is. */
-import type { Group, Survey } from "./survey";
+/** What remains on either side of a cut, by the node's verdict on fault tolerance. */
+import { get } from "./api";
+import { usePolled } from "./poll";
+import type { Survey, Tolerance } from "./survey";
 
 export interface Side {
   writes: number; // groups
@@ -11,25 +13,22 @@ export interface Outcome {
   cut: Side;
 }
 
-export function outcomes(s: Survey, cut: ReadonlySet<number>): Map<number, Outcome> {
-  const alive = new Set(s.nodes.filter((n) => n.answers).map((n) => n.id));
-  const out = new Map<number, Outcome>(s.keyspaces.map((_, i) => [i, { groups: 0, rest: { writes: 0, reads: 0 }, cut: { writes: 0, reads: 0 } }]));
-  const add = (side: Side, [, , , , , , voters, , observers]: Group, here: (node: number) => boolean): void => {
-    const there = voters.filter((v) => alive.has(v) && here(v)).length;
-    side.writes += there > voters.length / 2 ? 1 : 0;
-    side.reads += there > 0 || observers.some((o) => alive.has(o) && here(o)) ? 1 : 0;
-  };
-  for (const g of s.groups) {
-    const o = out.get(g[1]);
-    if (!o) continue;
-    o.groups++;
-    add(o.rest, g, (n) => !cut.has(n));
-    add(o.cut, g, (n) => cut.has(n));
-  }
-  return out;
+async function without(nodes: number[]): Promise<Map<string, Side & { groups: number }>> {
+  const verdict = await get<Tolerance>(`/v1/tolerance${nodes.length ? `?stop=${nodes.join()}` : ""}`);
+  return new Map(verdict.keyspaces.map((k) => [k.name, { groups: k.groups, writes: k.serving, reads: k.readable }]));
+}
+
+/** By the place of each keyspace; null without a cut, and until the node has answered. An unknown outcome has no groups. */
+export function useOutcomes(s: Survey, cut: ReadonlySet<number>): Map<number, Outcome> | null {
+  const others = s.nodes.filter((n) => n.state !== "removed" && !cut.has(n.id)).map((n) => n.id);
+  const { value, problem } = usePolled(`${[...cut].join()}/${others.join()}`, () => Promise.all((cut.size ? [[...cut], others] : []).map(without)));
+  if (!cut.size || !(value?.length || problem)) return null;
+  const side = (which: number, name: string): Side & { groups: number } => (problem ? undefined : value?.[which]?.get(name)) ?? { groups: 0, writes: 0, reads: 0 };
+  return new Map(s.keyspaces.map(({ name }, place) => [place, { groups: side(0, name).groups, rest: side(0, name), cut: side(1, name) }]));
 }
 
 export function inWords(side: Side, groups: number): { tone: string; words: string } {
+  if (!groups) return { tone: "", words: "unknown" };
   if (side.writes === groups) return { tone: "well", words: "reads and writes" };
   if (side.writes) return { tone: "trouble", words: `${side.writes} of ${groups} groups` };
   if (side.reads) return { tone: "trouble", words: "weak reads only" };

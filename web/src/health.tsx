@@ -13,8 +13,10 @@ export function verdict(s: Survey, isOutdated: boolean): { tone: Tone; words: st
   if (down && down === all) return { tone: "outage", words: "No key can be read or written" };
   if (down) return { tone: "outage", words: "Some keys cannot be read or written" };
   if (s["groups-full"]) return { tone: "outage", words: "Some keys cannot be written: disks are full" };
-  if (s["groups-weak"]) return { tone: "trouble", words: "All keys are available, with reduced redundancy" };
+  if (s.tolerance.keyspaces.some((k) => k.missing && k["stop-nodes"] < 0)) return { tone: "outage", words: "Some requests fail" };
+  if (s["groups-weak"] || s.tolerance.keyspaces.some((k) => k.missing)) return { tone: "trouble", words: "All keys are available, with reduced redundancy" };
   if (s.warnings.some((w) => w.kind !== "note")) return { tone: "trouble", words: "All keys are available, with warnings" };
+  if (s.tolerance.unknown) return { tone: "note", words: "All keys are available, and the redundancy is unknown" };
   return { tone: "well", words: "The cluster is healthy" };
 }
 
@@ -60,6 +62,7 @@ export function Health({ survey, isOutdated }: { survey: Survey; isOutdated: boo
         <div>
           <h1>{words}</h1>
           <p class="quiet">{isOutdated ? `Last known: ${headline}` : capitalized(headline)}.</p>
+          {!isOutdated && <p class="quiet">{capitalized(survey["tolerance-text"])}.</p>}
         </div>
       </div>
       {remedies.length > 0 && (

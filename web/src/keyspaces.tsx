@@ -3,10 +3,10 @@ import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { get } from "./api";
 import { Chart, Spark } from "./chart";
-import { inWords, outcomes } from "./cut";
+import { inWords, useOutcomes } from "./cut";
 import { bytes, count, list, plural, us } from "./format";
 import { href } from "./route";
-import type { Derived, Etcd, GroupState, Keyspace, Live, Survey } from "./survey";
+import type { Derived, Etcd, GroupState, Keyspace, Live, Margins, Survey } from "./survey";
 
 const SHOWN = 20;
 
@@ -20,6 +20,7 @@ interface Row {
   bad: Partial<Record<GroupState, number>>;
   bytes: number;
   behind: number;
+  margins?: Margins;
 }
 
 /** A leaderless keyspace has no lease: its reads at that level are agreed by a quorum of replicas. */
@@ -29,7 +30,8 @@ function levelName(level: string, leaderless: boolean): string {
 
 /** One row for each of the survey's keyspaces, topics included. */
 export function rowsOf(s: Survey): Row[] {
-  const rows: Row[] = s.keyspaces.map((k, place) => ({ place, name: k.name, level: k.level || "lease", leaderless: k.leaderless, durability: k.durability, groups: 0, bad: {}, bytes: 0, behind: 0 }));
+  const margins = new Map(s.tolerance.keyspaces.map((k) => [k.name, k]));
+  const rows: Row[] = s.keyspaces.map((k, place) => ({ place, margins: margins.get(k.name), name: k.name, level: k.level || "lease", leaderless: k.leaderless, durability: k.durability, groups: 0, bad: {}, bytes: 0, behind: 0 }));
   for (const [, k, , state, size, behind] of s.groups) {
     const r = rows[k];
     if (!r) continue;
@@ -45,7 +47,8 @@ export function health(r: Row): { tone: string; words: string; rank: number } {
   const { unavailable = 0, full = 0, weak = 0 } = r.bad;
   if (unavailable) return { tone: "outage", words: unavailable === r.groups ? "unavailable" : `${unavailable} of ${r.groups} unavailable`, rank: 0 };
   if (full) return { tone: "outage", words: "no writes: disk full", rank: 1 };
-  if (weak) return { tone: "trouble", words: "replicas missing", rank: 2 };
+  if (r.margins?.missing && r.margins["stop-nodes"] < 0) return { tone: "outage", words: "some requests fail", rank: 1 };
+  if (weak || r.margins?.missing) return { tone: "trouble", words: "replicas missing", rank: 2 };
   return { tone: "well", words: "available", rank: 3 };
 }
 
@@ -142,7 +145,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
   const [all, setAll] = useState(false);
   const [chosen, choose] = useState("");
   const rows = useMemo(() => rowsOf(survey).filter((r) => survey.keyspaces[r.place]?.model !== "topic"), [survey]);
-  const after = useMemo(() => (cut.size ? outcomes(survey, cut) : null), [survey, cut]);
+  const after = useOutcomes(survey, cut);
   const fitting = rows.filter((r) => r.name.includes(filter)).sort((a, b) => health(a).rank - health(b).rank || Number(a.name === "core") - Number(b.name === "core") || a.place - b.place);
   const shown = all ? fitting : fitting.slice(0, SHOWN);
   const selected = rows.find((r) => r.name === chosen) ?? rows.find((r) => r.name === "default") ?? rows[0];
@@ -177,7 +180,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
                 return (
                   <tr key={r.name} class={r === selected ? "chosen" : ""} onClick={() => choose(r.name)}>
                     <th scope="row"><button aria-pressed={r === selected}>{r.name}</button></th>
-                    <td class={`state ${h.tone}`}>{h.words}</td>
+                    <td class={`state ${h.tone}`} title={r.margins?.reason}>{h.words}</td>
                     {o ? [o.rest, o.cut].map((side, i) => {
                       const w = inWords(side, o.groups);
                       return <td key={i} class={`state ${w.tone}`}>{w.words}</td>;

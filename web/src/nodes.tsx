@@ -2,7 +2,7 @@
  * there are too many groups, a column is a keyspace; where there are too many keyspaces, all topics share one. */
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { outcomes } from "./cut";
+import { useOutcomes } from "./cut";
 import { bytes, count, list, ms, plural, us } from "./format";
 import { href } from "./route";
 import type { Group, Live, Node, Survey } from "./survey";
@@ -87,16 +87,18 @@ export function Bar({ used, all, label }: { used: number; all: number; label: st
 
 /** What an operator wants to know before a restart. */
 function Alone({ survey, node }: { survey: Survey; node: Node }): JSX.Element {
-  const all = [...outcomes(survey, new Set([node.id]))].filter(([, o]) => o.groups);
-  const hit = all.filter(([, o]) => o.rest.writes < o.groups).map(([place]) => survey.keyspaces[place]?.name ?? "?");
+  const all = survey.tolerance.keyspaces;
+  const hit = all.filter((k) => k.essential.includes(node.id)).map((k) => k.name);
   if (!node.answers) return <>–</>;
+  if (survey.tolerance.unknown) return <span class="quiet" title={survey.tolerance.unknown}>unknown</span>;
   if (!hit.length) return <span class="quiet">no impact</span>;
   const words = hit.length === all.length ? "no writes" : hit.length === 1 ? `${hit[0]} stops` : `${hit.length} keyspaces stop`;
   return <span class="state trouble" title={`Some writes would stop in ${list(hit)}`}>{words}</span>;
 }
 
 function Without({ survey, cut, onClear }: { survey: Survey; cut: ReadonlySet<number>; onClear: () => void }): JSX.Element {
-  const all = [...outcomes(survey, cut).values()].filter((o) => o.groups);
+  const all = [...(useOutcomes(survey, cut)?.values() ?? [])].filter((o) => o.groups);
+  if (!all.length) return <>The effect of this cut is not known yet. <button onClick={onClear}>Clear</button></>;
   const writable = all.filter((o) => o.rest.writes === o.groups).length;
   const there = all.filter((o) => o.cut.writes === o.groups).length;
   return (

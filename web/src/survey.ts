@@ -80,7 +80,26 @@ export interface Move {
   sent?: number;
   all?: number;
 }
+/** How many more nodes may fail before a stop, and before a loss of data. -1: too many have failed. */
+export interface Margins {
+  name: string;
+  "stop-nodes": number;
+  "loss-nodes": number;
+  missing: number;
+  essential: number[];
+  groups: number;
+  serving: number;
+  readable: number;
+  reason?: string;
+}
+export interface Tolerance {
+  unknown?: string;
+  keyspaces: Margins[];
+}
+
 export interface Survey {
+  tolerance: Tolerance;
+  "tolerance-text": string;
   self: number;
   epoch: number;
   cluster: string;

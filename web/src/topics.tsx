@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { get } from "./api";
-import { inWords, outcomes } from "./cut";
+import { inWords, useOutcomes } from "./cut";
 import { bytes, count, list, plural } from "./format";
 import { health, rowsOf } from "./keyspaces";
 import { usePolled } from "./poll";
@@ -167,7 +167,7 @@ export function Topics({ live, survey, cut }: { live: Live; survey: Survey; cut:
     const state = health({ ...row, groups: topic.partitions, bad: { ...row.bad, unavailable } });
     return [{ ...topic, state, place: row.place, label: row.name }];
   }), [survey]);
-  const after = useMemo(() => (cut.size ? outcomes(survey, cut) : null), [survey, cut]);
+  const after = useOutcomes(survey, cut);
   const selected = rows.find((r) => r.name === chosen) ?? rows[0];
   if (!selected) return null;
   const fitting = rows.filter((r) => r.name.includes(filter)).sort((a, b) => a.state.rank - b.state.rank || a.place - b.place);
@@ -198,7 +198,7 @@ export function Topics({ live, survey, cut }: { live: Live; survey: Survey; cut:
                     <th scope="row"><button aria-pressed={r === selected}>{r.name}</button></th>
                     <td class={`state ${r.state.tone}`}>{r.state.words}</td>
                     {o ? [o.rest, o.cut].map((side, i) => {
-                      const w = o.groups ? inWords({ ...side, reads: 0 }, o.groups) : { tone: "", words: "unknown" }; // a topic has no weak reads
+                      const w = inWords({ ...side, reads: 0 }, o.groups); // a topic has no weak reads
                       return <td key={i} class={`state ${w.tone}`}>{w.words}</td>;
                     }) : (
                       <>
