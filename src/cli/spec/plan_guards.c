@@ -122,6 +122,8 @@ bool topic_default_is_weaker(enum core_topic_setting s, i64 old)
     switch (s) {
     case CORE_TOPIC_DELETE_ENABLE: return !old;
     case CORE_TOPIC_DEFAULT_REPLICATION_FACTOR:
+    case CORE_TOPIC_OFFSETS_REPLICATION_FACTOR:
+    case CORE_TOPIC_TRANSACTION_REPLICATION_FACTOR:
     case CORE_TOPIC_OFFSETS_RETENTION_MINUTES:
     case CORE_TOPIC_PRODUCER_EXPIRATION_MS:
     case CORE_TOPIC_TRANSACTIONAL_ID_EXPIRATION_MS: return old > core_topic_setting_info(s)->normal;

@@ -187,6 +187,24 @@ static void create(struct core_call *call, const struct core_topic_change *chang
     save(call, k, change->assignment, d);
 }
 
+static u64 coordinator_replicas(const struct core *c)
+{
+    return u64_max((u64)core_topic_setting(c, NULL, CORE_TOPIC_OFFSETS_REPLICATION_FACTOR),
+                   (u64)core_topic_setting(c, NULL, CORE_TOPIC_TRANSACTION_REPLICATION_FACTOR));
+}
+
+/* The planner then adds or removes the replicas. */
+static void resize_coordinator(struct core_call *call)
+{
+    const struct core_keyspace *found = core_coordinator(call->core);
+    u64 replicas = coordinator_replicas(call->core);
+
+    if (!found || found->settings[CORE_REPLICAS] == replicas) return;
+    struct core_keyspace *k = core_find_keyspace(call->core, found->id);
+    k->settings[CORE_REPLICAS] = replicas;
+    core_save_keyspace(call, k);
+}
+
 static void create_coordinator(struct core_call *call)
 {
     const str texts[CORE_TEXT_SETTINGS] = {0};
@@ -195,6 +213,7 @@ static void create_coordinator(struct core_call *call)
     core_keyspace_settings_default(settings);
     settings[CORE_MODEL] = CORE_MODEL_COORDINATOR;
     settings[CORE_PARTITIONS] = CORE_COORDINATOR_PARTITIONS;
+    settings[CORE_REPLICAS] = coordinator_replicas(call->core);
     buf_append_u32(&call->result, core_make_keyspace(call, COORDINATOR_NAME, settings, texts)->id);
 }
 
@@ -221,6 +240,7 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
     case CORE_TOPIC_SET_DEFAULTS:
         call->core->cluster.topic_defaults = d->config;
         core_save_cluster(call);
+        resize_coordinator(call);
         break;
     default: create_coordinator(call);
     }

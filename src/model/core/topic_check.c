@@ -186,6 +186,11 @@ static bool take_settings(struct check *k, enum core_topic_scope scope)
         if (!info->names[scope])
             return refuse(k, CORE_TOPIC_BAD_SETTING, "%s is not a setting of %s",
                           info->names[!scope], scope == CORE_OF_TOPIC ? "a topic" : "the cluster");
+        if (k->core->cluster.version < info->level)
+            return refuse(
+                k, CORE_TOPIC_NEEDS_LEVEL,
+                "%s needs format level %u: upgrade every node, then run quorate version raise",
+                info->names[scope], info->level);
         core_topic_config_put(config, s, k->change->set.values[s]);
     }
     return true;
@@ -275,6 +280,15 @@ static bool check_create_on_use(struct check *k)
     return check_create(k);
 }
 
+/* As in Kafka, added partitions get as many replicas as a reassignment has given partition 0. */
+static void inherit_replicas(struct check *k)
+{
+    struct topic_decision *d = k->decision;
+
+    if (k->core->cluster.version < 4 || k->change->assignment.len) return;
+    d->replicas = (u32)u64_max(d->replicas, d->topic->parts[0]->assigned_count);
+}
+
 static bool check_alter(struct check *k)
 {
     const struct core_topic_change *change = k->change;
@@ -285,6 +299,7 @@ static bool check_alter(struct check *k)
         return refuse(k, CORE_TOPIC_STALE, "topic %.*s was changed concurrently: try again",
                       STR_ARG(core_str(&topic->name)));
     if (change->partitions && !take_partitions(k, change->partitions)) return false;
+    if (change->partitions) inherit_replicas(k);
     return take_replicas(k) && take_assignment(k, k->decision->partitions - topic->part_count) &&
            take_topic_settings(k);
 }

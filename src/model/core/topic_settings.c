@@ -133,6 +133,14 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                                    INT(7 * DAY_MS, 1, INT32_MAX)},
 
     [CORE_TOPIC_MAX_REQUESTS] = {{"quorate.max.requests"}, INT(0, 0, 1000 * MILLION)},
+
+    [CORE_TOPIC_OFFSETS_REPLICATION_FACTOR] = {{NULL, "offsets.topic.replication.factor"},
+                                               INT(3, 1, CORE_VOTERS_MAX),
+                                               .level = 4},
+    [CORE_TOPIC_TRANSACTION_REPLICATION_FACTOR] = {{NULL,
+                                                    "transaction.state.log.replication.factor"},
+                                                   INT(3, 1, CORE_VOTERS_MAX),
+                                                   .level = 4},
 };
 _Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
 

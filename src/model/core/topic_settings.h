@@ -65,6 +65,9 @@ enum core_topic_setting {
     CORE_TOPIC_TRANSACTIONAL_ID_EXPIRATION_MS,
     /* Of a topic alone. */
     CORE_TOPIC_MAX_REQUESTS, /* per second on each node; 0: no quota */
+    /* Of the cluster alone, from level 4. The coordinator has the larger of the two. */
+    CORE_TOPIC_OFFSETS_REPLICATION_FACTOR,
+    CORE_TOPIC_TRANSACTION_REPLICATION_FACTOR,
     CORE_TOPIC_SETTINGS
 };
 
@@ -114,6 +117,7 @@ enum core_topic_type {
 struct core_topic_setting_info {
     const char *names[2]; /* by enum core_topic_scope; NULL: it does not exist in that scope */
     u8 type;
+    u8 level; /* the format level that the setting needs; 0: that of topics */
     i64 normal, least, most;
     const char *const *words;
     const char *limit; /* why the range is narrower than Kafka's; NULL: it is not */

@@ -31,7 +31,7 @@ static void start(struct core_fixture *f, u32 nodes, u32 level)
 
     for (; cmd.node_count < nodes; cmd.node_count++) {
         cmd.nodes[cmd.node_count] = spec((u8)(cmd.node_count + 1), "");
-        cmd.nodes[cmd.node_count].version_max = 3;
+        cmd.nodes[cmd.node_count].version_max = 4;
     }
     fixture_init(f);
     CHECK_EQ(fixture_do(f, &cmd), CORE_OK);
@@ -320,7 +320,40 @@ TEST(topics, settings_are_written_as_in_kafka)
                    "compressed them"));
 }
 
-TEST_MAIN(RUN(topics, need_level_3), RUN(topics, follow_kafkas_rules_for_names),
+TEST(topics, added_partitions_keep_the_replicas_of_a_reassignment_from_level_4_on)
+{
+    for (u32 level = 3; level <= 4; level++) {
+        struct core_fixture f;
+        start(&f, 3, level);
+        CHECK(!CREATE(&f, .partitions = 1, .replicas = 1));
+        CHECK(!CHANGE(&f, CORE_TOPIC_ASSIGN, .id = events(&f)->topic_id,
+                      .assignment = NODES(1, 2, 3)));
+        CHECK(!ALTER(&f, .partitions = 2));
+        CHECK_EQ(events(&f)->parts[1]->member_count, level == 4 ? 3 : 1);
+        fixture_done(&f);
+    }
+}
+
+TEST(topics, the_coordinator_follows_its_replication_factor_from_level_4_on)
+{
+    struct core_topic_config five = config(CORE_TOPIC_TRANSACTION_REPLICATION_FACTOR, 5);
+    struct core_fixture f;
+
+    start(&f, 5, 3);
+    CHECK_EQ(CHANGE(&f, CORE_TOPIC_SET_DEFAULTS, .set = five), CORE_TOPIC_NEEDS_LEVEL);
+    fixture_done(&f);
+    start(&f, 5, 4);
+    CHECK(!CHANGE(&f, CORE_TOPIC_SET_DEFAULTS, .set = five));
+    CHECK(!CHANGE(&f, CORE_TOPIC_CREATE_COORDINATOR));
+    CHECK_EQ(core_coordinator(f.core)->parts[0]->member_count, 5);
+    CHECK(!CHANGE(&f, CORE_TOPIC_SET_DEFAULTS, .unset = five.is_set));
+    CHECK_EQ(core_coordinator(f.core)->settings[CORE_REPLICAS], 3);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(topics, added_partitions_keep_the_replicas_of_a_reassignment_from_level_4_on),
+          RUN(topics, the_coordinator_follows_its_replication_factor_from_level_4_on),
+          RUN(topics, need_level_3), RUN(topics, follow_kafkas_rules_for_names),
           RUN(topics, are_out_of_reach_of_keyspace_commands),
           RUN(topics, keep_their_partition_numbers_through_growth_restart_and_copies),
           RUN(topics, get_a_new_id_when_created_again_unless_one_is_given),
