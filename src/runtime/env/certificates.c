@@ -130,6 +130,7 @@ static void take(struct real_env *r, struct loading *l)
         all->contexts[SIDE_NODES] = all->nodes;
         all->contexts[SIDE_STRANGERS] = all->strangers;
         all->warned_at = 0;
+        memset(all->servers, 0, sizeof all->servers);
         warn_of_end(r);
         return;
     }
@@ -181,13 +182,13 @@ bool secure_is_on(const struct real_env *r)
 err secure_init(struct real_env *r, const struct env_tls_options *o, char *problem, size_t size)
 {
     struct security *all = &r->security;
-    const struct env_reload files = {.paths = {o->files.cert, o->files.key, o->files.ca,
-                                               o->peer_files.cert, o->peer_files.key,
-                                               o->peer_files.ca, o->stranger_files.cert,
-                                               o->stranger_files.key, o->stranger_files.ca},
-                                     .read = on_load,
-                                     .apply = on_loaded,
-                                     .context = all};
+    const struct env_reload files = {
+        .paths = {o->files.cert, o->files.key, o->files.ca, o->peer_files.cert, o->peer_files.key,
+                  o->peer_files.ca, o->stranger_files.cert, o->stranger_files.key,
+                  o->stranger_files.ca, o->link_ca},
+        .read = on_load,
+        .apply = on_loaded,
+        .context = all};
 
     all->options = *o;
     if (!secure_is_on(r)) return OK;
@@ -216,13 +217,14 @@ void secure_see(struct env *env, struct env_tls *out)
     const struct tls_context *both[] = {all->clients, all->nodes};
 
     *out = all->stats;
+    expiry_list(real_of(env), out);
     LIST_EACH(at, &all->shaking) out->shaking++;
     for (u32 i = 0; i < SIDES; i++) LIST_EACH(at, &all->waiting[i]) out->shaking++;
     for (u32 i = 0; i < ARRAY_LEN(both); i++) {
         struct tls_life life = both[i] ? tls_context_life(both[i]) : (struct tls_life){0};
+        out->ends_soon |= tls_life_is_short(&life, env_wall_us(env) / 1000000);
         if (!life.ends || (out->ends && out->ends <= life.ends)) continue;
         out->begins = life.begins;
         out->ends = life.ends;
-        out->ends_soon = tls_life_is_short(&life, env_wall_us(env) / 1000000);
     }
 }

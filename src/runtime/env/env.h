@@ -112,6 +112,14 @@ struct env_proof { /* what the other side's certificate says, of an authority th
     u32 node;     /* ... and only this one; 0: any */
 };
 
+#define ENV_EXPIRIES_MAX 48
+struct env_expiry {
+    const char *kind; /* certificate, intermediate, authority or server */
+    const char *name; /* the file, or the server's address; borrowed for the turn */
+    u64 ends;         /* seconds since 1970 */
+    bool ends_soon;
+};
+
 struct env_tls { /* handshakes and the node's certificates: docs/how-to/secure.md */
     u64 begins, ends;         /* of the certificate that ends first; seconds since 1970, 0: there is none */
     bool ends_soon;           /* less than a tenth of its life is left */
@@ -120,6 +128,8 @@ struct env_tls { /* handshakes and the node's certificates: docs/how-to/secure.m
     u64 plain;                         /* connections without TLS at doors that take both */
     u64 loads;                         /* how often certificates were read, whether they could be used or not */
     char problem[256];                 /* why those read last are not used; "": they are */
+    u32 expiry_count;
+    struct env_expiry expiries[ENV_EXPIRIES_MAX];
 };
 
 /* One durable write: when its event says OK the bytes are on stable storage. Writes in flight may

@@ -55,7 +55,7 @@ bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t s
 
 /* Files that are loaded again when they change, at SIGHUP, and for as long as `apply` fails. */
 struct env_reload {
-    const char *paths[9];                          /* borrowed; unused ones are NULL */
+    const char *paths[10];                         /* borrowed; unused ones are NULL */
     void (*read)(void *context);                   /* on a worker thread; may block */
     bool (*apply)(void *context, struct env *env); /* afterwards, on the first reactor */
     void *context;                                 /* outlives the env */

@@ -132,6 +132,11 @@ struct security {
     nanos said_at[SIDES], warned_at;
     u64 plain_nodes[64]; /* secure.c: guess_of */
     struct env_tls stats;
+    struct dialled_server { /* expiry.c: the latest ones */
+        char address[272];
+        struct tls_life life;
+        nanos kept_until;
+    } servers[32];
 };
 
 err secure_init(struct real_env *r, const struct env_tls_options *o, char *problem, size_t size);
@@ -139,6 +144,8 @@ void secure_done(struct real_env *r);
 bool secure_is_on(const struct real_env *r); /* at any door, or towards strangers */
 void secure_see(struct env *env, struct env_tls *out);
 void secure_load(struct env *env);
+void expiry_note_server(struct real_env *r, const char *host, u16 port, struct tls_life life);
+void expiry_list(struct real_env *r, struct env_tls *out);
 
 bool secure_hears_plain(
     struct real_env *r,

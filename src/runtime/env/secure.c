@@ -37,7 +37,8 @@ struct secure {
     struct buf
         held; /* taken from `out`, and not encrypted yet; of one that waits, its first bytes */
     struct buf name; /* of the stranger that is dialled: what its certificate must say */
-    nanos until;     /* while waiting or shaking */
+    u16 port;
+    nanos until; /* while waiting or shaking */
     struct list link;
     uv_work_t work;
     int fd; /* while it moves to another reactor */
@@ -201,6 +202,9 @@ static void become_open(struct conn *c)
     c->guessed = 0;
     c->stream->is_encrypted = true;
     c->env->security.stats.opened++;
+    if (c->side == SIDE_STRANGERS)
+        expiry_note_server(c->env, (const char *)buf_bytes(&c->secure->name), c->secure->port,
+                           tls_peer_life(c->secure->tls));
     if (c->is_dialled) conn_post(c, ENV_CONNECTED);
     secure_send(c); /* its own last flight, and what was flushed meanwhile */
     if (c->state == CONN_OPEN) deliver(c);
@@ -244,6 +248,7 @@ void secure_dials(struct conn *c, const char *host, u16 port)
     assert(mode_of(c->env, SIDE_STRANGERS) == ENV_TLS_ON);
     buf_append_text(&secure_new(c)->name, host);
     buf_append_u8(&c->secure->name, 0);
+    c->secure->port = port;
 }
 
 /* With whom a connection that stands now begins; NULL: plainly. */

@@ -97,3 +97,46 @@ char *certificate_names(const X509 *of)
     GENERAL_NAMES_free(names);
     return text_of(&out);
 }
+
+struct tls_life certificate_life(const X509 *of)
+{
+    return (struct tls_life){.begins = certificate_time(X509_get0_notBefore(of)),
+                             .ends = certificate_time(X509_get0_notAfter(of))};
+}
+
+static bool is_renewed(const X509 *old, const STACK_OF(X509) * list)
+{
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        const X509 *other = sk_X509_value(list, i);
+        if (certificate_life(other).ends > certificate_life(old).ends &&
+            X509_subject_name_cmp(old, other) == 0 &&
+            X509_PUBKEY_eq(X509_get_X509_PUBKEY(old), X509_get_X509_PUBKEY(other)) == 1)
+            return true;
+    }
+    return false;
+}
+
+struct tls_life certificate_first_to_expire(const STACK_OF(X509) * list)
+{
+    struct tls_life first = {0};
+
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        X509 *one = sk_X509_value(list, i);
+        struct tls_life life = certificate_life(one);
+        life.is_authority = X509_check_ca(one) != 0;
+        if ((!first.ends || life.ends < first.ends) && !is_renewed(one, list)) first = life;
+    }
+    return first;
+}
+
+/* A longer list is a bundle of public authorities, in which some unused one always expires. */
+struct tls_life certificate_authority_life(X509_STORE *trusted)
+{
+    enum { PRIVATE_AUTHORITIES_MAX = 32 };
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(trusted);
+    struct tls_life first = {0};
+
+    if (sk_X509_num(all) <= PRIVATE_AUTHORITIES_MAX) first = certificate_first_to_expire(all);
+    sk_X509_pop_free(all, X509_free);
+    return first;
+}

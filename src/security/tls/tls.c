@@ -20,7 +20,7 @@ struct tls_context {
     _Atomic u32 refs; /* of its owner and its sessions */
     SSL_CTX *ssl;
     BIO_METHOD *bio;
-    struct tls_life life;
+    struct tls_life life, chain_life, authority_life;
     char *names;
 };
 
@@ -107,8 +107,10 @@ static bool load_own(struct tls_context *c, const struct tls_options *o, char *p
                  o->key, o->cert);
         return false;
     }
-    c->life = (struct tls_life){certificate_time(X509_get0_notBefore(own)),
-                                certificate_time(X509_get0_notAfter(own))};
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(c->ssl, &chain);
+    c->life = certificate_life(own);
+    c->chain_life = certificate_first_to_expire(chain);
     c->names = certificate_names(own);
     return true;
 }
@@ -123,6 +125,7 @@ static bool load_trusted(struct tls_context *c, const struct tls_options *o, cha
         return refuse_file(problem, size, "authority", o->ca);
     }
     SSL_CTX_set_client_CA_list(c->ssl, names); /* clients choose among their certificates by it */
+    c->authority_life = certificate_authority_life(SSL_CTX_get_cert_store(c->ssl));
     return true;
 }
 
@@ -202,10 +205,25 @@ void tls_context_free(struct tls_context *c)
 
 struct tls_life tls_context_life(const struct tls_context *c) { return c->life; }
 
+struct tls_life tls_context_chain_life(const struct tls_context *c) { return c->chain_life; }
+
+struct tls_life tls_context_authority_life(const struct tls_context *c)
+{
+    return c->authority_life;
+}
+
+struct tls_life tls_peer_life(const struct tls *t)
+{
+    return certificate_first_to_expire(SSL_get0_verified_chain(t->ssl));
+}
+
 const char *tls_context_names(const struct tls_context *c) { return c->names ? c->names : ""; }
 
 bool tls_life_is_short(const struct tls_life *l, u64 now)
 {
+    enum { AUTHORITY_NOTICE_S = 90 * 24 * 3600 };
+
+    if (l->is_authority && now + AUTHORITY_NOTICE_S < l->ends) return false;
     return l->ends && now + (l->ends - l->begins) / 10 > l->ends;
 }
 

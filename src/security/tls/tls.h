@@ -36,9 +36,15 @@ void tls_context_free(struct tls_context *c); /* its sessions go on; NULL is acc
 
 struct tls_life { /* of its certificate; seconds since 1970, 0 and 0: it has none */
     u64 begins, ends;
+    bool is_authority;
 };
 struct tls_life tls_context_life(const struct tls_context *c);
-/* Less than a tenth of its life is left. */
+/* The first to expire: of the intermediate certificates, of the file of authorities, and of the
+ * other side's verified chain. */
+struct tls_life tls_context_chain_life(const struct tls_context *c);
+struct tls_life tls_context_authority_life(const struct tls_context *c);
+struct tls_life tls_peer_life(const struct tls *t);
+/* Less than a tenth of its life is left; of an authority, also less than 90 days. */
 bool tls_life_is_short(const struct tls_life *l, u64 now);
 /* What its own certificate names, as tls_names. */
 const char *tls_context_names(const struct tls_context *c);

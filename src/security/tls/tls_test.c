@@ -234,7 +234,7 @@ TEST(tls, files_that_do_not_fit_are_named)
 
 TEST(tls, a_tenth_of_its_life_before_the_end_is_soon)
 {
-    const struct tls_life year = {1000, 1000 + 365 * 86400}, none = {0, 0};
+    const struct tls_life year = {.begins = 1000, .ends = 1000 + 365 * 86400}, none = {0};
 
     CHECK(!tls_life_is_short(&year, year.ends - 37 * 86400));
     CHECK(tls_life_is_short(&year, year.ends - 36 * 86400));
