@@ -75,6 +75,15 @@ bool survey_get_of_node(const struct http_place *named, const struct json *nodes
     return get_of_node(named, nodes, node, path, TIMEOUT_MS, out, a);
 }
 
+/* Another node, perhaps of another cluster, may have taken over the address of a lost node. */
+static bool is_other_node(const struct survey *s, const struct survey_node *n)
+{
+    str cluster = json_get_str(&n->local, 0, "cluster"); /* releases do not send it */
+
+    return json_get_u64(&n->local, 0, "node") != n->id ||
+           (cluster.len && !str_equal(cluster, json_get_str(&s->cluster, 0, "cluster")));
+}
+
 static void ask_node(struct survey *s, const struct http_place *named, u32 node, bool also_silent)
 {
     struct survey_node *n = &s->each[s->count++];
@@ -86,6 +95,9 @@ static void ask_node(struct survey *s, const struct http_place *named, u32 node,
     n->answers = get_of_node(named, &s->nodes, node, "/v1/local", LOCAL_TIMEOUT_MS, &n->local, &a);
     n->reached = a.reached;
     if (!n->answers && a.refused) snprintf(n->refusal, sizeof n->refusal, "%.199s", a.problem);
+    if (!n->answers || !is_other_node(s, n)) return;
+    json_done(&n->local);
+    *n = (struct survey_node){.id = n->id};
 }
 
 static bool take(struct survey *s, const struct http_place *place, bool also_silent)

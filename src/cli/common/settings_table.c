@@ -25,7 +25,7 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_PEERS] = {"peers", KIND_PEERS, FOR_START, "1=HOST:PORT,2=...", NULL, 0, 0, members,
                    "ids and peer addresses of all founding members, including this node; use the same list on every node"},
     [SET_JOIN] = {"join", KIND_LIST, FOR_START, "HOST:PORT[,...]", NULL, 0, 0, members,
-                  "join the cluster through any of these peer addresses; ignored if the data directory already belongs to a cluster"},
+                  "join the cluster through any of these peer addresses; a member uses them only to find nodes whose addresses have changed"},
     [SET_RACK] = {"rack", KIND_TEXT, FOR_START, "LABEL", NULL, 0, 0, members,
                   "failure domain of this node; the replicas of a partition are spread over different racks"},
     [SET_DATACENTRE] = {"datacentre", KIND_TEXT, FOR_START, "NAME", NULL, 0, 0, members,

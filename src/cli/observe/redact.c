@@ -25,7 +25,7 @@ static const struct {
     {"local",
      "version starting damaged-file anonymous-remedy unproven-remedy problem limit keyspace name "
      "state type consumer into durability recovery obstacle held-by series unit "
-     "dead-letter-warning"},
+     "dead-letter-warning cluster"},
     {"config", "version name from"},
     {"limits", "name unit owner change what"},
     {"hot-keys", "keyspace"},

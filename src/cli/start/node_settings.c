@@ -61,6 +61,7 @@ static bool members_from(const struct settings *s, struct node_config *c, char *
                      self);
             return false;
         }
+        if (settings_is_set(s, SET_CLUSTER_ID)) c->self = (node_id)self; /* for a lost `identity` */
         return true; /* a bare start founds a cluster of one */
     }
     bool ok = value_peers(peers, c->members, &c->member_count, &why);

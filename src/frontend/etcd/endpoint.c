@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "model/core/residency.h"
+#include "server/gateway/live_leader.h"
 #include "server/gateway/routes.h"
 
 #include <stdio.h>
@@ -123,7 +124,11 @@ struct partition *etcd_endpoint_partition(struct etcd_endpoint *e)
 
 node_id etcd_endpoint_leader(struct etcd_endpoint *e)
 {
-    return etcd_endpoint_refresh(e) ? routes_leader(e->frontend->routes, e->part) : 0;
+    const struct etcd_frontend *f = e->frontend;
+
+    if (!etcd_endpoint_refresh(e)) return 0;
+    return live_leader(node_peers(f->node), f->self->config.self,
+                       core_part(routes_map(f->routes), e->part), etcd_endpoint_partition(e));
 }
 
 Etcdserverpb__ResponseHeader etcd_header(const struct etcd_endpoint *e, u64 revision)

@@ -57,6 +57,7 @@ static void on_status(struct etcd_call *call, struct mvcc_reply *reply)
     response.version = response.storageversion = ETCD_VERSION;
     /* etcdctl divides by the size, also for an empty keyspace. */
     response.dbsize = response.dbsizeinuse = (i64)u64_max(summary.bytes, 1);
+    response.islearner = !etcd_voter_on(e, e->frontend->self->config.self);
     response.raftterm = e->term;
     response.downgradeinfo = &downgrade;
     struct part *replica = etcd_local_replica(e->frontend, e->part);

@@ -1,4 +1,5 @@
-/* The Cluster service. The members of a keyspace are the nodes that listen for it or vote in it. */
+/* The Cluster service. The members of a keyspace are the nodes that listen for it or vote in it. A
+ * member without a vote is listed as a learner, and serves every request all the same. */
 #include "frontend/etcd/frontend.h"
 
 #include "base/mem.h"
@@ -58,10 +59,30 @@ static void describe(struct etcd_call *call, const struct core_node *node, struc
     m->client_urls[0] = m->client_url;
     m->message.id = node->id;
     m->message.name = m->name;
+    m->message.islearner = !etcd_voter_on(call->endpoint, node->id);
     m->message.n_peerurls = 1;
     m->message.peerurls = m->peer_urls;
     m->message.n_clienturls = address.len ? 1 : 0;
     m->message.clienturls = m->client_urls;
+}
+
+/* etcd's client replaces its endpoints with the URLs of the voters. If no voter listens, the client
+ * would be left with none, so the voters get the URLs of the learners. */
+static void lend_client_urls(Etcdserverpb__Member **list, size_t count)
+{
+    const Etcdserverpb__Member *learners[NODE_MEMBERS_MAX];
+    size_t learner_count = 0, next = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (!list[i]->islearner && list[i]->n_clienturls) return;
+        if (list[i]->islearner && learner_count < ARRAY_LEN(learners))
+            learners[learner_count++] = list[i];
+    }
+    for (size_t i = 0; i < count && learner_count; i++) {
+        if (list[i]->islearner) continue;
+        list[i]->n_clienturls = 1;
+        list[i]->clienturls = learners[next++ % learner_count]->clienturls;
+    }
 }
 
 /* The list lies in the frontend's arena. */
@@ -79,6 +100,7 @@ static Etcdserverpb__Member **list_members(struct etcd_call *call, size_t *out_c
         describe(call, nodes[i], m);
         list[(*out_count)++] = &m->message;
     }
+    lend_client_urls(list, *out_count);
     return list;
 }
 

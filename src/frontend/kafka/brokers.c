@@ -2,6 +2,7 @@
 #include "frontend/kafka/brokers.h"
 
 #include "model/core/topics.h"
+#include "server/peers/degraded.h"
 #include "server/peers/gossip.h"
 #include "server/peers/peers.h"
 #include "server/self/address.h"
@@ -157,6 +158,7 @@ static node_id leader_node(struct kafka_frontend *f, const struct core_part *p,
         node_id leader = partition_leader(local);
         if (leader || term > p->leader_term || peer_of(f, mapped).is_heard) return leader;
     }
+    if (degraded_is_reported(node_peers(f->node), mapped, p->id, DEGRADED_NO_LEADER)) return 0;
     return intact_member(f, p, mapped) ? mapped : 0;
 }
 
@@ -187,12 +189,13 @@ struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct 
 {
     struct kafka_frontend *f = call->frontend;
     node_id broker = kafka_broker_of(f, p);
+    struct kafka_leader leader = kafka_leader_of(f, p);
     u32 nodes[CORE_MEMBERS_MAX];
     size_t count = core_topic_replica_nodes(p, nodes);
     i32 *lists = kafka_alloc(call, 3 * count, sizeof *lists);
     struct kafka_placement out = {.error = broker ? KAFKA_NONE : KAFKA_LEADER_NOT_AVAILABLE,
                                   .leader_id = broker ? (i32)broker : -1,
-                                  .leader_epoch = kafka_leader_of(f, p).epoch,
+                                  .leader_epoch = leader.epoch,
                                   .replicas = lists,
                                   .in_sync = lists + count,
                                   .offline = lists + 2 * count};
@@ -202,7 +205,8 @@ struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct 
         out.replicas[out.replica_count++] = (i32)nodes[i];
         if (!kafka_node_is_alive(f, nodes[i]))
             out.offline[out.offline_count++] = (i32)nodes[i];
-        else if (m && m->role == CORE_VOTER)
+        else if (m && m->role == CORE_VOTER &&
+                 !degraded_is_reported(node_peers(f->node), leader.node, p->id, nodes[i]))
             out.in_sync[out.in_sync_count++] = (i32)nodes[i];
     }
     return out;

@@ -22,6 +22,22 @@ str access_key_owner(const struct core *map, str id)
     return (str){0};
 }
 
+u64 access_keys_next_lockout_s(const struct core *map, u64 now_s)
+{
+    u32 count;
+    const struct core_user *const *users = core_users(map, &count);
+    struct access_key key;
+    u64 next = UINT64_MAX;
+
+    for (u32 i = 0; i < count; i++) {
+        u64 last = 0;
+        for (str rules = users[i]->rules; next_key(&rules, &key);)
+            last = u64_max(last, key.expires_s ? key.expires_s : UINT64_MAX);
+        if (last > now_s) next = u64_min(next, last);
+    }
+    return next == UINT64_MAX ? 0 : next;
+}
+
 void access_keys_done(struct access_keys *keys)
 {
     if (keys->texts.len) auth_wipe(buf_bytes(&keys->texts), keys->texts.len);

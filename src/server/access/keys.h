@@ -22,3 +22,5 @@ void access_keys_done(struct access_keys *keys);
 
 /* The name of the user that has a key with this id; empty: there is none. */
 str access_key_owner(const struct core *map, str id);
+/* The next time at which the last valid key of some user expires; 0: never. */
+u64 access_keys_next_lockout_s(const struct core *map, u64 now_s);

@@ -68,7 +68,7 @@ struct map_save { /* a job that writes the file `map`; job.run NULL: none is und
     struct env_job job;
     struct env *env;
     struct buf bytes;
-    u64 epoch;
+    u64 epoch, users_epoch;
     u32 key;
 };
 
@@ -133,8 +133,8 @@ struct cluster {
         struct core *found; /* in the file at the start, until `use_at` */
         nanos use_at, save_at;
         bool has_file;
-        u64 epoch; /* of the file */
-        u32 key;   /* that encrypts it; 0: none */
+        u64 epoch, users_epoch; /* of the file */
+        u32 key;                /* that encrypts it; 0: none */
         struct map_save save;
     } saved_map;
 

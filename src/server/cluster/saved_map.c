@@ -1,8 +1,8 @@
 /* The cluster map in the node's file `map` (docs/formats/identity.md).
  *
- * A replica of an eventual keyspace serves without any other node, but not without a map. After a
- * restart a node has none, or the old one of its metadata replica's last checkpoint. So a node with
- * such a replica saves each map. It uses the saved one only if no other node has brought one as new
+ * Local reads and eventual keyspaces need no other node, but they need a map. After a restart a
+ * node has none, or the old one of its metadata replica's last checkpoint. So a node that may have
+ * to serve them saves each map. It uses the saved one only if no other node has brought one as new
  * soon after its start, and then as any node uses a map that may be old.
  *
  * A metadata replica of a cluster with users saves it too: its checkpoint may have a dropped user. */
@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/crc.h"
+#include "base/mutant.h"
 #include "security/crypt/keys.h"
 
 #define FILE_NAME  "map"
@@ -71,6 +72,7 @@ void saved_map_open(struct cluster *c)
     c->saved_map.use_at = c->self->now + USE_AFTER;
     if (c->saved_map.found) {
         c->saved_map.epoch = core_cluster(c->saved_map.found)->epoch;
+        c->saved_map.users_epoch = core_users_epoch(c->saved_map.found);
         c->saved_map.key = get_u32(buf_bytes(&bytes) + AT_KEY);
     } else if (c->saved_map.has_file) {
         env_log(c->env, LOG_WARN, "the file `map` cannot be read and will be rewritten");
@@ -116,8 +118,17 @@ static void run_save(struct env_job *job)
     job->result = env_file_replace_private(save->env, FILE_NAME, buf_str(&save->bytes));
 }
 
+static bool has_metadata_replica(const struct cluster *c)
+{
+    return replicas_find(c->replicas, PART_CORE);
+}
+
 static bool needs_file(const struct cluster *c)
 {
+    const struct core_node *own = core_node(map_newest(c->map), c->self->config.self);
+
+    if (own && core_datacentre(own).len) return true;
+    if (c->replicas->count && !has_metadata_replica(c)) return true;
     for (u32 i = 0; i < c->replicas->count; i++) {
         const struct replica_row *row = &c->replicas->rows[i];
         if (replica_traits(row->machine)->serves_without_core) return true;
@@ -147,28 +158,49 @@ static void on_saved(struct env_job *job)
     if (self_saved(c->self, save->job.result, "the cluster map cannot be written")) {
         c->saved_map.has_file = true;
         c->saved_map.epoch = save->epoch;
+        c->saved_map.users_epoch = save->users_epoch;
         c->saved_map.key = save->key;
     }
     buf_done(&save->bytes);
     *save = (struct map_save){0};
 }
 
+static bool has_old_users(const struct cluster *c)
+{
+    return c->saved_map.has_file && map_epoch(c->map) > c->saved_map.epoch &&
+           core_users_epoch(map_newest(c->map)) != c->saved_map.users_epoch;
+}
+
+/* After a restart, the file would admit a dropped user. Without the file, the node waits for a map.
+ * A metadata replica keeps the file, because its checkpoint may be older still. */
+static void remove_file(struct cluster *c)
+{
+    if (has_metadata_replica(c) || MUTANT(saved_map_keeps_old_users)) return;
+    err e = c->env->ops->file_unlink(c->env, FILE_NAME);
+    if (!e || e == ERR_NOT_FOUND) e = c->env->ops->dir_sync(c->env, "");
+    if (self_saved(c->self, e, "the saved cluster map cannot be removed"))
+        c->saved_map.has_file = false;
+}
+
 void saved_map_turn(struct cluster *c)
 {
     if (c->saved_map.found && c->now >= c->saved_map.use_at) use_found(c);
-    if (c->now < c->saved_map.save_at || c->saved_map.save.job.run) return;
+    if (c->saved_map.save.job.run) return;
+    if (c->now < c->saved_map.save_at && !has_old_users(c)) return;
     const struct key *key = newest_key(c);
     u32 key_id = key ? key->id : 0;
     u64 epoch = map_epoch(c->map);
     if (epoch < c->saved_map.epoch || (epoch == c->saved_map.epoch && key_id == c->saved_map.key))
         return;
     c->saved_map.save_at = c->now + SAVE_EVERY;
+    if (self_is_full(c->self) && has_old_users(c)) remove_file(c);
     if (!epoch || self_is_full(c->self) || (!c->saved_map.has_file && !needs_file(c))) return;
     c->saved_map.save = (struct map_save){
         .job = {.run = run_save, .done = on_saved, .owner = c, .stream = STREAM},
         .env = c->env,
         .bytes = encode(c, key),
         .epoch = epoch,
+        .users_epoch = core_users_epoch(map_newest(c->map)),
         .key = key_id};
     env_job_submit(c->env, &c->saved_map.save.job);
 }

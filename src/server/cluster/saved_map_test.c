@@ -46,4 +46,28 @@ TEST(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_ma
     lone_close();
 }
 
-TEST_MAIN(RUN(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_map))
+static err succeed(struct env *env, const char *path) { return (void)env, (void)path, OK; }
+
+TEST(saved_map, is_removed_if_a_full_disk_would_leave_old_users_in_it)
+{
+    static const struct env_ops ops = {
+        .log = lone_log, .job_submit = submit, .file_unlink = succeed, .dir_sync = succeed};
+    struct env env = {.ops = &ops};
+    struct cluster *c = lone_open();
+
+    c->env = &env;
+    replicas_add(c->replicas, &(struct replica_row){.part = ORDERS, .machine = REPLICA_REDIS});
+    turn(c);
+    end_job();
+    self_note_full(c->self);
+    lone_join_node_4();
+    turn(c);
+    CHECK(c->saved_map.has_file);
+    c->saved_map.users_epoch++; /* the file and the map differ in their users */
+    turn(c);
+    CHECK(!c->saved_map.has_file);
+    lone_close();
+}
+
+TEST_MAIN(RUN(saved_map, is_removed_if_a_full_disk_would_leave_old_users_in_it),
+          RUN(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_map))

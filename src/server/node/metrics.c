@@ -4,6 +4,7 @@
 #include "replica/part/status.h"
 #include "server/node/cache_metrics.h"
 #include "server/node/encryption.h"
+#include "server/node/expiries.h"
 #include "server/node/follower_metrics.h"
 #include "server/node/indexes.h"
 #include "server/node/keyspace_metrics.h"
@@ -29,7 +30,7 @@ static void raft_metrics(struct node *n, struct buf *out)
     struct part *p = h->part;
     struct raft *r = p ? part_raft(p) : NULL;
 
-    GAUGE("raft_leader", "Node id of the default keyspace's known leader, 0 if none.", partition_leader(h));
+    GAUGE("raft_leader", "Node id of the default keyspace's known leader, 0 if none.", node_live_leader(n, h));
     if (!r) return;
     GAUGE("raft_term", "Current term.", raft_term(r));
     GAUGE("raft_role", "0 follower, 1 pre-candidate, 2 candidate, 3 leader.", (u64)raft_role(r));
@@ -48,7 +49,7 @@ struct totals { /* over the replicas here */
     struct store_stats store;
 };
 
-static void add_up(struct totals *t, const struct partition *h)
+static void add_up(const struct node *n, struct totals *t, const struct partition *h)
 {
     struct part_durability d = part_durability(h->part);
     const struct part_stats *s = part_stats(h->part);
@@ -57,7 +58,7 @@ static void add_up(struct totals *t, const struct partition *h)
     t->replicas++;
     t->leads += raft_is_leader(part_raft(h->part));
     t->stale_messages += raft_stale_messages(part_raft(h->part));
-    t->leaderless += !partition_leader(h);
+    t->leaderless += !node_live_leader(n, h);
     t->full += part_is_full(h->part);
     t->recovering += d.recovering;
     t->loss_age = u64_max(t->loss_age, d.age);
@@ -102,7 +103,7 @@ static void totals_of(struct node *n, struct totals *t)
     *t = (struct totals){0};
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         const struct partition *h = parts_at(n->host.parts, i);
-        if (h->part) add_up(t, h);
+        if (h->part) add_up(n, t, h);
     }
 }
 
@@ -405,6 +406,7 @@ void node_metrics(struct node *n, struct buf *out)
                  "`quorate status` names the member that lacks it.",
                  n->unproven_remedy.len != 0);
     tls_metrics(n->self.env, out);
+    expiries_put_metrics(n, out);
     audit_metrics(n->audit, out);
     series_recorder_put_metrics(&n->series, out);
     GAUGE("replication_lag_ms",

@@ -1,6 +1,7 @@
 /* The node: the turn that does all its work. See node.h. */
 #include "replica/part/status.h"
 #include "server/host/alone.h"
+#include "server/node/degraded_scan.h"
 #include "server/node/node_state.h"
 #include "server/node/series.h"
 #include "server/self/guard.h"
@@ -189,6 +190,7 @@ static void tell_status(struct node *n)
         s.applied = part_applied(p);
     }
     peers_send_status(n->peers, &s, epoch);
+    degraded_scan_turn(n);
     gossip_say(n->gossip, load_now(n), epoch);
     sizes_step(&n->sizes, n->host.parts);
     node_sample_series(n); /* here, so that other iterations pay nothing for it */

@@ -54,7 +54,7 @@ struct node {
     struct admission admission;               /* likewise */
     struct audit *audit;
     struct access *access; /* likewise */
-    nanos started_at, next_status_at, next_stop_look, next_log_look;
+    nanos started_at, next_status_at, next_stop_look, next_log_look, next_degraded_scan;
     struct {
         nanos since;
         u64 busy_us;
@@ -76,3 +76,8 @@ struct node {
     bool resigned, stopped;
     nanos stop_asked_at; /* 0: not asked */
 };
+
+/* status.c: the age of the first entry that a follower lacks, on the leader. */
+u64 node_replica_lag_ms(struct part *p, u64 match, nanos now);
+/* view.c: live_leader of the partition. */
+node_id node_live_leader(const struct node *n, const struct partition *h);

@@ -148,7 +148,7 @@ static u64 age_of_first_behind(struct part *p, u64 match)
 
 /* A new leader does not know a member's position until the member replies, and takes it for 0. The member
  * is known to lack only what this leader has written. */
-static u64 lag_ms(struct part *p, u64 match, nanos now)
+u64 node_replica_lag_ms(struct part *p, u64 match, nanos now)
 {
     u64 age = age_of_first_behind(p, match);
 
@@ -205,7 +205,7 @@ static void see_peers(const struct partition *h, nanos now, struct node_group *o
             .replica = m->id,
             .node = m->node,
             .behind = raft_last(r).index - u64_min(s.match, raft_last(r).index),
-            .behind_ms = lag_ms(p, s.match, now),
+            .behind_ms = node_replica_lag_ms(p, s.match, now),
             .snapshot_sent = part_snapshot_sent(p, m->id),
             .learner = (m->roles & RAFT_LEARNER) != 0,
             .impaired = s.impaired,

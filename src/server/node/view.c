@@ -1,5 +1,6 @@
 /* What others may see of a node. */
 #include "replica/part/status.h"
+#include "server/gateway/live_leader.h"
 #include "server/node/node_state.h"
 
 const char *node_failure(const struct node *n)
@@ -147,6 +148,15 @@ static void view_peer(const struct node *n, const struct peer_view *p, struct no
     m->other_value_max = p->other_value_max;
 }
 
+node_id node_live_leader(const struct node *n, const struct partition *h)
+{
+    const struct core *map = map_newest(node_map(n));
+    const struct core_part *p = map ? core_part(map, h->id) : NULL;
+
+    if (!p || !core_part_traits(map, p)->has_leader) return partition_leader(h);
+    return live_leader(n->peers, n->self.config.self, p, h);
+}
+
 void node_view(const struct node *n, struct node_view *out)
 {
     struct peer_view peers[NODE_MEMBERS_MAX];
@@ -155,7 +165,7 @@ void node_view(const struct node *n, struct node_view *out)
     parts_hold(n->host.parts, n->main);
     struct part *p = n->main->part;
     *out = (struct node_view){.self = n->self.config.self,
-                              .leader = partition_leader(n->main),
+                              .leader = node_live_leader(n, n->main),
                               .boot = n->self.identity.boot,
                               .started_at = n->started_at};
     mem_copy(out->cluster_id, n->self.config.cluster_id, 16);

@@ -45,7 +45,7 @@ static void send_packet(struct gossip *g, const struct peer *q, str body)
 
     if (!q->address[0] || !g->datagrams.impl) return;
     packet_seal(&p, g->self->config.cluster_id, secret_for(g, q->id), &packet);
-    g->self->env->ops->datagram_send(g->self->env, &g->datagrams, q->address, q->member.peer_port,
+    g->self->env->ops->datagram_send(g->self->env, &g->datagrams, q->address, q->port,
                                      buf_str(&packet));
     buf_done(&packet);
 }
@@ -142,6 +142,7 @@ static void learn_address(struct gossip *g, struct peer *q)
 
     env_peer_name(g->self->env, &q->links[0].stream, name, sizeof name);
     if (!address_parse(str_of(name), q->address, &port)) q->address[0] = 0;
+    q->port = q->links[0].address.peer_port;
 }
 
 static void look_at_members(struct gossip *g)

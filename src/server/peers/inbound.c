@@ -376,6 +376,8 @@ static bool take_frame(struct peers *p, struct inbound *in, const struct frame *
     if (f->type == FRAME_PROOF) return take_proof(p, in, body);
     if (f->type == FRAME_SECRET_HAVE) return spread_on_have(p, q, f), true;
     if (f->type == FRAME_SECRET_GIVE) return spread_on_gift(p, q, body), true;
+    if (f->type == FRAME_ADDRESSES) return discovery_on_frame(p, q->id, f, body);
+    if (f->type == FRAME_DEGRADED) return degraded_on_frame(p, q, body);
     if (f->type == FRAME_RAFT) lives_heard(&p->lives, q->id, &(struct past){.mileage = f->req});
     return p->handlers.on_frame(p->handlers.context, q->id, f, body) == OK;
 }

@@ -12,6 +12,7 @@
 #include "server/peers/peers_internal.h"
 
 #include "base/assert.h"
+#include "server/self/address.h"
 #include "server/self/guard.h"
 
 #define RETRY_MIN           (50 * NANOS_MS)
@@ -51,15 +52,18 @@ static void dial(struct peers *p, struct link *l)
     l->greeting = (struct greeting){0};
     buf_clear(&l->stream.in);
     buf_clear(&l->stream.out);
-    p->env->ops->dial(p->env, l->peer->member.host, l->peer->member.peer_port, &l->stream);
+    l->address = discovery_next_address(p, l);
+    p->env->ops->dial(p->env, l->address.host, l->address.peer_port, &l->stream);
 }
+
+static bool is_to_candidate(const struct link *l) { return !address_equal(&l->address, &l->peer->member); }
 
 /* True: the protocol's way is gone, and with it what was under way. */
 static bool leave_state(struct link *l, enum link_state next)
 {
     bool loses_way = l->state == LINK_UP && l->channel == 0;
 
-    if (l->state == LINK_HELLO) l->peer->refuses = true;
+    if (l->state == LINK_HELLO && !is_to_candidate(l)) l->peer->refuses = true;
     if (l->state == LINK_DIALLING) l->peer->refuses = false; /* nobody is there any more */
     l->state = next;
     return loses_way;
@@ -107,12 +111,14 @@ static bool believe(struct peers *p, struct link *l, const struct past *past)
     struct peer *q = l->peer;
 
     if (f->src_node == q->id) hello_learn_cluster(p, q, h);
+    if (mem_equal(h->cluster_id, p->self->config.cluster_id, 16)) discovery_note(p, f->src_node, &l->address);
     if (!hello_fits(p, &l->stream, f, h, "dialled") || f->src_node != q->id) return false;
     if (past && !p->handlers.is_latest(p->handlers.context, q->id, past)) return false;
     q->refuses = false;
     hello_take(p, q, f, h);
     follow_open_cluster(p, l);
     l->state = LINK_UP;
+    l->attempts = 0;
     l->backoff = RETRY_MIN;
     p->stats.connects++;
     spread_on_way(p, q);
@@ -134,6 +140,10 @@ static bool refuse(struct peers *p, struct link *l, const char *why)
 static bool take_hello(struct peers *p, struct link *l, const struct frame *f, str body, str bytes)
 {
     if (f->type != FRAME_HELLO || hello_decode(body, &l->said.hello)) return false;
+    if (is_to_candidate(l)) { /* a wrong guess is not logged as a refusal, on either side */
+        if (!mem_equal(l->said.hello.cluster_id, p->self->config.cluster_id, 16)) return false;
+        if (f->src_node != l->peer->id) return false;
+    }
     l->said.frame = *f;
     greeting_hear(&l->greeting, bytes);
     if (hello_has_proofs(p, &l->said.hello)) return true; /* it asks next */

@@ -3,6 +3,7 @@
 #include "server/peers/peers_internal.h"
 
 #include "base/hash.h"
+#include "server/self/address.h"
 
 #include <stdio.h>
 
@@ -31,6 +32,7 @@ static void free_peer(struct peer *q)
         buf_done(&q->links[ch].stream.in);
         buf_done(&q->links[ch].stream.out);
     }
+    buf_done(&q->degraded.rows);
     mem_free(q);
 }
 
@@ -68,9 +70,11 @@ void peers_set(struct peers *p, const struct node_member *members, u32 count)
             q->gone = true;
             close_links(p, q);
             inbound_retire(p, q);
-        } else if (strcmp(m->host, q->member.host) || m->peer_port != q->member.peer_port) {
+        } else if (!address_equal(m, &q->member)) {
             q->member = *m;
-            close_links(p, q);
+            q->candidate = (struct node_member){0};
+            for (u32 ch = 0; ch < CHANNELS; ch++)
+                if (!address_equal(m, &q->links[ch].address)) link_close(p, &q->links[ch]);
         }
     }
     for (u32 i = 0; i < count; i++)
@@ -119,6 +123,7 @@ void peers_free(struct peers *p)
     if (!p) return;
     if (p->listening) p->env->ops->unlisten(p->env, &p->listener);
     for (u32 i = 0; i < p->count; i++) free_peer(p->peer[i]);
+    buf_done(&p->degraded.rows);
     mem_free(p->peer);
     LIST_EACH_SAFE(l, &p->inbound) inbound_free(p, CONTAINER_OF(l, struct inbound, link));
     mem_free(p);
@@ -140,6 +145,7 @@ void peers_turn(struct peers *p)
     links_turn(p);
     inbound_turn(p);
     spread_turn(p);
+    discovery_turn(p);
 }
 
 nanos peers_deadline(const struct peers *p)

@@ -30,6 +30,8 @@ struct link { /* a connection that this node dialled: links.c */
     struct peer *peer;
     u8 channel;
     enum link_state state;
+    struct node_member address; /* of the latest attempt */
+    u32 attempts;               /* since the link was up */
     nanos since, heard_at, retry_at, backoff;
     struct hello_said said;
     struct greeting greeting;
@@ -52,10 +54,16 @@ struct inbound { /* a connection that this node accepted: inbound.c */
     bool ready; /* has whole frames, which wait for the next turn */
 };
 
+struct degraded_list { /* degraded.c */
+    struct buf rows;
+    nanos expires_at;
+};
+
 struct peer { /* another member */
     node_id id;
     struct node_member member;
-    bool gone; /* no member any more: freed when its links are down */
+    struct node_member candidate; /* another address to try: discovery.c. Port 0: none */
+    bool gone;                    /* no member any more: freed when its links are down */
     struct link links[CHANNELS];
 
     /* Its latest HELLO: hello.c. */
@@ -73,11 +81,13 @@ struct peer { /* another member */
     bool blank_said;
     u32 map_epoch; /* the low half */
     struct status status;
+    struct degraded_list degraded;
 
     struct phi phi; /* of that, on the protocol's connection */
 
     /* Where it is found: gossip.c. */
     char address[NODE_HOST_MAX]; /* a number; "": not known yet */
+    u16 port;
     bool was_up;
 
     /* Which secret it has: spread.c. */
@@ -109,6 +119,11 @@ struct peers {
     u32 strangers; /* of them, not believed yet */
     u64 next_ticket;
     node_id admitted; /* the latest node that joined without a proof; 0: none */
+    struct degraded_list degraded;
+    struct {
+        nanos sent_at;
+        u32 asked;
+    } discovery;
     struct prng prng;
     struct peers_stats stats;
     size_t frame_bytes_max;
@@ -156,6 +171,14 @@ void spread_on_have(struct peers *p, struct peer *q, const struct frame *f);
 void spread_on_gift(struct peers *p, struct peer *q, str body);
 struct secrets spread_secrets_after(const struct secrets *own, const struct secret *given);
 void spread_on_way(struct peers *p, struct peer *q); /* a link to it is up */
+
+/* discovery.c and degraded.c. False: the frame is malformed. */
+
+struct node_member discovery_next_address(const struct peers *p, struct link *l);
+void discovery_note(struct peers *p, node_id node, const struct node_member *address);
+void discovery_turn(struct peers *p);
+bool discovery_on_frame(struct peers *p, node_id from, const struct frame *f, str body);
+bool degraded_on_frame(struct peers *p, struct peer *from, str body);
 
 /* links.c */
 

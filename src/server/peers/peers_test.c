@@ -1,6 +1,7 @@
 /* Who is let in, and by which way and how far frames queue. Node 1 is the test's, node 2 the peer. */
 #include "base/testing/test.h"
 #include "base/bytes.h"
+#include "server/peers/degraded.h"
 #include "server/peers/peers_internal.h"
 #include "server/peers/proof.h"
 #include "wire/peer/join.h"
@@ -815,7 +816,52 @@ TEST(proof, a_token_makes_nobody_a_member)
     close_node_1();
 }
 
-TEST_MAIN(RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
+static u16 next_port(void)
+{
+    return discovery_next_address(fixture.peers, &peer_find(fixture.peers, 2)->links[0]).peer_port;
+}
+
+TEST(discovery, tries_a_seed_or_a_reported_address_in_turn_with_the_recorded_one)
+{
+    struct node_config *c = &fixture.self.config;
+    struct buf body = {0};
+
+    open_node_1();
+    c->seeds[c->seed_count++] = (struct node_member){.host = "seed", .peer_port = 70};
+    for (u32 i = 0; i < 4; i++) CHECK_EQ(next_port(), i % 2 * 70);
+    CHECK(is_let_in((struct greeting_of){.cluster = 7, .from = 2, .to = 1}));
+    join_reply_encode(&(struct join_reply){.member_count = 1, .members = {{2, STR("new:71")}}}, &body);
+    put(fixture.accepted, FRAME_ADDRESSES, buf_str(&body));
+    for (u32 i = 0; i < 4; i++) CHECK_EQ(next_port(), i % 2 * 71);
+    c->named[c->named_count++].id = 2;
+    for (u32 i = 0; i < 4; i++) CHECK_EQ(next_port(), 0);
+    buf_done(&body);
+    close_node_1();
+}
+
+TEST(degraded, a_list_has_whole_rows_and_expires)
+{
+    struct buf rows = {0};
+
+    open_node_1();
+    CHECK(is_let_in((struct greeting_of){.cluster = 7, .from = 2, .to = 1}));
+    degraded_add(&rows, 9, 3);
+    degraded_add(&rows, 256, 1);
+    put(fixture.accepted, FRAME_DEGRADED, buf_str(&rows));
+    CHECK(degraded_is_reported(fixture.peers, 2, 9, 3));
+    CHECK(!degraded_is_reported(fixture.peers, 2, 9, 1));
+    CHECK(!degraded_is_reported(fixture.peers, 1, 9, 3));
+    fixture.self.now += 3 * DEGRADED_SEND_EVERY;
+    CHECK(!degraded_is_reported(fixture.peers, 2, 9, 3));
+    put(fixture.accepted, FRAME_DEGRADED, STR("short"));
+    CHECK(fixture.closed);
+    buf_done(&rows);
+    close_node_1();
+}
+
+TEST_MAIN(RUN(discovery, tries_a_seed_or_a_reported_address_in_turn_with_the_recorded_one),
+          RUN(degraded, a_list_has_whole_rows_and_expires),
+          RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
           RUN(peers, a_member_is_let_in), RUN(peers, a_member_is_connected_only_while_it_can_reply), RUN(peers, a_node_of_another_cluster_is_refused),
           RUN(peers, a_new_node_learns_its_cluster_where_it_dials),
           RUN(peers, a_certificate_that_names_a_node_is_good_for_no_other), RUN(peers, who_looks_for_another_node_is_refused), RUN(peers, a_node_that_was_removed_is_refused_and_told_so),

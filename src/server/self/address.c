@@ -40,11 +40,29 @@ bool host_is_loopback(const char *host)
            (strncmp(host, "127.", 4) == 0 && host[strspn(host, "0123456789.")] == 0);
 }
 
-static bool is_named(const struct node_config *c)
+bool address_equal(const struct node_member *a, const struct node_member *b)
+{
+    return a->peer_port == b->peer_port && strcmp(a->host, b->host) == 0;
+}
+
+bool address_is_named(const struct node_config *c, node_id node)
 {
     for (u32 i = 0; i < c->named_count; i++)
-        if (c->named[i].id == c->self) return true;
+        if (c->named[i].id == node) return true;
     return false;
+}
+
+static bool host_is_numeric(const char *host)
+{
+    return strchr(host, ':') || !host[strspn(host, "0123456789.")];
+}
+
+void address_use_configured(const struct node_config *c, struct node_member *me)
+{
+    if (!c->host[0] || host_is_any(c->host)) return;
+    if (host_is_numeric(me->host) || !host_is_numeric(c->host))
+        mem_copy(me->host, c->host, sizeof me->host);
+    me->peer_port = c->peer_port;
 }
 
 /* node_host: what the node advertises for its other listeners. */
@@ -82,9 +100,10 @@ void doors_of(const struct node_config *c, const struct node_member *me, struct 
         [LISTENER_ADMIN] = {c->admin_port, c->announce_admin_port},
     };
 
-    if (announced && !is_named(c))
+    if (announced && !address_is_named(c, c->self))
         peer_port = c->announce_peer_port ? c->announce_peer_port : c->peer_port;
-    address_print(out->peer, sizeof out->peer, is_named(c) ? me->host : host, peer_port);
+    address_print(out->peer, sizeof out->peer, address_is_named(c, c->self) ? me->host : host,
+                  peer_port);
     for (u32 protocol = LISTENER_REDIS; protocol < LISTENER_ETCD; protocol++) {
         u16 port = ports[protocol].announced ? ports[protocol].announced : ports[protocol].bound;
         address_print(out->listener[protocol], DOOR_TEXT_MAX, host, port);

@@ -29,3 +29,9 @@ struct doors { /* HOST:PORT each */
 void doors_of(const struct node_config *c, const struct node_member *me, struct doors *out);
 /* The listeners that a cluster at this format level can carry. They borrow from `d`. */
 struct listeners doors_listeners(const struct doors *d, u32 level);
+
+bool address_equal(const struct node_member *a, const struct node_member *b);
+bool address_is_named(const struct node_config *c, node_id node); /* by --peers */
+/* Replaces this node's recorded address with --host and --peer-port. A wildcard replaces nothing,
+ * and an IP address replaces no host name, which may resolve to that address. */
+void address_use_configured(const struct node_config *c, struct node_member *me);

@@ -39,12 +39,24 @@ static const char *found_past(struct env *env)
     return NULL;
 }
 
+/* A single node has the file too, if its advertised address differs from --host. */
+static bool lists_other_members(struct env *env)
+{
+    struct buf text = {0};
+    u32 lines = 0;
+
+    err e = env_file_read(env, "members", 64 * KIB, &text);
+    for (size_t i = 0; i < text.len; i++) lines += buf_bytes(&text)[i] == '\n';
+    buf_done(&text);
+    return e != ERR_NOT_FOUND && lines != 1;
+}
+
 err directory_may_be_named(struct env *env, const struct node_config *c, char *problem, size_t size)
 {
     const char *past = found_past(env);
     /* Others know a member by its disk's number, which is gone with the file. By a new one they would take an older copy of the directory
      * for whole, and its replicas would vote without what they acknowledged since. */
-    bool is_alone = !c->seed_count && c->member_count <= 1 && !directory_has(env, "members");
+    bool is_alone = !c->seed_count && c->member_count <= 1 && !lists_other_members(env);
 
     if (!past || MUTANT(lost_identity_made_anew)) return OK;
     if (c->self && c->has_cluster_id && is_alone) {

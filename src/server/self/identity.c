@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "server/self/address.h"
 #include "server/self/directory.h"
 #include "wire/remedy/remedy.h"
 
@@ -216,9 +217,11 @@ static err read_members(struct env *env, struct node_config *c)
 
 void identity_use_named(const struct node_config *c, struct node_member *members, u32 count)
 {
-    for (u32 i = 0; i < count; i++)
+    for (u32 i = 0; i < count; i++) {
+        if (members[i].id == c->self) address_use_configured(c, &members[i]);
         for (u32 j = 0; j < c->named_count; j++)
             if (c->named[j].id == members[i].id) members[i] = c->named[j];
+    }
 }
 
 err identity_settle(struct env *env, struct node_config *c, const struct join_outcome *o,
@@ -293,6 +296,7 @@ err identity_open(struct env *env, struct node_config *c, char *problem, size_t 
     }
     if (!e &&
         out->node) { /* who the members are by now matters more than who was named at the start */
+        c->self = out->node;
         e = read_members(env, c);
         identity_use_named(c, c->members, c->member_count);
         out->has_joined = e == OK;
@@ -304,7 +308,6 @@ err identity_open(struct env *env, struct node_config *c, char *problem, size_t 
         snprintf(problem, size, "cannot read or write the directory's identity: %s", err_text(e));
     if (e) return e;
     if (!out->node) return OK;
-    c->self = out->node;
     mem_copy(c->cluster_id, out->cluster_id, 16);
     c->has_cluster_id = true;
     return OK;

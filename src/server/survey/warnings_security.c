@@ -1,7 +1,10 @@
 /* Warnings about authentication, certificates, residency and erasure. */
 #include "server/survey/warnings_internal.h"
 
+#include "base/units.h"
 #include "wire/remedy/remedy.h"
+
+#include <stdio.h>
 
 static void warn_of_anonymous(const struct json *l, u64 id, struct warnings *w)
 {
@@ -35,6 +38,47 @@ static void warn_of_certificates(const struct json *l, u64 id, struct warnings *
             id, STR_ARG(problem));
 }
 
+/* A node's own certificate has the warning above. All nodes report the same access key. */
+static void warn_of_expiries(const struct json *l, u64 id, bool *is_key_reported,
+                             struct warnings *w)
+{
+    u32 all = json_get(l, 0, "expiring");
+
+    for (u32 e = all ? json_each(l, all, 0) : 0; e; e = json_each(l, all, e)) {
+        str type = json_get_str(l, e, "type"), name = json_get_str(l, e, "name");
+        u64 left = json_get_u64(l, e, "seconds-left");
+        char when[64] = "has expired";
+        if (left) (void)snprintf(when, sizeof when, "expires in %s", units_ms(left * 1000).at);
+        if (str_equal(type, STR("authority")) || str_equal(type, STR("intermediate"))) {
+            warnings_add(w, WARNING_TROUBLE, REMEDY_AUTHORITY_EXPIRES, id, STR_ARG(name), when);
+        } else if (str_equal(type, STR("server"))) {
+            warnings_add(w, WARNING_TROUBLE, REMEDY_SERVER_CERTIFICATE_EXPIRES, id, STR_ARG(name),
+                         when);
+        } else if (str_equal(type, STR("access-key")) && !*is_key_reported) {
+            warnings_add(w, WARNING_NOTE, REMEDY_ACCESS_KEY_EXPIRES, when);
+            *is_key_reported = true;
+        }
+    }
+}
+
+/* A node of an earlier release does not say. */
+static bool stores_clear_text(const struct survey_node *n)
+{
+    return n->answers && json_get(&n->local, 0, "encrypted") &&
+           !json_get_true(&n->local, 0, "encrypted");
+}
+
+static void warn_of_clear_text(const struct survey *s, struct warnings *w)
+{
+    bool any_encrypts = false;
+
+    for (const struct survey_node *n = s->each; n < s->each + s->count; n++)
+        any_encrypts |= n->answers && json_get_true(&n->local, 0, "encrypted");
+    for (const struct survey_node *n = s->each; any_encrypts && n < s->each + s->count; n++)
+        if (stores_clear_text(n))
+            warnings_add(w, WARNING_TROUBLE, REMEDY_NODE_NOT_ENCRYPTED, n->id);
+}
+
 /* One warning for the adjacent groups of a keyspace. */
 static void warn_of_residency(const struct survey *s, struct warnings *w)
 {
@@ -55,18 +99,25 @@ static void warn_of_unpurged(const struct survey *s, struct warnings *w)
         u32 all = n->answers ? json_get(&n->local, 0, "unpurged") : 0;
         if (!all) continue;
         str name = json_str(&n->local, json_each(&n->local, all, 0));
-        warnings_add(w, WARNING_NOTE, REMEDY_SUBJECTS_NOT_PURGED, STR_ARG(name), STR_ARG(name));
+        warnings_add(w, WARNING_NOTE,
+                     stores_clear_text(n) ? REMEDY_PURGE_NEEDS_ENCRYPTION
+                                          : REMEDY_SUBJECTS_NOT_PURGED,
+                     STR_ARG(name), STR_ARG(name));
         return;
     }
 }
 
 void warnings_of_security(const struct survey *s, struct warnings *w)
 {
+    bool is_key_reported = false;
+
     for (const struct survey_node *n = s->each; n < s->each + s->count; n++) {
         if (!n->answers) continue;
         warn_of_certificates(&n->local, n->id, w);
+        warn_of_expiries(&n->local, n->id, &is_key_reported, w);
         warn_of_anonymous(&n->local, n->id, w);
     }
+    warn_of_clear_text(s, w);
     warn_of_residency(s, w);
     warn_of_unpurged(s, w);
 }

@@ -439,9 +439,10 @@ static void say_eventual(const struct why *y, str keyspace)
             say_missing(y, &l->groups[i]);
             break;
         }
+    u32 quorum = fewest ? fewest : 1;
     if (!is_led_by_none(l))
-        say(y, WHY_WORKS, REMEDY_WHY_FEW_REPLICAS, STR_ARG(keyspace), fewest ? fewest : 1,
-            fewest ? fewest : 1);
+        say(y, WHY_WORKS, REMEDY_WHY_FEW_REPLICAS, quorum, quorum, STR_ARG(keyspace), quorum,
+            quorum);
     say_cuts(y);
     say_of_nodes(y);
     say_full_members(y);

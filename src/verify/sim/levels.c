@@ -47,7 +47,7 @@ void levels_frame(struct world *w, const u8 *frame)
     const struct host *to = host_of(w, get_u32(frame + AT_DST));
     bool is_meant = to && node_self(to->node)->identity.boot == get_u32(frame + AT_DST_BOOT); /* not for the life before */
     u32 level = is_meant ? node_level_max(&node_self(to->node)->config) : QUORATE_LEVEL_MAX;
-    if (level < (is_traced ? 3u : 2u))
+    if (level < (type >= FRAME_ADDRESSES ? 4u : is_traced ? 3u : 2u))
         world_violation(w, "a frame of type %u leaves for n%u, whose program serves level %u", type, to->id, level);
 }
 

@@ -55,6 +55,8 @@ enum frame_type {
     FRAME_CHUNK_REQUEST = 42, /* server/objects/message.h; req: the number of the call. Level 3 */
     FRAME_CHUNK_REPLY = 43,
     FRAME_TRACE = 44, /* leader -> follower, before the APPEND of a traced entry. Level 3 */
+    FRAME_ADDRESSES = 45, /* server/peers/discovery.c. Level 4 */
+    FRAME_DEGRADED = 46,  /* server/peers/degraded.h. Level 4 */
 };
 
 /* Before the two sides believe each other. */

@@ -16,6 +16,7 @@
 #include "server/node/backup.h"
 #include "server/node/backup_formats.h"
 #include "server/node/backup_restore.h"
+#include "server/node/expiries.h"
 #include "server/node/indexes.h"
 #include "server/node/latency.h"
 #include "server/node/sample.h"
@@ -124,6 +125,7 @@ enum purge_answer purge_begin(struct node *n, const struct purge_request *reques
     return PURGE_REFUSED;
 }
 void purge_put_status(const struct node *n, u32 keyspace, struct buf *out) { (void)n, (void)keyspace, buf_append_text(out, "{}"); }
+void expiries_put_status(const struct node *n, struct buf *out) { (void)n, (void)out; }
 void purge_put_unpurged(const struct node *n, struct buf *out) { (void)n, (void)out; }
 void node_view(const struct node *n, struct node_view *out) { *out = fixture_of(n)->view; }
 void node_put_door_status(const struct node *n, struct buf *out) { (void)n, (void)out; }

@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "base/mem.h"
+#include "server/gateway/live_leader.h"
 #include "server/node/node_calls.h"
 
 #include <stdio.h>
@@ -31,6 +32,9 @@ static void describe_part(struct redis_door *d, const struct core_part *p, struc
     for (u32 i = 0; i < p->member_count; i++)
         if (p->members[i].node == leader) s->master = leader;
     s->is_led = s->master != 0;
+    if (s->is_led && core_part_traits(routes_map(d->routes), p)->has_leader)
+        s->is_led = live_leader(node_peers(d->node), d->config->self, p,
+                                parts_way(d->routes->parts, p->id));
     if (!s->master) s->master = p->members[0].node; /* clients want every slot to have one */
     for (u32 i = 0; i < p->member_count; i++) {
         const struct core_member *m = &p->members[i];

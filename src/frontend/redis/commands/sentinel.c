@@ -3,24 +3,13 @@
 
 #include "frontend/redis/commands/cluster_map.h"
 #include "frontend/redis/pubsub/deliver.h"
+#include "server/gateway/live_leader.h"
 
 #include <stdio.h>
 
 enum { MASTER_NAMES_MAX = 1 + (SENTINEL_MASTERS_BYTES + 1) / 2 };
 
 /* ---- the master ---- */
-
-static bool reaches_majority(const struct redis_door *d, const struct core_part *p)
-{
-    u32 voters = 0, reached = 0;
-
-    for (u32 i = 0; i < p->member_count; i++) {
-        if (p->members[i].role != CORE_VOTER) continue;
-        voters++;
-        reached += cluster_node_is_reachable(d, p->members[i].node);
-    }
-    return reached > voters / 2;
-}
 
 /* NULL during an election, and on a node that is cut off: its clients should ask another one. */
 static const struct core_node *find_master(struct redis_door *d)
@@ -31,12 +20,7 @@ static const struct core_node *find_master(struct redis_door *d)
     if (!map || !routes_count(d->routes, d->keyspace)) return NULL;
     const struct partition *h = routes_at(d->routes, d->keyspace, 0, &part);
     const struct core_part *p = core_part(map, part);
-    /* A replica knows of an election; the map still names the former leader. */
-    node_id leader = h && partition_replica(h) ? partition_leader(h)
-                                               : routes_leader(d->routes, part);
-    if (!p || !leader || !cluster_node_is_reachable(d, leader) || !reaches_majority(d, p))
-        return NULL;
-    return core_node(map, (u32)leader);
+    return p ? core_node(map, live_leader(node_peers(d->node), d->config->self, p, h)) : NULL;
 }
 
 /* All names mean the whole cluster. */

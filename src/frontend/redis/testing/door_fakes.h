@@ -10,6 +10,7 @@
 #include "server/cluster/cluster.h"
 #include "server/node/members.h"
 #include "server/node/node_calls.h"
+#include "server/peers/degraded.h"
 #include "server/txn/txn.h"
 #include "frontend/redis/dispatch.h"
 #include "model/kv/redis/machine.h"
@@ -196,6 +197,10 @@ const struct core *map_newest(const struct map *m)
 node_id map_core_leader(const struct map *m)
 {
     return ((const struct fixture *)(const void *)m)->core_is_lost ? 0 : 1;
+}
+bool degraded_is_reported(const struct peers *p, node_id reporter, u64 part, node_id node)
+{
+    return (void)p, (void)reporter, (void)part, (void)node, false;
 }
 bool peers_is_connected(const struct peers *p, node_id to)
 {

@@ -1,0 +1,53 @@
+#include "server/node/degraded_scan.h"
+
+#include "model/core/topics.h"
+#include "replica/part/status.h"
+#include "server/node/node_state.h"
+#include "server/peers/degraded.h"
+
+/* The age of the oldest entry that a replica lacks. The gap prevents flapping. */
+enum { OUT_OF_SYNC_MS = 2000, IN_SYNC_AGAIN_MS = 500 };
+
+static void add_lagging(struct node *n, struct partition *h, struct buf *rows)
+{
+    parts_hold(n->host.parts, h);
+    const struct raft *r = part_raft(h->part);
+    const struct raft_config *config = raft_config(r);
+
+    for (const struct raft_member *m = config->members; m < config->members + config->count; m++) {
+        struct raft_peer_status s;
+        if (!raft_peer_status(r, m->id, &s) || MUTANT(lagging_replica_in_sync)) continue;
+        bool was_listed = degraded_is_reported(n->peers, n->self.config.self, h->id, m->node);
+        bool is_before_tail = s.next <= raft_first(r).index;
+        u64 lag_ms = node_replica_lag_ms(h->part, s.match, n->self.now);
+        if (s.impaired || is_before_tail ||
+            lag_ms > (was_listed ? IN_SYNC_AGAIN_MS : OUT_OF_SYNC_MS))
+            degraded_add(rows, h->id, m->node);
+    }
+}
+
+void degraded_scan_turn(struct node *n)
+{
+    node_id self = n->self.config.self;
+    struct buf rows = {0};
+    u32 count;
+
+    if (!n->cluster || n->self.now < n->next_degraded_scan) return;
+    n->next_degraded_scan = n->self.now + DEGRADED_SEND_EVERY;
+    const struct core *map = map_newest(&n->map);
+    const struct core_part *const *parts = core_parts(map, &count);
+    for (u32 i = 0; i < count; i++) {
+        struct partition *h = parts_way(n->host.parts, parts[i]->id);
+        if (!h || !partition_replica(h)) continue;
+        node_id leader = partition_leader(h);
+        if (leader == self) {
+            /* Only Kafka's protocol has in-sync replicas. */
+            const struct core_keyspace *k = core_keyspace(map, parts[i]->keyspace);
+            if (core_is_topic(k) || k == core_coordinator(map)) add_lagging(n, h, &rows);
+        } else if (!leader && core_part_leader_node(parts[i]) == self) {
+            degraded_add(&rows, h->id, DEGRADED_NO_LEADER);
+            n->next_degraded_scan = 0; /* clients wait for the end of the election */
+        }
+    }
+    degraded_publish(n->peers, &rows);
+}
