@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from lib.report import WATCHDOG
+from lib.report import WATCHDOG, Skip
 
 INSIDE = "QUORATE_TEST_INSIDE"
 
@@ -105,3 +105,9 @@ class Network:
     def unplug(self, node):
         """The node's cable: clients lose it too."""
         must("ip", "link", "set", f"port{node}", "down")
+
+
+def require_namespaces():
+    """For a case that mounts or changes the network, in a suite whose other cases run anywhere."""
+    if os.environ.get(INSIDE) != "yes":
+        raise Skip("namespaces are not allowed here")

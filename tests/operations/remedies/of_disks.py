@@ -1,0 +1,175 @@
+"""Disks that are full, damaged or away."""
+import contextlib
+import os
+import shutil
+from pathlib import Path
+
+from lib import topics, walfile
+from lib.namespaces import mount_tmpfs, must, require_namespaces
+from lib.remedies import follows
+from lib.report import expect, wait_until
+
+OBJECT = os.urandom(1 << 20)
+
+
+@contextlib.contextmanager
+def small_disk(site, path, size):
+    """Afterwards, the files are on the ordinary disk."""
+    require_namespaces()
+    Path(path).mkdir()
+    mount_tmpfs(path, size)
+    try:
+        yield
+        site.await_service()
+        for row, words in site.seen.items():
+            if words:
+                site.cured(row)
+        site.stop_all()
+        shutil.copytree(path, f"{path}.copy")
+    finally:
+        must("umount", "--lazy", path)
+    Path(f"{path}.copy").rename(path)
+    site.start()
+
+
+def fill(directory):
+    with contextlib.suppress(OSError), Path(directory, "filler").open("ab", 0) as filler:
+        while True:
+            filler.write(OBJECT)
+
+
+def try_s3(site, method, target, body=None):
+    with contextlib.closing(site.s3_connection()) as connection:
+        return site.try_s3(connection, method, target, body)
+
+
+def damage_tables(node):
+    for path in Path(node.dir, "store").glob("*.sst"):
+        if path.stat().st_size > len(OBJECT):
+            os.truncate(path, 1000)
+
+
+def add_large_table(site):
+    site.add_keyspace("large", "partitions=hash:1")
+    site.await_reply("OK", "SET", "k", OBJECT + os.urandom(4096), keyspace="large")
+    site.await_reply(1, "AT", "local", "EXISTS", "k", keyspace="large", at=site.nodes[-1])
+
+
+@follows("DISK_FULL", "WHY_DISK_FULL", "WHY_MEMBER_FULL", is_started=False)
+def full_disk(site):
+    directory = site.node(1).dir
+
+    def write():
+        fill(directory)
+        site.redis("SET", os.urandom(8), OBJECT)
+    with small_disk(site, directory, "256m"):
+        site.begin()
+        site.add_keyspace("carts", "consistency=eventual", "partitions=hash:1")
+        site.warning("DISK_FULL", write)
+        site.diagnosis("WHY_DISK_FULL", "default", write)
+        site.diagnosis("WHY_MEMBER_FULL", "carts", write)
+        Path(directory, "filler").unlink()
+
+
+@follows("CHUNK_DISK_FULL", is_started=False)
+def full_disk_of_fragments(site):
+    names = []
+
+    def upload():
+        names.append(f"/photos/{len(names)}")
+        return try_s3(site, "PUT", names[-1], OBJECT * 8).status == 200
+    site.flags += ["--chunk-dir", f"{site.dir}/chunks"]
+    with small_disk(site, site.flags[-1], "128m"):
+        site.begin()
+        site.quorate("settings", "garbage-delay=1s", "chunk-groups=4")
+        site.add_keyspace("photos", "model=bucket")
+        site.warning("CHUNK_DISK_FULL", upload)
+        for name in names:
+            site.must_s3("DELETE", name)
+        wait_until(upload, "an upload succeeds", 0.5)
+
+
+@follows("OBJECTS_WITHOUT_SPARE", "OBJECTS_UNREADABLE", "WHY_OBJECTS_UNREADABLE", nodes=5)
+def missing_fragments(site):
+    site.quorate("settings", "chunk-groups=4")
+    for keyspace in "core", "default":
+        site.quorate("ks", "set", keyspace, "replicas=5")
+    site.await_replicas(5)
+    site.add_keyspace("photos", "model=bucket", "code=4+1", "replicas=5")
+    wait_until(lambda: try_s3(site, "PUT", "/photos/cat", OBJECT).status == 200, "the upload", 0.2)
+    site.node(5).kill9()
+    site.warning("OBJECTS_WITHOUT_SPARE")
+    site.node(4).kill9()
+    site.diagnosis("WHY_OBJECTS_UNREADABLE", "photos")
+    words = site.command_in(site.warning("OBJECTS_UNREADABLE"))
+    wait_until(lambda: "cat" in site.output(*words, "photos"), "the object is named", 0.5)
+    site.start()
+    wait_until(lambda: try_s3(site, "GET", "/photos/cat").body == OBJECT, "the download", 0.2)
+
+
+@follows("STORE_DAMAGED", nodes=3)
+def damaged_store_of_a_member(site):
+    add_large_table(site)
+    site.stop_all()
+    damage_tables(site.node(3))
+    shutil.rmtree(f"{site.node(3).dir}/wal")  # the short log could rebuild the store
+    site.node(1).start()
+    site.node(3).start()
+    site.warning("STORE_DAMAGED")
+    site.start()
+    site.await_reply(1, "AT", "local", "EXISTS", "k", keyspace="large", at=site.node(3))
+
+
+@follows("SEGMENTS_DAMAGED", nodes=3, flags=["--rack", topics.RACK])
+def damaged_segment(site):
+    node = site.node(1)
+    site.create_topic("orders")
+    topics.fill(site, "orders", 1)
+    topics.expect_equal_replicas(site, "orders", *site.nodes)
+    site.stop_all()
+    topics.segment_files(node)[0].unlink()
+    node.start()
+    site.warning("SEGMENTS_DAMAGED")
+    site.start()
+    site.cured("SEGMENTS_DAMAGED")
+    topics.expect_equal_replicas(site, "orders", *site.nodes)
+
+
+@follows("ONLY_COPY_LOST", "ONLY_STORE_DAMAGED", "ONLY_STORE_READABLE")
+def damage_on_a_single_node(site):
+    node = site.node(1)
+    site.restart(node)
+    add_large_table(site)
+    site.quorate("backup", f"{site.dir}/backup")
+    node.terminate()
+    for path in walfile.segments(node.dir):
+        Path(path).unlink()
+    site.refusal("ONLY_COPY_LOST", node)
+    Path(node.dir, "accept-loss").touch()
+    node.start()
+    site.await_service()
+    wait_until(lambda: not Path(node.dir, "accept-loss").exists(), "the loss is on disk")
+    node.terminate()
+    damage_tables(node)
+    advice = site.refusal("ONLY_STORE_DAMAGED", node)
+    site.logged("ONLY_STORE_READABLE", node)
+    Path(node.dir, "accept-loss").touch()
+    node.start()
+    site.await_reply("OK", "SET", "k", "v")
+    node.terminate()
+    node.wipe()
+    site.start()
+    site.quorate(*site.command_in(advice), f"{site.dir}/backup")
+    expect(site.must("GET", "k", keyspace="large").startswith(OBJECT), "the value is lost")
+
+
+@follows("LOG_WRITE_FAILED", flags=["--io", "thread"])
+def failed_write(site):
+    node = site.node(1)
+    node.prefix = ["env", "--ignore-signal=XFSZ"]
+    site.restart(node)
+    must("prlimit", "--pid", str(node.pid), f"--fsize={len(OBJECT) // 4}")
+    site.redis("SET", "large", OBJECT)
+    node.wait_dead()
+    site.logged("LOG_WRITE_FAILED", node)
+    node.start()

@@ -1,0 +1,249 @@
+"""Nodes that are down, lost, cut off or busy."""
+import contextlib
+import shutil
+import socket
+import threading
+
+from lib import ledger
+from lib.patience import administer
+from lib.proxy import Proxies, isolate
+from lib.remedies import follows, start_with
+from lib.report import expect, wait_until
+from lib.single import request
+
+RUN = "0123456789abcdef"
+
+
+@follows("NODE_SILENT", "WHY_NODE_DOWN", "WHY_NODE_HANGS", nodes=3)
+def stopped_node(site):
+    site.node(3).kill9()
+    site.warning("NODE_SILENT")
+    site.node(int(site.diagnosis("WHY_NODE_DOWN")[1])).start()
+    site.wait_ready()
+    site.node(2).pause()
+    site.node(int(site.diagnosis("WHY_NODE_HANGS")[1])).resume()
+
+
+@follows("WHY_NODE_DOWN", "REPLICA_ON_REMOVED_NODE")
+def lost_founder(site):
+    founder = site.node(1)
+    site.join()
+    site.join()
+    site.await_replicas(3)
+    founder.kill9()
+    founder.wipe()
+    advice = site.diagnosis("WHY_NODE_DOWN")
+    site.obey(advice)
+    site.consult(site.warning("REPLICA_ON_REMOVED_NODE"), "join a node")
+    start_with(founder, "--join", advice[4])
+    site.await_replicas(3)
+
+
+@follows("WHY_NODES_DOWN", "MAJORITY_SILENT", "REPLICAS_SILENT", "WHY_FEW_REPLICAS", nodes=3)
+def majority_down(site):
+    site.add_keyspace("carts", "consistency=eventual", "partitions=hash:1")
+    site.await_reply("OK", "SET", "k", "v", keyspace="carts")
+    site.node(2).kill9()
+    site.node(3).kill9()
+    site.node(3).wipe()
+    site.warning("MAJORITY_SILENT")
+    site.warning("REPLICAS_SILENT")
+    few = site.diagnosis("WHY_FEW_REPLICAS", "carts")
+    site.await_reply("OK", "AT", f"w={few[1]}", "SET", "k", "alone", keyspace="carts")
+    site.await_reply(b"alone", "AT", f"r={few[2]}", "GET", "k", keyspace="carts")
+    advice = site.diagnosis("WHY_NODES_DOWN")
+    site.node(2).start()
+    site.obey(few)
+    site.obey(advice, ID=3)
+    start_with(site.node(3), "--join", advice[2])
+    site.await_replicas(3)
+
+
+@follows("MAJORITY_LOST", "WHY_MAJORITY_LOST", nodes=3)
+def majority_of_disks_lost(site):
+    site.quorate("backup", f"{site.dir}/backup")
+    for node in site.nodes[1:]:
+        node.kill9()
+        node.wipe()
+    site.consult(site.diagnosis("WHY_MAJORITY_LOST"), "quorate restore DIR")
+    for node in site.nodes[1:]:
+        node.start()
+    site.warning("MAJORITY_LOST")
+    site.await_reply(b"alive", "AT", "local", "GET", "canary")
+    site.kill_all()
+    for node in site.nodes:
+        node.wipe()
+    site.start()
+    site.quorate("restore", f"{site.dir}/backup")
+
+
+@follows("NODE_RESYNCING", "WHY_NODE_BEHIND", nodes=3, extra_ports=6, is_started=False)
+def resyncing_node(site):
+    with contextlib.closing(proxies_for(site)) as network:
+        site.begin()
+        site.node(3).kill9()
+        shutil.rmtree(f"{site.node(3).dir}/wal")
+        for pair, proxy in network.pairs.items():
+            proxy.delay = 0.4 if 3 in pair else 0
+        site.node(3).start()
+        site.consult(site.diagnosis("WHY_NODE_BEHIND"), "LAG")
+        site.warning("NODE_RESYNCING")
+        site.cured("NODE_RESYNCING")
+        connect_directly(site)
+
+
+def proxies_for(site):
+    for node in site.nodes:
+        node.flags = []  # the proxies take the ports of the listeners
+    return Proxies(site)
+
+
+def connect_directly(site):
+    site.stop_all()
+    for node in site.nodes:
+        del node.peers
+    site.start()
+
+
+@follows("WHY_NETWORK_CUT", "WHY_NO_LEADER", nodes=3, is_started=False)
+def cut_network(site):
+    with contextlib.closing(proxies_for(site)) as network:
+        site.begin()
+        isolate(network, site.node(1), site.nodes[1:])
+        isolate(network, site.node(2), site.nodes[2:])
+        site.diagnosis("WHY_NETWORK_CUT")
+        site.consult(site.diagnosis("WHY_NO_LEADER"), str(site.node(1).peer_port))
+        network.heal()
+        site.await_service()
+        site.cured("WHY_NETWORK_CUT")
+        connect_directly(site)
+
+
+@follows("GROUP_NEEDS_RECOVER", "WHY_NEEDS_RECOVER", nodes=3)
+def crash_with_writes_in_memory(site):
+    site.add_keyspace("fast", "durability=memory", "partitions=hash:1")
+    site.await_reply("OK", "SET", "k", "v", keyspace="fast")
+    for node in site.nodes:
+        site.await_reply(b"v", "AT", "local", "GET", "k", keyspace="fast", at=node)
+    site.kill_all()
+    for node in site.nodes:
+        node.start()
+    advice = site.warning("GROUP_NEEDS_RECOVER")
+    expect(site.command_in(site.diagnosis("WHY_NEEDS_RECOVER", "fast")) == site.command_in(advice),
+           "the two commands differ")
+    site.obey(advice)
+    site.await_reply("OK", "SET", "k", "v", keyspace="fast")
+
+
+@follows("NODE_REFUSED", nodes=3)
+def other_value_limit(site):
+    node = site.node(3)
+    node.terminate()
+    node.flags += ["--value-max", "1MB"]
+    node.start()
+    site.warning("NODE_REFUSED")
+    del node.flags[-2:]
+    site.restart(node)
+
+
+@follows("NODE_JOINING")
+def unfinished_join(site):
+    with socket.create_server(("127.0.0.1", (node := site.add_node()).peer_port)):
+        node.start().wait_dead()
+    site.obey(site.warning("NODE_JOINING"))
+    with socket.create_server(("127.0.0.1", (node := site.add_node()).peer_port)):
+        node.start().wait_dead()
+    site.warning("NODE_JOINING")
+    node.start()
+
+
+@follows("NODE_HAS_HINTS", nodes=4)
+def hinted_writes(site):
+    site.add_keyspace("carts", "consistency=eventual", "partitions=hash:1", "sloppy=on", "write=3")
+    site.await_reply("OK", "SET", "k", "old", keyspace="carts")
+    group, = (g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "carts")
+    absent = site.node(max(member["node"] for member in group["members"]))
+    absent.kill9()
+    site.warning("NODE_HAS_HINTS", lambda: site.redis("SET", "k", "new", keyspace="carts"))
+    absent.start()
+    site.await_reply(b"new", "AT", "local", "GET", "k", keyspace="carts", at=absent)
+
+
+@follows("LEDGER_OUTSIDER", "WHY_LEDGER_OUTSIDER", nodes=4)
+def ledger_member_with_a_new_disk(site):
+    ledger.open_ledger(site)
+    site.node(4).kill9()
+    site.node(4).wipe()
+    site.node(4).start()
+    outsider = int(site.warning("LEDGER_OUTSIDER")[3])
+    site.diagnosis("WHY_LEDGER_OUTSIDER", "ledger")
+    ledger.replace(site, site.nodes[:3], outsider, outsider)
+
+
+@follows("UDP_BLOCKED", nodes=2, is_started=False)
+def blocked_udp(site):
+    with socket.socket(type=socket.SOCK_DGRAM) as blocker:
+        blocker.bind(("127.0.0.1", site.node(1).peer_port))
+        site.begin()
+        site.warning("UDP_BLOCKED")
+    site.restart(site.node(1))
+
+
+@follows("REBALANCE_PAUSED")
+def paused_rebalancing(site):
+    administer(site, "rebalance", "pause")
+    site.obey(site.warning("REBALANCE_PAUSED"))
+
+
+@follows("CHAOS_RUN", "CHAOS_FAULT", "DISK_SLOW", nodes=3, flags=["--allow-chaos", "on"])
+def chaos_with_a_slow_disk(site):
+    def inject():
+        request(site.node(3), "POST", f"/v1/chaos/fault?run={RUN}&kind=slow-disk&nodes=3"
+                                      "&for-ms=30000&amount-ms=500")
+        site.redis("INCR", "n")
+    site.warning("CHAOS_RUN", lambda: request(site.node(3), "POST", f"/v1/chaos?run={RUN}&begin=1"))
+    site.warning("DISK_SLOW", inject)
+    site.obey(site.warning("CHAOS_FAULT", inject))
+    expect("chaos run" not in site.output("status"), "the run goes on")
+
+
+@follows("QUOTA_REACHED")
+def reached_quota(site):
+    site.add_keyspace("shop", "max-requests=1")
+    advice = site.warning("QUOTA_REACHED",
+                          lambda: [site.redis("GET", "k", keyspace="shop") for _ in range(20)])
+    site.consult(advice, advice[4])
+
+
+@contextlib.contextmanager
+def saturated(site):
+    """Scripts on many keys keep the event loop of the first node busy."""
+    stop = threading.Event()
+    script = "for i = 1, 200000 do end"
+
+    def load():
+        with site.node(1).client() as client:
+            while not stop.is_set():
+                client.pipeline([("EVAL_RO", script, 1, f"k{i}") for i in range(50)])
+    threads = [threading.Thread(target=load) for _ in range(3)]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+
+
+@follows("HOT_GROUP", "NODE_BUSY", flags=["--reactors", "2"])
+def saturated_processor(site):
+    def leaders():
+        groups = site.ask("/v1/groups")["groups"]
+        return {group.get("leader-node") for group in groups if group["keyspace"] == "default"}
+    with saturated(site):
+        site.obey(site.warning("HOT_GROUP"))
+        site.warning("NODE_BUSY")
+    site.join()
+    site.join()
+    wait_until(lambda: leaders() & {2, 3}, "a new node takes over a part of the keyspace", 0.25)
