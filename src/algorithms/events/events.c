@@ -20,6 +20,19 @@ static int compare(const struct cluster_event *a, const struct cluster_event *b)
     return a->boot == b->boot ? 0 : a->boot < b->boot ? -1 : 1;
 }
 
+static bool is_of_planner(const struct cluster_event *v)
+{
+    return str_begins(str_from(v->text, v->bytes), STR(EVENT_PLAN_PREFIX));
+}
+
+/* The index of the event that must make room for `new`. UINT32_MAX: there is room. */
+static u32 find_victim(const struct events *e, const struct cluster_event *new)
+{
+    for (u32 at = is_of_planner(new) ? e->count : 0, seen = 0; at-- > 0;)
+        if (is_of_planner(&e->all[at]) && ++seen == EVENTS_PLAN_MAX) return at;
+    return e->count == EVENTS_MAX ? 0 : UINT32_MAX;
+}
+
 /* False: it is known, or older than all that are kept. */
 static bool insert(struct events *e, const struct cluster_event *new)
 {
@@ -27,9 +40,10 @@ static bool insert(struct events *e, const struct cluster_event *new)
 
     while (at > 0 && compare(&e->all[at - 1], new) > 0) at--; /* most belong to the end */
     if (at > 0 && compare(&e->all[at - 1], new) == 0) return false;
-    if (e->count == EVENTS_MAX) {
-        if (at == 0) return false;
-        mem_remove(e->all, 0, &e->count, sizeof *e->all);
+    u32 victim = find_victim(e, new);
+    if (victim != UINT32_MAX) {
+        if (at <= victim) return false;
+        mem_remove(e->all, victim, &e->count, sizeof *e->all);
         at--;
     }
     e->all = mem_insert(e->all, at, &e->count, &e->cap, sizeof *e->all);

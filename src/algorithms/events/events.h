@@ -10,6 +10,9 @@
 
 #define EVENTS_MAX     1000
 #define EVENT_TEXT_MAX 200
+/* One rebalancing has thousands of steps. Only the latest few of those events are kept. */
+#define EVENT_PLAN_PREFIX "plan: "
+#define EVENTS_PLAN_MAX   100
 
 struct cluster_event {
     u32 stamp;

@@ -101,6 +101,23 @@ TEST(events, refuse_bytes_that_are_none)
     buf_done(&out);
 }
 
-TEST_MAIN(RUN(events, puts_an_effect_behind_its_cause),
+TEST(events, of_the_planner_push_out_only_each_other)
+{
+    struct events a = {0}, b = {0};
+
+    add(&a, 1, 1, "disk full");
+    for (u32 i = 0; i < 2 * EVENTS_MAX; i++) add(&a, 1, 1, EVENT_PLAN_PREFIX "a move");
+    for (u32 i = 0; i < EVENTS_PLAN_MAX; i++) add(&b, 2, 1, EVENT_PLAN_PREFIX "an old move");
+    meet(&a, &b, 1000);
+    CHECK(are_equal(&a, &b));
+    CHECK_EQ(b.count, 1 + EVENTS_PLAN_MAX);
+    CHECK_STR(str_from(b.all[0].text, b.all[0].bytes), "disk full");
+    CHECK_EQ(b.all[b.count - 1].stamp, a.clock);
+    events_done(&a);
+    events_done(&b);
+}
+
+TEST_MAIN(RUN(events, of_the_planner_push_out_only_each_other),
+          RUN(events, puts_an_effect_behind_its_cause),
           RUN(events, are_the_same_everywhere_whoever_meets_whom),
           RUN(events, refuse_bytes_that_are_none))
