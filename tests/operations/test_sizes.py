@@ -61,8 +61,8 @@ LOADS = {
 def file_bytes(node):
     root = Path(node.dir)
     try:
-        return sum(f.stat().st_size for f in [*root.glob("store/*.sst"), *root.glob("segments/**/*")]
-                   if f.is_file())
+        files = [*root.glob("store/*.sst"), *root.glob("segments/**/*")]
+        return sum(f.stat().st_size for f in files if f.is_file())
     except FileNotFoundError:  # a compaction has just ended
         return 0
 

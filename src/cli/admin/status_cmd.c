@@ -91,6 +91,32 @@ static void print_nodes(const struct survey *s)
     table_print(&t, "", stdout);
 }
 
+/* Only the directories beside the data directory, whose figures are in the table of nodes. */
+static void print_directories(const struct survey *s)
+{
+    static const char *const headers[] = {"NODE", "DIRECTORY", "KIND", "STATE", "DISK FREE"};
+    struct table t;
+    u32 rows = 0;
+
+    for (u32 i = 0; i < s->count; i++) {
+        const struct json *l = &s->each[i].local;
+        u32 all = s->each[i].answers ? json_get(l, 0, "directories") : 0;
+        for (u32 d = all ? json_each(l, all, 0) : 0; d; d = json_each(l, all, d)) {
+            if (str_equal(json_get_str(l, d, "kind"), STR("data"))) continue;
+            if (!rows++) table_init(&t, headers, ARRAY_LEN(headers));
+            table_cell(&t, "%lu", (u64)s->each[i].id);
+            table_str(&t, json_get_str(l, d, "path"));
+            table_str(&t, json_get_str(l, d, "kind"));
+            table_str(&t, json_get_str(l, d, "state"));
+            table_cell(&t, "%s of %s", units_bytes(json_get_u64(l, d, "disk-free")).at,
+                       units_bytes(json_get_u64(l, d, "disk-bytes")).at);
+        }
+    }
+    if (!rows) return;
+    putchar('\n');
+    table_print(&t, "", stdout);
+}
+
 /* ---- groups ---- */
 
 static void add_group(struct survey *s, u32 g, struct table *t)
@@ -314,6 +340,7 @@ static void print_all(struct survey *s, const struct verb_call *call)
 
     survey_print_title(s, stdout);
     print_nodes(s);
+    print_directories(s);
     printf("\n");
     print_groups(s);
     print_etcd(s);

@@ -156,8 +156,9 @@ const struct setting settings_table[SETTING_COUNT] = {
                                 "time without a request after which a Kafka connection is closed"},
     [SET_IO] = {"io", KIND_CHOICE, BOTH | PASSED_ON, "uring|thread|auto", "auto", 0, 0, disk,
                 "I/O method for durable writes; auto uses io_uring if the system allows it"},
-    [SET_CHUNK_DIR] = {"chunk-dir", KIND_TEXT, FOR_START, "DIR", NULL, 0, 0, disk,
-                       "an existing directory, by its absolute path, for the fragments of large objects (default: chunks in --dir)"},
+    [SET_CHUNK_DIR] = {"chunk-dir", KIND_LIST, FOR_START | REPEATABLE, "DIR", NULL, 0, 0, disk,
+                       "an existing directory, by its absolute path, for the fragments of large objects; repeat the flag for each "
+                       "disk, up to 32 (default: chunks in --dir)"},
     [SET_DIRECT] = {"direct", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "on", 0, 0, disk,
                     "bypass the page cache where the file system allows it"},
     [SET_WAL_SEGMENT] = {"wal-segment", KIND_BYTES, BOTH | PASSED_ON, "BYTES", "64MB", MIB, GIB,

@@ -23,8 +23,8 @@ struct takeover {
 };
 
 /* What `node` gets if the other node is lost that costs it most. Each replica of the lost node is
- * shared evenly by the nodes that have none of its group. The map only guesses the sizes of hash
- * partitions, so they are scaled to the node's own figure. */
+ * shared evenly by the nodes that have none of its group. The map's sizes may lag, so they
+ * are scaled to the node's own figure. */
 static struct takeover worst_takeover(const struct survey *s, const struct json *forecast)
 {
     u64 node = json_get_u64(forecast, 0, "node");

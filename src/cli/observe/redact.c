@@ -38,7 +38,7 @@ static const struct {
 
 /* Other settings of free text may hold a command, a URL or a credential. */
 static const char allowed_text_settings[] =
-    "dir chunk-dir host announce rack datacentre kafka s3 redis-version unix-socket-mode "
+    "dir host announce rack datacentre kafka s3 redis-version unix-socket-mode "
     "trace-sample";
 
 void redactor_init(struct redactor *r)

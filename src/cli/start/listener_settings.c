@@ -2,6 +2,7 @@
 
 #include "model/core/core.h"
 #include "server/self/address.h"
+#include "storage/chunks/root.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -101,8 +102,9 @@ bool s3_settings_from(const struct settings *s, struct node_config *c, char *pro
     const char *address = settings_text(s, SET_S3), *why = NULL;
 
     if (!copy_text(settings_text(s, SET_CHUNK_DIR), c->chunk_dir, sizeof c->chunk_dir) ||
-        (c->chunk_dir[0] && c->chunk_dir[0] != '/'))
-        why = "--chunk-dir must be an absolute path of at most 255 bytes";
+        !chunk_roots_parse(c->chunk_dir, &(struct chunk_roots){0}))
+        why = "--chunk-dir must be an absolute path of at most 255 bytes; a node takes up to 32 "
+              "different paths, of 2 KB in all";
     else if (!copy_text(settings_text(s, SET_S3_DOMAIN), c->s3_domain, sizeof c->s3_domain) ||
              !is_host(c->s3_domain) || strchr(c->s3_domain, ':'))
         why = "--s3-domain must be a host name without a port, like s3.example.com";

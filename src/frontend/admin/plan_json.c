@@ -82,7 +82,7 @@ static void put_planned(struct admin_request *r, bool *first, const struct core 
     json_put_bool(&r->reply->body, first, "complete", map_leads_core(node_map(r->door->node)));
     json_put_number(&r->reply->body, first, "core-leader", map_core_leader(node_map(r->door->node)));
     json_put_bool(&r->reply->body, first, "paused",
-                  facts->paused || core_cluster(map)->settings[CORE_PAUSED]);
+                  core_cluster(map)->settings[CORE_PAUSED]);
     put_plan(&r->reply->body, first, map, plan);
     mem_free(plan);
 }

@@ -218,10 +218,10 @@ static bool lives_well(struct world *w, bool away, bool paused)
     for (u32 i = 0; i < WORLD_PARTS; i++) w->bytes[i] = (i % 5) * 100 * MIB;
     bool rests = world_settle(w, 400) < 400;
     world_join(w, "x");
-    w->facts.paused = paused;
+    world_pause(w, paused);
     if (away) w->alive[2] = false;
     for (u32 i = 0; i < 8; i++) world_round(w);
-    w->facts.paused = false;
+    world_pause(w, false);
     w->alive[2] = true;
     rests = rests && world_settle(w, 400) < 400;
     return rests && !w->broken;

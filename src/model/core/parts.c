@@ -42,12 +42,14 @@ static void begin(struct core_call *call, struct core_part *p, struct core_op op
 
 /* ---- members: MOVE and REMOVE ---- */
 
-/* A replica of registers that has lost its promises cannot be refilled, as nobody else knows them: another member takes its place, on its own node. */
+/* A replica of registers that has lost its promises cannot be refilled, as nobody else knows them: another member takes its place, on its own node.
+ * A member of a chunk group changes to another disk of its node in the same way. */
 static bool is_made_anew(const struct core_call *call, const struct core_part *p,
                          const struct core_node *n, const struct core_member *leaving)
 {
     return call->cmd->other == CORE_HAS_LOST && leaving && leaving->node == n->id &&
-           core_part_traits(call->core, p)->agrees_per_key;
+           (core_part_traits(call->core, p)->agrees_per_key ||
+            (p->is_chunk_group && call->core->cluster.version >= 4));
 }
 
 static void begin_move(struct core_call *call, struct core_part *p)

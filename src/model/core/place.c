@@ -2,7 +2,8 @@
  * racks as far as there are racks, on the emptiest first, and as regions.h says. Balance later is the planner's.
  *
  * The map does not know which nodes are running, so the command names the unreachable ones. Such a
- * node gets a replica if no other node is left, or if it adds a rack and the majority is reachable. */
+ * node gets a replica only if no other node is left. Below level 4, such a node also gets one if it adds
+ * a rack and the majority is reachable. */
 #include "model/core/core_internal.h"
 
 #include "model/core/buckets.h"
@@ -23,7 +24,7 @@ struct core_placer {
     struct seat *all;
     u32 *rack_used; /* by the partition being placed */
     u32 count, racks;
-    bool has_preferred;
+    bool has_preferred, avoids_unreachable;
 };
 
 u32 core_rack_numbers(const struct core *c, u32 *out)
@@ -82,6 +83,7 @@ struct core_placer *core_placer_new(const struct core_call *call, const struct c
     u32 *racks = mem_zalloc_array(c->node_count + 1, sizeof *racks);
     u32 rack_count = core_rack_numbers(c, racks);
 
+    p->avoids_unreachable = c->cluster.version >= 4;
     p->all = mem_zalloc_array(c->node_count + 1, sizeof *p->all);
     p->seats = mem_zalloc_array(c->node_count + 1, sizeof *p->seats);
     p->rack_used = mem_zalloc_array(rack_count + 1, sizeof *p->rack_used);
@@ -149,7 +151,7 @@ u32 core_placer_next(struct core_placer *p, u32 want, struct core_node **out)
 
     assert(want < CORE_CHUNK_MEMBERS_MAX);
     while (count < want) {
-        u32 at = best_seat(p, count, count <= want / 2);
+        u32 at = best_seat(p, count, p->avoids_unreachable || count <= want / 2);
         if (at == p->count) break;
         struct seat *s = p->seats[at];
         s->taken = true;

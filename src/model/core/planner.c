@@ -47,13 +47,14 @@ void plan_move(struct planner *p, struct seen_part *s, struct core_plan_step *st
     step->bytes = s->fact ? s->fact->bytes : 0;
     step->weight = s->weight;
     to->load += s->weight;
-    if (to->room != UINT64_MAX) to->room -= u64_min(to->room, s->weight);
+    planner_reserve_room(to, s);
     to->moving++;
     p->moves++;
     if (out) {
         struct seen_node *from = planner_node(p, out->node);
         from->load -= u64_min(from->load, s->weight);
         from->moving++;
+        if (from == to && planner_displaced(p, s, out)) step->other = CORE_HAS_LOST;
     }
     if (leader && leader != out) planner_node(p, leader->node)->moving++;
 }
@@ -109,7 +110,7 @@ void core_plan_make(const struct core *c, const struct core_facts *facts, struct
     planner_look(&p);
     plan_progress(&p);
     plan_stuck(&p);
-    p.may_begin = !facts->paused && !c->cluster.settings[CORE_PAUSED];
+    p.may_begin = !c->cluster.settings[CORE_PAUSED];
     if (MUTANT(core_plan_while_paused)) p.may_begin = true;
     if (p.may_begin) {
         plan_repairs(&p);

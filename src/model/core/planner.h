@@ -14,22 +14,34 @@
 
 #include "model/core/core.h"
 
-#define CORE_PLAN_STEPS_MAX   64 /* of one call */
-#define CORE_PLAN_BLOCKED_MAX 8
-#define CORE_PLAN_TEXT_BYTES  240
+#define CORE_PLAN_STEPS_MAX    64 /* of one call */
+#define CORE_PLAN_BLOCKED_MAX  8
+#define CORE_PLAN_TEXT_BYTES   240
+#define CORE_DISK_FULL_PERCENT 85 /* no replica goes where the disk would be fuller */
+
+/* A member of a chunk group whose disk has been full or failing for longer than replace-after. */
+struct core_displaced {
+    u64 part;
+    u32 replica;
+    bool has_failed; /* else the disk is full, and the fragments can be read */
+};
 
 /* What is observed; the lists by id. A node or partition that is missing was not heard of: nothing
  * is moved to it or because of it. */
 struct core_node_fact {
     u32 node;
     bool alive;
-    bool busy;                 /* takes no new replicas for now: overloaded, disk slow */
-    bool full;                 /* its disk found no space: nor does it lead, while others can */
-    bool wrong_clock;          /* it gives leaders away, and takes none */
-    bool slow_disk;            /* it takes leaders only from nodes that are slow, too */
-    bool refuses_chunks;       /* its disk for fragments is full or fails */
-    u64 silent_ms;             /* since it was last heard, if not alive */
-    u64 disk_used, disk_bytes; /* 0: not known */
+    bool busy;           /* takes no new replicas for now: its disk hangs, or is not reported yet */
+    bool full;           /* its disk found no space: nor does it lead, while others can */
+    bool wrong_clock;    /* it gives leaders away, and takes none */
+    bool slow_disk;      /* it takes leaders only from nodes that are slow, too */
+    bool refuses_chunks; /* its disk for fragments is full or fails */
+    u64 silent_ms;       /* since it was last heard, if not alive */
+    u64 disk_used, disk_bytes;             /* 0: not known */
+    u64 chunk_disk_used, chunk_disk_bytes; /* 0: fragments share the data disk */
+    bool evacuates; /* its data disk has been full or has hung for longer than replace-after */
+    const struct core_displaced *displaced; /* by partition */
+    u32 displaced_count;
 };
 
 struct core_part_fact {
@@ -54,7 +66,6 @@ struct core_facts {
     u32 part_count;
     const struct core_op_fact *ops; /* by partition */
     u32 op_count;
-    bool paused; /* as the setting: nothing new begins, what is under way ends */
 };
 
 enum core_plan_kind {
@@ -77,7 +88,7 @@ enum core_plan_why {
     CORE_WHY_PIN,
     CORE_WHY_SIZE,
     CORE_WHY_PROGRESS, /* the next step of what is under way */
-    CORE_WHY_FULL,     /* the leader's disk is full */
+    CORE_WHY_FULL,     /* a disk is full */
     CORE_WHY_OBSERVER,
     CORE_WHY_DATACENTRE,
 };
@@ -87,7 +98,7 @@ struct core_plan_step {
     u64 part, epoch;
     u32 node;    /* MOVE: where to */
     u32 replica; /* MOVE: who leaves (0: nobody); REMOVE: who; TRANSFER: to whom */
-    u64 other;   /* MERGE; MOVE: CORE_AS_OBSERVER */
+    u64 other;   /* MERGE; MOVE: CORE_AS_OBSERVER, CORE_HAS_LOST */
     str key;     /* SPLIT; the facts' */
     u64 bytes;   /* that travel */
     u64 weight;  /* what it adds to bytes_running: those, and a fixed cost */

@@ -72,7 +72,6 @@ static struct seen_node *find_taker(struct planner *p, const struct seen_part *s
                                     u32 count)
 {
     const struct seen_node *from = planner_node(p, m->node);
-    u32 racks = planner_racks_of(p, s, 0, NULL);
 
     for (u32 i = 0; i < count; i++) {
         struct seen_node *to = list[i];
@@ -82,7 +81,7 @@ static struct seen_node *find_taker(struct planner *p, const struct seen_part *s
             if (core_observers_missing(p->core, s->part, to->node, m->replica) > 0)
                 return planner_voters_wait(p, s) ? NULL : to;
         } else if (planner_takes_voter(s, to) && !planner_loses_preferred(p, s, m, to) &&
-                   planner_racks_of(p, s, m->replica, to) >= racks) {
+                   planner_spread_gain(p, s, m, to) >= 0) {
             return to;
         }
     }
@@ -220,7 +219,7 @@ void plan_leaders(struct planner *p)
         struct seen_part *s = &p->parts[i];
         const struct core_member *from = leader_of(p, s), *pinned;
         if (s->taken || !from || s->is_leaderless) continue;
-        if (planner_node(p, from->node)->leaving &&
+        if (planner_node(p, from->node)->leaving && !planner_node(p, from->node)->evacuates &&
             plan_transfer_away(p, s, from, CORE_WHY_DRAIN, "the leader's node is being drained"))
             continue;
         if (planner_node(p, from->node)->full &&

@@ -7,16 +7,19 @@
 
 struct seen_node {
     const struct core_node *node;
+    const struct core_node_fact *fact; /* NULL: not heard of */
     u32 rack;
     bool alive;
     bool gone;    /* removed, or silent for longer than replace-after: its replicas are made anew */
-    bool leaving; /* gone or being drained */
+    bool leaving; /* gone, being drained, or evacuating */
+    bool evacuates; /* it is leaving only because of its data disk */
+    bool has_long_move; /* so its next free slot may be far off */
     bool placeable; /* new replicas may come */
     bool full;      /* its disk is: it leads only if nobody else can */
     bool wrong_clock; /* no leader goes there */
     bool slow_disk, refuses_chunks;
     u64 silent_ms;
-    u64 room;    /* bytes that may still come; UINT64_MAX: not known */
+    u64 arriving[2]; /* bytes on their way to the data disk, and to separate chunk disks */
     u64 load;    /* bytes of its replicas, as they will be when all moves have ended */
     u32 leaders; /* likewise */
     u32 moving;  /* moves it takes part in */
@@ -32,6 +35,7 @@ struct seen_part {
     u32 wanted;
     bool taken; /* has an operation, or a step of this plan */
     bool can_split;
+    bool is_cramped; /* it needs a new voter, and no node has room below the usual limit */
     bool is_confined; /* core_is_confined */
     bool is_assigned; /* an operator chose its nodes, and none of them is leaving */
     bool is_leaderless; /* nobody leads it, and a replica on a new disk is filled where it is */
@@ -44,11 +48,8 @@ struct planner {
     struct core_plan *out;
     struct seen_node *nodes;
     struct seen_part *parts;
-    u32 node_count, part_count;
+    u32 node_count, part_count, rack_count;
     u32 *index_of;    /* of a node, by its id */
-    u32 racks_usable; /* racks with a placeable node */
-    u32 *rack_mark;   /* by rack; equal to `mark`: counted in the question under way */
-    u32 mark;
     u32 moves; /* under way and begun */
     u32 slow_moves; /* those of chunk groups and observers among them */
     bool ignores_slow_moves; /* the repair of a replicated log does not wait for them */
@@ -62,17 +63,31 @@ void planner_done(struct planner *p);
 struct seen_node *planner_node(const struct planner *p, u32 id);
 bool planner_is_lost(const struct planner *p, const struct seen_part *s, const struct core_member *m);
 bool planner_lives(const struct planner *p, const struct seen_part *s, const struct core_member *m);
-bool planner_has_room(const struct seen_node *n, const struct seen_part *s);
 bool part_caught_up(const struct seen_part *s, u32 replica);
 bool planner_quorum_holds(const struct planner *p, const struct seen_part *s, u32 in, u32 out);
 bool planner_may_repair(const struct planner *p, const struct seen_part *s);
-u32 planner_racks_of(struct planner *p, const struct seen_part *s, u32 without,
-                     const struct seen_node *with);
+/* The voters and learners in the rack of `n`, apart from replica `without` and those that are gone. */
+u32 planner_rack_mates(const struct planner *p, const struct seen_part *s, u32 without,
+                       const struct seen_node *n);
+/* By how many the pairs of members that share a rack become fewer if `m` moves there. */
+i32 planner_spread_gain(const struct planner *p, const struct seen_part *s,
+                        const struct core_member *m, const struct seen_node *to);
+u64 planner_waits_ms(const struct planner *p, const struct seen_part *s); /* at its step */
 bool planner_is_full(const struct planner *p); /* no more steps fit in this plan */
 bool planner_has_slot(const struct planner *p, const struct seen_node *n); /* of the throttle */
 bool planner_leader_has_slot(const struct planner *p, const struct seen_part *s);
 /* No node could take a new voter, whatever the throttle says. */
-bool planner_has_no_spare(const struct planner *p, const struct seen_part *s);
+bool planner_has_no_spare(const struct planner *p, const struct seen_part *s, u32 out);
+
+/* ---- planner_disks.c ---- */
+bool planner_has_room(const struct seen_node *n, const struct seen_part *s);
+void planner_reserve_room(struct seen_node *n, const struct seen_part *s);
+/* NULL: the member's disk is fine. */
+const struct core_displaced *planner_displaced(const struct planner *p, const struct seen_part *s,
+                                               const struct core_member *m);
+/* Can `n` take a voter in place of replica `out` (0: none), whatever the throttle says? */
+bool planner_is_spare(const struct planner *p, const struct seen_part *s, u32 out,
+                      const struct seen_node *n);
 
 /* ---- planner_regions.c ---- */
 bool planner_is_misplaced(const struct planner *p, const struct seen_part *s,

@@ -162,7 +162,7 @@ static void look_at_observer(struct planner *p, struct seen_part *s, const struc
         remove_observer(p, s, m, "the keyspace's settings do not ask for it");
     else if (n->leaving)
         drain_observer(p, s, m, voters_wait);
-    else if ((voters_wait && planner_takes_voter(s, n) && planner_has_no_spare(p, s)) ||
+    else if ((voters_wait && planner_takes_voter(s, n) && planner_has_no_spare(p, s, 0)) ||
              is_needed_for_leader(p, s, n))
         remove_observer(p, s, m, "the node is needed for a voter");
 }

@@ -87,24 +87,27 @@ void plan_progress(struct planner *p)
 
 /* ---- where to ---- */
 
-/* The best node for a new voter: one for leaders= if there is none yet, most racks, least load. */
+/* The best node for a new voter: one for leaders= if there is none yet, then in the rack with the
+ * fewest members, then with the least load. NULL also while the throttle holds back all nodes of the
+ * best racks, unless those nodes will be busy for long. */
 static struct seen_node *find_place(struct planner *p, const struct seen_part *s, u32 out)
 {
     struct seen_node *best = NULL;
-    u32 best_score = 0, bonus = planner_lacks_preferred(p, s, out) ? CORE_CHUNK_MEMBERS_MAX : 0;
+    u32 least_cost = UINT32_MAX;
+    bool needs_preferred = planner_lacks_preferred(p, s, out);
 
     for (u32 i = 0; i < p->node_count; i++) {
         struct seen_node *n = &p->nodes[i];
-        if (!planner_takes_voter(s, n) || !planner_has_slot(p, n)) continue;
-        if (core_part_lives_on(p->core, s->part, n->node->id)) continue;
+        bool has_slot = planner_has_slot(p, n);
+        bool wins_tie = has_slot && (!best || n->load < best->load);
+        if ((!least_cost && !wins_tie) || (!has_slot && n->has_long_move)) continue;
+        if (!planner_is_spare(p, s, out, n)) continue;
         if (s->is_assigned && !core_part_is_assigned_to(s->part, n->node->id)) continue;
-        if (best && n->load >= best->load && best_score >= s->wanted + bonus) continue;
-        u32 score = MUTANT(core_plan_ignores_racks) ? 0 : planner_racks_of(p, s, out, n);
-        if (bonus && planner_is_preferred(s, n)) score += bonus;
-        if (best && (score < best_score || (score == best_score && n->load >= best->load)))
-            continue;
-        best = n;
-        best_score = score;
+        u32 cost = planner_rack_mates(p, s, out, n);
+        if (needs_preferred && !planner_is_preferred(s, n)) cost += CORE_CHUNK_MEMBERS_MAX;
+        if (cost > least_cost || (cost == least_cost && !wins_tie)) continue;
+        best = has_slot ? n : NULL;
+        least_cost = cost;
     }
     return best;
 }
@@ -148,6 +151,8 @@ static void loss_text(const struct planner *p, const struct core_member *lost, c
         snprintf(out, size, "was removed");
     else if (core_member_is_lost(p->core, lost))
         snprintf(out, size, "has a new disk");
+    else if (!n->gone)
+        snprintf(out, size, "has a failed disk");
     else
         snprintf(out, size, "has been silent for %s, longer than replace-after", silent);
 }
@@ -165,11 +170,11 @@ static void repair(struct planner *p, struct seen_part *s)
                    id_of(s), s->live, s->voters);
         return;
     }
-    struct seen_node *to = planner_leader_has_slot(p, s)
-                               ? find_place(p, s, lost ? lost->replica : 0)
-                               : NULL;
+    u32 out = lost ? lost->replica : 0;
+    s->is_cramped = planner_has_no_spare(p, s, out);
+    struct seen_node *to = planner_leader_has_slot(p, s) ? find_place(p, s, out) : NULL;
     if (!to) {
-        if (!planner_has_no_spare(p, s)) return;
+        if (!planner_has_no_spare(p, s, out)) return;
         if (s->is_confined)
             plan_block(p,
                        "partition %llu has %u of the %u replicas it should have and no spare node "
@@ -224,9 +229,10 @@ static void empty_one(struct planner *p, struct seen_part *s, const struct core_
 {
     if (!planner_quorum_holds(p, s, 0, 0) || !planner_leader_has_slot(p, s)) return;
     if (!planner_has_slot(p, planner_node(p, m->node))) return;
+    s->is_cramped = planner_has_no_spare(p, s, m->replica);
     struct seen_node *to = find_place(p, s, m->replica);
     if (!to) {
-        if (planner_has_no_spare(p, s))
+        if (planner_has_no_spare(p, s, m->replica))
             plan_block(
                 p,
                 "node %u cannot be emptied: partition %llu has no other node with room; join "
@@ -241,9 +247,22 @@ static void empty_one(struct planner *p, struct seen_part *s, const struct core_
     plan_move(p, s, step, to, m);
 }
 
+/* The replica still counts, and stays until its successor has caught up. */
+static void evacuate(struct planner *p, struct seen_part *s, const struct core_member *m)
+{
+    struct seen_node *to = place_for_successor(p, s, m);
+    if (!to) return;
+    struct core_plan_step *step = plan_add(
+        p, s, CORE_PLAN_MOVE, CORE_WHY_FULL,
+        "a disk of node %u has taken no writes for longer than replace-after: its replica of "
+        "partition %llu goes to node %u",
+        m->node, id_of(s), to->node->id);
+    plan_move(p, s, step, to, m);
+}
+
 static void move_misplaced(struct planner *p, struct seen_part *s, const struct core_member *m)
 {
-    if (planner_has_no_spare(p, s))
+    if (planner_has_no_spare(p, s, m->replica))
         plan_block(p,
                    "partition %llu has a voter on node %u, which datacentres= or observers= "
                    "excludes, and no allowed node with room: join one, or change the setting",
@@ -267,8 +286,11 @@ void plan_drains(struct planner *p)
             const struct core_member *voter = &s->part->members[m];
             const struct seen_node *n = planner_node(p, voter->node);
             if (voter->role == CORE_OBSERVER || n->gone) continue;
-            if (n->leaving)
+            if (n->leaving && !n->evacuates)
                 empty_one(p, s, voter);
+            else if (s->part->is_chunk_group ? planner_displaced(p, s, voter) != NULL
+                                             : n->evacuates)
+                evacuate(p, s, voter);
             else if (s->is_confined && planner_is_misplaced(p, s, voter))
                 move_misplaced(p, s, voter);
         }
@@ -310,13 +332,11 @@ void plan_assignments(struct planner *p)
 static u32 gladness(struct planner *p, const struct seen_part *s, const struct core_member *m)
 {
     const struct seen_node *n = planner_node(p, m->node);
-    u32 all = planner_racks_of(p, s, 0, NULL);
-
     bool gone = n->gone || planner_is_lost(p, s, m);
     bool is_wrong = is_astray(s, m) || planner_is_misplaced(p, s, m);
+    u32 rank = (gone ? 8u : 0) + (is_wrong ? 4u : 0) + (n->alive ? 0 : 2u) + n->leaving;
 
-    return (gone ? 16u : 0) + (is_wrong ? 8u : 0) + (n->alive ? 0 : 4u) + (n->leaving ? 2u : 0) +
-           (planner_racks_of(p, s, m->replica, NULL) == all ? 1u : 0);
+    return rank * CORE_CHUNK_MEMBERS_MAX + planner_rack_mates(p, s, m->replica, n);
 }
 
 void plan_surplus(struct planner *p)
@@ -365,17 +385,17 @@ void plan_preferred_voters(struct planner *p)
         struct seen_part *s = &p->parts[i];
         const struct core_member *from = NULL;
         struct seen_node *to = NULL;
-        u32 most_racks = 0;
+        i32 best_gain = INT32_MIN;
         if (s->taken || s->live < s->voters || !planner_lacks_preferred(p, s, 0)) continue;
         for (u32 j = 0; j < s->part->member_count; j++) {
             const struct core_member *m = &s->part->members[j];
             struct seen_node *place = m->role == CORE_VOTER ? place_for_successor(p, s, m) : NULL;
             if (!place || !planner_is_preferred(s, place)) continue;
-            u32 racks = planner_racks_of(p, s, m->replica, place);
-            if (racks <= most_racks) continue;
+            i32 gain = planner_spread_gain(p, s, m, place);
+            if (gain <= best_gain) continue;
             from = m;
             to = place;
-            most_racks = racks;
+            best_gain = gain;
         }
         if (!from) continue;
         struct core_plan_step *step = plan_add(
@@ -389,7 +409,7 @@ void plan_preferred_voters(struct planner *p)
 
 /* ---- racks ---- */
 
-static void part_racks(struct planner *p, struct seen_part *s, u32 racks)
+static void part_racks(struct planner *p, struct seen_part *s)
 {
     const struct core_member *from = NULL;
     struct seen_node *to = NULL;
@@ -399,20 +419,40 @@ static void part_racks(struct planner *p, struct seen_part *s, u32 racks)
         const struct core_member *m = &s->part->members[i];
         const struct seen_node *n = planner_node(p, m->node);
         if (m->role == CORE_OBSERVER || !planner_has_slot(p, n)) continue;
-        if (planner_racks_of(p, s, m->replica, NULL) < racks) continue; /* alone in its rack */
+        if (!planner_rack_mates(p, s, m->replica, n)) continue;
         if (from && n->load <= planner_node(p, from->node)->load) continue;
         struct seen_node *place = find_place(p, s, m->replica);
-        if (!place || planner_racks_of(p, s, m->replica, place) <= racks) continue;
+        if (!place || planner_spread_gain(p, s, m, place) <= 0) continue;
         if (planner_loses_preferred(p, s, m, place)) continue;
         from = m;
         to = place;
     }
     if (!from) return;
+    if (s->self_governed) { /* a move that nobody approves would hold up the ledger's repairs */
+        plan_block(p,
+                   "two replicas of ledger partition %llu share a rack: run quorate group move "
+                   "%llu from=%u to=%u, and have the members approve the move",
+                   id_of(s), id_of(s), from->node, to->node->id);
+        return;
+    }
     struct core_plan_step *step = plan_add(p, s, CORE_PLAN_MOVE, CORE_WHY_RACK,
                                            "two replicas of partition %llu share a rack: the "
                                            "replica on node %u moves to node %u in another rack",
                                            id_of(s), from->node, to->node->id);
     plan_move(p, s, step, to, from);
+}
+
+/* Saves the search where each of the cluster's racks has its share. */
+static bool is_spread_evenly(const struct planner *p, const struct seen_part *s)
+{
+    u32 each = s->voters / p->rack_count, with_more = s->voters % p->rack_count, mates = 0;
+
+    for (u32 i = 0; i < s->part->member_count; i++) {
+        const struct core_member *m = &s->part->members[i];
+        if (m->role != CORE_OBSERVER)
+            mates += planner_rack_mates(p, s, m->replica, planner_node(p, m->node));
+    }
+    return mates + s->voters <= p->rack_count * each * each + with_more * (2 * each + 1);
 }
 
 void plan_racks(struct planner *p)
@@ -421,8 +461,7 @@ void plan_racks(struct planner *p)
     for (u32 i = 0; i < p->part_count && !planner_is_full(p); i++) {
         struct seen_part *s = &p->parts[i];
         if (s->is_assigned) continue;
-        if (s->taken || s->self_governed || s->live < s->voters || s->voters != s->wanted) continue;
-        u32 racks = planner_racks_of(p, s, 0, NULL);
-        if (racks < s->voters && racks < p->racks_usable) part_racks(p, s, racks);
+        if (s->taken || s->live < s->voters || s->voters != s->wanted) continue;
+        if (!is_spread_evenly(p, s)) part_racks(p, s);
     }
 }

@@ -63,7 +63,10 @@ static void random_event(struct world *w, bool labels)
            .rows = {{STR("replicas"), prng_below(&w->r, 2) ? STR("3") : STR("1")}});
         break;
     case 7: w->busy[node] = !w->busy[node]; break;
-    case 8: w->full[node] = !w->full[node]; break;
+    case 8:
+        w->full[node] = !w->full[node];
+        w->evacuates[node] = w->full[node] && node % 2;
+        break;
     case 9: w->wrong_clock[node] = !w->wrong_clock[node]; break;
     default: DO(&w->f, .op = CORE_KS_PIN, .keyspace = 2, .node = node);
     }
@@ -80,7 +83,7 @@ static void judge_rest(struct world *w, u32 *judged)
     for (u32 i = 0; i < nodes; i++) up += n[i]->state == CORE_UP && w->alive[n[i]->id];
     for (u32 i = 0; i < parts; i++) {
         u32 wanted = (u32)core_keyspace(w->f.core, p[i]->keyspace)->settings[CORE_REPLICAS];
-        u32 voters = core_part_voters(p[i]), here = world_racks(w, p[i], 0, 0);
+        u32 voters = core_part_voters(p[i]);
         largest = u64_max(largest, w->bytes[p[i]->id]);
         if (!world_has_quorum(w, p[i])) continue; /* lost for good: nothing can be done */
         if (up >= wanted && voters != wanted)
@@ -96,9 +99,12 @@ static void judge_rest(struct world *w, u32 *judged)
                 core_part_member_on(p[i], n[j]->id))
                 continue;
             for (u32 m = 0; m < p[i]->member_count; m++)
-                if (world_racks(w, p[i], p[i]->members[m].replica, n[j]->id) > here &&
+                if (world_rack_mates(w, p[i], p[i]->members[m].replica, n[j]->id) <
+                        world_rack_mates(w, p[i], p[i]->members[m].replica,
+                                         p[i]->members[m].node) &&
                     voters == wanted)
-                    world_complain(w, "at rest with a shared rack though another is free");
+                    world_complain(w,
+                                   "at rest with a crowded rack though another has fewer members");
         }
     }
     for (u32 i = 0; i < nodes; i++) {
@@ -150,14 +156,30 @@ static void tell(const struct world *w)
         print_message("blocked: %s\n", w->plan.blocked[i]);
 }
 
+static void init_with_other_engines(struct world *w, u64 seed)
+{
+    static const char *const engines[][2] = {{"consistency", "eventual"}, {"leader", "none"}};
+
+    world_init_in_racks(w, seed, "aabbbcc");
+    world_add_pool(w, "4+2");
+    for (u32 i = 0; i < ARRAY_LEN(engines); i++)
+        CHECK_EQ(DO(&w->f, .op = CORE_KS_CREATE, .name = str_of(engines[i][1]), .row_count = 2,
+                    .rows = {{str_of(engines[i][0]), str_of(engines[i][1])},
+                             {STR("replicas"), STR("5")}}),
+                 CORE_OK);
+}
+
 static void one_life(u64 seed, u32 *rounds_most, u64 *steps, u32 *judged)
 {
     struct world w;
     static const char *const racks[] = {"a", "b", "c", "d", ""};
     bool labels = seed % 2;
 
-    world_init(&w, seed,
-               1 + (u32)prng_below(&(struct prng){.state = seed * 77 + 1, .stream = 3}, 5));
+    if (seed % 6 == 1)
+        init_with_other_engines(&w, seed);
+    else
+        world_init(&w, seed,
+                   1 + (u32)prng_below(&(struct prng){.state = seed * 77 + 1, .stream = 3}, 5));
     for (u32 i = (u32)prng_below(&w.r, 6); i-- > 0;)
         world_join(&w, labels ? racks[prng_below(&w.r, 5)] : "");
     for (u32 i = (u32)prng_below(&w.r, 4); i-- > 0;) random_keyspace(&w, i);
@@ -170,12 +192,13 @@ static void one_life(u64 seed, u32 *rounds_most, u64 *steps, u32 *judged)
              CORE_OK);
     for (u32 i = 0; i < 120 && !w.broken; i++) {
         if (prng_below(&w.r, 12) == 0) random_event(&w, labels);
-        if (prng_below(&w.r, 60) == 0) w.facts.paused = !w.facts.paused;
+        if (prng_below(&w.r, 60) == 0) world_pause(&w, !world_is_paused(&w));
         world_round(&w);
         if (i % 29 == 0) core_check(w.f.core);
     }
-    w.facts.paused = false;
+    world_pause(&w, false);
     memset(w.busy, 0, sizeof w.busy);
+    memset(w.evacuates, 0, sizeof w.evacuates);
     memset(w.full, 0, sizeof w.full);
     memset(w.wrong_clock, 0, sizeof w.wrong_clock);
     u32 count, max = 8000;

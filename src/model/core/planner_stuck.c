@@ -4,18 +4,8 @@
  * and perhaps another place. */
 #include "model/core/planner_internal.h"
 
-#include "base/search.h"
-
 #define STEP_MS     (30 * 1000ull)
 #define CATCH_UP_MS (600 * 1000ull)
-
-static u64 waits_ms(const struct core_facts *f, u64 part)
-{
-    u32 low;
-
-    LOWER_BOUND(low, f->op_count, f->ops[low].part < part);
-    return low < f->op_count && f->ops[low].part == part ? f->ops[low].waits_ms : 0;
-}
 
 static bool is_planned(const struct planner *p, u64 part)
 {
@@ -71,7 +61,7 @@ static void tell(struct planner *p, struct seen_part *s, u64 waited)
 static void look_at(struct planner *p, struct seen_part *s)
 {
     const struct core_op *op = &s->part->op;
-    u64 waited = waits_ms(p->facts, s->part->id);
+    u64 waited = planner_waits_ms(p, s);
     bool copies = op->kind == CORE_OP_MOVE && op->step == CORE_STEP_PREPARED && !s->self_governed;
 
     if (op->kind == CORE_OP_NONE || op->kind == CORE_OP_MERGED) return;

@@ -208,15 +208,10 @@ TEST(planner, paused_it_ends_what_it_began_and_begins_nothing)
     world_round(&w);
     CHECK(w.moves > 0);
     u32 begun = w.moves;
-    w.facts.paused = true;
+    world_pause(&w, true);
     CHECK(world_settle(&w, 100) < 100);
     CHECK_EQ(w.moves, begun);
     CHECK_EQ(core_node(w.f.core, 4)->replicas, begun);
-    w.facts.paused = false;
-    CHECK_EQ(DO(&w.f, .op = CORE_SETTINGS, .row_count = 1, .rows = {{STR("paused"), STR("yes")}}),
-             CORE_OK);
-    CHECK(world_settle(&w, 100) < 100);
-    CHECK_EQ(w.moves, begun);
     CHECK(!w.broken);
     world_done(&w);
 }
@@ -346,9 +341,9 @@ static bool copies_last_replica(const char *quorum, bool are_removed)
              CORE_OK);
     const struct core_part *const *parts = core_parts(w.f.core, &count);
     u64 part = parts[count - 1]->id;
-    w.facts.paused = true; /* groups begin, and nothing moves */
+    world_pause(&w, true); /* groups begin, and nothing moves */
     world_round(&w);
-    w.facts.paused = false;
+    world_pause(&w, false);
     for (u32 node = 4; node <= 5; node++) {
         CHECK(core_part_member_on(core_part(w.f.core, part), node));
         w.alive[node] = false;
@@ -394,7 +389,84 @@ TEST(planner, a_slow_disk_gets_no_leaders_back_unless_all_are_slow)
     world_done(&w);
 }
 
-TEST_MAIN(RUN(planner, a_slow_disk_gets_no_leaders_back_unless_all_are_slow),
+TEST(planner, a_repair_waits_for_a_slot_in_the_right_rack)
+{
+    struct world w;
+
+    world_init_in_racks(&w, 1, "aabbbccc");
+    const struct core_keyspace *pool = world_add_pool(&w, "4+2");
+    world_settle(&w, 200);
+    w.alive[9] = false;
+    for (u32 round = 0; round < 80; round++) {
+        world_round(&w);
+        for (u32 i = 0; i < pool->part_count; i++)
+            for (u32 node = 1; node <= 9; node += 3)
+                CHECK_EQ(world_rack_mates(&w, pool->parts[i], pool->parts[i]->op.out, node), 2);
+    }
+    CHECK_EQ(core_node(w.f.core, 9)->replicas, 0);
+    world_done(&w);
+}
+
+TEST(planner, new_partitions_avoid_a_dead_rack_and_are_spread_when_it_returns)
+{
+    struct world w;
+
+    world_init_in_racks(&w, 1, "abc");
+    CHECK_EQ(DO(&w.f, .op = CORE_KS_CREATE, .name = STR("new"), .unreachable = STR("\4\0\0\0")),
+             CORE_OK);
+    const struct core_part *p = core_keyspace(w.f.core, result_u32(&w.f))->parts[0];
+    CHECK(!core_part_member_on(p, 4));
+    world_settle(&w, 200);
+    CHECK_EQ(world_racks(&w, p, 0, 0), 3);
+    world_done(&w);
+}
+
+TEST(planner, replicas_leave_a_full_disk_only_for_a_spare_node)
+{
+    struct world w;
+
+    world_init(&w, 1, 3);
+    world_settle(&w, 100);
+    w.full[2] = w.evacuates[2] = true;
+    world_settle(&w, 100);
+    CHECK_EQ(core_node(w.f.core, 2)->replicas, 2);
+    world_join(&w, "d");
+    world_settle(&w, 100);
+    CHECK_EQ(core_node(w.f.core, 2)->replicas, 0);
+    CHECK(!w.broken);
+    world_done(&w);
+}
+
+TEST(planner, a_member_on_a_failed_disk_goes_to_another_disk_with_room)
+{
+    struct world w;
+    struct core_command cmd;
+
+    world_init_in_racks(&w, 1, "bc");
+    const struct core_part *p = world_add_pool(&w, "2+1")->parts[0];
+    world_settle(&w, 200);
+    struct core_node_fact *f = &w.node_facts[1];
+    f->displaced = &(struct core_displaced){p->id, core_part_member_on(p, 2)->replica, true};
+    f->displaced_count = 1;
+    f->chunk_disk_bytes = 100 * MIB;
+    f->chunk_disk_used = 90 * MIB;
+    core_plan_make(w.f.core, &w.facts, &w.plan);
+    CHECK(w.plan.count == 0 && w.plan.blocked_count == 1);
+    f->chunk_disk_bytes *= 1000; /* as full, but a repair may use the ample rest */
+    f->chunk_disk_used *= 1000;
+    core_plan_make(w.f.core, &w.facts, &w.plan);
+    CHECK(w.plan.count == 1 && w.plan.steps[0].node == 2);
+    CHECK(core_plan_command(&w.plan.steps[0], &cmd));
+    CHECK_EQ(fixture_do(&w.f, &cmd), CORE_OK);
+    core_check(w.f.core);
+    world_done(&w);
+}
+
+TEST_MAIN(RUN(planner, a_repair_waits_for_a_slot_in_the_right_rack),
+          RUN(planner, new_partitions_avoid_a_dead_rack_and_are_spread_when_it_returns),
+          RUN(planner, replicas_leave_a_full_disk_only_for_a_spare_node),
+          RUN(planner, a_member_on_a_failed_disk_goes_to_another_disk_with_room),
+          RUN(planner, a_slow_disk_gets_no_leaders_back_unless_all_are_slow),
           RUN(planner, the_last_replica_of_an_eventual_partition_is_copied),
           RUN(planner, says_nothing_where_all_is_well),
           RUN(planner, a_node_that_comes_back_in_time_moves_nothing),

@@ -8,7 +8,7 @@
 
 #define WEIGHT_LEAST             (4 * MIB) /* of an empty partition: it costs something too */
 #define CHUNK_GROUP_WEIGHT_LEAST (64 * KIB)
-#define DISK_FULL_PCT            85 /* no replica goes where the disk would be fuller */
+#define LONG_MOVE_MS             60000
 
 static const struct core_node_fact *node_fact(const struct core_facts *f, u32 node)
 {
@@ -27,7 +27,9 @@ struct seen_node *planner_node(const struct planner *p, u32 id)
 bool planner_is_lost(const struct planner *p, const struct seen_part *s,
                      const struct core_member *m)
 {
-    return core_replica_is_lost(p->core, s->part, m);
+    const struct core_displaced *displaced = planner_displaced(p, s, m);
+
+    return core_replica_is_lost(p->core, s->part, m) || (displaced && displaced->has_failed);
 }
 
 bool planner_lives(const struct planner *p, const struct seen_part *s, const struct core_member *m)
@@ -41,22 +43,20 @@ static void see_node(struct planner *p, struct seen_node *n, const struct core_n
     u64 replace_after_ms = p->core->cluster.settings[CORE_REPLACE_AFTER_S] * 1000;
 
     n->node = node;
+    n->fact = f;
     n->rack = rack;
     n->alive = f && f->alive && node->state != CORE_REMOVED;
     n->silent_ms = f && !f->alive ? f->silent_ms : 0;
     n->gone = node->state == CORE_REMOVED || (f && !f->alive && f->silent_ms > replace_after_ms);
     if (MUTANT(core_plan_replaces_at_once)) n->gone = !n->alive;
     n->leaving = n->gone || node->state == CORE_DRAINING || node->state == CORE_DRAINED;
+    n->evacuates = n->alive && f->evacuates && !n->leaving && !MUTANT(full_disk_not_evacuated);
+    n->leaving |= n->evacuates;
     n->full = n->alive && f->full && !MUTANT(core_plan_ignores_full_disks);
     n->wrong_clock = f && f->wrong_clock;
     n->slow_disk = f && f->slow_disk;
     n->refuses_chunks = n->alive && f->refuses_chunks;
-    n->placeable = n->alive && node->state == CORE_UP && !f->busy && !n->full;
-    n->room = UINT64_MAX;
-    if (f && f->disk_bytes) {
-        u64 limit = f->disk_bytes / 100 * DISK_FULL_PCT;
-        n->room = f->disk_used < limit ? limit - f->disk_used : 0;
-    }
+    n->placeable = n->alive && node->state == CORE_UP && !f->busy && !n->full && !n->leaving;
 }
 
 static bool assignment_holds(const struct planner *p, const struct core_part *part)
@@ -103,8 +103,18 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
     }
 }
 
-static void count_move(struct seen_node *n, bool is_slow)
+u64 planner_waits_ms(const struct planner *p, const struct seen_part *s)
 {
+    const struct core_facts *f = p->facts;
+    u32 low;
+
+    LOWER_BOUND(low, f->op_count, f->ops[low].part < s->part->id);
+    return low < f->op_count && f->ops[low].part == s->part->id ? f->ops[low].waits_ms : 0;
+}
+
+static void count_move(struct seen_node *n, bool is_slow, bool is_long)
+{
+    n->has_long_move |= is_long;
     n->moving++;
     n->moving_slowly += is_slow;
 }
@@ -122,14 +132,16 @@ static void see_move(struct planner *p, const struct seen_part *s)
     const struct core_member *leader = core_part_member(s->part, s->part->leader);
     bool is_of_observer = core_part_member(s->part, op->in)->role == CORE_OBSERVER;
     bool is_slow = s->part->is_chunk_group || is_of_observer;
-    count_move(in, is_slow);
-    if (op->out) count_move(planner_node(p, core_part_member(s->part, op->out)->node), is_slow);
+    bool is_long = planner_waits_ms(p, s) > LONG_MOVE_MS;
+    count_move(in, is_slow, is_long);
+    if (op->out)
+        count_move(planner_node(p, core_part_member(s->part, op->out)->node), is_slow, is_long);
     if (leader && leader->replica != op->out)
-        count_move(planner_node(p, leader->node), is_of_observer);
+        count_move(planner_node(p, leader->node), is_of_observer, is_long);
     p->moves++;
     p->slow_moves += is_slow;
     if (op->step == CORE_STEP_UNDO) return;
-    if (in->room != UINT64_MAX) in->room -= u64_min(in->room, s->weight);
+    planner_reserve_room(in, s);
     if (op->step != CORE_STEP_SWAP && !part_caught_up(s, op->in))
         p->out->bytes_running += s->weight;
 }
@@ -167,13 +179,12 @@ void planner_look(struct planner *p)
 {
     const struct core *c = p->core;
     u32 *racks = mem_zalloc_array(c->node_count + 1, sizeof *racks), fact = 0;
-    u32 rack_count = core_rack_numbers(c, racks);
 
+    p->rack_count = core_rack_numbers(c, racks);
     p->node_count = c->node_count;
     p->part_count = c->part_count;
     p->nodes = mem_zalloc_array(p->node_count + 1, sizeof *p->nodes);
     p->parts = mem_zalloc_array(p->part_count + 1, sizeof *p->parts);
-    p->rack_mark = mem_zalloc_array(rack_count + 1, sizeof *p->rack_mark);
     p->index_of = mem_zalloc_array((size_t)c->cluster.next_node + 1, sizeof *p->index_of);
     for (u32 i = 0; i < p->node_count; i++) {
         p->index_of[c->nodes[i]->id] = i;
@@ -181,13 +192,6 @@ void planner_look(struct planner *p)
     }
     for (u32 i = 0; i < p->part_count; i++) see_part(p, &p->parts[i], c->parts[i], &fact);
     for (u32 i = 0; i < p->part_count; i++) see_move(p, &p->parts[i]);
-    p->mark++;
-    for (u32 i = 0; i < p->node_count; i++) {
-        const struct seen_node *n = &p->nodes[i];
-        if (!n->placeable || p->rack_mark[n->rack] == p->mark) continue;
-        p->rack_mark[n->rack] = p->mark;
-        p->racks_usable++;
-    }
     count_wanted(p);
     mem_free(racks);
 }
@@ -196,7 +200,6 @@ void planner_done(struct planner *p)
 {
     mem_free(p->nodes);
     mem_free(p->parts);
-    mem_free(p->rack_mark);
     mem_free(p->index_of);
 }
 
@@ -260,22 +263,25 @@ bool planner_may_repair(const struct planner *p, const struct seen_part *s)
     return true;
 }
 
-/* On how many racks are the voters and the learner, without one replica and with one more node? */
-u32 planner_racks_of(struct planner *p, const struct seen_part *s, u32 without,
-                     const struct seen_node *with)
+u32 planner_rack_mates(const struct planner *p, const struct seen_part *s, u32 without,
+                       const struct seen_node *n)
 {
-    u32 racks = 0;
+    u32 mates = 0;
 
-    p->mark++;
-    for (u32 i = 0; i < s->part->member_count; i++) {
+    for (u32 i = 0; i < s->part->member_count && !MUTANT(repair_ignores_racks); i++) {
         const struct core_member *m = &s->part->members[i];
-        u32 rack = planner_node(p, m->node)->rack;
-        if (m->role == CORE_OBSERVER) continue;
-        if (m->replica == without || p->rack_mark[rack] == p->mark) continue;
-        p->rack_mark[rack] = p->mark;
-        racks++;
+        const struct seen_node *on = planner_node(p, m->node);
+        mates += on->rack == n->rack && m->role != CORE_OBSERVER && m->replica != without &&
+                 !on->gone;
     }
-    return racks + (with && p->rack_mark[with->rack] != p->mark);
+    return mates;
+}
+
+i32 planner_spread_gain(const struct planner *p, const struct seen_part *s,
+                        const struct core_member *m, const struct seen_node *to)
+{
+    return (i32)planner_rack_mates(p, s, m->replica, planner_node(p, m->node)) -
+           (i32)planner_rack_mates(p, s, m->replica, to);
 }
 
 bool planner_is_full(const struct planner *p) { return p->out->count >= CORE_PLAN_STEPS_MAX; }
@@ -297,17 +303,9 @@ bool planner_leader_has_slot(const struct planner *p, const struct seen_part *s)
     return !leader || planner_has_slot(p, planner_node(p, leader->node));
 }
 
-bool planner_has_no_spare(const struct planner *p, const struct seen_part *s)
+bool planner_has_no_spare(const struct planner *p, const struct seen_part *s, u32 out)
 {
-    for (u32 i = 0; i < p->node_count; i++) {
-        const struct seen_node *n = &p->nodes[i];
-        if (planner_takes_voter(s, n) && !core_part_lives_on(p->core, s->part, n->node->id))
-            return false;
-    }
+    for (u32 i = 0; i < p->node_count; i++)
+        if (planner_is_spare(p, s, out, &p->nodes[i])) return false;
     return true;
-}
-
-bool planner_has_room(const struct seen_node *n, const struct seen_part *s)
-{
-    return n->room >= s->weight && !(n->refuses_chunks && s->part->is_chunk_group);
 }

@@ -103,6 +103,8 @@ struct env_files { /* open ones: files, connections and what else has a descript
 
 struct env_space {
     u64 free_bytes, bytes, free_inodes, inodes; /* inodes 0: there is no limit */
+    u64 used_bytes; /* without the blocks that the file system reserves */
+    u64 device;     /* the same for all directories of one file system */
 };
 
 struct env_proof { /* what the other side's certificate says, of an authority that is trusted; zero: it showed none */

@@ -219,11 +219,13 @@ void files_disk_space(struct env *env, u64 *free_bytes, u64 *all_bytes)
 bool files_dir_space(struct env *env, const char *path, struct env_space *out)
 {
     struct statvfs v;
+    struct stat status;
     int fd = open_dir(env, path);
-    bool is_known = fd >= 0 && !fstatvfs(fd, &v);
+    bool is_known = fd >= 0 && !fstatvfs(fd, &v) && !fstat(fd, &status);
 
     if (fd >= 0) close(fd);
-    if (is_known) *out = (struct env_space){(u64)v.f_bavail * v.f_frsize, (u64)v.f_blocks * v.f_frsize, v.f_favail, v.f_files};
+    if (is_known) *out = (struct env_space){(u64)v.f_bavail * v.f_frsize, (u64)v.f_blocks * v.f_frsize, v.f_favail, v.f_files,
+                                            (u64)(v.f_blocks - v.f_bfree) * v.f_frsize, status.st_dev};
     return is_known;
 }
 

@@ -25,6 +25,7 @@ void cluster_free(struct cluster *c)
 {
     if (!c) return;
     controller_free(c);
+    disk_reports_free(c);
     op_ages_free(c);
     core_free(c->saved_map.found);
     buf_done(&c->saved_map.save.bytes);
@@ -52,6 +53,7 @@ void cluster_on_frame(struct cluster *c, node_id from, const struct frame *f, st
     case FRAME_MAP_PULL: map_serve(c->map, from, body); break;
     case FRAME_MAP: map_take(c->map, from, body); break;
     case FRAME_REPORT: controller_take(c, from, body); break;
+    case FRAME_DISKS: disk_reports_take(c, from, body); break;
     case FRAME_TRANSFER: on_transfer(c, f, body); break;
     case FRAME_MIDDLE: controller_see_middle(c, f->part, body); break;
     case FRAME_DOORS: addresses_take(c, from, body); break;

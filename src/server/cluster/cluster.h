@@ -76,3 +76,7 @@ bool cluster_is_forming(const struct cluster *c);
 const char *cluster_unready_reason(const struct cluster *c);
 /* For a node that had users before it started: may clients be judged by the map now? */
 bool cluster_knows_users(const struct cluster *c);
+
+struct disk_report;
+/* `rows` has the encoded rows of this node's displaced members (wire/peer/map.h). */
+void cluster_report_disks(struct cluster *c, const struct disk_report *report, str rows);

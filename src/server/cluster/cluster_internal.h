@@ -185,7 +185,17 @@ struct cluster {
         u64 disks_full;                  /* which were: a sum over the nodes */
         char said[CORE_PLAN_TEXT_BYTES]; /* the latest block that was told to the log */
     } controller;
+
+    struct { /* disk_reports.c */
+        struct disks_seen *seen;
+        u32 count, cap;
+    } disks;
 };
+
+/* disk_reports.c */
+void disk_reports_take(struct cluster *c, node_id from, str body);
+void disk_reports_see(const struct cluster *c, struct core_node_fact *f);
+void disk_reports_free(struct cluster *c);
 
 /* placement.c */
 void placement_turn(struct cluster *c);

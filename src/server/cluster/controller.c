@@ -158,6 +158,7 @@ static void see_nodes(struct cluster *c, const struct core *map)
             f->slow_disk = peers[j].status.marks & STATUS_DISK_SLOW;
             f->wrong_clock = peers[j].status.marks & STATUS_CLOCK_WRONG;
         }
+        disk_reports_see(c, f);
     }
     c->controller.facts.nodes = c->controller.node_facts;
     c->controller.facts.node_count = count;
@@ -278,7 +279,7 @@ static void carry_out_plan(struct cluster *c, const struct core_plan *plan)
         const struct core_plan_step *s = &plan->steps[i];
         struct core_command cmd;
         if (changes_is_busy(c, s->part)) continue;
-        if (needs_event(c, s)) self_event(c->self, LOG_INFO, "plan: %s", s->reason);
+        if (needs_event(c, s)) self_event(c->self, LOG_INFO, EVENT_PLAN_PREFIX "%s", s->reason);
         if (s->kind == CORE_PLAN_MOVE)
             move_progress_start(&c->controller.progress, s->weight, c->now);
         if (!core_plan_command(s, &cmd))

@@ -384,6 +384,7 @@ err node_on_frame(void *context, node_id from, const struct frame *f, str body)
     case FRAME_MAP_PULL:
     case FRAME_MAP:
     case FRAME_REPORT:
+    case FRAME_DISKS:
     case FRAME_TRANSFER:
     case FRAME_MIDDLE:
     case FRAME_DOORS:

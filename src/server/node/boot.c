@@ -4,7 +4,6 @@
 #include "server/node/engines.h"
 #include "server/node/models.h"
 #include "server/node/node_state.h"
-#include "storage/chunks/root.h"
 #include "server/peers/lives.h"
 #include "server/self/directory.h"
 #include "server/self/guard.h"
@@ -169,13 +168,12 @@ err node_boot_member(struct node *n, char *problem, size_t size)
                                             .time_us = time_of,
                                             .is_silent = is_silent,
                                             .context = n});
+    disks_init(&n->disks, &n->self);
     n->objects = objects_new(
-        &(struct objects_node){&n->self, n->peers, n->host.parts, node_map(n), n->cluster, node_on_span, n});
+        &(struct objects_node){&n->self, n->peers, n->host.parts, node_map(n), n->cluster, node_on_span, n, &n->disks});
     n->audit = audit_new(&n->self);
     access_tell(n->access, audit_on_access, n->audit);
-    if (!e && !n->self.config.fixed_members)
-        e = chunk_root_check(n->self.env, n->self.config.chunk_dir, n->self.identity.incarnation,
-                             problem, size);
+    if (!e) e = disks_open(&n->disks, problem, size);
     if (!e) e = open_doors(n, problem, size);
     if (!e && n->host.accepts_loss) e = host_forget_accepted(&n->host);
     n->keeps_accept_loss = n->host.accepts_loss && directory_has(n->self.env, ACCEPT_LOSS);

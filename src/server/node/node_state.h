@@ -17,6 +17,7 @@
 #include "server/node/space.h"
 #include "server/node/traces.h"
 #include "server/cluster/duties.h"
+#include "server/disks/disks.h"
 #include "server/host/sizes.h"
 #include "server/objects/objects.h"
 #include "server/peers/event_spread.h"
@@ -71,6 +72,8 @@ struct node {
     struct encryption encryption;
     struct purge purge;
     struct sizes sizes;
+    struct disks disks;
+    nanos report_disks_at;
     struct series_recorder series;
     bool keeps_accept_loss; /* the file: alone_has_logged_loss */
     bool resigned, stopped;

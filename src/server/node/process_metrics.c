@@ -60,4 +60,5 @@ void process_metrics(const struct node *n, struct buf *out)
     if (!n->self.env->ops->cpu_us) return; /* a simulated node has neither process nor disk */
     put_process(n->self.env, out);
     put_disk(n, out);
+    disks_put_metrics(&n->disks, out);
 }

@@ -27,6 +27,15 @@ static void read_local(const struct node *n, double *v)
     if (l.standins) v[SERIES_HINTS_LIMIT] = (double)(l.standins_bytes + l.disk_free);
 }
 
+static void read_chunk_disks(const struct node *n, double *v)
+{
+    struct disk_total total = disks_chunk_total(&n->disks, DISK_FULL);
+
+    if (!total.bytes) return;
+    v[SERIES_CHUNK_DISK] = (double)total.used;
+    v[SERIES_CHUNK_DISK_LIMIT] = (double)total.bytes;
+}
+
 static void read_replicas(const struct node *n, double *v)
 {
     v[SERIES_REPLICAS] = v[SERIES_LEADERS] = v[SERIES_DATA] = v[SERIES_ELECTIONS] = 0;
@@ -85,6 +94,7 @@ void node_sample_series(struct node *n)
     r.values[SERIES_PEER_INPUT] = (double)peers_stats(n->peers)->bytes_in;
     r.values[SERIES_BULK_OUTPUT] = (double)peers_stats(n->peers)->bytes_bulk;
     read_local(n, r.values);
+    read_chunk_disks(n, r.values);
     read_replicas(n, r.values);
     read_limits(n, r.values);
     read_process(n->self.env, r.values);

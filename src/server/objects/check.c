@@ -33,6 +33,10 @@ static void check_chunk(const struct checked_blob *b, u32 index, struct bucket_c
     erasure_set intact = 0;
 
     mem_copy(request.id.blob, &b->entry.id, sizeof request.id.blob);
+    if (check->visit) {
+        check->visit(check, blob_chunk_at(&b->record, index).group, &request.id, b->entry.name);
+        return;
+    }
     if (chunk_group_get(b->co, blob_chunk_at(&b->record, index).group, &g))
         intact = chunk_call_each(b->co, &calls, &g, chunk_group_reachable(b->co, &g), &request);
     erasure_set lacking = chunk_calls_with(&calls, CHUNK_MISSING) |

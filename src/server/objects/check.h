@@ -4,7 +4,11 @@
 
 #include "server/objects/bucket.h"
 
+struct chunk_id;
+
 struct bucket_check {
+    /* Replaces the verification of each chunk. May be NULL. */
+    void (*visit)(struct bucket_check *check, u64 group, const struct chunk_id *id, str name);
     /* Called for each chunk of a live blob that has fewer than `total` intact fragments. */
     void (*on_problem)(struct bucket_check *check, str object, u32 intact, u32 unreachable,
                        struct erasure_code code);

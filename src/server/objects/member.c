@@ -3,8 +3,7 @@
 
 #include "base/hash.h"
 
-#define REFUSAL_TIME (5 * 60 * NANOS_SEC)
-#define POLL         (2 * NANOS_MS) /* while another coroutine opens or fences the member */
+#define POLL (2 * NANOS_MS) /* while another coroutine opens or fences the member */
 
 bool member_is_of_this_disk(const struct objects *o, const struct core_member *row)
 {
@@ -28,7 +27,7 @@ struct member *member_get(struct objects *o, u64 group, u32 replica)
 
     if (m) return m;
     m = mem_zalloc(sizeof *m);
-    m->dir = (struct chunk_dir){o->self->env, o->root, group, replica};
+    m->dir = (struct chunk_dir){o->self->env, NULL, group, replica};
     m->due = NANOS_NEVER;
     list_init(&m->writes);
     list_push(&o->members.all, &m->link);
@@ -64,23 +63,34 @@ struct file_job {
     struct chunk_dir_state state;
 };
 
-static enum chunk_status run(struct coroutine *co, enum coroutine_lane lane,
-                             err (*work)(void *context), void *job)
+struct disk_job {
+    const struct chunk_dir *dir;
+    const u8 *incarnation;
+    err (*work)(void *context);
+    void *context;
+};
+
+/* Other members take CHUNK_MISSING as final, but an unmounted disk may come back. */
+static err run_and_check_mount(void *context)
 {
-    return chunk_status_of(coroutine_run_job(co, lane, work, job));
+    const struct disk_job *job = context;
+    err e = job->work(job->context);
+
+    if (e != ERR_NOT_FOUND || MUTANT(unmounted_disk_counts_as_empty)) return e;
+    return chunk_root_identify(job->dir->env, job->dir->root, job->incarnation) ? ERR_WRONG_IDENTITY
+                                                                                : e;
 }
 
-/* For a while, the planner moves no chunk group to this node. */
-static enum chunk_status note_disk_failure(struct coroutine *co, enum chunk_status status)
+/* A failed disk gets only reads, and not even those if it hangs. */
+static enum chunk_status run(struct coroutine *co, struct member *m, enum coroutine_lane lane,
+                             err (*work)(void *context), void *job)
 {
-    struct objects *o = objects_of(co);
-
-    if (coroutine_is_cancelled(co)) return CHUNK_FAILED;
-    if (!self_refuses_chunks(o->self))
-        env_log(o->self->env, LOG_WARN, "cannot write fragments in %s: %s", o->root,
-                status == CHUNK_FULL ? "the disk is full" : "the disk fails");
-    o->self->refuses_chunks_until = o->self->now + u64_min(REFUSAL_TIME, objects_garbage_delay(co));
-    return status == CHUNK_FULL ? status : CHUNK_FAILED;
+    if (!member_locate(co, m)) return CHUNK_FAILED;
+    bool may_be_readable = lane == LANE_SHORT && !m->disk->hangs;
+    if (member_disk_has_failed(m) && !may_be_readable) return CHUNK_FAILED;
+    return chunk_status_of(coroutine_run_job(
+        co, lane, run_and_check_mount,
+        &(struct disk_job){&m->dir, objects_of(co)->self->identity.incarnation, work, job}));
 }
 
 /* ---- The directory ---- */
@@ -104,10 +114,14 @@ enum chunk_status member_open(struct coroutine *co, struct member *m)
     const struct core_part *group = map ? core_part(map, m->dir.group) : NULL;
     struct file_job job = {.dir = &m->dir, .number = group ? group->epoch : 0};
     m->is_opening = true;
-    enum chunk_status status = run(co, LANE_BULK, open_job, &job);
+    enum chunk_status status = run(co, m, LANE_BULK, open_job, &job);
     m->is_opening = false;
-    if (status) return note_disk_failure(co, status);
+    if (status) return member_note_failure(co, m, status);
     m->is_open = true;
+    m->inventory.is_done = !job.state.fragments;
+    m->audit.has_loss |= job.state.fragments < m->state.fragments;
+    m->audit.is_wanted |= m->audit.has_loss ||
+                          (!job.state.fragments && !member_is_new(objects_of(co), m));
     m->state = job.state;
     m->durable_fence = job.state.fence;
     return CHUNK_OK;
@@ -129,7 +143,7 @@ enum chunk_status member_raise_fence(struct coroutine *co, struct member *m, u64
         if (!coroutine_sleep(co, POLL)) return CHUNK_FAILED;
     if (m->durable_fence >= epoch) return CHUNK_OK;
     m->is_fencing = true;
-    enum chunk_status status = run(co, LANE_BULK, fence_job, &job);
+    enum chunk_status status = run(co, m, LANE_BULK, fence_job, &job);
     m->is_fencing = false;
     if (!status) m->durable_fence = epoch;
     return status;
@@ -145,14 +159,14 @@ static err list_job(void *context)
 enum chunk_status member_list(struct coroutine *co, struct member *m, const struct chunk_id *after,
                               struct buf *ids)
 {
-    enum chunk_status status = run(co, LANE_BULK, list_job,
+    enum chunk_status status = run(co, m, LANE_BULK, list_job,
                                    &(struct file_job){.dir = &m->dir, .id = after, .out = ids});
 
     if (status == CHUNK_MISSING) { /* the directory was deleted by hand */
         m->is_open = false;
         m->resync.state = MEMBER_LACKING;
-        upkeep_schedule(objects_of(co), m, NANOS_SEC);
     }
+    if (status) member_note_failure(co, m, status);
     return status;
 }
 
@@ -171,7 +185,7 @@ enum chunk_status member_read(struct coroutine *co, struct member *m, const stru
     struct file_job job = {
         .dir = &m->dir, .id = &r->id, .offset = r->offset, .length = r->length, .out = out};
 
-    return run(co, LANE_SHORT, read_job, &job);
+    return run(co, m, LANE_SHORT, read_job, &job);
 }
 
 static err footer_job(void *context)
@@ -184,7 +198,7 @@ static err footer_job(void *context)
 enum chunk_status member_read_footer(struct coroutine *co, struct member *m,
                                      const struct chunk_id *id, struct buf *out)
 {
-    return run(co, LANE_SHORT, footer_job,
+    return run(co, m, LANE_SHORT, footer_job,
                &(struct file_job){.dir = &m->dir, .id = id, .out = out});
 }
 
@@ -219,7 +233,7 @@ enum chunk_status member_verify(struct coroutine *co, struct member *m, const st
     struct verification v = {&m->dir, {.id = *id, .format = f.format}, f.position, 0};
     for (struct stripes *s = &v.stripes; !status && s->offset < f.length; s->offset += s->length) {
         s->length = (u32)u64_min(chunk_batch_bytes(f.format), f.length - s->offset);
-        status = run(co, LANE_SHORT, verify_job, &v);
+        status = run(co, m, LANE_SHORT, verify_job, &v);
         u64 bytes = fragment_bytes(f.format, s->length);
         objects_of(co)->counters.scrubbed_bytes += bytes;
         if (bytes_per_s) coroutine_sleep(co, bytes * NANOS_SEC / bytes_per_s);
@@ -240,8 +254,10 @@ static err delete_job(void *context)
 enum chunk_status member_delete(struct coroutine *co, struct member *m, const struct chunk_id *id)
 {
     struct file_job job = {.dir = &m->dir, .id = id};
-    enum chunk_status status = run(co, LANE_BULK, delete_job, &job);
 
+    m->deletes_begun++;
+    enum chunk_status status = run(co, m, LANE_BULK, delete_job, &job);
+    m->deletes_ended++;
     if (status) return status == CHUNK_MISSING ? CHUNK_OK : status;
     m->state.fragments -= m->state.fragments > 0;
     m->state.bytes = m->state.fragments ? m->state.bytes - u64_min(m->state.bytes, job.number) : 0;
@@ -253,6 +269,8 @@ struct write_job {
     struct member_write *write;
     str bytes;
     bool is_last;
+    bool replaces; /* a file of `old_bytes` */
+    u64 old_bytes;
 };
 
 static err write_job(void *context)
@@ -262,7 +280,9 @@ static err write_job(void *context)
 
     if (!file->bytes && chunk_root_is_full(file->dir.env, file->dir.root)) return ERR_NO_SPACE;
     err e = fragment_append(file, job->bytes);
-    return e || !job->is_last ? e : fragment_commit(file, &job->write->id);
+    if (e || !job->is_last) return e;
+    job->replaces = fragment_size(&file->dir, &job->write->id, &job->old_bytes) != ERR_NOT_FOUND;
+    return fragment_commit(file, &job->write->id);
 }
 
 enum chunk_status member_write(struct coroutine *co, struct member_write *w, str bytes,
@@ -270,16 +290,16 @@ enum chunk_status member_write(struct coroutine *co, struct member_write *w, str
 {
     struct objects *o = objects_of(co);
     struct member *m = w->member;
+    struct write_job job = {.write = w, .bytes = bytes, .is_last = is_last};
 
     if (!w->file.serial)
         w->file = (struct fragment_writer){.dir = m->dir, .serial = ++o->members.next_serial};
-    enum chunk_status status = run(co, LANE_BULK, write_job,
-                                   &(struct write_job){w, bytes, is_last});
+    enum chunk_status status = run(co, m, LANE_BULK, write_job, &job);
     o->members.is_full = status == CHUNK_FULL;
-    if (status) return note_disk_failure(co, status);
+    if (status) return member_note_failure(co, m, status);
     if (is_last) {
-        m->state.fragments++;
-        m->state.bytes += w->file.bytes;
+        m->state.fragments += !job.replaces;
+        m->state.bytes += w->file.bytes - u64_min(m->state.bytes, job.old_bytes);
     }
     return CHUNK_OK;
 }
@@ -292,6 +312,6 @@ static err discard_job(void *file)
 
 void member_write_done(struct coroutine *co, struct member_write *w)
 {
-    if (w->file.file) run(co, LANE_BULK, discard_job, &w->file);
+    if (w->file.file) (void)!coroutine_run_job(co, LANE_BULK, discard_job, &w->file);
     fragment_writer_done(&w->file);
 }

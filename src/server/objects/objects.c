@@ -9,12 +9,13 @@
 struct objects *objects_new(const struct objects_node *node)
 {
     struct objects *o = mem_zalloc(sizeof *o);
-    const char *other_disk = node->self->config.chunk_dir;
 
     o->node = *node;
     o->self = node->self;
-    o->root = *other_disk ? other_disk : CHUNK_ROOT_DEFAULT;
-    o->upkeep.had_root = chunk_root_exists(o->self->env, o->root);
+    EACH_CHUNK_DISK(disk, node->disks)
+    {
+        o->upkeep.had_root |= chunk_root_exists(o->self->env, disk->path);
+    }
     o->routes = routes_new(node->map, node->parts);
     coroutines_init(&o->coroutines, o->self);
     wishes_init(&o->wishes, o->self);

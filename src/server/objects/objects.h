@@ -6,6 +6,7 @@
 #include "server/objects/coroutine.h"
 
 struct cluster;
+struct disks;
 struct frame;
 struct map;
 struct object_caches;
@@ -23,6 +24,7 @@ struct objects_node {
     struct cluster *cluster;
     void (*span)(void *context, const struct trace_span *s); /* of a traced request, when it ends */
     void *context;
+    struct disks *disks;
 };
 
 struct objects *objects_new(const struct objects_node *node);
@@ -32,6 +34,8 @@ bool objects_turn(struct objects *o);       /* true: there is more work */
 nanos objects_deadline(const struct objects *o);
 MUST_USE err objects_on_frame(struct objects *o, node_id from, const struct frame *f, str body);
 void objects_on_peer_lost(struct objects *o, node_id peer);
+/* Appends a struct disk_report_row, encoded, for each member that must leave its disk. */
+void objects_put_displaced(const struct objects *o, struct buf *rows);
 
 /* ---- For frontends ---- */
 
@@ -67,5 +71,5 @@ struct objects_status {
 };
 void objects_status(const struct objects *o, struct objects_status *out);
 void objects_put_status(const struct objects *o,
-                        struct buf *out); /* a JSON member, after a comma */
+                        struct buf *out); /* JSON members, each after a comma */
 void objects_put_metrics(const struct objects *o, struct buf *out);

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "model/core/buckets.h"
 #include "server/cluster/wish.h"
+#include "server/disks/disks.h"
 #include "server/objects/bucket.h"
 #include "server/objects/calls.h"
 #include "storage/chunks/directory.h"
@@ -17,7 +18,31 @@ struct member {
     struct hash_link by_id;
     struct list link;
 
+    /* member_disk.c */
+    struct node_disk *disk; /* that has dir.root; NULL: not located yet */
+    nanos failing_since;    /* file calls have failed since then; 0: they work */
+    u32 failures;
+    bool lacks_space; /* at the latest failure */
+
+    struct {          /* member_note_gap: a fragment is known to be missing or damaged */
+        bool is_open; /* until a pass has compared this member with enough others */
+        bool is_new;  /* noted after the start of the latest pass */
+    } gap;
+
+    struct {          /* inventory.c */
+        bool is_done; /* since the member was opened */
+        u32 empty_files;
+    } inventory;
+
+    struct { /* audit.c */
+        bool is_wanted, is_running;
+        bool has_loss; /* files have vanished, and no audit has found all live chunks since */
+        u32 absent,
+            absent_so_far; /* live chunks without a file, by the latest and the running audit */
+    } audit;
+
     /* member.c */
+    u32 deletes_begun, deletes_ended;
     bool is_open, is_opening, is_fencing;
     struct chunk_dir_state state; /* once it is open. `fence` may be ahead of the disk */
     u64 durable_fence;
@@ -59,7 +84,6 @@ struct objects {
     struct self *self;
     struct routes *routes;
     struct wishes wishes;
-    const char *root;
     struct object_caches *caches;
 
     struct { /* calls.c */
@@ -74,6 +98,10 @@ struct objects {
         u64 next_serial;
         bool is_full;
     } members;
+    struct disk_seen { /* member_disk.c */
+        enum disk_state state;
+        bool is_listed;
+    } disks[CHUNK_ROOTS_MAX];
     size_t serving_bytes; /* serve.c */
     struct {              /* objects.c */
         size_t reserved;
@@ -148,6 +176,25 @@ enum chunk_status member_write(struct coroutine *co, struct member_write *w, str
                                bool is_last);
 void member_write_done(struct coroutine *co, struct member_write *w);
 
+/* ---- member_disk.c, inventory.c, audit.c ---- */
+
+/* Finds the member's directory, or chooses a disk for it. False: it may be on a failed disk. */
+bool member_locate(struct coroutine *co, struct member *m);
+/* No acknowledged write can have reached the member before this node started. */
+bool member_is_new(const struct objects *o, const struct member *m);
+bool member_disk_has_failed(const struct member *m);
+/* After a failed open, list or write. Returns the status for the caller. */
+enum chunk_status member_note_failure(struct coroutine *co, struct member *m,
+                                      enum chunk_status status);
+void member_note_gap(struct objects *o, struct member *m);
+bool member_has_its_files(const struct member *m); /* as far as this node can know */
+/* Finds the members on each disk that is new or back. True: there was such a disk. */
+bool members_follow_disks(struct coroutine *co);
+/* `busy` carries the time of the latest job, for pacing; NULL: at full speed. True: a new loss. */
+bool inventory_take(struct coroutine *co, struct member *m, nanos *busy);
+void members_audit(struct coroutine *co, void *context);
+void inventory_run(struct coroutine *co, void *context);
+
 /* ---- serve.c ---- */
 
 void serve_request(struct objects *o, struct chunk_caller from, const struct chunk_request *r);
@@ -172,6 +219,8 @@ enum chunk_use {
 };
 /* Asks the object that the footer names. `name` gets that name, unless it is NULL. */
 enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct buf *name);
+enum chunk_use chunk_ask_object(struct coroutine *co, u64 group, const struct chunk_id *id,
+                                str name);
 /* The same without a footer: searches all blobs of the bucket. */
 enum chunk_use chunk_search_use(struct coroutine *co, u64 group, const struct chunk_id *id);
 /* Copies the file of the member that leaves this position, with its damage. */

@@ -25,8 +25,8 @@ static enum chunk_use use_by_refusal(enum bucket_status status)
     return status == BUCKET_BLOB_UNSURE ? CHUNK_UNRECORDED : CHUNK_USE_UNKNOWN;
 }
 
-static enum chunk_use ask_object(struct coroutine *co, u64 group, const struct chunk_id *id,
-                                 str name)
+enum chunk_use chunk_ask_object(struct coroutine *co, u64 group, const struct chunk_id *id,
+                                str name)
 {
     struct bucket_request request = {.op = BUCKET_GET_BLOB, .name = name};
     struct bucket_answer answer = {0};
@@ -48,7 +48,7 @@ enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct
         return CHUNK_USE_UNKNOWN;
     buf_append_str(&plain, f.name);
     chunk_group_crypt_name(&g, &f.id, &plain);
-    enum chunk_use use = ask_object(co, group, &f.id, buf_str(&plain));
+    enum chunk_use use = chunk_ask_object(co, group, &f.id, buf_str(&plain));
     if (name) buf_append_str(name, buf_str(&plain));
     buf_done(&plain);
     return use;
@@ -73,7 +73,7 @@ enum chunk_use chunk_search_use(struct coroutine *co, u64 group, const struct ch
             is_found = mem_equal(&entry.id, id->blob, sizeof entry.id);
         request.name = answer.reply.next;
     } while (!status && !is_found && answer.reply.has_more);
-    enum chunk_use use = is_found ? ask_object(co, group, id, entry.name)
+    enum chunk_use use = is_found ? chunk_ask_object(co, group, id, entry.name)
                                   : use_by_refusal(status ? status : BUCKET_NO_BLOB);
     bucket_answer_done(&answer);
     return use;

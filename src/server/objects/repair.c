@@ -108,13 +108,10 @@ static void rebuild(struct pass *p, struct chunk_holders *c, enum chunk_use use,
     struct member *m = p->member;
 
     if (!c->is_here && m->resync.state != MEMBER_COMPLETE) m->resync.state = MEMBER_LACKING;
+    m->gap.is_open = true;
     enum bucket_status status = rebuild_fragment(p->co, m, p->position, footer);
     if (status == BUCKET_UNREADABLE && use == CHUNK_IN_USE) keep_outgoing(p, c);
     if (!status) {
-        if (c->is_here) { /* it was counted twice */
-            m->state.bytes -= m->state.bytes / m->state.fragments;
-            m->state.fragments--;
-        }
         p->fragments += !c->is_here;
         m->resync.stuck_since = 0;
         *c = (struct chunk_holders){c->id, c->voters, .is_here = true};
@@ -279,6 +276,7 @@ static void verify_suspects(struct pass *p)
         buf_clear(&footer);
         if (!chunk_needs_rebuild(member_verify(p->co, m, &id, 0, &footer))) continue;
         buf_append(&p->damaged, &id, sizeof id);
+        m->gap.is_open = true;
         p->objects->counters.damaged++;
         env_log(p->objects->self->env, LOG_WARN, "a fragment is damaged: group=%llu bucket=%u",
                 (unsigned long long)p->group.id, id.bucket);
@@ -341,15 +339,19 @@ static bool begin_pass(struct pass *p)
     return false;
 }
 
-/* The member's own list is no evidence, because its files may have been deleted. */
+/* The member's own list is no evidence after a start, because its files may have been deleted.
+ * The inventory and the audit cover later deletions. */
 static void note_resync(const struct pass *p, bool is_finished)
 {
     const struct chunk_group *g = &p->group;
     struct member *m = p->member;
+    u32 quorum = core_chunk_list_quorum(g->code, count_of(g->voters));
     bool has_all_lists = p->answered == (p->others & ~g->given_up) ||
-                         count_of(p->answered) >=
-                             core_chunk_list_quorum(g->code, count_of(g->voters));
+                         count_of(p->answered) >= quorum;
+    bool has_enough = has_all_lists || p->is_move || count_of(p->answered) + 1 >= quorum;
 
+    has_all_lists |= has_enough && member_is_new(p->objects, m) && !m->audit.has_loss;
+    if (is_finished && has_enough && !m->gap.is_new) m->gap.is_open = false;
     if (is_finished && (has_all_lists || p->answered)) {
         m->resync.stuck_since = 0;
         if (m->resync.state != MEMBER_COMPLETE)
@@ -367,13 +369,19 @@ enum pass_result repair_pass(struct coroutine *co, struct member *m)
                      .health = {.is_known = true, .least_spare = INT32_MAX, .hints = m->hints}};
 
     if (!begin_pass(&p)) return PASS_UNFINISHED;
-    u32 counted_before = m->state.fragments;
+    if (!m->inventory.is_done || m->inventory.empty_files) inventory_take(co, m, NULL);
+    u32 counted_before = m->state.fragments, failures_before = m->failures;
+    u32 deletes_before = m->deletes_ended;
+    m->gap.is_new = false;
     verify_suspects(&p);
     compare_lists(&p);
     buf_done(&p.damaged);
     chunk_tell(co, &p.group, p.to_tell, &(struct chunk_request){.op = CHUNK_REPAIR});
-    if (!p.is_unfinished && !p.is_uneven && counted_before == m->state.fragments)
-        m->state.fragments = p.fragments;
+    if (!p.is_unfinished && !p.is_uneven && counted_before == m->state.fragments &&
+        deletes_before == m->deletes_begun && list_is_empty(&m->writes))
+        m->state.fragments = (u32)u64_max(counted_before,
+                                          p.fragments); /* the inventory lowers it */
+    if (m->failures == failures_before) m->failing_since = 0;
     m->health = p.health;
     bool is_finished = !p.is_unfinished && !coroutine_is_cancelled(co) &&
                        (!p.is_move || has_enough_lists(&p));

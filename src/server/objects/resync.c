@@ -138,9 +138,10 @@ bool objects_measure(const struct objects *o, const struct core_part *p, u64 *by
         if (row->node != o->self->config.self) continue;
         const struct member *m = member_find(o, p->id, row->replica);
         is_member = true;
-        *is_intact |=
-            row->role == CORE_VOTER && member_is_of_this_disk(o, row) && !is_incomplete(o, p, m) &&
-            !(m && (m->suspect_count || m->health.lost || m->resync.state == MEMBER_PLAUSIBLE));
+        *is_intact |= row->role == CORE_VOTER && member_is_of_this_disk(o, row) &&
+                      !is_incomplete(o, p, m) &&
+                      !(m && (m->suspect_count || m->health.lost ||
+                              m->resync.state == MEMBER_PLAUSIBLE || !member_has_its_files(m)));
     }
     return is_member || *bytes;
 }
@@ -152,6 +153,8 @@ struct fragments_state objects_fragments_state(const struct objects *o, const st
     struct fragments_state s = {.is_full = self_refuses_chunks(o->self), .spare = UINT32_MAX};
 
     s.is_lost = !member_is_of_this_disk(o, row) || (m && m->resync.state == MEMBER_LACKING);
+    s.is_full |= m && m->disk && m->disk->state;
+    s.is_lost |= m && (member_disk_has_failed(m) || m->audit.absent);
     if (!m || !m->health.is_known) return s;
     if (m->health.degraded) s.spare = m->health.least_spare > 0 ? (u32)m->health.least_spare : 0;
     if (!m->health.degraded && m->health.hints == m->hints) s.confirmed = m->health.compared;

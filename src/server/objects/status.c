@@ -33,9 +33,9 @@ static void add_member(const struct objects *o, const struct core *map, const st
         return;
     }
     out->groups_unknown += !m->health.is_known;
-    out->groups_repairing += m->health.degraded || m->suspect_count;
+    out->groups_repairing += m->health.degraded || m->suspect_count || m->gap.is_open;
     out->chunks_degraded += m->health.degraded;
-    out->chunks_lost += m->health.lost;
+    out->chunks_lost += u64_max(m->health.lost, m->audit.absent);
     if (m->state.fragments && spare_members(o, map, p) < out->least_spare)
         out->least_spare = spare_members(o, map, p);
     if (m->health.is_known && m->health.least_spare < out->least_spare)
@@ -71,6 +71,7 @@ void objects_put_status(const struct objects *o, struct buf *out)
     struct objects_status s;
     bool first = true;
 
+    disks_put_status(o->node.disks, out);
     if (!objects_are_in_use(o)) return;
     struct bucket_counts led = count_led_rows(o);
     objects_status(o, &s);

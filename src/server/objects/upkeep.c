@@ -126,7 +126,8 @@ static void run_pass(struct coroutine *co, void *context)
     m->is_busy = false;
     o->upkeep.workers--;
     if (coroutine_is_cancelled(co)) return;
-    bool is_settled = result == PASS_SETTLED && !m->suspect_count;
+    bool is_settled = result == PASS_SETTLED && !m->suspect_count && !m->gap.is_open &&
+                      m->inventory.is_done && !m->inventory.empty_files;
     m->backoff = is_settled ? 0 : u64_min(u64_max(2 * m->backoff, BACKOFF_MIN), backoff_max);
     upkeep_schedule(o, m, is_settled ? PASS_EVERY : m->backoff);
     coroutine_wake(o->upkeep.scheduler);
@@ -221,7 +222,16 @@ static void follow_peers(struct objects *o)
     }
 }
 
-/* The first voter of each group reports. */
+/* The first member that this node can reach reports the size of a group. */
+static u32 reporter_of(const struct objects *o, const struct core *map, const struct core_part *p)
+{
+    for (const struct core_member *row = p->members; row < p->members + p->member_count; row++)
+        if (!core_member_is_given_up(map, row) &&
+            (row->node == o->self->config.self || peers_is_connected(o->node.peers, row->node)))
+            return row->replica;
+    return 0;
+}
+
 static void report_sizes(struct objects *o, const struct core *map)
 {
     struct group_report *reports = NULL;
@@ -232,7 +242,7 @@ static void report_sizes(struct objects *o, const struct core *map)
     {
         const struct member *m = CONTAINER_OF(at, struct member, link);
         const struct core_part *p = core_part(map, m->dir.group);
-        if (!p || !m->is_open || p->members[0].replica != m->dir.replica) continue;
+        if (!p || !m->is_open || reporter_of(o, map, p) != m->dir.replica) continue;
         reports = mem_grow(reports, count, &cap, sizeof *reports);
         reports[count++] = (struct group_report){.part = p->id, .bytes = m->state.bytes};
     }
@@ -240,41 +250,14 @@ static void report_sizes(struct objects *o, const struct core *map)
     mem_free(reports);
 }
 
-struct root_listing {
-    struct objects *objects;
-    struct buf dirs;
-};
-
-static err list_root(void *context)
-{
-    struct root_listing *listing = context;
-
-    buf_clear(&listing->dirs);
-    return chunk_root_list(listing->objects->self->env, listing->objects->root, &listing->dirs);
-}
-
-/* The directories of former members are found only on the disk. */
-static void find_directories(struct coroutine *co)
-{
-    struct root_listing listing = {.objects = objects_of(co)};
-    struct chunk_dir dir;
-
-    while (coroutine_run_job(co, LANE_BULK, list_root, &listing) && coroutine_sleep(co, NANOS_SEC))
-        continue;
-    for (; listing.dirs.len; buf_consume(&listing.dirs, sizeof dir)) {
-        mem_copy(&dir, buf_bytes(&listing.dirs), sizeof dir);
-        member_get(listing.objects, dir.group, dir.replica);
-    }
-    buf_done(&listing.dirs);
-}
-
 static void schedule_passes(struct coroutine *co, void *context)
 {
     struct objects *o = context;
     u64 epoch = 0;
 
-    find_directories(co);
     while (!coroutine_is_cancelled(co)) {
+        if (members_follow_disks(co)) epoch = 0;
+        if (coroutine_is_cancelled(co)) break;
         const struct core *map = objects_map(co);
         if (map && core_cluster(map)->epoch != epoch) {
             epoch = core_cluster(map)->epoch;
@@ -313,4 +296,6 @@ void objects_follow_map(struct objects *o)
     o->upkeep.scheduler = objects_start(o, schedule_passes, o);
     o->collector.tasks = collector_new(o);
     objects_start(o, scrub_run, NULL);
+    objects_start(o, inventory_run, o);
+    objects_start(o, members_audit, o);
 }

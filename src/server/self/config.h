@@ -102,8 +102,9 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     u16 s3_port; /* 0: no listener */
     char s3_domain
         [256]; /* requests for the host BUCKET.DOMAIN name their bucket there; empty: none do */
-    char chunk_dir[256];  /* an absolute path; empty: `chunks` in the node's directory */
-    struct {              /* no settings; the simulator lowers them */
+    char chunk_dir
+        [2048]; /* absolute paths, joined by commas; empty: `chunks` in the node's directory */
+    struct {    /* no settings; the simulator lowers them */
         u32 inline_bytes; /* a blob up to this size is stored in its row: 64 KiB */
         u32 cell_bytes;   /* 64 KiB */
         u32 chunk_bytes;  /* 64 MiB */

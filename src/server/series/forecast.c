@@ -17,6 +17,7 @@ static const struct {
     {SERIES_INDEX_MEMORY, SERIES_INDEX_MEMORY_LIMIT},
     {SERIES_CONNECTIONS, SERIES_CONNECTIONS_LIMIT},
     {SERIES_HINTS, SERIES_HINTS_LIMIT},
+    {SERIES_CHUNK_DISK, SERIES_CHUNK_DISK_LIMIT},
 };
 
 static struct trend fit(const struct series_history *h, enum series_id id, u64 now_ms)

@@ -5,7 +5,7 @@
 #include "algorithms/statistics/trend.h"
 #include "server/series/history.h"
 
-enum { FORECAST_RESOURCES = 5, FORECAST_HOURS = 7 * 24, FORECAST_HOURS_MIN = 6 };
+enum { FORECAST_RESOURCES = 6, FORECAST_HOURS = 7 * 24, FORECAST_HOURS_MIN = 6 };
 
 struct forecast { /* zero is empty */
     bool is_fitted;

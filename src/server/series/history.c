@@ -21,7 +21,7 @@ enum { STEP_BACK_MS = 60000 }; /* a smaller correction of the clock hides no sam
 #define INTEGER_MAX ((u64)1 << 53) /* readers of JSON lose larger ones */
 #define VALUE_MAX   0x1p62F
 
-_Static_assert((u32)SERIES_COUNT <= RECORD_VALUES, "a record holds every series");
+_Static_assert((u32)SERIES_CHUNK_DISK == RECORD_VALUES, "a record holds the earlier series");
 
 /* Pages that no sample has reached take no memory. */
 void series_history_init(struct series_history *h)
@@ -113,13 +113,10 @@ static u32 checksum(const u8 *record)
 u64 series_record_encode(const struct series_sample *s, enum series_resolution resolution,
                          u8 out[SERIES_RECORD_BYTES])
 {
-    float values[RECORD_VALUES];
-
-    for (u32 id = 0; id < RECORD_VALUES; id++) values[id] = id < SERIES_COUNT ? s->values[id] : NAN;
     put_u32(out + FORMAT_AT, FORMAT);
     put_u64(out + NUMBER_AT, s->number);
     put_u64(out + TIME_AT, s->at_ms);
-    mem_copy(out + VALUES_AT, values, sizeof values);
+    mem_copy(out + VALUES_AT, s->values, RECORD_VALUES * sizeof(float));
     put_u32(out, checksum(out));
     return slot_of(resolution, s->number) * SERIES_RECORD_BYTES;
 }
@@ -137,7 +134,8 @@ void series_history_load(struct series_history *h, u64 offset, str piece)
         if (get_u32(record + FORMAT_AT) != FORMAT || get_u32(record) != checksum(record)) continue;
         if (!s.number || s.number >= INTEGER_MAX || s.at_ms >= INTEGER_MAX) continue;
         if (slot_of(resolution, s.number) != slot) continue;
-        mem_copy(s.values, record + VALUES_AT, sizeof s.values);
+        mem_copy(s.values, record + VALUES_AT, RECORD_VALUES * sizeof(float));
+        for (u32 id = RECORD_VALUES; id < SERIES_COUNT; id++) s.values[id] = NAN;
         store(h, resolution, s);
     }
 }

@@ -53,6 +53,8 @@ const struct series_info series_table[SERIES_COUNT] = {
     ROW(S3_REQUESTS, "s3-requests", PER_SECOND, RATE),
     LATENCY(S3_LATENCY, "s3-latency", S3_REQUESTS),
     ROW(HINTS_LIMIT, "hints-limit", BYTES, LEVEL),
+    ROW(CHUNK_DISK, "chunk-disk", BYTES, LEVEL),
+    ROW(CHUNK_DISK_LIMIT, "chunk-disk-limit", BYTES, LEVEL),
 };
 
 const char *const series_unit_names[SERIES_UNITS] = {

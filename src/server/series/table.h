@@ -48,6 +48,8 @@ enum series_id {
     SERIES_S3_REQUESTS,
     SERIES_S3_LATENCY,
     SERIES_HINTS_LIMIT,
+    SERIES_CHUNK_DISK, /* from here on only in memory, because the records of the file are full */
+    SERIES_CHUNK_DISK_LIMIT,
     SERIES_COUNT
 };
 

@@ -5,6 +5,7 @@
 #include "server/survey/objects.h"
 #include "wire/remedy/remedy.h"
 
+enum { LOW_FREE_PERCENT = 15 }; /* a disk takes no fragments below 10% */
 enum { SLOW_WRITE_US = 100000 };
 enum { SLOW_WRITE_SHOWN_MS = 5000 }; /* an idle node's latest write may be old */
 
@@ -68,6 +69,25 @@ static void warn_of_chunk_disk(const struct json *l, u64 id, struct warnings *w)
         warnings_add(w, WARNING_TROUBLE, REMEDY_CHUNK_DISK_FULL, id);
 }
 
+static void warn_of_directories(const struct json *l, u64 id, struct warnings *w)
+{
+    u32 all = json_get(l, 0, "directories");
+
+    for (u32 d = all ? json_each(l, all, 0) : 0; d; d = json_each(l, all, d)) {
+        str path = json_get_str(l, d, "path");
+        u64 free = json_get_u64(l, d, "disk-free"), size = json_get_u64(l, d, "disk-bytes");
+        bool has_failed = str_equal(json_get_str(l, d, "state"), STR("failed"));
+        if (has_failed && str_begins(path, STR("/")))
+            warnings_add(w, WARNING_TROUBLE, REMEDY_CHUNK_DISK_FAILED, id, STR_ARG(path));
+        else if (has_failed)
+            warnings_add(w, WARNING_TROUBLE, "node %lu: writes to its directory %.*s fail or hang",
+                         id, STR_ARG(path));
+        else if (free < size / 100 * LOW_FREE_PERCENT && !str_equal(path, STR(".")))
+            warnings_add(w, WARNING_TROUBLE, "node %lu has %s of %s left in %.*s", id,
+                         units_bytes(free).at, units_bytes(size).at, STR_ARG(path));
+    }
+}
+
 void warnings_of_objects(const struct survey *s, struct warnings *w)
 {
     struct survey_objects o;
@@ -91,4 +111,5 @@ void warnings_of_storage(const struct json *nodes, u32 node, const struct json *
     warn_of_resync(local, id, w);
     warn_of_segments(local, id, w);
     warn_of_chunk_disk(local, id, w);
+    warn_of_directories(local, id, w);
 }

@@ -250,6 +250,11 @@ err fragment_read_footer(const struct chunk_dir *d, const struct chunk_id *id, s
     return e;
 }
 
+err fragment_size(const struct chunk_dir *d, const struct chunk_id *id, u64 *out)
+{
+    return size_of(d->env, path_of(d, id).text, out);
+}
+
 /* The deletion need not be durable: the repair after a restart deletes what has come back. */
 err fragment_delete(const struct chunk_dir *d, const struct chunk_id *id, u64 *bytes)
 {

@@ -46,6 +46,7 @@ MUST_USE err fragment_read(const struct chunk_dir *d, const struct chunk_id *id,
 /* Appends the footer. ERR_CORRUPT: it is damaged, or does not fit the file's name or size. */
 MUST_USE err fragment_read_footer(const struct chunk_dir *d, const struct chunk_id *id,
                                   struct buf *out);
+MUST_USE err fragment_size(const struct chunk_dir *d, const struct chunk_id *id, u64 *out);
 MUST_USE err fragment_delete(const struct chunk_dir *d, const struct chunk_id *id, u64 *bytes);
 
 /* ---- Writing: append, then commit or discard ---- */

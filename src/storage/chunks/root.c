@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#define MARKER "chunk-dir" /* in the node's directory: the fragments are on another disk */
+#define MARKER "chunk-dir" /* in the node's directory: the list of the other disks */
 
 static bool has_entries(struct env *env, const char *path)
 {
@@ -15,15 +15,15 @@ static bool has_entries(struct env *env, const char *path)
     return has;
 }
 
-struct identity_path {
+struct path {
     char text[300];
 };
 
-static struct identity_path identity_path(const char *root)
+static struct path path_in(const char *root, const char *name)
 {
-    struct identity_path path;
+    struct path path;
 
-    (void)snprintf(path.text, sizeof path.text, "%s/identity", root);
+    (void)snprintf(path.text, sizeof path.text, "%s/%s", root, name);
     return path;
 }
 
@@ -31,9 +31,9 @@ err chunk_root_prepare(struct env *env, const char *root)
 {
     struct file *identity;
     bool is_other_disk = root[0] == '/';
-    err e = is_other_disk
-                ? env->ops->file_open(env, identity_path(root).text, FILE_READ_ONLY, &identity)
-                : env->ops->dir_make(env, root);
+    err e = is_other_disk ? env->ops->file_open(env, path_in(root, "identity").text, FILE_READ_ONLY,
+                                                &identity)
+                          : env->ops->dir_make(env, root);
 
     if (!e && is_other_disk) env->ops->file_close(env, identity);
     return e || is_other_disk ? e : env->ops->dir_sync(env, "");
@@ -44,40 +44,131 @@ bool chunk_root_exists(struct env *env, const char *root)
     return env->ops->dir_space && env->ops->dir_space(env, root, &(struct env_space){0});
 }
 
-/* NULL: the disk is this node's. */
-static const char *claim(struct env *env, const char *other, str identity, bool was_used)
-{
-    struct buf found = {0};
-    struct identity_path path = identity_path(other);
-    err e = env_file_read(env, path.text, identity.len, &found);
-    bool is_ours = !e && str_equal(buf_str(&found), identity);
-    buf_done(&found);
-    if (e != ERR_NOT_FOUND && !is_ours)
-        return "belongs to another node, or to an earlier directory of this one: empty it";
-    if (!is_ours && was_used)
-        return "lacks its file `identity`: mount the disk, or, if it is lost, replace the node";
-    if (!was_used && has_entries(env, CHUNK_ROOT_DEFAULT))
-        return "is new, but the node has fragments: move the contents of `chunks` there first";
-    if (!is_ours && env_file_replace(env, path.text, identity))
-        return "cannot be written: create the directory, and let this user write to it";
-    return was_used || !env_file_replace(env, MARKER, str_of(other)) ? NULL : "cannot be recorded";
-}
-
-err chunk_root_check(struct env *env, const char *other, const u8 incarnation[16], char *problem,
-                     size_t size)
+static err write_identity(struct env *env, const char *root, const u8 incarnation[16])
 {
     char identity[33] = "";
-    struct buf before = {0};
-    bool was_used = env_file_read(env, MARKER, 4096, &before) == OK;
 
     hex_write(incarnation, 16, identity);
-    const char *why = *other ? claim(env, other, str_of(identity), was_used) : NULL;
-    if (why) (void)snprintf(problem, size, "--chunk-dir %s %s", other, why);
-    if (!*other && was_used) {
-        buf_append_u8(&before, 0);
-        (void)snprintf(problem, size, "this node keeps fragments on another disk: --chunk-dir %s",
-                       (const char *)buf_bytes(&before));
+    return env_file_replace(env, path_in(root, "identity").text, str_of(identity));
+}
+
+err chunk_root_identify(struct env *env, const char *root, const u8 incarnation[16])
+{
+    struct buf text = {0};
+    u8 found[16];
+
+    if (root[0] != '/') return OK;
+    err e = env_file_read(env, path_in(root, "identity").text, 2 * sizeof found, &text);
+    bool is_ours = hex_read(buf_str(&text), found, sizeof found) &&
+                   mem_equal(found, incarnation, sizeof found);
+    if (!e && !is_ours) e = text.len ? ERR_WRONG_IDENTITY : write_identity(env, root, incarnation);
+    buf_done(&text);
+    return e == ERR_TOO_BIG ? ERR_WRONG_IDENTITY : e;
+}
+
+err chunk_root_try_write(struct env *env, const char *root)
+{
+    struct path path = path_in(root, "probe");
+    struct file *file;
+    err e = chunk_root_prepare(env, root);
+
+    if (!e) e = env->ops->file_open(env, path.text, FILE_CREATE, &file);
+    if (e) return e;
+    e = env->ops->file_pwrite(env, file, 0, "", 1);
+    if (!e) e = env->ops->file_sync(env, file);
+    env->ops->file_close(env, file);
+    (void)env->ops->file_unlink(env, path.text);
+    return e;
+}
+
+/* ---- The list of roots ---- */
+
+static bool is_among(const struct chunk_roots *roots, const char *path)
+{
+    for (u32 i = 0; i < roots->count; i++)
+        if (strcmp(roots->paths[i], path) == 0) return true;
+    return false;
+}
+
+bool chunk_roots_parse(const char *list, struct chunk_roots *out)
+{
+    for (out->count = 0; *list; out->count++) {
+        const char *comma = strstr(list, ",/");
+        size_t length = comma ? (size_t)(comma - list) : strlen(list);
+        if (*list != '/' || length >= CHUNK_ROOT_BYTES || out->count == CHUNK_ROOTS_MAX)
+            return false;
+        (void)snprintf(out->paths[out->count], CHUNK_ROOT_BYTES, "%.*s", (int)length, list);
+        if (is_among(out, out->paths[out->count])) return false;
+        list += length + (comma != NULL);
     }
-    buf_done(&before);
-    return why || (!*other && was_used) ? ERR_WRONG_IDENTITY : OK;
+    return true;
+}
+
+struct claim {
+    struct env *env;
+    const u8 *incarnation;
+    struct chunk_roots now, before;
+    const char *root; /* the subject of the refusal */
+};
+
+/* This function and the next return why the node must not start, or NULL. */
+static const char *check_used_roots(struct claim *c)
+{
+    bool has_own = false;
+
+    for (u32 i = 0; i < c->before.count && c->before.count > 1; i++) {
+        c->root = c->before.paths[i];
+        if (!is_among(&c->now, c->root) && !chunk_root_identify(c->env, c->root, c->incarnation))
+            return "is left out, but has fragments of this node: name the disk, or unmount it";
+    }
+    for (u32 i = c->now.count; i-- > 0;) {
+        c->root = c->now.paths[i];
+        err e = chunk_root_identify(c->env, c->root, c->incarnation);
+        if (e == ERR_WRONG_IDENTITY)
+            return "belongs to another node, or to an earlier directory of this one: empty it";
+        has_own |= !e;
+    }
+    if (c->before.count && !has_own)
+        return "lacks its file `identity`: mount the disk, or, if it is lost, replace the node";
+    if (!c->before.count && has_entries(c->env, CHUNK_ROOT_DEFAULT))
+        return "is new, but the node has fragments: move the contents of `chunks` there first";
+    return NULL;
+}
+
+static const char *claim_new_roots(struct claim *c)
+{
+    for (u32 i = 0; i < c->now.count; i++) {
+        c->root = c->now.paths[i];
+        if (is_among(&c->before, c->root)) continue;
+        err e = chunk_root_identify(c->env, c->root, c->incarnation);
+        if (e == ERR_NOT_FOUND) e = write_identity(c->env, c->root, c->incarnation);
+        if (e) return "cannot be written: create the directory, and let this user write to it";
+    }
+    return NULL;
+}
+
+err chunk_root_check(struct env *env, const char *list, const u8 incarnation[16], char *problem,
+                     size_t size)
+{
+    struct claim c = {.env = env, .incarnation = incarnation, .root = list};
+    struct buf marker = {0};
+    const char *why = NULL;
+    err e = env_file_read(env, MARKER, 4096, &marker);
+
+    buf_append_u8(&marker, 0);
+    const char *before = e ? "" : (const char *)buf_bytes(&marker);
+    if ((e && e != ERR_NOT_FOUND) || !chunk_roots_parse(list, &c.now) ||
+        !chunk_roots_parse(before, &c.before))
+        why = "cannot be compared with the file `chunk-dir` in the node's directory";
+    if (!why && *list) why = check_used_roots(&c);
+    if (!why) why = claim_new_roots(&c);
+    if (!why && *list && strcmp(list, before) != 0 && env_file_replace(env, MARKER, str_of(list)))
+        why = "cannot be recorded";
+    if (why) (void)snprintf(problem, size, "--chunk-dir %s %s", c.root, why);
+    bool is_left_out = !*list && *before;
+    if (is_left_out)
+        (void)snprintf(problem, size, "this node keeps fragments on another disk: --chunk-dir %s",
+                       before);
+    buf_done(&marker);
+    return why || is_left_out ? ERR_WRONG_IDENTITY : OK;
 }

@@ -107,7 +107,7 @@ err disk_engine_call(struct disk *d, bool writes)
 static err file_open(struct env *env, const char *path, u32 flags, struct file **out)
 {
     struct disk *d = disk_of(env);
-    err failed = disk_call(d);
+    err failed = disk_call_at(d, path, flags & FILE_CREATE);
     if (failed) return failed;
 
     struct inode *i = names_find(&d->live, path);
@@ -431,6 +431,7 @@ void disk_set_full(struct disk *d, bool full)
 void disk_mend(struct disk *d)
 {
     d->capacity = 0;
+    d->dir_fault = OK;
     d->fail_next_write = false;
     d->read_fail_ppm = 0;
     d->stalled_until = 0;

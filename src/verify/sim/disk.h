@@ -63,6 +63,14 @@ void disk_unmount(struct disk *d, const char *path);
 bool disk_is_unmounted(const struct disk *d);
 void disk_mount(struct disk *d);
 
+/* A further disk at /mnt/NAME, for --chunk-dir. Only disk_wipe takes it away. */
+void disk_attach(struct disk *d, const char *path);
+/* One directory at a time fails, at run time and through restarts. ERR_IO: the disk is broken;
+ * ERR_NOT_FOUND: it is not mounted; ERR_NO_SPACE: it takes no new file; OK: it works. `path` is kept. */
+void disk_fail_directory(struct disk *d, const char *path, err how);
+/* Another program deletes the file, or cuts it to 0 bytes. The host may be up. */
+void disk_destroy_file(struct disk *d, const char *path, bool keeps_name);
+
 /* Has a fault been injected in this life that explains a failure of the node? */
 bool disk_explains(const struct disk *d);
 bool disk_is_full(const struct disk *d);

@@ -105,7 +105,7 @@ static void drop_orphans(struct names *n)
             mem_copy(dir, path, (size_t)(slash - path));
             dir[slash - path] = 0;
         }
-        if (names_find(n, dir)) {
+        if (names_find(n, dir) || strcmp(dir, "/mnt") == 0) { /* disk_attach */
             i++;
             continue;
         }
@@ -315,6 +315,7 @@ void disk_wipe(struct disk *d)
     names_clear(&d->durable);
     names_clear(&d->unmounted);
     names_clear(&d->copy);
+    d->dir_fault = OK;
     struct inode *root = inode_new(true);
     names_put(&d->durable, "", root);
     names_put(&d->live, "", root);

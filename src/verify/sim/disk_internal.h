@@ -76,6 +76,8 @@ struct disk {
     bool dead;
     bool fail_next_write, explains, corrupted;
     u64 capacity; /* 0: no limit; else what all files together may hold */
+    const char *failing_dir;
+    err dir_fault; /* OK: none */
     u32 read_fail_ppm;
     bool read_failed; /* since disk_trust */
     nanos stalled_until;
@@ -93,6 +95,7 @@ bool disk_has_room(struct disk *d, u64 more);
 
 /* One blocking call: counts towards death, takes time. ERR_IO once dead. */
 MUST_USE err disk_call(struct disk *d);
+MUST_USE err disk_call_at(struct disk *d, const char *path, bool creates); /* with disk_fail_directory */
 
 struct inode *inode_new(bool is_dir);
 void inode_unref(struct inode *i);

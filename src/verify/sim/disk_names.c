@@ -129,7 +129,7 @@ err disk_dir_make(struct env *env, const char *path)
 {
     struct disk *d = disk_of(env);
     char dir[512];
-    err failed = disk_call(d);
+    err failed = disk_call_at(d, path, false);
     if (failed) return failed;
     clean(path, dir, sizeof dir);
     struct inode *i = names_find(&d->live, dir);
@@ -142,7 +142,7 @@ err disk_dir_sync(struct env *env, const char *path)
     struct disk *d = disk_of(env);
     char dir[512];
     u32 kept = 0;
-    err failed = disk_call(d);
+    err failed = disk_call_at(d, path, false);
     if (failed) return failed;
     clean(path, dir, sizeof dir);
     if (!names_find(&d->live, dir)) return ERR_NOT_FOUND;
@@ -167,7 +167,7 @@ err disk_dir_list(struct env *env, const char *path, struct buf *names)
 {
     struct disk *d = disk_of(env);
     char dir[512];
-    err failed = disk_call(d);
+    err failed = disk_call_at(d, path, false);
     if (failed) return failed;
     clean(path, dir, sizeof dir);
     if (!names_find(&d->live, dir)) return ERR_NOT_FOUND;
@@ -190,7 +190,7 @@ err disk_dir_lock(struct env *env, const char *path, u64 *holder_pid)
 err disk_file_rename(struct env *env, const char *from, const char *to)
 {
     struct disk *d = disk_of(env);
-    err failed = disk_call(d);
+    err failed = disk_call_at(d, from, false);
     if (failed) return failed;
     struct inode *i = names_find(&d->live, from);
     if (!i) return ERR_NOT_FOUND;
@@ -205,9 +205,47 @@ err disk_file_rename(struct env *env, const char *from, const char *to)
 err disk_file_unlink(struct env *env, const char *path)
 {
     struct disk *d = disk_of(env);
-    err failed = disk_call(d);
+    err failed = disk_call_at(d, path, false);
     if (failed) return failed;
     if (!names_find(&d->live, path)) return ERR_NOT_FOUND;
     change(d, path, NULL);
     return OK;
+}
+
+/* ---- further disks, and faults of one directory or file ---- */
+
+void disk_attach(struct disk *d, const char *path)
+{
+    if (names_find(&d->live, path)) return;
+    struct inode *root = inode_new(true);
+    names_put(&d->live, path, root);
+    names_put(&d->durable, path, root);
+    inode_unref(root);
+}
+
+void disk_fail_directory(struct disk *d, const char *path, err how)
+{
+    d->failing_dir = path;
+    d->dir_fault = how;
+}
+
+err disk_call_at(struct disk *d, const char *path, bool creates)
+{
+    err failed = disk_call(d);
+    if (failed || !d->dir_fault || !str_begins(str_of(path), str_of(d->failing_dir))) return failed;
+    return creates || d->dir_fault != ERR_NO_SPACE ? d->dir_fault : OK;
+}
+
+void disk_destroy_file(struct disk *d, const char *path, bool keeps_name)
+{
+    struct inode *i = names_find(&d->live, path);
+
+    inode_drop_unsynced(i);
+    image_resize(&i->live, 0);
+    image_resize(&i->durable, 0);
+    if (keeps_name) return;
+    char *name = mem_strdup(path); /* `path` may be one of the two that go */
+    names_remove(&d->durable, name);
+    names_remove(&d->live, name);
+    mem_free(name);
 }

@@ -456,6 +456,7 @@ static const struct fault_row rows[] = {
     {"absence", 6 * NANOS_SEC, sim_kafka_strike_absence},
     {"outage", 10 * NANOS_SEC, sim_kafka_strike_outage}, /* and only with their transactions */
     {"fragment", NANOS_SEC, sim_s3_strike_fragment}, /* with S3 clients, in three seeds of four */
+    {"chunk-disk", 5 * NANOS_SEC, sim_s3_strike_chunk_disk}, /* where nodes have several */
 };
 _Static_assert(ARRAY_LEN(rows) <= ROWS_MAX, "faults.enabled is long enough");
 
@@ -634,6 +635,7 @@ struct faults *faults_new(struct world *w)
                                                 : w->options->kafka && (w->seed + row) % LEFT_OUT_ONE_IN;
         if (rows[row].strike == sim_kafka_strike_outage) drawn &= sim_kafka_has_transactions(w);
         if (rows[row].strike == sim_s3_strike_fragment) drawn = w->options->s3 && w->seed % LEFT_OUT_ONE_IN;
+        if (rows[row].strike == sim_s3_strike_chunk_disk) drawn = sim_s3_has_chunk_disks(w);
         f->enabled[row] = list ? sim_list_has(list, rows[row].name) : drawn;
         f->mean[row] = rows[row].mean;
     }

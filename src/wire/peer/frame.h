@@ -57,6 +57,7 @@ enum frame_type {
     FRAME_TRACE = 44, /* leader -> follower, before the APPEND of a traced entry. Level 3 */
     FRAME_ADDRESSES = 45, /* server/peers/discovery.c. Level 4 */
     FRAME_DEGRADED = 46,  /* server/peers/degraded.h. Level 4 */
+    FRAME_DISKS = 47,     /* wire/peer/map.h. Level 4 */
 };
 
 /* Before the two sides believe each other. */

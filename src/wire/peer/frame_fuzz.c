@@ -58,6 +58,9 @@ static void decode_all(str body)
     any |= proved_decode(body, &pd) == OK;
     any |= secret_gift_decode(body, &sg) == OK && sg.sealed.len <= body.len;
     any |= map_pull_decode(body, &m) == OK;
+    struct reader disks = reader_of(body);
+    if (disk_report_decode(&disks, &(struct disk_report){0}))
+        while (disk_report_row_next(&disks, &(struct disk_report_row){0})) continue;
     for (struct reader rows = reader_of(body); group_report_next(&rows, &g);)
         any |= g.caught_up_count <= REPORT_CAUGHT_UP_MAX;
     any |= message_decode(body, &t) == OK && t.text.len <= body.len;

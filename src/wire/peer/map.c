@@ -43,3 +43,40 @@ bool group_report_next(struct reader *r, struct group_report *out)
     for (u32 i = 0; i < out->caught_up_count && !r->bad; i++) out->caught_up[i] = reader_u32(r);
     return !r->bad;
 }
+
+void disk_report_encode(const struct disk_report *d, struct buf *out)
+{
+    buf_append_u64(out, d->used);
+    buf_append_u64(out, d->bytes);
+    buf_append_u64(out, d->chunk_used);
+    buf_append_u64(out, d->chunk_bytes);
+    buf_append_u8(out, d->has_failed);
+    buf_append_u8(out, d->evacuates);
+}
+
+void disk_report_row_encode(const struct disk_report_row *row, struct buf *out)
+{
+    buf_append_u64(out, row->part);
+    buf_append_u32(out, row->replica);
+    buf_append_u8(out, row->has_failed);
+}
+
+bool disk_report_decode(struct reader *r, struct disk_report *out)
+{
+    out->used = reader_u64(r);
+    out->bytes = reader_u64(r);
+    out->chunk_used = reader_u64(r);
+    out->chunk_bytes = reader_u64(r);
+    out->has_failed = reader_u8(r) != 0;
+    out->evacuates = reader_u8(r) != 0;
+    return !r->bad;
+}
+
+bool disk_report_row_next(struct reader *r, struct disk_report_row *out)
+{
+    if (r->bad || !reader_left(r)) return false;
+    out->part = reader_u64(r);
+    out->replica = reader_u32(r);
+    out->has_failed = reader_u8(r) != 0;
+    return !r->bad;
+}

@@ -24,3 +24,19 @@ struct group_report { /* FRAME_REPORT: rows of what a leader knows of its groups
 void group_report_encode(const struct group_report *g, struct buf *out); /* one row more */
 /* The next row; false: the end, or bad bytes (r->bad). */
 bool group_report_next(struct reader *r, struct group_report *out);
+
+struct disk_report { /* FRAME_DISKS, with the meanings of struct core_node_fact. Rows follow */
+    u64 used, bytes, chunk_used, chunk_bytes;
+    bool has_failed, evacuates; /* the data disk */
+};
+struct disk_report_row { /* as struct core_displaced */
+    u64 part;
+    u32 replica;
+    bool has_failed;
+};
+#define DISK_REPORT_ROWS_MAX 16384
+void disk_report_encode(const struct disk_report *d, struct buf *out);
+void disk_report_row_encode(const struct disk_report_row *row, struct buf *out);
+/* False: the end, or bad bytes (r->bad). */
+bool disk_report_decode(struct reader *r, struct disk_report *out);
+bool disk_report_row_next(struct reader *r, struct disk_report_row *out);

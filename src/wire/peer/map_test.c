@@ -57,5 +57,23 @@ TEST(map, reports_are_read_row_by_row_to_the_end_or_a_broken_one)
     buf_done(&b);
 }
 
-TEST_MAIN(RUN(map, a_pull_survives_encoding_and_every_other_length_is_refused),
+TEST(disk_report, is_read_back_and_refused_when_cut)
+{
+    struct buf b = {0};
+    struct disk_report d;
+    struct disk_report_row row = {0};
+
+    disk_report_encode(&(struct disk_report){1, 2, 3, 4, .evacuates = true}, &b);
+    disk_report_row_encode(&(struct disk_report_row){5, 6, true}, &b);
+    for (size_t len = 0; len <= b.len; len++) {
+        struct reader r = reader_of(str_from(buf_bytes(&b), len));
+        CHECK_EQ(disk_report_decode(&r, &d) && disk_report_row_next(&r, &row), len == b.len);
+    }
+    CHECK(d.used == 1 && d.bytes == 2 && d.chunk_used == 3 && d.chunk_bytes == 4);
+    CHECK(d.evacuates && !d.has_failed && row.part == 5 && row.replica == 6 && row.has_failed);
+    buf_done(&b);
+}
+
+TEST_MAIN(RUN(disk_report, is_read_back_and_refused_when_cut),
+          RUN(map, a_pull_survives_encoding_and_every_other_length_is_refused),
           RUN(map, reports_are_read_row_by_row_to_the_end_or_a_broken_one))

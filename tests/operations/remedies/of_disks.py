@@ -89,6 +89,25 @@ def full_disk_of_fragments(site):
         wait_until(upload, "an upload succeeds", 0.5)
 
 
+@follows("CHUNK_DISK_FAILED", is_started=False)
+def failed_disk_of_fragments(site):
+    disk = Path(site.dir, "chunks")
+    disk.mkdir()
+    site.flags += ["--chunk-dir", str(disk)]
+    site.begin()
+    site.quorate("settings", "chunk-groups=4")
+    site.add_keyspace("photos", "model=bucket")
+    away = disk.rename(f"{disk}.unmounted")
+    site.warning("CHUNK_DISK_FAILED")
+    away.rename(disk)
+    site.cured("CHUNK_DISK_FAILED")
+    shutil.rmtree(disk.rename(away))
+    disk.mkdir()
+    site.warning("CHUNK_DISK_FAILED")
+    Path(disk, "identity").touch()
+    wait_until(lambda: try_s3(site, "PUT", "/photos/cat", OBJECT).status == 200, "the upload", 0.2)
+
+
 @follows("OBJECTS_WITHOUT_SPARE", "OBJECTS_UNREADABLE", "WHY_OBJECTS_UNREADABLE", nodes=5)
 def missing_fragments(site):
     site.quorate("settings", "chunk-groups=4")

@@ -137,6 +137,7 @@ static inline u32 join(struct core_fixture *f, u8 who, const char *rack)
 {
     struct core_command cmd = {.op = CORE_NODE_JOIN, .nodes = {spec(who, rack)}};
 
+    cmd.nodes[0].version_max = (u32)u64_max(cmd.nodes[0].version_max, core_cluster(f->core)->version);
     CHECK_EQ(fixture_do(f, &cmd), CORE_OK);
     u32 id = result_u32(f);
     cmd = (struct core_command){

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/core/testing/core_fixture.h"
+#include "model/core/buckets.h"
 #include "model/core/planner.h"
 
 #include "base/prng.h"
@@ -15,7 +16,7 @@ struct world {
     struct core_fixture f;
     struct prng r;
     bool alive[WORLD_NODES], busy[WORLD_NODES], full[WORLD_NODES], wrong_clock[WORLD_NODES];
-    bool slow_disk[WORLD_NODES];
+    bool slow_disk[WORLD_NODES], evacuates[WORLD_NODES];
     u64 silent_ms[WORLD_NODES];
     u64 disk_bytes;
     u64 bytes[WORLD_PARTS]; /* by partition id */
@@ -37,6 +38,16 @@ static inline void world_complain(struct world *w, const char *what)
     if (!w->broken) w->broken = what;
 }
 
+static inline bool world_is_paused(const struct world *w)
+{
+    return core_cluster(w->f.core)->settings[CORE_PAUSED];
+}
+
+static inline void world_pause(struct world *w, bool on)
+{
+    CHECK_EQ(DO(&w->f, .op = CORE_SETTINGS, .row_count = 1, .rows = {{STR("paused"), on ? STR("yes") : STR("no")}}), CORE_OK);
+}
+
 static inline bool world_node_lives(const struct world *w, u32 node)
 {
     return node < WORLD_NODES && w->alive[node] &&
@@ -54,6 +65,8 @@ static inline u32 world_live_voters(const struct world *w, const struct core_par
 
 static inline bool world_has_quorum(const struct world *w, const struct core_part *p)
 {
+    if (p->is_chunk_group)
+        return world_live_voters(w, p) >= core_code_of(core_keyspace(w->f.core, p->keyspace)).data;
     return world_live_voters(w, p) >= core_part_voters(p) / 2 + 1;
 }
 
@@ -70,6 +83,7 @@ static inline void world_see(struct world *w)
                                                    .full = w->full[n[i]->id],
                                                    .wrong_clock = w->wrong_clock[n[i]->id],
                                                    .slow_disk = w->slow_disk[n[i]->id],
+                                                   .evacuates = w->evacuates[n[i]->id],
                                                    .silent_ms = w->silent_ms[n[i]->id],
                                                    .disk_bytes = w->disk_bytes};
     for (u32 i = 0; i < parts; i++) {
@@ -87,8 +101,7 @@ static inline void world_see(struct world *w)
     w->facts = (struct core_facts){.nodes = w->node_facts,
                                    .node_count = nodes,
                                    .parts = w->part_facts,
-                                   .part_count = parts,
-                                   .paused = w->facts.paused};
+                                   .part_count = parts};
 }
 
 /* ---- the judge ---- */
@@ -111,6 +124,18 @@ static inline u32 world_racks(const struct world *w, const struct core_part *p, 
     return racks;
 }
 
+/* The members in the rack of `node`, apart from one replica. */
+static inline u32 world_rack_mates(const struct world *w, const struct core_part *p, u32 without, u32 node)
+{
+    str rack = core_str(&core_node(w->f.core, node)->rack);
+    u32 mates = 0;
+
+    for (u32 i = 0; i < p->member_count && rack.len; i++)
+        mates += p->members[i].replica != without &&
+                 str_equal(rack, core_str(&core_node(w->f.core, p->members[i].node)->rack));
+    return mates;
+}
+
 static inline void world_judge_map(struct world *w)
 {
     u32 parts;
@@ -128,7 +153,7 @@ static inline void world_judge_step(struct world *w, const struct core_plan_step
     const struct core_part *p = core_part(w->f.core, s->part);
     u64 replace_after = core_cluster(w->f.core)->settings[CORE_REPLACE_AFTER_S] * 1000;
 
-    if (w->facts.paused && s->kind != CORE_PLAN_SWAP && s->kind != CORE_PLAN_UNDO &&
+    if (world_is_paused(w) && s->kind != CORE_PLAN_SWAP && s->kind != CORE_PLAN_UNDO &&
         s->why != CORE_WHY_PROGRESS)
         world_complain(w, "something begins while the planner is paused");
     if (s->kind == CORE_PLAN_MOVE) {
@@ -192,7 +217,7 @@ static inline void world_judge_throttle(struct world *w, const struct core_plan_
     for (u32 i = 0; i < parts; i++) {
         if (p[i]->op.kind != CORE_OP_MOVE || !world_has_quorum(w, p[i])) continue;
         const struct core_member *in = core_part_member(p[i], p[i]->op.in);
-        if (in->role == CORE_OBSERVER && s->why == CORE_WHY_REPAIR) continue;
+        if ((in->role == CORE_OBSERVER || p[i]->is_chunk_group) && s->why == CORE_WHY_REPAIR) continue;
         here += in->node == s->node;
         all++;
     }
@@ -216,7 +241,7 @@ static inline void world_run_group(struct world *w, u64 id)
 
     if (!p || !world_has_quorum(w, p)) return;
     const struct core_member *leader = core_part_member(p, p->leader);
-    if (!leader || !world_node_lives(w, leader->node)) {
+    if (!p->is_chunk_group && (!leader || !world_node_lives(w, leader->node))) {
         u32 pick = (u32)prng_below(&w->r, p->member_count);
         for (u32 i = 0; i < p->member_count; i++) {
             leader = &p->members[(pick + i) % p->member_count];
@@ -351,6 +376,29 @@ static inline u32 world_join(struct world *w, const char *rack)
     CHECK(id < WORLD_NODES);
     w->alive[id] = true;
     return id;
+}
+
+/* At level 4, with node 1 in rack a, and a further node for each letter of `racks`. */
+static inline void world_init_in_racks(struct world *w, u64 seed, const char *racks)
+{
+    memset(w, 0, sizeof *w);
+    prng_init(&w->r, seed, 9);
+    fixture_init(&w->f);
+    found_at_level(&w->f, 4);
+    w->alive[1] = true;
+    for (; *racks; racks++) world_join(w, (char[]){*racks, 0});
+}
+
+/* A bucket, and a pool of 8 chunk groups. Returns the pool. */
+static inline const struct core_keyspace *world_add_pool(struct world *w, const char *code)
+{
+    CHECK_EQ(DO(&w->f, .op = CORE_SETTINGS, .row_count = 1, .rows = {{STR("chunk-groups"), STR("8")}}), CORE_OK);
+    CHECK_EQ(DO(&w->f, .op = CORE_KS_CREATE, .name = STR("box"), .row_count = 2,
+                .rows = {{STR("model"), STR("bucket")}, {STR("code"), str_of(code)}}),
+             CORE_OK);
+    u32 bucket = result_u32(&w->f);
+    CHECK_EQ(DO(&w->f, .op = CORE_BUCKET, .kind = CORE_BUCKET_CREATE_POOL, .keyspace = bucket), CORE_OK);
+    return core_pool_of(w->f.core, core_keyspace(w->f.core, bucket));
 }
 
 /* Bytes of the replicas on a node. */

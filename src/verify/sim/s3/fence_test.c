@@ -3,8 +3,10 @@
 #include "base/testing/test.h"
 #include "server/node/node.h"
 #include "server/objects/calls.h"
+#include "verify/sim/disk.h"
 #include "verify/sim/host.h"
 #include "verify/sim/run.h"
+#include "verify/sim/s3/s3.h"
 
 enum { GROUP = 1000, OLD_EPOCH = 1, NEW_EPOCH = 2 };
 
@@ -24,6 +26,7 @@ static struct world *start_node(void)
     o.workloads = "registers";
     o.nodes = o.founders = 1;
     struct world *w = run_begin(&o, 1);
+    sim_s3_attach_chunk_disks(w->hosts[0]);
     host_start_at(w->hosts[0], 0); /* the world's own clients stay down */
     world_run(w, 5 * NANOS_SEC);
     return w;
@@ -82,5 +85,19 @@ TEST(fence, gives_no_list_while_a_write_is_open)
     run_end(w);
 }
 
-TEST_MAIN(RUN(fence, refuses_a_writer_with_an_old_map),
+TEST(fence, and_fragments_of_an_unmounted_disk_do_not_count_as_missing)
+{
+    struct world *w = start_node();
+    const struct chunk_request read = {.op = CHUNK_FOOTER, .id.bucket = 1};
+
+    CHECK_EQ(fence_and_list(w), CHUNK_OK);
+    CHECK_EQ(ask(w, read), CHUNK_MISSING);
+    disk_fail_directory(w->hosts[0]->disk, sim_chunk_disks[0], ERR_NOT_FOUND);
+    CHECK_EQ(ask(w, read), CHUNK_FAILED);
+    CHECK_EQ(fence_and_list(w), CHUNK_FAILED);
+    run_end(w);
+}
+
+TEST_MAIN(RUN(fence, and_fragments_of_an_unmounted_disk_do_not_count_as_missing),
+          RUN(fence, refuses_a_writer_with_an_old_map),
           RUN(fence, gives_no_list_while_a_write_is_open))

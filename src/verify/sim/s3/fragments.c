@@ -55,6 +55,19 @@ static bool read_footer(const struct sim_s3 *s, str file, struct fragment_footer
     return file.len && fragment_footer_decode(file, out);
 }
 
+/* `name` is relative to a root. */
+static bool find_footer(const struct host *h, const char *name, struct fragment_footer *out)
+{
+    bool has_disks = sim_s3_has_chunk_disks(h->world);
+    char path[2 * PATH_BYTES];
+
+    for (u32 i = 0; i < (has_disks ? SIM_CHUNK_DISKS : 1); i++) {
+        (void)snprintf(path, sizeof path, "%s/%s", has_disks ? sim_chunk_disks[i] : "chunks", name);
+        if (read_footer(h->world->s3, disk_durable(h->disk, path), out)) return true;
+    }
+    return false;
+}
+
 struct holders {
     erasure_set anywhere;
     erasure_set members; /* of the group, or of a later version of it */
@@ -72,11 +85,10 @@ static struct holders find_holders(const struct world *w, const struct core_part
     hex_write(id->blob, sizeof id->blob, blob);
     for (u32 replica = 1; replica <= group->next_replica + 1; replica++) {
         erasure_set here = 0;
-        (void)snprintf(path, sizeof path, "chunks/%llu.%u/%08x-%s-%08x",
-                       (unsigned long long)group->id, replica, id->bucket, blob, id->number);
+        (void)snprintf(path, sizeof path, "%llu.%u/%08x-%s-%08x", (unsigned long long)group->id,
+                       replica, id->bucket, blob, id->number);
         for (u32 i = 0; i < w->nodes; i++)
-            if (w->hosts[i] != except &&
-                read_footer(w->s3, disk_durable(w->hosts[i]->disk, path), &footer))
+            if (w->hosts[i] != except && find_footer(w->hosts[i], path, &footer))
                 here |= BIT(footer.position);
         found.anywhere |= here;
         if (replica >= group->next_replica) found.members |= here;
@@ -111,11 +123,12 @@ static bool next_fragment(struct file_walk *walk)
 {
     while ((walk->path = disk_path_at(walk->host->disk, walk->next++))) {
         str path = str_of(walk->path);
-        if (!str_begins(path, STR("chunks/")) ||
+        if (!(str_begins(path, STR("chunks/")) || str_begins(path, STR("/mnt/"))) ||
             !(strchr(walk->path, '-') || strstr(walk->path, ".tmp")))
             continue;
-        walk->group = strtoull(walk->path + strlen("chunks/"), NULL, 10);
-        if (!strstr(walk->path, "fence") && !strstr(walk->path, "scrubbed")) return true;
+        walk->group = strtoull(walk->path + strcspn(walk->path, "0123456789"), NULL, 10);
+        if (walk->group && !strstr(walk->path, "fence") && !strstr(walk->path, "scrubbed"))
+            return true;
     }
     return false;
 }
@@ -144,6 +157,17 @@ bool sim_s3_can_do_without(const struct world *w, const struct host *h)
 
 void sim_s3_on_disk_lost(struct world *w) { w->s3->losses++; }
 
+static bool flip_bit(struct sim_s3 *s, const struct file_walk *file, struct prng *p)
+{
+    if (!disk_flip_bit_in(file->host->disk, file->path, p)) return false;
+    str bytes = disk_durable(file->host->disk, file->path);
+    s->flips = mem_grow(s->flips, s->flip_count, &s->flip_cap, sizeof *s->flips);
+    s->flips[s->flip_count++].hash = hash64(bytes.at, bytes.len);
+    s->coverage[S3_COVERED_FLIPS]++;
+    world_say(file->host->world, file->host, "a bit of %s is flipped", file->path);
+    return true;
+}
+
 bool sim_s3_strike_fragment(struct world *w, struct prng *p)
 {
     struct file_walk file = {.host = w->hosts[prng_below(p, w->nodes)]}, chosen = {0};
@@ -154,16 +178,22 @@ bool sim_s3_strike_fragment(struct world *w, struct prng *p)
     for (u32 count = 0; s && map && next_fragment(&file);)
         if (chance_one_in(p, ++count)) chosen = file;
     if (!chosen.path || !read_footer(s, disk_durable(file.host->disk, chosen.path), &f) ||
-        !can_do_without_file(w, map, &chosen) || !disk_flip_bit_in(file.host->disk, chosen.path, p))
+        !can_do_without_file(w, map, &chosen))
         return false;
-    str bytes = disk_durable(file.host->disk, chosen.path);
-    s->flips = mem_grow(s->flips, s->flip_count, &s->flip_cap, sizeof *s->flips);
-    s->flips[s->flip_count++].hash = hash64(bytes.at, bytes.len);
+    const struct core_part *group = core_part(map, chosen.group);
+    /* A move finds a chunk by its name in a quorum of the lists. */
+    bool may_lose_name = count_of(find_holders(w, group, &f.id, NULL).staying) ==
+                         count_voters(group);
+    if (chance_one_in(p, 4) && !strstr(chosen.path, ".tmp")) {
+        bool keeps_name = chance_one_in(p, 2) || !may_lose_name;
+        world_say(w, file.host, "%s is %s", chosen.path, keeps_name ? "emptied" : "deleted");
+        disk_destroy_file(file.host->disk, chosen.path, keeps_name);
+    } else if (!flip_bit(s, &chosen, p)) {
+        return false;
+    }
     for (u32 i = 0; i < s->blob_count; i++)
         if (mem_equal(&s->blobs[i].id, f.id.blob, sizeof f.id.blob))
             s->blobs[i].losses = UINT64_MAX;
-    s->coverage[S3_COVERED_FLIPS]++;
-    world_say(w, file.host, "a bit of %s is flipped", chosen.path);
     return true;
 }
 

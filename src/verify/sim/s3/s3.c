@@ -24,6 +24,7 @@ void sim_s3_configure(struct host *h)
     c->objects.cell_bytes = (u32)prng_between(p, 40, 200);
     c->objects.chunk_bytes = (u32)prng_between(p, 2000, 6000);
     c->objects.part_bytes = 1;
+    if (sim_s3_has_chunk_disks(h->world)) sim_s3_attach_chunk_disks(h);
 }
 
 void sim_s3_make_clients(struct world *w)
@@ -79,10 +80,11 @@ static void ask_settings(struct churn *c)
     (void)snprintf(interval, sizeof interval, "%u", s->scrub_interval_s);
     churn_ask(c,
               &(struct core_command){.op = CORE_SETTINGS,
-                                     .row_count = 3,
+                                     .row_count = sim_s3_has_chunk_disks(c->world) ? 4 : 3,
                                      .rows = {{STR("garbage-delay"), str_of(delay)},
                                               {STR("scrub-interval"), str_of(interval)},
-                                              {STR("chunk-groups"), STR("4")}}},
+                                              {STR("chunk-groups"), STR("4")},
+                                              {STR("replace-after"), STR("10")}}},
               "garbage-delay", s->garbage_delay_s);
 }
 

@@ -30,6 +30,14 @@ void sim_s3_free(struct world *w);
 /* A step of the operator: settings, buckets, splits and merges. False: nothing was asked. */
 bool sim_s3_operate(struct churn *c, const struct core *map, bool may_reshape);
 
+/* ---- chunk_disks.c ---- */
+
+#define SIM_CHUNK_DISKS 2
+extern const char *const sim_chunk_disks[SIM_CHUNK_DISKS]; /* for disk_fail_directory */
+bool sim_s3_has_chunk_disks(const struct world *w); /* in even seeds; else nodes use `chunks` */
+void sim_s3_attach_chunk_disks(struct host *h);
+bool sim_s3_strike_chunk_disk(struct world *w, struct prng *p);
+
 /* ---- fragments.c ---- */
 
 void sim_s3_on_apply(struct world *w, u64 partition, str entry, str reply);
