@@ -370,6 +370,7 @@ err merge_apply(struct part *p, const struct entry *e, struct log_pos at, struct
     p->merge.since = p->now;
     p->merge.right = m.right;
     p->checkpoint.wanted = true;
+    p->checkpoint.at_least = u64_max(p->checkpoint.at_least, at.index);
     return OK;
 }
 

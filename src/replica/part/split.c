@@ -124,6 +124,8 @@ static err make_child(struct part *p, const struct part_split *s, struct log_pos
     buf_done(&extents);
     buf_done(&state);
     p->checkpoint.wanted = true;
+    /* `wanted` lasts for one turn, in which a long read may hold checkpoints back. */
+    p->checkpoint.at_least = u64_max(p->checkpoint.at_least, at.index);
     return e;
 }
 

@@ -1,5 +1,6 @@
 """Nodes that are down, lost, cut off or busy."""
 import contextlib
+import os
 import shutil
 import socket
 import threading
@@ -236,11 +237,21 @@ def saturated(site):
             thread.join()
 
 
+@follows(flags=["--checkpoint-every", "1h"])
+def split_beside_long_reads(site):
+    with saturated(site):
+        wait_until(lambda: site.ask("/v1/local")["commands"] > 200, "the load has begun", 0.1)
+        administer(site, "group", "split", "2")
+        wait_until(lambda: len(site.ask("/v1/local")["groups"]) == 3, "the upper half starts", 0.1)
+
+
 @follows("HOT_GROUP", "NODE_BUSY", flags=["--reactors", "2"])
 def saturated_processor(site):
     def leaders():
         groups = site.ask("/v1/groups")["groups"]
         return {group.get("leader-node") for group in groups if group["keyspace"] == "default"}
+    with contextlib.suppress(PermissionError):  # a whole processor, also beside other tests
+        os.setpriority(os.PRIO_PROCESS, site.node(1).pid, -20)
     with saturated(site):
         site.obey(site.warning("HOT_GROUP"))
         site.warning("NODE_BUSY")
