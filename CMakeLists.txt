@@ -3,7 +3,7 @@ project(quorate C CXX)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 17) # one file, where RocksDB's C interface ends
+set(CMAKE_CXX_STANDARD 17) # where RocksDB's C interface ends
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)

@@ -30,6 +30,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/statvfs.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -117,6 +118,7 @@ static bool file_limit_raise(const struct settings *s, struct node_config *c, ch
 }
 
 struct store_place {
+    const char *dir;
     char path[STORE_PATH_MAX];
     size_t memory_bytes;
     u32 clients_max;
@@ -134,9 +136,11 @@ static u32 deleted_files_max(u32 clients_max)
 static err open_kvs(void *context, const struct keys *keys, struct kvs **out, char *problem, size_t problem_size)
 {
     const struct store_place *place = context;
+    struct statvfs disk;
     const struct kvs_rocks_options options = {
         .block_cache_bytes = place->memory_bytes / 100 * BLOCK_CACHE_PERCENT,
         .threads = 1,
+        .disk_bytes = statvfs(place->dir, &disk) ? 0 : (u64)disk.f_blocks * disk.f_frsize,
         .deleted_files_max = deleted_files_max(place->clients_max),
         .keys = keys,
     };
@@ -398,7 +402,7 @@ static int start(const struct settings *s, int argc, char **argv)
         fprintf(stderr, "quorate start: %s\n", problem);
         return 2;
     }
-    struct store_place place = {.memory_bytes = config.memory_bytes, .clients_max = config.clients_max};
+    struct store_place place = {.dir = dir, .memory_bytes = config.memory_bytes, .clients_max = config.clients_max};
     r.memory.memory_bytes = config.memory_bytes;
     heap_limit_arenas(config.memory_bytes);
     snprintf(place.path, sizeof place.path, "%s/store", dir);

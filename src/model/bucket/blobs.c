@@ -186,6 +186,20 @@ static u64 due_us(const struct bucket_call *call, struct garbage g)
     return since_us + call->request->delay_us;
 }
 
+/* While disks are full, a dead blob that no reader or backup holds is due after the shorter delay. */
+static u64 early_due_us(const struct bucket_call *call, struct garbage g)
+{
+    const struct bucket_hold *holds = call->m->state.holds;
+    u64 due = g.died_us + call->request->number;
+
+    if (!call->request->number || g.state != BLOB_DEAD || g.since_us != g.died_us)
+        return UINT64_MAX;
+    for (u32 i = 0; i < BUCKET_HOLDS; i++)
+        if (holds[i].id && g.died_us >= holds[i].from_us)
+            due = u64_max(due, holds[i].renewed_us + call->request->delay_us);
+    return due;
+}
+
 struct garbage_scan {
     struct bucket_call *call;
     u32 count;
@@ -197,7 +211,7 @@ static bool visit_garbage(void *context, str key, str value)
     struct bucket_call *call = scan->call;
     struct garbage g = garbage_of(value);
     struct bucket_entry entry = {.state = g.state};
-    u64 due = due_us(call, g);
+    u64 due = u64_min(due_us(call, g), early_due_us(call, g));
 
     if (due > call->view.now_us) {
         call->reply.number = u64_min(call->reply.number, due - call->view.now_us);

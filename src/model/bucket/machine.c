@@ -13,6 +13,7 @@ enum {
     NEEDS_OPEN = BIT(1), /* a closed partition refuses it: a new bucket may have its name by now */
     TAKES_BLOB = BIT(2), /* a refusal kills the pending blob */
     FREES_SPACE = BIT(3),
+    IS_BOUNDED = BIT(4), /* GROWTH_BOUNDED */
 };
 
 static const struct handler {
@@ -31,8 +32,8 @@ static const struct handler {
     [BUCKET_ABANDON_BLOB] = {bucket_abandon_blob, NAMES_OBJECT | FREES_SPACE},
     [BUCKET_EXPIRE_BLOB] = {bucket_expire_blob, NAMES_OBJECT | FREES_SPACE},
     [BUCKET_FORGET_BLOB] = {bucket_forget_blob, NAMES_OBJECT | FREES_SPACE},
-    [BUCKET_HOLD_BLOBS] = {bucket_hold_blobs, NAMES_OBJECT},
-    [BUCKET_HOLD_ALL] = {bucket_hold_all, 0},
+    [BUCKET_HOLD_BLOBS] = {bucket_hold_blobs, NAMES_OBJECT | IS_BOUNDED},
+    [BUCKET_HOLD_ALL] = {bucket_hold_all, IS_BOUNDED},
     [BUCKET_RESTORE_BLOB] = {bucket_restore_blob, NAMES_OBJECT},
     [BUCKET_PUT] = {bucket_put, NAMES_OBJECT | NEEDS_OPEN | TAKES_BLOB},
     [BUCKET_APPEND] = {bucket_append, NAMES_OBJECT | NEEDS_OPEN | TAKES_BLOB},
@@ -42,7 +43,7 @@ static const struct handler {
     [BUCKET_PUT_PART] = {bucket_put_part, NAMES_OBJECT | NEEDS_OPEN | TAKES_BLOB},
     [BUCKET_COMPLETE] = {bucket_complete, NAMES_OBJECT | NEEDS_OPEN},
     [BUCKET_ABORT] = {bucket_abort, NAMES_OBJECT | NEEDS_OPEN | FREES_SPACE},
-    [BUCKET_SET_CONFIG] = {bucket_set_config, NEEDS_OPEN},
+    [BUCKET_SET_CONFIG] = {bucket_set_config, NEEDS_OPEN | FREES_SPACE},
     [BUCKET_CLOSE] = {bucket_close, FREES_SPACE},
     [BUCKET_RESTORE_ROW] = {bucket_restore_row, NEEDS_OPEN},
     [BUCKET_WATCH] = {bucket_watch, NEEDS_OPEN | FREES_SPACE}, /* also while the disks are full */
@@ -172,12 +173,14 @@ static u64 fetch(struct machine *base, const struct entry *e)
     return u64_max(ticket, kv_fetch(kv, BUCKET_BODIES, r.name));
 }
 
-static bool frees_space(const struct machine *base, const struct entry *e)
+static enum machine_growth growth(const struct machine *base, const struct entry *e)
 {
     struct bucket_request r;
+    u8 traits = decode(e, &r) ? handlers[r.op].traits : 0;
 
     (void)base;
-    return decode(e, &r) && handlers[r.op].traits & FREES_SPACE;
+    if (traits & FREES_SPACE) return GROWTH_FREES;
+    return traits & IS_BOUNDED ? GROWTH_BOUNDED : GROWTH_ADDS;
 }
 
 static void note_loss(const struct machine *base, u64 term, struct buf *tick_body)
@@ -348,10 +351,10 @@ static const struct machine_ops bucket_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = growth,
     .sharding = &sharding_ops,
     .backup = &backup_ops,
     .requests.newer = newer,
-    .requests.frees_space = frees_space,
     .requests.fetch = fetch,
     .loss.recount = recount,
     .loss.note = note_loss,

@@ -283,6 +283,22 @@ TEST(bucket, hold_all_keeps_what_dies_after_its_start)
     CHECK_STR(due(), "k:1 k:2 k:3");
 }
 
+TEST(bucket, the_short_delay_spares_uploads_and_held_blobs)
+{
+    const struct object_id held = {{2}};
+
+    make_dead(1);
+    make_dead(2);
+    begin(3);
+    f->now_us++;
+    MUST(BUCKET_HOLD_BLOBS, .list = str_from(&held, sizeof held));
+    MUST(BUCKET_HOLD_ALL, .number = 77, .delay_us = DELAY_US);
+    make_dead(4);
+    f->now_us += DELAY_US / 2;
+    MUST(BUCKET_LIST_GARBAGE, .name = STR(""), .delay_us = DELAY_US, .number = DELAY_US / 4);
+    CHECK_STR(entries_of(f), "k:1");
+}
+
 /* ---- Objects ---- */
 
 static enum bucket_status put_if(u8 condition, str expected)
@@ -907,7 +923,8 @@ TEST(bucket, stored_formats_do_not_change)
     /* clang-format on */
 }
 
-TEST_MAIN(RUN_FRESH(blob_goes_from_pending_to_live_to_dead_to_unknown),
+TEST_MAIN(RUN_FRESH(the_short_delay_spares_uploads_and_held_blobs),
+          RUN_FRESH(blob_goes_from_pending_to_live_to_dead_to_unknown),
           RUN_FRESH(expired_blob_is_never_published),
           RUN_FRESH(replaced_blob_dies_and_an_inline_body_leaves_no_garbage),
           RUN_FRESH(hold_restarts_the_delay_of_dead_blobs_only),

@@ -17,7 +17,8 @@ enum bucket_op {
     /* number: the table, name: the first key, prefix, delimiter, limit -> list of entries, next;
      * number is the partition's time */
     BUCKET_LIST,
-    /* delay_us -> list of entries that are due, next; number: the wait for the first other one */
+    /* delay_us, number: a shorter delay for dead blobs without a hold, or 0 -> list of entries that
+     * are due, next; number: the wait for the first other one */
     BUCKET_LIST_GARBAGE,
     /* number: a position -> list of len:u16 and name for each later change, next; number is the
      * latest position, also with CHANGES_LOST */

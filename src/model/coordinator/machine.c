@@ -107,6 +107,24 @@ static bool newer(const struct machine *base, const struct entry *e, struct buf 
     return is_newer(e);
 }
 
+/* COORDINATOR_BYTES_MAX bounds the state, so consumers go on while the disks are full. */
+static enum machine_growth growth(const struct machine *base, const struct entry *e)
+{
+    struct coordinator_request r;
+
+    (void)base;
+    if (decode(e, &r)) return GROWTH_ADDS;
+    switch (r.kind) {
+    case COORDINATOR_DELETE:
+    case COORDINATOR_DELETE_OFFSETS:
+    case COORDINATOR_FORGET_TOPIC:
+    case COORDINATOR_END_TRANSACTION:
+    case COORDINATOR_COMPLETE_TRANSACTION:
+    case COORDINATOR_END_STAGED: return GROWTH_FREES;
+    default: return GROWTH_BOUNDED;
+    }
+}
+
 static err apply(struct machine *base, const struct entry *e, u64 ver, struct buf *out)
 {
     struct coordinator *c = mine(base);
@@ -232,6 +250,7 @@ static const struct machine_ops coordinator_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = growth,
     .maintenance = &maintenance_ops,
     .backup = &backup_ops,
     .requests.newer = newer,

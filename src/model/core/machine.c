@@ -2,8 +2,8 @@
  * and answers are those of every partition; their bodies are docs/formats/core.md's. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "model/core/buckets.h"
 #include "model/core/core.h"
-#include "model/core/topic_settings.h"
 #include "model/core/topics.h"
 #include "replica/machine/machine.h"
 
@@ -58,22 +58,40 @@ static bool newer(const struct machine *m, const struct entry *e, struct buf *na
     return true;
 }
 
-/* An operator makes room by deleting a topic, or by changing its retention. */
-static bool frees_space(const struct machine *m, const struct entry *e)
+static enum machine_growth growth_of_topic(str encoded)
 {
-    const u64 retention = CORE_TOPIC_BIT(CORE_TOPIC_CLEANUP_POLICY) |
-                          CORE_TOPIC_BIT(CORE_TOPIC_RETENTION_MS) |
-                          CORE_TOPIC_BIT(CORE_TOPIC_RETENTION_BYTES);
     struct core_topic_change change;
+
+    if (core_topic_change_decode(encoded, &change)) return GROWTH_ADDS;
+    switch (change.action) {
+    case CORE_TOPIC_CREATE:
+    case CORE_TOPIC_CREATE_ON_USE: return GROWTH_ADDS;
+    case CORE_TOPIC_ALTER: return change.partitions ? GROWTH_ADDS : GROWTH_FREES;
+    case CORE_TOPIC_CREATE_COORDINATOR: return GROWTH_BOUNDED;
+    default: return GROWTH_FREES;
+    }
+}
+
+/* The map is small. Only commands that lead to new data add bytes. An operator makes room by drops,
+ * by settings and by new nodes, and the planner by moves. */
+static enum machine_growth growth(const struct machine *m, const struct entry *e)
+{
     struct core_command cmd;
 
     (void)m;
-    if (e->op != ENTRY_COMMAND || core_command_decode(e->body, &cmd)) return false;
-    if (cmd.op != CORE_TOPIC || core_topic_change_decode(cmd.key, &change)) return false;
-    if (change.action == CORE_TOPIC_DELETE) return true;
-    bool is_setting = change.action == CORE_TOPIC_ALTER || change.action == CORE_TOPIC_SET_DEFAULTS;
-    return is_setting && !change.partitions && !change.replicas &&
-           (change.set.is_set | change.unset) & retention;
+    if (e->op != ENTRY_COMMAND || core_command_decode(e->body, &cmd)) return GROWTH_ADDS;
+    switch (cmd.op) {
+    case CORE_KS_CREATE: return GROWTH_ADDS;
+    case CORE_TOPIC: return growth_of_topic(cmd.key);
+    case CORE_BUCKET: return cmd.kind < CORE_BUCKET_DROP ? GROWTH_ADDS : GROWTH_FREES;
+    case CORE_DEFINE: return cmd.flags & CORE_UNDEFINE ? GROWTH_FREES : GROWTH_ADDS;
+    case CORE_KS_DROP:
+    case CORE_KS_SET:
+    case CORE_SETTINGS:
+    case CORE_NODE_JOIN:
+    case CORE_NODE_UPDATE: return GROWTH_FREES;
+    default: return GROWTH_BOUNDED;
+    }
 }
 
 /* Whoever reads wants to know how new the map is; the map itself is read where it lies. */
@@ -106,8 +124,8 @@ static const struct machine_ops core_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = growth,
     .requests.newer = newer,
-    .requests.frees_space = frees_space,
 };
 
 struct machine *core_machine_new(struct core *core)

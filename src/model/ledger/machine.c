@@ -290,6 +290,13 @@ static void lost(struct machine *m, u64 life)
     if (l->at.executed || !digest_is_none(&l->at.members)) l->lacks = life;
 }
 
+/* The members have agreed on what is written here. The engine judges the commands of clients. */
+static enum machine_growth growth(const struct machine *m, const struct entry *e)
+{
+    (void)m, (void)e;
+    return GROWTH_UNKNOWN;
+}
+
 static const struct machine_ops ledger_ops = {
     .free = machine_free,
     .state_encode = state_encode,
@@ -298,6 +305,7 @@ static const struct machine_ops ledger_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = growth,
     .loss.lost = lost,
     .bytes = bytes,
 };

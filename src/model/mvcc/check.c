@@ -63,7 +63,7 @@ static void check_history(struct check *c, const struct mvcc_key_row *row,
             assert(is_same_link(next[i], change.self));
             if (i < mvcc_link_count(change.links)) next[i] = mvcc_link_at(change.links, i);
         }
-        if (number == 1 || is_swept(c, change.self)) return;
+        if (number == 1 || !change.previous_bytes || is_swept(c, change.self)) return;
         if (next[0].flags & MVCC_IS_DELETE && is_swept(c, next[0])) return;
         struct mvcc_change older = claim_change(c, next[0], change.row.key, change.previous_bytes);
         check_successor(&older, &change);

@@ -68,6 +68,28 @@ void mvcc_sweep(struct mvcc *m, u32 count)
         mvcc_reclaim(m);
 }
 
+/* No put can raise the revision while space is short. The last delete would then never lie below the
+ * compaction revision, and the values that it deleted would stay. */
+void mvcc_release(struct mvcc *m, struct mvcc_position start, u32 count)
+{
+    struct mvcc_position_key from, to;
+    struct mvcc_cursor c;
+    struct mvcc_change change;
+
+    if (mvcc_sweep_is_due(m) || start.revision != m->state.compacted) return;
+    m->released = (struct mvcc_position){start.revision + 1, 0};
+    mvcc_cursor_open(&c, m, MVCC_TABLE_CHANGES, mvcc_position_key(start, &from),
+                     mvcc_position_key(m->released, &to));
+    while (mvcc_cursor_next(&c) && mvcc_change_parse(m, &c, &change)) {
+        if (!count--) {
+            m->released = change.self.at;
+            break;
+        }
+        mvcc_history_release(m, change);
+    }
+    mvcc_cursor_close(&c);
+}
+
 /* Clients may have cached revisions that the loss took back. No such number is used again, and a
  * watch that resumes at one is cancelled. */
 void mvcc_revision_jump(struct mvcc *m, u64 loss_term)

@@ -55,7 +55,7 @@ static void append_event(struct mvcc *m, struct mvcc_change *change, bool with_p
     bool has_previous = false;
 
     if (!mvcc_change_load(m, change)) return;
-    if (with_previous && change->links.len) {
+    if (with_previous && change->links.len && change->previous_bytes) {
         struct mvcc_link link = mvcc_link_at(change->links, 0);
         has_previous = !(link.flags & MVCC_IS_DELETE) && mvcc_link_load(m, link, &previous);
     }

@@ -244,12 +244,34 @@ void mvcc_history_replace(struct mvcc *m, const struct mvcc_key_row *old,
     append(m, NULL, row, m->state.load_sub++);
 }
 
+/* A delete has removed itself when the sweep visited it. */
+static bool has_previous_put(const struct mvcc_change *change)
+{
+    return change->links.len && change->previous_bytes &&
+           !(mvcc_link_at(change->links, 0).flags & MVCC_IS_DELETE);
+}
+
+void mvcc_history_release(struct mvcc *m, struct mvcc_change change)
+{
+    struct mvcc_position_key room;
+
+    if (!has_previous_put(&change)) return;
+    struct mvcc_link previous = mvcc_link_at(change.links, 0);
+    if (previous.at.revision == change.self.at.revision) return; /* an event itself */
+    remove_change(m, previous, change.previous_bytes);
+    change.previous_bytes = 0;
+    buf_clear(&m->scratch);
+    mvcc_change_encode(&change, &m->scratch);
+    mvcc_table_put(m, MVCC_TABLE_CHANGES, mvcc_position_key(change.self.at, &room),
+                   buf_str(&m->scratch),
+                   change.self.flags & MVCC_HAS_VALUE_ROW ? STR("") : change.row.value);
+}
+
 void mvcc_history_sweep(struct mvcc *m, const struct mvcc_change *change)
 {
     struct mvcc_key_row row;
 
-    /* A delete has removed itself when the sweep visited it. */
-    if (change->links.len && !(mvcc_link_at(change->links, 0).flags & MVCC_IS_DELETE))
+    if (has_previous_put(change))
         remove_change(m, mvcc_link_at(change->links, 0), change->previous_bytes);
     if (!(change->self.flags & MVCC_IS_DELETE)) return;
     if (mvcc_key_get(m, change->row.key, &row)) {

@@ -166,6 +166,34 @@ static err apply(struct machine *base, const struct entry *e, u64 ver, struct bu
     return bad ? bad : take_failure(m);
 }
 
+static bool has_put(str items)
+{
+    struct reader r = reader_of(items);
+    struct mvcc_item item;
+
+    while (mvcc_item_next(&r, &item))
+        if (item.kind == MVCC_PUT) return true;
+    return false;
+}
+
+/* What adds bytes is what etcd's NOSPACE alarm refuses. */
+static enum machine_growth growth(const struct machine *base, const struct entry *e)
+{
+    struct mvcc_request request;
+
+    (void)base;
+    if (e->op != ENTRY_COMMAND || mvcc_request_decode(e->body, &request)) return GROWTH_ADDS;
+    switch (request.kind) {
+    case MVCC_TXN: return has_put(request.txn.items) ? GROWTH_ADDS : GROWTH_FREES;
+    case MVCC_COMPACT:
+    case MVCC_DEFRAGMENT:
+    case MVCC_LEASE_REVOKE: return GROWTH_FREES;
+    case MVCC_LEASE_RENEW:
+    case MVCC_ALARM: return GROWTH_BOUNDED;
+    default: return GROWTH_ADDS;
+    }
+}
+
 static bool newer(const struct machine *base, const struct entry *e, struct buf *name)
 {
     struct mvcc_request request;
@@ -312,6 +340,7 @@ static err state_decode(struct machine *base, str bytes)
 
     if (e) return e;
     forget_work(m);
+    m->released = (struct mvcc_position){0};
     mvcc_leases_load(m);
     return take_failure(m);
 }
@@ -409,6 +438,7 @@ static const struct machine_ops mvcc_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = growth,
     .long_entries = &long_entries_ops,
     .history = &history_ops,
     .maintenance = &maintenance_ops,

@@ -93,7 +93,7 @@ static void run_body(struct machine *m, struct machine_checks *checks, str body)
         apply(m, checks, &e, &out);
         check_reply(buf_str(&out));
     }
-    m->ops->maintenance->find(m, &(struct machine_look){hlc_us(e.hlc), 60 * NANOS_SEC, false},
+    m->ops->maintenance->find(m, &(struct machine_look){hlc_us(e.hlc), 60 * NANOS_SEC, false, true},
                               &tick);
     apply(m, checks, &(struct entry){.op = ENTRY_TICK, .hlc = e.hlc + 1, .body = buf_str(&tick)},
           &out);

@@ -217,6 +217,39 @@ TEST(history, a_following_reader_gets_compacted_changes_until_they_are_swept)
     fixture_done(&f);
 }
 
+TEST(history, without_space_a_compaction_at_the_last_delete_frees_its_values)
+{
+    enum { KEYS = 1500 }; /* more than one entry visits */
+    struct fixture f;
+    struct mvcc_events events = {0};
+    struct mvcc_event event;
+    char key[16];
+
+    fixture_init(&f);
+    for (u32 i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof key, "k%u", i);
+        put(&f, key, "v");
+    }
+    del(&f, "k", "l");
+    CHECK_EQ(compact(&f, KEYS + 2), MVCC_OK);
+    fixture_maintain(&f);
+    CHECK_EQ(mvcc_of(&f)->state.changes, KEYS + KEYS);
+    f.lacks_space = true;
+    for (u32 starts = 0; starts < 2; starts++, fixture_restart(&f)) {
+        fixture_maintain(&f);
+        CHECK_EQ(mvcc_of(&f)->state.changes, KEYS);
+    }
+    CHECK_EQ(changes(&f, KEYS + 2, MVCC_PREVIOUS | MVCC_UNSWEPT, &events), MVCC_OK);
+    CHECK(mvcc_event_next(&events.events, &event) && event.is_delete && !event.has_previous);
+    put(&f, "k1", "old");
+    CHECK_EQ(compact(&f, put(&f, "k1", "new")), MVCC_OK);
+    fixture_maintain(&f);
+    CHECK_EQ(mvcc_of(&f)->state.changes, 1);
+    CHECK_STR(get(&f, "k1", 0).value, "new");
+    check_counts(&f);
+    fixture_done(&f);
+}
+
 TEST(limits, a_write_whose_reply_would_be_too_large_changes_nothing)
 {
     static u8 large[MIB];
@@ -602,7 +635,8 @@ TEST(loss, raises_the_revision_and_hides_a_key_without_its_value)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(history, a_sweep_keeps_just_ahead_of_the_writes),
+TEST_MAIN(RUN(history, without_space_a_compaction_at_the_last_delete_frees_its_values),
+          RUN(history, a_sweep_keeps_just_ahead_of_the_writes),
           RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads),
           RUN(history, a_count_reads_no_value), RUN(history, a_direct_read_declines_a_row_on_disk),
           RUN(history, after_the_fetch_a_page_needs_no_blocking_read_of_values),

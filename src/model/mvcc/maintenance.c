@@ -20,6 +20,7 @@ enum tick_flags {
     TICK_APPLIES_RETENTION = BIT(2),
     TICK_FLAGS_END = BIT(3),
     TICK_NOTES_LOSS = BIT(8), /* alone, and followed by the term:u64 */
+    TICK_RELEASES = BIT(9), /* level 4. Alone, and followed by revision:u64 | sub:u32 | count:u32 */
 };
 
 bool mvcc_maintenance_is_possible(const struct mvcc *m)
@@ -41,6 +42,28 @@ static u32 sweep_size(const struct mvcc *m)
     return state->compacted - state->sweep.revision > SWEEP_BACKLOG ? SWEEP_MAX : SWEEP_IDLE;
 }
 
+static void find_release(const struct mvcc *m, struct buf *body)
+{
+    u64 revision = m->state.compacted;
+
+    if (!revision || mvcc_sweep_is_due(m) || m->released.revision > revision) return;
+    buf_append_u32(body, TICK_RELEASES);
+    buf_append_u64(body, revision);
+    buf_append_u32(body, m->released.revision == revision ? m->released.sub : 0);
+    buf_append_u32(body, SWEEP_MAX);
+}
+
+static err apply_release(struct mvcc *m, struct reader *r)
+{
+    struct mvcc_position start = {.revision = reader_u64(r)};
+
+    start.sub = reader_u32(r);
+    u32 count = reader_u32(r);
+    if (reader_end(r)) return ERR_MALFORMED;
+    mvcc_release(m, start, count);
+    return OK;
+}
+
 void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look, struct buf *body)
 {
     u64 time_us = look->now_us + m->state.ahead_us;
@@ -54,6 +77,7 @@ void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look
     if (look->serving_for >= GRACE && !m->state.is_loading)
         mvcc_leases_find_due(m, time_us, EXPIRE_MAX, body);
     if (!flags && !sweep && body->len == 8) buf_clear(body);
+    if (look->lacks_space && !body->len) find_release(m, body);
 }
 
 err mvcc_maintenance_apply(struct mvcc *m, str body)
@@ -69,6 +93,7 @@ err mvcc_maintenance_apply(struct mvcc *m, str body)
         mvcc_revision_jump(m, reader_u64(&r));
         return reader_end(&r);
     }
+    if (flags == TICK_RELEASES) return apply_release(m, &r);
     u32 sweep = reader_u32(&r);
     str ids = reader_str(&r, reader_left(&r) / 8 * 8);
     if (flags >= TICK_FLAGS_END) return ERR_UNSUPPORTED;

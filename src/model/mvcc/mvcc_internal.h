@@ -86,11 +86,12 @@ struct mvcc {
     struct mvcc_leases leases;
     struct mvcc_plan plan;
     struct mvcc_work work;
-    u32 sub;            /* changes of the open revision; 0: the next change opens a new one */
-    u64 sweep_after_us; /* a leader proposes no sweep before this time */
-    u64 swept_bytes;    /* since the last mvcc_reclaim, or the start */
-    u64 sweep_changes;  /* state.changes after the latest entry of an unfinished sweep, or 0 */
-    u64 sweep_writes;   /* the changes written between that entry and the one before it */
+    u32 sub; /* changes of the open revision; 0: the next change opens a new one */
+    struct mvcc_position released; /* a hint for the leader: where the next mvcc_release begins */
+    u64 sweep_after_us;            /* a leader proposes no sweep before this time */
+    u64 swept_bytes;               /* since the last mvcc_reclaim, or the start */
+    u64 sweep_changes; /* state.changes after the latest entry of an unfinished sweep, or 0 */
+    u64 sweep_writes;  /* the changes written between that entry and the one before it */
     struct buf scratch, kept_value;
 };
 
@@ -152,6 +153,8 @@ void mvcc_history_replace(struct mvcc *m, const struct mvcc_key_row *old,
                           const struct mvcc_row *row);
 void mvcc_history_erase(struct mvcc *m, const struct mvcc_key_row *old, str key);
 /* Removes what only reads before this change needed. */
+/* Removes only the version before the change, which stays as an event. */
+void mvcc_history_release(struct mvcc *m, struct mvcc_change change);
 void mvcc_history_sweep(struct mvcc *m, const struct mvcc_change *change);
 
 /* ---- range.c ---- */
@@ -206,6 +209,7 @@ static inline bool mvcc_sweep_is_due(const struct mvcc *m)
     return m->state.sweep.revision < m->state.compacted;
 }
 void mvcc_sweep(struct mvcc *m, u32 count);
+void mvcc_release(struct mvcc *m, struct mvcc_position start, u32 count);
 void mvcc_reclaim(struct mvcc *m);
 bool mvcc_retention_is_due(const struct mvcc *m, u64 time_us);
 void mvcc_retention_run(struct mvcc *m);

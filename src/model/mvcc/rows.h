@@ -68,7 +68,7 @@ MUST_USE err mvcc_key_row_decode(str value, struct mvcc_key_row *out);
 struct mvcc_change {
     struct mvcc_link self;
     struct mvcc_row row; /* with MVCC_HAS_VALUE_ROW the value is not part of this row */
-    u32 previous_bytes;  /* the `change_bytes` of the change before it */
+    u32 previous_bytes;  /* the `change_bytes` of the change before it; 0: that one is released */
     str links;
 };
 void mvcc_change_encode(const struct mvcc_change *change, struct buf *out); /* up to the value */

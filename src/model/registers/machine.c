@@ -278,6 +278,20 @@ static err read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, 
     return e->op == ENTRY_COMMAND ? run(registers_of(m), e, false, out) : ERR_UNSUPPORTED;
 }
 
+/* Only an ACCEPT stores a value, and a read may need one. The proposer judges clients' commands. */
+static enum machine_growth growth(const struct machine *m, const struct entry *e)
+{
+    struct reader in = reader_of(e->body);
+    struct entry_command words;
+
+    (void)m;
+    if (e->op != ENTRY_COMMAND || entry_decode_command(&in, &words)) return GROWTH_ADDS;
+    bool has_value = words.argc == 4 && register_is_state(words.argv[3]) &&
+                     register_is_there(words.argv[3]);
+    entry_command_done(&words);
+    return has_value ? GROWTH_UNKNOWN : GROWTH_FREES;
+}
+
 static u64 fetch_key(struct registers *r, str key)
 {
     place_row(r, key);
@@ -360,6 +374,7 @@ static const struct machine_ops registers_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = growth,
     .backup = &backup_ops,
     .requests.fetch = fetch,
     .loss.lost = lost,

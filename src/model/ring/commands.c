@@ -1,5 +1,6 @@
 /* From a command's name to its handler; and why some have none. */
 #include "model/kv/redis/covers.h"
+#include "model/kv/redis/growth.h"
 #include "model/ring/ring_internal.h"
 #include "model/kv/redis/refusals.h"
 
@@ -188,6 +189,30 @@ void ring_run(struct ring_call *c, bool writes)
     else
         ring_refuse(c);
     if (row && is_of_ring(row->name) && c->failed == ERR_MALFORMED) refuse_malformed(c, from);
+}
+
+static enum machine_growth growth_of(const str *argv, u32 argc)
+{
+    if (argc > 3 && str_is_word(argv[0], "ring.see")) return kv_command_growth(argv + 3, argc - 3);
+    const struct row *row = argc ? find(argv[0]) : NULL;
+    if (!row || !is_of_ring(row->name)) return kv_command_growth(argv, argc);
+    if (str_is_word(argv[0], "ring.forget") || str_is_word(argv[0], "ring.end"))
+        return GROWTH_FREES;
+    if (argc > 1 && str_is_word(argv[0], "ring.merge") && ring_news_only_remove(argv[1]))
+        return GROWTH_FREES;
+    return GROWTH_UNKNOWN;
+}
+
+enum machine_growth ring_growth(const struct machine *m, const struct entry *e)
+{
+    struct reader in = reader_of(e->body);
+    struct entry_command words;
+
+    (void)m;
+    if (e->op != ENTRY_COMMAND || entry_decode_command(&in, &words)) return GROWTH_ADDS;
+    enum machine_growth growth = growth_of(words.argv, words.argc);
+    entry_command_done(&words);
+    return growth;
 }
 
 /* ---- keys of commands ---- */

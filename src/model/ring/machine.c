@@ -333,6 +333,7 @@ static const struct machine_ops ring_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = ring_growth,
     .local_rows = &local_rows_ops,
     .long_entries = &long_entries_ops,
     .backup = &backup_ops,

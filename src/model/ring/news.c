@@ -70,6 +70,24 @@ err ring_next_item(struct reader *r, struct ring_item *out)
     return (out->kind == ITEM_REMOVAL) == (prefix == out->row.len) ? OK : ERR_MALFORMED;
 }
 
+bool ring_news_only_remove(str news)
+{
+    struct reader r = reader_of(news);
+    bool removes = true;
+
+    while (removes && reader_left(&r)) {
+        struct news n;
+        removes = !news_decode(&r, &n);
+        dots_done(&n.clock);
+        for (u32 i = 0; removes && i < n.count; i++) {
+            struct ring_item item = {0};
+            removes = !ring_next_item(&r, &item) && item.kind == ITEM_REMOVAL;
+            dots_done(&item.own);
+        }
+    }
+    return removes;
+}
+
 static void skip_dots(struct reader *r)
 {
     reader_str(r, (size_t)reader_u32(r) * sizeof(struct dot_run));

@@ -294,14 +294,27 @@ static void find_space(const struct machine *base, u64 now_us, struct buf *body)
     topic_maintenance_find_space(mine(base), now_us, body);
 }
 
-static bool frees_space(const struct machine *base, const struct entry *e)
+static bool deletion_frees_file(const struct topic *t, u64 before)
+{
+    return (before == TOPIC_END_OFFSET || before <= t->state.end) &&
+           topic_trim_frees_file(t, before);
+}
+
+static enum machine_growth growth(const struct machine *base, const struct entry *e)
 {
     struct topic_request request;
 
-    return !decode(e, &request) && request.kind == TOPIC_DELETE_RECORDS &&
-           (request.delete_before == TOPIC_END_OFFSET ||
-            request.delete_before <= mine(base)->state.end) &&
-           topic_trim_frees_file(mine(base), request.delete_before);
+    if (decode(e, &request)) return GROWTH_ADDS;
+    switch (request.kind) {
+    case TOPIC_DELETE_RECORDS:
+        return deletion_frees_file(mine(base), request.delete_before) ? GROWTH_FREES
+                                                                      : GROWTH_BOUNDED;
+    case TOPIC_MARKER: return GROWTH_FREES; /* an open transaction holds up compaction */
+    case TOPIC_SHARE:
+    case TOPIC_RESET_QUEUE:
+    case TOPIC_DEAD_LETTERS: return GROWTH_BOUNDED;
+    default: return GROWTH_ADDS;
+    }
 }
 
 static u64 start(const struct machine *base) { return mine(base)->state.start; }
@@ -375,6 +388,7 @@ static const struct machine_ops topic_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .growth = growth,
     .files = &topic_files,
     .local_rows = &local_rows_ops,
     .txn = &txn_ops,
@@ -382,7 +396,6 @@ static const struct machine_ops topic_ops = {
     .backup = &backup_ops,
     .requests.newer = newer,
     .requests.keys = keys,
-    .requests.frees_space = frees_space,
     .reads.direct = read_direct,
     .reads.waits = read_waits,
     .loss.recount = recount,

@@ -291,8 +291,8 @@ static bool frees_space(struct fixture *f, struct topic_request request)
 {
     buf_clear(&f->body);
     topic_request_encode(&request, &f->body);
-    return f->m->ops->requests.frees_space(
-        f->m, &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
+    return GROWTH_FREES ==
+           f->m->ops->growth(f->m, &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
 }
 
 TEST(retention, on_a_full_disk_logs_only_what_frees_a_file)

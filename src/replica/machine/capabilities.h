@@ -157,6 +157,7 @@ struct machine_look {
     u64 now_us;
     nanos serving_for; /* since the election, or since the leader last could not take writes */
     bool time_jumped;  /* the log's time has jumped forward since the last call */
+    bool lacks_space;  /* from level 4 on: writes are refused. `find` is then called in any case */
 };
 
 struct machine_maintenance_ops {
@@ -181,6 +182,7 @@ struct machine_eviction_ops {
     err (*find_victims)(struct machine *m, u64 now_us, const struct victims *wanted, bool is_first,
                         struct buf *body, struct victims *found);
     bool (*takes_memory)(const struct machine *m, const struct entry *e); /* the write may */
+    bool (*was_stopped)(str reply); /* ENTRY_NO_MEMORY ended the entry before its first change */
 };
 
 /* ---- Splits and merges (docs/design/cluster.md) ---- */

@@ -22,7 +22,7 @@ struct machine_files {
     void (*attach)(struct machine *m, struct segments *s);
 
     /* While disks are full, the log's reserve takes only entries that let a replica delete a file.
-     * This stands in for maintenance.find, as machine_ops.requests.frees_space judges a client's write. */
+     * This stands in for maintenance.find, as machine_ops.growth judges a client's write. */
     void (*find_space)(const struct machine *m, u64 now_us, struct buf *tick_body);
     /* Committed entries have deleted all batches below this offset. */
     u64 (*start)(const struct machine *m);

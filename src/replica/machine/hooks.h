@@ -16,8 +16,6 @@ struct machine_request_hooks {
      * asked right after the request ran. */
     void (*keys)(const struct machine *m, const struct entry *e, bool read, machine_key_fn fn,
                  void *context);
-    /* The write lets replicas delete files, and so may use the log's reserve on a full disk. */
-    bool (*frees_space)(const struct machine *m, const struct entry *e);
     /* A hint for the processor's cache: the entry will be applied soon. */
     void (*prefetch)(struct machine *m, const struct entry *e);
     /* The same for rows on disk, also of a read. Returns the greatest ticket of store_fetch. */

@@ -2,13 +2,22 @@
  * core/machine.c the cluster's metadata. All of it is deterministic: time, chance and identity come
  * with the entry. Sessions are the partition's business.
  *
- * A minimal machine sets the first seven operations, and leaves the rest zero. */
+ * A minimal machine sets the first eight operations, and leaves the rest zero. */
 #pragma once
 
 #include "replica/machine/capabilities.h"
 #include "replica/machine/hooks.h"
 
 struct machine_files;
+
+/* What a write does to the stored bytes. The shorter space is, the later in this list a write must
+ * be (replica/part/space.c). */
+enum machine_growth {
+    GROWTH_ADDS,
+    GROWTH_UNKNOWN, /* a script, or the replication of a write that another node has admitted */
+    GROWTH_BOUNDED, /* bookkeeping that readers, backups and operators need, such as a renewal */
+    GROWTH_FREES,   /* deletes data, or is a step that a deletion waits for */
+};
 
 struct machine_ops {
     /* ---- Required ---- */
@@ -27,6 +36,8 @@ struct machine_ops {
      * *need_tick: nothing was appended, propose a TICK of now_us first. */
     err (*read)(struct machine *m, const struct entry *e, u64 now_us, u64 seed, struct buf *out,
                 bool *need_tick);
+    /* Of a COMMAND, EXEC or PREPARE that is not yet in the log. No rule of applying may use this. */
+    enum machine_growth (*growth)(const struct machine *m, const struct entry *e);
 
     /* ---- Capabilities (capabilities.h): a whole table, or NULL ---- */
 

@@ -313,6 +313,12 @@ static bool is_outside(const struct part *p)
     return members_is_silent(p) || part_is_removed(p) || raft_is_abandoned(p->raft) || p->apply.applied == 0;
 }
 
+/* A follower with a full disk gets no entries, so a reader that follows its state would never advance. */
+static bool is_left_behind(const struct part *p)
+{
+    return UNLIKELY(p->disk_full) && raft_leader(p->raft) && !raft_is_leader(p->raft) && !p->read.walking;
+}
+
 static bool is_long_poll(const struct part *p, const struct queued *q)
 {
     struct entry e;
@@ -329,7 +335,7 @@ static err look_at(struct part *p, struct queued *q, bool leads, bool *goes_on)
         expire(p, q);
         return OK;
     }
-    if (is_outside(p)) {
+    if (is_outside(p) || is_left_behind(p)) {
         answer(p, q, PART_NOT_LEADER, str_from("", 0));
         return OK;
     }

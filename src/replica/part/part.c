@@ -200,11 +200,11 @@ void part_on_founding(struct part *p)
 
 static void watch_space(struct part *p)
 {
-    bool full = p->log_full || checkpoint_lacks_space(p);
+    bool full = p->log_full || p->space.is_spared || checkpoint_lacks_space(p);
     struct raft_event ev = {.kind = RAFT_DISK_FULL, .full = full};
 
     if (full == p->disk_full) return;
-    if (!p->log_full)
+    if (!p->log_full && !p->space.is_spared)
         p->host.log(p->host.context, full ? LOG_ERROR : LOG_INFO,
                     full ? "no space for checkpoints: read-only until space returns"
                          : "space again: writes resume");

@@ -11,6 +11,7 @@
 #include "replica/part/backup.h"
 #include "replica/part/reshape.h"
 #include "replica/part/session.h"
+#include "replica/part/space.h"
 #include "replica/part/status.h"
 
 /* Partition-local row kinds: docs/formats/keys.md. */
@@ -82,6 +83,7 @@ struct pending { /* submit.c: one per proposed index, in order */
     u64 tracks;   /* the session under which its client keeps copies; 0: none */
     u64 index, term;
     bool wants_cost;
+    bool lacked_space; /* when it was proposed */
     nanos queued_at, proposed_at;
 };
 
@@ -146,8 +148,9 @@ struct part {
     err failed;                   /* set once, returned by the next part_turn */
     nanos now;                    /* of this turn */
     bool log_full, disk_full;     /* as the node said; what Raft was told */
-    bool joins;                   /* it was added to a running group */
-    bool had_entries;             /* at its start, of which it has none now: blank it is not */
+    struct part_space space;
+    bool joins;       /* it was added to a running group */
+    bool had_entries; /* at its start, of which it has none now: blank it is not */
 
     struct boot_log boot;
 

@@ -289,7 +289,7 @@ static err propose_some(struct part *p, bool *progress)
     size_t bytes = 0, room = wal_room(p->wal);
     u64 tail = raft_tail_bytes(p->raft), tail_max = p->options.raft.tail_bytes_max;
     u64 together = u64_min(8 * MIB, tail_max - u64_min(tail, tail_max)); /* more would wait for room that there never is */
-    bool prepares = false;
+    bool prepares = false, lacks_space = space_is_short(p);
     u64 time_us = stamp_time_us(p), growth = 0;
 
     for (size_t i = 0; i < p->submit.queue.count && count < PROPOSALS_PER_BATCH; i++) {
@@ -298,6 +298,7 @@ static err propose_some(struct part *p, bool *progress)
         if (p->now >= q->req.deadline || !can_keep_reply(p, q)) break;
         if (i && (prepares || locked_refuses(p, q) || locked_would_hold(p, q))) break;
         if (i && may_overtake(p, q)) break;
+        if (UNLIKELY(lacks_space) && !space_admits(p, q->req.entry)) break;
         if (UNLIKELY(p->past.bound_us) && i && past_refuses(p, q->req.entry)) break;
         prepares = entry_op(rcbuf_str(q->req.entry)) == ENTRY_PREPARE;
         bytes += q->req.entry->len + 128;
@@ -307,7 +308,7 @@ static err propose_some(struct part *p, bool *progress)
         growth += q->req.entry->len;
         stamp_entry(p, q->req.entry, time_us, p->now);
         batch[count] = (struct raft_proposal){.kind = RAFT_COMMAND, .data = q->req.entry};
-        who[count++] = (struct pending){.waiter = q->req.from, .woken_by = q->req.index, .tracks = q->req.tracks, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
+        who[count++] = (struct pending){.waiter = q->req.from, .woken_by = q->req.index, .tracks = q->req.tracks, .lacked_space = lacks_space, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
     }
     if (!count) return OK;
     err e = submit_propose(p, batch, who, count);
@@ -323,7 +324,7 @@ static err propose_some(struct part *p, bool *progress)
 /* On full disks a write that frees space may use the log's reserve, one at a time. */
 static bool propose_to_free_space(struct part *p, struct queued *q)
 {
-    if (p->sweep.tick > p->apply.applied || !sweep_write_frees_space(p, q->req.entry)) return false;
+    if (p->sweep.tick > p->apply.applied || !space_admits_to_reserve(p, q->req.entry)) return false;
     struct raft_proposal proposal = {.kind = RAFT_COMMAND, .data = q->req.entry};
     struct pending who = {.waiter = q->req.from, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
     stamp_entry(p, q->req.entry, stamp_time_us(p), p->now);
@@ -407,6 +408,8 @@ err submit_turn(struct part *p)
             refuse_with(p, q, PART_TOLD, part_tell(p, &told));
         } else if (raft_is_read_only(p->raft)) {
             if (!accepts || !propose_to_free_space(p, q)) refuse(p, q, PART_DISK_FULL);
+        } else if (space_is_short(p) && !space_admits(p, q->req.entry)) {
+            refuse(p, q, PART_DISK_FULL);
         } else if (UNLIKELY(p->past.bound_us) && past_refuses(p, q->req.entry)) {
             refuse_with(p, q, PART_BUSY, past_unsafe(p));
         } else if (!can_keep_reply(p, q)) {
@@ -473,6 +476,10 @@ static void answer_done(struct part *p, const struct pending *n, enum part_statu
 {
     struct cost c;
 
+    if (UNLIKELY(n->lacked_space) && status == PART_DONE && space_has_stopped(p, reply)) {
+        status = PART_TOLD;
+        reply = part_tell(p, &(struct outcome){.kind = OUTCOME_DISK_FULL});
+    }
     if (UNLIKELY(n->wants_cost)) c = write_cost(p, n);
     struct part_answer a = part_answer_of(p, &n->waiter, status, n->index, n->wants_cost ? &c : NULL, reply);
     if (UNLIKELY(p->track != NULL) && track_holds_write(p, &a)) return;

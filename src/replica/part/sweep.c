@@ -20,10 +20,12 @@
 #define OUTAGE       NANOS_SEC /* a look that is so late means that the node has not been running */
 #define SLEEP_MAX_US ((u64)60 * 1000000) /* so that a step of the clock delays nothing for long */
 
-static bool may_find_work(const struct machine *m)
+static bool may_find_work(const struct part *p)
 {
+    const struct machine *m = p->machine;
+
     if (m->ops->expiry) return m->ops->expiry->is_possible(m);
-    return m->ops->maintenance && m->ops->maintenance->is_possible(m);
+    return m->ops->maintenance && (space_is_short(p) || m->ops->maintenance->is_possible(m));
 }
 
 static bool knows_due_time(const struct machine *m)
@@ -33,7 +35,7 @@ static bool knows_due_time(const struct machine *m)
 
 void sweep_look(struct part *p)
 {
-    if (p->sweep.next_at != NANOS_NEVER || !may_find_work(p->machine)) return;
+    if (p->sweep.next_at != NANOS_NEVER || !may_find_work(p)) return;
     p->sweep.next_at = p->now + LOOK_EVERY;
 }
 
@@ -134,15 +136,6 @@ void sweep_for_space(struct part *p)
     buf_done(&body);
 }
 
-bool sweep_write_frees_space(const struct part *p, const struct rcbuf *entry)
-{
-    const struct machine_ops *ops = p->machine->ops;
-    struct entry e;
-
-    return ops->requests.frees_space && !entry_decode(rcbuf_str(entry), &e) &&
-           ops->requests.frees_space(p->machine, &e);
-}
-
 /* One entry is under way at a time, so maintenance takes its turns among the clients' writes. */
 static void maintain(struct part *p)
 {
@@ -150,6 +143,7 @@ static void maintain(struct part *p)
                                 .serving_for = p->now - p->sweep.serving_since};
     struct buf body = {0};
 
+    look.lacks_space = space_is_short(p) && (!p->host.level || p->host.level(p->host.context) >= 4);
     look.time_jumped = p->sweep.time_jumped; /* after stamp_time_us, which notices a jump */
     p->machine->ops->maintenance->find(p->machine, &look, &body);
     u64 index = body.len ? ticks_propose(p, look.now_us, buf_str(&body)) : 0;

@@ -5,4 +5,3 @@
 #include "replica/part/part_internal.h"
 
 void sweep_for_space(struct part *p); /* in place of sweep_turn */
-bool sweep_write_frees_space(const struct part *p, const struct rcbuf *entry);

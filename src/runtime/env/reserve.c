@@ -40,8 +40,8 @@ u64 env_reserve(struct env *e, u64 bytes)
     struct file *f;
     u64 has = 0;
 
-    if (!bytes || e->ops->file_open(e, FILE_NAME, FILE_CREATE, &f)) return 0;
-    (void)!grow(e, f, bytes); /* as far as there is room */
+    if (e->ops->file_open(e, FILE_NAME, bytes ? FILE_CREATE : 0, &f)) return 0;
+    if (bytes) (void)!grow(e, f, bytes); /* as far as there is room */
     if (e->ops->file_size(e, f, &has)) has = 0;
     e->ops->file_close(e, f);
     return has;

@@ -2,6 +2,7 @@
  * by itself when there is space. */
 #include "server/node/space.h"
 
+#include "replica/part/space.h"
 #include "server/node/node_state.h"
 #include "server/node/segment_metrics.h"
 
@@ -26,25 +27,70 @@ static void tell_others(struct node *n, bool full)
                n->self.config.self);
 }
 
-/* ---- the reserve ---- */
+/* ---- the disks of a group ---- */
 
-static void run_reserving(struct env_job *job)
+struct peer_views {
+    struct peer_view at[NODE_MEMBERS_MAX];
+    u32 count;
+};
+
+static void list_full_nodes(struct self *self, const struct peer_views *peers)
 {
-    const struct node *n = job->owner;
-    env_reserve(n->self.env, n->self.config.reserve_bytes);
+    bool refuses_chunks = self_refuses_chunks(self);
+    u32 count = 0;
+
+    if (self_is_full(self)) self->full_nodes.ids[count++] = self->config.self;
+    for (const struct peer_view *p = peers->at; p < peers->at + peers->count; p++) {
+        if (p->alive && p->status.marks & STATUS_DISK_FULL) self->full_nodes.ids[count++] = p->id;
+        refuses_chunks |= p->alive && p->status.marks & STATUS_REFUSES_CHUNKS;
+    }
+    self->full_nodes.count = count;
+    if (!self->full_nodes.since) self->full_nodes.since = self->now;
+    if (!count && !refuses_chunks) self->full_nodes.since = 0;
 }
 
-static void on_reserved(struct env_job *job) { job->run = NULL; }
-
-void space_begin(struct node *n)
+static bool is_alive(const struct node *n, const struct peer_views *peers, node_id id)
 {
-    if (n->space.job.run) return; /* under way */
-    n->space.job = (struct env_job){.run = run_reserving, .done = on_reserved, .owner = n};
-    list_init(&n->space.job.link);
-    env_job_submit(n->self.env, &n->space.job);
+    for (u32 i = 0; i < peers->count; i++)
+        if (peers->at[i].id == id) return peers->at[i].alive;
+    return id == n->self.config.self;
+}
+
+/* The map's replica is never spared: the node learns from it what to delete. */
+static struct part_space space_of(const struct node *n, const struct peer_views *peers, struct partition *h)
+{
+    const struct raft_config *c = raft_config(part_raft(h->part));
+    u32 quorum = raft_config_count(c, RAFT_VOTER) / 2 + 1, alive = 0, full = 0;
+    bool is_exhausted = n->space.reclaimer.headroom.is_exhausted;
+
+    for (const struct raft_member *m = c->members; m < c->members + c->count; m++) {
+        if (!(m->roles & RAFT_VOTER)) continue;
+        alive += is_alive(n, peers, m->node);
+        full += self_knows_full(&n->self, m->node);
+    }
+    bool has_quorum = alive - full >= quorum;
+    return (struct part_space){.lacks_quorum = alive >= quorum && !has_quorum,
+                               .is_exhausted = is_exhausted,
+                               .is_spared = is_exhausted && has_quorum && h->id != PART_CORE};
+}
+
+static void judge_groups(struct node *n)
+{
+    struct peer_views peers;
+    bool had_full_nodes = n->self.full_nodes.count;
+
+    peers.count = peers_view(n->peers, peers.at, NODE_MEMBERS_MAX);
+    list_full_nodes(&n->self, &peers);
+    if (LIKELY(!had_full_nodes && !n->self.full_nodes.count)) return;
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        struct partition *h = parts_at(n->host.parts, i);
+        if (h->part && part_set_space(h->part, space_of(n, &peers, h))) parts_touch(n->host.parts, h);
+    }
 }
 
 /* ---- the turn ---- */
+
+void space_begin(struct node *n) { reclaimer_init(&n->space.reclaimer, &n->host); }
 
 void space_turn(struct node *n)
 {
@@ -52,9 +98,8 @@ void space_turn(struct node *n)
 
     tell_parts(n, log->full);
     if (log->full || log->held) self_note_full(&n->self);
-    if (self_is_full(&n->self) == n->space.was_full) return;
-    tell_others(n, self_is_full(&n->self));
-    if (!n->space.was_full) space_begin(n); /* some of the reserve may be gone */
+    if (reclaimer_turn(&n->space.reclaimer)) judge_groups(n);
+    if (self_is_full(&n->self) != n->space.was_full) tell_others(n, self_is_full(&n->self));
 }
 
 static void put_node(struct buf *out, node_id id, bool full)

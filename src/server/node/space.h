@@ -1,14 +1,14 @@
 /* What a node knows of disks being full: its own, and by what they say, the others'. */
 #pragma once
 
-#include "runtime/env/env.h"
+#include "server/host/reclaimer.h"
 
 struct node;
 
 struct space {
     bool log_full; /* as the partitions were told */
     bool was_full; /* as the others were told */
-    struct env_job job;   /* makes the reserve whole; run NULL: not now */
+    struct reclaimer reclaimer;
 };
 
 void space_begin(struct node *n); /* the reserve is made whole, as far as there is room */

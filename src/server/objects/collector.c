@@ -57,6 +57,13 @@ static enum bucket_status collect(struct collection *c, const struct bucket_entr
     return status < BUCKET_GONE ? BUCKET_OK : status;
 }
 
+/* Readers first get the time to notice the full disk, and to hold their blobs. */
+static bool hurries(const struct self *self)
+{
+    return self->full_nodes.since &&
+           self->now >= self->full_nodes.since + OBJECTS_FULL_GARBAGE_DELAY;
+}
+
 /* Returns the wait until the next blob is due. */
 static nanos collect_partition(struct collection *c, str from)
 {
@@ -66,6 +73,7 @@ static nanos collect_partition(struct collection *c, str from)
     enum bucket_status status;
     nanos wait = PAUSE_MAX;
 
+    if (hurries(objects_of(c->co)->self)) request.number = OBJECTS_FULL_GARBAGE_DELAY / 1000;
     do {
         request.delay_us = objects_garbage_delay(c->co) / 1000;
         status = bucket_ask(c->co, c->bucket, &request, &answer);
@@ -94,6 +102,7 @@ static void run_collection(struct coroutine *co, void *context)
         wait = collect_partition(c, from);
         str_free(&from);
     }
+    if (o->self->full_nodes.since) wait = u64_min(wait, OBJECTS_FULL_GARBAGE_DELAY / 3);
     struct task *task = tasks_find(o->collector.tasks, c->partition);
     if (task) task_wake_at(task, coroutine_now(co) + u64_max(wait, PAUSE_MIN));
     o->collector.running--;

@@ -42,7 +42,10 @@ static bool is_idle(const struct objects *o) { return list_is_empty(&o->coroutin
 bool objects_turn(struct objects *o)
 {
     if (is_idle(o)) return false;
-    if (o->collector.tasks) tasks_turn(o->collector.tasks);
+    if (o->collector.tasks) {
+        tasks_follow_map(o->collector.tasks, o->self->full_nodes.since); /* a full disk wakes all */
+        tasks_turn(o->collector.tasks);
+    }
     wishes_look(&o->wishes);
     return coroutines_turn(&o->coroutines);
 }

@@ -44,6 +44,8 @@ struct coroutine *objects_start(struct objects *o, coroutine_fn run, void *conte
 const struct core *objects_map(const struct coroutine *co); /* NULL: there is none yet */
 void objects_random(const struct coroutine *co, void *out, size_t bytes);
 nanos objects_garbage_delay(const struct coroutine *co);
+/* While a disk is full, a deleted object that nobody holds stays only so long. */
+#define OBJECTS_FULL_GARBAGE_DELAY (9 * NANOS_SEC)
 
 /* The frontend of links owns the node's caches (server/object_cache), and the S3 frontend uses them. */
 void objects_set_caches(struct objects *o, struct object_caches *caches);

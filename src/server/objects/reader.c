@@ -19,6 +19,7 @@ static void begin(struct object_reader *r, struct coroutine *co, u32 bucket, str
                                 .bucket = bucket,
                                 .name = name,
                                 .hold_at = coroutine_now(co) + objects_garbage_delay(co) / 3,
+                                .held_at = coroutine_now(co),
                                 .offset = first};
 }
 
@@ -52,6 +53,14 @@ void object_reader_done(struct object_reader *r)
     if (r->cipher) cipher_free(r->cipher);
 }
 
+static bool hold_is_due(const struct object_reader *r)
+{
+    nanos now = coroutine_now(r->co);
+    bool is_full = objects_of(r->co)->self->full_nodes.since;
+
+    return now >= r->hold_at || (is_full && now >= r->held_at + OBJECTS_FULL_GARBAGE_DELAY / 3);
+}
+
 /* If the hold fails, the read goes on for as long as the fragments are there. */
 static void hold_blobs(struct object_reader *r)
 {
@@ -65,6 +74,7 @@ static void hold_blobs(struct object_reader *r)
     struct bucket_request hold = {.op = BUCKET_HOLD_BLOBS, .name = r->name, .list = buf_str(&ids)};
     nanos asked_at = coroutine_now(r->co);
     u32 share = bucket_ask(r->co, r->bucket, &hold, NULL) ? 10 : 3;
+    r->held_at = asked_at;
     r->hold_at = asked_at + objects_garbage_delay(r->co) / share;
     buf_done(&ids);
 }
@@ -151,7 +161,7 @@ enum bucket_status object_reader_next(struct object_reader *r, str *out)
     enum bucket_status status = BUCKET_OK;
 
     assert(r->left);
-    if (coroutine_now(r->co) >= r->hold_at) hold_blobs(r);
+    if (hold_is_due(r)) hold_blobs(r);
     if (r->offset >= r->blob.size) status = open_next_blob(r);
     if (!status && !r->blob.is_inline) status = fetch_stripes(r);
     if (status) return status;

@@ -17,7 +17,7 @@ struct object_reader {
     u32 bucket;
     str name;
     struct reader parts; /* after the current one */
-    nanos hold_at;
+    nanos hold_at, held_at;
 
     struct object_id blob_id;
     struct blob_record blob;

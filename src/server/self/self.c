@@ -30,7 +30,7 @@ void self_event(struct self *s, enum log_level level, const char *format, ...)
         events_add(&s->events, s->config.self, s->identity.boot, env_wall_us(s->env), str_of(text));
 }
 
-bool self_is_full(const struct self *s) { return s->full_until > s->now; }
+bool self_is_full(const struct self *s) { return s->is_low || s->full_until > s->now; }
 
 bool self_refuses_chunks(const struct self *s) { return s->refuses_chunks_until > s->now; }
 

@@ -34,6 +34,12 @@ struct self {
     struct events events; /* of the cluster: self_event */
     u64 purges;           /* begun since the start: frontends drop what they remember of requests */
     nanos full_until;     /* the disk found no space lately: others should lead */
+    bool is_low; /* the disk has little more than the working space: server/host/headroom.h */
+    struct {     /* the live nodes whose disk is full, this one included */
+        node_id ids[NODE_MEMBERS_MAX + 1];
+        u32 count;
+        nanos since; /* some node has been full, or has refused fragments; 0: none is */
+    } full_nodes;
     nanos refuses_chunks_until; /* the disk for fragments was full or failed lately */
     bool
         begins_again; /* the process frees the node and makes it anew: it has learned what only a start can heed */
@@ -58,6 +64,13 @@ void self_fail(struct self *s, const char *why, err e);
 
 /* A line of the log that the whole cluster should know of: `quorate events`. */
 void self_event(struct self *s, enum log_level level, const char *format, ...) PRINTF_LIKE(3, 4);
+
+static inline bool self_knows_full(const struct self *s, node_id node)
+{
+    for (u32 i = 0; i < s->full_nodes.count; i++)
+        if (s->full_nodes.ids[i] == node) return true;
+    return false;
+}
 
 bool self_is_full(const struct self *s);
 bool self_refuses_chunks(const struct self *s);

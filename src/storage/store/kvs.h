@@ -49,6 +49,13 @@ struct kvs_loss {
  * engine has not swept them away yet. Whoever needs rows, and all of them, has a kvs_walk (kvs_walk.h). */
 enum kvs_view { KVS_LIVE, KVS_ALL };
 
+enum kvs_pass { KVS_PASS_RESTS, KVS_PASS_IS_DUE, KVS_PASS_RUNS };
+
+/* A compaction needs space for its output before its input goes. So files are small on a small disk,
+ * and a compaction takes in about KVS_COMPACTION_FILES of them at most. */
+#define KVS_COMPACTION_FILES 16
+static inline u64 kvs_file_bytes(u64 disk_bytes) { return u64_max(MIB, u64_min(disk_bytes / 128, 64 * MIB)); }
+
 struct kvs_ops {
     /* Appends the value to out. Not found is an answer: *found = false. */
     err (*get)(struct kvs *k, str key, struct buf *out, bool *found);
@@ -100,6 +107,10 @@ struct kvs_ops {
 
     /* Gives back the space of deleted rows in the range (copied), in the background. Any thread may ask. NULL: a delete does. */
     void (*reclaim)(struct kvs *k, struct kvs_range range);
+    /* The same for all rows, with only kvs_file_bytes of free space. The engine rests between two passes,
+     * and less if `is_urgent`. Both are NULL where `reclaim` is. */
+    enum kvs_pass (*pass_state)(struct kvs *k, bool is_urgent, nanos now);
+    void (*begin_pass)(struct kvs *k, nanos now);
 
     u64 (*bytes_on_disk)(struct kvs *k);
     u64 (*range_bytes)(struct kvs *k, struct kvs_range range); /* the range's share, to a block in each file; blocks */
@@ -115,6 +126,7 @@ struct kvs {
 
 struct kvs_rocks_options {
     size_t block_cache_bytes;
+    u64 disk_bytes; /* the size of the file system; 0: large */
     u32 threads; /* background compaction */
     u32 deleted_files_max; /* that may be held open to give them back piece by piece; 0: as many as that can use */
     const struct keys *keys; /* new files are encrypted by the newest; NULL: they are plain */

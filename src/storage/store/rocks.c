@@ -114,7 +114,7 @@ static rocksdb_options_t *be_gentle(rocksdb_options_t *o, const struct rocks_cip
 }
 
 static rocksdb_options_t *make_options(const struct kvs_rocks_options *options,
-                                       rocksdb_cache_t *cache, const struct rocks_cipher *cipher)
+                                       rocksdb_cache_t *cache, const struct rocks_cipher *cipher, u64 file_bytes)
 {
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
     rocksdb_block_based_options_set_block_cache(table, cache);
@@ -143,8 +143,9 @@ static rocksdb_options_t *make_options(const struct kvs_rocks_options *options,
     /* A checkpoint in hash order overlaps all files, so level 0 is merged with all of the next level.
      * With RocksDB's 4 files and 256 MiB, a bulk load writes about a third more. */
     rocksdb_options_set_level0_file_num_compaction_trigger(o, 6);
-    rocksdb_options_set_max_bytes_for_level_base(o, 512 * MIB);
-    rocksdb_options_set_target_file_size_base(o, 64 * MIB);
+    rocksdb_options_set_max_bytes_for_level_base(o, 8 * file_bytes);
+    rocksdb_options_set_target_file_size_base(o, file_bytes);
+    rocksdb_options_set_max_compaction_bytes(o, KVS_COMPACTION_FILES * file_bytes);
     rocksdb_options_set_max_open_files(o, OPEN_FILES_MAX);
     rocksdb_options_set_max_background_jobs(o, (int)options->threads);
     rocksdb_options_set_max_file_opening_threads(o, 1);
@@ -317,6 +318,7 @@ static u64 rocks_range_bytes(struct kvs *k, struct kvs_range range)
 static void rocks_close(struct kvs *k)
 {
     struct rocks *r = rocks_of(k);
+    rocks_garbage_stop(r);
     rocks_reclaim_end(r);
     mend_free(r);
     assert(r->open == 0); /* RocksDB would abort, or worse, not */
@@ -328,6 +330,7 @@ static void rocks_close(struct kvs *k)
     rocksdb_readoptions_destroy(r->read);
     rocksdb_readoptions_destroy(r->read_cached);
     rocksdb_options_destroy(r->options);
+    rocks_garbage_done(r);
     rocks_cipher_free(r->cipher);
     rocksdb_cache_destroy(r->cache);
     mem_free(r->old);
@@ -374,6 +377,8 @@ static const struct kvs_ops rocks_ops = {
     .drop_deleted = rocks_drop_deleted,
     .renew_manifest = rocks_renew_manifest,
     .reclaim = rocks_reclaim,
+    .pass_state = rocks_pass_state,
+    .begin_pass = rocks_begin_pass,
     .bytes_on_disk = rocks_bytes_on_disk,
     .range_bytes = rocks_range_bytes,
     .problem = rocks_problem,
@@ -479,7 +484,9 @@ err kvs_rocks_open(const char *dir, const struct kvs_rocks_options *options, str
     r->cache = rocksdb_cache_create_lru(options->block_cache_bytes);
     r->keys = options->keys;
     if (r->keys) r->cipher = rocks_cipher_new(r->keys);
-    r->options = make_options(options, r->cache, r->cipher);
+    r->file_bytes = kvs_file_bytes(options->disk_bytes ? options->disk_bytes : UINT64_MAX);
+    r->options = make_options(options, r->cache, r->cipher, r->file_bytes);
+    rocks_garbage_init(r);
     r->read = rocksdb_readoptions_create();
     r->read_cached = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(r->read_cached, 1); /* kBlockCacheTier */

@@ -36,6 +36,8 @@ struct rocks {
     rocksdb_env_t *nothing; /* of an empty database in memory, in place of one that does not open at all */
     struct sweep *sweep;   /* of deleted files; NULL: they go at once */
     struct reclaim *reclaim;
+    struct garbage *garbage;
+    u64 file_bytes; /* at which a table ends */
     u32 deleted_files_max;
     u64 *old;              /* rocks_reseal.c: numbers of tables that are to be written anew */
     u32 old_count, looked_for; /* the key that all have */
@@ -86,6 +88,13 @@ MUST_USE err rocks_renew_manifest(struct kvs *k);
 struct reclaim *rocks_reclaim_new(void);
 void rocks_reclaim(struct kvs *k, struct kvs_range range);
 void rocks_reclaim_end(struct rocks *r); /* before the database closes */
+
+/* rocks_garbage.c */
+void rocks_garbage_init(struct rocks *r); /* before the database opens */
+void rocks_garbage_stop(struct rocks *r); /* before it closes */
+void rocks_garbage_done(struct rocks *r); /* afterwards */
+enum kvs_pass rocks_pass_state(struct kvs *k, bool is_urgent, nanos now);
+void rocks_begin_pass(struct kvs *k, nanos now);
 
 /* rocks_manifest.c. The manifest is encrypted with a key that is not there, so nothing here can be told from damage. */
 bool manifest_is_locked(const struct rocks *r);

@@ -39,9 +39,13 @@ static void *compact_ranges(void *context)
     rocksdb_compactoptions_t *how = rocksdb_compactoptions_create();
 
     rocksdb_compactoptions_set_exclusive_manual_compaction(how, 0);
-    for (struct kvs_range range; take_range(r->reclaim, &range); range_free(&range))
+    rocksdb_compactoptions_set_bottommost_level_compaction(how, 0); /* kSkip */
+    for (struct kvs_range range; take_range(r->reclaim, &range); range_free(&range)) {
+        /* The output might not fit, so the range is left to rocks_garbage.c. */
+        if (r->base.ops->range_bytes(&r->base, range) > rocks_free_bytes(r)) continue;
         rocksdb_compact_range_opt(r->db, how, (const char *)range.lower.at, range.lower.len,
                                   (const char *)range.upper.at, range.upper.len);
+    }
     rocksdb_compactoptions_destroy(how);
     return NULL;
 }

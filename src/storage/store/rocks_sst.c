@@ -1,7 +1,7 @@
 /* Writes to RocksDB: sorted files, taken in by one ingest call.
  *
  * A *run* is what one such call takes: ranges to delete and rows, both ascending, cut into files
- * of about 64 MiB that do not overlap. A file holds the parts of the ranges between its own bounds
+ * of kvs_file_bytes that do not overlap. A file holds the parts of the ranges between its own bounds
  * (range tombstones) beside its rows. RocksDB gives all of a file one sequence number, and a
  * tombstone hides only what is older; so a row in the same file as the tombstone over it stays, and
  * replacing a range by other rows is one atomic step. (CockroachDB applied Raft snapshots so while
@@ -17,8 +17,6 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <unistd.h>
-
-enum { FILE_BYTES = 64 * 1024 * 1024 };
 
 struct run {
     struct rocks *rocks;
@@ -167,7 +165,7 @@ static err run_add(struct run *run, str key, str value, bool is_delete)
     err e = run_ranges_before(run, &key);
     if (e) return e;
     size_t bytes = key.len + value.len;
-    if (run->file_bytes && run->file_bytes + bytes > FILE_BYTES) {
+    if (run->file_bytes && run->file_bytes + bytes > run->rocks->file_bytes) {
         e = run_cut(run, key);
         if (e) return e;
     }

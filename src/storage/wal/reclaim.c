@@ -271,7 +271,7 @@ static bool is_retained_for(const struct wal *w, const struct wal_use *use)
     const struct wal_retention *r = &w->parts.parts[use->part].retention;
     u64 others = row->retained ? row->at[row->retained]->start_lsn - row->at[1]->start_lsn : 0;
 
-    if (w->stats.full || row->holders || row->at[0]->seq < row->drain_to) return false;
+    if (w->stats.full || row->holders || row->growth >= WAL_SHRINKS || row->at[0]->seq < row->drain_to) return false;
     return r->from && use->entry_last >= r->from && others < r->bytes_max;
 }
 

@@ -236,9 +236,11 @@ static bool plan(struct wal *w, nanos now)
         plan_drop(w);
     } else if (lacking && s->spare_count > 0) {
         plan_make(w);
+    } else if (s->growth != WAL_GROWS && s->spare_count > 0) {
+        plan_drop(w);
     } else if (wal_reclaim_may_retire(w) && wal_witness_lets_go(w, s->at[1]->start_lsn)) {
         plan_retire(w);
-    } else if (lacking && s->holders) {
+    } else if (lacking && (s->holders || (s->growth == WAL_RECYCLES && s->ready >= 2))) {
         become_full(w, now);
         return false;
     } else if (lacking && (!s->full || now >= s->retry_at)) {

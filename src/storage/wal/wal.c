@@ -165,6 +165,15 @@ void wal_hold(struct wal *w, bool hold)
     if (!w->segments.holders) w->segments.retry_at = 0;
 }
 
+void wal_set_growth(struct wal *w, enum wal_growth growth) { w->segments.growth = growth; }
+
+u64 wal_surplus_bytes(const struct wal *w)
+{
+    u32 files = w->segments.ready + w->segments.spare_count + (w->job.running || w->job.unfinished);
+
+    return files > 2 ? (files - 2) * w->config.segment_bytes : 0;
+}
+
 void wal_flush(struct wal *w, nanos now)
 {
     if (w->failed) return;

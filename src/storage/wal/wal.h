@@ -107,6 +107,16 @@ size_t wal_space(const struct wal *w);
  * owner needs the space, and has to have it before anything can be released. */
 void wal_hold(struct wal *w, bool hold);
 
+/* How much of the disk the log may take. Each value includes those before it. Not for a lane. */
+enum wal_growth {
+    WAL_GROWS,
+    WAL_NO_SPARES,
+    WAL_SHRINKS,  /* no file is retained for a follower */
+    WAL_RECYCLES, /* a third file is not made: the log is `full` until the oldest is released */
+};
+void wal_set_growth(struct wal *w, enum wal_growth growth);
+u64 wal_surplus_bytes(const struct wal *w); /* on disk, beyond the two files that every log has */
+
 /* Close and submit the open unit unless enough units are in flight already. After `quiet_after` of
  * silence an empty unit proves the last one; wal_deadline says when to call again. */
 void wal_flush(struct wal *w, nanos now);

@@ -138,6 +138,7 @@ struct wal_segments {
     nanos retry_at; /* then, or when a job is to go on */
     u32 holders;    /* owners that need the space: make none out of it */
     u64 drain_to;   /* wal_drain: files before this seq are not retained */
+    enum wal_growth growth;
 };
 
 /* The log is short of the segments it wants if this is set: at[ready] exists in memory only. */

@@ -4,6 +4,7 @@
 #include "verify/check/checkers.h"
 #include "verify/check/history.h"
 #include "replica/part/part.h"
+#include "replica/part/space.h"
 #include "server/node/node.h"
 #include "verify/sim/cluster.h"
 #include "verify/sim/disk.h"
@@ -22,7 +23,9 @@
 static bool is_read_only(const struct world *w)
 {
     u32 leader = observe_leader(w);
-    return leader && raft_is_read_only(part_raft(node_part(w->hosts[leader - 1]->node)));
+    struct part *p = leader ? node_part(w->hosts[leader - 1]->node) : NULL;
+
+    return p && (raft_is_read_only(part_raft(p)) || space_is_short(p));
 }
 
 static void fill_up(struct world *w)

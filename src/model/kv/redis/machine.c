@@ -7,6 +7,7 @@
 #include "model/kv/redis/streams.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/covers.h"
+#include "model/kv/redis/growth.h"
 #include "model/kv/redis/cursors.h"
 #include "model/kv/redis/named.h"
 #include "model/kv/redis/origins.h"
@@ -471,6 +472,40 @@ static bool takes_memory(const struct machine *m, const struct entry *e)
     return any_command(e, command_takes_memory, NULL);
 }
 
+static bool was_stopped(str reply) { return str_begins(reply, STR("-OOM ")); }
+
+enum machine_growth kv_command_growth(const str *argv, u32 argc)
+{
+    struct span span;
+
+    (void)kv_for_take(&argv, &argc, &span);
+    const struct redis_command *cmd = argc ? command_of(&kv_commands, argv, argc) : NULL;
+    if (!cmd || cmd->flags & CMD_DENYOOM) return GROWTH_ADDS;
+    return cmd->flags & CMD_AS_SCRIPT && cmd->flags & CMD_WRITE ? GROWTH_UNKNOWN : GROWTH_FREES;
+}
+
+static bool may_grow(void *context, const struct entry_command *c)
+{
+    enum machine_growth *found = context;
+
+    *found = kv_command_growth(c->argv, c->argc);
+    return *found != GROWTH_FREES;
+}
+
+/* A script that is stopped inside a transaction would leave the other commands done. */
+enum machine_growth kv_entry_growth(const struct entry *e)
+{
+    enum machine_growth found = GROWTH_FREES;
+
+    return any_command(e, may_grow, &found) && e->op != ENTRY_COMMAND ? GROWTH_ADDS : found;
+}
+
+static enum machine_growth growth(const struct machine *m, const struct entry *e)
+{
+    (void)m;
+    return kv_entry_growth(e);
+}
+
 static void keep_past(const struct machine *m, const struct keep_past *set, struct buf *body)
 {
     history_say(kv_of(m), set, body);
@@ -597,6 +632,7 @@ static const struct machine_eviction_ops eviction_ops = {
     .measure = measure,
     .find_victims = find_victims,
     .takes_memory = takes_memory,
+    .was_stopped = was_stopped,
 };
 
 static const struct machine_sharding_ops sharding_ops = {
@@ -625,6 +661,7 @@ static const struct machine_ops kv_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = kv_read,
+    .growth = growth,
     .local_rows = &local_rows_ops,
     .txn = &txn_ops,
     .long_entries = &long_entries_ops,

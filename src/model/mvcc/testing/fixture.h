@@ -9,6 +9,7 @@
 #define FIXTURE_KEYSPACE 100
 
 struct fixture {
+    bool lacks_space;
     struct kvs_image *image;
     struct kvs *kvs;
     struct store *store;
@@ -135,10 +136,10 @@ static inline enum mvcc_status fixture_send(struct fixture *f)
 static inline struct buf fixture_look(struct fixture *f, nanos serving_for, bool time_jumped)
 {
     struct machine_look look = {hlc_us(f->hlc) - machine_ahead_us(f->machine), serving_for,
-                                time_jumped};
+                                time_jumped, f->lacks_space};
     struct buf body = {0};
 
-    if (f->machine->ops->maintenance->is_possible(f->machine))
+    if (f->lacks_space || f->machine->ops->maintenance->is_possible(f->machine))
         f->machine->ops->maintenance->find(f->machine, &look, &body);
     if (!body.len) buf_done(&body);
     return body;

@@ -419,6 +419,12 @@ static inline err counter_versions(struct machine *m, const struct entry *e, u64
     return OK;
 }
 
+static inline enum machine_growth counter_growth(const struct machine *m, const struct entry *e)
+{
+    (void)m, (void)e;
+    return GROWTH_ADDS;
+}
+
 /* The rows lie under `keyspace`, an id that belongs to the store. */
 static inline struct machine *counter_machine_new(struct store *store, u32 keyspace)
 {
@@ -441,6 +447,7 @@ static inline struct machine *counter_machine_new(struct store *store, u32 keysp
         .clock_hlc = counter_clock_hlc,
         .apply = counter_apply,
         .read = counter_read,
+        .growth = counter_growth,
         .txn = &txn_ops,
         .backup = &backup_ops,
         .reads.versions = counter_versions,

@@ -250,6 +250,12 @@ static const struct machine_sharding_ops texts_sharding_ops = {
     .merge = texts_merge,
 };
 
+static inline enum machine_growth texts_growth(const struct machine *m, const struct entry *e)
+{
+    (void)m, (void)e;
+    return GROWTH_ADDS;
+}
+
 static const struct machine_ops texts_ops = {
     .free = texts_free,
     .state_encode = texts_encode,
@@ -258,6 +264,7 @@ static const struct machine_ops texts_ops = {
     .clock_hlc = texts_clock,
     .apply = texts_apply,
     .read = texts_read,
+    .growth = texts_growth,
     .local_rows = &texts_local_rows_ops,
     .sharding = &texts_sharding_ops,
     .ahead_us = texts_ahead,

@@ -3,6 +3,7 @@
 
 #include "server/engine/registers/forgetting.h"
 #include "server/engine/registers/moving.h"
+#include "model/kv/redis/growth.h"
 #include "model/registers/backup.h"
 
 #define NODE_SHIFT 44 /* an actor is a node, and 44 bits of chance */
@@ -146,6 +147,9 @@ static bool answers_itself(struct proposers *p, struct asked *a, const struct en
     } else if (r->kind == GATEWAY_WRITE &&
                (e->op == ENTRY_SESSION_OPEN || e->op == ENTRY_SESSION_CLOSE)) {
         buf_append_text(&a->reply, "+OK\r\n");
+    } else if (r->kind == GATEWAY_WRITE && replica_set_lacks_space(&p->set, p->set.majority) &&
+               kv_entry_growth(e) != GROWTH_FREES) {
+        a->outcome = OUTCOME_DISK_FULL;
     } else if (r->kind == GATEWAY_READ || r->kind == GATEWAY_WRITE) {
         return !register_of(e, name, &a->reply);
     } else if (r->kind == GATEWAY_VERSIONS) {

@@ -349,3 +349,17 @@ void replica_set_on_peer_lost(struct engine *e, node_id peer)
         if (m->node == peer) doubt(s, m);
     }
 }
+
+bool replica_set_lacks_space(const struct replica_set *s, u32 quorum)
+{
+    u32 in_reach = 0, full = 0;
+
+    if (LIKELY(!s->front->self->full_nodes.count)) return false;
+    for (u32 i = 0; i < s->count; i++) {
+        const struct set_member *m = replica_set_at(s, i);
+        if (!m->in_old || !replica_set_is_in_reach(s, m)) continue;
+        in_reach++;
+        full += self_knows_full(s->front->self, m->node);
+    }
+    return in_reach >= quorum && in_reach - full < quorum;
+}

@@ -1,0 +1,49 @@
+/* See space.h. */
+#include "replica/part/part_internal.h"
+
+/* Elections need the log's reserve too. This part of the log's limit is a quarter of that reserve. */
+#define ELECTIONS_PART 512
+
+bool part_set_space(struct part *p, struct part_space space)
+{
+    bool is_new = !mem_equal(&p->space, &space, sizeof space);
+
+    p->space = space;
+    if (!is_new) return false;
+    p->now = env_mono(p->env);
+    if (!p->work.entry) sweep_look(p);
+    return true;
+}
+
+static enum machine_growth growth_of(const struct part *p, const struct rcbuf *entry)
+{
+    struct entry e;
+
+    if (MUTANT(full_disk_refuses_deletes) || entry_decode(rcbuf_str(entry), &e)) return GROWTH_ADDS;
+    if (e.op == ENTRY_COMMAND || e.op == ENTRY_EXEC || e.op == ENTRY_PREPARE)
+        return p->machine->ops->growth(p->machine, &e);
+    return entry_is_of_txn(e.op) ? GROWTH_FREES : GROWTH_BOUNDED; /* a delete may wait for a lock */
+}
+
+bool space_is_short(const struct part *p) { return p->space.lacks_quorum; }
+
+bool space_admits(const struct part *p, struct rcbuf *entry)
+{
+    enum machine_growth growth = growth_of(p, entry);
+
+    if (growth != GROWTH_UNKNOWN) return growth != GROWTH_ADDS;
+    if (p->space.is_exhausted) return false;
+    if (p->machine->ops->eviction) entry_set_flag(entry->data, ENTRY_NO_MEMORY, true);
+    return true;
+}
+
+bool space_has_stopped(const struct part *p, str reply)
+{
+    return p->machine->ops->eviction && p->machine->ops->eviction->was_stopped(reply);
+}
+
+bool space_admits_to_reserve(const struct part *p, const struct rcbuf *entry)
+{
+    return growth_of(p, entry) == GROWTH_FREES &&
+           wal_space(p->wal) >= entry->len + p->options.wal_bytes_max / ELECTIONS_PART;
+}

@@ -1,0 +1,173 @@
+/* See reclaimer.h. */
+#include "server/host/reclaimer.h"
+
+#include "server/host/host.h"
+
+#define LOOK_EVERY       (100 * NANOS_MS)
+#define CHECKPOINT_EVERY NANOS_SEC
+#define LEND_TIME        (3 * NANOS_SEC) /* longer than the pause before a failed write is retried */
+#define FILLER_TIME      (2 * NANOS_SEC) /* for another program that is filling the disk to fail */
+#define SETTLE_TIME      (2 * NANOS_SEC) /* free space swings with each compaction */
+#define GROWTH_BYTES     (16 * MIB)      /* of the reserve, in one job */
+#define JOB_STREAM       0x7265736572766500
+
+/* ---- The reserve ---- */
+
+static void run_resize(struct env_job *job)
+{
+    const struct reclaimer *r = job->owner;
+    struct env *env = r->host->self->env;
+    u64 bytes = env_reserve(env, r->job_bytes);
+
+    if (bytes >= r->job_bytes + MIB) env_reserve_give(env, bytes - r->job_bytes);
+}
+
+static void on_resized(struct env_job *job) { job->run = NULL; }
+
+static void resize(struct reclaimer *r, u64 bytes)
+{
+    if (r->job.run) return;
+    r->job_bytes = bytes;
+    r->job = (struct env_job){
+        .run = run_resize, .done = on_resized, .owner = r, .stream = JOB_STREAM};
+    list_init(&r->job.link);
+    env_job_submit(r->host->self->env, &r->job);
+}
+
+/* A start needs this much, so it is never lent. */
+static u64 kept_bytes(const struct disk_usage *u) { return u->reserve_min / 3; }
+
+/* False: the reserve is as small as that, or as it may become. */
+static bool lend(struct reclaimer *r, const struct disk_usage *u, u64 rest)
+{
+    rest = u64_max(rest, kept_bytes(u));
+    if (u->reserve < rest + MIB) return false;
+    resize(r, rest);
+    return true;
+}
+
+/* Space is lent only while the node needs it. Whatever has filled the disk would take the space too. */
+static void keep_reserve(struct reclaimer *r, const struct disk_usage *u)
+{
+    const struct self *self = r->host->self;
+    u64 wanted = r->headroom.reserve_bytes;
+
+    r->was_full |= self_is_full(self);
+    if (self->now < r->lent_until) {
+        u64 present = u->free + u->reserve, working = r->headroom.working_bytes;
+        bool is_not_enough = !working || r->lent_until > r->lent_since + 2 * LEND_TIME;
+        lend(r, u, is_not_enough ? 0 : present - u64_min(present, working));
+    } else if (wanted) {
+        bool grows = wanted >= u->reserve + MIB && u->free >= MIB && !r->is_collecting;
+        if (grows || u->reserve >= wanted + MIB)
+            resize(r, u64_min(wanted, u->reserve + GROWTH_BYTES));
+    } else if (r->was_full && !self_is_full(self) && !r->job.run) {
+        r->was_full = false;
+        resize(r, u->reserve_min);
+    }
+}
+
+void reclaimer_lend(struct reclaimer *r)
+{
+    nanos now = r->host->self->now;
+
+    if (now >= r->lent_until) r->lent_since = now;
+    r->lent_until = now + LEND_TIME;
+}
+
+/* ---- Deletions become free space ---- */
+
+static void checkpoint_if_due(struct reclaimer *r, const struct disk_usage *u)
+{
+    const struct headroom *h = &r->headroom;
+    const struct self *self = r->host->self;
+    u64 lsn = wal_staged(r->host->wal);
+    bool is_wanted = self_is_full(self) || (h->is_tight && u->log_surplus);
+
+    if (!h->working_bytes) return;
+    if (lsn - r->checkpoint_lsn < h->unsaved_bytes &&
+        (!is_wanted || self->now < r->checkpoint_at + CHECKPOINT_EVERY))
+        return;
+    r->checkpoint_at = self->now;
+    r->checkpoint_lsn = lsn;
+    parts_checkpoint(r->host->parts);
+}
+
+/* True: a pass is running, or is waiting for its space. */
+static bool collect_if_due(struct reclaimer *r, const struct disk_usage *u)
+{
+    const struct headroom *h = &r->headroom;
+    struct kvs *kvs = r->host->kvs;
+    nanos now = r->host->self->now;
+
+    bool is_wanted = h->is_tight || (h->working_bytes && u->free < u->size / 2);
+    if (!kvs->ops->pass_state || (!is_wanted && !r->is_collecting)) return false;
+    enum kvs_pass state = kvs->ops->pass_state(kvs, h->is_low, now);
+    if (state == KVS_PASS_RESTS) return false;
+    if (state == KVS_PASS_RUNS) return true;
+    if (u->reserve > h->reserve_in_pass && now < r->low_since + FILLER_TIME) return false;
+    if (lend(r, u, h->reserve_in_pass)) return true;
+    kvs->ops->begin_pass(kvs, now);
+    return true;
+}
+
+/* ---- The turn ---- */
+
+static struct disk_usage measure(const struct replica_host *host)
+{
+    struct env *env = host->self->env;
+    struct disk_usage u = {.reserve_min = host->self->config.reserve_bytes,
+                           .log_file = host->self->config.wal_segment_bytes,
+                           .log_surplus = wal_surplus_bytes(host->wal)};
+
+    if (env->ops->disk_space) env->ops->disk_space(env, &u.free, &u.size);
+    if (!u.size || (u.free >= HEADROOM_AMPLE_BYTES && !self_is_full(host->self))) return u;
+    u.reserve = env_reserve(env, 0);
+    u.rows = host->kvs->ops->bytes_on_disk(host->kvs) + wal_bytes_live(host->wal);
+    return u;
+}
+
+static void settle(struct reclaimer *r, bool was_low)
+{
+    struct headroom *h = &r->headroom;
+    nanos now = r->host->self->now;
+
+    if (!was_low) r->low_since = now;
+    if (h->is_low) r->low_until = now + SETTLE_TIME;
+    h->is_low = now < r->low_until;
+    if (!h->is_exhausted || !r->exhausted_since) {
+        r->exhausted_since = now;
+        r->exhausted_lsn = r->looked_lsn;
+    }
+    h->is_exhausted = now >= r->exhausted_since + SETTLE_TIME ||
+                      r->looked_lsn - r->exhausted_lsn > h->unsaved_bytes / 4;
+}
+
+void reclaimer_init(struct reclaimer *r, struct replica_host *host)
+{
+    *r = (struct reclaimer){.host = host};
+    resize(r, u64_max(host->self->config.reserve_bytes, measure(host).reserve));
+}
+
+bool reclaimer_turn(struct reclaimer *r)
+{
+    struct self *self = r->host->self;
+    struct headroom before = r->headroom;
+    u64 lsn = wal_staged(r->host->wal);
+    bool has_grown = before.unsaved_bytes && lsn - r->looked_lsn > before.unsaved_bytes / 4;
+
+    if (LIKELY(self->now < r->looked_at + LOOK_EVERY && !has_grown)) return false;
+    r->looked_at = self->now;
+    r->looked_lsn = lsn;
+    struct disk_usage u = measure(r->host);
+    r->headroom = headroom_of(&u, before.is_low);
+    settle(r, before.is_low);
+    self->is_low = r->headroom.is_low;
+    wal_set_growth(r->host->wal, r->headroom.log);
+    const struct wal_stats *log = wal_stats(r->host->wal);
+    if (log->full || log->held) reclaimer_lend(r);
+    checkpoint_if_due(r, &u);
+    r->is_collecting = collect_if_due(r, &u);
+    keep_reserve(r, &u);
+    return true;
+}

@@ -1,0 +1,56 @@
+/* See rocks_table.h. */
+#include "storage/store/rocks_table.h"
+
+#include <cstring>
+#include <rocksdb/db.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/table.h>
+
+using namespace rocksdb;
+
+namespace
+{
+/* A handle of the C interface is a struct whose only member points to the object. */
+DB *db_of(rocksdb_t *db) { return *reinterpret_cast<DB **>(db); }
+
+char *text_of(const Status &status)
+{
+    return status.ok() ? nullptr : strdup(status.ToString().c_str());
+}
+
+/* Without a block cache, so that every byte comes from the file. */
+Options reader_options(rocksdb_t *db)
+{
+    BlockBasedTableOptions table;
+    Options options;
+
+    table.no_block_cache = true;
+    options.table_factory.reset(NewBlockBasedTableFactory(table));
+    options.env = db_of(db)->GetEnv();
+    return options;
+}
+} // namespace
+
+char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void *context)
+{
+    SstFileReader reader(reader_options(db));
+    const ReadOptions how;
+    const Status opened = reader.Open(path);
+
+    if (!opened.ok()) return text_of(opened);
+    const std::unique_ptr<Iterator> it(reader.NewIterator(how));
+    for (it->SeekToFirst(); it->Valid(); it->Next()) {
+        const Slice key = it->key(), value = it->value();
+        if (!visit(context, key.data(), key.size(), value.data(), value.size())) break;
+    }
+    return text_of(it->status());
+}
+
+char *rocks_table_rewrite(rocksdb_t *db, const char *path, int level)
+{
+    CompactionOptions how;
+
+    how.compression = kNoCompression;
+    if (level) how.output_file_size_limit = db_of(db)->GetOptions().target_file_size_base;
+    return text_of(db_of(db)->CompactFiles(how, {path}, level));
+}

@@ -1,0 +1,21 @@
+/* Operations on a single table file, which RocksDB's C interface lacks (rocks_table.cc). All block.
+ * Each returns NULL, or RocksDB's words for a failure, to be freed with rocksdb_free. */
+#pragma once
+
+#include <rocksdb/c.h>
+#include <stdbool.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The rows of the file in order, hidden ones included, until `visit` returns false. */
+typedef bool (*rocks_row_fn)(void *context, const char *key, size_t key_len, const char *value,
+                             size_t value_len);
+char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void *context);
+/* Compacts the file by itself, within its level and on the calling thread. */
+char *rocks_table_rewrite(rocksdb_t *db, const char *path, int level);
+
+#ifdef __cplusplus
+}
+#endif

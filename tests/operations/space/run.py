@@ -1,0 +1,156 @@
+#!/usr/bin/python3
+"""Whatever frees space works on full disks. Each node has a small tmpfs, in a mount namespace of
+this script."""
+
+import contextlib
+import functools
+import json
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from lib import fillers
+from lib.etcd import b64
+from lib.namespaces import in_namespaces, mount_tmpfs, must
+from lib.protocols import FourProtocols
+from lib.report import Skip, aim, expect, run_cases, wait_until
+
+FLAGS = ["--memory", "128MB", "--value-max", "512KB", "--wal-segment", "4MB"]
+FLAGS += ["--request-timeout", "20s"]
+DISK_MB = 128
+ROUNDS = 5
+RECOVERY_SECONDS = 30
+RECOVERY_BYTES = 8 << 20  # more than a node gains without a deletion
+REFUSALS = 20  # in a row, and the disks count as full
+WHY_NO_MOUNTS = in_namespaces("mount") if __name__ == "__main__" else None
+
+
+@contextlib.contextmanager
+def on_disks(directory, sizes):
+    if WHY_NO_MOUNTS:
+        raise Skip(WHY_NO_MOUNTS)
+    with contextlib.ExitStack() as stack:
+        cluster = FourProtocols(tempfile.mkdtemp(dir=directory), len(sizes), FLAGS)
+        for node, size in zip(cluster.nodes, sizes, strict=True):
+            Path(node.dir).mkdir()
+            mount_tmpfs(node.dir, f"{size}m")
+            stack.callback(must, "umount", node.dir)
+        stack.enter_context(cluster).start()
+        yield cluster
+
+
+def take_free_space(node):
+    """As another program on the same disk does."""
+    with Path(node.dir, "other").open("ab", buffering=0) as file:
+        for size in (1 << 20, 1 << 12):
+            with contextlib.suppress(OSError):
+                while file.write(bytes(size)) == size:
+                    pass
+
+
+def fill(data):
+    """An earlier refusal does not count: the space of deleted data must return."""
+    errors = []
+
+    def stays_full():
+        while not (error := data.add()):
+            errors.clear()
+        errors.append(error)
+        is_large = data.size() * data.copies > 0.4 * (DISK_MB << 20)
+        return is_large and errors[-REFUSALS:] == [data.full] * REFUSALS
+
+    wait_until(stays_full, lambda: f"full disks refuse writes: {errors[-3:]}", 0.1)
+
+
+def write(data, size):
+    for _ in range(size // len(data.value)):
+        wait_until(lambda: not data.add(), lambda: f"a write succeeds: {data.add()}", 0.1)
+
+
+def recover(data):
+    """The seconds from the first delete until RECOVERY_BYTES are written."""
+    began = time.monotonic()
+    data.free()
+    kept = data.first
+    write(data, RECOVERY_BYTES)
+    seconds = time.monotonic() - began
+    aim(seconds, RECOVERY_SECONDS, "writes return")
+    expect(data.get(kept) == data.value, "the oldest item that was kept is there")
+    return seconds
+
+
+def fill_and_free(kind, rounds, directory):
+    """In the last round another program takes what the nodes have left."""
+    with on_disks(directory, [DISK_MB] * kind.nodes) as cluster:
+        data, report = kind(cluster, "data"), []
+        for left in reversed(range(rounds)):
+            fill(data)
+            for node in cluster.nodes if not left else []:
+                take_free_space(node)
+            size = data.size()
+            report.append(f"{recover(data):.1f} s ({size >> 20} MiB)")
+        print(f"    {kind.__name__} writes again after", ", ".join(report), flush=True)
+
+
+def restart_back_up_and_join(directory):
+    with on_disks(directory, [DISK_MB] * 3) as cluster:
+        for kind in fillers.Etcd, fillers.Topic, fillers.Bucket, fillers.Ring:
+            write(kind(cluster, kind.__name__.lower()), 1 << 20)
+        data = fillers.Transaction(cluster, "data")
+        fill(data)
+        cluster.kill_all()
+        for node in cluster.nodes:
+            take_free_space(node)
+        cluster.start()
+        fill(data)
+        backup = str(Path(cluster.dir, "backup"))
+        cluster.quorate("backup", backup)
+        must(cluster.binary, "backup", "verify", backup)
+        newcomer = cluster.add_node()
+        newcomer.start()
+        wait_until(newcomer.is_ready, "a new node joins")
+        recover(data)
+
+
+def one_small_disk(directory):
+    with on_disks(directory, [512, 512, 80]) as cluster:
+        small, data = cluster.node(3), fillers.Etcd(cluster, "etcd")
+        write(data, 1 << 20)
+        with contextlib.closing(cluster.http(small)) as connection:
+            request = {"create_request": {"key": b64("watched")}}
+            connection.request("POST", "/v3/watch", json.dumps(request))
+            events = connection.getresponse()
+            expect(json.loads(events.readline())["result"]["created"], "the watch exists")
+            write(data, 90 << 20)
+            cluster.etcd("kv/put", key=b64("watched"), value=b64("1"))
+            expect(json.loads(events.readline())["result"]["events"], "the watch gets its event")
+        expect(small.metric("disk_full"), "the small disk is full")
+
+
+WAYS = {
+    "DEL across partitions": fillers.Transaction,
+    "a script": fillers.Script,
+    "expiry": fillers.Expiry,
+    "FLUSHDB": fillers.Flush,
+    "dropping a keyspace": fillers.Drop,
+    "DEL in an eventual keyspace": fillers.Ring,
+    "DEL of registers": fillers.Registers,
+    "dropping a ledger": fillers.Ledger,
+    "etcd's delete and compaction": fillers.Etcd,
+    "an offset commit and DeleteRecords": fillers.Topic,
+    "deleting large objects": fillers.Bucket,
+    "deleting small objects": fillers.SmallObjects,
+}
+CASES = [
+    ("full disks allow a restart, a backup, a new node and a delete", restart_back_up_and_join),
+    ("a watch at the one full node gets its events", one_small_disk),
+    *(
+        (f"five times, space returns by {way}", functools.partial(fill_and_free, kind, ROUNDS))
+        for way, kind in WAYS.items()
+    ),
+]
+
+if __name__ == "__main__":
+    run_cases("space", CASES)
