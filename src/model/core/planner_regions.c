@@ -1,6 +1,7 @@
 /* Observers are added, moved and removed as their keyspace's settings say (regions.h). Voters come
  * first: while a partition's voters can be improved, its observers give way. */
 #include "model/core/planner_internal.h"
+#include "wire/remedy/remedy.h"
 
 /* A lost heartbeat between regions must not restart a long copy. */
 #define SILENT_OBSERVER_MS 10000
@@ -180,10 +181,7 @@ static void add_observer(struct planner *p, struct seen_part *s, u32 have, u32 w
         step->other = CORE_AS_OBSERVER;
         plan_move(p, s, step, to, NULL);
     } else if (!exists) {
-        plan_block(p,
-                   "partition %llu has %u of %u observers and no spare node with room: join one "
-                   "where observers= asks for it, or change that setting",
-                   id_of(s), have, wanted);
+        plan_block(p, REMEDY_PLAN_NO_NODE_FOR_OBSERVER, id_of(s), have, wanted);
     }
 }
 

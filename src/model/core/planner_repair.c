@@ -1,6 +1,7 @@
 /* Members: what is under way goes on; what is lost is made anew; who leaves is emptied; what is too
  * many goes; what shares a rack is parted. */
 #include "model/core/planner_internal.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -45,10 +46,7 @@ static void go_on(struct planner *p, struct seen_part *s)
         return;
     }
     if (in->full) {
-        plan_block(p,
-                   "partition %llu waits for space on the disk of its destination, node %u: free "
-                   "some space, or drain the node",
-                   id_of(s), in->node->id);
+        plan_block(p, REMEDY_PLAN_DESTINATION_FULL, id_of(s), in->node->id);
         return;
     }
     if (op->step != CORE_STEP_PREPARED || s->is_leaderless)
@@ -164,10 +162,7 @@ static void repair(struct planner *p, struct seen_part *s)
     if (!lost && s->voters >= s->wanted) return;
     if (lost && s->voters > s->wanted) return; /* the surplus pass takes it away */
     if (!planner_may_repair(p, s)) {
-        plan_block(p,
-                   "partition %llu has %u of %u voters up and cannot change its members: bring a "
-                   "node back, because the data is on the nodes that are down",
-                   id_of(s), s->live, s->voters);
+        plan_block(p, REMEDY_PLAN_REPAIR_NEEDS_QUORUM, id_of(s), s->live, s->voters);
         return;
     }
     u32 out = lost ? lost->replica : 0;
@@ -176,20 +171,14 @@ static void repair(struct planner *p, struct seen_part *s)
     if (!to) {
         if (!planner_has_no_spare(p, s, out)) return;
         if (s->is_confined)
-            plan_block(p,
-                       "partition %llu has %u of the %u replicas it should have and no spare node "
-                       "with room in the datacentres that may hold them: join a node there",
-                       id_of(s), lost ? s->voters - 1 : s->voters, s->wanted);
+            plan_block(p, REMEDY_PLAN_NO_SPARE_IN_DATACENTRE, id_of(s),
+                       lost ? s->voters - 1 : s->voters, s->wanted);
         else if (s->part->is_chunk_group)
-            plan_block(p,
-                       "chunk group %llu has %u of its %u members and no spare node with room: "
-                       "join a node",
-                       id_of(s), lost ? s->voters - 1 : s->voters, s->wanted);
+            plan_block(p, REMEDY_PLAN_NO_SPARE_FOR_CHUNKS, id_of(s),
+                       lost ? s->voters - 1 : s->voters, s->wanted);
         else
-            plan_block(p,
-                       "partition %llu has %u of the %u replicas it should have and no spare node "
-                       "with room: join a node, or set replicas lower",
-                       id_of(s), lost ? s->voters - 1 : s->voters, s->wanted);
+            plan_block(p, REMEDY_PLAN_NO_SPARE, id_of(s), lost ? s->voters - 1 : s->voters,
+                       s->wanted);
         return;
     }
     struct core_plan_step *step;
@@ -233,11 +222,7 @@ static void empty_one(struct planner *p, struct seen_part *s, const struct core_
     struct seen_node *to = find_place(p, s, m->replica);
     if (!to) {
         if (planner_has_no_spare(p, s, m->replica))
-            plan_block(
-                p,
-                "node %u cannot be emptied: partition %llu has no other node with room; join "
-                "one, or undrain it",
-                m->node, id_of(s));
+            plan_block(p, REMEDY_PLAN_DRAIN_BLOCKED, m->node, id_of(s));
         return;
     }
     struct core_plan_step *step = plan_add(
@@ -263,10 +248,7 @@ static void evacuate(struct planner *p, struct seen_part *s, const struct core_m
 static void move_misplaced(struct planner *p, struct seen_part *s, const struct core_member *m)
 {
     if (planner_has_no_spare(p, s, m->replica))
-        plan_block(p,
-                   "partition %llu has a voter on node %u, which datacentres= or observers= "
-                   "excludes, and no allowed node with room: join one, or change the setting",
-                   id_of(s), m->node);
+        plan_block(p, REMEDY_PLAN_NO_ALLOWED_NODE, id_of(s), m->node);
     struct seen_node *to = place_for_successor(p, s, m);
     if (!to) return;
     struct core_plan_step *step = plan_add(
@@ -357,10 +339,7 @@ void plan_surplus(struct planner *p)
             best = glad;
         }
         if (!planner_quorum_holds(p, s, 0, victim->replica)) {
-            plan_block(p,
-                       "partition %llu has %u of %u voters up and cannot remove a replica: bring a "
-                       "node back",
-                       id_of(s), s->live, s->voters);
+            plan_block(p, REMEDY_PLAN_REMOVAL_NEEDS_QUORUM, id_of(s), s->live, s->voters);
             continue;
         }
         if (victim->replica == s->part->leader && planner_node(p, victim->node)->alive &&
@@ -429,10 +408,7 @@ static void part_racks(struct planner *p, struct seen_part *s)
     }
     if (!from) return;
     if (s->self_governed) { /* a move that nobody approves would hold up the ledger's repairs */
-        plan_block(p,
-                   "two replicas of ledger partition %llu share a rack: run quorate group move "
-                   "%llu from=%u to=%u, and have the members approve the move",
-                   id_of(s), id_of(s), from->node, to->node->id);
+        plan_block(p, REMEDY_PLAN_LEDGER_SHARES_RACK, id_of(s), id_of(s), from->node, to->node->id);
         return;
     }
     struct core_plan_step *step = plan_add(p, s, CORE_PLAN_MOVE, CORE_WHY_RACK,

@@ -3,6 +3,7 @@
  * that the group has not even begun is undone and planned anew: the next one has another number,
  * and perhaps another place. */
 #include "model/core/planner_internal.h"
+#include "wire/remedy/remedy.h"
 
 #define STEP_MS     (30 * 1000ull)
 #define CATCH_UP_MS (600 * 1000ull)
@@ -34,18 +35,12 @@ static void tell(struct planner *p, struct seen_part *s, u64 waited)
 
     duration_text(waited, since, sizeof since);
     if (s->self_governed && op->kind == CORE_OP_MOVE && op->out)
-        plan_block(p,
-                   "node %u has a replica of ledger partition %llu in place of node %u, and its "
-                   "members have not approved that for %s: quorate ledger propose KEYSPACE %u %u",
-                   core_part_member(s->part, op->in)->node, id,
-                   core_part_member(s->part, op->out)->node, since,
+        plan_block(p, REMEDY_PLAN_LEDGER_NEEDS_APPROVAL, core_part_member(s->part, op->in)->node,
+                   id, core_part_member(s->part, op->out)->node, since,
                    core_part_member(s->part, op->out)->node,
                    core_part_member(s->part, op->in)->node);
     else if (s->live < s->voters / 2 + 1)
-        plan_block(p,
-                   "partition %llu has %u of %u voters up, and its %s has waited for a majority "
-                   "for %s: bring their nodes back",
-                   id, s->live, s->voters, name_of(op), since);
+        plan_block(p, REMEDY_PLAN_MOVE_NEEDS_QUORUM, id, s->live, s->voters, name_of(op), since);
     else if (op->kind == CORE_OP_MOVE && op->step == CORE_STEP_PREPARED)
         plan_block(p,
                    "the new replica of partition %llu on node %u has not caught up for %s: is that "

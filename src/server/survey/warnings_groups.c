@@ -149,7 +149,7 @@ static bool warn_of_outsiders(struct survey *s, u32 g, struct warnings *w)
             STR_ARG(json_get_str(j, g, "keyspace")), node,
             comes ? "and the move waits until then"
                   : "and if its log is damaged or outdated, it must first restart with an empty "
-                    "directory, and with --peers or --join");
+                    "directory, and with other nodes in --peers or --join");
         any = true;
     }
     return any;

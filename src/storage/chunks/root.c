@@ -1,6 +1,7 @@
 #include "storage/chunks/root.h"
 
 #include "base/hex.h"
+#include "wire/remedy/remedy.h"
 
 #include <stdio.h>
 
@@ -119,19 +120,16 @@ static const char *check_used_roots(struct claim *c)
     for (u32 i = 0; i < c->before.count && c->before.count > 1; i++) {
         c->root = c->before.paths[i];
         if (!is_among(&c->now, c->root) && !chunk_root_identify(c->env, c->root, c->incarnation))
-            return "is left out, but has fragments of this node: name the disk, or unmount it";
+            return REMEDY_CHUNK_DIR_LEFT_OUT;
     }
     for (u32 i = c->now.count; i-- > 0;) {
         c->root = c->now.paths[i];
         err e = chunk_root_identify(c->env, c->root, c->incarnation);
-        if (e == ERR_WRONG_IDENTITY)
-            return "belongs to another node, or to an earlier directory of this one: empty it";
+        if (e == ERR_WRONG_IDENTITY) return REMEDY_CHUNK_DIR_OF_OTHER_NODE;
         has_own |= !e;
     }
-    if (c->before.count && !has_own)
-        return "lacks its file `identity`: mount the disk, or, if it is lost, replace the node";
-    if (!c->before.count && has_entries(c->env, CHUNK_ROOT_DEFAULT))
-        return "is new, but the node has fragments: move the contents of `chunks` there first";
+    if (c->before.count && !has_own) return REMEDY_CHUNK_DIR_NOT_MOUNTED;
+    if (!c->before.count && has_entries(c->env, CHUNK_ROOT_DEFAULT)) return REMEDY_CHUNK_DIR_NEW;
     return NULL;
 }
 
@@ -142,7 +140,7 @@ static const char *claim_new_roots(struct claim *c)
         if (is_among(&c->before, c->root)) continue;
         err e = chunk_root_identify(c->env, c->root, c->incarnation);
         if (e == ERR_NOT_FOUND) e = write_identity(c->env, c->root, c->incarnation);
-        if (e) return "cannot be written: create the directory, and let this user write to it";
+        if (e) return REMEDY_CHUNK_DIR_NOT_WRITABLE;
     }
     return NULL;
 }
@@ -166,9 +164,7 @@ err chunk_root_check(struct env *env, const char *list, const u8 incarnation[16]
         why = "cannot be recorded";
     if (why) (void)snprintf(problem, size, "--chunk-dir %s %s", c.root, why);
     bool is_left_out = !*list && *before;
-    if (is_left_out)
-        (void)snprintf(problem, size, "this node keeps fragments on another disk: --chunk-dir %s",
-                       before);
+    if (is_left_out) (void)snprintf(problem, size, REMEDY_CHUNK_DIR_NOT_GIVEN, before);
     buf_done(&marker);
     return why || is_left_out ? ERR_WRONG_IDENTITY : OK;
 }

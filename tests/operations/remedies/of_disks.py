@@ -192,3 +192,38 @@ def failed_write(site):
     node.wait_dead()
     site.logged("LOG_WRITE_FAILED", node)
     node.start()
+
+
+@follows("CHUNK_DIR_NEW", "CHUNK_DIR_NOT_WRITABLE", "CHUNK_DIR_OF_OTHER_NODE", "CHUNK_DIR_LEFT_OUT",
+         "CHUNK_DIR_NOT_GIVEN", "CHUNK_DIR_NOT_MOUNTED")
+def directories_of_fragments(site):
+    node, first, second = site.node(1), Path(site.dir, "first"), Path(site.dir, "second")
+    listeners = node.flags
+
+    def use(*directories):
+        node.terminate()
+        node.flags = listeners + [f"--chunk-dir={path}" for path in directories]
+        return node.start()
+
+    def await_object():
+        site.start()
+        wait_until(lambda: try_s3(site, "GET", "/photos/cat").body == OBJECT, "the download", 0.2)
+    site.add_keyspace("photos", "model=bucket")
+    wait_until(lambda: try_s3(site, "PUT", "/photos/cat", OBJECT).status == 200, "the upload", 0.2)
+    site.refusal("CHUNK_DIR_NEW", use(first))
+    Path(node.dir, "chunks").rename(first)
+    await_object()
+    printed = site.refusal("CHUNK_DIR_NOT_GIVEN", use())[1]
+    away = first.rename(f"{first}.away")
+    site.refusal("CHUNK_DIR_NOT_MOUNTED", use(printed))
+    away.rename(first)
+    await_object()
+    site.refusal("CHUNK_DIR_NOT_WRITABLE", use(first, second))
+    second.mkdir()
+    Path(second, "identity").write_text("0" * 32)
+    site.refusal("CHUNK_DIR_OF_OTHER_NODE", node)
+    Path(second, "identity").unlink()
+    await_object()
+    site.refusal("CHUNK_DIR_LEFT_OUT", use(first))
+    use(first, second)
+    await_object()

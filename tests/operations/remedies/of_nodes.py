@@ -1,11 +1,12 @@
 """Nodes that are down, lost, cut off or busy."""
 import contextlib
-import os
 import shutil
 import socket
 import threading
+from pathlib import Path
 
 from lib import ledger
+from lib.namespaces import must
 from lib.patience import administer
 from lib.proxy import Proxies, isolate
 from lib.remedies import follows, start_with
@@ -245,16 +246,19 @@ def split_beside_long_reads(site):
         wait_until(lambda: len(site.ask("/v1/local")["groups"]) == 3, "the upper half starts", 0.1)
 
 
-@follows("HOT_GROUP", "NODE_BUSY", flags=["--reactors", "2"])
+@follows("HOT_GROUP", "NODE_BUSY", flags=["--reactors", "2"], is_started=False)
 def saturated_processor(site):
     def leaders():
         groups = site.ask("/v1/groups")["groups"]
         return {group.get("leader-node") for group in groups if group["keyspace"] == "default"}
-    with contextlib.suppress(PermissionError):  # a whole processor, also beside other tests
-        os.setpriority(os.PRIO_PROCESS, site.node(1).pid, -20)
+    shim = f"{site.dir}/clock.so"
+    must("cc", "-shared", "-fPIC", "-o", shim, str(Path(__file__).with_name("scaled_cpu_clock.c")))
+    site.node(1).start(LD_PRELOAD=shim)
+    site.begin()
     with saturated(site):
         site.obey(site.warning("HOT_GROUP"))
         site.warning("NODE_BUSY")
+    site.restart(site.node(1))
     site.join()
     site.join()
     wait_until(lambda: leaders() & {2, 3}, "a new node takes over a part of the keyspace", 0.25)

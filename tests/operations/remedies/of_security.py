@@ -101,7 +101,7 @@ def erased_subject(site):
     site.obey(site.warning("SUBJECTS_NOT_PURGED"))
 
 
-@follows("RESIDENCY_BROKEN")
+@follows("RESIDENCY_BROKEN", "PLAN_NO_ALLOWED_NODE")
 def node_in_another_datacentre(site):
     site.restart(site.node(1), "--datacentre", "fra")
     wait_until(lambda: "fra" in site.output("node", "list"), "the map has the label", 0.2)
@@ -109,6 +109,7 @@ def node_in_another_datacentre(site):
     site.node(1).flags[-1] = "nyc"
     site.restart(site.node(1))
     site.consult(site.warning("RESIDENCY_BROKEN"), "nyc")
+    site.warning("PLAN_NO_ALLOWED_NODE")
     site.join("--datacentre", "fra")
 
 

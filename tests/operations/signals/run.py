@@ -87,6 +87,12 @@ def five_replicas_of_offsets(directory):
             site.commit(f"group-{group}", "orders", {0: 0})
 
 
+def await_addresses(site):
+    site.await_service()
+    await_equal(lambda: [row["peer"] for row in site.ask("/v1/nodes")["nodes"]],
+                [f"{node.host}:{node.peer_port}" for node in site.nodes])
+
+
 def new_addresses(directory):
     with Site(f"{directory}/addresses") as site:
         site.begin()
@@ -97,9 +103,21 @@ def new_addresses(directory):
         for node in site.nodes:
             node.host = f"127.0.1.{node.id}"
             start_with(node, "--join", f"127.0.1.1:{site.node(1).peer_port}")
-        site.await_service()
-        await_equal(lambda: [row["peer"] for row in site.ask("/v1/nodes")["nodes"]],
-                    [f"{node.host}:{node.peer_port}" for node in site.nodes])
+        await_addresses(site)
+
+
+def exchanged_addresses(directory):
+    """Founders with --peers move, and two joined nodes take each other's ports."""
+    with Site(f"{directory}/exchanged", 2) as site:
+        site.begin()
+        third, fourth = site.join(), site.join()
+        site.await_replicas(3)
+        site.stop_all()
+        for node in site.nodes[:2]:
+            node.host = node.peer_host = "127.0.1.1"
+        third.peer_port, fourth.peer_port = fourth.peer_port, third.peer_port
+        site.start()
+        await_addresses(site)
 
 
 def isolated_region(directory):
@@ -138,4 +156,5 @@ if __name__ == "__main__":
         ("a lagging replica is not in sync", lagging_replica),
         ("offsets with five replicas outlive two nodes", five_replicas_of_offsets),
         ("all nodes restart on new addresses", new_addresses),
+        ("founders move while other nodes exchange addresses", exchanged_addresses),
         ("an isolated region serves its users after a restart", isolated_region)])
