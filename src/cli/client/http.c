@@ -9,21 +9,10 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 enum { HEAD_BYTES_MAX = 16 * 1024, REDIRECTS_MAX = 4, LOCATION_BYTES_MAX = 2048, BODY_BYTES_MAX = 256 << 20 };
-
-static void say(struct http_answer *out, const char *format, ...) PRINTF_LIKE(2, 3);
-static void say(struct http_answer *out, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(out->problem, sizeof out->problem, format, args);
-    va_end(args);
-}
 
 static bool send_all(struct line *l, str bytes, u32 timeout_ms)
 {
@@ -127,10 +116,10 @@ static void read_answer(struct line *l, const struct http_request *q, struct htt
     if (to.len && to.len < LOCATION_BYTES_MAX) snprintf(location, LOCATION_BYTES_MAX, "%.*s", STR_ARG(to));
     http_parser_free(parser);
     if (!out->status)
-        say(out, "no HTTP answer from %s:%u within %u ms", q->place.host, q->place.port,
+        snprintf(out->problem, sizeof out->problem, "no HTTP answer from %s:%u within %u ms", q->place.host, q->place.port,
             q->timeout_ms);
     else if (!out->whole)
-        say(out, "the answer of %s:%u is incomplete", q->place.host, q->place.port);
+        snprintf(out->problem, sizeof out->problem, "the answer of %s:%u is incomplete", q->place.host, q->place.port);
     buf_done(&in);
 }
 
@@ -170,7 +159,7 @@ static void ask_once(struct http_request *q, struct buf *request, struct http_an
     if (send_all(&l, buf_str(request), q->timeout_ms))
         read_answer(&l, q, out, location);
     else
-        say(out, "%s:%u closed the connection", q->place.host, q->place.port);
+        snprintf(out->problem, sizeof out->problem, "%s:%u closed the connection", q->place.host, q->place.port);
     out->refused = out->status ? out->status == 401 || out->status == 403 || out->status == 429
                                : line_was_rejected(&l, &q->place, out->problem, sizeof out->problem);
     line_close(&l);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #define ONCE_TIMEOUT (5 * NANOS_SEC)
-#define ONCE_STEP_MS (LOADER_SLICE_MS / 2) /* a shorter wait than a slice costs no patience */
+#define ONCE_STEP_MS (LOADER_SLICE_MS / 2) /* a shorter wait than a slice counts as no retry */
 
 void cli_redis_open(struct cli_redis *c, const struct loader_target *target)
 {
@@ -61,7 +61,7 @@ static bool await_replies(struct loader *l)
     return false;
 }
 
-/* Without patience the loader gives up with its connection, and so repeats nothing. */
+/* With a retry limit of 0 the loader gives up with its connection, and so repeats nothing. */
 static bool ask_once(struct loader *l, const str *words, u32 count, struct buf *reply)
 {
     u32 patience_max = l->patience_max;
