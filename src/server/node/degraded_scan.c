@@ -8,22 +8,26 @@
 /* The age of the oldest entry that a replica lacks. The gap prevents flapping. */
 enum { OUT_OF_SYNC_MS = 2000, IN_SYNC_AGAIN_MS = 500 };
 
+bool follower_is_behind(const struct node *n, const struct partition *h, u32 replica, node_id node)
+{
+    const struct raft *r = part_raft(h->part);
+    struct raft_peer_status s;
+
+    if (!raft_peer_status(r, replica, &s) || MUTANT(lagging_replica_in_sync)) return false;
+    bool was_listed = degraded_is_reported(n->peers, n->self.config.self, h->id, node);
+    bool is_before_tail = s.next <= raft_first(r).index;
+    u64 lag_ms = node_replica_lag_ms(h->part, s.match, n->self.now);
+    return s.impaired || is_before_tail ||
+           lag_ms > (was_listed ? IN_SYNC_AGAIN_MS : OUT_OF_SYNC_MS);
+}
+
 static void add_lagging(struct node *n, struct partition *h, struct buf *rows)
 {
     parts_hold(n->host.parts, h);
-    const struct raft *r = part_raft(h->part);
-    const struct raft_config *config = raft_config(r);
+    const struct raft_config *config = raft_config(part_raft(h->part));
 
-    for (const struct raft_member *m = config->members; m < config->members + config->count; m++) {
-        struct raft_peer_status s;
-        if (!raft_peer_status(r, m->id, &s) || MUTANT(lagging_replica_in_sync)) continue;
-        bool was_listed = degraded_is_reported(n->peers, n->self.config.self, h->id, m->node);
-        bool is_before_tail = s.next <= raft_first(r).index;
-        u64 lag_ms = node_replica_lag_ms(h->part, s.match, n->self.now);
-        if (s.impaired || is_before_tail ||
-            lag_ms > (was_listed ? IN_SYNC_AGAIN_MS : OUT_OF_SYNC_MS))
-            degraded_add(rows, h->id, m->node);
-    }
+    for (const struct raft_member *m = config->members; m < config->members + config->count; m++)
+        if (follower_is_behind(n, h, m->id, m->node)) degraded_add(rows, h->id, m->node);
 }
 
 void degraded_scan_turn(struct node *n)

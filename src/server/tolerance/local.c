@@ -1,15 +1,13 @@
 /* See local.h. */
 #include "server/tolerance/local.h"
 
-#include "replica/part/status.h"
 #include "server/gateway/gateway.h"
+#include "server/node/degraded_scan.h"
 #include "server/node/node_state.h"
 #include "server/node/resync.h"
 #include "server/objects/resync.h"
 #include "server/stored/stored.h"
 #include "server/tolerance/inventory.h"
-
-enum { BEHIND_AFTER_MS = 2000 };
 
 _Static_assert(NODE_MEMBERS_MAX <= INVENTORY_PEERS_MAX, "an inventory lists all peers");
 
@@ -40,17 +38,13 @@ static u8 verified_state(const struct node *n, const struct core *map, const str
     return COPY_INTACT;
 }
 
-static void add_followers(const struct partition *h, const struct core_part *p,
-                          const struct node_group *g, struct copy_report *copy)
+static void add_followers(const struct node *n, const struct partition *h,
+                          const struct core_part *p, struct copy_report *copy)
 {
-    u64 in_memory = g->last - raft_first(part_raft(h->part)).index;
-
-    if (g->has_lease) copy->flags |= COPY_LEADS;
-    for (const struct node_group_peer *peer = g->peers; peer < g->peers + g->peer_count; peer++) {
-        bool is_far = peer->snapshot || (peer->behind > in_memory && peer->behind < g->last);
-        if (!peer->learner && (is_far || peer->impaired || peer->behind_ms > BEHIND_AFTER_MS))
-            copy->behind |= bit_of(p, peer->node);
-    }
+    copy->flags |= COPY_LEADS;
+    for (u32 i = 0; i < p->member_count; i++)
+        if (follower_is_behind(n, h, p->members[i].replica, p->members[i].node))
+            copy->behind |= (u16)BIT(i);
 }
 
 static void add_leaderless_peers(const struct partition *h, const struct core_part *p, node_id self,
@@ -85,10 +79,10 @@ static void add_replica(const struct node *n, const struct core *map, u32 index,
         copy.replica = row ? row->replica : own->replica;
         copy.state = g.recovering || resync_is_needed(n, h) ? COPY_LOST : verified_state(n, map, p);
         copy.flags = g.full ? COPY_FULL : 0;
-        if (core_part_traits(map, p)->has_leader)
-            add_followers(h, p, &g, &copy);
-        else
+        if (!core_part_traits(map, p)->has_leader)
             add_leaderless_peers(h, p, own->node, &copy);
+        else if (g.has_lease)
+            add_followers(n, h, p, &copy);
     }
     inventory_add(&copy, out);
 }
