@@ -303,9 +303,9 @@ TEST(rocks, each_start_may_find_another_table_that_it_cannot_read)
     test_dir_remove(&dir);
 }
 
-static const char *root; /* a directory is opened to make names in it durable */
+static _Thread_local const char *root; /* a directory is opened to make names in it durable */
 static bool root_is_kept, manifest_came_first;
-static int refusal; /* of each table that is opened */
+static _Atomic int refusal; /* of each table that is opened */
 
 int open(const char *path, int flags, ...)
 {
