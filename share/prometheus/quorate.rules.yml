@@ -237,6 +237,16 @@ groups:
             status --node HOST:8379` shows which. Clients and other nodes reject an expired certificate. Run `quorate
             cert renew`, copy the new files to the node, and run `quorate cert reload` with --node set to that node.
 
+      - alert: QuorateCredentialsExpiring
+        expr: quorate_credentials_expiring > 0 unless quorate_tls_certificate_ends_soon == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} depends on an authority, a certificate or an access key that expires soon"
+          description: >-
+            `quorate status --node HOST:8379` names the file or the server, with the time that is left and the remedy.
+
       - alert: QuorateConsistencyViolation
         expr: increase(quorate_checker_violations_total[1h]) > 0
         labels:

@@ -175,6 +175,8 @@ tests:
         values: '0x60'
       - series: 'quorate_missing_copies{job="quorate",instance="a",keyspace="scratch"}'
         values: '0x60'
+      - series: 'quorate_credentials_expiring{job="quorate",instance="a"}'
+        values: '1x60'
       - series: 'quorate_tolerance_known{job="quorate",instance="a"}'
         values: '0x60'
     promql_expr_test:
@@ -186,6 +188,8 @@ tests:
           - labels: 'ALERTS{alertname="QuorateDataAtRisk",alertstate="firing",severity="warning",job="quorate",keyspace="cold"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateRedundancyReduced",alertstate="firing",severity="warning",job="quorate",keyspace="cold"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateCredentialsExpiring",alertstate="firing",severity="warning",job="quorate",instance="a"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateToleranceUnknown",alertstate="firing",severity="warning",job="quorate"}'
             value: 1
