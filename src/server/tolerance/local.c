@@ -1,6 +1,7 @@
 /* See local.h. */
 #include "server/tolerance/local.h"
 
+#include "replica/part/status.h"
 #include "server/gateway/gateway.h"
 #include "server/node/degraded_scan.h"
 #include "server/node/node_state.h"
@@ -78,7 +79,7 @@ static void add_replica(const struct node *n, const struct core *map, u32 index,
         if (!own) return;
         copy.replica = row ? row->replica : own->replica;
         copy.state = g.recovering || resync_is_needed(n, h) ? COPY_LOST : verified_state(n, map, p);
-        copy.flags = g.full ? COPY_FULL : 0;
+        copy.flags = self_is_full(&n->self) || part_is_full(h->part) ? COPY_FULL : 0;
         if (!core_part_traits(map, p)->has_leader)
             add_leaderless_peers(h, p, own->node, &copy);
         else if (g.has_lease)
