@@ -22,7 +22,8 @@ static void on_done(struct gateway_request *g, const struct gateway_reply *reply
 static void submit(struct cluster_request *r, enum gateway_kind kind,
                    const struct core_command *cmd, nanos deadline);
 
-/* Appends the members to which this node has no connection, as u32le. */
+/* Appends the members to which this node has no connection, as u32le. If there are none, appends
+ * those with a full disk. The list has no order of preference, and a dead node is the worse place. */
 static void list_unreachable(const struct cluster *c, struct buf *out)
 {
     const struct node_config *config = &c->self->config;
@@ -30,6 +31,12 @@ static void list_unreachable(const struct cluster *c, struct buf *out)
     for (u32 i = 0; i < config->member_count; i++) {
         node_id id = config->members[i].id;
         if (id != config->self && !peers_is_connected(c->peers, id)) buf_append_u32(out, id);
+    }
+    if (out->len) return;
+    for (u32 i = 0; i < config->member_count; i++) {
+        node_id id = config->members[i].id;
+        if (id == config->self ? self_is_full(c->self) : peers_marks(c->peers, id) & STATUS_DISK_FULL)
+            buf_append_u32(out, id);
     }
 }
 

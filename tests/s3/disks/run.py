@@ -143,6 +143,8 @@ def full_data_disk(directory):
             wait_until(is_evacuated, lambda: site.quorate("rebalance", "status"), 0.1)
             expect(client.must("GET", "first") == b"kept", "a key is lost")
         expect(site.replicas_on(spare) == 10, "a partition lacks a replica")
+        site.make_keyspace("later", "partitions=hash:4")
+        expect(not site.replicas_on(node), "a new partition is on the full disk")
 
 
 def small_disk(directory):
