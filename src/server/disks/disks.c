@@ -44,7 +44,9 @@ static void start_probe(struct disks *d, struct node_disk *disk)
     struct disk_probe *p = &disk->probe;
     nanos now = d->self->now;
 
-    if (p->is_running || now < p->began_at + PROBE_EVERY) return;
+    if (p->is_running) return;
+    bool was_logged = p->job.result == ERR_IO || p->job.result == ERR_DENIED;
+    if (now < p->began_at + (was_logged ? WRITE_EVERY : PROBE_EVERY)) return;
     p->writes = p->found != DISK_OK || now >= p->write_at;
     if (p->writes) p->write_at = disk->path[0] == '/' ? now + WRITE_EVERY : NANOS_NEVER;
     if (!p->writes && disk->path[0] != '/' && !d->self->env->ops->dir_space) return;
@@ -125,6 +127,7 @@ void disks_step(struct disks *d, nanos replace_after, nanos log_write_began)
 {
     struct self *self = d->self;
     const struct node_disk *full = self_is_full(self) ? fullest_data_disk(d) : NULL;
+    bool has_hung_workers = false; /* all disks share the workers */
 
     d->replace_after = replace_after;
     for (struct node_disk *disk = d->at; disk < d->at + d->count; disk++) {
@@ -133,9 +136,10 @@ void disks_step(struct disks *d, nanos replace_after, nanos log_write_began)
         enum disk_state state = disk == full ? DISK_FULL : disk->probe.found;
         disk->hangs = self->now > waits_since + HANGS_AFTER;
         set_state(d, disk, disk->hangs ? DISK_FAILED : state);
+        has_hung_workers |= disk->hangs;
         start_probe(d, disk);
     }
-    if (!disks_take_chunks(d, NULL))
+    if (has_hung_workers || !disks_take_chunks(d, NULL))
         self->refuses_chunks_until = u64_max(self->refuses_chunks_until, self->now + PROBE_EVERY);
 }
 

@@ -154,7 +154,7 @@ struct fragments_state objects_fragments_state(const struct objects *o, const st
 
     s.is_lost = !member_is_of_this_disk(o, row) || (m && m->resync.state == MEMBER_LACKING);
     s.is_full |= m && m->disk && m->disk->state;
-    s.is_lost |= m && (member_disk_has_failed(m) || m->audit.absent);
+    s.is_lost |= m && member_disk_has_failed(m);
     if (!m || !m->health.is_known) return s;
     if (m->health.degraded) s.spare = m->health.least_spare > 0 ? (u32)m->health.least_spare : 0;
     if (!m->health.degraded && m->health.hints == m->hints) s.confirmed = m->health.compared;

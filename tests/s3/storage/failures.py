@@ -122,7 +122,9 @@ def beyond_repair(directory):
         same(check(cluster), {"gone0000": "lost", "damaged0000": "lost"})
         wait_for_status(cluster, "some objects cannot be read")
         same(len(cluster.fragments()), 3)
-        expect("too few fragments" in cluster.quorate("why-unavailable", box), "no reason is given")
+        why = run_limited([cluster.binary, "why-unavailable", box, "--node",
+                           f"{cluster.node(1).host}:{cluster.node(1).admin_port}"])
+        expect("too few fragments" in why.stdout, "no reason is given")
         expect("model bucket" in cluster.quorate("explain", box), "the bucket is not explained")
 
 
@@ -289,7 +291,10 @@ def ready_without_remedy(directory):
         expect(cluster.total("chunks_lost"), "the nodes were ready before they found the loss")
         node.kill9()
         break_disk(node)
-        cluster.start()
+        node.start()
+        wait_until(lambda: "failed" in str((node.ask("/v1/local") or {}).get("directories")),
+                   "the node finds its failed disk")
+        expect(not node.is_ready(), "the node is ready, but its bucket tolerates no failure")
         expect(node.metric("replicas_resyncing"), "a failed disk counts as complete")
 
 
