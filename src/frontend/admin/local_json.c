@@ -132,10 +132,6 @@ void admin_get_local(struct admin_request *r)
     r->reply->type = "application/json";
     buf_append_u8(out, '{');
     json_put_number(out, &first, "node", l.self);
-    char cluster[2 * sizeof self->config.cluster_id];
-    hex_write(self->config.cluster_id, sizeof self->config.cluster_id, cluster);
-    json_put_text(out, &first, "cluster", str_from(cluster, sizeof cluster));
-    json_put_bool(out, &first, "encrypted", self->identity.is_encrypted);
     if (self->config.version) json_put_text(out, &first, "version", str_of(self->config.version));
     json_put_number(out, &first, "uptime-ms", l.uptime / NANOS_MS);
     json_put_number(out, &first, "clients", l.clients);
@@ -189,6 +185,10 @@ void admin_get_local(struct admin_request *r)
     admin_put_reached_quotas(out, &first, r->door->node);
     node_put_door_status(r->door->node, out);
     node_put_index_status(r->door->node, out);
+    char cluster[2 * sizeof self->config.cluster_id];
+    hex_write(self->config.cluster_id, sizeof self->config.cluster_id, cluster);
+    json_put_text(out, &first, "cluster", str_from(cluster, sizeof cluster));
+    json_put_bool(out, &first, "encrypted", self->identity.is_encrypted);
     expiries_put_status(r->door->node, out);
     purge_put_unpurged(r->door->node, out);
     anomalies_put_status(&node_series(r->door->node)->anomalies, out);
