@@ -95,7 +95,7 @@ def has_no_canary(directory):
         found = documents(path)
         expect_no_canary(found, [*secrets, origin])
         expect(not json.loads(found["manifest"])["missing"], found["manifest"])
-        expect(len(found) == 6 + 3 * 9, f"{[*found]}")
+        expect(len(found) == 7 + 3 * 9, f"{[*found]}")
         expect(json.loads(found["node-2/history-fine"])["samples"], "it has the history")
         expect(json.loads(found["node-2/config"])["version"], "it has the version")
         expect("consistency violation #" in found["node-1/logs"], "it has the violation")
