@@ -24,6 +24,7 @@ class Filler:
     nodes = 3
     copies = 1  # of a value on each node
     value = VALUE
+    change = ("ks", "set")  # the command for its settings
     settings: tuple[str, ...] = ()
 
     def __init__(self, cluster, name):
@@ -57,6 +58,7 @@ class Filler:
 class Redis(Filler):
     settings: tuple[str, ...] = ("partitions=hash:4",)
     full = "DISKFULL"
+    over_quota = "OOM"
 
     def call(self, *words):
         with patient(self.cluster.nodes[0]) as client:
@@ -152,7 +154,7 @@ class Ledger(Drop):
 
 class Etcd(Filler):
     settings = ("model=etcd",)
-    full = "etcdserver: mvcc: database space exceeded"
+    full = over_quota = "etcdserver: mvcc: database space exceeded"
 
     def __init__(self, cluster, _name):
         super().__init__(cluster, cluster.etcd_keyspace)
@@ -180,10 +182,11 @@ class Etcd(Filler):
 
 
 class Topic(Filler):
-    full = Error.STORAGE_ERROR
+    full = over_quota = Error.STORAGE_ERROR
+    change = ("topic", "alter")
 
     def create(self):
-        self.cluster.create_topic(self.name, configs={"segment.bytes": 4 << 20})
+        self.cluster.create_topic(self.name, configs={"segment.bytes": 1 << 19})
         self.batch = kafka_wire.batch([self.value], now_ms())
 
     def put(self, _number):
@@ -201,6 +204,7 @@ class Topic(Filler):
 class Bucket(Filler):
     settings = ("model=bucket",)
     full = "InsufficientStorage"
+    over_quota = "QuotaExceeded"
 
     def put(self, number):
         with contextlib.closing(self.cluster.s3_connection()) as connection:

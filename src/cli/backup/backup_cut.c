@@ -43,6 +43,7 @@ const char *const backup_late_settings[] = {"maxmemory",
                                             "stream-node-max-bytes",
                                             "max-requests",
                                             "max-connections",
+                                            "disk-quota",
                                             NULL};
 
 static bool say(struct backup_cut *c, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -35,7 +35,7 @@ static void drop(struct admin_client *c)
 static void refuse(struct admin_reply *reply, enum bucket_status status)
 {
     bool may_pass = status > BUCKET_GONE && status != BUCKET_UNREADABLE &&
-                    status != BUCKET_DISK_FULL;
+                    status != BUCKET_DISK_FULL && status != BUCKET_OVER_QUOTA;
 
     if (status == BUCKET_GONE)
         admin_refuse(reply, 404, "NOSUCH", "%s", bucket_status_text(status));

@@ -1,10 +1,34 @@
 #include "frontend/admin/load_json.h"
 
 #include "server/admission/admission.h"
+#include "server/node/usage.h"
 
 #define QUOTA_SHOWN_FOR (60 * NANOS_SEC)
 
 /* Users are not named, because listing them needs more than the right to read the status. */
+static void put_disk_quotas(struct buf *out, bool *first, struct node *n)
+{
+    const struct core *map = node_cluster(n) ? map_newest(node_map(n)) : NULL;
+    u32 count = 0, shown = 0;
+    const struct core_keyspace *const *all = map ? core_keyspaces(map, &count) : NULL;
+
+    for (u32 i = 0; i < count; i++) {
+        bool inner = true;
+        if (!all[i]->settings[CORE_DISK_QUOTA]) continue;
+        if (!shown++) {
+            json_put_name(out, first, "disk-quotas");
+            buf_append_u8(out, '[');
+        }
+        struct core_text label = core_keyspace_label(all[i]);
+        json_begin_element(out);
+        json_put_text(out, &inner, "keyspace", core_str(&label));
+        json_put_number(out, &inner, "bytes", usage_of_keyspace(n, all[i]));
+        json_put_number(out, &inner, "quota", all[i]->settings[CORE_DISK_QUOTA]);
+        buf_append_u8(out, '}');
+    }
+    if (shown) buf_append_u8(out, ']');
+}
+
 void admin_put_reached_quotas(struct buf *out, bool *first, struct node *n)
 {
     const struct quotas *q = &node_admission(n)->quotas;
@@ -29,4 +53,5 @@ void admin_put_reached_quotas(struct buf *out, bool *first, struct node *n)
         buf_append_u8(out, '}');
     }
     if (count) buf_append_u8(out, ']');
+    put_disk_quotas(out, first, n);
 }

@@ -374,7 +374,7 @@ static void put_topic(struct buf *out, const struct survey_topic *t, bool *first
 static void put_rules(struct judge *j, u32 keyspace, bool *first)
 {
     static const char *const texts[] = {"datacentres", "leaders", "observers"};
-    static const char *const quotas[] = {"max-requests", "max-connections"};
+    static const char *const quotas[] = {"max-requests", "max-connections", "disk-quota"};
 
     for (u32 i = 0; i < ARRAY_LEN(texts); i++)
         if (json_get(&j->keyspaces, keyspace, texts[i]))

@@ -50,6 +50,7 @@ static enum core_topic_setting setting_named(enum core_topic_scope scope, str na
     if (scope == CORE_OF_TOPIC && str_equal(name, STR("durability"))) return CORE_TOPIC_DURABILITY;
     if (scope == CORE_OF_TOPIC && str_equal(name, STR("max-requests")))
         return CORE_TOPIC_MAX_REQUESTS;
+    if (scope == CORE_OF_TOPIC && str_equal(name, STR("disk-quota"))) return CORE_TOPIC_DISK_QUOTA;
     return core_topic_setting_named(scope, name);
 }
 

@@ -82,6 +82,7 @@ enum s3_error s3_error_of(enum bucket_status status)
     case BUCKET_CHANGES_LOST:
     case BUCKET_UNAVAILABLE: return S3_UNAVAILABLE;
     case BUCKET_OVERLOADED: return S3_SLOW_DOWN;
+    case BUCKET_OVER_QUOTA: return S3_OVER_QUOTA;
     case BUCKET_DISK_FULL: return S3_DISK_FULL;
     case BUCKET_TOO_FEW_MEMBERS: return S3_TOO_FEW_NODES;
     case BUCKET_BLOB_UNSURE:

@@ -31,6 +31,11 @@ struct bucket_machine {
     struct machine base;
     struct kv *kv;
     struct bucket_state state;
+    struct {             /* usage.c; not replicated */
+        u64 bytes;       /* of the rows that are counted: */
+        u8 table;        /* those of earlier tables, */
+        struct buf next; /* and those of this table before this key */
+    } usage;
 };
 
 struct bucket_call {
@@ -109,3 +114,9 @@ err bucket_backup_row(const struct machine_backup *b, u32 keyspace, str key, str
 /* ---- check.c ---- */
 
 MUST_USE err bucket_check(struct machine *base);
+
+/* usage.c */
+err bucket_usage(struct machine *base, u32 rows, u64 *out);
+void bucket_usage_reset(struct bucket_machine *m);
+/* Before a row changes. An empty value: there is no row. */
+void bucket_usage_note(struct bucket_machine *m, enum bucket_table table, str key, str old, str value);

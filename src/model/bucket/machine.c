@@ -41,7 +41,7 @@ static const struct handler {
     [BUCKET_UPDATE] = {bucket_update, NAMES_OBJECT | NEEDS_OPEN},
     [BUCKET_CREATE_UPLOAD] = {bucket_create_upload, NAMES_OBJECT | NEEDS_OPEN},
     [BUCKET_PUT_PART] = {bucket_put_part, NAMES_OBJECT | NEEDS_OPEN | TAKES_BLOB},
-    [BUCKET_COMPLETE] = {bucket_complete, NAMES_OBJECT | NEEDS_OPEN},
+    [BUCKET_COMPLETE] = {bucket_complete, NAMES_OBJECT | NEEDS_OPEN | IS_BOUNDED},
     [BUCKET_ABORT] = {bucket_abort, NAMES_OBJECT | NEEDS_OPEN | FREES_SPACE},
     [BUCKET_SET_CONFIG] = {bucket_set_config, NEEDS_OPEN | FREES_SPACE},
     [BUCKET_CLOSE] = {bucket_close, FREES_SPACE},
@@ -219,6 +219,7 @@ static err state_decode(struct machine *base, str bytes)
     struct reader r = reader_of(bytes);
 
     buf_done(&m->state.changes.names);
+    bucket_usage_reset(m);
     m->state = (struct bucket_state){0};
     if (bytes.len) state_fields((struct codec){.in = &r}, &m->state);
     return r.bad ? ERR_UNSUPPORTED : kv_state_decode(m->kv, reader_str(&r, reader_left(&r)));
@@ -264,6 +265,7 @@ static void backup_begin(const struct machine *base, struct buf *state, u64 *row
 
 static void machine_free(struct machine *base)
 {
+    bucket_usage_reset(mine(base));
     kv_free(mine(base)->kv);
     buf_done(&mine(base)->state.changes.names);
     mem_free(mine(base));
@@ -290,6 +292,7 @@ static err split(struct machine *base, u16 slot, str key, u32 block_first, u32 b
 {
     struct bucket_state child = mine(base)->state;
 
+    bucket_usage_reset(mine(base));
     child.loss_term = 0; /* the new partition has terms of its own */
     state_fields((struct codec){.out = child_state}, &child);
     return kv_split(mine(base)->kv, slot, key, block_first, block_count, child_state,
@@ -316,6 +319,7 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     struct bucket_state *state = &mine(left)->state;
     const struct bucket_state *other = &mine(right)->state;
 
+    bucket_usage_reset(mine(left));
     kv_merge(mine(left)->kv, mine(right)->kv, ver);
     state->closed_epoch = u64_max(state->closed_epoch, other->closed_epoch);
     state->has_lost_entries |= other->has_lost_entries;
@@ -360,6 +364,7 @@ static const struct machine_ops bucket_ops = {
     .loss.note = note_loss,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .usage = bucket_usage,
     .check = bucket_check,
 };
 

@@ -299,6 +299,23 @@ TEST(bucket, the_short_delay_spares_uploads_and_held_blobs)
     CHECK_STR(entries_of(f), "k:1");
 }
 
+TEST(bucket, usage_follows_the_changes_on_both_sides_of_its_scan)
+{
+    static const char names[] = "abcdefgh";
+    u64 bytes = UINT64_MAX;
+
+    for (u32 i = 0; bytes == UINT64_MAX; i++) {
+        for (u32 n = 0; n < 8; n++)
+            MUST(BUCKET_PUT, .name = str_from(names + n, 1), .id = ID(1), .blob = inline_blob(i % 2 ? "x" : "yz"),
+                 .record = record("e"));
+        CHECK_OK(f->m->ops->usage(f->m, 1, &bytes));
+    }
+    for (u32 n = 1; n < 8; n++) MUST(BUCKET_DELETE, .name = str_from(names + n, 1));
+    MUST(BUCKET_PUT, .name = STR("a"), .id = ID(1), .blob = inline_blob("12345"), .record = record("e"));
+    CHECK_OK(f->m->ops->usage(f->m, 0, &bytes));
+    CHECK_EQ(bytes, 1 + 5);
+}
+
 /* ---- Objects ---- */
 
 static enum bucket_status put_if(u8 condition, str expected)
@@ -923,7 +940,8 @@ TEST(bucket, stored_formats_do_not_change)
     /* clang-format on */
 }
 
-TEST_MAIN(RUN_FRESH(the_short_delay_spares_uploads_and_held_blobs),
+TEST_MAIN(RUN_FRESH(usage_follows_the_changes_on_both_sides_of_its_scan),
+          RUN_FRESH(the_short_delay_spares_uploads_and_held_blobs),
           RUN_FRESH(blob_goes_from_pending_to_live_to_dead_to_unknown),
           RUN_FRESH(expired_blob_is_never_published),
           RUN_FRESH(replaced_blob_dies_and_an_inline_body_leaves_no_garbage),

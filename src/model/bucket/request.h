@@ -128,6 +128,7 @@ enum bucket_status {
     BUCKET_UNAVAILABLE,
     BUCKET_OVERLOADED,
     BUCKET_DISK_FULL,
+    BUCKET_OVER_QUOTA,
     BUCKET_UNKNOWN,
     BUCKET_TOO_FEW_MEMBERS, /* of a chunk group */
     BUCKET_UNREADABLE,      /* all members have answered, with too few intact fragments */

@@ -47,6 +47,7 @@ void bucket_row_put(struct bucket_call *call, enum bucket_table table, str key, 
     struct kv_row old;
     bool exists = view_find(&call->view, (u8)table, key, &old);
 
+    bucket_usage_note(call->m, table, key, exists ? old.value : STR(""), value);
     view_put(&call->view, (u8)table, key, exists ? &old : NULL, value, 0, 0);
     note_change(call, table, key);
 }
@@ -56,6 +57,7 @@ void bucket_row_remove(struct bucket_call *call, enum bucket_table table, str ke
     struct kv_row old;
 
     if (!view_find(&call->view, (u8)table, key, &old)) return;
+    bucket_usage_note(call->m, table, key, old.value, STR(""));
     view_remove(&call->view, (u8)table, key, &old);
     note_change(call, table, key);
 }

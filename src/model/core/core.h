@@ -106,6 +106,7 @@ enum core_keyspace_setting {
     CORE_MAX_CONNECTIONS,   /* on each node; likewise */
     CORE_RESIDENCY,         /* enum core_residency: residency.h */
     CORE_SUBJECTS,          /* 1: a key belongs to the data subject that its hash tag names */
+    CORE_DISK_QUOTA,        /* bytes of one copy of all partitions; 0: no quota */
     CORE_KEYSPACE_SETTINGS
 };
 #define CORE_CODE_SETTING(data, parity) ((data) << 8 | (parity))

@@ -32,6 +32,7 @@ static const struct {
     {"merge-bytes", to_bytes},
     {"value-bytes-max", to_bytes},
     {"maxmemory", to_redis_size},
+    {"disk-quota", to_redis_size},
     {"history-bytes", to_redis_size},
     {"stream-node-max-bytes", to_redis_size},
     {"replace-after", to_seconds},

@@ -87,6 +87,7 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_MAX_CONNECTIONS] = {"max-connections", 0, 1000 * 1000 * 1000, 0, NULL, false, false, false, 3, false},
     [CORE_RESIDENCY] = {"residency", 0, 2, 0, residency_words, false, false, false, 3, false},
     [CORE_SUBJECTS] = {"subjects", 0, 1, 0, subjects_words, true, false, false, 3, false},
+    [CORE_DISK_QUOTA] = {"disk-quota", 0, INT64_MAX, 0, NULL, false, false, false, 4, true},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 

@@ -141,6 +141,7 @@ static void take_decision(struct core_keyspace *k, const struct topic_decision *
     k->settings[CORE_REPLICAS] = d->replicas;
     k->settings[CORE_DURABILITY] = (u64)d->config.values[CORE_TOPIC_DURABILITY];
     k->settings[CORE_MAX_REQUESTS] = (u64)d->config.values[CORE_TOPIC_MAX_REQUESTS];
+    k->settings[CORE_DISK_QUOTA] = (u64)d->config.values[CORE_TOPIC_DISK_QUOTA];
     k->topic_config = d->config;
 }
 

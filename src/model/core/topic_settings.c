@@ -141,6 +141,7 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                                     "transaction.state.log.replication.factor"},
                                                    INT(3, 1, CORE_VOTERS_MAX),
                                                    .level = 4},
+    [CORE_TOPIC_DISK_QUOTA] = {{"quorate.disk.quota.bytes"}, LONG(0, 0), .level = 4},
 };
 _Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
 

@@ -310,6 +310,7 @@ static enum machine_growth growth(const struct machine *base, const struct entry
         return deletion_frees_file(mine(base), request.delete_before) ? GROWTH_FREES
                                                                       : GROWTH_BOUNDED;
     case TOPIC_MARKER: return GROWTH_FREES; /* an open transaction holds up compaction */
+    case TOPIC_LOAD: return GROWTH_UNKNOWN; /* a topic above its quota can be restored */
     case TOPIC_SHARE:
     case TOPIC_RESET_QUEUE:
     case TOPIC_DEAD_LETTERS: return GROWTH_BOUNDED;

@@ -63,6 +63,9 @@ struct machine_ops {
     /* How far stamps are ahead of the time they tell, after a stamp from the future. */
     u64 (*ahead_us)(const struct machine *m);
     u64 (*bytes)(const struct machine *m); /* of the live data; UINT64_MAX: not counted */
+    /* The bytes that count for a disk quota, after counting up to `rows` more rows. UINT64_MAX: rows
+     * remain to be counted. NULL: `bytes`. */
+    err (*usage)(struct machine *m, u32 rows, u64 *out);
     /* Works for about a millisecond on data that this replica derives from its state, such as an
      * index. Sets *more if there is more to do. */
     err (*derive)(struct machine *m, bool *more);

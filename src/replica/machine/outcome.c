@@ -72,6 +72,11 @@ void outcome_say(const struct outcome *o, struct buf *out)
                    STR_ARG(o->name));
         break;
     case OUTCOME_STALE: say_stale(o, out); break;
+    case OUTCOME_DISK_FULL:
+        buf_append_text(out, o->bound ? "OOM command not allowed when used disk space > "
+                                        "'disk-quota'. Nothing was done"
+                                      : sentences[o->kind]);
+        break;
     case OUTCOME_NO_MEMORY:
         say_transaction(o, out);
         buf_append_text(out, "OOM command not allowed when used memory > 'maxmemory'.");

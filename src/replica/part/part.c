@@ -343,6 +343,7 @@ err part_turn(struct part *p, bool *more)
     if (p->read.walking || p->read.aside.count || read_has_read_much(p)) *more = true;
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
     if (!e && p->machine->ops->derive && !p->shipping.in.committing) e = p->machine->ops->derive(p->machine, more);
+    if (!e && UNLIKELY(p->space.has_quota)) e = space_count_usage(p, more);
     if (!e && p->files.segments) e = files_turn(p, more);
     if (!e) e = checkpoint_turn(p);
     if (!e && p->files.segments) transfers_turn(p);

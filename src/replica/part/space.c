@@ -3,6 +3,7 @@
 
 /* Elections need the log's reserve too. This part of the log's limit is a quarter of that reserve. */
 #define ELECTIONS_PART 512
+#define COUNTED_ROWS 1000 /* in one turn */
 
 bool part_set_space(struct part *p, struct part_space space)
 {
@@ -25,7 +26,30 @@ static enum machine_growth growth_of(const struct part *p, const struct rcbuf *e
     return entry_is_of_txn(e.op) ? GROWTH_FREES : GROWTH_BOUNDED; /* a delete may wait for a lock */
 }
 
-bool space_is_short(const struct part *p) { return p->space.lacks_quorum; }
+bool space_is_short(const struct part *p) { return p->space.lacks_quorum || p->space.is_over_quota; }
+
+struct outcome space_refusal(const struct part *p)
+{
+    return (struct outcome){.kind = OUTCOME_DISK_FULL, .bound = p->space.is_over_quota};
+}
+
+u64 part_usage(const struct part *p)
+{
+    u64 bytes;
+
+    if (!p->machine->ops->usage) return part_bytes(p);
+    return p->work.entry || p->machine->ops->usage(p->machine, 0, &bytes) ? UINT64_MAX : bytes;
+}
+
+err space_count_usage(struct part *p, bool *more)
+{
+    u64 bytes = 0;
+
+    if (!p->machine->ops->usage || p->shipping.in.committing) return OK;
+    err e = p->machine->ops->usage(p->machine, COUNTED_ROWS, &bytes);
+    *more |= bytes == UINT64_MAX;
+    return e;
+}
 
 bool space_admits(const struct part *p, struct rcbuf *entry)
 {

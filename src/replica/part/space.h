@@ -1,11 +1,13 @@
-/* Which writes a replica takes while disks are full (docs/design/storage.md#a-full-disk). */
+/* Which writes a replica takes while disks are full (docs/design/storage.md#a-full-disk), or while
+ * its keyspace is above the disk quota. */
 #pragma once
 
-#include "base/buf.h"
+#include "replica/machine/outcome.h"
 
 struct part;
 
 struct part_space {
+    bool has_quota, is_over_quota;
     bool lacks_quorum; /* the voters with space are no quorum */
     bool is_exhausted; /* this node has used half of its working space */
     bool is_spared; /* exhausted, and the others commit without this replica: it takes no entries */
@@ -13,9 +15,12 @@ struct part_space {
 bool part_set_space(struct part *p,
                     struct part_space space); /* true: a change, which needs a turn */
 bool space_is_short(const struct part *p);    /* writes that add bytes are refused */
+u64 part_usage(const struct part *p); /* as machine_ops.usage */
 
 /* ---- For the other files of this folder ---- */
 
+err space_count_usage(struct part *p, bool *more);
+struct outcome space_refusal(const struct part *p);
 /* While space is short: may the write enter the log? A script is marked so that it can only delete. */
 bool space_admits(const struct part *p, struct rcbuf *entry);
 /* Did that mark end the write, without any effect? */

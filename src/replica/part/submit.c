@@ -409,7 +409,8 @@ err submit_turn(struct part *p)
         } else if (raft_is_read_only(p->raft)) {
             if (!accepts || !propose_to_free_space(p, q)) refuse(p, q, PART_DISK_FULL);
         } else if (space_is_short(p) && !space_admits(p, q->req.entry)) {
-            refuse(p, q, PART_DISK_FULL);
+            told = space_refusal(p);
+            refuse_with(p, q, told.bound ? PART_BUSY : PART_DISK_FULL, told.bound ? part_tell(p, &told) : STR(""));
         } else if (UNLIKELY(p->past.bound_us) && past_refuses(p, q->req.entry)) {
             refuse_with(p, q, PART_BUSY, past_unsafe(p));
         } else if (!can_keep_reply(p, q)) {
@@ -477,8 +478,9 @@ static void answer_done(struct part *p, const struct pending *n, enum part_statu
     struct cost c;
 
     if (UNLIKELY(n->lacked_space) && status == PART_DONE && space_has_stopped(p, reply)) {
+        struct outcome refusal = space_refusal(p);
         status = PART_TOLD;
-        reply = part_tell(p, &(struct outcome){.kind = OUTCOME_DISK_FULL});
+        reply = part_tell(p, &refusal);
     }
     if (UNLIKELY(n->wants_cost)) c = write_cost(p, n);
     struct part_answer a = part_answer_of(p, &n->waiter, status, n->index, n->wants_cost ? &c : NULL, reply);

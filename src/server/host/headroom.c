@@ -18,7 +18,8 @@ struct headroom headroom_of(const struct disk_usage *u, bool was_low)
     u64 available = present + u64_min(u->log_surplus, u->log_file + most / 4);
     u64 beside_pass = present - u64_min(present, CHECKPOINT_BYTES + 2 * kvs_file_bytes(u->size));
     u64 attainable = u64_max(u->reserve, beside_pass);
-    struct headroom h = {.working_bytes = working,
+    struct headroom h = {.present_bytes = present,
+.working_bytes = working,
                          .reserve_bytes = u64_max(u->reserve_min, u64_min(wanted, attainable)),
                          .reserve_in_pass = beside_pass,
                          .unsaved_bytes = most / 4,

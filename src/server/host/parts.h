@@ -43,6 +43,7 @@ struct partition {
     struct gateway *gateway;
     bool founded;   /* by node.c, which does it once */
     bool keeps_out; /* other nodes may lie: what they write, vote or copy here is not taken */
+    bool has_quota, is_over_quota; /* its keyspace: server/node/usage.h */
 
     /* Of use without a replica here. */
     node_id leader_hint; /* who leads it, as far as anybody said; 0: nobody */

@@ -390,6 +390,7 @@ err node_on_frame(void *context, node_id from, const struct frame *f, str body)
     case FRAME_DOORS:
         if (n->cluster) cluster_on_frame(n->cluster, from, f, body);
         return OK;
+    case FRAME_USAGE: usage_on_frame(n, body); return OK;
     case FRAME_PING:
     case FRAME_PONG: return support_on_frame(n->host.support, from, f, body);
     case FRAME_GOSSIP: return gossip_on_frame(n->gossip, from, body);

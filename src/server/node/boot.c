@@ -248,6 +248,7 @@ void node_free(struct node *n)
     audit_free(n->audit);
     purge_done(&n->purge);
     sizes_done(&n->sizes);
+    usage_done(&n->space.usage);
     buf_done(&n->unproven_remedy);
     traces_done(&n->traces);
     parts_free(n->host.parts); /* its gateways hold requests of the cluster's */

@@ -3,6 +3,7 @@
 #include "server/node/space.h"
 
 #include "replica/part/space.h"
+#include "replica/part/status.h"
 #include "server/node/node_state.h"
 #include "server/node/segment_metrics.h"
 
@@ -56,6 +57,15 @@ static bool is_alive(const struct node *n, const struct peer_views *peers, node_
     return id == n->self.config.self;
 }
 
+/* The others have deleted much of what this replica still has, and a snapshot of the rest would fit. */
+static bool gains_by_catching_up(const struct node *n, const struct partition *h)
+{
+    const struct usage_report *leader = usage_of_partition(&n->space.usage, h->id);
+
+    return n->self.is_low && leader && leader->bytes + MIB < part_bytes(h->part) / 4 * 3 &&
+           leader->bytes < n->space.reclaimer.headroom.present_bytes;
+}
+
 /* The map's replica is never spared: the node learns from it what to delete. */
 static struct part_space space_of(const struct node *n, const struct peer_views *peers, struct partition *h)
 {
@@ -69,9 +79,11 @@ static struct part_space space_of(const struct node *n, const struct peer_views 
         full += self_knows_full(&n->self, m->node);
     }
     bool has_quorum = alive - full >= quorum;
-    return (struct part_space){.lacks_quorum = alive >= quorum && !has_quorum,
+    return (struct part_space){.has_quota = h->has_quota,
+.is_over_quota = h->is_over_quota,
+.lacks_quorum = alive >= quorum && !has_quorum,
                                .is_exhausted = is_exhausted,
-                               .is_spared = is_exhausted && has_quorum && h->id != PART_CORE};
+                               .is_spared = is_exhausted && has_quorum && h->id != PART_CORE && !gains_by_catching_up(n, h)};
 }
 
 static void judge_groups(struct node *n)
@@ -81,10 +93,13 @@ static void judge_groups(struct node *n)
 
     peers.count = peers_view(n->peers, peers.at, NODE_MEMBERS_MAX);
     list_full_nodes(&n->self, &peers);
-    if (LIKELY(!had_full_nodes && !n->self.full_nodes.count)) return;
+    bool has_news = usage_update(n);
+    if (LIKELY(!has_news && !had_full_nodes && !n->self.full_nodes.count)) return;
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = parts_at(n->host.parts, i);
-        if (h->part && part_set_space(h->part, space_of(n, &peers, h))) parts_touch(n->host.parts, h);
+        if (!h->part) continue;
+        if (gains_by_catching_up(n, h)) reclaimer_lend(&n->space.reclaimer);
+        if (part_set_space(h->part, space_of(n, &peers, h))) parts_touch(n->host.parts, h);
     }
 }
 
@@ -116,5 +131,6 @@ void space_metrics(const struct node *n, struct buf *out)
                          "# TYPE quorate_node_disk_full gauge\n");
     put_node(out, n->self.config.self, self_is_full(&n->self));
     for (u32 i = 0; i < count; i++) put_node(out, peers[i].id, peers[i].alive && peers[i].status.marks & STATUS_DISK_FULL);
+    usage_metrics(n, out);
     segment_metrics(parts_segment_pool(n->host.parts), out);
 }

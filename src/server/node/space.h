@@ -2,6 +2,7 @@
 #pragma once
 
 #include "server/host/reclaimer.h"
+#include "server/node/usage.h"
 
 struct node;
 
@@ -9,6 +10,7 @@ struct space {
     bool log_full; /* as the partitions were told */
     bool was_full; /* as the others were told */
     struct reclaimer reclaimer;
+    struct usage usage;
 };
 
 void space_begin(struct node *n); /* the reserve is made whole, as far as there is room */

@@ -17,7 +17,7 @@ static enum bucket_status status_of_outcome(const struct outcome *outcome, bool 
 {
     switch (outcome->kind) {
     case OUTCOME_OVERLOADED: return BUCKET_OVERLOADED;
-    case OUTCOME_DISK_FULL: return BUCKET_DISK_FULL;
+    case OUTCOME_DISK_FULL: return outcome->bound ? BUCKET_OVER_QUOTA : BUCKET_DISK_FULL;
     case OUTCOME_NO_QUORUM:
     case OUTCOME_MOVED:
     case OUTCOME_TOO_NEW:
@@ -321,6 +321,7 @@ const char *bucket_status_text(enum bucket_status status)
     case BUCKET_NOT_PENDING: return "the write took longer than garbage-delay";
     case BUCKET_UNAVAILABLE: return "the bucket's metadata has no leader in reach";
     case BUCKET_OVERLOADED: return "the node is overloaded";
+    case BUCKET_OVER_QUOTA: return "the bucket has reached its disk-quota";
     case BUCKET_DISK_FULL: return "a disk is full";
     case BUCKET_UNKNOWN: return "the outcome is unknown";
     case BUCKET_TOO_FEW_MEMBERS: return "too few members of a chunk group are in reach";

@@ -115,6 +115,22 @@ static void warn_of_quotas(const struct json *l, u64 id, struct warnings *w)
     }
 }
 
+/* Once: all nodes have the same figures. */
+static bool warn_of_disk_quotas(const struct json *l, struct warnings *w)
+{
+    enum { NEAR_PERCENT = 90 };
+    u32 all = json_get(l, 0, "disk-quotas");
+
+    for (u32 q = all ? json_each(l, all, 0) : 0; q; q = json_each(l, all, q)) {
+        u64 percent = json_get_u64(l, q, "bytes") * 100 / u64_max(json_get_u64(l, q, "quota"), 1);
+        if (percent < NEAR_PERCENT) continue;
+        warnings_add(w, percent < 100 ? WARNING_NOTE : WARNING_TROUBLE, REMEDY_DISK_QUOTA,
+                     STR_ARG(json_get_str(l, q, "keyspace")), percent,
+                     percent < 100 ? "" : ", and refuses writes that add data");
+    }
+    return all;
+}
+
 /* Once: where one node's packets are lost, so are others'. */
 static bool warn_of_packets(const struct json *l, u64 id, struct warnings *w)
 {
@@ -148,7 +164,7 @@ void warnings_of_nodes(const struct survey *s, struct warnings *w)
 {
     const struct json *j = &s->nodes;
     u32 nodes = json_get(j, 0, "nodes");
-    bool are_packets_told = false;
+    bool are_packets_told = false, are_quotas_told = false;
 
     warn_of_chaos(s, w);
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) {
@@ -165,6 +181,7 @@ void warnings_of_nodes(const struct survey *s, struct warnings *w)
         warn_of_clocks(l, id, w);
         warn_of_dead_letters(l, id, w);
         warn_of_quotas(l, id, w);
+        if (!are_quotas_told) are_quotas_told = warn_of_disk_quotas(l, w);
         if (level > now) warnings_add(w, WARNING_NOTE, REMEDY_LEVEL_NOT_RAISED, id, level, now);
         warn_of_reactors(s, l, id, w);
         if (!are_packets_told) are_packets_told = warn_of_packets(l, id, w);

@@ -58,6 +58,7 @@ enum frame_type {
     FRAME_ADDRESSES = 45, /* server/peers/discovery.c. Level 4 */
     FRAME_DEGRADED = 46,  /* server/peers/degraded.h. Level 4 */
     FRAME_DISKS = 47,     /* wire/peer/map.h. Level 4 */
+    FRAME_USAGE = 48, /* likewise */
 };
 
 /* Before the two sides believe each other. */

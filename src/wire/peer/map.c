@@ -80,3 +80,18 @@ bool disk_report_row_next(struct reader *r, struct disk_report_row *out)
     out->has_failed = reader_u8(r) != 0;
     return !r->bad;
 }
+
+void usage_report_encode(const struct usage_report *u, struct buf *out)
+{
+    buf_append_u64(out, u->part);
+    buf_append_u64(out, u->bytes);
+    buf_append_u64(out, u->usage);
+}
+
+bool usage_report_next(struct reader *r, struct usage_report *out)
+{
+    out->part = reader_u64(r);
+    out->bytes = reader_u64(r);
+    out->usage = reader_u64(r);
+    return !r->bad;
+}

@@ -40,3 +40,10 @@ void disk_report_row_encode(const struct disk_report_row *row, struct buf *out);
 /* False: the end, or bad bytes (r->bad). */
 bool disk_report_decode(struct reader *r, struct disk_report *out);
 bool disk_report_row_next(struct reader *r, struct disk_report_row *out);
+
+struct usage_report { /* FRAME_USAGE: rows of a leader, for all nodes */
+    u64 part;
+    u64 bytes, usage; /* part_bytes and part_usage */
+};
+void usage_report_encode(const struct usage_report *u, struct buf *out);
+bool usage_report_next(struct reader *r, struct usage_report *out); /* false: no whole row is left */

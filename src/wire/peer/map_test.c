@@ -74,6 +74,20 @@ TEST(disk_report, is_read_back_and_refused_when_cut)
     buf_done(&b);
 }
 
-TEST_MAIN(RUN(disk_report, is_read_back_and_refused_when_cut),
+TEST(map, usage_rows_end_before_a_partial_row)
+{
+    struct usage_report row = {1, 2, 3}, got;
+    struct buf body = {0};
+
+    usage_report_encode(&row, &body);
+    usage_report_encode(&row, &body);
+    struct reader r = reader_of(str_from(buf_bytes(&body), body.len - 1));
+    CHECK(usage_report_next(&r, &got) && got.part == 1 && got.bytes == 2 && got.usage == 3);
+    CHECK(!usage_report_next(&r, &got));
+    buf_done(&body);
+}
+
+TEST_MAIN(RUN(map, usage_rows_end_before_a_partial_row),
+          RUN(disk_report, is_read_back_and_refused_when_cut),
           RUN(map, a_pull_survives_encoding_and_every_other_length_is_refused),
           RUN(map, reports_are_read_row_by_row_to_the_end_or_a_broken_one))

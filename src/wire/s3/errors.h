@@ -71,6 +71,7 @@
       "The node is at a limit of memory or of requests. Nothing was changed.")                     \
     X(S3_LEASE_EXPIRED, 503, "ServiceUnavailable",                                                 \
       "The transfer paused for longer than garbage-delay. Nothing was changed.")                   \
+    X(S3_OVER_QUOTA, 403, "QuotaExceeded", "The bucket is at its quota. Nothing was changed.")     \
     X(S3_DISK_FULL, 507, "InsufficientStorage", "Too few nodes have space. Nothing was changed.")  \
     X(S3_UNKNOWN_OUTCOME, 500, "InternalError",                                                    \
       "The request may or may not have been carried out.")                                         \

@@ -209,6 +209,14 @@ def chaos_with_a_slow_disk(site):
     expect("chaos run" not in site.output("status"), "the run goes on")
 
 
+@follows("DISK_QUOTA")
+def reached_disk_quota(site):
+    site.add_keyspace("shop", "disk-quota=10kb")
+    site.warning("DISK_QUOTA", lambda: site.redis("SET", "k", "v" * 20_000, keyspace="shop"))
+    site.must("DEL", "k", keyspace="shop")
+    site.await_reply("OK", "SET", "k", "v", keyspace="shop")
+
+
 @follows("QUOTA_REACHED")
 def reached_quota(site):
     site.add_keyspace("shop", "max-requests=1")

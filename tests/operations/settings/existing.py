@@ -38,6 +38,8 @@ EXISTING = [
              "a remote client behind the proxy is remote, and an untrusted header is refused"),
     Existing("--s3 --s3-domain", "tests/s3/api/run.py", "s3-api", "--s3-domain"),
     Existing("public", "tests/s3/api/rights.py", "a public bucket lets anybody read objects"),
+    Existing("disk-quota", "tests/operations/space/run.py",
+             "a disk quota refuses writes of each model until data is deleted"),
     Existing("max-requests", "tests/traffic/quotas/run.py",
              "S3: quotas answer SlowDown, and boto3 gets through"),
     Existing("max-connections", "tests/traffic/quotas/run.py",

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
-"""Whatever frees space works on full disks. Each node has a small tmpfs, in a mount namespace of
-this script."""
+"""Whatever frees space works on full disks, and above a disk quota. For full disks each node has a
+small tmpfs, in a mount namespace of this script."""
 
 import contextlib
 import functools
 import json
+import re
 import sys
 import tempfile
 import time
@@ -14,6 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import fillers
 from lib.etcd import b64
 from lib.namespaces import in_namespaces, mount_tmpfs, must
+from lib.patience import administer
 from lib.protocols import FourProtocols
 from lib.report import Skip, aim, expect, run_cases, wait_until
 
@@ -21,6 +23,7 @@ FLAGS = ["--memory", "128MB", "--value-max", "512KB", "--wal-segment", "4MB"]
 FLAGS += ["--request-timeout", "20s"]
 DISK_MB = 128
 ROUNDS = 5
+QUOTA = 2 << 20
 RECOVERY_SECONDS = 30
 RECOVERY_BYTES = 8 << 20  # more than a node gains without a deletion
 REFUSALS = 20  # in a row, and the disks count as full
@@ -127,6 +130,66 @@ def one_small_disk(directory):
             cluster.etcd("kv/put", key=b64("watched"), value=b64("1"))
             expect(json.loads(events.readline())["result"]["events"], "the watch gets its event")
         expect(small.metric("disk_full"), "the small disk is full")
+        data.delete(range(data.end))
+        wait_until(lambda: not small.metric("disk_full"), "the full node catches up with a delete")
+
+
+def await_quota(data):
+    wait_until(lambda: data.add() == data.over_quota, lambda: f"{data.name}: {data.add()}", 0.03)
+
+
+def quotas(directory):
+    kinds = fillers.Transaction, fillers.Script, fillers.Ring, fillers.Registers
+    with FourProtocols(tempfile.mkdtemp(dir=directory), 3, FLAGS) as cluster:
+        cluster.start()
+        administer(cluster, "settings", "chunk-groups=4")
+        bystander = fillers.Redis(cluster, "bystander")
+        for kind in *kinds, fillers.Etcd, fillers.Topic, fillers.Bucket:
+            data = kind(cluster, kind.__name__.lower())
+            administer(cluster, *data.change, data.name, "disk-quota=2mb")
+            await_quota(data)
+            expect(data.size() > 0.9 * QUOTA, f"{data.name} is refused at {data.size()} bytes")
+            expect(not bystander.add(), "another keyspace takes writes")
+            data.delete(range(data.end))
+            write(data, QUOTA // 2)
+
+
+def quotas_after_restart_and_restore(directory):
+    backup = str(Path(directory, "backup"))
+    kinds = fillers.Redis, fillers.Etcd, fillers.Topic, fillers.Bucket
+
+    def expect_refusals(cluster):
+        def sizes():
+            return cluster.nodes[0].ask("/v1/local").get("disk-quotas", [])
+
+        wait_until(lambda: sum(q["bytes"] > QUOTA for q in sizes()) == len(kinds), "sizes")
+        for data in everything:
+            data.cluster = cluster
+            await_quota(data)
+
+    with FourProtocols(tempfile.mkdtemp(dir=directory), 4, FLAGS) as cluster:
+        cluster.start()
+        everything = [kind(cluster, kind.__name__.lower()) for kind in kinds]
+        for data in everything:
+            write(data, 4 * QUOTA)
+            administer(cluster, *data.change, data.name, "disk-quota=2mb")
+        cluster.stop_all()
+        cluster.start()
+        expect_refusals(cluster)
+        cluster.quorate("backup", backup)
+        ledger = fillers.Ledger(cluster, "ledger")
+        administer(cluster, *ledger.change, ledger.name, "disk-quota=2mb")
+        await_quota(ledger)
+        ledger.delete([0])
+    with FourProtocols(tempfile.mkdtemp(dir=directory), 3, FLAGS) as cluster:
+        cluster.start()
+        cluster.quorate("restore", backup)
+        expect_refusals(cluster)
+        spec = Path(directory, "spec.yaml")
+        spec.write_text(re.sub(r"(disk.quota\S*): .*", r"\1: 0", cluster.quorate("spec")))
+        cluster.quorate("apply", str(spec))
+        for data in everything:
+            write(data, QUOTA)
 
 
 WAYS = {
@@ -145,7 +208,9 @@ WAYS = {
 }
 CASES = [
     ("full disks allow a restart, a backup, a new node and a delete", restart_back_up_and_join),
-    ("a watch at the one full node gets its events", one_small_disk),
+    ("a watch at the one full node gets its events, and a delete frees that node", one_small_disk),
+    ("a disk quota refuses writes of each model until data is deleted", quotas),
+    ("disk quotas pass through a restart, a restore and a spec", quotas_after_restart_and_restore),
     *(
         (f"five times, space returns by {way}", functools.partial(fill_and_free, kind, ROUNDS))
         for way, kind in WAYS.items()

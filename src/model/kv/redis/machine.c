@@ -580,6 +580,14 @@ static void backup_begin(const struct machine *m, struct buf *state, u64 *rows)
     kv_backup_begin(kv_of(m), state, rows);
 }
 
+static err usage(struct machine *m, u32 rows, u64 *out)
+{
+    err e = kv_measure(kv_of(m), rows, &(bool){0});
+
+    *out = bytes(m);
+    return e;
+}
+
 static const struct machine_local_rows_ops local_rows_ops = {
     .each = rows,
     .restore = row_restore,
@@ -686,6 +694,7 @@ static const struct machine_ops kv_ops = {
     .ahead_us = ahead_us,
     .derive = kv_build_indexes,
     .bytes = bytes,
+    .usage = usage,
 };
 
 struct machine *kv_machine_new(struct kv *kv)

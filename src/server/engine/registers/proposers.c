@@ -233,7 +233,7 @@ static void tell(struct proposers *p)
         struct asked *a = CONTAINER_OF(l, struct asked, link);
         list_remove(l);
         asked_answer(a, &(struct gateway_reply){
-                            .outcome = {.kind = (enum outcome_kind)a->outcome, .number = a->number},
+                            .outcome = replica_set_outcome(&p->set, a->outcome, a->number),
                             .bytes = buf_str(&a->reply)});
         asked_free(a);
     }

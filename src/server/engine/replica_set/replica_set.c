@@ -354,6 +354,7 @@ bool replica_set_lacks_space(const struct replica_set *s, u32 quorum)
 {
     u32 in_reach = 0, full = 0;
 
+    if (s->front->partition->is_over_quota) return true;
     if (LIKELY(!s->front->self->full_nodes.count)) return false;
     for (u32 i = 0; i < s->count; i++) {
         const struct set_member *m = replica_set_at(s, i);

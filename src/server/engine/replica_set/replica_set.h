@@ -75,8 +75,14 @@ void replica_set_forget_gone(struct replica_set *s); /* invalidates pointers to 
 u32 replica_set_voters(const struct replica_set *s); /* the old ones, during a change */
 /* Of the old and of the new voters. `near`: only of those in this node's datacentre. */
 u32 replica_set_majority(const struct replica_set *s, bool near);
-/* Do full disks leave fewer than `quorum` voters for a write that adds bytes? */
+/* Is the disk quota reached, or do full disks leave fewer than `quorum` voters? */
 bool replica_set_lacks_space(const struct replica_set *s, u32 quorum);
+static inline struct outcome replica_set_outcome(const struct replica_set *s, u32 kind, u64 number)
+{
+    return (struct outcome){.kind = (enum outcome_kind)kind,
+                            .number = number,
+                            .bound = kind == OUTCOME_DISK_FULL && s->front->partition->is_over_quota};
+}
 
 /* ---- routes ---- */
 

@@ -30,6 +30,7 @@ static const struct {
     {"level=lease|quorum", KINDS_RAFT | FEATURE_BIT(FEATURE_CACHE)},
     {"value-bytes-max=1000000|16000000", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
     {"max-requests=0|30|300", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
+    {"disk-quota=0|2kb|1mb", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
     {"history=1s|5s|20s", FEATURE_BIT(FEATURE_HISTORY)},
     {"history-bytes=1mb|64mb", FEATURE_BIT(FEATURE_HISTORY)},
     {"maxmemory=24kb|48kb|1mb", FEATURE_BIT(FEATURE_CACHE)},
@@ -127,11 +128,12 @@ bool swarm_remove_quota(struct churn *c, const struct core *map)
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
 
     for (u32 i = 0; i < count; i++) {
-        if (!all[i]->settings[CORE_MAX_REQUESTS]) continue;
+        bool has_disk_quota = all[i]->settings[CORE_DISK_QUOTA];
+        if (!all[i]->settings[CORE_MAX_REQUESTS] && !has_disk_quota) continue;
         const struct core_command cmd = {.op = CORE_KS_SET,
                                          .keyspace = all[i]->id,
                                          .row_count = 1,
-                                         .rows = {{STR("max-requests"), STR("0")}}};
+                                         .rows = {{str_of(has_disk_quota ? "disk-quota" : "max-requests"), STR("0")}}};
         churn_ask(c, &cmd, "remove the quota of keyspace", all[i]->id);
         return true;
     }
