@@ -158,6 +158,7 @@ void admin_get_local(struct admin_request *r)
     if (l.resyncing) json_put_number(out, &first, "resyncing", l.resyncing);
     if (l.conflicts) json_put_number(out, &first, "conflicts", l.conflicts);
     if (l.overwritten) json_put_number(out, &first, "overwritten", l.overwritten);
+    if (l.unrepaired_file) json_put_text(out, &first, "unrepaired-file", str_of(l.unrepaired_file));
     if (l.damaged_file) json_put_text(out, &first, "damaged-file", str_of(l.damaged_file));
     json_put_bool(out, &first, "clock-wrong", l.clock_is_wrong);
     json_put_bool(out, &first, "clock-disputed", l.clock_is_disputed);

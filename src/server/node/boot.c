@@ -178,6 +178,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     if (!e && n->host.accepts_loss) e = host_forget_accepted(&n->host);
     n->keeps_accept_loss = n->host.accepts_loss && directory_has(n->self.env, ACCEPT_LOSS);
     if (!e) space_begin(n);
+    if (!e) scrub_begin(n);
     if (!e) purge_load(n);
     return e;
 }
@@ -248,6 +249,7 @@ void node_free(struct node *n)
     audit_free(n->audit);
     purge_done(&n->purge);
     sizes_done(&n->sizes);
+    scrub_done(&n->scrub);
     usage_done(&n->space.usage);
     buf_done(&n->unproven_remedy);
     traces_done(&n->traces);

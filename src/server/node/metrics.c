@@ -316,10 +316,11 @@ static void standin_metrics(struct node *n, struct buf *out)
 
 static void damage_metrics(const struct node *n, struct buf *out)
 {
-    const char *file = host_damaged_file(&n->host);
+    const char *file = n->scrub.damaged_file[0] ? n->scrub.damaged_file : host_damaged_file(&n->host);
 
+    scrub_metrics(&n->scrub, out);
     buf_append_text(out, "# HELP quorate_store_damaged 1 while replicas that had rows in an "
-                         "unreadable file are being resynced.\n"
+                         "unreadable file await or get their resync.\n"
                          "# TYPE quorate_store_damaged gauge\n");
     if (file) buf_printf(out, "quorate_store_damaged{file=\"%s\"} 1\n", file);
     else buf_append_text(out, "quorate_store_damaged 0\n");

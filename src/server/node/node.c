@@ -166,6 +166,7 @@ static void watch_disks(struct node *n)
     struct buf rows = {0};
 
     sizes_step(&n->sizes, n->host.parts);
+    scrub_step(n);
     disks_step(&n->disks, replace_after_s * NANOS_SEC,
                n->host.disk.lsn ? n->host.disk.began_at : 0);
     if (!cluster || n->self.now < n->report_disks_at) return;
@@ -188,6 +189,7 @@ static void tell_status(struct node *n)
                                 (n->host.disk.is_slow ? STATUS_DISK_SLOW : 0u) |
                                 (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u) |
                                 (self_refuses_chunks(&n->self) ? STATUS_REFUSES_CHUNKS : 0u) |
+                                (n->scrub.damaged_file[0] || host_damaged_file(&n->host) ? STATUS_DAMAGED : 0u) |
                                 guard_marks(&n->self)};
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;

@@ -85,6 +85,7 @@ struct node_local {
     u64 clock_error_us;                     /* clock_judge_error_us */
     bool clock_is_unsafe;                   /* part_clock_is_unsafe, of some partition that it leads */
     const char *damaged_file;               /* node_damaged_file */
+    const char *unrepaired_file;            /* scrub.h; NULL: none */
     u32 standins; /* replicas that keep so many bytes for members that are away */
     u64 standins_bytes;
     const char *unready_reason; /* cluster_unready_reason */

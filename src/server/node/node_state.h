@@ -14,6 +14,7 @@
 #include "server/node/purge.h"
 #include "server/node/sample.h"
 #include "server/node/scripts.h"
+#include "server/node/scrub.h"
 #include "server/node/space.h"
 #include "server/node/traces.h"
 #include "server/cluster/duties.h"
@@ -68,6 +69,7 @@ struct node {
     u64 told_connects; /* peers_stats then: a peer sends no request before it has heard this node */
     u64 log_looks; /* times the log was so long that all partitions were asked for a checkpoint */
     u64 alerts;    /* violations that a checker told */
+    struct scrub scrub;
     struct space space;
     struct encryption encryption;
     struct purge purge;

@@ -84,6 +84,7 @@ void node_local(const struct node *n, struct node_local *out)
                                .log_write = log->last_write_ns,
                                .log_write_age = env_mono(n->self.env) - log->last_write_at,
                                .log_write_max = log->max_write_ns,
+                               .unrepaired_file = n->scrub.damaged_file[0] ? n->scrub.damaged_file : NULL,
                                .disk_full = self_is_full(&n->self),
                                .disk_slow = n->host.disk.is_slow,
                                .clock_is_wrong = clock_judge_is_wrong(walltime_judge(n->host.walltime), 0),

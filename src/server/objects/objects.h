@@ -75,3 +75,9 @@ void objects_status(const struct objects *o, struct objects_status *out);
 void objects_put_status(const struct objects *o,
                         struct buf *out); /* JSON members, each after a comma */
 void objects_put_metrics(const struct objects *o, struct buf *out);
+
+struct fragment_scrub { /* how far the scrubber is within a chunk group */
+    u64 group;          /* 0: between two groups */
+    u64 after[3];       /* the bytes of a struct chunk_id */
+};
+struct fragment_scrub *objects_scrub_position(struct objects *o); /* which the node saves and restores */

@@ -79,6 +79,7 @@ struct member {
 };
 
 struct objects {
+    struct fragment_scrub scrub;
     struct coroutines coroutines;
     struct objects_node node;
     struct self *self;

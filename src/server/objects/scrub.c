@@ -41,20 +41,30 @@ static err save_job(void *context)
     return chunk_dir_set_scrubbed(&m->dir, m->state.scrubbed_s);
 }
 
+_Static_assert(sizeof(struct chunk_id) == sizeof((struct fragment_scrub *)0)->after, "an id fits");
+
+struct fragment_scrub *objects_scrub_position(struct objects *o) { return &o->scrub; }
+
+/* A restart forgets the suspects, so the position does not pass a fragment that awaits its repair. */
 static bool scrub_member(struct coroutine *co, struct member *m)
 {
+    struct fragment_scrub *at = &objects_of(co)->scrub;
     struct chunk_id id = {0};
     struct buf ids = {0};
     bool is_complete = true, is_listed;
 
+    if (at->group != m->dir.group) *at = (struct fragment_scrub){.group = m->dir.group};
+    mem_copy(&id, at->after, sizeof id);
     while ((is_listed = !member_list(co, m, &id, &ids)) && ids.len) {
         for (; ids.len && m->is_current; buf_consume(&ids, sizeof id)) {
             mem_copy(&id, buf_bytes(&ids), sizeof id);
             is_complete &= scrub_fragment(co, m, &id);
+            if (is_complete && !m->suspect_count) mem_copy(at->after, &id, sizeof id);
         }
         if (!m->is_current) break;
     }
     buf_done(&ids);
+    if (!coroutine_is_cancelled(co)) *at = (struct fragment_scrub){0};
     if (!is_listed || !is_complete) return false;
     m->state.scrubbed_s = wall_s(co);
     return coroutine_run_job(co, LANE_BULK, save_job, m) == OK;
@@ -72,6 +82,7 @@ static struct member *find_due(struct coroutine *co, const struct member *failed
         struct member *m = CONTAINER_OF(at, struct member, link);
         if (!m->is_current || !m->is_open || !m->state.fragments || m == failed) continue;
         if (m->state.scrubbed_s <= now_s && now_s - m->state.scrubbed_s < interval_s(co)) continue;
+        if (m->dir.group == objects_of(co)->scrub.group) return m;
         if (!oldest || m->state.scrubbed_s < oldest->state.scrubbed_s) oldest = m;
     }
     return oldest;

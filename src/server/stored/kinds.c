@@ -10,7 +10,7 @@
 #define IN_STORE            "In the store and its memtable, for the keyspace."
 #define IN_MEMORY_AND_STORE "All in memory, for the keyspace. On disk, counted among the keys."
 #define AMONG_KEYS          "Counted among the keys."
-#define STORE_SCRUB         STORED_MISSING "only a read or a compaction verifies a store file."
+#define STORE_SCRUB         "The scrubber verifies each store file daily."
 #define NO_SUBJECTS         STORED_MISSING "no erasure by subject."
 #define NOWHERE             "Nowhere else."
 
@@ -99,7 +99,7 @@ const struct stored_kind stored_kinds[] = {
      .backup = STORED_BACKUP_FROM_LEADER,
      .restore = "As a new topic with the same offsets.",
      .scrub = "The scrubber reads all segment files, and replaces a damaged one from another "
-              "replica. " STORED_MISSING "a round does not continue after a restart.",
+              "replica.",
      .erase = NO_SUBJECTS,
      .flows = "Processors and dead-letter topics. " STORED_MISSING "a topic has no residency."},
 

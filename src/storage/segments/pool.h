@@ -78,3 +78,11 @@ struct segment_pool_stats {
     u64 syncs, cache_hits, cache_misses, deleted_files, scrub_rounds;
 };
 const struct segment_pool_stats *segment_pool_stats(const struct segment_pool *pool);
+
+struct segment_scrub { /* how far the scrubber is. It takes the partitions in order */
+    u64 began_s;       /* the latest round, by the wall clock; 0: none yet */
+    u64 part;          /* 0: that round is over */
+    u64 offset, end;
+};
+struct segment_scrub segment_pool_scrubbed(const struct segment_pool *pool);
+void segment_pool_resume_scrub(struct segment_pool *pool, struct segment_scrub at); /* before a turn */

@@ -180,6 +180,27 @@ TEST(pool, the_scrubber_finds_each_kind_of_damage_at_its_pace)
     segments_rig_free(r);
 }
 
+TEST(pool, the_scrubber_continues_its_round_after_a_restart)
+{
+    struct segments_rig *r = segments_rig_new(1, NULL);
+
+    fill_files(r, 6, 20);
+    r->options.scrub_bytes_per_s = 1000;
+    r->options.scrub_every = 1000 * NANOS_SEC;
+    segments_rig_restart(r, FAKE_LOSE);
+    pass_time(r, 65);
+    u64 left = segments_bytes(r->segments) - stats(r)->scrubbed_bytes;
+    CHECK(left && stats(r)->scrubbed_bytes);
+    for (u32 starts = 0; starts < 2; starts++, left = 0) {
+        struct segment_scrub at = segment_pool_scrubbed(r->pool);
+        segments_rig_restart(r, FAKE_LOSE);
+        segment_pool_resume_scrub(r->pool, at);
+        pass_time(r, 130);
+        CHECK_EQ(stats(r)->scrubbed_bytes, left);
+    }
+    segments_rig_free(r);
+}
+
 /* ---- keys ---- */
 
 static bool is_plain_anywhere(struct segments_rig *r, u64 n)
@@ -271,7 +292,8 @@ TEST(pool, a_start_keeps_the_keys_of_listed_files_from_being_pruned)
     keys_free(again);
 }
 
-TEST_MAIN(RUN(pool, many_busy_replicas_stay_within_the_limits_of_memory_and_descriptors),
+TEST_MAIN(RUN(pool, the_scrubber_continues_its_round_after_a_restart),
+          RUN(pool, many_busy_replicas_stay_within_the_limits_of_memory_and_descriptors),
           RUN(pool, a_start_deletes_orphans_but_not_staged_or_foreign_files),
           RUN(pool, an_erasure_spares_other_partitions_and_a_later_replica),
           RUN(pool, a_bad_extent_marks_its_file_and_its_neighbours_stay_readable),

@@ -51,11 +51,6 @@ struct segments {
         bool has_fresh;     /* blocks that have arrived since the last turn */
         nanos used_until;   /* somebody has read lately */
     } load;
-
-    struct {       /* scrub.c */
-        u64 round; /* the latest that it has finished */
-        u64 offset, end;
-    } scrub;
 };
 
 struct found_file {
@@ -104,8 +99,8 @@ struct segment_pool {
     struct pass *pass; /* pass.c; NULL: none runs */
 
     struct { /* scrub.c */
-        u64 round;
-        nanos began, next_at;
+        struct segment_scrub at;
+        nanos next_at;
     } scrub;
 
     struct {        /* reseal.c */

@@ -49,6 +49,12 @@ struct kvs_loss {
  * engine has not swept them away yet. Whoever needs rows, and all of them, has a kvs_walk (kvs_walk.h). */
 enum kvs_view { KVS_LIVE, KVS_ALL };
 
+struct kvs_scrubbed {
+    u64 number, bytes; /* of the file; number 0: there is none */
+    u64 highest;       /* number of any file */
+    struct kvs_range range; /* with ERR_CORRUPT: of its rows. The caller frees both ends */
+};
+
 enum kvs_pass { KVS_PASS_RESTS, KVS_PASS_IS_DUE, KVS_PASS_RUNS };
 
 /* A compaction needs space for its output before its input goes. So files are small on a small disk,
@@ -111,6 +117,10 @@ struct kvs_ops {
      * and less if `is_urgent`. Both are NULL where `reclaim` is. */
     enum kvs_pass (*pass_state)(struct kvs *k, bool is_urgent, nanos now);
     void (*begin_pass)(struct kvs *k, nanos now);
+
+    /* Verifies the file with the lowest number above `after`. ERR_CORRUPT: the file is damaged, and the
+     * next open repairs that. Blocks. NULL: the engine has no files. */
+    err (*scrub)(struct kvs *k, u64 after, struct kvs_scrubbed *out);
 
     u64 (*bytes_on_disk)(struct kvs *k);
     u64 (*range_bytes)(struct kvs *k, struct kvs_range range); /* the range's share, to a block in each file; blocks */

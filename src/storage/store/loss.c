@@ -19,9 +19,10 @@ static void rows_of_users(const struct store *s, struct store_extents *out)
     extents_add_pages(out);
 }
 
-bool store_lost_rows(const struct store *s)
+bool store_lost_rows(const struct store *s) { return store_meets_loss(s, s->kvs->ops->loss(s->kvs)); }
+
+bool store_meets_loss(const struct store *s, const struct kvs_loss *loss)
 {
-    const struct kvs_loss *loss = s->kvs->ops->loss(s->kvs);
     struct store_extents ours;
     struct kvs_range local;
     struct buf b = {0};

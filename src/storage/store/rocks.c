@@ -379,6 +379,7 @@ static const struct kvs_ops rocks_ops = {
     .reclaim = rocks_reclaim,
     .pass_state = rocks_pass_state,
     .begin_pass = rocks_begin_pass,
+    .scrub = rocks_scrub,
     .bytes_on_disk = rocks_bytes_on_disk,
     .range_bytes = rocks_range_bytes,
     .problem = rocks_problem,

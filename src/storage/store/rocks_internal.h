@@ -89,6 +89,12 @@ struct reclaim *rocks_reclaim_new(void);
 void rocks_reclaim(struct kvs *k, struct kvs_range range);
 void rocks_reclaim_end(struct rocks *r); /* before the database closes */
 
+/* rocks_mend.c */
+u64 rocks_table_number(const rocksdb_livefiles_t *live, int i);
+struct kvs_range rocks_table_range(const rocksdb_livefiles_t *live, int i); /* the caller frees both ends */
+
+MUST_USE err rocks_scrub(struct kvs *k, u64 after, struct kvs_scrubbed *out); /* rocks_scrub.c */
+
 /* rocks_garbage.c */
 void rocks_garbage_init(struct rocks *r); /* before the database opens */
 void rocks_garbage_stop(struct rocks *r); /* before it closes */

@@ -156,7 +156,7 @@ static int by_lower(const void *a, const void *b)
     return str_compare(x->range.lower, y->range.lower);
 }
 
-static struct kvs_range range_of(const rocksdb_livefiles_t *live, int i)
+struct kvs_range rocks_table_range(const rocksdb_livefiles_t *live, int i)
 {
     size_t lower_len, upper_len;
     const char *lower = rocksdb_livefiles_smallestkey(live, i, &lower_len);
@@ -175,7 +175,7 @@ static void range_free(struct kvs_range range)
     mem_free((void *)(uintptr_t)range.upper.at);
 }
 
-static u64 number_of(const rocksdb_livefiles_t *live, int i)
+u64 rocks_table_number(const rocksdb_livefiles_t *live, int i)
 {
     return strtoull(rocksdb_livefiles_name(live, i) + 1, NULL, 10); /* "/000012.sst" */
 }
@@ -203,10 +203,10 @@ static void find_tables(struct rocks *r, bool by_looking)
     m->tables = mem_resize_array(m->tables, (size_t)count + m->known + 1, sizeof *m->tables);
     for (int i = 0; i < count; i++) {
         struct rocks_table *t = &m->tables[m->count];
-        *t = (struct rocks_table){.number = number_of(live, i),
+        *t = (struct rocks_table){.number = rocks_table_number(live, i),
                                   .size = rocksdb_livefiles_size(live, i),
                                   .level = (u32)rocksdb_livefiles_level(live, i),
-                                  .range = range_of(live, i)};
+                                  .range = rocks_table_range(live, i)};
         if (!is_known(m, t->number) && is_suspect(r, t, by_looking))
             m->count++;
         else
@@ -406,7 +406,7 @@ static void see_what_is_live(struct rocks *r)
 
     for (int i = 0; i < rocksdb_livefiles_count(live); i++)
         for (u32 t = 0; t < r->mend->count; t++)
-            r->mend->tables[t].is_live |= r->mend->tables[t].number == number_of(live, i);
+            r->mend->tables[t].is_live |= r->mend->tables[t].number == rocks_table_number(live, i);
     rocksdb_livefiles_destroy(live);
 }
 

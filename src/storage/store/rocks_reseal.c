@@ -27,11 +27,6 @@ static bool is_old(const struct rocks *r, const char *dir, const char *name, u32
     return e || !f.cipher || f.key_id != newest;
 }
 
-static u64 number_of(const rocksdb_livefiles_t *live, int i)
-{
-    return strtoull(rocksdb_livefiles_name(live, i) + 1, NULL, 10);
-}
-
 /* What is written from now on has the newest key, so a look that finds none is the last for this key. */
 static void look(struct rocks *r, const rocksdb_livefiles_t *live, u32 newest)
 {
@@ -41,7 +36,7 @@ static void look(struct rocks *r, const rocksdb_livefiles_t *live, u32 newest)
     r->old_count = 0;
     for (int i = 0; i < count; i++)
         if (is_old(r, r->dir, rocksdb_livefiles_name(live, i) + 1, newest))
-            r->old[r->old_count++] = number_of(live, i);
+            r->old[r->old_count++] = rocks_table_number(live, i);
     r->looked_for = r->old_count ? 0 : newest;
 }
 
@@ -78,7 +73,7 @@ u32 rocks_reseal(struct kvs *k)
     for (bool found = false; r->old_count && !found;
          r->old_count--) /* others went with the ones before them */
         for (int i = 0; i < rocksdb_livefiles_count(live) && !found; i++) {
-            found = number_of(live, i) == r->old[r->old_count - 1];
+            found = rocks_table_number(live, i) == r->old[r->old_count - 1];
             if (found) rewrite(r, live, i);
         }
     rocksdb_livefiles_destroy(live);
@@ -102,7 +97,7 @@ static u64 highest_table(const rocksdb_livefiles_t *live)
     u64 highest = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(live); i++)
-        highest = u64_max(highest, number_of(live, i));
+        highest = u64_max(highest, rocks_table_number(live, i));
     return highest;
 }
 
@@ -111,7 +106,7 @@ static bool has_table_up_to(struct rocks *r, u64 number)
     const rocksdb_livefiles_t *live = rocksdb_livefiles(r->db);
     bool has = false;
 
-    for (int i = 0; i < rocksdb_livefiles_count(live); i++) has |= number_of(live, i) <= number;
+    for (int i = 0; i < rocksdb_livefiles_count(live); i++) has |= rocks_table_number(live, i) <= number;
     rocksdb_livefiles_destroy(live);
     return has;
 }

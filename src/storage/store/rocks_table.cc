@@ -46,6 +46,16 @@ char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void
     return text_of(it->status());
 }
 
+char *rocks_table_verify(rocksdb_t *db, const char *path, size_t read_bytes)
+{
+    SstFileReader reader(reader_options(db));
+    ReadOptions how;
+    const Status opened = reader.Open(path);
+
+    how.readahead_size = read_bytes;
+    return text_of(opened.ok() ? reader.VerifyChecksum(how) : opened);
+}
+
 char *rocks_table_rewrite(rocksdb_t *db, const char *path, int level)
 {
     CompactionOptions how;

@@ -171,6 +171,7 @@ void store_hand_over(struct store *from, struct store *to);
 
 /* What the engine could not read at this start (kvs_loss): is it of this store? */
 bool store_lost_rows(const struct store *s);
+bool store_meets_loss(const struct store *s, const struct kvs_loss *loss); /* the same of any ranges */
 /* Is what says of the rest whose it is among that, or its owner's marker? */
 bool store_lost_state(const struct store *s);
 /* Where in it: "slots 12-14, 700", or "keys from a to b"; for people. */

@@ -118,6 +118,7 @@ enum status_mark {
     STATUS_CLOSED = BIT(3),      /* it inherits no anonymous access: server/self/guard.h */
     STATUS_INHERITS = BIT(4),    /* it does; a node that does not know yet sends neither */
     STATUS_REFUSES_CHUNKS = BIT(5), /* its disk for fragments is full or fails */
+    STATUS_DAMAGED = BIT(6),        /* a file of its store is damaged, or the repair is under way */
 };
 
 struct status { /* what a node tells the others of itself, several times a second */

@@ -8,6 +8,7 @@ from lib import topics, walfile
 from lib.namespaces import mount_tmpfs, must, require_namespaces
 from lib.remedies import follows
 from lib.report import expect, wait_until
+from lib.tables import damage_largest_table
 
 OBJECT = os.urandom(1 << 20)
 
@@ -124,6 +125,18 @@ def missing_fragments(site):
     wait_until(lambda: "cat" in site.output(*words, "photos"), "the object is named", 0.5)
     site.start()
     wait_until(lambda: try_s3(site, "GET", "/photos/cat").body == OBJECT, "the download", 0.2)
+
+
+@follows("STORE_UNREPAIRED", nodes=3)
+def damage_that_the_scrubber_finds(site):
+    add_large_table(site)
+    site.restart(site.node(3))
+    site.quorate("settings", "scrub-interval=1")
+    site.node(2).terminate()
+    damage_largest_table(site.node(3))
+    site.warning("STORE_UNREPAIRED")
+    site.node(2).start()
+    site.await_reply(1, "EXISTS", "k", keyspace="large")
 
 
 @follows("STORE_DAMAGED", nodes=3)

@@ -209,6 +209,8 @@ FAKE u64 fake_bytes_used(const struct fake_env *f)
 
 /* --- operations --- */
 
+FAKE u64 fake_wall_us(struct env *e) { return e->ops->mono(e) / 1000; }
+
 FAKE nanos fake_mono(struct env *e)
 {
     return fake_of(e)->clock;

@@ -8,6 +8,7 @@ FAKE struct fake_env *fake_new(u64 seed)
 {
     static const struct env_ops ops = {
         .mono = fake_mono,
+        .wall_us = fake_wall_us,
         .random = fake_random,
         .disk_submit = fake_disk_submit,
         .job_submit = fake_job_submit,
