@@ -157,7 +157,8 @@ struct machine_look {
     u64 now_us;
     nanos serving_for; /* since the election, or since the leader last could not take writes */
     bool time_jumped;  /* the log's time has jumped forward since the last call */
-    bool lacks_space;  /* from level 4 on: writes are refused. `find` is then called in any case */
+    bool
+        lacks_space; /* on a voter's disk or in the quota, from level 4 on; overrides is_possible */
 };
 
 struct machine_maintenance_ops {

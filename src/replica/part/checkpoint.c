@@ -299,9 +299,10 @@ err checkpoint_on_job(struct part *p)
     err e = store_checkpoint_done(c);
     if (p->files.segments) segments_thaw(p->files.segments, e == OK);
     if (e == ERR_NO_SPACE) {
-        p->host.log(
-            p->host.context, LOG_ERROR,
-            "no space for a checkpoint; it will be retried, and the log is kept until then");
+        if (!p->checkpoint.no_space)
+            p->host.log(
+                p->host.context, LOG_ERROR,
+                "no space for a checkpoint; it will be retried, and the log is kept until then");
         if (!MUTANT(failed_checkpoint_forgets_sessions)) session_changes_failed(p->sessions);
         if (p->machine->ops->local_rows) p->machine->ops->local_rows->each(p->machine, MACHINE_ROWS_FAILED, NULL, NULL);
         p->checkpoint.retry_at = p->now + NANOS_SEC;

@@ -3,7 +3,7 @@
 
 /* Elections need the log's reserve too. This part of the log's limit is a quarter of that reserve. */
 #define ELECTIONS_PART 512
-#define COUNTED_ROWS 1000 /* in one turn */
+#define COUNTED_ROWS   1000 /* in one turn */
 
 bool part_set_space(struct part *p, struct part_space space)
 {
@@ -26,7 +26,15 @@ static enum machine_growth growth_of(const struct part *p, const struct rcbuf *e
     return entry_is_of_txn(e.op) ? GROWTH_FREES : GROWTH_BOUNDED; /* a delete may wait for a lock */
 }
 
-bool space_is_short(const struct part *p) { return p->space.lacks_quorum || p->space.is_over_quota; }
+bool space_is_short(const struct part *p)
+{
+    return p->space.lacks_quorum || p->space.is_over_quota;
+}
+
+bool part_refuses_for_space(const struct part *p)
+{
+    return p->disk_full || p->space.lacks_quorum || raft_is_read_only(p->raft);
+}
 
 struct outcome space_refusal(const struct part *p)
 {

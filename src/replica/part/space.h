@@ -8,17 +8,19 @@ struct part;
 
 struct part_space {
     bool has_quota, is_over_quota;
+    bool has_full_voter;
     bool lacks_quorum; /* the voters with space are no quorum */
     bool is_exhausted; /* this node has used half of its working space */
     bool is_spared; /* exhausted, and the others commit without this replica: it takes no entries */
 };
 bool part_set_space(struct part *p,
-                    struct part_space space); /* true: a change, which needs a turn */
-bool space_is_short(const struct part *p);    /* writes that add bytes are refused */
-u64 part_usage(const struct part *p); /* as machine_ops.usage */
+                    struct part_space space);      /* true: a change, which needs a turn */
+bool part_refuses_for_space(const struct part *p); /* full disks refuse writes that add data */
+u64 part_usage(const struct part *p);              /* as machine_ops.usage */
 
 /* ---- For the other files of this folder ---- */
 
+bool space_is_short(const struct part *p); /* writes that add bytes are refused */
 err space_count_usage(struct part *p, bool *more);
 struct outcome space_refusal(const struct part *p);
 /* While space is short: may the write enter the log? A script is marked so that it can only delete. */

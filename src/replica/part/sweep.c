@@ -20,12 +20,17 @@
 #define OUTAGE       NANOS_SEC /* a look that is so late means that the node has not been running */
 #define SLEEP_MAX_US ((u64)60 * 1000000) /* so that a step of the clock delays nothing for long */
 
+static bool wants_space(const struct part *p)
+{
+    return p->space.has_full_voter || p->space.is_over_quota;
+}
+
 static bool may_find_work(const struct part *p)
 {
     const struct machine *m = p->machine;
 
     if (m->ops->expiry) return m->ops->expiry->is_possible(m);
-    return m->ops->maintenance && (space_is_short(p) || m->ops->maintenance->is_possible(m));
+    return m->ops->maintenance && (wants_space(p) || m->ops->maintenance->is_possible(m));
 }
 
 static bool knows_due_time(const struct machine *m)
@@ -143,7 +148,7 @@ static void maintain(struct part *p)
                                 .serving_for = p->now - p->sweep.serving_since};
     struct buf body = {0};
 
-    look.lacks_space = space_is_short(p) && (!p->host.level || p->host.level(p->host.context) >= 4);
+    look.lacks_space = wants_space(p) && (!p->host.level || p->host.level(p->host.context) >= 4);
     look.time_jumped = p->sweep.time_jumped; /* after stamp_time_us, which notices a jump */
     p->machine->ops->maintenance->find(p->machine, &look, &body);
     u64 index = body.len ? ticks_propose(p, look.now_us, buf_str(&body)) : 0;

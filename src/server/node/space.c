@@ -81,6 +81,7 @@ static struct part_space space_of(const struct node *n, const struct peer_views 
     bool has_quorum = alive - full >= quorum;
     return (struct part_space){.has_quota = h->has_quota,
 .is_over_quota = h->is_over_quota,
+.has_full_voter = full > 0,
 .lacks_quorum = alive >= quorum && !has_quorum,
                                .is_exhausted = is_exhausted,
                                .is_spared = is_exhausted && has_quorum && h->id != PART_CORE && !gains_by_catching_up(n, h)};

@@ -2,6 +2,7 @@
 #include "base/escape.h"
 #include "model/topic/machine.h"
 #include "replica/machine/entry.h"
+#include "replica/part/space.h"
 #include "replica/part/status.h"
 #include "server/gateway/gateway.h"
 #include "server/node/engines.h"
@@ -280,7 +281,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .entries_applied = s->applied,
                                .impaired = is_damaged,
                                .has_lease = raft_is_leader(r) && raft_lease_holds(r, env_mono(n->self.env)),
-                               .full = part_is_full(h->part) || raft_is_read_only(r),
+                               .full = part_refuses_for_space(h->part),
                                .last_term = raft_last(r).term,
                                .memory = d.memory,
                                .crashed = d.recovering,

@@ -25,7 +25,7 @@ static bool is_read_only(const struct world *w)
     u32 leader = observe_leader(w);
     struct part *p = leader ? node_part(w->hosts[leader - 1]->node) : NULL;
 
-    return p && (raft_is_read_only(part_raft(p)) || space_is_short(p));
+    return p && part_refuses_for_space(p);
 }
 
 static void fill_up(struct world *w)

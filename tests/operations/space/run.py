@@ -13,6 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import fillers
+from lib.cluster import run_limited
 from lib.etcd import b64
 from lib.namespaces import in_namespaces, mount_tmpfs, must
 from lib.patience import administer
@@ -99,6 +100,7 @@ def fill_and_free(kind, rounds, directory):
 
 def restart_back_up_and_join(directory):
     with on_disks(directory, [DISK_MB] * 3) as cluster:
+        administer(cluster, "settings", "chunk-groups=4")
         for kind in fillers.Etcd, fillers.Topic, fillers.Bucket, fillers.Ring:
             write(kind(cluster, kind.__name__.lower()), 1 << 20)
         data = fillers.Transaction(cluster, "data")
@@ -108,6 +110,9 @@ def restart_back_up_and_join(directory):
             take_free_space(node)
         cluster.start()
         fill(data)
+        verdict = run_limited([cluster.binary, "why-unavailable", data.name, "--node",
+                               f"127.0.0.1:{cluster.node(1).admin_port}"])
+        expect(verdict.returncode and "DISKFULL" in verdict.stdout, verdict.stdout)
         backup = str(Path(cluster.dir, "backup"))
         cluster.quorate("backup", backup)
         must(cluster.binary, "backup", "verify", backup)
@@ -187,7 +192,7 @@ def quotas_after_restart_and_restore(directory):
         expect_refusals(cluster)
         spec = Path(directory, "spec.yaml")
         spec.write_text(re.sub(r"(disk.quota\S*): .*", r"\1: 0", cluster.quorate("spec")))
-        cluster.quorate("apply", str(spec))
+        cluster.quorate("apply", "-f", str(spec))
         for data in everything:
             write(data, QUOTA)
 
