@@ -62,7 +62,8 @@ class Redis(Filler):
 
     def call(self, *words):
         with patient(self.cluster.nodes[0]) as client:
-            wait_until(lambda: not isinstance(client.call("AUTH", self.name, "-"), RespError), "AUTH")
+            login = "AUTH", self.name, "-"
+            wait_until(lambda: not isinstance(client.call(*login), RespError), "the keyspace")
             return client.call(*words)
 
     def must(self, *words):
@@ -149,7 +150,7 @@ class Ledger(Drop):
         for node in self.cluster.nodes:
             words = [self.cluster.binary, "ledger", "forget", group]
             words += ["--node", f"{node.host}:{node.admin_port}"]
-            wait_until(lambda w=words: not run_limited(w).returncode, "the ledger is forgotten", 0.1)
+            wait_until(lambda w=words: not run_limited(w).returncode, "ledger forget", 0.1)
 
 
 class Etcd(Filler):

@@ -237,7 +237,7 @@ static void put_problem(const struct link_runner *r, char error[JOB_ERROR_BYTES]
     }
 }
 
-/* An edge whose disk is full still sends its changes. */
+/* An edge whose disk or quota is full still sends its changes. */
 static bool report(struct link_runner *r)
 {
     struct merge *m = r->state;
@@ -259,7 +259,8 @@ static bool report(struct link_runner *r)
     links_of(r->job.door)->stats.changes += m->moved;
     m->moved = 0;
     m->report_at = job_now(&r->job) + REPORT_INTERVAL;
-    return (link_commit(&r->job, &r->link, NULL, &next) || job_error_is(&r->job, "DISKFULL")) &&
+    return (link_commit(&r->job, &r->link, NULL, &next) || job_error_is(&r->job, "DISKFULL") ||
+            job_error_is(&r->job, "OOM")) &&
            (r->link.definition.phase != LINK_STARTING ||
             link_define(&r->job, &r->link, LINK_ACTIVE));
 }

@@ -119,4 +119,5 @@ MUST_USE err bucket_check(struct machine *base);
 err bucket_usage(struct machine *base, u32 rows, u64 *out);
 void bucket_usage_reset(struct bucket_machine *m);
 /* Before a row changes. An empty value: there is no row. */
-void bucket_usage_note(struct bucket_machine *m, enum bucket_table table, str key, str old, str value);
+void bucket_usage_note(struct bucket_machine *m, enum bucket_table table, str key, str old,
+                       str value);

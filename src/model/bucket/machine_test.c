@@ -306,12 +306,13 @@ TEST(bucket, usage_follows_the_changes_on_both_sides_of_its_scan)
 
     for (u32 i = 0; bytes == UINT64_MAX; i++) {
         for (u32 n = 0; n < 8; n++)
-            MUST(BUCKET_PUT, .name = str_from(names + n, 1), .id = ID(1), .blob = inline_blob(i % 2 ? "x" : "yz"),
-                 .record = record("e"));
+            MUST(BUCKET_PUT, .name = str_from(names + n, 1), .id = ID(1),
+                 .blob = inline_blob(i % 2 ? "x" : "yz"), .record = record("e"));
         CHECK_OK(f->m->ops->usage(f->m, 1, &bytes));
     }
     for (u32 n = 1; n < 8; n++) MUST(BUCKET_DELETE, .name = str_from(names + n, 1));
-    MUST(BUCKET_PUT, .name = STR("a"), .id = ID(1), .blob = inline_blob("12345"), .record = record("e"));
+    MUST(BUCKET_PUT, .name = STR("a"), .id = ID(1), .blob = inline_blob("12345"),
+         .record = record("e"));
     CHECK_OK(f->m->ops->usage(f->m, 0, &bytes));
     CHECK_EQ(bytes, 1 + 5);
 }

@@ -10,11 +10,13 @@ static u64 size_of(u8 table, str key, str value)
     struct object_record object;
     struct part_record part;
 
-    if (table == BUCKET_OBJECTS) return object_record_decode(value, &object) ? key.len + object.size : 0;
+    if (table == BUCKET_OBJECTS)
+        return object_record_decode(value, &object) ? key.len + object.size : 0;
     return part_record_next(&r, &part) ? key.len + part.size : 0;
 }
 
-void bucket_usage_note(struct bucket_machine *m, enum bucket_table table, str key, str old, str value)
+void bucket_usage_note(struct bucket_machine *m, enum bucket_table table, str key, str old,
+                       str value)
 {
     if (!has_sizes(table) || table > m->usage.table) return;
     if (table == m->usage.table && str_compare(key, buf_str(&m->usage.next)) >= 0) return;

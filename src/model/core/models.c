@@ -2,10 +2,11 @@
 #include "model/core/core.h"
 #include "replica/machine/machine_kind.h"
 
-#define SETTING(s)     ((u64)1 << (s))
-#define ETCD_ONLY      (SETTING(CORE_HISTORY_REVISIONS) | SETTING(CORE_AUTH))
-#define BUCKET_ONLY    (SETTING(CORE_CODE) | SETTING(CORE_PUBLIC))
-#define QUOTAS         (SETTING(CORE_MAX_REQUESTS) | SETTING(CORE_MAX_CONNECTIONS) | SETTING(CORE_DISK_QUOTA))
+#define SETTING(s)  ((u64)1 << (s))
+#define ETCD_ONLY   (SETTING(CORE_HISTORY_REVISIONS) | SETTING(CORE_AUTH))
+#define BUCKET_ONLY (SETTING(CORE_CODE) | SETTING(CORE_PUBLIC))
+#define QUOTAS                                                                                     \
+    (SETTING(CORE_MAX_REQUESTS) | SETTING(CORE_MAX_CONNECTIONS) | SETTING(CORE_DISK_QUOTA))
 #define KAFKA_SETTINGS (SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS))
 
 static const struct core_model models[] = {

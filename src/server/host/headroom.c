@@ -19,7 +19,7 @@ struct headroom headroom_of(const struct disk_usage *u, bool was_low)
     u64 beside_pass = present - u64_min(present, CHECKPOINT_BYTES + 2 * kvs_file_bytes(u->size));
     u64 attainable = u64_max(u->reserve, beside_pass);
     struct headroom h = {.present_bytes = present,
-.working_bytes = working,
+                         .working_bytes = working,
                          .reserve_bytes = u64_max(u->reserve_min, u64_min(wanted, attainable)),
                          .reserve_in_pass = beside_pass,
                          .unsaved_bytes = most / 4,

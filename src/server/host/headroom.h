@@ -13,7 +13,7 @@ struct disk_usage { /* in bytes */
 };
 
 struct headroom {
-    u64 present_bytes; /* free, or in the reserve */
+    u64 present_bytes;   /* free, or in the reserve */
     u64 working_bytes;   /* 0: so much is free that none is held */
     u64 reserve_bytes;   /* the size that the file should have while nothing needs its space */
     u64 reserve_in_pass; /* and the most while the store collects its garbage */

@@ -5,6 +5,7 @@
 
 #define LOOK_EVERY       (100 * NANOS_MS)
 #define CHECKPOINT_EVERY NANOS_SEC
+#define FOR_PEER_EVERY   (10 * NANOS_SEC)
 #define LEND_TIME        (3 * NANOS_SEC) /* longer than the pause before a failed write is retried */
 #define FILLER_TIME      (2 * NANOS_SEC) /* for another program that is filling the disk to fail */
 #define SETTLE_TIME      (2 * NANOS_SEC) /* free space swings with each compaction */
@@ -83,11 +84,13 @@ static void checkpoint_if_due(struct reclaimer *r, const struct disk_usage *u)
     const struct self *self = r->host->self;
     u64 lsn = wal_staged(r->host->wal);
     bool is_wanted = self_is_full(self) || (h->is_tight && u->log_surplus);
+    nanos age = self->now - r->checkpoint_at;
+    bool is_due = lsn - r->checkpoint_lsn >= h->unsaved_bytes ||
+                  (is_wanted && age >= CHECKPOINT_EVERY);
+    /* A snapshot for a full follower has all rows that were deleted after the last checkpoint. */
+    bool helps_peer = self->full_nodes.count && !self_is_full(self) && age >= FOR_PEER_EVERY;
 
-    if (!h->working_bytes) return;
-    if (lsn - r->checkpoint_lsn < h->unsaved_bytes &&
-        (!is_wanted || self->now < r->checkpoint_at + CHECKPOINT_EVERY))
-        return;
+    if (!(h->working_bytes && is_due) && !helps_peer) return;
     r->checkpoint_at = self->now;
     r->checkpoint_lsn = lsn;
     parts_checkpoint(r->host->parts);

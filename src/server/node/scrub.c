@@ -68,7 +68,8 @@ void scrub_begin(struct node *n)
 
     err e = env_file_read(n->self.env, FILE_NAME, BODY_BYTES + 4, &file);
     const u8 *bytes = buf_bytes(&file);
-    if (!e && file.len == BODY_BYTES + 4 && get_u32(bytes + BODY_BYTES) == crc32c(bytes, BODY_BYTES))
+    if (!e && file.len == BODY_BYTES + 4 &&
+        get_u32(bytes + BODY_BYTES) == crc32c(bytes, BODY_BYTES))
         for (size_t i = 0; i < WORDS; i++) words[i] = get_u64(bytes + 8 * i);
     buf_done(&file);
     mem_copy(&s->saved, words, sizeof words);
@@ -107,7 +108,8 @@ static void repair_if_safe(struct node *n, const struct core *map)
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         const struct partition *h = parts_at(n->host.parts, i);
         const struct core_part *p = core_part(map, h->id);
-        if (p && h->part && scrub_doubts(&n->scrub, h->store) && !has_quorum_elsewhere(n, p)) return;
+        if (p && h->part && scrub_doubts(&n->scrub, h->store) && !has_quorum_elsewhere(n, p))
+            return;
     }
     self_fail(&n->self, "the scrubber has found a damaged file in the store", ERR_CORRUPT);
 }
@@ -142,16 +144,19 @@ static void on_step(struct env_job *job)
     bool was_known = s->damaged_file[0];
 
     job->run = NULL;
-    s->step_at = n->self.now + (job->result ? RETRY_AFTER : s->file.bytes * 1000 / BYTES_PER_S * NANOS_MS);
+    s->step_at = n->self.now +
+                 (job->result ? RETRY_AFTER : s->file.bytes * 1000 / BYTES_PER_S * NANOS_MS);
     if (job->result && job->result != ERR_CORRUPT) return;
     range_free(&s->damaged);
     s->damaged = s->file.range;
     s->file.range = (struct kvs_range){0};
     s->damaged_file[0] = 0;
     if (job->result) {
-        (void)snprintf(s->damaged_file, sizeof s->damaged_file, "%06" PRIu64 ".sst", s->file.number);
+        (void)snprintf(s->damaged_file, sizeof s->damaged_file, "%06" PRIu64 ".sst",
+                       s->file.number);
         if (!was_known)
-            self_event(&n->self, LOG_ERROR, "the scrubber found damage in the store node=%u file=%s",
+            self_event(&n->self, LOG_ERROR,
+                       "the scrubber found damage in the store node=%u file=%s",
                        n->self.config.self, s->damaged_file);
         return;
     }
@@ -188,6 +193,8 @@ void scrub_step(struct node *n)
 
 void scrub_metrics(const struct scrub *s, struct buf *out)
 {
-    metric_counter(out, "store_scrubbed_bytes_total", "Bytes of store files whose checksums the scrubber has verified.", s->bytes);
-    metric_counter(out, "store_scrub_rounds_total", "Completed rounds of the scrubber over all store files.", s->rounds);
+    metric_counter(out, "store_scrubbed_bytes_total",
+                   "Bytes of store files whose checksums the scrubber has verified.", s->bytes);
+    metric_counter(out, "store_scrub_rounds_total",
+                   "Completed rounds of the scrubber over all store files.", s->rounds);
 }

@@ -183,8 +183,9 @@ void usage_metrics(const struct node *n, struct buf *out)
     u32 count = 0;
     const struct core_keyspace *const *all = map ? core_keyspaces(map, &count) : NULL;
 
-    metric_head(out, "disk_quota_used_ratio", "gauge",
-                "The data of each keyspace, topic and bucket with a disk-quota, as a share of that quota.");
+    metric_head(
+        out, "disk_quota_used_ratio", "gauge",
+        "The data of each keyspace, topic and bucket with a disk-quota, as a share of that quota.");
     for (u32 i = 0; i < count; i++) {
         u64 quota = all[i]->settings[CORE_DISK_QUOTA];
         if (!quota) continue;

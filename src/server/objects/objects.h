@@ -80,4 +80,5 @@ struct fragment_scrub { /* how far the scrubber is within a chunk group */
     u64 group;          /* 0: between two groups */
     u64 after[3];       /* the bytes of a struct chunk_id */
 };
-struct fragment_scrub *objects_scrub_position(struct objects *o); /* which the node saves and restores */
+struct fragment_scrub *
+objects_scrub_position(struct objects *o); /* which the node saves and restores */

@@ -42,7 +42,8 @@ bool measure_replica(const struct node *n, const struct core_part *group, struct
     const struct partition *h = find(n, group, false);
 
     if (!h) return false;
-    out->is_intact = h->part && is_voter(n, group) && is_intact(h->part) && !scrub_doubts(&n->scrub, h->store);
+    out->is_intact = h->part && is_voter(n, group) && is_intact(h->part) &&
+                     !scrub_doubts(&n->scrub, h->store);
     out->disk_bytes = store_disk_bytes(h->store);
     out->memory_bytes = store_memory_bytes(h->store);
     return true;

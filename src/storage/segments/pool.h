@@ -85,4 +85,5 @@ struct segment_scrub { /* how far the scrubber is. It takes the partitions in or
     u64 offset, end;
 };
 struct segment_scrub segment_pool_scrubbed(const struct segment_pool *pool);
-void segment_pool_resume_scrub(struct segment_pool *pool, struct segment_scrub at); /* before a turn */
+void segment_pool_resume_scrub(struct segment_pool *pool,
+                               struct segment_scrub at); /* before a turn */

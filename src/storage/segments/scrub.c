@@ -17,12 +17,19 @@ void scrub_init(struct segment_pool *pool)
 {
     const struct segment_pool_options *o = &pool->options;
 
-    pool->scrub.next_at = o->scrub_bytes_per_s ? pool->now + u64_min(FIRST_AFTER, o->scrub_every) : NANOS_NEVER;
+    pool->scrub.next_at = o->scrub_bytes_per_s ? pool->now + u64_min(FIRST_AFTER, o->scrub_every)
+                                               : NANOS_NEVER;
 }
 
-struct segment_scrub segment_pool_scrubbed(const struct segment_pool *pool) { return pool->scrub.at; }
+struct segment_scrub segment_pool_scrubbed(const struct segment_pool *pool)
+{
+    return pool->scrub.at;
+}
 
-void segment_pool_resume_scrub(struct segment_pool *pool, struct segment_scrub at) { pool->scrub.at = at; }
+void segment_pool_resume_scrub(struct segment_pool *pool, struct segment_scrub at)
+{
+    pool->scrub.at = at;
+}
 
 static err run_step(struct segment_task *t)
 {
@@ -85,7 +92,8 @@ static struct segments *next_replica(struct segment_pool *pool)
     LIST_EACH(l, &pool->replicas)
     {
         struct segments *s = CONTAINER_OF(l, struct segments, link);
-        if (s->list.count && s->part >= pool->scrub.at.part && (!next || s->part < next->part)) next = s;
+        if (s->list.count && s->part >= pool->scrub.at.part && (!next || s->part < next->part))
+            next = s;
     }
     return next;
 }

@@ -13,8 +13,8 @@
 #define SAMPLES      32
 #define HEAD_BYTES   (64 * KIB) /* a pass samples so much of every table, */
 #define WHOLE_TABLES 128        /* and all of so many tables, in rotation */
-#define GARBAGE_PART 4 /* a table is rewritten if one byte in so many is hidden */
-#define URGENT_PART 16
+#define GARBAGE_PART 4          /* a table is rewritten if one byte in so many is hidden */
+#define URGENT_PART  16
 #define REST_MIN     NANOS_SEC
 #define REST_TIMES   10 /* as long as the last pass took, unless the disk is full */
 
@@ -95,7 +95,8 @@ static bool collect_table(struct rocks *r, const rocksdb_livefiles_t *live, int 
     if (r->garbage->must_stop || has_snapshots(r)) return false;
     (void)snprintf(path, sizeof path, "%s%s", r->dir, rocksdb_livefiles_name(live, i));
     char *text = rocks_table_read(r->db, path, sample_row, &s);
-    bool is_worth = !text && s.hidden_bytes > s.bytes_max / (r->garbage->is_urgent ? URGENT_PART : GARBAGE_PART);
+    bool is_worth = !text && s.hidden_bytes >
+                                 s.bytes_max / (r->garbage->is_urgent ? URGENT_PART : GARBAGE_PART);
     rocksdb_free(text);
     if (!is_worth) return !r->snapshots;
     if (rocks_free_bytes(r) < size - u64_min(size, s.hidden_bytes) + MIB) return false;

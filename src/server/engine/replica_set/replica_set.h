@@ -81,7 +81,8 @@ static inline struct outcome replica_set_outcome(const struct replica_set *s, u3
 {
     return (struct outcome){.kind = (enum outcome_kind)kind,
                             .number = number,
-                            .bound = kind == OUTCOME_DISK_FULL && s->front->partition->is_over_quota};
+                            .bound = kind == OUTCOME_DISK_FULL &&
+                                     s->front->partition->is_over_quota};
 }
 
 /* ---- routes ---- */

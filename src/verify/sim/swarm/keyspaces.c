@@ -130,10 +130,11 @@ bool swarm_remove_quota(struct churn *c, const struct core *map)
     for (u32 i = 0; i < count; i++) {
         bool has_disk_quota = all[i]->settings[CORE_DISK_QUOTA];
         if (!all[i]->settings[CORE_MAX_REQUESTS] && !has_disk_quota) continue;
-        const struct core_command cmd = {.op = CORE_KS_SET,
-                                         .keyspace = all[i]->id,
-                                         .row_count = 1,
-                                         .rows = {{str_of(has_disk_quota ? "disk-quota" : "max-requests"), STR("0")}}};
+        const struct core_command cmd = {
+            .op = CORE_KS_SET,
+            .keyspace = all[i]->id,
+            .row_count = 1,
+            .rows = {{str_of(has_disk_quota ? "disk-quota" : "max-requests"), STR("0")}}};
         churn_ask(c, &cmd, "remove the quota of keyspace", all[i]->id);
         return true;
     }
