@@ -7,6 +7,7 @@
 #include "server/tolerance/inventory.h"
 #include "server/tolerance/local.h"
 #include "server/tolerance/output.h"
+#include "server/tolerance/successor.h"
 
 #define ROUND_INTERVAL (100 * NANOS_MS) /* at least, from the end of a round to the next */
 #define PROBE_AGE_MAX  NANOS_SEC        /* of the verdict in /metrics and /readyz */
@@ -127,7 +128,7 @@ struct verdict_wait {
     void (*answer)(const struct verdict_wait *w, const struct tolerance *t, struct admin_reply *r);
     struct admin_door *frontend;
     nanos since;
-    bool is_anonymous, wipes;
+    bool is_anonymous, is_successor, wipes;
     u32 node_count;
     u64 nodes[TOLERANCE_NODES_MAX];
 };
@@ -226,23 +227,28 @@ static void answer_ready(const struct verdict_wait *w, const struct tolerance *t
                          struct admin_reply *r)
 {
     const struct owner_verdict *o = tolerance_awaits_node(t, w->frontend->self->config.self);
+    const char *cause = o ? "this node has lost its copy" : "a removed node had a copy";
 
+    if (!o && w->is_successor) o = successor_awaited_owner(t);
     r->status = o ? 503 : 200;
     if (!o || w->is_anonymous)
         buf_append_text(&r->body, o ? "not ready\n" : "ok\n");
     else
         buf_printf(&r->body,
-                   "this node has lost its copy of %.*s, which tolerates no further failure; "
+                   "%s of %.*s, which tolerates no further failure; "
                    "quorate status shows what the repair waits for\n",
-                   STR_ARG(core_str(&o->label)));
+                   cause, STR_ARG(core_str(&o->label)));
 }
 
 void verdict_get_ready(struct admin_request *r)
 {
-    if (tolerance_has_lost_copy(r->door->node))
-        await_verdict(
-            r, PROBE_AGE_MAX,
-            &(struct verdict_wait){.answer = answer_ready, .is_anonymous = admin_is_stranger(r)});
+    bool is_successor = successor_is_self(r->door->self, founded_map(r->door));
+
+    if (is_successor || tolerance_has_lost_copy(r->door->node))
+        await_verdict(r, is_successor ? 0 : PROBE_AGE_MAX,
+                      &(struct verdict_wait){.answer = answer_ready,
+                                             .is_successor = is_successor,
+                                             .is_anonymous = admin_is_stranger(r)});
     else
         buf_append_text(&r->reply->body, "ok\n");
 }
