@@ -1,0 +1,36 @@
+#!/usr/bin/python3
+"""An operator who trusts the product fills, breaks and wipes disks, nodes and racks as soon as any
+signal allows that, and mends only what `quorate status` names. Nothing may be lost.
+The seed chooses the order of the steps, their nodes and the sizes of the disks. LONG=1 runs ten."""
+import os
+import random
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+from lib.namespaces import in_namespaces, must
+from lib.report import SCRIPT_WATCHDOG, Skip, run
+from machines import Site
+from steps import STEPS, Drill, wipe_node
+
+SEEDS = range(1, 11 if os.environ.get("LONG") else 2)
+CASES = [("a short drill loses nothing", 0, [wipe_node, wipe_node]),
+         *((f"the drill of seed {seed} loses nothing", seed, STEPS) for seed in SEEDS)]
+
+
+def body(suite):
+    if REFUSAL:
+        raise Skip(REFUSAL)
+    must("ip", "link", "set", "lo", "up")
+    for claim, seed, steps in suite.selected(CASES):
+        rng = random.Random(seed)
+        with suite.case(claim), Site(os.path.join(suite.dir, str(seed)), rng) as site:
+            site.begin()
+            drill = Drill(site, suite.say)
+            for step in rng.sample(steps, len(steps)):
+                step(drill)
+            drill.finish()
+
+
+if __name__ == "__main__":
+    REFUSAL = in_namespaces("mount", "net")
+    run("drill", body, len(SEEDS) * SCRIPT_WATCHDOG)
