@@ -7,6 +7,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib.cluster import Cluster
 from lib.ledger import FLAGS, Agent, command, open_ledger, replace, says, status
+from lib.patience import administer
 from lib.report import Suite, expect, run, wait_until
 from lib.resp import Client
 
@@ -64,6 +65,15 @@ def a_new_machine(suite: Suite) -> None:
             expect(client.call("GET", "k") == b"3", "an agent believes it and one more")
         told = says(d, "GET", "k")
         expect(told == b"3", f"the old one's clients are served by the others: {told!r}")
+
+        a.start()
+        cluster.wait_ready()
+        administer(cluster, "node", "undrain", "4")
+        cluster.drain(5)
+        wait_until(lambda: b"node 4" in status(b).get(b"would-be-members", b""), "the former member has a replica again")
+        replace(cluster, [b, c, a], 5, 4)
+        a.kill9()
+        wait_until(lambda: says(d, "SET", "k", "4") == "OK", "the former member counts again")
 
 
 def body(suite: Suite) -> None:

@@ -75,9 +75,26 @@ static void on_run(struct ledgers *l, str reply)
     ledgers_step(l, (struct pbft_event){.kind = PBFT_MARK, .mark = mark});
 }
 
+/* The engine outlives a replica, and the node may get another one. That replica begins empty. */
+static void forget_replica(struct ledgers *l)
+{
+    disk_stop(l);
+    l->keys = (struct ledger_keys){0};
+    l->has_keys = l->follows = l->is_wrong = false;
+    l->begins = l->come_to = 0;
+    l->said_config = l->take.source = 0;
+    l->wanted = (struct pbft_mark){0};
+    buf_clear(&l->first);
+    buf_clear(&l->config_row);
+    buf_clear(&l->headers);
+}
+
 void disk_look_for_replica(struct ledgers *l)
 {
-    if (l->core && !ledgers_machine(l)) disk_stop(l);
+    bool had_replica = l->has_replica;
+
+    l->has_replica = ledgers_machine(l) != NULL;
+    if (had_replica && !l->has_replica) forget_replica(l);
 }
 
 static void on_written(struct gateway_request *req, const struct gateway_reply *reply)

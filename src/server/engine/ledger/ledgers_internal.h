@@ -67,6 +67,7 @@ struct ledgers {
     struct replica_set set;
     struct set_member replicas[REPLICA_SET_MAX]; /* its members */
     struct ledger_keys keys;
+    bool has_replica;        /* at the latest disk_look_for_replica */
     bool has_keys, is_ready; /* ready: the replica has applied all that is in its log */
     nanos look_at;           /* after a failed write, disk_look waits until then */
     bool is_wrong; /* its state is another one than the members signed: it takes part in nothing */
