@@ -139,7 +139,31 @@ TEST(removals, rest_as_often_when_they_are_told_behind_another_change)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(removals, take_a_value_whose_successor_has_not_arrived),
+static enum machine_growth growth_of_news(struct ring_world *w, const char *command)
+{
+    const struct machine *m = w->nodes[1].machine;
+    struct buf body = {0};
+
+    ring_say(w, 0, command);
+    entry_encode_command(0, (str[]){STR("ring.merge"), buf_str(&w->news)}, 2, &body);
+    struct entry e = {.op = ENTRY_COMMAND, .body = buf_str(&body)};
+    enum machine_growth growth = m->ops->growth(m, &e);
+    buf_done(&body);
+    return growth;
+}
+
+TEST(removals, reach_a_replica_without_space)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    CHECK_EQ(growth_of_news(&w, "SET k v"), GROWTH_UNKNOWN);
+    CHECK_EQ(growth_of_news(&w, "DEL k"), GROWTH_FREES);
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(removals, reach_a_replica_without_space),
+          RUN(removals, take_a_value_whose_successor_has_not_arrived),
           RUN(removals, rest_as_often_when_they_are_told_behind_another_change),
           RUN(removals, of_a_very_large_key_rest_often_and_leave_nothing),
           RUN(removals, of_all_keys_are_one_change_however_many_there_are))

@@ -138,12 +138,9 @@ static void settle(struct reclaimer *r, bool was_low)
     if (!was_low) r->low_since = now;
     if (h->is_low) r->low_until = now + SETTLE_TIME;
     h->is_low = now < r->low_until;
-    if (!h->is_exhausted || !r->exhausted_since) {
-        r->exhausted_since = now;
-        r->exhausted_lsn = r->looked_lsn;
-    }
-    h->is_exhausted = now >= r->exhausted_since + SETTLE_TIME ||
-                      r->looked_lsn - r->exhausted_lsn > h->unsaved_bytes / 4;
+    /* A slow compaction alone exhausts nothing: its space returns. */
+    if (!h->is_exhausted) r->exhausted_lsn = r->looked_lsn;
+    h->is_exhausted = r->looked_lsn - r->exhausted_lsn > h->unsaved_bytes / 4;
 }
 
 void reclaimer_init(struct reclaimer *r, struct replica_host *host)

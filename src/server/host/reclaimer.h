@@ -10,7 +10,7 @@ struct reclaimer {
     struct replica_host *host;
     struct headroom headroom;
     nanos looked_at, checkpoint_at;
-    nanos low_since, low_until, exhausted_since;
+    nanos low_since, low_until;
     u64 looked_lsn, checkpoint_lsn, exhausted_lsn;
     nanos lent_since, lent_until; /* the working space stays outside the reserve so long */
     bool was_full, is_collecting;
