@@ -16,7 +16,7 @@ MODES = {
     "": 50,
     **dict.fromkeys([
         "--reactors 3 --cluster", "--nodes 5 --founders 3", "--cluster", "--memory", "--eventual",
-        "--upgrade", "--transactions", "--past", "--swarm",
+        "--upgrade", "--transactions", "--past", "--swarm", "--drill",
         "--config tests/engines/registers/simulate.conf",
         "--config tests/engines/ledger/simulate.conf"], 10),
     # Without faults, as most clusters run all day. These modes take ten times the memory.

@@ -1,6 +1,7 @@
 /* The replicas of this node that are being resynced, and the counters of its eventual replicas. */
 #include "server/node/resync.h"
 
+#include "base/mutant.h"
 #include "replica/part/status.h"
 #include "server/node/engines.h"
 #include "server/node/node_state.h"
@@ -101,6 +102,7 @@ void resync_count(const struct node *n, struct node_local *out)
 
     count_replicas(n, out);
     out->resyncing += fragments.lost;
+    if (MUTANT(ready_before_fragments)) return;
     if (fragments.is_awaited && !out->unready_reason && !out->is_refilling)
         out->unready_reason = "this node is checking or rebuilding its fragments of objects";
 }

@@ -4,6 +4,8 @@
  * one group takes new chunks. */
 #include "server/tolerance/tolerance.h"
 
+#include "base/mutant.h"
+
 static const struct margin unlimited = {INT32_MAX, INT32_MAX}, none = {0, 0}, exceeded = {-1, -1};
 
 static struct margin least(struct margin a, struct margin b)
@@ -146,6 +148,7 @@ void tolerance_compute_margins(struct tolerance *t)
 
 static bool is_at_limit(const struct tolerance *t, const struct group_verdict *g)
 {
+    if (g->is_chunk_group && MUTANT(ready_before_fragments)) return false;
     if (!g->is_chunk_group && !margin_of(t, g->service).nodes) return true;
     return !margin_of(t, g->overlap).nodes && !margin_of(t, g->complete).nodes;
 }

@@ -497,7 +497,7 @@ static void swarm_step(struct churn *c, const struct core *map)
     }
     if (regions_alter(c, map)) return;
     if (churn_unbind_clocks(c, map) || (!chance_one_in(p, 4) && swarm_create_keyspace(c, map))) return;
-    if (c->lost_count && chance_one_in(p, 4)) {
+    if (c->lost_count && !w->options->drill && chance_one_in(p, 4)) {
         ask_node(c, CORE_NODE_REMOVE, CORE_FORCE, c->lost[0], "remove lost node");
         return;
     }
@@ -605,7 +605,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         map = churn_map(w);
         join_all(c);
         if (map && !w->swarm && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
-        if (map && w->s3 && sim_s3_operate(c, map, !over)) map = NULL;
+        if (map && w->s3 && sim_s3_operate(c, map, !over && !w->options->drill)) map = NULL;
         if (map && swarm_proxy_create_registry(c, map)) map = NULL;
         creates = map && reserved_keyspaces_create(c, map);
         if (creates || (map && !over && reserved_keyspaces_reshape(c, map))) map = NULL;
@@ -613,7 +613,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         if (map && over) calm(c, map);
         else if (map) (w->swarm ? swarm_step : trouble)(c, map);
     }
-    nanos wait = over || creates ? STEP_CALM : chance_exponential(world_chance(w, CHANCE_MEMBERS), w->swarm ? STEP_SWARM : STEP_MEAN);
+    nanos wait = over || creates || w->options->drill ? STEP_CALM : chance_exponential(world_chance(w, CHANCE_MEMBERS), w->swarm ? STEP_SWARM : STEP_MEAN);
     world_at(w, w->now + wait, EVENT_MEMBERS, 0, fire_step, c, 0);
 }
 
@@ -669,6 +669,16 @@ void churn_lose_disk(struct world *w, struct host *h)
     host_crash(h, true, "disk lost");
     empty(w, h);
     churn_on_wiped(w, h);
+}
+
+bool churn_replace_disk(struct world *w, struct host *h, bool keeps_number)
+{
+    empty(w, h);
+    give_secret(w, h);
+    if (keeps_number && h->config.self && founders_are_there(w->churn)) return true;
+    give_up(w->churn, &w->churn->stations[h->id - 1]);
+    configure_joiner(w, h);
+    return false;
 }
 
 bool churn_is_done(const struct world *w)

@@ -21,6 +21,8 @@ bool churn_make_keyspace(struct world *w, u32 partitions);
 bool churn_split(struct world *w); /* the first partition of the first keyspace made */
 bool churn_merge(struct world *w); /* it and its right neighbour */
 void churn_lose_disk(struct world *w, struct host *h); /* it comes back with an empty one */
+/* Of a host that is down. True: it will start under its number, as only a founder beside all other founders can. */
+bool churn_replace_disk(struct world *w, struct host *h, bool keeps_number);
 
 /* All faults are over: what was begun is brought to its end. */
 bool churn_is_done(const struct world *w);

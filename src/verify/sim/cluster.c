@@ -5,6 +5,7 @@
 #include "verify/sim/client.h"
 #include "verify/sim/disk.h"
 #include "verify/sim/engine.h"
+#include "verify/sim/drill/drill.h"
 #include "verify/sim/etcd/etcd.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/host.h"
@@ -39,7 +40,7 @@ void cluster_make_nodes(struct world *w)
     settings_draw(w, &common);
     swarm_configure(w, &common);
     const struct sim_config *mine = w->options->config;
-    bool racks = w->cluster && chance_one_in(p, 3) && !mine;
+    bool racks = w->options->drill || (w->cluster && chance_one_in(p, 3) && !mine);
     common.member_count = w->founders;
     for (u32 i = 0; i < w->founders; i++) {
         common.members[i] = (struct node_member){.id = i + 1, .peer_port = (u16)(PEER_PORT + i)};
@@ -57,7 +58,7 @@ void cluster_make_nodes(struct world *w)
         h->config.level_max = w->options->upgrade ? levels_old(w) : 0;
         if (mine && mine->rack_count)
             snprintf(h->config.rack, sizeof h->config.rack, "%.63s", mine->racks[i % mine->rack_count]);
-        if (racks) snprintf(h->config.rack, sizeof h->config.rack, "r%u", i % 3);
+        if (racks) snprintf(h->config.rack, sizeof h->config.rack, "r%u", i % DRILL_RACKS);
         regions_label(h);
         snprintf(h->config.host, NODE_HOST_MAX, "10.0.0.%u", i + 1);
         h->config.redis_port = (u16)(REDIS_PORT + i);

@@ -11,6 +11,7 @@
 #define JOB_MAX (3 * NANOS_SEC)
 #define STALL_LOOK (100 * NANOS_MS)
 #define ALIGNMENT 4096
+#define FILLER_BYTES (256 * MIB) /* of the other program that has filled a disk */
 #define ENGINE_STEP_BYTES (64 * KIB) /* what a checkpoint needs to find free */
 
 /* Ciphertext differs from run to run, because keys and salts come from the system's generator. */
@@ -346,8 +347,19 @@ static void disk_submit(struct env *env, struct disk_op *op)
     d->dead = steps_reach(h, STEP_WRITTEN);
 }
 
+/* Zeros mean unknown: the node then learns of a full disk only from a failed write. */
+static void disk_space(struct env *env, u64 *free_bytes, u64 *all_bytes)
+{
+    const struct disk *d = disk_of(env);
+    bool is_shown = d && d->shows_space && d->capacity;
+
+    *all_bytes = is_shown ? d->capacity + FILLER_BYTES : 0;
+    *free_bytes = is_shown ? d->capacity - u64_min(d->capacity, disk_bytes(d)) : 0;
+}
+
 void disk_ops_fill(struct env_ops *ops)
 {
+    ops->disk_space = disk_space;
     ops->disk_submit = disk_submit;
     ops->file_open = file_open;
     ops->file_close = file_close;
@@ -419,6 +431,12 @@ bool disk_has_room(struct disk *d, u64 more)
     if (d->capacity == 0 || disk_bytes(d) + more <= d->capacity) return true;
     d->explains = true; /* for this life: what it failed at may be noticed later */
     return false;
+}
+
+void disk_fill(struct disk *d)
+{
+    d->capacity = u64_max(disk_bytes(d), 1);
+    d->shows_space = true;
 }
 
 void disk_set_full(struct disk *d, bool full)

@@ -43,6 +43,7 @@ MUST_USE err disk_engine_call(struct disk *d, bool writes);
 void disk_fail_next_write(struct disk *d); /* EIO on one submitted write or sync */
 void disk_fail_reads(struct disk *d, u32 ppm);
 void disk_set_full(struct disk *d, bool full); /* files cannot grow; ENOSPC */
+void disk_fill(struct disk *d);                /* to the last byte, and env.disk_space shows that */
 void disk_stall(struct disk *d, nanos until);  /* no write completes before */
 bool disk_flip_bits(struct disk *d, struct prng *p); /* in acknowledged, proven bytes; false: none yet */
 /* In a synced file. Unlike the faults above, it does not count as a reason to fail. false: no such file */
@@ -65,6 +66,8 @@ void disk_mount(struct disk *d);
 
 /* A further disk at /mnt/NAME, for --chunk-dir. Only disk_wipe takes it away. */
 void disk_attach(struct disk *d, const char *path);
+/* A new disk takes its place, with only the empty file `mark`. The host may be up. */
+void disk_swap(struct disk *d, const char *path, const char *mark);
 /* One directory at a time fails, at run time and through restarts. ERR_IO: the disk is broken;
  * ERR_NOT_FOUND: it is not mounted; ERR_NO_SPACE: it takes no new file; OK: it works. `path` is kept. */
 void disk_fail_directory(struct disk *d, const char *path, err how);

@@ -217,6 +217,25 @@ static void lose_names(struct names *n, const char *path, struct names *to)
     }
 }
 
+void disk_swap(struct disk *d, const char *path, const char *mark)
+{
+    struct inode *file = inode_new(false);
+
+    for (u32 i = d->change_count; i-- > 0;) {
+        if (!is_within(d->changes[i].path, path)) continue;
+        mem_free(d->changes[i].path);
+        inode_unref(d->changes[i].inode);
+        mem_remove(d->changes, i, &d->change_count, sizeof *d->changes);
+    }
+    lose_names(&d->live, path, NULL);
+    lose_names(&d->durable, path, NULL);
+    disk_attach(d, path);
+    names_put(&d->live, mark, file);
+    names_put(&d->durable, mark, file);
+    inode_unref(file);
+    d->dir_fault = OK;
+}
+
 void disk_lose(struct disk *d, const char *path)
 {
     assert(!d->host->up && d->change_count == 0);

@@ -76,6 +76,7 @@ struct disk {
     bool dead;
     bool fail_next_write, explains, corrupted;
     u64 capacity; /* 0: no limit; else what all files together may hold */
+    bool shows_space; /* while there is a limit */
     const char *failing_dir;
     err dir_fault; /* OK: none */
     u32 read_fail_ppm;

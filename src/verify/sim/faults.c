@@ -568,7 +568,7 @@ static const char losses[] = "wipe,read-eio,corrupt,lost-log,lost-rows,copied-ba
 
 bool faults_lose_disks(const struct world *w)
 {
-    bool any = false;
+    bool any = w->options->drill;
 
     for (u32 row = 0; row < ARRAY_LEN(rows); row++) any |= w->faults->enabled[row] && sim_list_has(losses, rows[row].name);
     return any;

@@ -84,7 +84,7 @@ static void print_replay(const struct sim_options *o, u64 seed)
            (unsigned long long)seed, (unsigned long long)seed, (unsigned long long)(o->until / NANOS_MS),
            mode_name(o->mode));
     if (o->config_path) printf(" --config %s", o->config_path);
-    else if (o->swarm) printf(" --swarm");
+    else if (o->swarm) printf(o->drill ? " --drill" : " --swarm");
     else if (o->cluster) printf(o->memory ? " --memory" : o->eventual ? " --eventual" : o->upgrade ? " --upgrade" : o->past ? " --past" : o->transactions ? " --transactions" : " --cluster");
     if (o->links) printf(" --links");
     if (o->etcd) printf(" --etcd");
@@ -97,6 +97,8 @@ static void print_replay(const struct sim_options *o, u64 seed)
     if (o->faults) printf(" --faults %s", o->faults);
     if (o->workloads) printf(" --workloads %s", o->workloads);
     if (o->features) printf(" --features %s", o->features);
+    if (o->steps) printf(" --steps %s", o->steps);
+    if (o->signals) printf(" --signals %s", o->signals);
     if (o->mutant) printf(" --mutant %s", o->mutant);
     putchar('\n');
 }
@@ -273,7 +275,7 @@ int sim_run_command(int argc, char **argv, const struct workload_programs *const
     if (o.kafka || t.kafka[KAFKA_COVERED_RECORDS]) sim_kafka_print_coverage(t.kafka);
     if (o.s3 || t.s3[S3_COVERED_OPERATIONS]) sim_s3_print_coverage(t.s3);
     if (o.links || o.swarm) sim_links_print_coverage(t.links);
-    if (o.swarm) feature_pairs_print(&t.pairs);
+    if (o.swarm && !o.drill) feature_pairs_print(&t.pairs);
     printf("%llu seeds, simulated %llus, %llu operations checked, %llu faults, %llu violations\n",
            (unsigned long long)t.seeds, (unsigned long long)(t.simulated / NANOS_SEC),
            (unsigned long long)t.operations, (unsigned long long)t.faults, (unsigned long long)t.violations);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "feature/features.h"
+#include "verify/sim/drill/drill.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/world.h"
@@ -52,6 +53,10 @@ void sim_print_help(void)
           "  --with LIST       with --swarm, skip seeds that lack any of these features\n"
           "  --features LIST   with --swarm, every seed has only these features and what they need; at most 12 may\n"
           "                    be workloads or kinds of keyspaces\n"
+          "  --drill           like --swarm, on six nodes in three racks. An operator fills, breaks and wipes disks, nodes\n"
+          "                    and racks as soon as a signal of the cluster allows that, and follows the printed advice\n"
+          "  --steps LIST      with --drill, take only these steps\n"
+          "  --signals LIST    with --drill, trust only these signals\n"
           "  --plain           no faults, and default settings on every node\n"
           "  --mode MODE       both: faults for 80% of the time, then every operation must finish (the default);\n"
           "                    safety: faults to the end; liveness: faults for half the time\n"
@@ -71,6 +76,10 @@ void sim_print_help(void)
     for (u32 i = 0; workload_at(i); i++) printf(" %s", workload_at(i)->name);
     fputs("\nfeatures: the workloads, and", stdout);
     for (u32 i = 0; i < FEATURE_WORKLOADS; i++) printf(" %s", feature_name(i));
+    fputs("\nsteps:", stdout);
+    for (u32 i = 0; drill_step_name(i); i++) printf(" %s", drill_step_name(i));
+    fputs("\nsignals:", stdout);
+    for (u32 i = 0; drill_signal_name(i); i++) printf(" %s", drill_signal_name(i));
     fputs("\n\n"
           "exit: 0 no violation, 1 violation, 2 invalid options\n\n"
           "examples:\n"
@@ -172,6 +181,8 @@ bool sim_options_set(struct sim_options *o, const char *name, const char *value)
     if (strcmp(name, "--workloads") == 0) return parse_list(value, workload_name, &o->workloads);
     if (strcmp(name, "--with") == 0) return parse_list(value, any_feature_name, &o->with);
     if (strcmp(name, "--features") == 0) return parse_list(value, any_feature_name, &o->features) && swarm_has_room_for(value);
+    if (strcmp(name, "--steps") == 0) return parse_list(value, drill_step_name, &o->steps);
+    if (strcmp(name, "--signals") == 0) return parse_list(value, drill_signal_name, &o->signals);
     if (strcmp(name, "--commit") == 0) {
         o->commit = value;
         return strcmp(value, "2pc") == 0 || strcmp(value, "3pc") == 0;
@@ -191,6 +202,7 @@ static bool take_word(struct sim_options *o, const char *name)
     if (strcmp(name, "--verbose") == 0 || strcmp(name, "-v") == 0) return o->verbose = true;
     if (strcmp(name, "--cluster") == 0) return o->cluster = true;
     if (strcmp(name, "--swarm") == 0) return o->cluster = o->swarm = true;
+    if (strcmp(name, "--drill") == 0) return o->cluster = o->swarm = o->drill = true;
     if (strcmp(name, "--etcd") == 0) return o->cluster = o->etcd = true;
     if (strcmp(name, "--kafka") == 0) return o->cluster = o->kafka = true;
     if (strcmp(name, "--s3") == 0) return o->cluster = o->s3 = true;
@@ -215,11 +227,12 @@ static bool take_word(struct sim_options *o, const char *name)
 enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
 {
     static const char *const with_value[] = {"--seeds", "--until", "--jobs", "--nodes", "--reactors", "--founders", "--mode", "--faults",
-                                             "--workloads", "--with", "--features", "--mutant", "--history", "--config", "--commit"};
+                                             "--workloads", "--with", "--features", "--mutant", "--history", "--config", "--commit",
+                                             "--steps", "--signals"};
 
     for (int i = 1; i < argc; i++)
         if (strcmp(argv[i], "--swarm") == 0 || strcmp(argv[i], "--etcd") == 0 || strcmp(argv[i], "--kafka") == 0 ||
-            strcmp(argv[i], "--s3") == 0)
+            strcmp(argv[i], "--s3") == 0 || strcmp(argv[i], "--drill") == 0)
             o->until = 30 * NANOS_SEC;
         else if (strcmp(argv[i], "--links") == 0)
             o->until = 20 * NANOS_SEC;
@@ -242,6 +255,14 @@ enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
     }
     if (o->nodes > WORLD_VOTERS_MAX && !o->cluster) {
         fprintf(stderr, "quorate sim: one group has at most %d members; more nodes need --cluster\n", WORLD_VOTERS_MAX);
+        return SIM_USAGE;
+    }
+    if ((o->steps || o->signals) && !o->drill) {
+        fprintf(stderr, "quorate sim: %s needs --drill\n", o->steps ? "--steps" : "--signals");
+        return SIM_USAGE;
+    }
+    if (o->drill && (o->nodes || o->founders || o->faults || o->config)) {
+        fputs("quorate sim: --drill chooses its own nodes and faults\n", stderr);
         return SIM_USAGE;
     }
     if (o->with && o->features) {

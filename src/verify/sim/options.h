@@ -33,6 +33,7 @@ struct sim_options {
     bool s3; /* and for the S3 API */
     bool links; /* two clusters with a link between them, in place of all else */
     bool swarm; /* of a cluster: each seed draws its features, and with them the modes here */
+    bool drill; /* of a swarm: all faults come from an operator who trusts the product */
     bool upgrade; /* of a cluster: its nodes begin as older programs, get newer ones and older ones again, and are raised */
     enum sim_mode mode;
     const struct sim_config *config; /* NULL: none; borrowed, with the two lists below */
@@ -46,6 +47,7 @@ struct sim_options {
     const char *workloads;    /* NULL: as the seed draws; else a comma list */
     const char *with;         /* NULL: every seed runs; else a comma list that a swarm's seed must draw */
     const char *features;     /* NULL: as the seed draws; else a comma list of a swarm's features */
+    const char *steps, *signals; /* of a drill. NULL: all; else comma lists */
     const char *history_path; /* NULL; else the history of the run is written there (one seed) */
     bool verbose;
     bool stop_at_first; /* no new seeds after the first violation */

@@ -8,6 +8,7 @@
 #include "verify/sim/client.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/cluster.h"
+#include "verify/sim/drill/drill.h"
 #include "verify/sim/etcd/etcd.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/groups.h"
@@ -241,10 +242,13 @@ static void run_phases(struct world *w)
     char nodes[512];
 
     cluster_start(w);
-    world_run(w, faults_end(o));
+    if (o->drill)
+        drill_run(w);
+    else
+        world_run(w, faults_end(o));
     nanos healed_at = w->now;
     if (!w->stopped) faults_heal(w, o->mode != SIM_SAFETY);
-    run_healthy(w, healed_at, u64_max(o->until, healed_at + 2 * NANOS_SEC));
+    run_healthy(w, healed_at, o->drill ? healed_at : u64_max(o->until, healed_at + 2 * NANOS_SEC));
     for (u32 i = 0; i < w->client_count; i++) w->clients[i]->stopping = true;
     if (!run_until(w, DRAIN_MAX, clients_are_idle)) world_violation(w, "after healing, operations under way do not end");
     nanos calm_at = u64_max(healed_at, w->stop_ended_at);
@@ -316,6 +320,7 @@ void run_end(struct world *w)
     swarm_proxy_free(w);
     net_free(w->net);
     workload_programs_free(w);
+    drill_free(w);
     sim_etcd_free(w);
     sim_kafka_free(w);
     sim_s3_free(w);

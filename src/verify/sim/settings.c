@@ -47,6 +47,14 @@ static void trace_half(struct node_config *c)
         .host = "10.0.1.2", .port = 4318, .path = "/v1/traces", .millionths = 500000};
 }
 
+/* A drill mostly waits, so heartbeats would be most of its cost. */
+static void use_slow_timing(struct node_config *c)
+{
+    c->lease = c->election_timeout_min = 800 * NANOS_MS;
+    c->election_timeout_max = 1200 * NANOS_MS;
+    c->heartbeat_every = 200 * NANOS_MS;
+}
+
 void settings_at_start(struct host *h)
 {
     struct world *w = h->world;
@@ -55,6 +63,10 @@ void settings_at_start(struct host *h)
     /* The writes of the metric history change a whole run, and with it the seeds that catch mutants. */
     h->config.has_no_history = !w->options->plain && w->seed % 16 != 9;
     if (w->options->swarm && !w->options->plain && w->seed % 16 == 7) trace_half(&h->config);
+    if (w->options->drill) {
+        use_slow_timing(&h->config);
+        return;
+    }
     if (!w->settings_differ || (h->boot && !chance_one_in(p, CHANGED_ONE_IN))) return;
     draw_own(p, &h->config);
     world_say(w, h, "election timeout %llu ms, lease %llu ms, heartbeat %llu ms", (unsigned long long)(h->config.election_timeout_min / NANOS_MS),

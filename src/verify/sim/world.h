@@ -32,6 +32,7 @@ struct sim_kafka;
 struct sim_s3;
 struct sim_origin;
 struct pair;
+struct drill;
 
 struct world {
     const struct sim_options *options;
@@ -63,6 +64,7 @@ struct world {
     struct sim_s3 *s3; /* owned; NULL without S3 clients */
     struct sim_origin *origin; /* owned; NULL without clients of workload/origins.c */
     struct pair *pair; /* owned; NULL without a link in a swarm */
+    struct drill *drill; /* owned; NULL without --drill */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

@@ -143,7 +143,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         l->heal_at = 0;
     }
     if (!p->is_over && !p->actor_count && have_keyspaces(w, l)) p->scenario->start(p);
-    if (!p->is_healed && p->actor_count) strike(w, l);
+    if (!p->is_healed && p->actor_count && !w->options->drill) strike(w, l);
     if (!p->is_over) world_at(w, w->now + STEP, EVENT_MEMBERS, 0, fire_step, l, arg);
 }
 

@@ -10,7 +10,7 @@ const char *const sim_chunk_disks[SIM_CHUNK_DISKS] = {"/mnt/a", "/mnt/b"};
 
 bool sim_s3_has_chunk_disks(const struct world *w)
 {
-    return w->options->s3 && !w->options->upgrade && w->seed % 2 == 0;
+    return w->options->s3 && !w->options->upgrade && (w->seed % 2 == 0 || w->options->drill);
 }
 
 void sim_s3_attach_chunk_disks(struct host *h)
@@ -18,6 +18,15 @@ void sim_s3_attach_chunk_disks(struct host *h)
     for (u32 i = 0; i < SIM_CHUNK_DISKS; i++) disk_attach(h->disk, sim_chunk_disks[i]);
     (void)snprintf(h->config.chunk_dir, sizeof h->config.chunk_dir, "%s,%s", sim_chunk_disks[0],
                    sim_chunk_disks[1]);
+}
+
+void sim_s3_replace_chunk_disk(struct host *h, u32 index)
+{
+    char mark[32];
+
+    (void)snprintf(mark, sizeof mark, "%s/identity", sim_chunk_disks[index]);
+    disk_swap(h->disk, sim_chunk_disks[index], mark);
+    sim_s3_on_disk_lost(h->world);
 }
 
 static void fire_mend(struct world *w, void *context, u64 arg)

@@ -77,10 +77,10 @@ const struct client_protocol s3_protocol = {.name = "HTTP",
                                             .on_reply = on_reply,
                                             .on_unsolicited = on_early_reply};
 
-static void append_head(struct client *c, const struct s3_message *m, struct buf *out)
+void s3_sign(const struct s3_message *m, const char *host, nanos at, struct buf *out)
 {
     const struct s3_key key = {STR(SIM_S3_KEY_ID), STR(SIM_S3_SECRET), STR("here")};
-    time_t now = (time_t)(WALL_START_US / 1000000 + client_now(c) / NANOS_SEC);
+    time_t now = (time_t)(WALL_START_US / 1000000 + at / NANOS_SEC);
     struct mem_arena arena = {0};
     struct s3_request request;
     struct buf fields = {0};
@@ -88,20 +88,29 @@ static void append_head(struct client *c, const struct s3_message *m, struct buf
     char date[20];
 
     (void)strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
-    buf_printf(&fields,
-               "Host: localhost\nx-amz-date: %s\nx-amz-content-sha256: UNSIGNED-PAYLOAD\n%.*s",
-               date, STR_ARG(m->fields));
+    buf_printf(&fields, "Host: %s\nx-amz-date: %s\nx-amz-content-sha256: UNSIGNED-PAYLOAD\n%.*s",
+               host, date, STR_ARG(m->fields));
     struct s3_head head = {str_of(m->method), m->target, {buf_str(&fields)}};
     enum s3_error error = s3_request_parse(&head, STR(""), &arena, &request);
     assert(!error);
-    buf_printf(out, "%s %.*s HTTP/1.1\r\n", m->method, STR_ARG(m->target));
-    for (struct http_field f; http_fields_next(&head.fields, &f);)
-        buf_printf(out, "%.*s: %.*s\r\n", STR_ARG(f.name), STR_ARG(f.value));
-    buf_printf(out, "Content-Length: %zu\r\nAuthorization: ", m->body.len);
+    buf_printf(out, "%.*sAuthorization: ", STR_ARG(buf_str(&fields)));
     s3_authorization_append(&request, &key, out);
-    buf_append_text(out, "\r\n\r\n");
+    buf_append_u8(out, '\n');
     mem_arena_done(&arena);
     buf_done(&fields);
+}
+
+static void append_head(struct client *c, const struct s3_message *m, struct buf *out)
+{
+    struct buf text = {0};
+
+    s3_sign(m, "localhost", client_now(c), &text);
+    struct http_fields fields = {buf_str(&text)};
+    buf_printf(out, "%s %.*s HTTP/1.1\r\n", m->method, STR_ARG(m->target));
+    for (struct http_field f; http_fields_next(&fields, &f);)
+        buf_printf(out, "%.*s: %.*s\r\n", STR_ARG(f.name), STR_ARG(f.value));
+    buf_printf(out, "Content-Length: %zu\r\n\r\n", m->body.len);
+    buf_done(&text);
 }
 
 void s3_send(struct client *c, const struct s3_message *m, u32 tag, u32 place)

@@ -312,7 +312,8 @@ static void fire_look(struct world *w, void *context, u64 arg)
         if (!blob->is_published || blob->may_be_dead || blob->losses != w->s3->losses) continue;
         for (u32 c = 0; c < blob->chunk_count; c++) look_at_chunk(w, map, &blob->chunks[c]);
     }
-    world_at(w, w->now + LOOK_EVERY, EVENT_MEMBERS, 0, fire_look, context, arg);
+    world_at(w, w->now + (w->drill ? NANOS_SEC : LOOK_EVERY), EVENT_MEMBERS, 0, fire_look, context,
+             arg);
 }
 
 void sim_fragments_start(struct world *w)

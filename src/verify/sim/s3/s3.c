@@ -42,7 +42,9 @@ void sim_s3_make_clients(struct world *w)
     history_init(&s->history);
     s->garbage_delay_s = (u32)prng_between(p, 1, 4);
     s->scrub_interval_s = (u32)prng_between(p, 4, 20);
+    if (w->options->drill) s->scrub_interval_s = 3600; /* no repair may depend on the scrubber */
     s->code = w->founders >= 5 && chance_one_in(p, 2) ? "3+2" : w->founders >= 3 ? "2+1" : "1+1";
+    if (w->options->drill && s->code[2] == '1') s->code = "2+2"; /* a write must spare one member */
     for (u32 row = 0; row < ARRAY_LEN(rows); row++) {
         for (u32 i = 0; i < rows[row].count; i++) {
             if (rows[row].workload == &s3_buckets_workload && !has_scratch) continue;
@@ -74,13 +76,14 @@ void sim_s3_free(struct world *w)
 static void ask_settings(struct churn *c)
 {
     const struct sim_s3 *s = c->world->s3;
+    bool sets_replace_after = sim_s3_has_chunk_disks(c->world) && !c->world->options->drill;
     char delay[16], interval[16];
 
     (void)snprintf(delay, sizeof delay, "%u", s->garbage_delay_s);
     (void)snprintf(interval, sizeof interval, "%u", s->scrub_interval_s);
     churn_ask(c,
               &(struct core_command){.op = CORE_SETTINGS,
-                                     .row_count = sim_s3_has_chunk_disks(c->world) ? 4 : 3,
+                                     .row_count = sets_replace_after ? 4 : 3,
                                      .rows = {{STR("garbage-delay"), str_of(delay)},
                                               {STR("scrub-interval"), str_of(interval)},
                                               {STR("chunk-groups"), STR("4")},

@@ -34,8 +34,9 @@ bool sim_s3_operate(struct churn *c, const struct core *map, bool may_reshape);
 
 #define SIM_CHUNK_DISKS 2
 extern const char *const sim_chunk_disks[SIM_CHUNK_DISKS]; /* for disk_fail_directory */
-bool sim_s3_has_chunk_disks(const struct world *w); /* in even seeds; else nodes use `chunks` */
+bool sim_s3_has_chunk_disks(const struct world *w);        /* in even seeds and drills */
 void sim_s3_attach_chunk_disks(struct host *h);
+void sim_s3_replace_chunk_disk(struct host *h, u32 index); /* by an empty one */
 bool sim_s3_strike_chunk_disk(struct world *w, struct prng *p);
 
 /* ---- fragments.c ---- */

@@ -67,6 +67,8 @@ struct s3_message {
 extern const struct client_protocol s3_protocol;
 void s3_send(struct client *c, const struct s3_message *m, u32 tag, u32 place);
 bool s3_send_rest(struct client *c); /* of a body, after its pause. False: there is none */
+/* Appends a line for each field, from Host to Authorization. */
+void s3_sign(const struct s3_message *m, const char *host, nanos at, struct buf *out);
 void s3_connection_done(struct client *c);
 
 /* ---- workloads.c ---- */

@@ -60,6 +60,15 @@ const char *feature_name(u32 feature)
                                        : workload_at(feature - FEATURE_WORKLOADS)->name;
 }
 
+feature_set features_named(const char *list)
+{
+    feature_set named = 0;
+
+    for (u32 feature = 0; feature < feature_count(); feature++)
+        if (sim_list_has(list, feature_name(feature))) named |= FEATURE_BIT(feature);
+    return named;
+}
+
 u32 feature_percent(u32 feature)
 {
     return feature < FEATURE_WORKLOADS ? features[feature].percent : WORKLOAD_PERCENT;

@@ -68,6 +68,7 @@ struct core_keyspace;
 
 u32 feature_count(void);
 const char *feature_name(u32 feature);
+feature_set features_named(const char *list); /* a comma list */
 /* In how many seeds of a hundred the feature is drawn. */
 u32 feature_percent(u32 feature);
 enum feature feature_of_keyspace(const struct core_keyspace *k);

@@ -81,9 +81,12 @@ static void create(struct churn *c, const struct core *map, enum feature kind)
     (void)snprintf(name, sizeof name, "%s%u", feature_name(kind), c->made++);
     struct core_command cmd = {.op = CORE_KS_CREATE, .name = str_of(name)};
     add_settings(p, &cmd, settings_of_kind[kind]);
-    if (FEATURE_BIT(kind) & KINDS_EVENTUAL)
+    bool is_drill = c->world->options->drill; /* each keyspace must serve without any one node */
+    if (FEATURE_BIT(kind) & KINDS_EVENTUAL && is_drill)
+        add_settings(p, &cmd, "write=2");
+    else if (FEATURE_BIT(kind) & KINDS_EVENTUAL)
         add_settings(p, &cmd, faults_lose_disks(c->world) ? "write=2|3" : "write=1|2|3");
-    if (core_cluster(map)->version >= 3 && chance_one_in(p, 4))
+    if (core_cluster(map)->version >= 3 && !is_drill && chance_one_in(p, 4))
         add_settings(p, &cmd, "max-requests=10|100");
     regions_add_settings(c, map, kind, &cmd);
     for (u32 i = 0; i < cmd.row_count; i++)

@@ -4,6 +4,8 @@
 #include "model/core/core.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/client.h"
+#include "verify/sim/drill/drill.h"
+#include "verify/sim/drill/loads.h"
 #include "verify/sim/links/links.h"
 #include "verify/sim/swarm/proxy.h"
 #include "verify/sim/workload/table.h"
@@ -111,18 +113,10 @@ feature_set swarm_features_of(u64 seed)
            draw_regions(&regions) | swarm_links_draw(seed) | swarm_proxy_draw(seed);
 }
 
-static feature_set features_named(const char *list)
-{
-    feature_set named = 0;
-
-    for (u32 feature = 0; feature < feature_count(); feature++)
-        if (sim_list_has(list, feature_name(feature))) named |= FEATURE_BIT(feature);
-    return named;
-}
-
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
 {
-    return !o->with || !(features_named(o->with) & ~swarm_features_of(seed));
+    return !o->with ||
+           !(features_named(o->with) & ~(o->drill ? drill_features_of : swarm_features_of)(seed));
 }
 
 /* complete() may add one workload for each kind of keyspace. */
@@ -145,6 +139,11 @@ void swarm_draw(struct world *w)
     s->drawn |= swarm_links_draw(w->seed);
     s->drawn |= swarm_proxy_draw(w->seed);
     *o = *w->options;
+    if (o->drill) {
+        s->drawn = drill_features_of(w->seed);
+        o->nodes = o->founders = DRILL_NODES;
+        o->faults = "none";
+    }
     if (o->features)
         s->drawn = complete(world_chance(w, CHANCE_SWARM), features_named(o->features));
     if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);

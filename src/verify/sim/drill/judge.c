@@ -1,0 +1,47 @@
+/* See judge.h. */
+#include "verify/sim/drill/judge.h"
+
+#include "model/core/buckets.h"
+#include "verify/sim/churn.h"
+#include "verify/sim/drill/drill.h"
+#include "verify/sim/groups.h"
+#include "verify/sim/host.h"
+#include "verify/sim/swarm/swarm.h"
+
+static void judge_group(struct world *w, const struct core_keyspace *k, const struct core_part *p)
+{
+    u32 in_rack[DRILL_RACKS] = {0}, voters = 0, most = 0;
+    u64 wanted = p->is_chunk_group ? (u64)core_code_of(k).data + core_code_of(k).parity
+                                   : k->settings[CORE_REPLICAS];
+
+    for (const struct core_member *m = p->members; m < p->members + p->member_count; m++) {
+        const struct host *h = groups_host(w, m->node);
+        if (!h || m->role != CORE_VOTER) continue;
+        voters++;
+        most = (u32)u64_max(most, ++in_rack[(h->id - 1) % DRILL_RACKS]);
+    }
+    if (voters < wanted)
+        world_violation(w, "drill: at rest, group %lu has %u of %lu voters", p->id, voters, wanted);
+    else if (most > (voters + DRILL_RACKS - 1) / DRILL_RACKS)
+        world_violation(w, "drill: at rest, group %lu has %u of %u voters in one rack", p->id, most,
+                        voters);
+}
+
+void judge_placement(struct world *w)
+{
+    const struct core *map = churn_map(w);
+    u32 count;
+    const struct core_part *const *parts = core_parts(map, &count);
+
+    for (u32 i = 0; i < count && !w->stopped; i++)
+        judge_group(w, core_keyspace(map, parts[i]->keyspace), parts[i]);
+}
+
+void judge_coverage(struct world *w)
+{
+    feature_set idle = w->swarm->drawn & ~w->swarm->reached;
+
+    for (u32 feature = FEATURE_WORKLOADS; feature < feature_count(); feature++)
+        if (idle & FEATURE_BIT(feature))
+            world_violation(w, "drill: the workload %s has done nothing", feature_name(feature));
+}
