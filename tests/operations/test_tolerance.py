@@ -6,6 +6,7 @@ import pytest
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, http_get, run_limited
 from lib.patience import administer
 from lib.protocols import FourProtocols
+from lib.remedies import Site
 from lib.report import WATCHDOG, wait_until
 
 LARGE = b"p" * (1 << 20)
@@ -103,3 +104,24 @@ def test_an_unknown_state_is_never_a_yes(tmp_path):
         done = command(cluster, "node", "ok-to-wipe", "3", "--except", "core,default",
                        "--timeout", "1s")
         assert done.returncode == 1 and "the state is unknown" in done.stdout
+
+
+def test_a_node_may_be_wiped_only_after_its_backlog_of_weak_writes(tmp_path):
+    with Site(tmp_path, 3, LONG_REQUEST_TIMEOUT) as site:
+        site.start()
+        site.make_keyspace("carts", "consistency=eventual")
+        await_figures(site, carts=(1, 2))
+        first, second, third = site.nodes
+        second.kill9()
+        third.kill9()
+        keys = [f"key{i}" for i in range(200)]
+        for key in keys:
+            site.must("AT", "w=1", "SET", key, bytes(100_000), keyspace="carts")
+        first.kill9()
+        second.start()
+        third.start()
+        site.wait_ready()
+        first.start()
+        wait_until(lambda: (first.ask("/v1/tolerance?wipe=1") or {}).get("ok"), "ok to wipe")
+        first.kill9()
+        assert all(site.must("EXISTS", key, keyspace="carts") for key in keys)

@@ -416,6 +416,10 @@ u64 part_durable(const struct part *p)
 {
     return u64_min(p->apply.applied, raft_durable(p->raft));
 }
+u64 part_last_index(const struct part *p)
+{
+    return raft_last(p->raft).index;
+}
 u64 part_marker(const struct part *p)
 {
     return p->checkpoint.marker.index;

@@ -9,7 +9,8 @@
 node_id part_leader(const struct part *p);          /* the node it lives on; 0: unknown */
 nanos part_leader_changed_at(const struct part *p); /* 0: it has known none since the start */
 u64 part_applied(const struct part *p);
-u64 part_durable(const struct part *p); /* so much of it is on disk */
+u64 part_durable(const struct part *p);    /* so much of it is on disk */
+u64 part_last_index(const struct part *p); /* of the log */
 u64 part_marker(const struct part *p);
 /* The live data, which is about what a new copy takes. A delete lowers the figure at once. */
 u64 part_bytes(const struct part *p);

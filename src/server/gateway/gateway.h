@@ -202,6 +202,7 @@ struct gateway_lag { /* of another replica, behind this node's */
     nanos age; /* of the oldest of them, at least */
     bool is_learner, resyncs;
     bool has_all; /* it has confirmed every change, also the newest */
+    bool is_in_sync; /* it is known to lack at most the changes of the last seconds */
 };
 /* For an engine's own commands: the gateway to that node's replica, which stays until its requests have
  * ended. NULL: the replica is not in reach. `g` may be NULL. */

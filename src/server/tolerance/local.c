@@ -56,7 +56,7 @@ static void add_leaderless_peers(const struct partition *h, const struct core_pa
 
     copy->unconfirmed = (u16)~bit_of(p, self);
     for (u32 i = 0; i < count; i++) {
-        if (lags[i].changes) copy->behind |= bit_of(p, lags[i].node);
+        if (!lags[i].is_in_sync) copy->behind |= bit_of(p, lags[i].node);
         if (lags[i].has_all) copy->unconfirmed &= (u16)~bit_of(p, lags[i].node);
     }
 }

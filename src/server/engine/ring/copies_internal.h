@@ -19,6 +19,8 @@ struct copy { /* a replica, here or at another node */
     nanos then_at;
     struct dots sample; /* copies_lag.c: what this node's replica had at `sampled_at` */
     nanos sampled_at;
+    nanos confirmed_at;        /* the `sampled_at` of the latest sample that it has reported */
+    nanos behind_at;           /* when it was last seen to lag */
     struct exchange *exchange; /* NULL: it is this node's */
     struct batch *batch;       /* what it is told at the end of this turn; NULL: nothing */
 };
@@ -43,6 +45,7 @@ struct copies {
     u64 spread;   /* writes whose news went out, since it began */
     nanos backup_asked_at;
     nanos lag_at;          /* of the next sample */
+    u64 replay_index;      /* the end of this replica's log at the start */
     struct dots waits_for; /* causes that this node's replica lacks, and what is in `wanted` */
     nanos waits_since;
     struct dots wanted;  /* connections saw it, and no copy in reach had it */

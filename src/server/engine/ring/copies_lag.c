@@ -2,7 +2,10 @@
  *
  * This node knows a replica's clock only as of its last report. So it keeps a sample of its own clock
  * until the replica has reported all of it, and counts as lag only what a later report still lacks,
- * or what a replica that is out of reach has not confirmed. */
+ * or what a replica that is out of reach has not confirmed.
+ *
+ * No lag is no proof, because a fresh sample may contain an old backlog. So after a start or a lag, a
+ * replica is in sync only when it has reported a later sample. */
 #include "server/engine/ring/copies_internal.h"
 
 #include "replica/part/status.h"
@@ -17,17 +20,33 @@ static const struct machine *own_ring(const struct copies *c, struct ring_stats 
     return part && ring_machine_stats(part_machine(part), stats) ? part_machine(part) : NULL;
 }
 
+static bool is_replaying(const struct copies *c)
+{
+    return !c->replay_index || part_applied(c->set.front->partition->part) < c->replay_index;
+}
+
+static bool is_lagging(const struct copies *c, const struct copy *at)
+{
+    return !dots_covers(&at->said, &at->sample) &&
+           (!replica_set_is_in_reach(&c->set, &at->member) ||
+            at->said_at >= at->sampled_at + REPORT_AFTER);
+}
+
 void lag_turn(struct copies *c, nanos now)
 {
     struct ring_stats stats;
 
     if (now < c->lag_at) return;
-    c->lag_at = now + SAMPLE_EVERY;
     const struct machine *own = own_ring(c, &stats);
-    for (u32 i = 0; own && i < c->set.count; i++) {
+    if (own && !c->replay_index) c->replay_index = part_last_index(c->set.front->partition->part);
+    if (!own || is_replaying(c)) return;
+    c->lag_at = now + SAMPLE_EVERY;
+    for (u32 i = 0; i < c->set.count; i++) {
         struct copy *at = &c->all[i];
         if (!at->member.is_member || !at->exchange) continue;
+        if (is_lagging(c, at)) at->behind_at = now;
         if (dots_covers(&at->said, &at->sample)) {
+            at->confirmed_at = at->sampled_at;
             ring_machine_clock(own, &at->sample);
             at->sampled_at = now;
         } else if (now >= at->sampled_at + REPORT_AFTER) {
@@ -42,14 +61,13 @@ static struct gateway_lag lag_of(const struct copies *c, const struct copy *at,
     struct gateway_lag lag = {
         .node = at->member.node, .is_learner = !at->member.in_old, .resyncs = at->member.lacks};
     struct dots missing = {0};
-    bool is_away = !replica_set_is_in_reach(&c->set, &at->member);
+    nanos confirmed_at = dots_covers(&at->said, &at->sample) ? at->sampled_at : at->confirmed_at;
 
     ring_machine_clock(own, &missing);
-    lag.has_all = dots_covers(&at->said, &missing);
+    lag.has_all = !is_replaying(c) && dots_covers(&at->said, &missing);
+    lag.is_in_sync = lag.has_all || (confirmed_at > at->behind_at && !is_lagging(c, at));
     dots_remove(&missing, &at->said);
-    if (!dots_covers(&at->said, &at->sample) &&
-        (is_away || at->said_at >= at->sampled_at + REPORT_AFTER))
-        lag.changes = at->said_at ? dots_count(&missing) : stats->indexed;
+    if (is_lagging(c, at)) lag.changes = at->said_at ? dots_count(&missing) : stats->indexed;
     lag.age = lag.changes ? c->set.front->self->now - at->sampled_at : 0;
     dots_done(&missing);
     return lag;

@@ -118,6 +118,7 @@ bool part_read_direct(struct part *p, const struct entry *e, nanos now, struct b
 }
 u64 part_applied(const struct part *p) { return (void)p, 1; }
 u64 part_durable(const struct part *p) { return (void)p, 1; }
+u64 part_last_index(const struct part *p) { return (void)p, 1; }
 void part_set_ahead(struct part *p, bool ahead) { (void)p, (void)ahead; }
 bool part_has_session(const struct part *p, u64 session) { return (void)p, session != 0; }
 
