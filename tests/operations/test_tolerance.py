@@ -1,6 +1,7 @@
 """Every signal of health follows the one verdict on fault tolerance."""
 import contextlib
 import json
+import shutil
 
 import pytest
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, http_get, run_limited
@@ -125,3 +126,12 @@ def test_a_node_may_be_wiped_only_after_its_backlog_of_weak_writes(tmp_path):
         wait_until(lambda: (first.ask("/v1/tolerance?wipe=1") or {}).get("ok"), "ok to wipe")
         first.kill9()
         assert all(site.must("EXISTS", key, keyspace="carts") for key in keys)
+
+
+def test_a_deleted_data_directory_does_not_count(tmp_path):
+    with Site(tmp_path, 3) as site:
+        site.start()
+        await_figures(site, default=(1, 2))
+        shutil.rmtree(site.node(3).dir, ignore_errors=True)  # the node may add a file meanwhile
+        wait_until(lambda: command(site, "node", "ok-to-wipe", "2").returncode, "a refusal", 0.2)
+        assert "no warnings" not in site.output("status")

@@ -4,19 +4,29 @@
 
 #include "base/assert.h"
 
+enum { DISK_SHIFT = 56, DISK_FIRST = 0x40 }; /* a stream's top byte, above the ids of partitions */
+
+u64 job_stream_on_disk(u32 disk, u64 number)
+{
+    assert(disk < JOB_DISKS_MAX);
+    return (u64)(DISK_FIRST + disk) << DISK_SHIFT | number;
+}
+
 void job_queue_init(struct job_queue *q)
 {
     *q = (struct job_queue){0};
-    for (u32 i = 0; i < JOB_KINDS; i++) {
-        q->classes[i].slot_count = i == JOB_READ ? JOB_READ_SLOTS : JOB_CLASS_SLOTS;
+    for (u32 i = 0; i < ARRAY_LEN(q->classes); i++) {
+        q->classes[i].slot_count = i % JOB_KINDS == JOB_READ ? JOB_READ_SLOTS : JOB_CLASS_SLOTS;
         list_init(&q->classes[i].waiting);
     }
 }
 
-static enum job_kind kind_of(const struct env_job *job)
+static u64 class_of(const struct env_job *job)
 {
-    if (job->is_read) return JOB_READ;
-    return job->is_bulk ? JOB_BULK : JOB_ORDINARY;
+    u64 disk = (job->stream >> DISK_SHIFT) - DISK_FIRST;
+
+    if (!job->is_read && !job->is_bulk) return JOB_ORDINARY;
+    return (disk < JOB_DISKS_MAX ? disk : 0) * JOB_KINDS + (job->is_read ? JOB_READ : JOB_BULK);
 }
 
 /* Returns the slot that holds `job`, or slot_count. NULL finds a free slot. */
@@ -37,7 +47,7 @@ static bool may_start(const struct job_class *c, const struct env_job *job)
 
 bool job_queue_is_full(const struct job_queue *q, const struct env_job *job)
 {
-    const struct job_class *c = &q->classes[kind_of(job)];
+    const struct job_class *c = &q->classes[class_of(job)];
     u32 waiting = 0, of_stream = 0;
 
     if (!job->is_bulk || may_start(c, job)) return false;
@@ -51,7 +61,7 @@ bool job_queue_is_full(const struct job_queue *q, const struct env_job *job)
 
 bool job_queue_add(struct job_queue *q, struct env_job *job)
 {
-    struct job_class *c = &q->classes[kind_of(job)];
+    struct job_class *c = &q->classes[class_of(job)];
 
     assert(job->run);
     job->with = NULL;
@@ -69,7 +79,7 @@ void job_queue_gather(struct job_queue *q, struct env_job *job)
     u32 count = 1;
 
     if (!job->gathers) return;
-    LIST_EACH_SAFE(at, &q->classes[kind_of(job)].waiting)
+    LIST_EACH_SAFE(at, &q->classes[class_of(job)].waiting)
     {
         struct env_job *next = CONTAINER_OF(at, struct env_job, link);
         if (next->stream != job->stream) continue;
@@ -81,7 +91,7 @@ void job_queue_gather(struct job_queue *q, struct env_job *job)
 
 struct env_job *job_queue_finish(struct job_queue *q, const struct env_job *job)
 {
-    struct job_class *c = &q->classes[kind_of(job)];
+    struct job_class *c = &q->classes[class_of(job)];
     u32 slot = find_slot(c, job);
 
     assert(slot < c->slot_count);

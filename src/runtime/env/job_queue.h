@@ -2,7 +2,8 @@
  * real backend and the simulator share it.
  *
  * A job runs in a slot. Ordinary, bulk and read jobs each have their own slots, and a stream holds
- * at most one. A free slot goes to the oldest waiting job whose stream holds none.
+ * at most one. A free slot goes to the oldest waiting job whose stream holds none. Each further disk
+ * has bulk and read slots of its own, so a disk that hangs holds up only its own jobs.
  *
  *     if (job_queue_add(q, job)) start(job);
  *     ... job_queue_gather(q, job), job->run(job) ...
@@ -15,6 +16,7 @@
 enum {
     JOB_CLASS_SLOTS = 4, /* a node has four ordinary streams, so none waits for another */
     JOB_READ_SLOTS = 16, /* a flash disk needs many reads at once to reach its rate */
+    JOB_DISKS_MAX = 33,  /* disk 0 is the node's directory */
     JOB_GATHERED_MAX = 64,
     JOB_BULK_WAITING_MAX = 1024,
     JOB_BULK_STREAM_WAITING_MAX = 64, /* so that one stream cannot fill the queue */
@@ -29,8 +31,11 @@ struct job_class {
 };
 
 struct job_queue {
-    struct job_class classes[JOB_KINDS];
+    struct job_class classes[JOB_DISKS_MAX * JOB_KINDS];
 };
+
+/* The stream for a bulk or read job on that disk. `number` is below 2^56. */
+u64 job_stream_on_disk(u32 disk, u64 number);
 
 /* Also empties a queue that is in use, without reading its jobs. */
 void job_queue_init(struct job_queue *q);

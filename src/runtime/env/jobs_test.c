@@ -149,15 +149,30 @@ TEST(pool, only_reads_run_at_a_lower_priority)
 
 TEST(pool, streams_run_in_parallel_up_to_the_limit_of_threads)
 {
+    enum { THREADS = 2 * JOB_CLASS_SLOTS + JOB_READ_SLOTS };
+
     for (u32 stream = 0; stream < 3 * JOB_CLASS_SLOTS; stream++) {
         submit(stream, &rig->gates[0]);
         submit_bulk(stream, &rig->gates[0]);
     }
     for (u32 i = 0; i < 2 * JOB_READ_SLOTS; i++) submit_read(&rig->gates[0]);
-    wait_at_gates(JOB_THREADS_MAX);
-    CHECK_EQ(rig->starts, JOB_THREADS_MAX);
-    CHECK_EQ(thread_count(), JOB_THREADS_MAX);
+    wait_at_gates(THREADS);
+    CHECK_EQ(rig->starts, THREADS);
+    CHECK_EQ(thread_count(), THREADS);
     open_gate(&rig->gates[0], rig->count);
+    wait_for_ends(rig->count);
+}
+
+TEST(pool, a_blocked_disk_holds_up_no_other_disk)
+{
+    for (u32 i = 0; i < 2 * JOB_CLASS_SLOTS; i++)
+        submit_bulk(job_stream_on_disk(1, i), &rig->gates[0]);
+    const struct test_job *of_data = submit_bulk(1, NULL);
+    const struct test_job *of_other = submit_bulk(job_stream_on_disk(2, 0), NULL);
+
+    wait_for_ends(2);
+    CHECK(of_data->start && of_other->start);
+    open_gate(&rig->gates[0], 2 * JOB_CLASS_SLOTS);
     wait_for_ends(rig->count);
 }
 
@@ -247,6 +262,7 @@ TEST(pool, ordinary_jobs_are_never_refused)
 TEST_MAIN(WITH_POOL(starts_a_thread_only_when_all_are_busy),
           WITH_POOL(only_reads_run_at_a_lower_priority),
           WITH_POOL(streams_run_in_parallel_up_to_the_limit_of_threads),
+          WITH_POOL(a_blocked_disk_holds_up_no_other_disk),
           WITH_POOL(a_blocked_job_holds_up_only_its_own_stream),
           WITH_POOL(more_streams_than_threads_each_keep_their_order),
           WITH_POOL(a_free_slot_goes_to_the_oldest_waiting_job),

@@ -245,7 +245,7 @@ void udp_close_all(struct real_env *r);
 
 /* --- jobs.c --- */
 
-enum { JOB_THREADS_MAX = 2 * JOB_CLASS_SLOTS + JOB_READ_SLOTS };
+enum { JOB_THREADS_MAX = JOB_CLASS_SLOTS + JOB_DISKS_MAX * (JOB_CLASS_SLOTS + JOB_READ_SLOTS) };
 
 struct job_pool {
     struct jobs *jobs;

@@ -1,18 +1,31 @@
 /* See disks.h. An I/O error of the log or the store stops the node. So only the disks for fragments
- * get test writes, and a data disk fails here only by hanging. */
+ * get test writes, and a data disk fails here only by hanging or vanishing. */
 #include "server/disks/disks.h"
 
 #include "model/core/planner.h"
+#include "runtime/env/job_queue.h"
 #include "storage/chunks/directory.h"
 
 #include <stdio.h>
 
 #define PROBE_EVERY     NANOS_SEC
 #define WRITE_EVERY     (10 * NANOS_SEC)
+#define STALLS_AFTER    (5 * NANOS_SEC)
 #define HANGS_AFTER     (30 * NANOS_SEC)
 #define CEILING_PERIODS 12 /* of replace-after */
 
+_Static_assert(CHUNK_ROOTS_MAX < JOB_DISKS_MAX, "each disk has its own threads");
+
 /* ---- Probes ---- */
+
+/* Writes to open files succeed after their directory has been deleted, so nothing else notices. */
+static bool has_vanished(struct env *env, struct node_disk *disk)
+{
+    if (disk->use == DISK_CHUNKS) return false; /* its members count their files */
+    disk->probe.has_existed |= disk->probe.space.bytes != 0;
+    return disk->probe.has_existed && !disk->probe.space.bytes &&
+           env->ops->dir_sync(env, disk->path) == ERR_NOT_FOUND;
+}
 
 static void run_probe(struct env_job *job)
 {
@@ -23,6 +36,7 @@ static void run_probe(struct env_job *job)
 
     if (e || !env->ops->dir_space || !env->ops->dir_space(env, disk->path, &disk->probe.space))
         disk->probe.space = (struct env_space){0};
+    if (has_vanished(env, disk)) e = ERR_NOT_FOUND;
     if (!e && disk->probe.writes) e = chunk_root_try_write(env, disk->path);
     if (!e && disk->use == DISK_CHUNKS && chunk_root_is_full(env, disk->path)) e = ERR_NO_SPACE;
     job->result = e;
@@ -59,6 +73,18 @@ static void start_probe(struct disks *d, struct node_disk *disk)
 void disks_suspect(struct node_disk *disk) { disk->probe.write_at = 0; }
 
 /* ---- States ---- */
+
+bool disks_is_in_doubt(const struct node_disk *disk)
+{
+    return disk->is_stalled || disk->state == DISK_FAILED;
+}
+
+bool disks_is_data_in_doubt(const struct disks *d)
+{
+    for (u32 i = 0; i < DISK_CHUNKS; i++)
+        if (disks_is_in_doubt(&d->at[i])) return true;
+    return false;
+}
 
 bool disks_is_overdue(const struct disks *d, nanos bad_since)
 {
@@ -127,16 +153,17 @@ void disks_step(struct disks *d, nanos replace_after, nanos log_write_began)
 {
     struct self *self = d->self;
     const struct node_disk *full = self_is_full(self) ? fullest_data_disk(d) : NULL;
-    bool has_hung_workers = false; /* all disks share the workers */
+    bool has_hung_workers = false; /* those of the data directory also encode and verify chunks */
 
     d->replace_after = replace_after;
     for (struct node_disk *disk = d->at; disk < d->at + d->count; disk++) {
         nanos waits_since = disk->probe.is_running ? disk->probe.began_at : self->now;
         if (disk->use == DISK_LOG && log_write_began) waits_since = log_write_began;
         enum disk_state state = disk == full ? DISK_FULL : disk->probe.found;
+        disk->is_stalled = self->now > waits_since + STALLS_AFTER;
         disk->hangs = self->now > waits_since + HANGS_AFTER;
         set_state(d, disk, disk->hangs ? DISK_FAILED : state);
-        has_hung_workers |= disk->hangs;
+        has_hung_workers |= disk->hangs && !disk->number;
         start_probe(d, disk);
     }
     if (has_hung_workers || !disks_take_chunks(d, NULL))
@@ -151,8 +178,10 @@ static void add(struct disks *d, enum disk_use use, const char *path)
 
     *disk = (struct node_disk){
         .use = use,
+        .number = path[0] == '/' ? d->count - DISK_CHUNKS : 0,
         .probe.job = {.run = run_probe, .done = on_probed, .owner = d->self, .is_read = true},
         .probe.write_at = path[0] == '/' ? 0 : NANOS_NEVER};
+    if (disk->number) disk->probe.job.stream = job_stream_on_disk(disk->number, 0);
     (void)snprintf(disk->path, sizeof disk->path, "%s", path);
 }
 

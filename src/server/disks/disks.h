@@ -17,7 +17,9 @@ struct node_disk {
     char path[CHUNK_ROOT_BYTES];
     enum disk_use use;
     enum disk_state state;
-    bool hangs;
+    u32 number;             /* in the job queue; 0 inside the data directory */
+    bool is_stalled;        /* a call has lasted for seconds */
+    bool hangs;             /* for so long that the disk counts as failed */
     struct env_space space; /* zero: not known */
     nanos bad_since;        /* 0: all is well */
 
@@ -30,6 +32,7 @@ struct node_disk {
         struct env_job job;
         struct env_space space;
         bool is_running, writes;
+        bool has_existed;
         nanos began_at, write_at;
         enum disk_state found; /* by the latest probe that has ended */
     } probe;
@@ -52,6 +55,9 @@ MUST_USE err disks_open(struct disks *d, char *problem, size_t size);
 /* A few times a second. `log_write_began` is 0 unless a write to the log is under way. */
 void disks_step(struct disks *d, nanos replace_after, nanos log_write_began);
 void disks_suspect(struct node_disk *disk); /* a file call has failed, so the next probe writes */
+/* The copies on such a disk do not count as intact. */
+bool disks_is_in_doubt(const struct node_disk *disk);
+bool disks_is_data_in_doubt(const struct disks *d); /* any directory that has replicas */
 bool disks_is_overdue(const struct disks *d, nanos bad_since);
 bool disks_take_chunks(const struct disks *d, const struct node_disk *except);
 /* On another file system than the data directory. */

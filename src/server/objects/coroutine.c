@@ -4,10 +4,9 @@
 
 #define SPARE_MAX        64 /* stacks that are kept for the next coroutines */
 #define RESUMES_PER_TURN 256
-#define BULK_STREAMS     ((u64)1 << 62) /* above those of partitions */
 
-/* The stores' reads and the topics' writes share these threads. */
-static const u32 submitted_max[LANES] = {[LANE_SHORT] = 6, [LANE_BULK] = 8};
+/* On disk 0, the stores' reads and the topics' writes share these threads. */
+static const u32 submitted_max[LANES_PER_DISK] = {[LANE_SHORT] = 6, [LANE_BULK] = 8};
 
 struct coroutine {
     struct coroutines *set;
@@ -29,15 +28,16 @@ static void run_job(struct env_job *work)
     work->result = job->run(job->context);
 }
 
-/* A bulk job that finds the queue full is tried again in each turn. */
+/* A bulk job that finds the queue full is tried again in each turn. Only the queue of disk 0 has
+ * other users, and can be full. */
 static void submit_jobs(struct coroutines *set, enum coroutine_lane lane)
 {
     struct list *at;
 
-    while (set->lanes[lane].submitted < submitted_max[lane] &&
+    while (set->lanes[lane].submitted < submitted_max[lane % LANES_PER_DISK] &&
            (at = list_first(&set->lanes[lane].waiting))) {
         struct env_job *work = &CONTAINER_OF(at, struct coroutine_job, link)->work;
-        if (lane == LANE_SHORT)
+        if (work->is_read)
             env_job_submit(set->self->env, work);
         else if (env_job_submit_bulk(set->self->env, work))
             return;
@@ -57,16 +57,28 @@ static void on_job_done(struct env_job *work)
     submit_jobs(set, job->lane);
 }
 
+void coroutines_fail_waiting(struct coroutines *set, enum coroutine_lane lane)
+{
+    for (struct list *at; (at = list_first(&set->lanes[lane].waiting));) {
+        struct coroutine_job *job = CONTAINER_OF(at, struct coroutine_job, link);
+        list_remove(at);
+        job->work.result = ERR_IO;
+        job->has_ended = true;
+        coroutine_wake(job->co);
+    }
+}
+
 void coroutine_start_job(struct coroutine *co, struct coroutine_job *job, enum coroutine_lane lane,
                          err (*work)(void *context), void *context)
 {
     struct coroutines *set = co->set;
+    u64 stream = job_stream_on_disk(lane / LANES_PER_DISK, set->next_stream++);
 
     *job = (struct coroutine_job){.work = {.run = run_job,
                                            .owner = set,
                                            .done = on_job_done,
-                                           .stream = BULK_STREAMS + set->next_stream++,
-                                           .is_read = lane == LANE_SHORT},
+                                           .stream = stream,
+                                           .is_read = lane % LANES_PER_DISK == LANE_SHORT},
                                   .co = co,
                                   .lane = lane,
                                   .run = work,

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "base/trace.h"
+#include "runtime/env/job_queue.h"
 #include "server/host/schedule.h"
 #include "server/self/self.h"
 
@@ -16,8 +17,15 @@ typedef void (*coroutine_fn)(struct coroutine *co, void *context);
 enum coroutine_lane {
     LANE_SHORT, /* computing, and reading a piece of a file */
     LANE_BULK,  /* writing, syncing, listing and deleting */
-    LANES
+    LANES_PER_DISK,
+    LANES = JOB_DISKS_MAX * LANES_PER_DISK
 };
+
+/* The two lanes above are those of disk 0, the node's directory. */
+static inline enum coroutine_lane lane_on_disk(enum coroutine_lane lane, u32 disk)
+{
+    return (enum coroutine_lane)(disk * LANES_PER_DISK + lane);
+}
 
 struct coroutines {
     const struct self *self;
@@ -35,6 +43,8 @@ void coroutines_init(struct coroutines *set, const struct self *self);
 void coroutines_done(struct coroutines *set); /* cancels all */
 bool coroutines_turn(struct coroutines *set); /* true: more are ready */
 nanos coroutines_deadline(const struct coroutines *set);
+/* The jobs that the lane has not submitted yet end with ERR_IO, and never run. */
+void coroutines_fail_waiting(struct coroutines *set, enum coroutine_lane lane);
 
 /* `run` begins in a later call of coroutines_turn. The result is valid until `run` returns. */
 struct coroutine *coroutine_start(struct coroutines *set, coroutine_fn run, void *context);

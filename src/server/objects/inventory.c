@@ -9,6 +9,7 @@
 
 struct tally {
     const struct chunk_dir *dir;
+    u32 disk;
     struct buf ids; /* listed, and not looked at yet */
     struct chunk_id last;
     bool is_last_page;
@@ -47,7 +48,7 @@ static err count_files(struct coroutine *co, struct tally *t, nanos *busy)
     while (!e && (t->ids.len || !t->is_last_page)) {
         if (busy && *busy) coroutine_sleep(co, u64_min(*busy * IDLE_PER_BUSY, SLEEP_MAX));
         nanos began = coroutine_now(co);
-        e = coroutine_run_job(co, LANE_SHORT, count_job, t);
+        e = coroutine_run_job(co, lane_on_disk(LANE_SHORT, t->disk), count_job, t);
         if (busy) *busy = coroutine_now(co) - began;
     }
     buf_done(&t->ids);
@@ -57,7 +58,7 @@ static err count_files(struct coroutine *co, struct tally *t, nanos *busy)
 bool inventory_take(struct coroutine *co, struct member *m, nanos *busy)
 {
     struct objects *o = objects_of(co);
-    struct tally t = {.dir = &m->dir};
+    struct tally t = {.dir = &m->dir, .disk = m->disk->number};
     u32 expected = m->state.fragments, deletes_before = m->deletes_ended;
     err e = count_files(co, &t, busy);
 
@@ -86,7 +87,8 @@ bool inventory_take(struct coroutine *co, struct member *m, nanos *busy)
 /* One loss makes others likely, so the rest of that round and the next round are not paced. */
 void inventory_run(struct coroutine *co, void *context)
 {
-    struct objects *o = context;
+    struct objects *o = objects_of(co);
+    const struct node_disk *disk = context;
     struct buf members = {0}; /* passes reorder the list */
     nanos busy = 0;
 
@@ -95,6 +97,7 @@ void inventory_run(struct coroutine *co, void *context)
         for (struct list *at; members.len; buf_consume(&members, sizeof(void *))) {
             mem_copy((void *)&at, buf_bytes(&members), sizeof(void *));
             struct member *m = CONTAINER_OF(at, struct member, link);
+            if (m->disk != disk) continue;
             if (!m->is_current || !m->is_open || !m->state.fragments || !m->inventory.is_done ||
                 m->inventory.empty_files) /* the member's passes take the inventory */
                 continue;

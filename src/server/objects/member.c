@@ -89,7 +89,7 @@ static enum chunk_status run(struct coroutine *co, struct member *m, enum corout
     bool may_be_readable = lane == LANE_SHORT && !m->disk->hangs;
     if (member_disk_has_failed(m) && !may_be_readable) return CHUNK_FAILED;
     return chunk_status_of(coroutine_run_job(
-        co, lane, run_and_check_mount,
+        co, lane_on_disk(lane, m->disk->number), run_and_check_mount,
         &(struct disk_job){&m->dir, objects_of(co)->self->identity.incarnation, work, job}));
 }
 
@@ -312,6 +312,8 @@ static err discard_job(void *file)
 
 void member_write_done(struct coroutine *co, struct member_write *w)
 {
-    if (w->file.file) (void)!coroutine_run_job(co, LANE_BULK, discard_job, &w->file);
+    if (w->file.file)
+        (void)!coroutine_run_job(co, lane_on_disk(LANE_BULK, w->member->disk->number), discard_job,
+                                 &w->file);
     fragment_writer_done(&w->file);
 }

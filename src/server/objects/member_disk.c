@@ -68,8 +68,9 @@ static struct node_disk *search_disks(struct coroutine *co, const struct member 
     {
         s.dir.root = disk->path;
         buf_clear(&s.found);
-        err e = disk->state == DISK_FAILED ? ERR_IO
-                                           : coroutine_run_job(co, LANE_BULK, list_member, &s);
+        err e = disk->state == DISK_FAILED
+                    ? ERR_IO
+                    : coroutine_run_job(co, lane_on_disk(LANE_BULK, disk->number), list_member, &s);
         has_seen_all &= !e || e == ERR_NOT_FOUND;
         if (e || (best && s.found.len <= most)) continue;
         best = disk;
@@ -110,7 +111,7 @@ void member_note_gap(struct objects *o, struct member *m)
 bool member_has_its_files(const struct member *m)
 {
     if (MUTANT(missing_fragments_count_as_intact)) return true;
-    return !member_disk_has_failed(m) && !m->gap.is_open && !m->audit.has_loss &&
+    return !(m->disk && disks_is_in_doubt(m->disk)) && !m->gap.is_open && !m->audit.has_loss &&
            !m->inventory.empty_files && (m->inventory.is_done || !m->is_open);
 }
 
@@ -171,7 +172,8 @@ static bool find_directories(struct coroutine *co, const struct node_disk *disk)
     struct objects *o = objects_of(co);
     struct search s = {
         {.env = o->self->env, .root = disk->path}, o->self->identity.incarnation, {0}};
-    bool is_listed = coroutine_run_job(co, LANE_BULK, list_root, &s) == OK;
+    bool is_listed = coroutine_run_job(co, lane_on_disk(LANE_BULK, disk->number), list_root, &s) ==
+                     OK;
 
     for (struct chunk_dir dir; s.found.len; buf_consume(&s.found, sizeof dir)) {
         mem_copy(&dir, buf_bytes(&s.found), sizeof dir);
@@ -207,6 +209,8 @@ bool members_follow_disks(struct coroutine *co)
         struct disk_seen *seen = &o->disks[disk - o->node.disks->at - DISK_CHUNKS];
         if (seen->state != disk->state) follow_state(o, disk);
         seen->state = disk->state;
+        for (u32 lane = 0; disk->hangs && disk->number && lane < LANES_PER_DISK; lane++)
+            coroutines_fail_waiting(coroutine_set(co), lane_on_disk(lane, disk->number));
         seen->is_listed &= disk->state != DISK_FAILED;
         if (seen->is_listed || disk->state == DISK_FAILED) continue;
         seen->is_listed = find_directories(co, disk);

@@ -194,7 +194,7 @@ bool members_follow_disks(struct coroutine *co);
 /* `busy` carries the time of the latest job, for pacing; NULL: at full speed. True: a new loss. */
 bool inventory_take(struct coroutine *co, struct member *m, nanos *busy);
 void members_audit(struct coroutine *co, void *context);
-void inventory_run(struct coroutine *co, void *context);
+void inventory_run(struct coroutine *co, void *context); /* of one node_disk */
 
 /* ---- serve.c ---- */
 

@@ -67,7 +67,7 @@ static bool scrub_member(struct coroutine *co, struct member *m)
     if (!coroutine_is_cancelled(co)) *at = (struct fragment_scrub){0};
     if (!is_listed || !is_complete) return false;
     m->state.scrubbed_s = wall_s(co);
-    return coroutine_run_job(co, LANE_BULK, save_job, m) == OK;
+    return coroutine_run_job(co, lane_on_disk(LANE_BULK, m->disk->number), save_job, m) == OK;
 }
 
 /* A time in the future comes from a clock that was wrong. Repairs reorder the list of members, so

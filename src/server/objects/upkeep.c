@@ -142,9 +142,20 @@ static i64 urgency_of(const struct core *map, const struct member *m)
     return m->health.is_known ? -(i64)m->health.least_spare : 0;
 }
 
+static u32 count_hung_passes(const struct objects *o)
+{
+    u32 count = 0;
+
+    for (const struct list *at = o->members.all.next; at != &o->members.all; at = at->next) {
+        const struct member *m = CONTAINER_OF(at, struct member, link);
+        count += m->is_busy && m->disk && m->disk->hangs;
+    }
+    return count;
+}
+
 static void start_passes(struct objects *o, const struct core *map)
 {
-    while (o->upkeep.workers < WORKERS_MAX) {
+    while (o->upkeep.workers < WORKERS_MAX + count_hung_passes(o)) {
         struct member *best = NULL;
         LIST_EACH(at, &o->members.all)
         {
@@ -296,6 +307,6 @@ void objects_follow_map(struct objects *o)
     o->upkeep.scheduler = objects_start(o, schedule_passes, o);
     o->collector.tasks = collector_new(o);
     objects_start(o, scrub_run, NULL);
-    objects_start(o, inventory_run, o);
+    EACH_CHUNK_DISK(disk, o->node.disks) objects_start(o, inventory_run, disk);
     objects_start(o, members_audit, o);
 }

@@ -10,9 +10,11 @@ from collections import Counter
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from lib.cluster import run_limited
+from lib.cluster import LONG_REQUEST_TIMEOUT, run_limited
 from lib.namespaces import in_namespaces, mount_tmpfs, must
 from lib.patience import administer
+from lib.protocols import FourProtocols
+from lib.remedies import SMALL
 from lib.report import Skip, expect, run_cases, wait_until
 from lib.s3 import S3Cluster, fill, verify
 
@@ -199,6 +201,37 @@ def emptied(directory):
         site.await_intact(3)
 
 
+def hanging(directory):
+    shim, switch = f"{directory}/hanging_open.so", Path(directory, "switch")
+    must("cc", "-shared", "-fPIC", "-o", shim, str(Path(__file__).with_name("hanging_open.c")))
+    with FourProtocols(tempfile.mkdtemp(dir=directory), 3, SMALL + LONG_REQUEST_TIMEOUT) as site:
+        node = site.node(1)
+        hung, other = f"{node.dir}-a", f"{node.dir}-b"
+        for disk in hung, other:
+            Path(disk).mkdir()
+            node.flags += ["--chunk-dir", disk]
+        node.env = {"LD_PRELOAD": shim, "HANG_PATH": hung, "HANG_SWITCH": str(switch)}
+        site.start()
+        administer(site, "settings", "chunk-groups=8", "replace-after=10")
+        administer(site, "topic", "create", "events")
+        site.make_keyspace("box", "model=bucket")
+        site.must_s3("PUT", "/box/0", bytes(SIZES[0]))
+        site.quorate("node", "ok-to-stop", "2", "--wait")
+        switch.touch()
+        for key, size in enumerate(SIZES[1:], 1):
+            site.must_s3("PUT", f"/box/{key}", bytes(size), at=site.node(2))
+        wait_until(lambda: not site.ask("/v1/tolerance?stop=2")["ok"], "the disk is in doubt", 0.5)
+        for _ in range(40):
+            site.produce("events", 0, ["x" * 500_000])
+        wait_until(lambda: sum(f.stat().st_size for f in Path(node.dir, "segments").rglob("*"))
+                   > 10 * MIB, "the node writes the topic's segments", 0.5)
+        wait_until(lambda: len(fragments(other)) >= len(SIZES), "the other disk takes over", 0.5)
+        site.quorate("node", "ok-to-stop", "2", "--wait")
+        deleted = fragments(other)[0]
+        deleted.unlink()
+        wait_until(deleted.exists, "the inventory of the other disk goes on", 0.5)
+
+
 def racks(directory):
     with Site(directory, 5) as site:
         for node, rack in zip(site.nodes, "aaabb", strict=True):
@@ -219,6 +252,7 @@ if __name__ == "__main__":
     run_cases("s3-disks", [
         ("a failed disk costs only its own fragments, also through a restart", one_of_two),
         ("the fragments of a read-only disk are rebuilt on a spare node", read_only),
+        ("a disk that hangs holds up neither topics nor the other disk", hanging),
         ("chunk groups leave a full disk", full_chunk_disk),
         ("replicas leave a full data disk", full_data_disk),
         ("a small disk gets no replica that would fill it", small_disk),
