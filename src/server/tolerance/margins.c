@@ -155,10 +155,17 @@ static bool is_at_limit(const struct tolerance *t, const struct group_verdict *g
 
 const struct owner_verdict *tolerance_awaits_node(const struct tolerance *t, u32 node)
 {
-    node_set own = tolerance_node(t, node);
+    node_set own = tolerance_node(t, node), awaited = 0;
+    const struct owner_verdict *waiting = NULL;
 
-    for (const struct owner_verdict *o = t->owners; o < t->owners + t->owner_count; o++)
-        EACH_GROUP (g, t, o)
-            if ((g->lost & own) && g->can_rebuild && is_at_limit(t, g)) return o;
-    return NULL;
+    for (const struct owner_verdict *o = t->owners; o < t->owners + t->owner_count; o++) {
+        EACH_GROUP (g, t, o) {
+            if (!g->lost || !g->can_rebuild || !is_at_limit(t, g)) continue;
+            awaited |= g->lost;
+            if ((g->lost & own) && !waiting) waiting = o;
+        }
+    }
+    /* One unready node stops a rollout. Without a ready node, a load balancer stops every keyspace. */
+    bool leaves_none = node_set_count(awaited | t->silent) == t->node_count;
+    return leaves_none && (awaited & (own - 1)) ? NULL : waiting;
 }

@@ -97,5 +97,5 @@ struct failure_effect tolerance_without(const struct tolerance *t, const struct 
                                         node_set failed);
 
 /* An owner for which this node has lost a copy, and which the loss of one more disk would leave beyond
- * automatic repair. NULL: there is none. */
+ * automatic repair. NULL: there is none, or that is true of all nodes and this one is not the first. */
 const struct owner_verdict *tolerance_awaits_node(const struct tolerance *t, u32 node);

@@ -188,6 +188,21 @@ TEST(tolerance, a_node_with_a_lost_copy_is_awaited_only_at_the_limit)
     scene_done(&s);
 }
 
+TEST(tolerance, lost_copies_never_make_all_nodes_unready)
+{
+    struct scene s;
+
+    found_on(&s, "abc");
+    s.lost = BIT(0) | BIT(1);
+    judge(&s, "default");
+    CHECK(tolerance_awaits_node(s.verdict, 2));
+    s.silent = BIT(2);
+    judge(&s, "default");
+    CHECK(tolerance_awaits_node(s.verdict, 1));
+    CHECK(!tolerance_awaits_node(s.verdict, 2));
+    scene_done(&s);
+}
+
 static u32 racks_of(const struct tolerance *t, node_set nodes)
 {
     u32 count = 0;
@@ -243,5 +258,6 @@ TEST_MAIN(RUN(tolerance, a_replica_counts_only_while_nothing_is_wrong_with_it),
           RUN(tolerance, a_write_quorum_of_one_needs_confirmed_copies),
           RUN(tolerance, a_bucket_is_as_weak_as_its_fragments),
           RUN(tolerance, a_node_with_a_lost_copy_is_awaited_only_at_the_limit),
+          RUN(tolerance, lost_copies_never_make_all_nodes_unready),
           RUN(tolerance, no_failure_within_the_figures_stops_a_keyspace),
           RUN(tolerance, a_truncated_inventory_is_refused))
