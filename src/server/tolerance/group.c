@@ -54,6 +54,7 @@ static u32 service_quorum(const struct core_keyspace *k, u32 voters)
 
 struct members {
     node_set voters, observers, given_up;
+    node_set emptied; /* an only replica that has begun again on a new disk */
     node_set leaving; /* may be no voter any more, although the map still lists it */
     u32 count, count_max;
 };
@@ -72,6 +73,7 @@ static struct members members_of(const struct tolerance *t, const struct core *m
         m.count++;
         m.voters |= node;
         if (is_tied_to_disk && core_member_is_lost(map, row)) m.given_up |= node;
+        if (p->member_count == 1 && core_member_is_lost(map, row)) m.emptied = node;
         if (row->replica == p->op.out && (swaps || p->op.kind == CORE_OP_REMOVE)) m.leaving |= node;
     }
     m.count_max = m.count + (swaps && !p->op.out);
@@ -174,12 +176,13 @@ struct group_verdict group_judge(const struct tolerance *t, const struct core *m
         .holders = k->settings[CORE_SLOPPY] ? all_nodes(t) : m.voters | e->in_state[COPY_HINTS],
         .readers = running & (m.voters | m.observers),
         .lost = m.voters & ~t->silent & ~running,
-        .unverified = m.voters & running & e->in_state[COPY_UNVERIFIED],
+        .unverified = m.voters & running & (e->in_state[COPY_UNVERIFIED] | m.emptied),
         .behind = m.voters & running & e->behind,
         .full = m.voters & running & e->full};
 
     judge_service(&g, t, k, &m, e, links);
     judge_data(&g, t, k, &m, e);
+    g.is_reachable &= !m.emptied;
     g.missing = m.count -
                 node_set_count(m.voters & running & ~(g.unverified | g.behind | g.full | g.cut));
     return g;
