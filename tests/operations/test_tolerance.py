@@ -1,6 +1,7 @@
 """Every signal of health follows the one verdict on fault tolerance."""
 import contextlib
 import json
+import os
 import shutil
 
 import pytest
@@ -52,6 +53,8 @@ def test_all_signals_agree_with_requests_through_a_kill(tmp_path):
             assert cluster.try_s3(connection, "PUT", "/cold/next", LARGE).status == 503
         why = command(cluster, "why-unavailable", "cold")
         assert why.returncode == 1 and "works: everything" not in why.stdout
+        for name in "carts", "flags":
+            assert "redundancy is reduced" in cluster.quorate("why-unavailable", name)
         assert "some requests fail now" in cluster.quorate("status")
         wait_until(lambda: not command(cluster, "why-unavailable", "topic:events").returncode,
                    "the topic is available")
@@ -135,3 +138,31 @@ def test_a_deleted_data_directory_does_not_count(tmp_path):
         shutil.rmtree(site.node(3).dir, ignore_errors=True)  # the node may add a file meanwhile
         wait_until(lambda: command(site, "node", "ok-to-wipe", "2").returncode, "a refusal", 0.2)
         assert "no warnings" not in site.output("status")
+
+
+def test_an_only_replica_that_begins_again_is_not_intact(tmp_path):
+    with Site(tmp_path, 3) as site:
+        site.start()
+        site.make_keyspace("solo", "consistency=eventual", "replicas=1", "--accept-risk")
+        await_figures(site, solo=(0, 0), core=(1, 2), default=(1, 2))
+        group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "solo")
+        node = site.node(group["members"][0]["node"])
+        node.kill9()
+        node.wipe()
+        site.start()
+        await_figures(site, solo=(0, -1))
+        assert "data may be missing" in site.output("why-unavailable", "solo")
+
+
+def test_the_diagnosis_fails_while_a_keyspace_refuses_writes(tmp_path):
+    with Site(tmp_path) as site:
+        site.start()
+        site.etcd("kv/put", key="YQ==", value="YQ==")
+        site.etcd("maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
+        site.diagnosis("WHY_ETCD_ALARM", "etcd")
+        assert command(site, "why-unavailable", "etcd").returncode == 1
+        site.quorate("why-unavailable", "default")
+        site.add_keyspace("small", "disk-quota=1MB")
+        site.diagnosis("DISK_QUOTA", "small", lambda: site.redis(
+            "SET", os.urandom(8), os.urandom(500_000), keyspace="small"))
+        assert command(site, "why-unavailable", "small").returncode == 1

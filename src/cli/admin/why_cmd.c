@@ -55,13 +55,12 @@ static int why_run(struct verb_call *call)
     struct survey_tolerance t = {0};
 
     if (look_take(l, call, true)) {
-        bool is_known = survey_tolerance(&l->survey, str_of(call->words[0]), &t) && !json_get(&l->survey.tolerance, 0, "unknown");
+        survey_tolerance(&l->survey, str_of(call->words[0]), &t);
         if (call->json)
             print_json(l, call->words[0], &t);
         else
             print_text(l, str_of(call->words[0]));
-        struct why_counts c = why_count(l);
-        call->status = is_known ? t.stop_nodes < 0 : c.unavailable || c.full || !l->count;
+        call->status = why_is_unavailable(l, str_of(call->words[0]));
     }
     look_done(l);
     mem_free(l);

@@ -262,6 +262,21 @@ TEST(why, a_ledger_counts_who_has_a_vote)
     CHECK(is_said(LEDGER, "{\"groups\":[{\"id\":4}]}", "nothing is wrong with"));
 }
 
+TEST(why, a_topic_depends_on_the_coordinator)
+{
+    struct look *l = mem_zalloc(sizeof *l);
+
+    open_look(l);
+    CHECK_OK(json_parse(&l->survey.tolerance,
+                        STR("{\"keyspaces\":[{\"name\":\"t\",\"stop-nodes\":0},"
+                            "{\"name\":\"topic:t\",\"stop-nodes\":0},"
+                            "{\"name\":\"kafka:coordinator\",\"stop-nodes\":-1}]}")));
+    CHECK(why_is_unavailable(l, STR("topic:t")));
+    CHECK(!why_is_unavailable(l, STR("t")));
+    look_done(l);
+    mem_free(l);
+}
+
 TEST(why, clocks_are_named_where_they_stop_a_keyspace)
 {
     CHECK(is_said(LEDGER, "{\"clock-wrong\":true,\"groups\":[{\"id\":4}]}", "clocks may hold up"));
@@ -337,7 +352,7 @@ TEST(warnings, tell_of_a_replica_that_resyncs_or_stays_behind)
 TEST_MAIN(RUN(warnings, tell_of_a_replica_that_resyncs_or_stays_behind),
           RUN(warnings, tell_that_a_ledgers_move_waits_for_its_members),
           RUN(why, full_disks_are_named_where_nobody_leads),
-          RUN(why, a_ledger_counts_who_has_a_vote),
+          RUN(why, a_ledger_counts_who_has_a_vote), RUN(why, a_topic_depends_on_the_coordinator),
           RUN(why, clocks_are_named_where_they_stop_a_keyspace),
           RUN(warnings, name_the_command_that_splits_a_hot_group),
           RUN(warnings, advise_no_split_where_groups_can_share_processors),

@@ -16,6 +16,7 @@ struct why { /* who is told */
     why_fn say;
     void *context;
     bool fails_elsewhere; /* the verdict knows of an outage that the groups do not show */
+    struct survey_tolerance verdict;
 };
 
 static void say(const struct why *y, enum why_part part, const char *format, ...) PRINTF_LIKE(3, 4);
@@ -348,6 +349,35 @@ static void say_full_members(const struct why *y)
                 units_bytes(json_get_u64(&s->each[i].local, 0, "disk-free")).at);
 }
 
+/* The share of its disk-quota that the keyspace uses, in percent. 0: below the quota. */
+static u64 exceeded_quota(const struct survey *s, str keyspace)
+{
+    for (u32 i = 0; i < s->count; i++) {
+        const struct json *j = &s->each[i].local;
+        u32 all = s->each[i].answers ? json_get(j, 0, "disk-quotas") : 0;
+        for (u32 q = 0; all && (q = json_each(j, all, q));) {
+            u64 bytes = json_get_u64(j, q, "bytes"), quota = json_get_u64(j, q, "quota");
+            if (quota && bytes >= quota && str_equal(json_get_str(j, q, "keyspace"), keyspace))
+                return bytes * 100 / quota;
+        }
+    }
+    return 0;
+}
+
+/* The start of the headline of a keyspace without a leader, if enough members answer. */
+static const char *state_by_verdict(const struct why *y, bool lacks_member)
+{
+    if (y->verdict.stop_nodes < 0) return "some requests fail in";
+    if (y->verdict.loss_nodes < 0) return "data may be missing in";
+    return lacks_member || y->verdict.missing ? "redundancy is reduced in"
+                                              : "nothing is wrong with";
+}
+
+static void say_verdict(const struct why *y)
+{
+    if (y->verdict.reason.len) say(y, WHY_GROUPS, "%.*s", STR_ARG(y->verdict.reason));
+}
+
 /* Its members go by their own wall clocks, as they believe nobody else's: one that is off votes for nothing. */
 static void say_ledger(const struct why *y, str keyspace)
 {
@@ -366,9 +396,9 @@ static void say_ledger(const struct why *y, str keyspace)
         well < needed        ? "nothing works in"
         : timely < needed    ? "clocks may hold up"
         : has_full_member(l) ? "full disks may hold up"
-        : timely < g->count  ? "redundancy is reduced in"
-                             : "nothing is wrong with",
+                             : state_by_verdict(y, timely < g->count),
         STR_ARG(keyspace), well, g->count, needed);
+    say_verdict(y);
     say_missing(y, g);
     say_cuts(y);
     bool has_outsider = has_member(l, 0, VOTER_RECOVERS); /* waiting for it does not help */
@@ -428,22 +458,19 @@ static void say_eventual(const struct why *y, str keyspace)
         "%s keyspace %.*s: %u of %u replicas answer; a write needs %lu of them%s, a read %lu",
         is_short             ? "some requests fail in"
         : has_full_member(l) ? "full disks may hold up"
-                             : "nothing is wrong with",
+                             : state_by_verdict(y, fewest < of),
         STR_ARG(keyspace), fewest, of, writes, is_sloppy ? " (hinted handoff counts)" : "", reads);
-    if (!is_short) {
-        say_full_members(y);
-        return;
-    }
+    say_verdict(y);
     for (u32 i = 0; i < l->count; i++)
         if (look_well(&l->groups[i]) == fewest) {
             say_missing(y, &l->groups[i]);
             break;
         }
     u32 quorum = fewest ? fewest : 1;
-    if (!is_led_by_none(l))
+    if (is_short && !is_led_by_none(l))
         say(y, WHY_WORKS, REMEDY_WHY_FEW_REPLICAS, quorum, quorum, STR_ARG(keyspace), quorum,
             quorum);
-    say_cuts(y);
+    if (fewest < of || y->verdict.missing) say_cuts(y);
     say_of_nodes(y);
     say_full_members(y);
 }
@@ -457,14 +484,44 @@ static bool may_have_unreadable_objects(const struct look *l)
     return survey_objects(&l->survey, &o) && survey_objects_are_unreadable(&o);
 }
 
+/* Of the keyspace. Consumer groups and transactions make a topic depend on the coordinator too. */
+static struct survey_tolerance verdict_of(const struct survey *s, str keyspace)
+{
+    struct survey_tolerance own = {0}, coordinator = {0};
+
+    survey_tolerance(s, keyspace, &own);
+    if (str_begins(keyspace, STR("topic:")) && own.stop_nodes >= 0)
+        survey_tolerance(s, STR("kafka:coordinator"), &coordinator);
+    return coordinator.stop_nodes < 0 ? coordinator : own;
+}
+
+bool why_is_unavailable(const struct look *l, str keyspace)
+{
+    struct survey_tolerance t = verdict_of(&l->survey, keyspace);
+    struct why_counts c = why_count(l);
+
+    if (t.stop_nodes < 0 || unsafe_leader(l) || alarmed_keyspace(&l->survey, keyspace).len)
+        return true;
+    if (exceeded_quota(&l->survey, keyspace)) return true;
+    if (t.name.len && !json_get(&l->survey.tolerance, 0, "unknown")) return false;
+    return c.unavailable || c.full || !l->count;
+}
+
 void why_say(struct look *l, str keyspace, why_fn fn, void *context)
 {
-    struct why y = {l, fn, context, false};
-    struct survey_tolerance t = {0};
+    struct survey_tolerance t = verdict_of(&l->survey, keyspace);
+    struct why y = {l, fn, context, false, t};
     struct why_counts c = why_count(l);
     u32 answering = 0;
     struct buf name = {0};
+    u64 quota_percent = exceeded_quota(&l->survey, keyspace);
 
+    if (quota_percent && t.stop_nodes >= 0 && !c.unavailable) {
+        say(&y, WHY_HEADLINE, REMEDY_DISK_QUOTA, STR_ARG(keyspace), quota_percent,
+            ", and refuses writes that add data");
+        say_verdict(&y);
+        return;
+    }
     if (l->keyspace && l->count && json_get(&l->answer, l->keyspace, "f")) {
         say_ledger(&y, keyspace);
         return;
@@ -479,7 +536,6 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
     buf_append_u8(&name, 0);
     const char *what = (const char *)buf_bytes(&name);
     str alarmed = alarmed_keyspace(&l->survey, keyspace);
-    survey_tolerance(&l->survey, keyspace, &t);
     y.fails_elsewhere = t.missing && t.stop_nodes < 0 && !c.unavailable && !c.full;
     if (c.unavailable)
         say(&y, WHY_HEADLINE, "%s: %u of %u groups unavailable; %u of %u nodes answer", what,

@@ -19,5 +19,7 @@ struct why_counts { /* groups */
 };
 struct why_counts why_count(const struct look *l);
 
+bool why_is_unavailable(const struct look *l, str keyspace); /* for some kind of request */
+
 /* Nothing but a headline is said where nothing is wrong. */
 void why_say(struct look *l, str keyspace, why_fn say, void *context);
