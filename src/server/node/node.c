@@ -189,7 +189,6 @@ static void tell_status(struct node *n)
                                 (n->host.disk.is_slow ? STATUS_DISK_SLOW : 0u) |
                                 (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u) |
                                 (self_refuses_chunks(&n->self) ? STATUS_REFUSES_CHUNKS : 0u) |
-                                (n->scrub.damaged_file[0] || host_damaged_file(&n->host) ? STATUS_DAMAGED : 0u) |
                                 guard_marks(&n->self)};
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;
@@ -201,6 +200,7 @@ static void tell_status(struct node *n)
     node_keep_lives(n);
     peers_agree(n->peers, node_on_level(n) >= 2);
     keep_guard(n);
+    if (scrub_reports_damage(n, marks_of_peers(n))) s.marks |= STATUS_DAMAGED;
     n->told_at = n->self.now;
     n->told_epoch = epoch;
     n->told_connects = connects;

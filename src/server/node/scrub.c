@@ -4,6 +4,7 @@
 #include "base/crc.h"
 #include "base/mutant.h"
 #include "server/node/node_state.h"
+#include "server/node/resync.h"
 #include "server/self/metric.h"
 
 #include <inttypes.h>
@@ -15,6 +16,7 @@
 #define FIRST_AFTER_S 60               /* a start has more urgent reads */
 #define SAVE_EVERY    (5 * NANOS_SEC)
 #define RETRY_AFTER   (60 * NANOS_SEC)
+#define PEERS_ANSWER  (3 * NANOS_SEC) /* for scrub_reports_damage on the other nodes */
 #define JOB_STREAM    0x7363727562000000
 
 /* ---- The file ---- */
@@ -89,6 +91,15 @@ bool scrub_doubts(const struct scrub *s, const struct store *store)
            store_meets_loss(store, &(struct kvs_loss){.ranges = &range, .count = 1});
 }
 
+/* Counting the lost replicas is not cheap, and matters only to a peer with damage. */
+bool scrub_reports_damage(const struct node *n, u64 marks_of_peers)
+{
+    struct node_local local = {0};
+
+    if (marks_of_peers & STATUS_DAMAGED) resync_count(n, &local);
+    return n->scrub.damaged_file[0] || host_damaged_file(&n->host) || local.resyncing;
+}
+
 static bool has_quorum_elsewhere(const struct node *n, const struct core_part *p)
 {
     u32 voters = 0, others = 0;
@@ -109,9 +120,10 @@ static void repair_if_safe(struct node *n, const struct core *map)
         const struct partition *h = parts_at(n->host.parts, i);
         const struct core_part *p = core_part(map, h->id);
         if (p && h->part && scrub_doubts(&n->scrub, h->store) && !has_quorum_elsewhere(n, p))
-            return;
+            n->scrub.repair_at = n->self.now + PEERS_ANSWER;
     }
-    self_fail(&n->self, "the scrubber has found a damaged file in the store", ERR_CORRUPT);
+    if (n->self.now >= n->scrub.repair_at)
+        self_fail(&n->self, "the scrubber has found a damaged file in the store", ERR_CORRUPT);
 }
 
 static void range_free(struct kvs_range *range)
@@ -154,6 +166,7 @@ static void on_step(struct env_job *job)
     if (job->result) {
         (void)snprintf(s->damaged_file, sizeof s->damaged_file, "%06" PRIu64 ".sst",
                        s->file.number);
+        s->repair_at = n->self.now + PEERS_ANSWER;
         if (!was_known)
             self_event(&n->self, LOG_ERROR,
                        "the scrubber found damage in the store node=%u file=%s",

@@ -24,7 +24,7 @@ struct scrub_positions { /* only u64s, in the order of the file */
 struct scrub {
     struct store_scrub at;
     struct scrub_positions saved;
-    nanos started_at, step_at, save_at;
+    nanos started_at, step_at, save_at, repair_at;
     struct env_job step, save; /* run NULL: not now */
     struct kvs_scrubbed file;  /* the step's result */
     struct kvs_range damaged;
@@ -36,4 +36,6 @@ void scrub_begin(struct node *n); /* blocks */
 void scrub_step(struct node *n);  /* several times a second */
 void scrub_done(struct scrub *s);
 bool scrub_doubts(const struct scrub *s, const struct store *store); /* it may have damaged rows */
+/* STATUS_DAMAGED: no peer may count on this node to refill a replica. */
+bool scrub_reports_damage(const struct node *n, u64 marks_of_peers);
 void scrub_metrics(const struct scrub *s, struct buf *out);

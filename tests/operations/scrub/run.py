@@ -15,6 +15,7 @@ from lib.protocols import FourProtocols
 from lib.report import expect, run_cases, wait_until
 from lib.tables import damage_largest_table
 
+REPAIR_DELAY_MS = 3000
 FLAGS = ["--value-max", "512KB", "--wal-segment", "4MB", *LONG_REQUEST_TIMEOUT]
 
 
@@ -43,7 +44,13 @@ def damage(directory):
         wait_until(lambda: f"file={name}" in node.log(), "the scrubber names the file")
         expect(intact_copies(node) < whole, "a damaged replica counts as intact")
         write(data, 4)  # the node is needed for the quorum, and stays
+        administer(cluster, "rebalance", "pause")
+        away.wipe()
         away.start()
+        wait_until(lambda: (away.ask("/v1/local") or {}).get("uptime-ms", 0) > 2 * REPAIR_DELAY_MS,
+                   "the time of a repair passes", 0.2)
+        expect(Path(node.dir, "store", name).exists(), "an empty disk counted as another copy")
+        administer(cluster, "rebalance", "resume")
         wait_until(lambda: intact_copies(node) == whole, "the repair")
         expect(not Path(node.dir, "store", name).exists(), "the damaged file is gone")
         with node.client() as client:
