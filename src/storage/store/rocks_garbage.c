@@ -21,6 +21,7 @@
 struct garbage {
     rocksdb_compactionfilter_t *filter;
     pthread_t thread;
+    _Atomic pthread_t collector; /* `thread`, as that thread sets it */
     bool has_thread, is_urgent;
     _Atomic bool is_running, must_stop;
     nanos began, ended; /* as rocks_pass_state saw the pass; ended < began: not yet */
@@ -29,7 +30,11 @@ struct garbage {
     u32 unread;   /* and the tables that were not sampled whole since then */
 };
 
-static _Thread_local bool is_collecting; /* other compactions pay no point reads */
+/* Other compactions pay no point reads. */
+static bool is_collecting(const struct rocks *r)
+{
+    return r->garbage->is_running && pthread_equal(r->garbage->collector, pthread_self());
+}
 
 static bool has_snapshots(const struct rocks *r)
 {
@@ -57,7 +62,8 @@ static unsigned char drops_row(void *rocks, int level, const char *key, size_t k
                                size_t *new_len, unsigned char *is_changed)
 {
     (void)level, (void)new_value, (void)new_len, (void)is_changed;
-    return is_collecting && is_hidden(rocks, str_from(key, key_len), str_from(value, value_len));
+    return is_collecting(rocks) &&
+           is_hidden(rocks, str_from(key, key_len), str_from(value, value_len));
 }
 /* NOLINTEND(readability-non-const-parameter) */
 
@@ -115,7 +121,7 @@ static void *run_pass(void *context)
     u32 count = (u32)rocksdb_livefiles_count(live), whole = (u32)u64_min(count, WHOLE_TABLES);
     bool is_done = true;
 
-    is_collecting = true;
+    g->collector = pthread_self();
     for (u32 i = 0; count > whole && i < count; i++)
         is_done &= collect_table(r, live, (int)i, HEAD_BYTES);
     for (u32 i = 0; i < whole; i++)
