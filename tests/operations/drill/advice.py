@@ -14,8 +14,7 @@ def restart(site, node):
         node.start()
         return
     site.output("node", "remove", str(node.id), "--force")
-    if all(row["id"] != node.id or row["state"] == "removed"
-           for row in site.ask("/v1/nodes")["nodes"]):
+    if all(row["id"] != node.id or row["state"] == "removed" for row in site.listing("nodes")):
         site.members.remove(node)
         for disk in node.disks:
             disk.discard()
@@ -33,7 +32,7 @@ def replace_in_ledger(site, leaving, coming):
 
 def ledger_move(site):
     """The leaving and the coming node, or None."""
-    group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "ledger")
+    group = next(g for g in site.listing("groups") if g["keyspace"] == "ledger")
     move = group.get("operation")
     return move and (move["from-node"], move["to-node"])
 

@@ -107,7 +107,12 @@ class Site(remedies.Site):
         answer = self.ask("/v1/tolerance") or {"unknown": True}
         return {} if "unknown" in answer else {row["name"]: row for row in answer["keyspaces"]}
 
+    def listing(self, what):
+        """The groups or the nodes, by the newest map. A restarted node has an old map at first."""
+        answers = filter(None, (node.ask(f"/v1/{what}") for node in self.running()))
+        return max(answers, key=lambda answer: answer["epoch"])[what]
+
     def voters(self):
         """For each group, its keyspace and the ids of its nodes."""
         return [(group["keyspace"], [m["node"] for m in group["members"] if m["role"] == "voter"])
-                for group in wait_until(lambda: self.ask("/v1/groups"), "a map")["groups"]]
+                for group in self.listing("groups")]

@@ -3,7 +3,8 @@ import json
 from collections import Counter
 
 from advice import follow_advice
-from lib.report import expect, wait_until
+from lib.patience import administer
+from lib.report import WATCHDOG, Failed, expect, wait_until
 from loads import LOADS
 from machines import RACKS
 from signals import SIGNALS, readiness
@@ -29,7 +30,8 @@ class Drill:
             return condition() or (follows_advice and follow_advice(self.site))
 
         return wait_until(holds, lambda: f"{what}:\n{self.site.output('status')}"
-                          f"{self.site.output('status', '--tolerance')}", 0.1, watchdog=100)
+                          f"{self.site.output('status', '--tolerance')}", 0.1,
+                          watchdog=3 * WATCHDOG)
 
     def await_green(self, fault):
         """Returns a node, at the first moment at which any signal allows its loss."""
@@ -163,5 +165,27 @@ def fill_all_disks(drill):
     drill.await_rest()
 
 
+def exceed_quota(drill):
+    """One owner is refused and can delete, while all others go on."""
+    drill.await_rest()
+    load = drill.rng.choice([load for load in drill.loads if load.can_delete])
+    drill.say(f"{load.name} is over its quota")
+
+    def is_refused():
+        try:
+            load.put(load.items[-1])
+        except Failed as refusal:
+            return any(word in str(refusal) for word in ("OOM", "space exceeded", "QuotaExceeded"))
+        return False
+
+    administer(drill.site, "ks", "set", load.name, "disk-quota=1")
+    wait_until(is_refused, f"{load.name} refuses a write", 0.2)
+    load.delete_oldest()
+    for other in drill.loads:
+        if other is not load:
+            other.add(1)
+    administer(drill.site, "ks", "set", load.name, "disk-quota=0")
+
+
 STEPS = [crash_node, wipe_node, wipe_node, replace_chunk_disks, break_chunk_disk, fill_disk,
-         abandon_node, stop_rack, fill_all_disks]
+         abandon_node, stop_rack, fill_all_disks, exceed_quota]
