@@ -197,6 +197,7 @@ TEST(planner, racks_are_used_when_they_come)
     world_done(&w);
 }
 
+/* world_pause changes the cluster setting "paused". */
 TEST(planner, paused_it_ends_what_it_began_and_begins_nothing)
 {
     struct world w;

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The unit tests under ThreadSanitizer.
 # Event loops take their locks in any order, by design: src/runtime/reactor/README.md.
-TSAN_OPTIONS="detect_deadlocks=0 suppressions='$(realpath "$(dirname "$0")")/suppressions.txt'"
-export TSAN_OPTIONS
-exec "$(dirname "$0")/../../../unit/run.sh" thread
+here=$(realpath "$(dirname "$0")")
+export TSAN_OPTIONS="detect_deadlocks=0 suppressions='$here/suppressions.txt'"
+exec "$here/../../../unit/run.sh" thread
