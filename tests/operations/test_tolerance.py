@@ -118,10 +118,10 @@ def test_a_node_may_be_wiped_only_after_its_backlog_of_weak_writes(tmp_path):
         first, second, third = site.nodes
         second.kill9()
         third.kill9()
-        keys = [f"key{i}" for i in range(200)]
+        keys = [f"key{i}" for i in range(400)]
         for key in keys:
             site.must("AT", "w=1", "SET", key, bytes(100_000), keyspace="carts")
-        first.kill9()
+        first.terminate()
         second.start()
         third.start()
         site.wait_ready()
