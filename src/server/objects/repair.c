@@ -76,6 +76,19 @@ static void note_spare(struct pass *p, const struct chunk_holders *c)
     if (spare_of(p, c) < p->health.least_spare) p->health.least_spare = spare_of(p, c);
 }
 
+/* The lists may be from the middle of a write that has ended since. So the voters that did not list
+ * a chunk are asked again, before the chunk is reported as endangered. */
+static void add_late_holders(struct pass *p, struct chunk_holders *c)
+{
+    struct chunk_request request = {.op = CHUNK_FOOTER, .id = c->id};
+    struct chunk_calls calls = {0};
+    erasure_set lacking = p->answered & ~c->voters;
+
+    if (!lacking || spare_of(p, c) > 0) return;
+    c->voters |= chunk_call_each(p->co, &calls, &p->group, lacking, &request);
+    chunk_calls_done(&calls);
+}
+
 static void report_loss(struct pass *p, const struct chunk_holders *c, str name)
 {
     const struct core *map = objects_map(p->co);
@@ -157,6 +170,7 @@ static void mend(struct pass *p, struct chunk_holders *c)
     else if (!has_intact(c) && may_be_needed)
         rebuild(p, c, use, buf_str(&footer), buf_str(&name));
     if (use == CHUNK_IN_USE || (use == CHUNK_USE_UNKNOWN && footer.len)) {
+        add_late_holders(p, c);
         note_spare(p, c);
         p->health.degraded += !has_intact(c) || c->voters != p->answered;
         if (has_intact(c) && spare_of(p, c) >= 0) p->to_tell |= p->answered & ~c->voters;
