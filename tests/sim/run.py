@@ -25,7 +25,8 @@ MODES = {
     **dict.fromkeys([
         f"{FOUNDED} consumers", f"{FOUNDED} projections", f"{FOUNDED} origins",
         f"{FOUNDED} recovery", f"{FOUNDED} budgets,sums",
-        "--past --founders 3 --workloads snapshots", "--etcd", "--kafka", "--s3", "--links"], 3),
+        "--past --founders 3 --workloads snapshots", "--etcd", "--kafka", "--s3", "--links",
+        "--drill --features hash,s3,links --steps crash-node"], 3),
 }
 SEED_LINE = re.compile(r"seed (\d+) trace-hash [0-9a-f]{16}")
 

@@ -35,7 +35,6 @@ bool advice_start_machine(struct drill *d, u32 machine)
     host_start_at(d->world->hosts[machine], d->world->now);
     if (!(d->renewed & BIT(machine))) return true;
     d->renewed &= ~BIT(machine);
-    d->has_removed_node = true;
     while (!learn_number(d, machine) || !remove_node(d, old))
         if (!operator_retry(d, &wait)) return false;
     return true;

@@ -11,7 +11,8 @@
 #include "verify/sim/net.h"
 #include "verify/sim/swarm/swarm.h"
 
-#define FOUNDING_MAX (30 * NANOS_SEC)
+#define FOUNDING_MAX   (30 * NANOS_SEC)
+#define STATUS_AGE_MAX (8 * NANOS_SEC) /* for new connections, and the next repair pass */
 
 enum { RANDOM_STREAM = 911 };
 enum { THINK_FACTOR = 10 }; /* a drill mostly waits, and busy clients would make that expensive */
@@ -73,6 +74,13 @@ static void operate(struct program *p)
         judge_coverage(w);
 }
 
+static bool all_machines_work(const struct drill *d)
+{
+    EACH_MACHINE (i, operator_machines(d))
+        if (!d->world->hosts[i]->node || disk_is_full(d->world->hosts[i]->disk)) return false;
+    return !d->broken;
+}
+
 void drill_run(struct world *w)
 {
     struct drill *d = w->drill = mem_zalloc(sizeof *d);
@@ -86,7 +94,11 @@ void drill_run(struct world *w)
     }
     for (u32 i = 0; i < w->client_count; i++) w->clients[i]->think_mean *= THINK_FACTOR;
     program_start(&d->program, w, RANDOM_STREAM, operate);
-    while (!w->stopped && !program_has_ended(&d->program)) world_run(w, w->now + 100 * NANOS_MS);
+    for (nanos whole_since = 0; !w->stopped && !program_has_ended(&d->program);) {
+        world_run(w, w->now + 100 * NANOS_MS);
+        if (!all_machines_work(d)) whole_since = w->now;
+        if (w->now > u64_max(whole_since, d->changed_at) + STATUS_AGE_MAX) judge_object_status(w);
+    }
     for (u32 i = 0; i < w->client_count; i++) w->clients[i]->think_mean /= THINK_FACTOR;
 }
 

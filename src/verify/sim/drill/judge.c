@@ -2,6 +2,7 @@
 #include "verify/sim/drill/judge.h"
 
 #include "model/core/buckets.h"
+#include "server/objects/objects.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/drill/drill.h"
 #include "verify/sim/groups.h"
@@ -35,6 +36,18 @@ void judge_placement(struct world *w)
 
     for (u32 i = 0; i < count && !w->stopped; i++)
         judge_group(w, core_keyspace(map, parts[i]->keyspace), parts[i]);
+}
+
+void judge_object_status(struct world *w)
+{
+    struct objects_status status;
+
+    for (u32 i = 0; i < w->nodes && !w->stopped; i++) {
+        if (!node_objects(w->hosts[i]->node)) continue;
+        objects_status(node_objects(w->hosts[i]->node), &status);
+        if (status.least_spare < 0)
+            world_violation(w, "drill: n%u reports unreadable objects", i + 1);
+    }
 }
 
 void judge_coverage(struct world *w)

@@ -24,7 +24,6 @@ struct drill {
     node_id nodes[WORLD_NODES_MAX]; /* on each machine */
     machine_set renewed;            /* emptied, and to be started as new nodes */
     machine_set broken;             /* have a broken chunk disk */
-    bool has_removed_node;          /* since the cluster last rested */
     nanos advised_at;
     nanos changed_at; /* of the latest fault */
 

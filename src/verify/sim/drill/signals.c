@@ -98,7 +98,6 @@ static bool survey_allows(struct drill *d, machine_set machines, bool wipes)
     return signal_no_warning(d);
 }
 
-/* A removed node has no probe that could fail, so the operator obeys the warning about it. */
 static bool readiness_allows(struct drill *d, machine_set machines, bool wipes)
 {
     (void)machines, (void)wipes;
@@ -106,7 +105,7 @@ static bool readiness_allows(struct drill *d, machine_set machines, bool wipes)
         if (!d->world->hosts[i]->up) return operator_not_yet(d, "n%u is switched off", i + 1);
     EACH_MACHINE (i, operator_machines(d))
         if (operator_ask(d, &d->world->hosts[i]->config, "GET", "/readyz") != 200) return false;
-    return !d->has_removed_node || signal_no_warning(d);
+    return true;
 }
 
 static bool metrics_allow(struct drill *d, machine_set machines, bool wipes)

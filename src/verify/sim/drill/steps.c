@@ -34,7 +34,6 @@ bool step_await_rest(struct drill *d)
 
     while (!signal_repaired(d) || !signal_no_warning(d) || !signal_repaired(d))
         if (!retry_with_advice(d, &wait)) return false;
-    d->has_removed_node = false;
     judge_placement(d->world);
     return true;
 }

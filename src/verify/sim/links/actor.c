@@ -35,6 +35,8 @@ void actor_free(struct actor *a)
 
 bool actor_pause(struct actor *a, nanos mean)
 {
+    if (a->program.world->options->drill)
+        mean = u64_max(mean, 60 * NANOS_MS); /* its seeds are long */
     return program_pause(&a->program, mean) && !a->pair->is_over;
 }
 
