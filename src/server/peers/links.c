@@ -270,6 +270,15 @@ nanos links_deadline(const struct peers *p)
 
 /* ---- what leaves ---- */
 
+/* After the peer has lost power, a link to its earlier process may still count as up. */
+static bool reaches_peer(const struct link *l)
+{
+    const struct frame *hello = &l->said.frame;
+
+    return l->state == LINK_UP && hello->src_boot == l->peer->boot &&
+           hello->deadline_ms == l->peer->life;
+}
+
 static struct link *link_for(const struct peers *p, node_id to, const struct frame *f)
 {
     struct peer *q = peer_find(p, to);
@@ -278,7 +287,9 @@ static struct link *link_for(const struct peers *p, node_id to, const struct fra
     size_t waiting = protocol->stream.out.len;
 
     if (f->type == FRAME_TOLD || f->type == FRAME_RECORDS) return bulk;
-    if (f->type == FRAME_CHUNK_REQUEST || f->type == FRAME_CHUNK_REPLY) return bulk;
+    if (f->type == FRAME_CHUNK_REQUEST) return reaches_peer(bulk) ? bulk : NULL;
+    /* The caller knows only that the protocol channel works, and would wait for its timeout. */
+    if (f->type == FRAME_CHUNK_REPLY) return reaches_peer(bulk) ? bulk : protocol;
     if (f->type == FRAME_SNAPSHOT_CHUNK && !MUTANT(snapshots_before_heartbeats)) return bulk;
     /* Support of nodes must not wait for what their groups say, here or where it is read; nor
      * outlive the way that these take. */
