@@ -9,33 +9,45 @@
 #include "verify/sim/host.h"
 #include "verify/sim/swarm/swarm.h"
 
-static void judge_group(struct world *w, const struct core_keyspace *k, const struct core_part *p)
+/* The planner may rest until the next report tells it that a disk has space again. */
+#define PLACEMENT_MAX (20 * NANOS_SEC)
+
+static bool is_placed(struct drill *d, const struct core_keyspace *k, const struct core_part *p)
 {
     u32 in_rack[DRILL_RACKS] = {0}, voters = 0, most = 0;
     u64 wanted = p->is_chunk_group ? (u64)core_code_of(k).data + core_code_of(k).parity
                                    : k->settings[CORE_REPLICAS];
 
     for (const struct core_member *m = p->members; m < p->members + p->member_count; m++) {
-        const struct host *h = groups_host(w, m->node);
+        const struct host *h = groups_host(d->world, m->node);
         if (!h || m->role != CORE_VOTER) continue;
         voters++;
         most = (u32)u64_max(most, ++in_rack[(h->id - 1) % DRILL_RACKS]);
     }
     if (voters < wanted)
-        world_violation(w, "drill: at rest, group %lu has %u of %lu voters", p->id, voters, wanted);
-    else if (most > (voters + DRILL_RACKS - 1) / DRILL_RACKS)
-        world_violation(w, "drill: at rest, group %lu has %u of %u voters in one rack", p->id, most,
-                        voters);
+        return operator_not_yet(d, "group %lu has %u of %lu voters", p->id, voters, wanted);
+    return most <= (voters + DRILL_RACKS - 1) / DRILL_RACKS ||
+           operator_not_yet(d, "group %lu has %u of %u voters in one rack", p->id, most, voters);
 }
 
-void judge_placement(struct world *w)
+static bool all_are_placed(struct drill *d)
 {
-    const struct core *map = churn_map(w);
+    const struct core *map = churn_map(d->world);
     u32 count;
     const struct core_part *const *parts = core_parts(map, &count);
 
-    for (u32 i = 0; i < count && !w->stopped; i++)
-        judge_group(w, core_keyspace(map, parts[i]->keyspace), parts[i]);
+    for (u32 i = 0; i < count; i++)
+        if (!is_placed(d, core_keyspace(map, parts[i]->keyspace), parts[i])) return false;
+    return true;
+}
+
+bool judge_placement(struct drill *d)
+{
+    struct operator_wait wait = operator_wait_for(d, "the placement at rest", PLACEMENT_MAX);
+
+    while (!all_are_placed(d))
+        if (!operator_retry(d, &wait)) return false;
+    return true;
 }
 
 void judge_object_status(struct world *w)

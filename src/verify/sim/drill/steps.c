@@ -34,8 +34,7 @@ bool step_await_rest(struct drill *d)
 
     while (!signal_repaired(d) || !signal_no_warning(d) || !signal_repaired(d))
         if (!retry_with_advice(d, &wait)) return false;
-    judge_placement(d->world);
-    return true;
+    return judge_placement(d);
 }
 
 static bool await_warning(struct drill *d, const char *remedy, machine_set machines)
@@ -145,8 +144,7 @@ static bool abandon_node(struct drill *d)
     struct operator_wait wait = operator_wait_for(d, "a repair without help", REPAIR_MAX);
     while (!signal_repaired(d))
         if (!operator_retry(d, &wait)) return false;
-    judge_placement(d->world);
-    return true;
+    return judge_placement(d);
 }
 
 /* ---- Disks ---- */
