@@ -212,10 +212,11 @@ def hanging(directory):
             node.flags += ["--chunk-dir", disk]
         node.env = {"LD_PRELOAD": shim, "HANG_PATH": hung, "HANG_SWITCH": str(switch)}
         site.start()
-        administer(site, "settings", "chunk-groups=8", "replace-after=10")
+        administer(site, "settings", "chunk-groups=8", "replace-after=10", "scrub-interval=1")
         administer(site, "topic", "create", "events")
         site.make_keyspace("box", "model=bucket")
-        site.must_s3("PUT", "/box/0", bytes(SIZES[0]))
+        wait_until(lambda: site.must_s3("PUT", f"/box/{os.urandom(4).hex()}", bytes(SIZES[0]))
+                   and fragments(hung), "the scrubber has work on the disk")
         site.quorate("node", "ok-to-stop", "2", "--wait")
         switch.touch()
         for key, size in enumerate(SIZES[1:], 1):
@@ -230,6 +231,9 @@ def hanging(directory):
         deleted = fragments(other)[0]
         deleted.unlink()
         wait_until(deleted.exists, "the inventory of the other disk goes on", 0.5)
+        verified = node.metric("chunk_verified_bytes_total")
+        wait_until(lambda: node.metric("chunk_verified_bytes_total") > verified,
+                   "the scrubber goes on", 0.5)
 
 
 def racks(directory):
