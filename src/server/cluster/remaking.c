@@ -25,6 +25,7 @@ static void look_at(struct cluster *c, const struct core *map, struct partition 
 
     if (!p || p->op.kind != CORE_OP_NONE || !h->gateway || !gateway_needs_rebuild(h->gateway))
         return;
+    if (p->member_count == 1) return; /* no replica has the keys, so the move would never end */
     replica_id lost = replica_on(p, self);
     if (!lost || !changes_has_room(c) || changes_is_busy(c, h->id)) return;
     env_log(c->env, LOG_WARN,
