@@ -10,6 +10,7 @@ from lib.patience import administer
 from lib.protocols import FourProtocols
 from lib.remedies import Site
 from lib.report import WATCHDOG, wait_until
+from lib.resp import RespError
 
 LARGE = b"p" * (1 << 20)
 
@@ -110,6 +111,27 @@ def test_an_unknown_state_is_never_a_yes(tmp_path):
         assert done.returncode == 1 and "the state is unknown" in done.stdout
 
 
+def replicas_of(site, keyspace):
+    group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == keyspace)
+    return [site.node(member["node"]) for member in group["members"]]
+
+
+def write_weakly(node, count):
+    with node.client() as client:
+        client.must("SELECT", "carts")
+        for key in range(count):
+            wait_until(lambda k=key: client.call("AT", "w=1", "SET", k, bytes(100_000)) == "OK",
+                       "a write")
+    return range(count)
+
+
+def lose_when_allowed(site, node, keys):
+    wait_until(lambda: (node.ask(f"/v1/tolerance?wipe={node.id}") or {}).get("ok"), "ok to wipe")
+    node.kill9()
+    for key in keys:
+        site.await_reply(1, "EXISTS", key, keyspace="carts")
+
+
 def test_a_node_may_be_wiped_only_after_its_backlog_of_weak_writes(tmp_path):
     with Site(tmp_path, 3, LONG_REQUEST_TIMEOUT) as site:
         site.start()
@@ -118,17 +140,45 @@ def test_a_node_may_be_wiped_only_after_its_backlog_of_weak_writes(tmp_path):
         first, second, third = site.nodes
         second.kill9()
         third.kill9()
-        keys = [f"key{i}" for i in range(400)]
-        for key in keys:
-            site.must("AT", "w=1", "SET", key, bytes(100_000), keyspace="carts")
+        keys = write_weakly(first, 400)
         first.terminate()
         second.start()
         third.start()
         site.wait_ready()
+        site.quorate("node", "ok-to-stop", "1", "--wait")
+        wait_until(lambda: "--except" in site.output("node", "ok-to-wipe", "1"), "a refusal", 0.2)
+        site.quorate("node", "ok-to-wipe", "1", "--wait", "--except", "carts")
         first.start()
-        wait_until(lambda: (first.ask("/v1/tolerance?wipe=1") or {}).get("ok"), "ok to wipe")
-        first.kill9()
-        assert all(site.must("EXISTS", key, keyspace="carts") for key in keys)
+        lose_when_allowed(site, first, keys)
+
+
+def test_weak_writes_just_before_the_question_count(tmp_path):
+    with Site(tmp_path, 3, LONG_REQUEST_TIMEOUT) as site:
+        site.start()
+        site.make_keyspace("carts", "consistency=eventual", "partitions=hash:1")
+        await_figures(site, carts=(1, 2))
+        first, *others = site.nodes
+        for node in others:
+            node.pause()
+        keys = write_weakly(first, 500)
+        for node in others:
+            node.resume()
+        lose_when_allowed(site, first, keys)
+
+
+def test_a_node_may_be_wiped_only_after_its_hinted_writes(tmp_path):
+    with Site(tmp_path, 4, LONG_REQUEST_TIMEOUT) as site:
+        site.start()
+        site.make_keyspace("carts", "consistency=eventual", "sloppy=on", "partitions=hash:1")
+        replicas = replicas_of(site, "carts")
+        spare = next(node for node in site.nodes if node not in replicas)
+        site.await_reply("OK", "SET", "key", "value", keyspace="carts", at=spare)
+        for node in replicas:
+            node.kill9()
+        keys = write_weakly(spare, 400)
+        for node in replicas:
+            node.start()
+        lose_when_allowed(site, spare, keys)
 
 
 def test_a_deleted_data_directory_does_not_count(tmp_path):
@@ -145,13 +195,30 @@ def test_an_only_replica_that_begins_again_is_not_intact(tmp_path):
         site.start()
         site.make_keyspace("solo", "consistency=eventual", "replicas=1", "--accept-risk")
         await_figures(site, solo=(0, 0), core=(1, 2), default=(1, 2))
-        group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "solo")
-        node = site.node(group["members"][0]["node"])
+        [node] = replicas_of(site, "solo")
         node.kill9()
         node.wipe()
         site.start()
         await_figures(site, solo=(0, -1))
         assert "data may be missing" in site.output("why-unavailable", "solo")
+
+
+def test_an_only_replica_of_registers_refuses_requests_on_a_new_disk(tmp_path):
+    with Site(tmp_path, 3) as site:
+        site.start()
+        site.make_keyspace("solo", "leader=none", "replicas=1", "--accept-risk")
+        site.await_reply("OK", "SET", "lock", "held", keyspace="solo")
+        await_figures(site, core=(1, 2), default=(1, 2))
+        [node] = replicas_of(site, "solo")
+        node.kill9()
+        node.wipe()
+        site.start()
+        await_figures(site, solo=(-1, -1), core=(1, 2))
+        assert isinstance(site.redis("GET", "lock", keyspace="solo"), RespError)
+        site.restart(node)
+        assert isinstance(site.redis("SET", "lock", "taken", "NX", keyspace="solo"), RespError)
+        administer(site, "ks", "drop", "solo", "--yes")
+        wait_until(lambda: "no warnings" in site.output("status"), "a healthy cluster", 0.2)
 
 
 def test_the_diagnosis_fails_while_a_keyspace_refuses_writes(tmp_path):

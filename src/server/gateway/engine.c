@@ -2,6 +2,7 @@
  * See gateway.h. */
 #include "server/gateway/engine.h"
 
+#include "server/gateway/engine_lookup.h"
 #include "server/gateway/gateway_internal.h"
 
 static const struct engine_ops *ops_of(const struct gateway *g)
@@ -9,6 +10,11 @@ static const struct engine_ops *ops_of(const struct gateway *g)
     static const struct engine_ops none;
 
     return g && g->engine ? g->engine->ops : &none;
+}
+
+const struct engine *gateway_engine(const struct gateway *g, const struct engine_ops *ops)
+{
+    return ops_of(g) == ops ? g->engine : NULL;
 }
 
 bool gateway_has_caught_up(struct gateway *g, u64 epoch)

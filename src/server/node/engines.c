@@ -5,6 +5,7 @@
 #include "server/engine/ring/copies.h"
 #include "server/engine/ledger/ledgers.h"
 #include "server/engine/registers/proposers.h"
+#include "server/gateway/engine_lookup.h"
 
 static const struct engine_ops *const engines[CORE_ENGINES] = {
     [CORE_ENGINE_RING] = &copies_engine,
@@ -28,4 +29,11 @@ struct engine_status engines_status(const struct machine *m)
     for (u32 i = 0; i < CORE_ENGINES; i++)
         if (engines[i] && engines[i]->status(m, &status)) break;
     return status;
+}
+
+bool engines_has_recent_weak_write(const struct gateway *g)
+{
+    const struct engine *e = gateway_engine(g, &copies_engine);
+
+    return e && copies_has_recent_weak_write(e);
 }

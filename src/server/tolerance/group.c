@@ -13,14 +13,17 @@ void group_evidence_add(struct group_evidence *e, const struct tolerance *t,
     u32 behind = epoch >= p->epoch || !copy->behind ? copy->behind : UINT16_MAX;
     u32 unconfirmed = epoch >= p->epoch ? copy->unconfirmed : UINT16_MAX;
 
-    if (copy->state != COPY_HINTS && core_replica_node(p, copy->replica) != node) return;
+    if (copy->state <= COPY_INTACT && core_replica_node(p, copy->replica) != node) return;
     e->in_state[copy->state] |= reporter;
+    if (copy->state > COPY_HINTS) return;
     if (copy->flags & COPY_LEADS) e->leads |= reporter;
     if (copy->flags & COPY_FULL) e->full |= reporter;
     for (u32 i = 0; i < p->member_count && (behind | unconfirmed); i++) {
         if (p->members[i].role != CORE_VOTER) continue;
         if (behind & BIT(i)) e->behind |= tolerance_node(t, p->members[i].node);
-        if (unconfirmed & BIT(i)) e->unconfirmed |= tolerance_node(t, p->members[i].node);
+        if (!(unconfirmed & BIT(i))) continue;
+        e->unconfirmed |= tolerance_node(t, p->members[i].node);
+        e->ahead |= reporter;
     }
     if (copy->spare == COPY_SPARE_ANY || (e->has_spare && e->spare <= copy->spare)) return;
     e->has_spare = true;
@@ -158,6 +161,20 @@ static void judge_data(struct group_verdict *g, const struct tolerance *t,
     g->is_reachable |= node_set_count(g->complete.nodes) >= pieces;
 }
 
+/* A request may lower the write quorum to one. An older write of that kind on a voter that reports
+ * makes the other voters `behind`, which the rules cover. */
+static void judge_weak_writes(struct group_verdict *g, const struct tolerance *t,
+                              const struct group_evidence *e)
+{
+    node_set reported = e->in_state[COPY_LOST] | e->in_state[COPY_UNVERIFIED] |
+                        e->in_state[COPY_INTACT];
+
+    if (MUTANT(verdict_trusts_unconfirmed_copies)) return;
+    g->sole_holders = (g->holders & t->silent) | (g->voters & ~reported) |
+                      e->in_state[COPY_HANDOFF];
+    if (e->in_state[COPY_WEAK_WRITE]) g->sole_holders |= e->ahead;
+}
+
 struct group_verdict group_judge(const struct tolerance *t, const struct core *map,
                                  const struct core_part *p, const struct group_evidence *e,
                                  const node_set *links)
@@ -182,6 +199,7 @@ struct group_verdict group_judge(const struct tolerance *t, const struct core *m
 
     judge_service(&g, t, k, &m, e, links);
     judge_data(&g, t, k, &m, e);
+    if (core_engine_traits(k)->merges_writes) judge_weak_writes(&g, t, e);
     g.is_reachable &= !m.emptied;
     g.missing = m.count -
                 node_set_count(m.voters & running & ~(g.unverified | g.behind | g.full | g.cut));

@@ -7,6 +7,7 @@
 struct group_evidence { /* zero: no node has reported */
     node_set in_state[COPY_STATES];
     node_set leads, full, behind, unconfirmed;
+    node_set ahead; /* have a write that some voter has not confirmed */
     bool has_spare;
     u8 spare;
 };

@@ -15,6 +15,8 @@ enum copy_state {
     COPY_UNVERIFIED, /* serves, but is damaged in part, or not checked yet */
     COPY_INTACT,     /* has everything that it has acknowledged */
     COPY_HINTS,      /* no member: writes that wait for an absent replica */
+    COPY_HANDOFF,    /* no member: hands its writes over before it is deleted */
+    COPY_WEAK_WRITE, /* no copy: the node has just acknowledged a write below the write quorum */
     COPY_STATES
 };
 

@@ -4,6 +4,7 @@
 #include "replica/part/status.h"
 #include "server/gateway/gateway.h"
 #include "server/node/degraded_scan.h"
+#include "server/node/engines.h"
 #include "server/node/node_state.h"
 #include "server/node/resync.h"
 #include "server/objects/resync.h"
@@ -89,6 +90,20 @@ static void add_replica(const struct node *n, const struct core *map, u32 index,
     inventory_add(&copy, out);
 }
 
+static void add_weak_writes(const struct node *n, const struct core *map, u32 index,
+                            struct buf *out)
+{
+    const struct partition *h = parts_at(n->host.parts, index);
+    const struct core_part *p = core_part(map, h->id);
+    const struct replica_row *row = replicas_find(&n->host.replicas, h->id);
+    struct copy_report copy = {.group = h->id, .state = COPY_WEAK_WRITE, .spare = COPY_SPARE_ANY};
+
+    if (!p || !core_part_traits(map, p)->merges_writes) return;
+    if (engines_has_recent_weak_write(h->gateway)) inventory_add(&copy, out);
+    copy.state = COPY_HANDOFF;
+    if (row && !row->deleting && !core_replica_node(p, row->replica)) inventory_add(&copy, out);
+}
+
 static void add_fragments(const struct node *n, const struct core *map, const struct core_part *p,
                           struct buf *out)
 {
@@ -115,7 +130,10 @@ void tolerance_put_inventory(const struct node *n, struct buf *out)
     struct inventory head = {.epoch = core_cluster(map)->epoch};
     head.peer_count = peers_connected(n->peers, QUORATE_LEVEL_MIN, head.peers);
     inventory_begin(&head, out);
-    for (u32 i = 0; i < parts_count(n->host.parts); i++) add_replica(n, map, i, out);
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        add_replica(n, map, i, out);
+        add_weak_writes(n, map, i, out);
+    }
     const struct core_part *const *parts = core_parts(map, &count);
     for (u32 i = 0; i < count; i++)
         if (parts[i]->is_chunk_group) add_fragments(n, map, parts[i], out);

@@ -74,6 +74,7 @@ static void add_effect(const struct tolerance *t, const struct owner_verdict *o,
         bool has_new_data = has_data && (!(failed & g->holders) || holds(g->overlap, failed));
         bool serves = g->is_chunk_group ? is_writable && has_new_data : keeps_serving(g, failed);
         e->groups++;
+        e->sole_holders |= failed & g->sole_holders;
         e->serving += serves;
         e->readable += g->is_chunk_group ? has_data : (g->readers & ~failed) != 0;
         if (failed && !(failed & g->holders)) continue;

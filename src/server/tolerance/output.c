@@ -73,6 +73,18 @@ static void describe_owner(const struct tolerance *t, const struct owner_verdict
     if (g) describe_group(t, g, g == now.loses && g->serves, out);
 }
 
+static void describe_weak_writes(const struct tolerance *t, node_set holders, struct buf *out)
+{
+    node_set silent = holders & t->silent;
+
+    buf_printf(out, "could lose data: %s", silent ? "no answer from " : "");
+    put_nodes(t, silent ? silent : holders, out);
+    buf_printf(out,
+               "%s may have the only copy of a write with a lowered quorum, like AT w=1; %s, or "
+               "accept the loss with --except",
+               silent ? ", which" : "", silent ? "start the node" : "wait for the other replicas");
+}
+
 /* Nothing if the answer is yes. */
 static void describe_refusal(const struct tolerance *t, struct tolerance_question q,
                              const struct failure_effect *e, struct buf *out)
@@ -83,6 +95,8 @@ static void describe_refusal(const struct tolerance *t, struct tolerance_questio
     } else if (e->stops) {
         buf_append_text(out, "would stop: ");
         describe_group(t, e->stops, false, out);
+    } else if (q.wipes && e->sole_holders) {
+        describe_weak_writes(t, e->sole_holders, out);
     }
 }
 

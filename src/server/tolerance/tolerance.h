@@ -31,6 +31,8 @@ struct group_verdict {
     /* Either rule keeps every acknowledged write. */
     struct quorum_rule overlap;  /* intact copies, so many that they meet each write quorum */
     struct quorum_rule complete; /* copies that are known to have everything */
+    /* May have the only copy of a write whose request lowered the quorum. Not part of the figures. */
+    node_set sole_holders;
 
     bool is_chunk_group, is_changing;
     bool serves;       /* now, perhaps only with copies that `service` does not count */
@@ -92,6 +94,7 @@ void tolerance_compute_margins(struct tolerance *t);
 struct failure_effect { /* on the groups that have an owner's data */
     u32 groups, serving, readable;
     const struct group_verdict *stops, *loses; /* a group for which the nodes are needed, or NULL */
+    node_set sole_holders;                     /* among the nodes */
 };
 struct failure_effect tolerance_without(const struct tolerance *t, const struct owner_verdict *o,
                                         node_set failed);

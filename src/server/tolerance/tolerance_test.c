@@ -11,6 +11,7 @@ struct scene { /* node i + 1 has place i, and says the same of each of its copie
     u32 count;
     node_set silent, lost, unverified, full, behind, unconfirmed;
     node_set cut; /* these do not reach each other */
+    node_set handoff, weak_write;
     bool has_no_leader;
     struct tolerance *verdict;
 };
@@ -69,6 +70,8 @@ static void add_copy(const struct scene *s, const struct core_part *p, u32 place
     if (own == leader && 2 * running > p->member_count && !s->has_no_leader)
         copy.flags |= COPY_LEADS;
     if (copy.replica) inventory_add(&copy, out);
+    copy.state = own & s->handoff ? COPY_HANDOFF : COPY_WEAK_WRITE;
+    if (own & (s->handoff | s->weak_write)) inventory_add(&copy, out);
 }
 
 static const struct owner_verdict *judge(struct scene *s, const char *name)
@@ -158,6 +161,33 @@ TEST(tolerance, a_write_quorum_of_one_needs_confirmed_copies)
     s.unconfirmed = 0;
     s.silent = BIT(0); /* with writes that no other node has seen */
     CHECK_STR(figures(&s, "carts"), "1 -1");
+    scene_done(&s);
+}
+
+static node_set sole_holders(struct scene *s, const char *name)
+{
+    const struct owner_verdict *o = judge(s, name);
+
+    return tolerance_without(s->verdict, o, UINT64_MAX).sole_holders;
+}
+
+TEST(tolerance, a_weak_write_may_be_on_one_node_alone)
+{
+    struct scene s;
+
+    found_on(&s, "abc");
+    add_keyspace(&s, "carts", "consistency=causal");
+    s.unconfirmed = BIT(1) | BIT(2);
+    CHECK_EQ(sole_holders(&s, "carts"), 0);
+    s.weak_write = BIT(1);
+    CHECK(sole_holders(&s, "carts") & BIT(0));
+    CHECK_STR(figures(&s, "carts"), "1 2");
+    s.unconfirmed = 0;
+    CHECK_EQ(sole_holders(&s, "carts"), 0);
+    s.handoff = BIT(0);
+    s.silent = BIT(2);
+    CHECK_EQ(sole_holders(&s, "carts"), BIT(0) | BIT(2));
+    CHECK_EQ(sole_holders(&s, "default"), 0);
     scene_done(&s);
 }
 
@@ -256,6 +286,7 @@ TEST(tolerance, a_truncated_inventory_is_refused)
 TEST_MAIN(RUN(tolerance, a_replica_counts_only_while_nothing_is_wrong_with_it),
           RUN(tolerance, without_a_leader_no_replica_is_known_to_be_complete),
           RUN(tolerance, a_write_quorum_of_one_needs_confirmed_copies),
+          RUN(tolerance, a_weak_write_may_be_on_one_node_alone),
           RUN(tolerance, a_bucket_is_as_weak_as_its_fragments),
           RUN(tolerance, a_node_with_a_lost_copy_is_awaited_only_at_the_limit),
           RUN(tolerance, lost_copies_never_make_all_nodes_unready),

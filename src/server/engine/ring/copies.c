@@ -93,6 +93,7 @@ static void note_copies(struct call *k)
     k->cost.standins = (u8)standins;
     k->cost.copies_of = (u8)replica_set_voters(&k->copies->set);
     if (k->client->kind != GATEWAY_WRITE || !having) return;
+    if (having < k->copies->writes) k->copies->weak_write_at = k->copies->set.front->self->now;
     for (u32 i = 0; i < k->other_count && k->cost.node_count < COST_NODES_MAX; i++)
         if (k->others[i].has) k->cost.nodes[k->cost.node_count++] = k->others[i].at->member.node;
     if (o && (!o->least_copies || having < o->least_copies)) o->least_copies = having;

@@ -6,3 +6,7 @@
 #include "server/gateway/engine.h"
 
 extern const struct engine_ops copies_engine;
+
+/* This node has acknowledged a write with fewer copies than the keyspace's write quorum, so recently
+ * that a replica which is in sync may lack the write. */
+bool copies_has_recent_weak_write(const struct engine *e);

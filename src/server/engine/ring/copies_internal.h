@@ -45,6 +45,7 @@ struct copies {
     u64 spread;   /* writes whose news went out, since it began */
     nanos backup_asked_at;
     nanos lag_at;          /* of the next sample */
+    nanos weak_write_at;   /* of the latest reply below the write quorum; 0: none */
     u64 replay_index;      /* the end of this replica's log at the start */
     struct dots waits_for; /* causes that this node's replica lacks, and what is in `wanted` */
     nanos waits_since;

@@ -11,8 +11,11 @@
 #include "replica/part/status.h"
 #include "model/ring/ring.h"
 
-#define SAMPLE_EVERY NANOS_SEC
-#define REPORT_AFTER (2 * NANOS_SEC) /* a healthy replica has the sample by then */
+#define SAMPLE_EVERY  NANOS_SEC
+#define REPORT_AFTER  (2 * NANOS_SEC) /* a healthy replica has the sample by then */
+#define OVERDUE_AFTER (5 * NANOS_SEC) /* a replica that has sent no report by then lags too */
+/* A write may just miss one sample, and is part of the next one. */
+#define IN_SYNC_AGE_MAX (2 * (OVERDUE_AFTER + SAMPLE_EVERY))
 
 static const struct machine *own_ring(const struct copies *c, struct ring_stats *stats)
 {
@@ -29,7 +32,8 @@ static bool is_lagging(const struct copies *c, const struct copy *at)
 {
     return !dots_covers(&at->said, &at->sample) &&
            (!replica_set_is_in_reach(&c->set, &at->member) ||
-            at->said_at >= at->sampled_at + REPORT_AFTER);
+            at->said_at >= at->sampled_at + REPORT_AFTER ||
+            c->set.front->self->now >= at->sampled_at + OVERDUE_AFTER);
 }
 
 void lag_turn(struct copies *c, nanos now)
@@ -84,4 +88,11 @@ u32 copies_lags(const struct engine *e, struct gateway_lag *out, u32 max)
         if (c->all[i].member.is_member && c->all[i].exchange)
             out[count++] = lag_of(c, &c->all[i], own, &stats);
     return count;
+}
+
+bool copies_has_recent_weak_write(const struct engine *e)
+{
+    const struct copies *c = copies_from(e);
+
+    return c->weak_write_at && c->set.front->self->now < c->weak_write_at + IN_SYNC_AGE_MAX;
 }
