@@ -201,12 +201,14 @@ static err add_past(struct machine *m, const struct row *r, u64 at, struct buf *
 
 /* ---- Members ---- */
 
-static bool is_end_of(str statement, const struct digest *config)
+/* A member that has just joined may have only a statement from before `begun`, of earlier members. */
+static bool is_end_of(str stable, const struct digest *config, u64 begun)
 {
     struct ledger_statement s;
-    return statement.len > LEDGER_STATEMENT_BYTES &&
-           ledger_statement_decode(str_from(statement.at, LEDGER_STATEMENT_BYTES), &s) == OK &&
-           !digest_equal(&s.config, config);
+
+    return stable.len > LEDGER_STATEMENT_BYTES &&
+           ledger_statement_decode(str_from(stable.at, LEDGER_STATEMENT_BYTES), &s) == OK &&
+           s.index > begun && !digest_equal(&s.config, config);
 }
 
 /* All configs up to the one in force, each with the statement that ended its time, and the newest stable one. */
@@ -224,7 +226,8 @@ static err prove_members(struct machine *m, struct ledger_statement *latest, str
         proof_add(PROOF_CONFIG, row, out);
         bool is_over = ledger_find_end(m, number, &row);
         if (!is_over) /* it may be known for a moment before that row is here */
-            is_over = ledger_find_row(m, LEDGER_ROW_STABLE, STR(""), &row) && is_end_of(row, &hash);
+            is_over = ledger_find_row(m, LEDGER_ROW_STABLE, STR(""), &row) &&
+                      is_end_of(row, &hash, stated);
         if (!is_over) break;
         if (ledger_statement_decode(str_from(row.at, LEDGER_STATEMENT_BYTES), latest))
             return ERR_CORRUPT;

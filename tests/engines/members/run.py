@@ -53,7 +53,9 @@ def a_new_machine(suite: Suite) -> None:
         agent = Agent(cluster, id)  # it knows the new node's address, too
         cluster.drain(4)
         wait_until(lambda: b"node 5" in status(a).get(b"would-be-members", b""), "it has a replica")
+        wait_until(lambda: says(e, "Q.LEDGER", "MEMBERS").startswith(b"QRTPROOF"), "it has a state that the old members signed")
         replace(cluster, [a, b, c], 4, 5)
+        expect(says(e, "Q.LEDGER", "MEMBERS").startswith(b"QRTPROOF"), "the new member proves the change at once")
 
         def is_moved() -> bool:
             told = cluster.ask("/v1/groups?keyspace=ledger")
