@@ -27,7 +27,8 @@ bool survey_move_of(struct survey *s, u32 group, struct survey_move *out)
     out->behind = json_get_u64(l, peer, "behind");
     out->by_snapshot = json_get(l, peer, "snapshot-sent") != 0;
     out->sent = json_get_u64(l, peer, "snapshot-sent");
-    u64 bytes = json_get_u64(l, led, "bytes");
+    u64 bytes = u64_max(json_get_u64(l, led, "bytes"),
+                        json_get_u64(l, led, "used-bytes")); /* a guess below level 4 */
     out->all = u64_max(bytes, out->sent);
     return true;
 }
