@@ -14,6 +14,17 @@ static u64 value_of(const struct core *map, const struct core_keyspace *k,
     return value < 0 || value == INT64_MAX ? TOPIC_UNLIMITED : (u64)value;
 }
 
+/* Only whole files are deleted. If one file could fill the quota, neither retention nor
+ * DeleteRecords would make room before the last record has gone. */
+static u64 segment_bytes_of(const struct core *map, const struct core_keyspace *k)
+{
+    enum { FILES_PER_PARTITION = 8, BYTES_MIN = 256 * KIB };
+    u64 bytes = value_of(map, k, CORE_TOPIC_SEGMENT_BYTES), quota = k->settings[CORE_DISK_QUOTA];
+
+    if (!quota || !k->part_count) return bytes;
+    return u64_min(bytes, u64_max(quota / k->part_count / FILES_PER_PARTITION, BYTES_MIN));
+}
+
 void node_configure_topic(struct machine *m, const struct core *map, const struct core_keyspace *k)
 {
     u64 policy = value_of(map, k, CORE_TOPIC_CLEANUP_POLICY);
@@ -22,7 +33,7 @@ void node_configure_topic(struct machine *m, const struct core *map, const struc
         .compacts = policy & CORE_CLEANUP_COMPACT,
         .retention_ms = value_of(map, k, CORE_TOPIC_RETENTION_MS),
         .retention_bytes = value_of(map, k, CORE_TOPIC_RETENTION_BYTES),
-        .segment_bytes = value_of(map, k, CORE_TOPIC_SEGMENT_BYTES),
+        .segment_bytes = segment_bytes_of(map, k),
         .segment_ms = (u64)core_topic_setting(map, k, CORE_TOPIC_SEGMENT_MS),
         .min_compaction_lag_ms = (u64)core_topic_setting(map, k, CORE_TOPIC_MIN_COMPACTION_LAG_MS),
         .max_compaction_lag_ms = value_of(map, k, CORE_TOPIC_MAX_COMPACTION_LAG_MS),

@@ -159,6 +159,16 @@ def quotas(directory):
             write(data, QUOTA // 2)
 
 
+def quota_below_segment_size(directory):
+    with FourProtocols(tempfile.mkdtemp(dir=directory), 3, FLAGS) as cluster:
+        cluster.start()
+        data = fillers.Topic(cluster, "events")
+        administer(cluster, *data.change, data.name, f"segment.bytes={1 << 30}", "disk-quota=8mb")
+        await_quota(data)
+        data.free()
+        write(data, QUOTA // 2)
+
+
 def quotas_after_restart_and_restore(directory):
     backup = str(Path(directory, "backup"))
     kinds = fillers.Redis, fillers.Etcd, fillers.Topic, fillers.Bucket
@@ -215,6 +225,7 @@ CASES = [
     ("full disks allow a restart, a backup, a new node and a delete", restart_back_up_and_join),
     ("a watch at the one full node gets its events, and a delete frees that node", one_small_disk),
     ("a disk quota refuses writes of each model until data is deleted", quotas),
+    ("deleting old records makes room in a quota below segment.bytes", quota_below_segment_size),
     ("disk quotas pass through a restart, a restore and a spec", quotas_after_restart_and_restore),
     *(
         (f"five times, space returns by {way}", functools.partial(fill_and_free, kind, ROUNDS))
