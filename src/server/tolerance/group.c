@@ -162,7 +162,8 @@ static void judge_data(struct group_verdict *g, const struct tolerance *t,
 }
 
 /* A request may lower the write quorum to one. An older write of that kind on a voter that reports
- * makes the other voters `behind`, which the rules cover. */
+ * makes the other voters `behind`, which the rules cover. Any silent node may have a former replica,
+ * of which the map keeps no record. */
 static void judge_weak_writes(struct group_verdict *g, const struct tolerance *t,
                               const struct group_evidence *e)
 {
@@ -170,8 +171,7 @@ static void judge_weak_writes(struct group_verdict *g, const struct tolerance *t
                         e->in_state[COPY_INTACT];
 
     if (MUTANT(verdict_trusts_unconfirmed_copies)) return;
-    g->sole_holders = (g->holders & t->silent) | (g->voters & ~reported) |
-                      e->in_state[COPY_HANDOFF];
+    g->sole_holders = t->silent | (g->voters & ~reported) | e->in_state[COPY_HANDOFF];
     if (e->in_state[COPY_WEAK_WRITE]) g->sole_holders |= e->ahead;
 }
 

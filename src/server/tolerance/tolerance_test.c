@@ -189,6 +189,12 @@ TEST(tolerance, a_weak_write_may_be_on_one_node_alone)
     CHECK_EQ(sole_holders(&s, "carts"), BIT(0) | BIT(2));
     CHECK_EQ(sole_holders(&s, "default"), 0);
     scene_done(&s);
+
+    found_on(&s, "abcd"); /* one node has no replica by the map */
+    add_keyspace(&s, "carts", "consistency=eventual,partitions=hash:1");
+    for (s.silent = 1; s.silent < BIT(4); s.silent <<= 1)
+        CHECK_EQ(sole_holders(&s, "carts"), s.silent);
+    scene_done(&s);
 }
 
 TEST(tolerance, a_bucket_is_as_weak_as_its_fragments)
