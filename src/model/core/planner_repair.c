@@ -388,6 +388,26 @@ void plan_preferred_voters(struct planner *p)
 
 /* ---- racks ---- */
 
+/* Without this line the planner would seem to rest. */
+static void report_blocked_spread(struct planner *p, const struct seen_part *s)
+{
+    for (const struct seen_node *n = p->nodes; n < p->nodes + p->node_count; n++) {
+        if (!n->alive || n->node->state != CORE_UP || planner_takes_voter(s, n)) continue;
+        if (!core_may_hold_voter(s->keyspace, n->node) ||
+            core_part_lives_on(p->core, s->part, n->node->id))
+            continue;
+        for (u32 i = 0; i < s->part->member_count; i++) {
+            const struct core_member *m = &s->part->members[i];
+            if (m->role == CORE_OBSERVER || planner_spread_gain(p, s, m, n) <= 0) continue;
+            plan_block(p,
+                       "two replicas of partition %llu share a rack, because node %u in another "
+                       "rack has no room on its disk",
+                       id_of(s), n->node->id);
+            return;
+        }
+    }
+}
+
 static void part_racks(struct planner *p, struct seen_part *s)
 {
     const struct core_member *from = NULL;
@@ -406,7 +426,10 @@ static void part_racks(struct planner *p, struct seen_part *s)
         from = m;
         to = place;
     }
-    if (!from) return;
+    if (!from) {
+        report_blocked_spread(p, s);
+        return;
+    }
     if (s->self_governed) { /* a move that nobody approves would hold up the ledger's repairs */
         plan_block(p, REMEDY_PLAN_LEDGER_SHARES_RACK, id_of(s), id_of(s), from->node, to->node->id);
         return;

@@ -190,7 +190,11 @@ TEST(planner, racks_are_used_when_they_come)
     create(&w.f, "orders", "hash:10", "3");
     CHECK(world_settle(&w, 200) < 200);
     for (u64 id = 3; id < 13; id++) CHECK_EQ(world_racks(&w, core_part(w.f.core, id), 0, 0), 2);
-    world_join(&w, "c");
+    u32 late = world_join(&w, "c");
+    w.full[late] = true;
+    world_round(&w);
+    CHECK(plan_says(&w, "node 5 in another rack has no room"));
+    w.full[late] = false;
     CHECK(world_settle(&w, 400) < 400);
     for (u64 id = 1; id < 13; id++) CHECK_EQ(world_racks(&w, core_part(w.f.core, id), 0, 0), 3);
     CHECK(!w.broken);

@@ -68,7 +68,8 @@ class Drill:
             verdict = self.site.verdict()
             is_quiet = self.site.output("status").endswith("\nno warnings\n")
             plan = json.loads(self.site.output("rebalance", "status", "--json")) if is_quiet else {}
-            return (plan.get("moves-running") == 0 and not plan["steps"] and verdict
+            return (plan.get("moves-running") == plan.get("blocked-count") == 0
+                    and not plan["steps"] and verdict
                     and all(row["stop-nodes"] > 0 == row["missing"] for row in verdict.values()))
 
         self.await_state(rests, "full redundancy")
