@@ -16,13 +16,24 @@ u64 topic_roll_due_ms(const struct topic *t)
     return topic_after(active->created_ms, u64_max(age_ms, t->options.upkeep_gap_ms));
 }
 
+/* After a start, the log is replayed before the settings arrive. A file then takes a small share of
+ * the partition, which suits any quota, and the number of files grows only logarithmically. */
+static u64 file_bytes_max(const struct topic *t)
+{
+    enum { SHARES = 8, BYTES_MIN = 256 * KIB };
+
+    if (t->settings.segment_bytes) return t->settings.segment_bytes;
+    return u64_min(u64_max(segments_bytes(t->segments) / SHARES, BYTES_MIN),
+                   TOPIC_SETTINGS_DEFAULT.segment_bytes);
+}
+
 /* Space comes back only by whole files, so a file that has lost records takes no new ones. */
 static bool needs_new_file(const struct topic *t, size_t bytes, u64 now_ms)
 {
     const struct segment_file *active = segments_active(t->segments);
 
-    return active && (active->bytes + bytes > t->settings.segment_bytes ||
-                      active->first < t->state.start || now_ms >= topic_roll_due_ms(t));
+    return active && (active->bytes + bytes > file_bytes_max(t) || active->first < t->state.start ||
+                      now_ms >= topic_roll_due_ms(t));
 }
 
 void topic_append(struct topic *t, const struct kafka_batch *batch, u64 offset, u64 term)

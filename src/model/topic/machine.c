@@ -417,6 +417,7 @@ struct machine *topic_machine_new(const struct topic_options *options)
     if (!t->options.upkeep_gap_ms) t->options.upkeep_gap_ms = UPKEEP_GAP_MS;
     t->settings = TOPIC_SETTINGS_DEFAULT;
     t->settings.deletes = false;
+    t->settings.segment_bytes = 0; /* not known yet */
     t->settings.producer_expiration_ms = TOPIC_UNLIMITED;
     return &t->base;
 }

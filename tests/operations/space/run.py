@@ -13,7 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import fillers
-from lib.cluster import run_limited
+from lib.cluster import LONG_REQUEST_TIMEOUT, run_limited
 from lib.etcd import b64
 from lib.namespaces import in_namespaces, mount_tmpfs, must
 from lib.patience import administer
@@ -169,6 +169,19 @@ def quota_below_segment_size(directory):
         write(data, QUOTA // 2)
 
 
+def quota_after_replay(directory):
+    with FourProtocols(tempfile.mkdtemp(dir=directory), 3, LONG_REQUEST_TIMEOUT) as cluster:
+        cluster.start()
+        data = fillers.Topic(cluster, "events")
+        write(data, 6 << 20)
+        administer(cluster, *data.change, data.name, "disk-quota=5mb")
+        cluster.kill_all()
+        cluster.start()
+        await_quota(data)
+        data.free()
+        write(data, 1 << 20)
+
+
 def quotas_after_restart_and_restore(directory):
     backup = str(Path(directory, "backup"))
     kinds = fillers.Redis, fillers.Etcd, fillers.Topic, fillers.Bucket
@@ -226,6 +239,7 @@ CASES = [
     ("a watch at the one full node gets its events, and a delete frees that node", one_small_disk),
     ("a disk quota refuses writes of each model until data is deleted", quotas),
     ("deleting old records makes room in a quota below segment.bytes", quota_below_segment_size),
+    ("deleting records that were replayed after kill -9 makes room", quota_after_replay),
     ("disk quotas pass through a restart, a restore and a spec", quotas_after_restart_and_restore),
     *(
         (f"five times, space returns by {way}", functools.partial(fill_and_free, kind, ROUNDS))
