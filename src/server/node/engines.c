@@ -31,9 +31,7 @@ struct engine_status engines_status(const struct machine *m)
     return status;
 }
 
-bool engines_has_recent_weak_write(const struct gateway *g)
+bool engines_has_recent_weak_write(const struct gateway *g, nanos uptime)
 {
-    const struct engine *e = gateway_engine(g, &copies_engine);
-
-    return e && copies_has_recent_weak_write(e);
+    return copies_has_recent_weak_write(gateway_engine(g, &copies_engine), uptime);
 }

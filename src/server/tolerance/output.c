@@ -76,13 +76,15 @@ static void describe_owner(const struct tolerance *t, const struct owner_verdict
 static void describe_weak_writes(const struct tolerance *t, node_set holders, struct buf *out)
 {
     node_set silent = holders & t->silent;
+    const char *advice = t->silent ? "start the nodes that are down"
+                                   : "wait for the other replicas";
 
     buf_printf(out, "could lose data: %s", silent ? "no answer from " : "");
     put_nodes(t, silent ? silent : holders, out);
     buf_printf(out,
                "%s may have the only copy of a write with a lowered quorum, like AT w=1; %s, or "
                "accept the loss with --except",
-               silent ? ", which" : "", silent ? "start the node" : "wait for the other replicas");
+               silent ? ", which" : "", silent ? "start the node" : advice);
 }
 
 /* Nothing if the answer is yes. */

@@ -194,6 +194,9 @@ TEST(tolerance, a_weak_write_may_be_on_one_node_alone)
     add_keyspace(&s, "carts", "consistency=eventual,partitions=hash:1");
     for (s.silent = 1; s.silent < BIT(4); s.silent <<= 1)
         CHECK_EQ(sole_holders(&s, "carts"), s.silent);
+    s.unconfirmed = BIT(4) - 1; /* the silent node may have been the coordinator */
+    for (s.silent = 1; s.silent < BIT(4); s.silent <<= 1)
+        CHECK(sole_holders(&s, "carts") & ~s.silent);
     scene_done(&s);
 }
 
