@@ -155,7 +155,7 @@ static void see_nodes(struct cluster *c, const struct core *map)
             f->silent_ms = f->alive ? 0 : peers[j].silent / NANOS_MS;
             f->full = peers[j].status.marks & STATUS_DISK_FULL;
             f->refuses_chunks = peers[j].status.marks & STATUS_REFUSES_CHUNKS;
-            f->slow_disk = peers[j].status.marks & STATUS_DISK_SLOW;
+            f->slow_disk = peers[j].status.marks & (STATUS_DISK_SLOW | STATUS_DAMAGED);
             f->wrong_clock = peers[j].status.marks & STATUS_CLOCK_WRONG;
         }
         disk_reports_see(c, f);

@@ -119,11 +119,12 @@ bool node_on_clock(void *context, node_id node)
            (peers_marks(n->peers, node) & STATUS_CLOCK_WRONG);
 }
 
+/* A node with a damaged store should not lead either: a read of the damage forces its repair. */
 bool node_on_slow_disk(void *context, node_id node)
 {
     const struct node *n = context;
-    if (node == n->self.config.self) return n->host.disk.is_stalling;
-    return peers_marks(n->peers, node) & STATUS_DISK_SLOW;
+    if (node == n->self.config.self) return n->host.disk.is_stalling || n->scrub.damaged_file[0];
+    return peers_marks(n->peers, node) & (STATUS_DISK_SLOW | STATUS_DAMAGED);
 }
 
 void node_set_busy_after(struct node *n, nanos after) { n->self.busy_after = after; }

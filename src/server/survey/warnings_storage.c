@@ -28,7 +28,7 @@ static void warn_of_disk(const struct json *j, u32 n, const struct json *l, stru
     str file = json_get_str(l, 0, "damaged-file");
     if (file.len) warnings_add(w, WARNING_TROUBLE, REMEDY_STORE_DAMAGED, id, STR_ARG(file));
     file = json_get_str(l, 0, "unrepaired-file");
-    if (file.len) warnings_add(w, WARNING_TROUBLE, REMEDY_STORE_UNREPAIRED, id, STR_ARG(file));
+    if (file.len) warnings_add(w, WARNING_TROUBLE, REMEDY_STORE_UNREPAIRED, id, STR_ARG(file), id);
     if (json_get_true(l, 0, "disk-slow"))
         warnings_add(w, WARNING_NOTE, REMEDY_DISK_SLOW, id);
     else if (json_get_u64(l, 0, "log-write-us") > SLOW_WRITE_US &&

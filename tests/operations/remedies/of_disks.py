@@ -4,7 +4,7 @@ import os
 import shutil
 from pathlib import Path
 
-from lib import topics, walfile
+from lib import fillers, topics, walfile
 from lib.namespaces import mount_tmpfs, must, require_namespaces
 from lib.remedies import follows
 from lib.report import expect, wait_until
@@ -137,6 +137,32 @@ def damage_that_the_scrubber_finds(site):
     site.warning("STORE_UNREPAIRED")
     site.node(2).start()
     site.await_reply(1, "EXISTS", "k", keyspace="large")
+
+
+@follows("STORE_UNREPAIRED", nodes=3)
+def damage_on_two_of_three_nodes(site):
+    def is_led_by_the_intact_node():
+        return all(group.get("leads") for group in site.node(1).ask("/v1/local")["groups"])
+
+    data = fillers.Redis(site, "data")
+    for _ in range(60):
+        wait_until(lambda: not data.add(), "a write")
+    site.quorate("settings", "scrub-interval=1")
+    site.stop_all()
+    site.start()
+    site.quorate("node", "ok-to-wipe", "1", "--wait")
+    site.node(1).pause()  # no repair begins before both nodes have found their damage
+    for node in site.nodes[1:]:
+        name = damage_largest_table(node)
+        wait_until(lambda n=node, text=f"file={name}": text in n.log(), "the scrubber's finding")
+    site.node(1).resume()
+    advice = site.warning("STORE_UNREPAIRED")
+    wait_until(is_led_by_the_intact_node, lambda: site.output("status"), 0.2)
+    site.join()
+    site.obey(advice)
+    site.cured("STORE_UNREPAIRED")
+    for number in range(data.end):
+        site.await_reply(data.value, "GET", f"k{number}", keyspace=data.name)
 
 
 @follows("STORE_DAMAGED", nodes=3)
