@@ -14,7 +14,7 @@ enum outcome_kind {                    /* numbers are on the wire: docs/formats/
                     OUTCOME_NO_QUORUM = 3,
                     OUTCOME_MOVED = 4,      /* the keys are in another partition by now */
                     OUTCOME_OVERLOADED = 5, /* `name` is the limit that is reached */
-                    OUTCOME_DISK_FULL = 6, /* `bound` 1: the keyspace's disk-quota is reached */
+                    OUTCOME_DISK_FULL = 6,  /* `bound` 1: the keyspace's disk-quota is reached */
                     OUTCOME_STALE =
                         7, /* a read: the state is `number` ms old (OUTCOME_AGE_UNKNOWN), `bound` were asked for */
                     OUTCOME_WALK_LONG = 8, /* a read over all keys, of which there are too many */

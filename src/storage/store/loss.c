@@ -19,7 +19,10 @@ static void rows_of_users(const struct store *s, struct store_extents *out)
     extents_add_pages(out);
 }
 
-bool store_lost_rows(const struct store *s) { return store_meets_loss(s, s->kvs->ops->loss(s->kvs)); }
+bool store_lost_rows(const struct store *s)
+{
+    return store_meets_loss(s, s->kvs->ops->loss(s->kvs));
+}
 
 bool store_meets_loss(const struct store *s, const struct kvs_loss *loss)
 {

@@ -106,7 +106,8 @@ static bool has_table_up_to(struct rocks *r, u64 number)
     const rocksdb_livefiles_t *live = rocksdb_livefiles(r->db);
     bool has = false;
 
-    for (int i = 0; i < rocksdb_livefiles_count(live); i++) has |= rocks_table_number(live, i) <= number;
+    for (int i = 0; i < rocksdb_livefiles_count(live); i++)
+        has |= rocks_table_number(live, i) <= number;
     rocksdb_livefiles_destroy(live);
     return has;
 }

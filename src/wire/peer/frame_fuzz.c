@@ -58,7 +58,8 @@ static void decode_all(str body)
     any |= proved_decode(body, &pd) == OK;
     any |= secret_gift_decode(body, &sg) == OK && sg.sealed.len <= body.len;
     any |= map_pull_decode(body, &m) == OK;
-    for (struct reader rows = reader_of(body); usage_report_next(&rows, &(struct usage_report){0});) continue;
+    for (struct reader rows = reader_of(body); usage_report_next(&rows, &(struct usage_report){0});)
+        continue;
     struct reader disks = reader_of(body);
     if (disk_report_decode(&disks, &(struct disk_report){0}))
         while (disk_report_row_next(&disks, &(struct disk_report_row){0})) continue;

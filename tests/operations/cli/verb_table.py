@@ -26,7 +26,8 @@ def verbs() -> list[Verb]:
             found.append(Verb((command,), "", False))
             continue
         usages = help_of(command).partition("\n\n")[0]
-        for verb, usage in re.findall(rf"quorate {command}(?: ([a-z]+(?:-[a-z]+)*)(?![-\w=]))? ?(.*)", usages):
+        line = rf"quorate {command}(?: ([a-z]+(?:-[a-z]+)*)(?![-\w=]))? ?(.*)"
+        for verb, usage in re.findall(line, usages):
             found.append(Verb((command, verb) if verb else (command,),
                               usage.removeprefix("-f FILE"), True))
     return found

@@ -445,7 +445,8 @@ static void tell(struct ledgers *l)
     {
         struct asked *a = CONTAINER_OF(at, struct asked, link);
         if (a->is_told) {
-            struct gateway_reply reply = {.outcome = replica_set_outcome(&l->set, a->outcome, a->count)};
+            struct gateway_reply reply = {
+                .outcome = replica_set_outcome(&l->set, a->outcome, a->count)};
             if (a->refusal) reply = (struct gateway_reply){.bytes = str_of(a->refusal)};
             ledgers_answer_one(l, a, &reply);
         } else if (!l->core && ledgers_machine(l) && self_is_full(ledgers_self(l)) &&
