@@ -44,6 +44,8 @@ def damage(directory):
         wait_until(lambda: f"file={name}" in node.log(), "the scrubber names the file")
         expect(intact_copies(node) < whole, "a damaged replica counts as intact")
         write(data, 4)  # the node is needed for the quorum, and stays
+        wait_until(lambda: not any(group["leads"] for group in node.ask("/v1/local")["groups"]),
+                   "the damaged node hands over, or a snapshot would read the damage")
         administer(cluster, "rebalance", "pause")
         away.wipe()
         away.start()
