@@ -2,9 +2,12 @@
  * A bucket with a quota scans its rows after each start, and follows the changes behind the scan. */
 #include "model/bucket/bucket_internal.h"
 
-static bool has_sizes(u8 table) { return table == BUCKET_UPLOAD_PARTS || table == BUCKET_OBJECTS; }
+static bool has_sizes(enum bucket_table table)
+{
+    return table == BUCKET_UPLOAD_PARTS || table == BUCKET_OBJECTS;
+}
 
-static u64 size_of(u8 table, str key, str value)
+static u64 size_of(enum bucket_table table, str key, str value)
 {
     struct reader r = reader_of(value);
     struct object_record object;
