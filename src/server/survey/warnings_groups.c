@@ -98,7 +98,7 @@ static bool warn_of_led(const struct json *l, u32 led, u64 id, str keyspace, str
     return lag > LAG_SHOWN || window > LOSS_SHOWN_MS || ahead > AHEAD_SHOWN_MS;
 }
 
-/* Where nobody leads, too few may be there all the same. */
+/* A leaderless group can lack a quorum too. */
 static bool warn_of_few(struct survey *s, u32 g, struct warnings *w)
 {
     struct survey_voters v = survey_voters_of(s, g);
@@ -130,7 +130,7 @@ static bool warn_of_slow_repair(struct survey *s, u32 g, struct warnings *w)
     return ms > LAG_SHOWN_MS || survey_voters_of(s, g).lost;
 }
 
-/* Members of a ledger are who its members say, so nothing mends this by itself. */
+/* Only a ledger's members can admit a node, so the cluster cannot repair the group. */
 static bool warn_of_outsiders(struct survey *s, u32 g, struct warnings *w)
 {
     const struct json *j = &s->groups;
