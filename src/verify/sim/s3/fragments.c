@@ -252,10 +252,11 @@ static void on_published(struct world *w, const struct core *map, struct sim_blo
         struct sim_chunk *chunk = &blob->chunks[i];
         const struct core_part *group = core_part(map, chunk->group);
         if (!group || i >= blob_chunk_count(record) || !blob_chunk_at(record, i).length) continue;
-        chunk->seen = find_holders(w, group, &chunk->id, NULL).anywhere;
+        struct holders holders = find_holders(w, group, &chunk->id, NULL);
+        chunk->seen = holders.voters;
         s->coverage[S3_COVERED_CHUNKS]++;
-        s->coverage[S3_COVERED_SHORT_CHUNKS] += count_of(chunk->seen) < count_voters(group);
-        if (blob->losses == s->losses && count_of(chunk->seen) < chunk->quorum)
+        s->coverage[S3_COVERED_SHORT_CHUNKS] += count_of(holders.anywhere) < count_voters(group);
+        if (blob->losses == s->losses && count_of(holders.anywhere) < chunk->quorum)
             report(w, chunk, "is published with too few durable fragments");
     }
 }
@@ -296,7 +297,7 @@ static void look_at_chunk(struct world *w, const struct core *map, struct sim_ch
 
     if (!group) return;
     struct holders holders = find_holders(w, group, &chunk->id, NULL);
-    chunk->seen |= holders.anywhere;
+    chunk->seen |= holders.voters; /* a rollback deletes what a learner has rebuilt */
     if (chunk->seen & ~holders.members) report(w, chunk, "has lost a fragment without a fault");
     if (!chunk->first_epoch || group->epoch == chunk->first_epoch) return;
     chunk->first_epoch = 0;
