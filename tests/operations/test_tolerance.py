@@ -91,7 +91,13 @@ def test_no_signal_is_green_while_a_repair_waits_for_the_operator(tmp_path):
             return False
 
         wait_until(names_the_lost_copy, "/readyz gives the reason", every=0.05)
-        assert "copy lost on node 3" in command(cluster, "node", "ok-to-wipe", "2").stdout
+
+        def refusal():
+            done = command(cluster, "node", "ok-to-wipe", "2")
+            assert done.returncode == 1
+            return done.stdout
+
+        wait_until(lambda: "copy lost on node 3" in refusal(), refusal)  # node 1 has to reconnect
         administer(cluster, "rebalance", "resume")
         await_figures(cluster, cold=(0, 1), default=(1, 2))
         cluster.wait_ready()
