@@ -31,7 +31,7 @@ struct engine_status engines_status(const struct machine *m)
     return status;
 }
 
-bool engines_has_recent_weak_write(const struct gateway *g, nanos uptime)
+bool engines_has_recent_weak_write(const struct gateway *g, nanos known_for)
 {
-    return copies_has_recent_weak_write(gateway_engine(g, &copies_engine), uptime);
+    return copies_has_recent_weak_write(gateway_engine(g, &copies_engine), known_for);
 }

@@ -10,4 +10,4 @@ const struct engine_ops *engines_at(u32 index); /* below CORE_ENGINES; NULL for 
 /* All zero for a replica that Raft replicates. */
 struct engine_status engines_status(const struct machine *m);
 /* See copies_has_recent_weak_write. `g` may be NULL, or have another engine. */
-bool engines_has_recent_weak_write(const struct gateway *g, nanos uptime);
+bool engines_has_recent_weak_write(const struct gateway *g, nanos known_for);

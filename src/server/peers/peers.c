@@ -47,6 +47,7 @@ static void free_gone(struct peers *p)
     for (u32 i = 0; i < p->count; i++) {
         struct peer *q = p->peer[i];
         if (!q->gone || q->links[0].state != LINK_DOWN || q->links[1].state != LINK_DOWN) continue;
+        p->removed_heard_at = u64_max(p->removed_heard_at, q->heard_at);
         p->peer[i--] = p->peer[--p->count];
         free_peer(q);
     }
@@ -231,6 +232,15 @@ nanos peers_silence(const struct peers *p, node_id of)
 
     if (!q || !q->heard_at || q->links[0].state != LINK_UP) return NANOS_NEVER;
     return now - u64_min(now, q->heard_at);
+}
+
+nanos peers_last_departure(const struct peers *p)
+{
+    nanos latest = u64_max(p->started_at, p->removed_heard_at);
+
+    for (u32 i = 0; i < p->count; i++)
+        if (p->peer[i]->links[0].state != LINK_UP) latest = u64_max(latest, p->peer[i]->heard_at);
+    return latest;
 }
 
 const u8 *peers_incarnation(const struct peers *p, node_id of)

@@ -76,6 +76,8 @@ u32 peers_connected(const struct peers *p, u32 level, node_id out[NODE_MEMBERS_M
 size_t peers_queued(const struct peers *p, node_id to); /* bytes on the way that answers take */
 /* Since it was last heard. NANOS_NEVER: never, or not connected. */
 nanos peers_silence(const struct peers *p, node_id of);
+/* The latest time at which a node that is now disconnected or removed may have sent this node a frame. */
+nanos peers_last_departure(const struct peers *p);
 /* How surprising that silence is (phi/phi.h): above PHI_GONE it is not there for all one can tell. To choose whom to ask first, and
  * whom to pass by where a stand-in may do; never for votes or membership. */
 double peers_phi(const struct peers *p, node_id of);

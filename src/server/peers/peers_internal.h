@@ -105,6 +105,7 @@ struct peers {
     struct listener listener;
     bool listening;
     nanos started_at;
+    nanos removed_heard_at; /* the latest frame of a former member */
     u32 life; /* of this start: lives.h */
     struct lives lives;
     struct seal_keys seal;

@@ -859,7 +859,21 @@ TEST(degraded, a_list_has_whole_rows_and_expires)
     close_node_1();
 }
 
+TEST(peers, the_last_frame_of_a_removed_node_is_remembered)
+{
+    open_node_1();
+    nanos heard_at = fixture.self.now += NANOS_SEC;
+    CHECK(is_let_in((struct greeting_of){.cluster = 7, .from = 2, .to = 1}));
+    fixture.self.now += NANOS_SEC;
+    CHECK_EQ(peers_last_departure(fixture.peers), heard_at);
+    peers_set(fixture.peers, NULL, 0);
+    peers_turn(fixture.peers);
+    CHECK_EQ(peers_last_departure(fixture.peers), heard_at);
+    close_node_1();
+}
+
 TEST_MAIN(RUN(discovery, tries_a_seed_or_a_reported_address_in_turn_with_the_recorded_one),
+          RUN(peers, the_last_frame_of_a_removed_node_is_remembered),
           RUN(degraded, a_list_has_whole_rows_and_expires),
           RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
           RUN(peers, a_member_is_let_in), RUN(peers, a_member_is_connected_only_while_it_can_reply), RUN(peers, a_node_of_another_cluster_is_refused),

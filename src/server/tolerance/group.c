@@ -163,7 +163,7 @@ static void judge_data(struct group_verdict *g, const struct tolerance *t,
 
 /* A request may lower the write quorum to one. An older write of that kind on a voter that reports
  * makes the other voters `behind`, which the rules cover. Any silent node may have a former replica,
- * of which the map keeps no record, and may have just acknowledged such a write on another node. */
+ * of which the map keeps no record. A silent peer may have just acknowledged such a write. */
 static void judge_weak_writes(struct group_verdict *g, const struct tolerance *t,
                               const struct group_evidence *e)
 {
@@ -172,7 +172,7 @@ static void judge_weak_writes(struct group_verdict *g, const struct tolerance *t
 
     if (MUTANT(verdict_trusts_unconfirmed_copies)) return;
     g->sole_holders = t->silent | (g->voters & ~reported) | e->in_state[COPY_HANDOFF];
-    if (e->in_state[COPY_WEAK_WRITE] || t->silent) g->sole_holders |= e->ahead;
+    if (e->in_state[COPY_WEAK_WRITE] || t->has_silent_peer) g->sole_holders |= e->ahead;
 }
 
 struct group_verdict group_judge(const struct tolerance *t, const struct core *map,

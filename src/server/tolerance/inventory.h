@@ -16,7 +16,7 @@ enum copy_state {
     COPY_INTACT,     /* has everything that it has acknowledged */
     COPY_HINTS,      /* no member: writes that wait for an absent replica */
     COPY_HANDOFF,    /* no member: hands its writes over before it is deleted */
-    COPY_WEAK_WRITE, /* no copy: the node has just acknowledged a write below the write quorum */
+    COPY_WEAK_WRITE, /* no copy: a write below the write quorum may just have been acknowledged */
     COPY_STATES
 };
 

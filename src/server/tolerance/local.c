@@ -99,7 +99,7 @@ static void add_weak_writes(const struct node *n, const struct core *map, u32 in
     struct copy_report copy = {.group = h->id, .state = COPY_WEAK_WRITE, .spare = COPY_SPARE_ANY};
 
     if (!p || !core_part_traits(map, p)->merges_writes) return;
-    if (engines_has_recent_weak_write(h->gateway, n->self.now - n->started_at))
+    if (engines_has_recent_weak_write(h->gateway, n->self.now - peers_last_departure(n->peers)))
         inventory_add(&copy, out);
     copy.state = COPY_HANDOFF;
     if (row && !row->deleting && !core_replica_node(p, row->replica)) inventory_add(&copy, out);

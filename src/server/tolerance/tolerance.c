@@ -68,7 +68,11 @@ static void take_report(struct tolerance *t, const struct core *map,
     t->silent &= ~node;
     t->maps_differ |= inventory.epoch != t->epoch;
     e->has_newer_map |= inventory.epoch > t->epoch;
-    for (u32 i = 0; i < inventory.peer_count; i++) peers |= tolerance_node(t, inventory.peers[i]);
+    for (u32 i = 0; i < inventory.peer_count; i++) {
+        node_set peer = tolerance_node(t, inventory.peers[i]);
+        t->has_silent_peer |= !peer; /* a removed node */
+        peers |= peer;
+    }
     e->links[__builtin_ctzll(node)] = peers;
     while (inventory_next(&inventory, &copy)) {
         const struct core_part *p = core_part(map, copy.group);
@@ -121,6 +125,7 @@ struct tolerance *tolerance_new(const struct core *map, const struct tolerance_r
     e.groups = mem_zalloc_array(part_count, sizeof *e.groups);
     list_nodes(t, map);
     for (u32 i = 0; i < count; i++) take_report(t, map, &reports[i], &e);
+    for (u32 i = 0; i < t->node_count; i++) t->has_silent_peer |= (e.links[i] & t->silent) != 0;
     keep_mutual_links(e.links, t->node_count);
     t->is_current = !e.has_newer_map && evidence_of(&e, map, CORE_GROUP)->leads;
 

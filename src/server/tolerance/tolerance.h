@@ -67,6 +67,7 @@ struct tolerance {
     node_set older;  /* of those, the ones that run, but in a release without inventories */
     bool is_current; /* the metadata service has a leader, and no node has a newer map */
     bool maps_differ;
+    bool has_silent_peer; /* a node that has reported is connected to a node that has not */
     struct group_verdict *groups;
     struct owner_verdict *owners; /* by id */
     struct margin stop, loss;     /* the least of all owners */

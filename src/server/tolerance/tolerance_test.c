@@ -11,6 +11,7 @@ struct scene { /* node i + 1 has place i, and says the same of each of its copie
     u32 count;
     node_set silent, lost, unverified, full, behind, unconfirmed;
     node_set cut; /* these do not reach each other */
+    node_set connected; /* although silent, or no member */
     node_set handoff, weak_write;
     bool has_no_leader;
     struct tolerance *verdict;
@@ -84,8 +85,9 @@ static const struct owner_verdict *judge(struct scene *s, const char *name)
     for (u32 n = 0; n < s->count; n++) {
         struct inventory head = {.epoch = core_cluster(s->f.core)->epoch};
         node_set away = s->silent | (s->cut & node_set_of(n) ? s->cut : 0);
-        for (u32 i = 0; i < s->count; i++)
-            if (!(away & node_set_of(i))) head.peers[head.peer_count++] = i + 1;
+        node_set peers = ((node_set_of(s->count) - 1) & ~away) | s->connected;
+        for (u32 i = 0; i < NODES_MAX; i++)
+            if (peers & node_set_of(i)) head.peers[head.peer_count++] = i + 1;
         inventory_begin(&head, &bytes[n]);
         for (u32 i = 0; i < count; i++) add_copy(s, parts[i], n, &bytes[n]);
         reports[n].node = n + 1;
@@ -192,11 +194,16 @@ TEST(tolerance, a_weak_write_may_be_on_one_node_alone)
 
     found_on(&s, "abcd"); /* one node has no replica by the map */
     add_keyspace(&s, "carts", "consistency=eventual,partitions=hash:1");
-    for (s.silent = 1; s.silent < BIT(4); s.silent <<= 1)
+    s.unconfirmed = BIT(4) - 1;
+    for (s.silent = 1; s.silent < BIT(4); s.silent <<= 1) {
+        s.connected = 0;
         CHECK_EQ(sole_holders(&s, "carts"), s.silent);
-    s.unconfirmed = BIT(4) - 1; /* the silent node may have been the coordinator */
-    for (s.silent = 1; s.silent < BIT(4); s.silent <<= 1)
+        s.connected = s.silent; /* may be the coordinator */
         CHECK(sole_holders(&s, "carts") & ~s.silent);
+    }
+    s.silent = 0;
+    s.connected = BIT(4);
+    CHECK(sole_holders(&s, "carts"));
     scene_done(&s);
 }
 

@@ -8,6 +8,6 @@
 extern const struct engine_ops copies_engine;
 
 /* This node has acknowledged a write with fewer copies than the keyspace's write quorum, so recently
- * that a replica which is in sync may lack the write. A node that has just started cannot rule that
- * out. `e` may be NULL. */
-bool copies_has_recent_weak_write(const struct engine *e, nanos uptime);
+ * that a replica which is in sync may lack the write. Only the writes of the last `known_for` have a
+ * coordinator that can still report them, so any earlier write may have been weak. `e` may be NULL. */
+bool copies_has_recent_weak_write(const struct engine *e, nanos known_for);

@@ -90,10 +90,10 @@ u32 copies_lags(const struct engine *e, struct gateway_lag *out, u32 max)
     return count;
 }
 
-bool copies_has_recent_weak_write(const struct engine *e, nanos uptime)
+bool copies_has_recent_weak_write(const struct engine *e, nanos known_for)
 {
     const struct copies *c = e ? copies_from(e) : NULL;
 
-    if (uptime < IN_SYNC_AGE_MAX) return true;
+    if (known_for < IN_SYNC_AGE_MAX) return true;
     return c && c->weak_write_at && c->set.front->self->now < c->weak_write_at + IN_SYNC_AGE_MAX;
 }
