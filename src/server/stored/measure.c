@@ -43,7 +43,7 @@ bool measure_replica(const struct node *n, const struct core_part *group, struct
 
     if (!h) return false;
     out->is_intact = h->part && is_voter(n, group) && is_intact(h->part) &&
-                     !scrub_doubts(&n->scrub, h->store);
+                     !scrub_doubts(&n->scrub, h->store) && !disks_is_data_in_doubt(&n->disks);
     out->disk_bytes = store_disk_bytes(h->store);
     out->memory_bytes = store_memory_bytes(h->store);
     return true;
@@ -72,8 +72,11 @@ bool measure_stand_in(const struct node *n, const struct core_part *group, struc
 
 bool measure_fragments(const struct node *n, const struct core_part *group, struct stored_copy *out)
 {
+    bool is_present = objects_measure(n->objects, group, &out->disk_bytes, &out->is_intact);
+
     out->memory_bytes = 0;
-    return objects_measure(n->objects, group, &out->disk_bytes, &out->is_intact);
+    out->is_intact &= !disks_is_data_in_doubt(&n->disks); /* the node's identity is there */
+    return is_present;
 }
 
 bool measure_presence(const struct node *n, const struct core_part *group, struct stored_copy *out)

@@ -33,7 +33,6 @@ static u8 verified_state(const struct node *n, const struct core *map, const str
     const struct core_keyspace *k = core_keyspace(map, p->keyspace);
     struct stored_copy copy;
 
-    if (disks_is_data_in_doubt(&n->disks)) return COPY_UNVERIFIED;
     for (const struct stored_kind *kind = stored_kinds; kind->name; kind++) {
         if (!stored_has_members(kind) || stored_holder(kind, map, k) != k) continue;
         if (!stored_measure(kind, n, p, &copy) || !copy.is_intact) return COPY_UNVERIFIED;
