@@ -226,13 +226,15 @@ void verdict_get_metrics(struct admin_request *r)
 static void answer_ready(const struct verdict_wait *w, const struct tolerance *t,
                          struct admin_reply *r)
 {
-    const struct owner_verdict *o = tolerance_awaits_node(t, w->frontend->self->config.self);
+    node_id self = w->frontend->self->config.self;
+    bool is_stopping = t->silent & tolerance_node(t, self); /* and so reports no lost copy */
+    const struct owner_verdict *o = tolerance_awaits_node(t, self);
     const char *cause = o ? "this node has lost its copy" : "a removed node had a copy";
 
     if (!o && w->is_successor) o = successor_awaited_owner(t);
-    r->status = o ? 503 : 200;
+    r->status = o || is_stopping ? 503 : 200;
     if (!o || w->is_anonymous)
-        buf_append_text(&r->body, o ? "not ready\n" : "ok\n");
+        buf_append_text(&r->body, r->status == 200 ? "ok\n" : "not ready\n");
     else
         buf_printf(&r->body,
                    "%s of %.*s, which tolerates no further failure; "

@@ -62,6 +62,14 @@ static void add_leaderless_peers(const struct partition *h, const struct core_pa
     }
 }
 
+static bool is_lost(const struct node *n, u32 index)
+{
+    struct node_group g;
+
+    return (node_group(n, index, &g) && g.recovering) ||
+           resync_is_needed(n, parts_at(n->host.parts, index));
+}
+
 static void add_replica(const struct node *n, const struct core *map, u32 index, struct buf *out)
 {
     const struct partition *h = parts_at(n->host.parts, index);
@@ -73,13 +81,13 @@ static void add_replica(const struct node *n, const struct core *map, u32 index,
 
     if (!p || p->is_chunk_group) return;
     if (!node_group(n, index, &g)) {
-        if (!own || !resync_is_needed(n, h)) return;
+        if (!own || !is_lost(n, index)) return;
         copy.replica = own->replica;
         copy.state = COPY_LOST;
     } else if (!row || !replica_stands_in(row->replica)) {
         if (!own) return;
         copy.replica = row ? row->replica : own->replica;
-        copy.state = g.recovering || resync_is_needed(n, h) ? COPY_LOST : verified_state(n, map, p);
+        copy.state = is_lost(n, index) ? COPY_LOST : verified_state(n, map, p);
         copy.flags = self_is_full(&n->self) || part_is_full(h->part) ? COPY_FULL : 0;
         if (!core_part_traits(map, p)->has_leader)
             add_leaderless_peers(h, p, own->node, &copy);
@@ -141,14 +149,21 @@ void tolerance_put_inventory(const struct node *n, struct buf *out)
 
 bool tolerance_has_lost_copy(const struct node *n)
 {
-    struct inventory inventory;
-    struct copy_report copy;
-    struct buf bytes = {0};
-    bool is_lost = false;
+    const struct core *map = n->cluster ? map_newest(node_map(n)) : NULL;
+    u32 count;
 
-    tolerance_put_inventory(n, &bytes);
-    if (inventory_decode(buf_str(&bytes), &inventory))
-        while (inventory_next(&inventory, &copy)) is_lost |= copy.state == COPY_LOST;
-    buf_done(&bytes);
-    return is_lost;
+    if (!map || !core_cluster(map)) return false;
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        const struct core_part *p = core_part(map, parts_at(n->host.parts, i)->id);
+        if (p && !p->is_chunk_group && member_on(p, n->self.config.self) && is_lost(n, i))
+            return true;
+    }
+    const struct core_part *const *parts = core_parts(map, &count);
+    for (u32 i = 0; i < count; i++) {
+        const struct core_member *own = member_on(parts[i], n->self.config.self);
+        if (own && parts[i]->is_chunk_group &&
+            objects_fragments_state(n->objects, parts[i], own).is_lost)
+            return true;
+    }
+    return false;
 }
