@@ -2,6 +2,7 @@
 #include "replica/part/status.h"
 #include "server/host/alone.h"
 #include "server/node/degraded_scan.h"
+#include "server/node/disk_monitor.h"
 #include "server/node/node_state.h"
 #include "server/node/series.h"
 #include "server/self/guard.h"
@@ -14,7 +15,6 @@
 #define STATUS_EVERY    (200 * NANOS_MS)
 #define NEWS_EVERY      (20 * NANOS_MS) /* of the map: others follow it, or wait until all do */
 #define LOAD_EVERY      (1 * NANOS_SEC)
-#define DISKS_EVERY     (1 * NANOS_SEC)
 #define STOP_WAIT       (3 * NANOS_SEC)
 #define STOP_LOOK_EVERY NANOS_MS
 
@@ -158,25 +158,6 @@ static u16 load_now(struct node *n)
     return n->load.thousandths;
 }
 
-static void watch_disks(struct node *n)
-{
-    const struct core_cluster *cluster = n->cluster ? core_cluster(map_newest(&n->map)) : NULL;
-    u64 replace_after_s = cluster ? cluster->settings[CORE_REPLACE_AFTER_S] : UINT32_MAX;
-    struct disk_report report;
-    struct buf rows = {0};
-
-    sizes_step(&n->sizes, n->host.parts);
-    scrub_step(n);
-    disks_step(&n->disks, replace_after_s * NANOS_SEC,
-               n->host.disk.lsn ? n->host.disk.began_at : 0);
-    if (!cluster || n->self.now < n->report_disks_at) return;
-    n->report_disks_at = n->self.now + DISKS_EVERY;
-    disks_report(&n->disks, &report);
-    objects_put_displaced(n->objects, &rows);
-    cluster_report_disks(n->cluster, &report, buf_str(&rows));
-    buf_done(&rows);
-}
-
 static void tell_status(struct node *n)
 {
     struct part *p;
@@ -214,7 +195,7 @@ static void tell_status(struct node *n)
     peers_send_status(n->peers, &s, epoch);
     degraded_scan_turn(n);
     gossip_say(n->gossip, load_now(n), epoch);
-    watch_disks(n);
+    disk_monitor_step(n);
     node_sample_series(n); /* here, so that other iterations pay nothing for it */
 }
 
