@@ -194,7 +194,8 @@ static void answer_request(struct coroutine *co, void *context)
     enum chunk_status status = carry_out(co, s, &out);
 
     end_span(co, &span, status, out.len);
-    if (chunk_needs_rebuild(status)) upkeep_suspect(o, s->member, &s->request.id);
+    if (chunk_needs_rebuild(status) && s->request.op != CHUNK_LIST) /* whose id is a cursor */
+        upkeep_suspect(o, s->member, &s->request.id);
     if (status == CHUNK_MISSING) upkeep_schedule(o, s->member, 2 * NANOS_SEC);
     if (!coroutine_is_cancelled(co)) chunk_reply(o, s->from, status, status ? NULL : &out);
     buf_done(&out);
