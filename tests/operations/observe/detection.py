@@ -2,9 +2,8 @@
 import json
 import os
 import subprocess
-import threading
 import time
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 
 from fixture import (
     FAST,
@@ -19,6 +18,7 @@ from fixture import (
     with_all_protocols,
 )
 from history import write_history
+from lib.background import in_threads
 from lib.cluster import DIE_WITH_PARENT, ROOT, binary, run_limited
 from lib.patience import administer
 from lib.report import SCRIPT_WATCHDOG, WATCHDOG, expect, wait_until
@@ -32,27 +32,18 @@ FLOORS = {"read-latency": 10e3, "write-latency": 20e3, "log-write-latency": 20e3
 DISK, MEMORY, HINTS, GIB = 29, 24, 33, 1 << 30
 
 
-@contextmanager
 def writers(node, count=8):
     """Several connections, so that the log has several writes in each sample."""
-    stop = threading.Event()
+    clients = [connect(node) for _ in range(count)]
 
-    def write(client):
-        with client:
+    def write(stop):
+        with clients.pop() as client:
             try:
                 while not stop.wait(0.01):
                     client.pipeline([("INCR", "n"), ("GET", "n")] * 2)
             except (Closed, OSError):
                 pass
-    threads = [threading.Thread(target=write, args=(connect(node),)) for _ in range(count)]
-    for thread in threads:
-        thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        for thread in threads:
-            thread.join()
+    return in_threads(count, write)
 
 
 def anomaly_events(node):

@@ -2,10 +2,10 @@
 import contextlib
 import shutil
 import socket
-import threading
 from pathlib import Path
 
 from lib import ledger
+from lib.background import in_threads
 from lib.namespaces import must
 from lib.patience import administer
 from lib.proxy import Proxies, isolate
@@ -225,25 +225,15 @@ def reached_quota(site):
     site.consult(advice, advice[4])
 
 
-@contextlib.contextmanager
 def saturated(site):
     """Scripts on many keys keep the event loop of the first node busy."""
-    stop = threading.Event()
     script = "for i = 1, 200000 do end"
 
-    def load():
+    def load(stop):
         with site.node(1).client() as client:
             while not stop.is_set():
                 client.pipeline([("EVAL_RO", script, 1, f"k{i}") for i in range(50)])
-    threads = [threading.Thread(target=load) for _ in range(3)]
-    for thread in threads:
-        thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        for thread in threads:
-            thread.join()
+    return in_threads(3, load)
 
 
 @follows(flags=["--checkpoint-every", "1h"])
