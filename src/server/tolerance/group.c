@@ -152,7 +152,7 @@ static void judge_data(struct group_verdict *g, const struct tolerance *t,
         g->overlap.needed = node_set_count(intact) - e->spare;
     if (engine->merges_writes) g->overlap.nodes &= ~g->behind; /* `write` may have been raised */
 
-    /* Only so many copies that one of them has each write can tell which others lack a write. */
+    /* Only a set of copies that meets each write quorum can tell which voters lack a write. */
     bool has_witness = engine->has_leader ? e->leads : node_set_count(intact) > holders - writes;
     if (!has_witness || !knows_complete_copies(k) || e->in_state[COPY_HINTS]) return;
     g->complete.nodes = intact & g->voters & ~(g->behind | m->leaving);

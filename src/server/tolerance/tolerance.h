@@ -38,7 +38,7 @@ struct group_verdict {
     bool serves;       /* now, perhaps only with copies that `service` does not count */
     bool is_reachable; /* every acknowledged write is on the nodes that have reported */
     bool lacks_leader; /* although a quorum is there */
-    bool can_rebuild;  /* enough copies remain from which a lost one could be made */
+    bool can_rebuild;  /* enough copies remain to rebuild a lost copy */
 };
 
 struct margin { /* so many more may fail. -1: too many have failed already */
@@ -54,8 +54,8 @@ struct owner_verdict { /* of a keyspace, topic, bucket or pool */
     bool is_pool; /* counts only through its buckets */
 
     struct margin stop, loss;
-    u32 missing;        /* the sum over those groups */
-    node_set essential; /* nodes of which each one alone would stop it */
+    u32 missing;        /* the sum over the groups of the holders */
+    node_set essential; /* the failure of any such node stops the owner */
 };
 
 struct tolerance {
@@ -64,7 +64,7 @@ struct tolerance {
     u32 nodes[TOLERANCE_NODES_MAX];
     node_set racks[TOLERANCE_NODES_MAX];
     node_set silent; /* have not reported */
-    node_set older;  /* of those, the ones that run, but in a release without inventories */
+    node_set older;  /* silent nodes that run a release without inventories */
     bool is_current; /* the metadata service has a leader, and no node has a newer map */
     bool maps_differ;
     bool has_silent_peer; /* a node that has reported is connected to a node that has not */
@@ -101,5 +101,5 @@ struct failure_effect tolerance_without(const struct tolerance *t, const struct 
                                         node_set failed);
 
 /* An owner for which this node has lost a copy, and which the loss of one more disk would leave beyond
- * automatic repair. NULL: there is none, or that is true of all nodes and this one is not the first. */
+ * automatic repair. NULL: no such owner, or every node has lost a copy and this node is not first. */
 const struct owner_verdict *tolerance_awaits_node(const struct tolerance *t, u32 node);
