@@ -218,8 +218,8 @@ static void wait_with_entry(struct slot *s, str key)
     }
     struct origin_waiter *w = waiter_new(s, s->ask.began + redis_client_patience(c));
     w->partition = s->ask.order->part;
-    w->entry = entry_make(
-        &(struct entry){.op = e.op, .flags = e.flags & (u8)~ENTRY_NO_MEMORY, .body = e.body});
+    w->entry = entry_make(&(struct entry){
+        .op = e.op, .flags = e.flags & (u8) ~(ENTRY_NO_MEMORY | ENTRY_NO_SPACE), .body = e.body});
     if (origin_load_for(o, s->ask.keyspace, key, w)) prefetch_entry(o, s->ask.keyspace, &e);
 }
 

@@ -183,7 +183,7 @@ struct machine_eviction_ops {
     err (*find_victims)(struct machine *m, u64 now_us, const struct victims *wanted, bool is_first,
                         struct buf *body, struct victims *found);
     bool (*takes_memory)(const struct machine *m, const struct entry *e); /* the write may */
-    bool (*was_stopped)(str reply); /* ENTRY_NO_MEMORY ended the entry before its first change */
+    bool (*was_stopped)(str reply); /* by ENTRY_NO_MEMORY or ENTRY_NO_SPACE, without any effect */
 };
 
 /* ---- Splits and merges (docs/design/cluster.md) ---- */

@@ -4,6 +4,9 @@
 /* Elections need the log's reserve too. This part of the log's limit is a quarter of that reserve. */
 #define ELECTIONS_PART 512
 #define COUNTED_ROWS   1000 /* in one turn */
+#define NO_SPACE_LEVEL 4
+/* A refused script has used the log all the same, and a long script probably carries a value. */
+#define SHORT_SCRIPT_BYTES (64 * KIB)
 
 bool part_set_space(struct part *p, struct part_space space)
 {
@@ -59,14 +62,22 @@ err space_count_usage(struct part *p, bool *more)
     return e;
 }
 
+/* For an entry of unknown growth. True: the entry is a script, and now cannot add data. */
+static bool restrict_script(const struct part *p, struct rcbuf *entry)
+{
+    if (!p->machine->ops->eviction) return false;
+    bool has_level = !p->host.level || p->host.level(p->host.context) >= NO_SPACE_LEVEL;
+    entry_set_flag(entry->data, has_level ? ENTRY_NO_SPACE : ENTRY_NO_MEMORY, true);
+    return has_level;
+}
+
 bool space_admits(const struct part *p, struct rcbuf *entry)
 {
     enum machine_growth growth = growth_of(p, entry);
 
     if (growth != GROWTH_UNKNOWN) return growth != GROWTH_ADDS;
-    if (p->space.is_exhausted) return false;
-    if (p->machine->ops->eviction) entry_set_flag(entry->data, ENTRY_NO_MEMORY, true);
-    return true;
+    bool is_restricted = restrict_script(p, entry);
+    return !p->space.is_exhausted || (is_restricted && entry->len <= SHORT_SCRIPT_BYTES);
 }
 
 bool space_has_stopped(const struct part *p, str reply)
@@ -74,8 +85,13 @@ bool space_has_stopped(const struct part *p, str reply)
     return p->machine->ops->eviction && p->machine->ops->eviction->was_stopped(reply);
 }
 
-bool space_admits_to_reserve(const struct part *p, const struct rcbuf *entry)
+/* Scripts leave a part of the reserve to the writes that certainly free space. */
+bool space_admits_to_reserve(const struct part *p, struct rcbuf *entry)
 {
-    return growth_of(p, entry) == GROWTH_FREES &&
-           wal_space(p->wal) >= entry->len + p->options.wal_bytes_max / ELECTIONS_PART;
+    enum machine_growth growth = growth_of(p, entry);
+    u64 kept = p->options.wal_bytes_max / ELECTIONS_PART;
+
+    if (growth == GROWTH_FREES) return wal_space(p->wal) >= entry->len + kept;
+    return growth == GROWTH_UNKNOWN && entry->len <= SHORT_SCRIPT_BYTES &&
+           wal_space(p->wal) >= entry->len + kept + kept / 2 && restrict_script(p, entry);
 }

@@ -28,4 +28,4 @@ bool space_admits(const struct part *p, struct rcbuf *entry);
 /* Did that mark end the write, without any effect? */
 bool space_has_stopped(const struct part *p, str reply);
 /* The log has no next file: may the write use the rest of the last file? */
-bool space_admits_to_reserve(const struct part *p, const struct rcbuf *entry);
+bool space_admits_to_reserve(const struct part *p, struct rcbuf *entry);

@@ -150,7 +150,7 @@ void part_submit(struct part *p, struct part_request *req)
         return;
     }
     if (UNLIKELY(p->waits) && req->kind == PART_WRITE) waits_on_pop(p, &req->from, req->index);
-    if (req->kind == PART_WRITE) entry_set_flag(req->entry->data, ENTRY_NO_MEMORY, false); /* an earlier leader's word */
+    if (req->kind == PART_WRITE) entry_set_flag(req->entry->data, ENTRY_NO_MEMORY | ENTRY_NO_SPACE, false); /* an earlier leader's word */
     struct queued *q = submit_queue(p, &p->submit.queue, req);
     if (q) q->arrived = req->wants_cost ? env_mono(p->env) : 0;
 }
@@ -321,12 +321,15 @@ static err propose_some(struct part *p, bool *progress)
     return OK;
 }
 
-/* On full disks a write that frees space may use the log's reserve, one at a time. */
+/* On full disks a write that frees space may use the log's reserve. Followers may be unable to commit
+ * such writes, so a replica with followers proposes one at a time. */
 static bool propose_to_free_space(struct part *p, struct queued *q)
 {
-    if (p->sweep.tick > p->apply.applied || !space_admits_to_reserve(p, q->req.entry)) return false;
+    bool must_wait = p->sweep.tick > p->apply.applied && !p->options.raft.is_alone;
+
+    if (must_wait || !space_admits_to_reserve(p, q->req.entry)) return false;
     struct raft_proposal proposal = {.kind = RAFT_COMMAND, .data = q->req.entry};
-    struct pending who = {.waiter = q->req.from, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
+    struct pending who = {.waiter = q->req.from, .lacked_space = true, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
     stamp_entry(p, q->req.entry, stamp_time_us(p), p->now);
     if (submit_propose(p, &proposal, &who, 1)) return false;
     p->sweep.tick = raft_last(p->raft).index;

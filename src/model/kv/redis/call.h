@@ -70,6 +70,7 @@ struct kv_call {
     const struct auth_user *asker; /* NULL: who may do everything */
     str rights;                    /* the same in words, outside an EXEC; empty: everything */
     bool no_memory;                /* a script is told so where it would write more */
+    bool no_space;                 /* ENTRY_NO_SPACE */
     bool knows_view;               /* ENTRY_KNOWS_VIEW */
     bool has_subjects;             /* ENTRY_HAS_SUBJECTS */
     struct resp_writer w;
@@ -83,6 +84,7 @@ static inline struct kv_call kv_call_of(struct kv_machine *m, struct view *v, co
                             .view = v,
                             .w = {out, e->flags & ENTRY_RESP3 ? 3 : 2},
                             .no_memory = e->flags & ENTRY_NO_MEMORY,
+                            .no_space = e->flags & ENTRY_NO_SPACE,
                             .knows_view = e->flags & ENTRY_KNOWS_VIEW,
                             .has_subjects = e->flags & ENTRY_HAS_SUBJECTS};
 }

@@ -28,6 +28,7 @@ struct host {
     u8 db; /* SELECT in a script is its own */
     bool read_only;
     bool no_memory;      /* nothing that takes some may be its first change */
+    bool lacked_space;   /* ENTRY_NO_SPACE has stopped the script */
     bool met_lock;       /* of a transaction over partitions, on a key that KEYS had not named */
     bool left_partition; /* it used a key of another one */
     const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
@@ -356,6 +357,9 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
         c.command = cmd;
         cmd->run(&c);
         h->db = c.db;
+    } else if (UNLIKELY(h->caller->no_space) && cmd->flags & CMD_DENYOOM && !v->settles) {
+        h->lacked_space = true; /* `settles` counts the flushes that no rollback can undo */
+        return false;
     } else if (!may_use_keys(h, &c, cmd)) {
         return false;
     } else {
@@ -490,13 +494,18 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
     bool is_stopped = end == SCRIPT_DONE && !v->old_rules &&
                       (kv_reply_is_stop(reply) || kv_script_need_of(reply) == KV_NEEDS_TEXT);
     if ((end > SCRIPT_NOT_COMPILED || is_stopped) && v->applying) {
-        view_back(v, mark);
+        if (!h.lacked_space || !MUTANT(refused_script_keeps_delete)) view_back(v, mark);
         buf_truncate(&c->machine->messages, messages);
     }
     if (UNLIKELY(is_stopped)) kv_reply_stop(&c->w, from, from);
     if (UNLIKELY(h.origin_stop.len)) {
         buf_append_str(c->w.out, buf_str(&h.origin_stop));
         buf_done(&h.origin_stop);
+        return true;
+    }
+    if (UNLIKELY(h.lacked_space)) {
+        resp_error(&c->w, "OOM the script adds data while the disks or the disk-quota are full; "
+                          "nothing was done");
         return true;
     }
     if (UNLIKELY(h.left_partition)) {
