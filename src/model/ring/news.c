@@ -70,6 +70,24 @@ err ring_next_item(struct reader *r, struct ring_item *out)
     return (out->kind == ITEM_REMOVAL) == (prefix == out->row.len) ? OK : ERR_MALFORMED;
 }
 
+/* A deleted element of a list may stay as an anchor, whose first byte is set. */
+static bool item_has_value(const struct ring_item *item)
+{
+    if (item->kind == ITEM_REMOVAL) return false;
+    u8 shape = item->row.at[ring_prefix_of(item->row)];
+    if (shape == RING_ABOUT) return false;
+    struct reader r = reader_of(item->value);
+    struct leaf leaf = {0};
+    bool has_value = leaf_decode(&r, &leaf) != OK;
+    for (u32 i = 0; i < leaf.register_count; i++) {
+        str value = leaf.registers[i].value;
+        has_value |= shape != RING_LIST || !value.len || !value.at[0];
+    }
+    for (u32 i = 0; i < leaf.amount_count; i++) has_value |= !leaf_amount_is_gone(&leaf.amounts[i]);
+    leaf_done(&leaf);
+    return has_value;
+}
+
 bool ring_news_only_remove(str news)
 {
     struct reader r = reader_of(news);
@@ -81,7 +99,7 @@ bool ring_news_only_remove(str news)
         dots_done(&n.clock);
         for (u32 i = 0; removes && i < n.count; i++) {
             struct ring_item item = {0};
-            removes = !ring_next_item(&r, &item) && item.kind == ITEM_REMOVAL;
+            removes = !ring_next_item(&r, &item) && !item_has_value(&item);
             dots_done(&item.own);
         }
     }

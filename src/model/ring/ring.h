@@ -113,6 +113,7 @@ MUST_USE err ring_clock_decode(str reply, struct ring_clock *out); /* empty afte
 MUST_USE err ring_news_own(str news, struct dots *out);
 /* Which members whoever told these news knew, and what he had. */
 MUST_USE err ring_news_head(str news, u64 *fence, struct dots *clock);
+bool ring_news_only_remove(str news); /* each item deletes a key or an element, or sets a TTL */
 
 struct ring_version { /* a value that somebody wrote, or all that he added */
     const char *type;

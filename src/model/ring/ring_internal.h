@@ -322,7 +322,6 @@ MUST_USE err fill_decode(struct reader *r, struct fill *out);
 /* ---- commands.c ---- */
 
 enum machine_growth ring_growth(const struct machine *m, const struct entry *e);
-bool ring_news_only_remove(str news); /* each item is a whole key that went */
 void ring_run(struct ring_call *c,
               bool writes); /* replies, also where there is no such command here */
 /* The session table stores a reply, so an entry of the older apply rules keeps the older text. */

@@ -2,6 +2,8 @@
  * however many clients write. */
 #include "server/engine/ring/copies_calls.h"
 
+#include "model/ring/ring.h"
+
 #define BATCH_BYTES (256 * KIB) /* or one write that is larger */
 #define BATCH_COUNT 256         /* they are joined without a rest */
 #define TIMES_APART (50 * NANOS_MS)
@@ -13,6 +15,7 @@ struct batch {
     struct list others; /* who is told; in `calls` */
     struct buf news;
     u32 count;
+    bool only_removes; /* for a replica with a full disk, which may refuse a batch with a value */
     struct list link;
 };
 
@@ -59,8 +62,10 @@ void batch_add(struct other *o, str news)
     struct copies *c = o->call->copies;
     struct batch *b = o->at->batch;
     nanos deadline = o->call->client ? o->call->client->deadline : 0;
+    bool only_removes = UNLIKELY(self_knows_full(c->set.front->self, o->at->member.node)) &&
+                        ring_news_only_remove(news);
 
-    if (b && !has_room(b, news, deadline)) {
+    if (b && (b->only_removes != only_removes || !has_room(b, news, deadline))) {
         send(b);
         b = NULL;
     }
@@ -69,6 +74,7 @@ void batch_add(struct other *o, str news)
         *b = (struct batch){
             .copies = c,
             .at = o->at,
+            .only_removes = only_removes,
             .req = {.kind = GATEWAY_WRITE, .deadline = deadline, .done = on_merged}};
         list_init(&b->others);
         parts_touch(c->set.front->parts, c->set.front->partition);
