@@ -20,11 +20,13 @@ struct name_at_hub merge_name_at_hub(const struct link *l); /* of an edge's link
 
 bool merge_check_keyspace(struct job *job, const struct core_keyspace *k, bool is_source);
 u32 merge_partition_count(struct job *job, u32 keyspace);
+bool merge_is_over_quota(struct job *job, u32 keyspace);
 /* What both sides must have in common, as text. */
 void merge_put_layout(struct job *job, u32 keyspace, struct buf *out);
 
 /* Runs a request at the partition with this index. `link` is the id of the link in this cluster, or 0
- * for a survey before there is one. `reply` stays empty if the replicas do not answer. */
+ * for a survey before there is one. `reply` stays empty if the replicas do not answer, or if the
+ * request would add data above the disk quota. */
 void merge_ask_replicas(struct job *job, u32 keyspace, u64 link, u32 partition,
                         const struct ring_link_request *request, struct buf *reply);
 /* A survey that delivers no report. False: no replica has answered. */

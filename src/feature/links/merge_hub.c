@@ -190,13 +190,16 @@ void door_q_link_merge(struct call *call) { begin_request(call, serve_merge); }
 /* ---- The entry of an edge ---- */
 
 /* An edge that never returns would make the hub remember every change. The hub may have been the silent
- * side, so the edge gets time to dial after this runner has started. */
+ * side, so the edge gets time to dial after this runner has started. The same holds after a lack of
+ * space, during which the hub cannot record a contact. */
 static bool forget_when_due(struct link_runner *r)
 {
     struct link *l = &r->link;
     nanos *started_at = r->state, now = job_now(&r->job), limit = l->definition.forget_after;
+    bool lacks_space = merge_is_over_quota(&r->job, l->keyspace) ||
+                       node_self(r->job.door->node)->full_nodes.count;
 
-    if (!*started_at) *started_at = now;
+    if (!*started_at || lacks_space) *started_at = now;
     if (!l->cursor.contact_ms) return note_contact(&r->job, l);
     if (job_time_ms(&r->job) - l->cursor.contact_ms <= (i64)(limit / NANOS_MS) ||
         now - *started_at < u64_min(limit, REDIAL_GRACE))

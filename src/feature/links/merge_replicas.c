@@ -42,6 +42,15 @@ u32 merge_partition_count(struct job *job, u32 keyspace)
     return count;
 }
 
+bool merge_is_over_quota(struct job *job, u32 keyspace)
+{
+    u32 count;
+    const struct core_part *first = partition_at(job, keyspace, 0, &count);
+    const struct partition *p = first ? parts_way(node_parts(job->door->node), first->id) : NULL;
+
+    return p && p->is_over_quota;
+}
+
 void merge_put_layout(struct job *job, u32 keyspace, struct buf *out)
 {
     const struct core_keyspace *k = core_keyspace(job_map(job), keyspace);
@@ -109,6 +118,13 @@ static u32 put_words(const struct ring_link_request *request, str link, str word
     return count;
 }
 
+static bool adds_data(const struct ring_link_request *request)
+{
+    return str_is_word(request->argv[0], "ring.fill") ||
+           (str_is_word(request->argv[0], "ring.merge") && request->argc > 1 &&
+            !ring_news_only_remove(request->argv[1]));
+}
+
 void merge_ask_replicas(struct job *job, u32 keyspace, u64 link, u32 partition,
                         const struct ring_link_request *request, struct buf *reply)
 {
@@ -119,6 +135,8 @@ void merge_ask_replicas(struct job *job, u32 keyspace, u64 link, u32 partition,
     u8 id[sizeof link];
     str words[4];
 
+    /* The replicas' clocks still lack the refused changes, so each later round offers them again. */
+    if (merge_is_over_quota(job, keyspace) && adds_data(request)) return;
     put_u64(id, link);
     u32 word_count = put_words(request, str_from(id, sizeof id), words);
     bool is_survey = ring_request_is_survey(request);

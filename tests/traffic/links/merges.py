@@ -149,6 +149,26 @@ def forgotten_edge(hub, edge):
         equal((far.must("GET", "n"), near.must("GET", "n")), (None, b"101"), "the counters")
 
 
+def disk_quota(hub, edge):
+    for side in (hub, edge):
+        side.make_keyspace("bounded", "consistency=eventual", "partitions=hash:1")
+    with relays(hub), hub.connect("bounded") as far, edge.connect("bounded") as near:
+        make_link(hub, edge, "bounded")
+        far.must("SET", "ballast", os.urandom(200_000))
+        hub.quorate("ks", "set", "bounded", "disk-quota=100kb")
+        for node in hub.nodes:
+            wait_until(lambda node=node: any(
+                quota["bytes"] > quota["quota"]
+                for quota in node.ask("/v1/local").get("disk-quotas", [])), "the quota is reached")
+        near.must("INCRBY", "n", 7)
+        wait_until(lambda: "at the hub" in (edge.link("bounded")["error"] or ""), "the link waits")
+        equal(far.must("GET", "n"), None, "the hub's counter above the quota")
+        far.must("DEL", "ballast")
+        eventually(far, b"7", "GET", "n")
+        eventually(near, 0, "EXISTS", "ballast")
+        edge.quorate("link", "drop", "bounded")
+
+
 def refusals(hub, edge):
     hub.make_keyspace("uneven", *EVENTUAL)
     edge.make_keyspace("uneven", "consistency=eventual", "partitions=hash:2")
@@ -173,5 +193,6 @@ CASES = [
     ("merge: an edge that was cut off converges to exact sums, through kills", exact_sums),
     ("merge: both sides' keys arrive, also large ones, and expired keys are swept", existing_data),
     ("merge: an edge that the hub has forgotten is refused, and keeps its data", forgotten_edge),
+    ("merge: changes wait while the receiver is above its disk quota", disk_quota),
     ("merge: other layouts, causal keyspaces and narrow users are refused", refusals),
 ]
