@@ -18,7 +18,7 @@ struct member { /* of the ledger, by its Redis door */
     u64 current;         /* which of them was the first for the one under way; 0: none */
     int at;              /* its place in the config, once it has signed something; -1 */
     struct buf reply;    /* to that one, signed and checked; empty: none */
-    struct buf verdicts; /* instead of a reply: OK or NOPERM for each command */
+    struct buf verdicts; /* instead of a reply: OK or an error for each command */
     u64 dial_at;
     u64 free; /* a number above all that it has run of this agent's */
 };
@@ -65,7 +65,7 @@ u64 agent_first_number(const struct agent *a);
 /* Replies that more members signed than may lie; NULL: too few answered. */
 const struct buf *agent_ask(struct agent *a, str request);
 /* After agent_ask has failed: the array with which more members than may lie refused the request,
- * because of the rules of the agent's user. NULL: they did not. */
+ * because of the rules of the agent's user or for lack of space. NULL: they did not. */
 const struct buf *agent_refusal(const struct agent *a);
 
 /* ---- agent_clients.c ---- */

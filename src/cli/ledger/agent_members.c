@@ -236,6 +236,19 @@ const struct buf *agent_refusal(const struct agent *a)
     return NULL;
 }
 
+/* Members reach a disk quota at different moments. A member that has not refused may have started the
+ * request, and the others then give their signed replies when they are asked again. */
+static bool is_refusal_final(const struct agent *a, u64 begun)
+{
+    const struct buf *verdicts = agent_refusal(a);
+
+    if (!verdicts) return false;
+    if (memmem(buf_bytes(verdicts), verdicts->len, "-NOPERM", strlen("-NOPERM"))) return true;
+    for (u32 i = 0; i < a->member_count; i++)
+        if (a->members[i].current && !a->members[i].verdicts.len) return now_ms() >= begun + ANEW_MS;
+    return true;
+}
+
 static void send_request(struct agent *a, struct member *m, str request)
 {
     const str words[] = {STR("Q.LEDGER"), STR("CALL"), request};
@@ -278,7 +291,7 @@ const struct buf *agent_ask(struct agent *a, str request)
         buf_clear(&a->members[i].verdicts);
         a->members[i].current = 0;
     }
-    while (!replies && !agent_refusal(a) &&
+    while (!replies && !is_refusal_final(a, begun) &&
            now_ms() < begun + (a->was_sent ? GIVE_UP_MS : NOBODY_MS)) {
         struct pollfd fds[LEDGER_MEMBERS_MAX];
         u32 count = 0;

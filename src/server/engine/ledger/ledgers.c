@@ -1,7 +1,6 @@
 /* See ledgers.h. */
 #include "server/engine/ledger/ledgers_internal.h"
 
-#include "model/kv/redis/growth.h"
 #include "server/engine/replica_set/program_order.h"
 
 #ifdef QUORATE_LIAR /* tests/engines/ledger/liar.c: a target of its own */
@@ -383,15 +382,7 @@ static const char *refusal_of(const struct ledgers *l, const struct gateway_requ
                        : NULL;
 }
 
-static bool adds_bytes(const struct gateway_request *r)
-{
-    struct entry e;
-
-    return r->kind == GATEWAY_WRITE && ask_kind_of(r->entry) == ASK_RUN &&
-           !entry_decode(rcbuf_str(r->entry), &e) && kv_entry_growth(&e) != GROWTH_FREES;
-}
-
-static bool lacks_space(const struct ledgers *l)
+bool ledgers_lack_space(const struct ledgers *l)
 {
     return replica_set_lacks_space(&l->set, replica_set_voters(&l->set) * 2 / 3 + 1);
 }
@@ -409,7 +400,7 @@ static void ledgers_submit(struct engine *e, struct gateway_request *r)
     if (r->kind == GATEWAY_WAIT) {
         a->outcome = OUTCOME_COUNT;
         a->count = l->frames ? 2u * l->frames->config.f : 0;
-    } else if (lacks_space(l) && adds_bytes(r)) {
+    } else if (r->kind == GATEWAY_WRITE && ledgers_lack_space(l) && ask_adds_data(r->entry)) {
         a->outcome = OUTCOME_DISK_FULL;
     } else if (!a->refusal) {
         a->is_told = false;

@@ -1,6 +1,7 @@
 /* What clients ask of a member that is no command on keys: proofs, who the members are, and requests that somebody else has signed. */
 #include "server/engine/ledger/ledgers_internal.h"
 
+#include "model/kv/redis/growth.h"
 #include "wire/resp/resp.h"
 
 #include <stdio.h>
@@ -50,6 +51,27 @@ enum ask_kind ask_kind_of(const struct rcbuf *entry)
     }
     entry_command_done(&words);
     return kind;
+}
+
+static bool may_grow(str entry)
+{
+    struct entry e;
+
+    return !entry_decode(entry, &e) && kv_entry_growth(&e) != GROWTH_FREES;
+}
+
+/* A member with a full disk is replaced by Q.LEDGER APPROVE. */
+bool ask_adds_data(const struct rcbuf *entry)
+{
+    struct entry_command words;
+    bool is_about_ledger = false;
+
+    if (open_words(entry, &words)) {
+        is_about_ledger = str_is_word(words.argv[0], "q.ledger") ||
+                          str_is_word(words.argv[0], "q.proof");
+        entry_command_done(&words);
+    }
+    return !is_about_ledger && may_grow(rcbuf_str(entry));
 }
 
 static void reply_text(struct ledgers *l, struct asked *a, const struct buf *text)
@@ -144,6 +166,37 @@ void ask_tell_signed(struct ledgers *l, struct asked *a, str replies)
     buf_done(&out);
 }
 
+/* True: the reply has OK or the refusal for each command, as after a breach of the user's rules. The
+ * agent then signs the allowed commands again. A request that is under way is not refused. */
+static bool refuse_for_space(struct ledgers *l, struct asked *a, str entries)
+{
+    if (!ledgers_lack_space(l) || ledgers_text(l, &a->hash)) return false;
+    struct outcome refusal = replica_set_outcome(&l->set, OUTCOME_DISK_FULL, 0);
+    struct buf why = {0}, verdicts = {0}, out = {0};
+    struct resp_writer w = {&verdicts, 2};
+    bool is_refused = false;
+    u32 count = 0;
+
+    outcome_say(&refusal, &why);
+    for (struct reader r = reader_of(entries); reader_left(&r) && !r.bad; count++) {
+        if (may_grow(reader_str(&r, reader_u32(&r)))) {
+            resp_errorf(&w, "%.*s", STR_ARG(buf_str(&why)));
+            is_refused = true;
+        } else {
+            resp_simple(&w, "OK");
+        }
+    }
+    if (is_refused) {
+        resp_array(&(struct resp_writer){&out, 2}, count);
+        buf_append_str(&out, buf_str(&verdicts));
+        reply_text(l, a, &out);
+    }
+    buf_done(&why);
+    buf_done(&verdicts);
+    buf_done(&out);
+    return is_refused;
+}
+
 bool ask_begin_call(struct ledgers *l, struct asked *a)
 {
     struct entry_command words;
@@ -166,7 +219,7 @@ bool ask_begin_call(struct ledgers *l, struct asked *a)
         ask_tell_signed(l, a, buf_str(ran));
     } else if (ledger_has_run(ledgers_machine(l), &r.writer, r.number)) {
         refuse(l, a, "UNKNOWN the request has run, but this node no longer has its reply");
-    } else {
+    } else if (!refuse_for_space(l, a, r.entries)) {
         a->number = r.number;
         waits = true;
         ledgers_on_request(l, rcbuf_str(bytes), false);

@@ -213,6 +213,8 @@ void ask_note_recent(struct ledgers *l, const struct digest *hash, str replies);
 void ask_expire_recent(struct ledgers *l, nanos now);
 
 bool ask_is_about_members(enum ask_kind kind);
+bool ask_adds_data(const struct rcbuf *entry);
+bool ledgers_lack_space(const struct ledgers *l); /* by full disks, or by the disk quota */
 
 /* ledgers_members.c */
 void members_put_status(struct ledgers *l, struct buf *out);
