@@ -39,6 +39,7 @@ static const struct reserved {
     [BUDGETS_VISITS] = {&workload_budgets, "budgets-visits", SOURCE, "visit:"},
     [SUMS_PARTY] = {&workload_sums, "sums-party", SOURCE, "key:"},
     [SUBJECTS_PEOPLE] = {&workload_subjects, SUBJECTS_PEOPLE_NAME, PEOPLE, NULL},
+    [DISK_QUOTA_TENANT] = {&workload_disk_quota, "disk-quota-tenant", SOURCE, "key:"},
 };
 
 static const struct core_keyspace *find(const struct core *map, const struct reserved *r)
@@ -135,6 +136,9 @@ static void create_keyspace(struct churn *c, struct prng *p, const struct core *
                                                   : 3);
 
     add_setting(&cmd, "partitions", layouts[layout]);
+    str quota = PRINT("%u", DISK_QUOTA_BYTES);
+    if (r->workload == &workload_disk_quota)
+        add_setting(&cmd, "disk-quota", (const char *)quota.at);
     if (r->role == PEOPLE) {
         add_setting(&cmd, "subjects", "hashtag");
         regions_add_residency(c, map, &cmd);

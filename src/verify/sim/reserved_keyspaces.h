@@ -28,6 +28,7 @@ enum reserved_keyspace {
     BUDGETS_VISITS,
     SUMS_PARTY,
     SUBJECTS_PEOPLE,
+    DISK_QUOTA_TENANT,
     RESERVED_KEYSPACES,
 };
 
@@ -38,6 +39,7 @@ enum reserved_keyspace {
 #define ORIGIN_KEY_PREFIX       "item:"
 #define SUBJECTS_PEOPLE_NAME    "subjects-people"
 #define SUBJECTS_CANARY         "resident-" /* begins each subject */
+#define DISK_QUOTA_BYTES        4000
 
 /* 0 until all keyspaces of its workload exist. */
 u32 reserved_keyspace_id(const struct world *w, enum reserved_keyspace which);

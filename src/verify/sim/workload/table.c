@@ -52,6 +52,7 @@ static const struct {
     {&workload_budgets, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_sums, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_subjects, {KINDS_RAFT & ~MEMORY, 3}, true},
+    {&workload_disk_quota, {KINDS_RAFT & ~MEMORY, 4}, true},
 };
 
 const struct workload *workload_at(u32 row) { return row < ARRAY_LEN(rows) ? rows[row].workload : NULL; }
