@@ -14,7 +14,8 @@ struct disk_usage { /* in bytes */
 
 struct headroom {
     u64 present_bytes;   /* free, or in the reserve */
-    u64 working_bytes;   /* 0: so much is free that none is held */
+    u64 roomy_bytes;     /* with so much present, the planner places missing replicas here */
+    u64 working_bytes;   /* 0: HEADROOM_AMPLE_BYTES are free */
     u64 reserve_bytes;   /* the size that the file should have while nothing needs its space */
     u64 reserve_in_pass; /* and the most while the store collects its garbage */
     u64 unsaved_bytes;   /* a checkpoint is due after so much log, so that the checkpoint fits */
@@ -28,3 +29,4 @@ struct headroom {
     ((u64)6 * 1024 * MIB) /* with so much free, the headroom is all zeros */
 
 struct headroom headroom_of(const struct disk_usage *u, bool was_low);
+u64 headroom_working_bytes(u64 size, u64 rows); /* however much is free */

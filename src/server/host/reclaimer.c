@@ -12,6 +12,11 @@
 #define GROWTH_BYTES     (16 * MIB)      /* of the reserve, in one job */
 #define JOB_STREAM       0x7265736572766500
 
+/* On a disk with ample space. */
+#define SLOW_GROWTH_BYTES (4 * MIB)         /* in a second, so that the log's writes do not wait */
+#define ROWS_MIN          (8 * MIB)         /* deleting less would not make a full disk writable */
+#define QUOTA_PAUSE       (600 * NANOS_SEC) /* after a file system quota has refused a write */
+
 /* ---- The reserve ---- */
 
 static void run_resize(struct env_job *job)
@@ -35,10 +40,10 @@ static void resize(struct reclaimer *r, u64 bytes)
     env_job_submit(r->host->self->env, &r->job);
 }
 
-/* A start needs this much, so it is never lent. */
+/* A start needs these bytes, so the node never lends them. */
 static u64 kept_bytes(const struct disk_usage *u) { return u->reserve_min / 3; }
 
-/* False: the reserve is as small as that, or as it may become. */
+/* Shrinks the reserve to `rest` bytes. False: the reserve is already that small, or at its minimum. */
 static bool lend(struct reclaimer *r, const struct disk_usage *u, u64 rest)
 {
     rest = u64_max(rest, kept_bytes(u));
@@ -47,7 +52,25 @@ static bool lend(struct reclaimer *r, const struct disk_usage *u, u64 rest)
     return true;
 }
 
-/* Space is lent only while the node needs it. Whatever has filled the disk would take the space too. */
+static u64 row_bytes(const struct replica_host *host)
+{
+    return host->kvs->ops->bytes_on_disk(host->kvs) + wal_bytes_live(host->wal);
+}
+
+/* Another program can fill any disk at once, and a file system quota gives no warning. */
+static void grow_on_ample_disk(struct reclaimer *r, const struct disk_usage *u)
+{
+    const struct self *self = r->host->self;
+
+    if (!u->size || self->now < r->grow_at || r->job.run) return;
+    r->grow_at = self->now + NANOS_SEC;
+    u64 rows = row_bytes(r->host), wanted = u->reserve_min + headroom_working_bytes(u->size, rows);
+    if (rows >= ROWS_MIN && r->job_bytes + SLOW_GROWTH_BYTES <= wanted)
+        resize(r, r->job_bytes + SLOW_GROWTH_BYTES);
+}
+
+/* The reserve shrinks only while the node needs space, or the program that has filled the disk would
+ * take that space too. */
 static void keep_reserve(struct reclaimer *r, const struct disk_usage *u)
 {
     const struct self *self = r->host->self;
@@ -64,7 +87,10 @@ static void keep_reserve(struct reclaimer *r, const struct disk_usage *u)
             resize(r, u64_min(wanted, u->reserve + GROWTH_BYTES));
     } else if (r->was_full && !self_is_full(self) && !r->job.run) {
         r->was_full = false;
+        r->grow_at = self->now + QUOTA_PAUSE;
         resize(r, u->reserve_min);
+    } else if (!r->was_full) {
+        grow_on_ample_disk(r, u);
     }
 }
 
@@ -96,7 +122,7 @@ static void checkpoint_if_due(struct reclaimer *r, const struct disk_usage *u)
     parts_checkpoint(r->host->parts);
 }
 
-/* True: a pass is running, or is waiting for its space. */
+/* True: a garbage collection is running, or is waiting for space. */
 static bool collect_if_due(struct reclaimer *r, const struct disk_usage *u)
 {
     const struct headroom *h = &r->headroom;
@@ -126,7 +152,7 @@ static struct disk_usage measure(const struct replica_host *host)
     if (env->ops->disk_space) env->ops->disk_space(env, &u.free, &u.size);
     if (!u.size || (u.free >= HEADROOM_AMPLE_BYTES && !self_is_full(host->self))) return u;
     u.reserve = env_reserve(env, 0);
-    u.rows = host->kvs->ops->bytes_on_disk(host->kvs) + wal_bytes_live(host->wal);
+    u.rows = row_bytes(host);
     return u;
 }
 
@@ -138,7 +164,7 @@ static void settle(struct reclaimer *r, bool was_low)
     if (!was_low) r->low_since = now;
     if (h->is_low) r->low_until = now + SETTLE_TIME;
     h->is_low = now < r->low_until;
-    /* A slow compaction alone exhausts nothing: its space returns. */
+    /* A compaction uses space only for a while, so the disk is exhausted only if the log grows too. */
     if (!h->is_exhausted) r->exhausted_lsn = r->looked_lsn;
     h->is_exhausted = r->looked_lsn - r->exhausted_lsn > h->unsaved_bytes / 4;
 }
@@ -146,7 +172,8 @@ static void settle(struct reclaimer *r, bool was_low)
 void reclaimer_init(struct reclaimer *r, struct replica_host *host)
 {
     *r = (struct reclaimer){.host = host};
-    resize(r, u64_max(host->self->config.reserve_bytes, measure(host).reserve));
+    u64 held = measure(host).size ? env_reserve(host->self->env, 0) : 0;
+    resize(r, u64_max(host->self->config.reserve_bytes, held));
 }
 
 bool reclaimer_turn(struct reclaimer *r)

@@ -9,7 +9,7 @@ struct replica_host;
 struct reclaimer {
     struct replica_host *host;
     struct headroom headroom;
-    nanos looked_at, checkpoint_at;
+    nanos looked_at, checkpoint_at, grow_at;
     nanos low_since, low_until;
     u64 looked_lsn, checkpoint_lsn, exhausted_lsn;
     nanos lent_since, lent_until; /* the working space stays outside the reserve so long */
@@ -19,5 +19,5 @@ struct reclaimer {
 };
 
 void reclaimer_init(struct reclaimer *r, struct replica_host *host);
-bool reclaimer_turn(struct reclaimer *r); /* true: it has measured the disk */
+bool reclaimer_turn(struct reclaimer *r); /* true: the reclaimer has measured the disk */
 void reclaimer_lend(struct reclaimer *r); /* something needs the working space now */
