@@ -55,7 +55,7 @@ static struct node_disk *choose_disk(struct objects *o)
     return best;
 }
 
-/* Two disks have the directory if one was left out for a while. The one with more files wins. */
+/* Two disks have the directory if a disk was left out for a while. The disk with more files wins. */
 static struct node_disk *search_disks(struct coroutine *co, const struct member *m)
 {
     struct objects *o = objects_of(co);
@@ -105,7 +105,7 @@ bool member_disk_has_failed(const struct member *m)
 void member_note_gap(struct objects *o, struct member *m)
 {
     m->gap.is_open = m->gap.is_new = true;
-    if (!m->is_busy) upkeep_schedule(o, m, NANOS_SEC); /* else the end of its pass does that */
+    if (!m->is_busy) upkeep_schedule(o, m, NANOS_SEC); /* a busy member's pass reschedules */
 }
 
 bool member_has_its_files(const struct member *m)
@@ -183,7 +183,7 @@ static bool find_directories(struct coroutine *co, const struct node_disk *disk)
     return is_listed;
 }
 
-/* A disk that comes back may be a new one, so its members are opened and compared again. */
+/* A disk that comes back may be a replacement, so the disk's members are opened and compared again. */
 static void follow_state(struct objects *o, const struct node_disk *disk)
 {
     LIST_EACH(at, &o->members.all)
