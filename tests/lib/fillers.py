@@ -162,22 +162,21 @@ class Etcd(Filler):
 
     @staticmethod
     def key(number):
-        return b64(f"k{number:06}")
+        return f"k{number:06}"
 
     def create(self):
         super().create()
         self.encoded = b64(self.value)
 
     def put(self, number):
-        request = {"key": self.key(number), "value": self.encoded}
+        request = {"key": b64(self.key(number)), "value": self.encoded}
         return self.cluster.post("/v3/kv/put", request)[1].get("message")
 
     def get(self, number):
-        found = self.cluster.etcd("kv/range", key=self.key(number))["kvs"][0]["value"]
-        return self.value if found == self.encoded else found
+        return self.cluster.etcd_value(self.key(number))
 
     def delete(self, numbers):
-        span = {"key": self.key(numbers.start), "range_end": self.key(numbers.stop)}
+        span = {"key": b64(self.key(numbers.start)), "range_end": b64(self.key(numbers.stop))}
         reply = self.cluster.etcd("kv/deleterange", **span)
         self.cluster.etcd("kv/compaction", revision=reply["header"]["revision"])
 

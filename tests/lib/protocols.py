@@ -8,6 +8,7 @@ The requests of this module need no package.
         cluster.must_s3("PUT", "/photos/c", b"body").status
 """
 
+import base64
 import contextlib
 import hashlib
 import hmac
@@ -60,6 +61,11 @@ class FourProtocols(Brokers, etcd.Endpoints, s3.Endpoints, Cluster):
             reply = exchange(connection, "POST", f"/v3/{rpc}", json.dumps(fields), headers)
         expect(reply.status == 200, f"{rpc} {fields}: {reply.body!r}")
         return json.loads(reply.body)
+
+    def etcd_value(self, key):
+        """None: the key is absent."""
+        rows = self.etcd("kv/range", key=etcd.b64(key)).get("kvs")
+        return base64.b64decode(rows[0].get("value", "")) if rows else None
 
     def try_s3(self, connection, method, target, body=None, headers=None):
         # A signature must have the time of the nodes, which libfaketime may have shifted.

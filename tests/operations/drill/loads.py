@@ -1,8 +1,10 @@
-"""Data for each row of the table of stored data. Items have numbers. A write may be repeated."""
+"""Data for each row of the table of stored data. Items have numbers. A write may be repeated.
+Unlike in lib/fillers.py, each item has its own value, and any running node gets the request."""
 import http.client
 import random
 import time
 
+from lib import fillers
 from lib.etcd import b64
 from lib.report import Failed, expect, wait_until
 from lib.resp import Closed
@@ -114,7 +116,7 @@ class Plain(Load):
 
 class Eventual(Load):
     kinds, can_delete = ("eventual-keys",), True
-    settings = ("consistency=eventual", "partitions=hash:2")
+    settings = fillers.Ring.settings
 
 
 class Sloppy(Load):
@@ -122,11 +124,11 @@ class Sloppy(Load):
 
 
 class Registers(Load):
-    kinds, settings, can_delete = ("registers",), ("leader=none", "partitions=hash:2"), True
+    kinds, settings, can_delete = ("registers",), fillers.Registers.settings, True
 
 
 class Ledger(Load):
-    kinds, settings = ("ledger",), ("consistency=byzantine", "f=1")
+    kinds, settings = ("ledger",), fillers.Ledger.settings
 
 
 class Private(Load):
@@ -205,14 +207,13 @@ class Cache(Mirror):
 # ---- etcd, Kafka and S3 ----
 
 class Etcd(Load):
-    kinds, settings, can_delete = ("etcd-keys",), ("model=etcd",), True
+    kinds, settings, can_delete = ("etcd-keys",), fillers.Etcd.settings, True
 
     def put(self, number):
         self.site.etcd("kv/put", key=b64(f"k{number}"), value=b64(value_of(number)))
 
     def has(self, number):
-        found = self.site.etcd("kv/range", key=b64(f"k{number}")).get("kvs", [])
-        return [row["value"] for row in found] == [b64(value_of(number))]
+        return self.site.etcd_value(f"k{number}") == value_of(number)
 
     def delete(self, number):
         self.site.etcd("kv/deleterange", key=b64(f"k{number}"))
@@ -241,7 +242,7 @@ class Topic(Load):
 class Copies(Load):
     """One object in three is small enough for the bucket's rows."""
 
-    kinds, settings, can_delete = ("objects", "fragments"), ("model=bucket",), True
+    kinds, settings, can_delete = ("objects", "fragments"), fillers.Bucket.settings, True
 
     @staticmethod
     def body(number):
