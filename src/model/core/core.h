@@ -376,6 +376,7 @@ struct core_setting_row {
     str name, value;
 };
 
+#define CORE_TO_REBUILD 3 /* `other` of a REMOVE: the replica makes room for its successor */
 #define CORE_HAS_LOST 1 /* `other` of a MOVE: the replica does not know what it promised, and its node gets another one */
 #define CORE_AS_OBSERVER 2 /* likewise, from level 3 on: the new replica is an observer */
 

@@ -93,6 +93,17 @@ static void begin_move(struct core_call *call, struct core_part *p)
     buf_append_u32(&call->result, in->replica);
 }
 
+/* A Raft group may fall short by a single voter, which the planner then adds again. Raft commits the
+ * removal, and so all earlier entries, on at least two of the remaining voters. */
+static bool may_be_rebuilt(const struct core_call *call, const struct core_part *p)
+{
+    u32 voters = core_part_voters(p);
+
+    return call->cmd->other == CORE_TO_REBUILD && call->core->cluster.version >= 4 &&
+           core_part_traits(call->core, p)->has_leader && p->id != CORE_GROUP && voters >= 3 &&
+           voters == core_part_wanted(call->core, p);
+}
+
 static void begin_remove(struct core_call *call, struct core_part *p)
 {
     const struct core_member *m = core_part_member(p, call->cmd->replica);
@@ -103,7 +114,7 @@ static void begin_remove(struct core_call *call, struct core_part *p)
         return;
     }
     if (m->role != CORE_OBSERVER && core_part_voters(p) <= core_part_wanted(call->core, p) &&
-        !MUTANT(core_removed_below_wanted)) {
+        !may_be_rebuilt(call, p) && !MUTANT(core_removed_below_wanted)) {
         core_refuse(
             call, CORE_UNSAFE,
             "partition %llu has %u replicas and its keyspace keeps %llu: move one instead, or "

@@ -112,6 +112,30 @@ TEST(parts, replicas_are_never_fewer_than_promised)
     fixture_done(&f);
 }
 
+static enum core_status remove_to_rebuild(struct core_fixture *f, u64 part, u32 replica)
+{
+    return DO(f, .op = CORE_PART_BEGIN, .part = part, .epoch = part_epoch(f, part),
+              .kind = CORE_OP_REMOVE, .replica = replica, .other = CORE_TO_REBUILD);
+}
+
+TEST(parts, a_rebuild_removes_at_most_one_voter)
+{
+    struct core_fixture f;
+
+    fixture_init(&f);
+    struct core_command cmd = {.op = CORE_FOUND, .uuid = {{7}}, .version = 4, .node_count = 3};
+    for (u8 i = 0; i < cmd.node_count; i++) {
+        cmd.nodes[i] = spec((u8)(i + 1), "a");
+        cmd.nodes[i].version_max = 4;
+    }
+    CHECK_EQ(fixture_do(&f, &cmd), CORE_OK);
+    CHECK_EQ(remove_to_rebuild(&f, CORE_GROUP, 1), CORE_UNSAFE);
+    CHECK_EQ(remove_to_rebuild(&f, 2, 1), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_PART_DONE, .part = 2, .epoch = part_epoch(&f, 2)), CORE_OK);
+    CHECK_EQ(remove_to_rebuild(&f, 2, 2), CORE_UNSAFE);
+    fixture_done(&f);
+}
+
 TEST(parts, two_replicas_never_share_a_node)
 {
     struct core_fixture f;
@@ -403,6 +427,7 @@ TEST_MAIN(RUN(parts, a_move_goes_step_by_step),
           RUN(parts, a_move_that_fails_is_undone_and_its_number_is_gone),
           RUN(parts, a_node_that_leaves_does_not_become_a_voter),
           RUN(parts, replicas_are_never_fewer_than_promised),
+          RUN(parts, a_rebuild_removes_at_most_one_voter),
           RUN(parts, two_replicas_never_share_a_node),
           RUN(parts, a_replica_of_registers_that_lost_its_promises_is_made_anew_on_its_node),
           RUN(parts, a_move_without_a_leader_goes_back_when_who_comes_was_removed),

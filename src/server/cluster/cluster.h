@@ -53,6 +53,9 @@ bool cluster_hand_over(struct cluster *c, u64 part, u32 replica);
 /* An operator accepts what a crash took from memory: the replica here shall lead, if it has the
  * longest log. As part_recover; ERR_NOT_FOUND: there is no replica of it here. */
 MUST_USE err cluster_recover(struct cluster *c, u64 part);
+/* Proposes to remove this node's replica from its Raft group, so that the planner adds a new replica.
+ * False: too many proposals are under way. */
+bool cluster_rebuild_replica(struct cluster *c, const struct core_part *p, u32 replica);
 /* The rows of a ledger whose keyspace was dropped. ERR_NOT_FOUND: this node has none of it; ERR_STALE: it was not dropped. */
 MUST_USE err cluster_forget_replica(struct cluster *c, u64 part);
 

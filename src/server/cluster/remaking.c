@@ -41,6 +41,20 @@ static void look_at(struct cluster *c, const struct core *map, struct partition 
     changes_propose(c, &cmd);
 }
 
+bool cluster_rebuild_replica(struct cluster *c, const struct core_part *p, u32 replica)
+{
+    struct core_command cmd = {.op = CORE_PART_BEGIN,
+                               .kind = CORE_OP_REMOVE,
+                               .part = p->id,
+                               .epoch = p->epoch,
+                               .replica = replica,
+                               .other = CORE_TO_REBUILD};
+
+    if (!changes_has_room(c) || changes_is_busy(c, p->id)) return false;
+    changes_propose(c, &cmd);
+    return true;
+}
+
 static bool others_are_a_majority(const struct cluster *c, const struct core_part *p)
 {
     u32 voters = 0, reached = 0;

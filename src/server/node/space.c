@@ -102,6 +102,7 @@ static void judge_groups(struct node *n)
         if (gains_by_catching_up(n, h)) reclaimer_lend(&n->space.reclaimer);
         if (part_set_space(h->part, space_of(n, &peers, h))) parts_touch(n->host.parts, h);
     }
+    stale_replicas_turn(n, peers.at, peers.count);
 }
 
 /* ---- the turn ---- */

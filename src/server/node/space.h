@@ -2,6 +2,7 @@
 #pragma once
 
 #include "server/host/reclaimer.h"
+#include "server/node/stale_replicas.h"
 #include "server/node/usage.h"
 
 struct node;
@@ -11,6 +12,7 @@ struct space {
     bool was_full; /* as the others were told */
     struct reclaimer reclaimer;
     struct usage usage;
+    struct stale_replicas stale;
 };
 
 void space_begin(struct node *n); /* the reserve is made whole, as far as there is room */

@@ -6,6 +6,7 @@ import contextlib
 import functools
 import json
 import re
+import shutil
 import sys
 import tempfile
 import time
@@ -13,12 +14,14 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import fillers
-from lib.cluster import LONG_REQUEST_TIMEOUT, run_limited
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
 from lib.etcd import b64
+from lib.ledger import Agent, name, open_ledger
 from lib.namespaces import in_namespaces, mount_tmpfs, must
 from lib.patience import administer
 from lib.protocols import FourProtocols
 from lib.report import Skip, aim, expect, run_cases, wait_until
+from lib.resp import Client
 
 FLAGS = ["--memory", "128MB", "--value-max", "512KB", "--wal-segment", "4MB"]
 FLAGS += ["--request-timeout", "20s"]
@@ -110,9 +113,8 @@ def restart_back_up_and_join(directory):
             take_free_space(node)
         cluster.start()
         fill(data)
-        verdict = run_limited([cluster.binary, "why-unavailable", data.name, "--node",
-                               f"127.0.0.1:{cluster.node(1).admin_port}"])
-        expect(verdict.returncode and "DISKFULL" in verdict.stdout, verdict.stdout)
+        answer = verdict(cluster, "why-unavailable", data.name)
+        expect(answer.returncode and "DISKFULL" in answer.stdout, answer.stdout)
         backup = str(Path(cluster.dir, "backup"))
         cluster.quorate("backup", backup)
         must(cluster.binary, "backup", "verify", backup)
@@ -139,6 +141,73 @@ def one_small_disk(directory):
         wait_until(lambda: not small.metric("disk_full"), "the full node catches up with a delete")
 
 
+def verdict(cluster, *words):
+    node = f"127.0.0.1:{cluster.node(1).admin_port}"
+    return run_limited([cluster.binary, *words, "--node", node])
+
+
+def stale_replica(kind, directory):
+    """The kept third fits on the small disk, but not beside the stale copy."""
+    with on_disks(directory, [512, 512, DISK_MB]) as cluster:
+        administer(cluster, "settings", "replace-after=10s")
+        small, data = cluster.node(3), kind(cluster, "data")
+        write(data, 135 << 20)
+        wait_until(lambda: small.metric("disk_full"), "the small disk is full")
+        data.free()
+        wait_until(
+            lambda: not verdict(cluster, "node", "ok-to-wipe", "2").returncode,
+            lambda: f"the small node has a whole copy: {verdict(cluster, 'status').stdout}",
+            0.5,
+        )
+        cluster.node(2).kill9()
+        write(data, 1 << 20)
+        for number in data.first, data.end - 1:
+            expect(data.get(number) == data.value, f"item {number} is there")
+
+
+class OnePartition(fillers.Redis):
+    settings = ("partitions=hash:1",)
+
+
+def large_disks_fill_at_once(directory):
+    with on_disks(directory, [8192] * 3) as cluster:
+        data = fillers.Script(cluster, "data")
+        write(data, 60 << 20)
+        reserves = [Path(node.dir, "reserve") for node in cluster.nodes]
+        wait_until(lambda: min(f.stat().st_size for f in reserves) > 50 << 20, "working space")
+        for node in cluster.nodes:
+            size = shutil.disk_usage(node.dir).used + (64 << 20)
+            node.pause()
+            must("mount", "-o", f"remount,size={size}", node.dir)
+            take_free_space(node)
+            node.resume()
+        fill(data)
+        answer = verdict(cluster, "why-unavailable", data.name)
+        expect(answer.returncode and "DISKFULL" in answer.stdout, answer.stdout)
+        data.delete(range(data.end - 1))
+        write(data, 1 << 20)
+        expect(data.get(0) is None and data.get(data.end - 1) == data.value, "deletes and writes")
+
+
+def working_space_is_taken(directory):
+    """Another program takes each byte that the nodes release, until its file is deleted."""
+    with on_disks(directory, [DISK_MB] * 3) as cluster:
+        data, deleted = fillers.Redis(cluster, "data"), []
+        fill(data)
+        for number in range(data.end - 1):
+            for node in cluster.nodes:
+                take_free_space(node)
+            deleted += [number] if data.call("DEL", f"k{number}") == 1 else []
+            answer = verdict(cluster, "why-unavailable", data.name)
+        expect(deleted, f"some deletes succeed: {answer.stdout}")
+        kept = data.end - 1
+        for node in cluster.nodes:
+            Path(node.dir, "other").unlink()
+        write(data, RECOVERY_BYTES)
+        expect(data.get(kept) == data.value, "the item that was kept is there")
+        expect(not any(map(data.get, deleted)), "deleted items stay deleted")
+
+
 def await_quota(data):
     wait_until(lambda: data.add() == data.over_quota, lambda: f"{data.name}: {data.add()}", 0.03)
 
@@ -157,6 +226,25 @@ def quotas(directory):
             expect(not bystander.add(), "another keyspace takes writes")
             data.delete(range(data.end))
             write(data, QUOTA // 2)
+
+
+def quota_of_agent(directory):
+    with Cluster(tempfile.mkdtemp(dir=directory), 4, FLAGS, extra_ports=1) as cluster:
+        cluster.start()
+        ledger = open_ledger(cluster, None, "disk-quota=2mb")
+        with Agent(cluster, ledger) as agent, Client("127.0.0.1", agent.port) as client:
+            replies = []
+
+            def is_refused():
+                replies.append(name(client.call("SET", f"k{len(replies)}", fillers.VALUE[:50_000])))
+                return replies[-REFUSALS:] == ["OOM"] * REFUSALS
+
+            wait_until(is_refused, "the quota refuses the agent's writes", 0.03)
+            for number, reply in enumerate(replies):
+                exists = client.must("EXISTS", f"k{number}")
+                expect((reply, exists) in (("OK", 1), ("OOM", 0)), f"{reply}, and EXISTS {exists}")
+            mixed = [name(r) for r in client.pipeline([("SET", "a", 1), ("DEL", "k0")])]
+            expect(mixed == ["OOM", 1], f"a delete beside a refused write: {mixed}")
 
 
 def quota_below_segment_size(directory):
@@ -237,6 +325,13 @@ WAYS = {
 CASES = [
     ("full disks allow a restart, a backup, a new node and a delete", restart_back_up_and_join),
     ("a watch at the one full node gets its events, and a delete frees that node", one_small_disk),
+    *(
+        (f"a stale replica is rebuilt: {kind.__name__}", functools.partial(stale_replica, kind))
+        for kind in (OnePartition, fillers.Redis, fillers.Etcd, fillers.Topic)
+    ),
+    ("scripts free large disks that another program has filled at once", large_disks_fill_at_once),
+    ("writes return after another program has taken the working space", working_space_is_taken),
+    ("a disk quota refuses the writes of a ledger's agent", quota_of_agent),
     ("a disk quota refuses writes of each model until data is deleted", quotas),
     ("deleting old records makes room in a quota below segment.bytes", quota_below_segment_size),
     ("deleting records that were replayed after kill -9 makes room", quota_after_replay),
