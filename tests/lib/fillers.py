@@ -59,9 +59,10 @@ class Redis(Filler):
     settings: tuple[str, ...] = ("partitions=hash:4",)
     full = "DISKFULL"
     over_quota = "OOM"
+    node = 1  # gets the requests
 
     def call(self, *words):
-        with patient(self.cluster.nodes[0]) as client:
+        with patient(self.cluster.node(self.node)) as client:
             login = "AUTH", self.name, "-"
             wait_until(lambda: not isinstance(client.call(*login), RespError), "the keyspace")
             return client.call(*words)

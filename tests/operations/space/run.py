@@ -141,6 +141,18 @@ def one_small_disk(directory):
         wait_until(lambda: not small.metric("disk_full"), "the full node catches up with a delete")
 
 
+def full_eventual_replica(directory):
+    """The client's node lacks the last item, and has no space for a read repair."""
+    with on_disks(directory, [80, 512, 512]) as cluster:
+        data = fillers.Ring(cluster, "data")
+        data.node = 2
+        write(data, 80 << 20)
+        data.node, last = 1, data.end - 1
+        expect(data.get(last) == data.value, "the full node reads the last item")
+        data.delete([last])
+        expect(data.get(last) is None, "the item is deleted")
+
+
 def verdict(cluster, *words):
     node = f"127.0.0.1:{cluster.node(1).admin_port}"
     return run_limited([cluster.binary, *words, "--node", node])
@@ -329,6 +341,7 @@ CASES = [
         (f"a stale replica is rebuilt: {kind.__name__}", functools.partial(stale_replica, kind))
         for kind in (OnePartition, fillers.Redis, fillers.Etcd, fillers.Topic)
     ),
+    ("a full eventual replica reads and deletes what it lacks", full_eventual_replica),
     ("scripts free large disks that another program has filled at once", large_disks_fill_at_once),
     ("writes return after another program has taken the working space", working_space_is_taken),
     ("a disk quota refuses the writes of a ledger's agent", quota_of_agent),

@@ -112,6 +112,7 @@ bool copies_must_see(const struct copies *c, const struct gateway_request *r);
 bool copies_sees_here(const struct copies *c, const struct gateway_order *o);
 void copies_saw(struct gateway_order *o, const struct dots *clock);
 void call_see(struct call *k);
+bool call_is_of_session(const struct call *k);
 void call_stop_seeing(struct call *k);
 void copies_see_again(struct copies *c, nanos now); /* those that wait for what they have seen */
 bool call_bring_causes(struct other *o);            /* false: often enough */

@@ -23,12 +23,25 @@ static void end_look(struct call *k)
     }
 }
 
+/* A replica with a full disk refuses the read repair, so the replica that has the values takes over. */
+static bool moves_from_full_replica(struct call *k, const struct gateway_reply *reply)
+{
+    if (reply->outcome.kind != OUTCOME_DISK_FULL || k->has_asked_others || call_is_of_session(k))
+        return false;
+    k->has_asked_others = true;
+    k->at = k->others[0].at;
+    k->other_count = 0;
+    call_look(k);
+    return true;
+}
+
 /* What others had more is here now. */
 static void on_joined(struct gateway_request *req, const struct gateway_reply *reply)
 {
     struct call *k = CONTAINER_OF(req, struct call, own);
 
     k->is_own_under_way = false;
+    if (k->client && moves_from_full_replica(k, reply)) return;
     if (k->client && (reply->failed || reply->outcome.kind)) call_refuse(k, OUTCOME_NO_QUORUM);
     if (k->client) {
         k->agrees = true;

@@ -76,7 +76,7 @@ static void see(struct call *k)
 /* ---- a copy lacks something ---- */
 
 /* A client's session is known where it was opened. */
-static bool is_of_session(const struct call *k)
+bool call_is_of_session(const struct call *k)
 {
     struct entry e;
     return k->client->kind == GATEWAY_WRITE && !entry_decode(rcbuf_str(k->client->entry), &e) &&
@@ -87,7 +87,7 @@ static struct copy *find_untried(const struct call *k)
 {
     struct copies *c = k->copies;
 
-    for (u32 i = 0; i < c->set.count && !is_of_session(k); i++) {
+    for (u32 i = 0; i < c->set.count && !call_is_of_session(k); i++) {
         struct copy *at = &c->all[i];
         if (!(k->tried >> i & 1) && at->member.in_new && !at->member.lacks &&
             replica_set_is_in_reach(&c->set, &at->member))
