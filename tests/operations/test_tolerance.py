@@ -205,8 +205,8 @@ def test_an_only_replica_that_begins_again_is_not_intact(tmp_path):
         node.kill9()
         node.wipe()
         site.start()
-        await_figures(site, solo=(0, -1))
-        assert "data may be missing" in site.output("why-unavailable", "solo")
+        await_figures(site, solo=(-1, -1))
+        assert isinstance(site.redis("GET", "k", keyspace="solo"), RespError)
 
 
 def test_an_only_replica_of_registers_refuses_requests_on_a_new_disk(tmp_path):

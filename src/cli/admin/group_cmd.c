@@ -190,7 +190,7 @@ static const struct verb verbs[] = {
     {"merge", "ID", "merge a group with its right neighbour, on the same nodes", 1, 1, VERB_POSTS, group_merge, NULL},
     {"transfer", "ID to=NODE", "transfer leadership to a replica that has caught up", 1, 1,
      VERB_ROWS | VERB_POSTS, group_transfer, NULL},
-    {"recover", "ID", "resume from the longest log after a majority crashed with durability=memory", 1, 1,
+    {"recover", "ID", "resume after a majority lost rows, or crashed with durability=memory", 1, 1,
      VERB_POSTS, group_recover, &group_recover_flags},
 };
 

@@ -18,14 +18,16 @@ struct recover_flags {
 const struct flag_table group_recover_flags = FLAG_TABLE(
     struct recover_flags,
     FLAG_SWITCH("--accept-loss", struct recover_flags, accept_loss,
-                "accept the loss of acknowledged writes that were only in memory"));
+                "accept the loss of acknowledged writes that were only in memory or in lost rows"));
 
 enum { LOOKS_MAX = 100, LOOK_MS = 100, ASK_MS = 5000 };
 
 struct found { /* what there is of the group */
     u64 group, node, term, last; /* the longest log */
     u32 voters, heard, recovering;
-    u64 leader; /* node; 0: none */
+    bool has_dropped;    /* a replica has dropped its damaged rows, and its log */
+    u32 item;            /* in the survey's groups */
+    u64 leader;          /* node; 0: none */
     const char *refusal; /* of a voter's node; NULL: none refuses */
 };
 
@@ -57,6 +59,7 @@ static void see_replica(struct found *f, const struct survey *s, u64 node)
     if (!counts) return; /* its votes may be lost as well */
     f->heard++;
     f->recovering += doubtful;
+    f->has_dropped |= doubtful && !last;
     if (f->heard > 1 && (term < f->term || (term == f->term && last <= f->last))) return;
     f->node = node;
     f->term = term;
@@ -69,7 +72,8 @@ static bool look(struct found *f, const struct survey *s)
     u32 groups = json_get(j, 0, "groups"), members = 0;
 
     for (u32 g = json_each(j, groups, 0); g; g = json_each(j, groups, g))
-        if (json_get_u64(j, g, "id") == f->group) members = json_get(j, g, "members");
+        if (json_get_u64(j, g, "id") == f->group) f->item = g;
+    if (f->item) members = json_get(j, f->item, "members");
     for (u32 m = members ? json_each(j, members, 0) : 0; m; m = json_each(j, members, m)) {
         if (!str_equal(json_get_str(j, m, "role"), STR("voter"))) continue;
         f->voters++;
@@ -129,7 +133,7 @@ static int await(const struct found *f, const struct http_place *place)
     return refuse("TIMEOUT", "recovery was requested but has not finished yet; see quorate status");
 }
 
-static int ask(struct verb_call *call, const struct survey *s, const struct found *f)
+static int post(struct verb_call *call, const struct survey *s, const struct found *f)
 {
     char path[64];
     struct http_place place;
@@ -143,15 +147,67 @@ static int ask(struct verb_call *call, const struct survey *s, const struct foun
     bool ok = cli_admin_ask(&q, &j, &a);
     if (!ok) fprintf(stderr, "quorate group recover: %s: %s\n", a.error, a.whole ? a.reason : a.problem);
     json_done(&j);
-    return ok ? await(f, &place) : 1;
+    return !ok;
 }
 
-static int decide(struct verb_call *call, const struct survey *s, struct found *f)
+/* The largest replica that has lost rows, on none of the nodes that are `taken`. */
+static u32 largest_damaged(struct survey *s, u64 group, const bool *taken)
+{
+    u32 best = s->count;
+    u64 most = 0;
+
+    for (u32 i = 0; i < s->count; i++) {
+        const struct json *local = &s->each[i].local;
+        u32 row = s->each[i].answers && !taken[i] ? replica_row(local, group) : 0;
+        if (!row || !json_get_true(local, row, "impaired")) continue;
+        if (json_get_u64(local, row, "bytes") < most) continue;
+        most = json_get_u64(local, row, "bytes");
+        best = i;
+    }
+    return best;
+}
+
+/* As few replicas as possible accept their loss, and resync the rest: a majority of registers, or a
+ * single eventual replica. */
+static int recover_leaderless(struct verb_call *call, struct survey *s, struct found *f,
+                              const struct survey_voters *v)
+{
+    const struct recover_flags *flags = call->flags;
+    u32 needed = v->crashed ? v->all / 2 + 1 : 1;
+    int status = 0;
+
+    if (f->refusal) return refuse("REFUSED", f->refusal);
+    if (v->well >= needed) return refuse("NOTNEEDED", "the intact replicas will resync the others");
+    if (v->silent)
+        return refuse("NOQUORUM", "a replica that does not answer may have the lost rows");
+    printf("group %lu: %u of %u replicas lost rows\n", f->group, v->lost, v->all);
+    if (call->dry_run) return 0;
+    if (!flags->accept_loss)
+        return refuse("LOSS", "acknowledged writes may be lost; confirm with --accept-loss");
+    bool *taken = mem_zalloc_array(s->count + 1, sizeof *taken);
+    for (u32 well = v->well; well < needed && !status; well++) {
+        u32 place = largest_damaged(s, f->group, taken);
+        taken[place] = true;
+        f->node = place < s->count ? s->each[place].id : 0;
+        status = f->node ? post(call, s, f)
+                         : refuse("NOTNEEDED", "no further replica has lost rows");
+        if (!status) printf("the replica on node %lu continues with its remaining rows\n", f->node);
+    }
+    mem_free(taken);
+    return status;
+}
+
+static int decide(struct verb_call *call, struct survey *s, struct found *f)
 {
     const struct recover_flags *flags = call->flags;
 
-    if (!look(f, s)) return refuse("NOSUCH", "there is no such group; quorate group list shows them");
-    if (f->leader) return refuse("HASLEADER", "the group has a leader: there is nothing to recover");
+    if (!look(f, s))
+        return refuse("NOSUCH", "there is no such group; quorate group list shows them");
+    struct survey_voters v = survey_voters_of(s, f->item);
+    if (v.lost && str_equal(json_get_str(&s->groups, f->item, "leader"), STR("none")))
+        return recover_leaderless(call, s, f, &v);
+    if (f->leader)
+        return refuse("HASLEADER", "the group has a leader: there is nothing to recover");
     if (f->heard <= f->voters / 2 && f->refusal) return refuse("REFUSED", f->refusal);
     if (f->heard <= f->voters / 2) {
         fprintf(stderr, "quorate group recover: NOQUORUM: only %u of %u voters are reachable and have kept their votes; recovery needs a "
@@ -161,10 +217,15 @@ static int decide(struct verb_call *call, const struct survey *s, struct found *
     if (f->recovering == 0) return refuse("NOTNEEDED", "no replica has lost data: the group will elect a leader automatically");
     printf("group %lu: %u of %u voters answer, %u of them crashed with entries in memory; the longest log is on node %lu, up to %lu\n",
            f->group, f->heard, f->voters, f->recovering, f->node, f->last);
+    if (f->has_dropped)
+        printf("a replica has lost its rows, so all writes behind that log are lost, also those "
+               "that were on disk\n");
     if (call->dry_run) return 0;
     if (!flags->accept_loss)
-        return refuse("LOSS", "acknowledged writes that were in memory only may be lost; confirm with --accept-loss");
-    return ask(call, s, f);
+        return refuse(
+            "LOSS",
+            "acknowledged writes that were in memory only may be lost; confirm with --accept-loss");
+    return post(call, s, f) || await(f, &call->place);
 }
 
 int group_recover(struct verb_call *call)

@@ -6,6 +6,8 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "model/registers/backup.h"
+#include "replica/machine/salvage.h"
+#include "storage/store/lost_keys.h"
 #include "wire/resp/resp.h"
 
 #define FMT        1
@@ -155,7 +157,7 @@ static err list(struct registers *r, str from, struct buf *out)
     buf_append_u32(&r->state, more ? (u32)next.len : 0);
     if (more) buf_append_str(&r->state, buf_str(&next));
     buf_append_str(&r->state, buf_str(&keys));
-    register_said_encode(&(struct paxos_said){.agrees = true,
+    register_said_encode(&(struct paxos_said){.agrees = !r->lacks, /* the list is complete */
                                               .promised.time = r->floor,
                                               .state = buf_str(&r->state)},
                          out);
@@ -171,7 +173,7 @@ static err answer(struct registers *r, str key, const struct paxos_ask *ask, str
     struct acceptor a;
     bool found;
 
-    if (r->lacks) { /* nobody knows what it promised */
+    if (r->lacks && !salvage_has_range(r->lacks)) { /* nobody knows what it promised */
         register_said_encode(&(struct paxos_said){0}, out);
         return OK;
     }
@@ -188,6 +190,10 @@ static err answer(struct registers *r, str key, const struct paxos_ask *ask, str
     place_row(r, key);
     err e = load(r, &a, &found);
     if (e) return e;
+    if (!found && salvage_may_lack(r->lacks, buf_str(&r->row))) {
+        register_said_encode(&(struct paxos_said){0}, out);
+        return OK;
+    }
     bool believes = acceptor_believes(&a, ballot_max(ask->ballot, ask->next), r->hlc);
     if (ask->kind == PAXOS_PREPARE) said.agrees = believes && acceptor_promise(&a, ask->ballot);
     if (ask->kind == PAXOS_ACCEPT)
@@ -266,6 +272,7 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
 
     (void)ver;
     r->hlc = e->hlc > r->hlc ? e->hlc : r->hlc;
+    if (salvage_is_accepted(e)) r->lacks = 0;
     if (e->op == ENTRY_TICK || e->op == ENTRY_EVICT) return OK;
     return e->op == ENTRY_COMMAND ? run(r, e, true, out) : ERR_UNSUPPORTED;
 }
@@ -361,6 +368,30 @@ static u64 bytes(const struct machine *m) { return registers_of(m)->bytes; }
 
 static void lost(struct machine *m, u64 life) { registers_of(m)->lacks = life; }
 
+static bool count_row(void *context, str key, str value)
+{
+    struct registers *r = context;
+
+    r->rows++;
+    r->bytes += key.len + value.len;
+    r->passing += !register_stays(str_from(value.at + HEAD_BYTES, value.len - HEAD_BYTES));
+    return true;
+}
+
+/* Each register is an acceptor of its own, so the readable registers stay in service. */
+static err recount(struct machine *m)
+{
+    struct registers *r = registers_of(m);
+    u64 first, last;
+    bool more;
+
+    if (!store_lost_keys(r->store, r->keyspace, &first, &last)) return OK;
+    if (!r->lacks || salvage_has_range(r->lacks)) r->lacks = salvage_widen(r->lacks, first, last);
+    r->rows = r->bytes = r->passing = 0;
+    return store_scan_keys(r->store, r->keyspace, STR(""), STR(""), UINT64_MAX, count_row, r,
+                           &r->row, &more);
+}
+
 static const struct machine_backup_ops backup_ops = {
     .begin = backup_begin,
     .row = backup_row,
@@ -377,6 +408,7 @@ static const struct machine_ops registers_ops = {
     .growth = growth,
     .backup = &backup_ops,
     .requests.fetch = fetch,
+    .loss.recount = recount,
     .loss.lost = lost,
     .bytes = bytes,
 };

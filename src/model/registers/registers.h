@@ -24,7 +24,7 @@ struct register_stats {
     u64 passing; /* of these are deleted, end by themselves, or are a promise and no more */
     u64 floor;
     u64 epoch; /* of its members, as it was told; 0: it takes part in nothing yet */
-    u64 lacks; /* not 0: it lost what it promised, and takes part in nothing */
+    u64 lacks; /* not 0: it lost promises (replica/machine/salvage.h) */
 };
 bool registers_machine_stats(const struct machine *m,
                              struct register_stats *out); /* false: m is of another kind */

@@ -6,6 +6,7 @@
 #include "model/ring/news_internal.h"
 
 #include "base/mutant.h"
+#include "replica/machine/salvage.h"
 
 static bool covers_with(const struct ring *r, const struct dots *more, const struct dots *all)
 {
@@ -26,6 +27,7 @@ bool ring_has_causes(const struct ring *r, const struct dots *own, const struct 
 enum ring_gaps ring_gaps_of(const struct ring_call *c)
 {
     if (c->argc < 3) return RING_GAPS;
+    if (salvage_has_range(c->ring->lacks)) return RING_GAPS_OWED; /* a replay must drop no news */
     return str_equal(c->argv[2], STR("closed")) ? RING_NO_GAPS : RING_GAPS_OWED;
 }
 

@@ -1,8 +1,10 @@
 /* From a command's name to its handler; and why some have none. */
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/growth.h"
-#include "model/ring/ring_internal.h"
 #include "model/kv/redis/refusals.h"
+#include "model/ring/ring_internal.h"
+#include "model/ring/salvage.h"
+#include "replica/machine/salvage.h"
 
 enum size { /* rows that it may take away */
             SHORT,
@@ -162,6 +164,17 @@ static void refuse_malformed(struct ring_call *c, size_t from)
     buf_append_text(c->w.out, RING_MALFORMED_REPLY);
 }
 
+/* See salvage.h. A command that is replayed without its rows would give its dots another meaning, and
+ * changes that are sent without the stable dots would not replace older values. */
+static bool waits_for_resync(const struct ring_call *c, const struct row *row)
+{
+    if (LIKELY(!salvage_has_range(c->ring->lacks))) return false;
+    if (row->run == ring_pull || row->run == ring_since || row->run == ring_rows)
+        return ring_salvage_awaits_rows(&c->ring->base);
+    return c->may_write && row->run != ring_merge && row->run != ring_fill &&
+           row->run != ring_fence && row->run != ring_whole && row->run != ring_see;
+}
+
 void ring_run(struct ring_call *c, bool writes)
 {
     struct span span; /* partitions of a ring are never cut */
@@ -173,6 +186,10 @@ void ring_run(struct ring_call *c, bool writes)
     c->may_write = writes;
     if (row && row->writes && !writes) {
         c->failed = ERR_INVALID;
+        return;
+    }
+    if (row && waits_for_resync(c, row)) {
+        resp_error(&c->w, "TRYAGAIN this replica has lost rows, and is not resynced yet");
         return;
     }
     c->is_long = writes && row && !c->work && may_take_long(c, row);

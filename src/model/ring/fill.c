@@ -4,6 +4,7 @@
 #include "model/ring/ring_internal.h"
 
 #include "base/mutant.h"
+#include "replica/machine/salvage.h"
 
 void fill_done(struct fill *f)
 {
@@ -42,11 +43,14 @@ void fill_take(struct ring *r, str from, str to, const struct dots *clock)
 bool fill_knows(const struct ring *r, str row, struct dots *out)
 {
     const struct fill *f = &r->fill;
+    bool is_filled = f->is_open && str_compare(row, buf_str(&f->to)) < 0 &&
+                     !MUTANT(ring_late_write_after_fill);
+    bool is_salvaged = r->lacks && !salvage_may_lack(r->lacks, row);
 
-    if (!f->is_open || str_compare(row, buf_str(&f->to)) >= 0 || MUTANT(ring_late_write_after_fill))
-        return false;
+    if (!is_filled && !is_salvaged) return false;
     dots_copy(out, &r->clock);
-    dots_join(out, &f->clock);
+    if (is_filled) dots_join(out, &f->clock);
+    if (is_salvaged) dots_join(out, &r->stable);
     return true;
 }
 

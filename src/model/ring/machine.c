@@ -5,6 +5,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "model/ring/salvage.h"
+#include "replica/machine/salvage.h"
 #include "replica/machine/spread.h"
 
 #define FETCH_KEYS_MAX 256 /* of one entry */
@@ -187,6 +189,15 @@ err ring_apply(struct ring *r, const struct entry *e, u64 now_us, struct ring_wo
     return is_long && !failed ? ring_work_begin(r, e, now_us, out) : failed;
 }
 
+static err accept_loss(struct ring *r)
+{
+    struct ring_call c = {.ring = r};
+
+    ring_salvage_end(&c);
+    r->lacks = 0;
+    return c.failed;
+}
+
 static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *out)
 {
     struct ring *r = ring_of(m);
@@ -200,6 +211,7 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     if (!r->has_generations && e->apply_ver >= ENTRY_APPLY_VER_2 &&
         !MUTANT(ttl_without_generations))
         ttl_enable(r);
+    if (salvage_is_accepted(e)) return accept_loss(r);
     if (e->op == ENTRY_TICK && entry_tells_ahead(e->body, &ahead))
         stamped_of(m)->ahead_us = u64_min(ahead, hlc_us(r->hlc));
     if (e->op == ENTRY_TICK || e->op == ENTRY_EVICT) return OK; /* they have no chance in them */
@@ -306,7 +318,12 @@ static bool put_off(const struct machine *m) { return ring_of(m)->has_put_off; }
 
 static u64 bytes(const struct machine *m) { return ring_of(m)->bytes; }
 
-static void lost(struct machine *m, u64 life) { ring_of(m)->lacks = life; }
+static void lost(struct machine *m, u64 life)
+{
+    struct ring *r = ring_of(m);
+
+    r->lacks = salvage_has_range(r->lacks) ? salvage_widen(r->lacks, UINT64_MAX, 0) : life;
+}
 
 static const struct machine_local_rows_ops local_rows_ops = {
     .each = sums_rows,
@@ -342,6 +359,7 @@ static const struct machine_ops ring_ops = {
     .sessions.keeps = keeps,
     .reads.saw = saw,
     .reads.versions = versions,
+    .loss.recount = ring_salvage_begin,
     .loss.lost = lost,
     .ahead_us = ahead_us,
     .bytes = bytes,

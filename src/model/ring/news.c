@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "model/ring/salvage.h"
 
 #include <stdlib.h>
 
@@ -488,7 +489,10 @@ void ring_whole(struct ring_call *c)
 
     u64 life = reader_u64(&r);
     if (r.bad) c->failed = ERR_MALFORMED;
-    if (life == c->ring->lacks) c->ring->lacks = 0; /* else it has lost some again */
+    if (life == c->ring->lacks && !ring_salvage_awaits_rows(&c->ring->base)) {
+        ring_salvage_end(c);
+        c->ring->lacks = 0;
+    } /* else it has lost some again */
     ring_clock(c);
 }
 

@@ -1,12 +1,16 @@
 /* What another node says may be damaged, or of a program that makes other rows. It is in this replica's log then: what it did to the node it would do again
  * at each start. So whatever others rely on without looking is looked at before anything is kept. */
 #include "model/ring/news_internal.h"
+#include "replica/machine/salvage.h"
 
 #define COUNTER_MAX ((u64)1 << 62) /* floors are twice as far, and others may follow */
 
+/* A salvaged replica replays its log without its own commands. */
+static bool knows_own_dots(const struct ring *r) { return !salvage_has_range(r->lacks); }
+
 bool ring_are_dots(const struct ring *r, const struct dots *dots)
 {
-    bool are = dots_last(dots, r->actor) <=
+    bool are = !knows_own_dots(r) || dots_last(dots, r->actor) <=
                dots_last(&r->clock, r->actor); /* it has made no more */
 
     for (u32 i = 0; i < dots->count; i++) are &= dots->runs[i].last <= COUNTER_MAX;
@@ -15,7 +19,7 @@ bool ring_are_dots(const struct ring *r, const struct dots *dots)
 
 static bool is_dot(const struct ring *r, struct dot dot)
 {
-    return dot.counter <= COUNTER_MAX && (dot.actor != r->actor || dots_has(&r->clock, dot));
+    return dot.counter <= COUNTER_MAX && (dot.actor != r->actor || !knows_own_dots(r) || dots_has(&r->clock, dot));
 }
 
 bool ring_is_of_shape(str row, const struct leaf *l)

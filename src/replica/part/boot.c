@@ -346,6 +346,13 @@ static void say_rows_lost(struct part *p, const struct boot_log *b)
     p->host.log(p->host.context, p->checkpoint.marker.index ? LOG_ERROR : LOG_WARN, line);
 }
 
+/* Only the store was damaged, so the replica may vote in an operator's recovery. */
+static bool keeps_votes(const struct part *p, const struct boot_log *b)
+{
+    return p->options.has_lost_rows && b->config->count != 1 && !p->options.accepts_loss &&
+           b->saw_hard && !b->damaged && !b->hard.impaired && !b->hard.memory;
+}
+
 /* Drop entries that do not connect to the marker. True if it dropped any: the log must then say so,
  * or a later replay would join the dropped entries to new ones. */
 static bool connect_to_marker(struct part *p, struct boot_log *b)
@@ -354,8 +361,10 @@ static bool connect_to_marker(struct part *p, struct boot_log *b)
     bool had = b->count > 0;
 
     if (lacks_rows(p, b)) {
+        bool votes_kept = keeps_votes(p, b);
         say_rows_lost(p, b);
         impair(b);
+        b->hard.votes_kept = votes_kept;
         boot_clear(b, marker);
         b->lacks_rows = b->damaged = true;
         return true;

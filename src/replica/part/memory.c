@@ -1,6 +1,7 @@
 /* Durability of the group's keyspace, where it is memory: Raft decides what counts (raft/commit.c); here is what the
  * partition adds: which entries wait for disks in any case, what would be lost if the power failed now, and what is said
  * about a crash, a recovery and what it gave up. docs/design/raft.md. */
+#include "replica/machine/salvage.h"
 #include "replica/part/part_internal.h"
 
 #include <inttypes.h>
@@ -44,7 +45,7 @@ void memory_booted(struct part *p)
     const struct raft_hard_state *hs = raft_hard_state(p->raft);
 
     p->memory.noted = raft_last(p->raft).index;
-    if (hs->impaired && hs->votes_kept)
+    if (hs->impaired && hs->votes_kept && !p->boot.lacks_rows)
         say(p, LOG_WARN,
             "recovering: an unclean stop may have lost entries that were only in memory; this "
             "replica does not vote or count until a leader has resynced it. If no leader can be "
@@ -62,11 +63,26 @@ void part_set_memory(struct part *p, bool memory)
     log_step_or_fail(p, &ev);
 }
 
+/* The checkpoint keeps a replay from applying this entry to a later loss. */
+static err accept_own_loss(struct part *p)
+{
+    static const struct part_waiter nobody;
+
+    if (!ticks_operation_ok(p, ENTRY_TICK, SALVAGE_ACCEPTED, &nobody)) return ERR_INVALID;
+    p->checkpoint.at_least = raft_last(p->raft).index;
+    return OK;
+}
+
 err part_recover(struct part *p)
 {
     struct raft_event ev = {.kind = RAFT_RECOVER};
 
     p->now = env_mono(p->env);
+    if (p->options.has_siblings) return accept_own_loss(p);
+    /* Replicas that have dropped their rows would elect an empty log. */
+    if (part_is_damaged(p) && !raft_last(p->raft).index && !p->memory.wanted &&
+        !raft_hard_state(p->raft)->memory)
+        return ERR_INVALID;
     return log_step(p, &ev);
 }
 

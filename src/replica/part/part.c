@@ -49,7 +49,8 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     files_attach(p);
     err e = boot_load_marker(p, p->boot.config);
     if (!e && is_anothers(p)) e = ERR_WRONG_IDENTITY;
-    if (!e && options->has_lost_rows) e = boot_recount(p, p->boot.config);
+    bool keeps_rows = machine->ops->loss.lost ? options->has_siblings : options->accepts_loss;
+    if (!e && options->has_lost_rows && keeps_rows) e = boot_recount(p, p->boot.config);
     if (e) {
         part_free(p);
         return e;

@@ -84,11 +84,11 @@ static struct part_options options_of_row(struct replica_host *host, const struc
     o.id = row->part;
     o.replica = row->replica;
     o.accepts_loss = host->accepts_loss;
-    o.has_lost_rows = host->accepts_loss && host->kvs->ops->loss(host->kvs);
+    o.has_lost_rows = host->kvs->ops->loss(host->kvs) != NULL;
     o.members = founders;
-    /* An only replica of registers must learn of a lost disk too, or it would answer as if empty. */
+    /* An only replica must learn of a lost disk too, or it would answer as if empty. */
     o.has_siblings = replicas_has_siblings(row) ||
-                     (row->refills && row->machine == REPLICA_REGISTERS);
+                     (row->refills && row->machine != REPLICA_LEDGER);
     o.raft.is_alone = replica_traits(row->machine)->has_own_log;
     o.refills = row->refills || (row->started && !row->founders.len);
     o.slot_first = row->slot_first;

@@ -110,6 +110,15 @@ static bool is_in_log(const struct replica_host *host, const struct owner *o)
 
 /* ---- what becomes of them ---- */
 
+/* See replica/machine/salvage.h. No member would resync a store of hints. */
+static bool is_salvaged(const struct replica_host *host, const struct owner *o,
+                        const struct replica_row *row)
+{
+    return o->has_lost && row && !row->deleting && replicas_has_siblings(row) &&
+           row->machine != REPLICA_LEDGER && !replica_stands_in(row->replica) &&
+           !store_lost_state(o->store) && (row->refills || !is_in_log(host, o));
+}
+
 static u32 judge(struct mending *m)
 {
     u32 alone = 0;
@@ -124,6 +133,7 @@ static u32 judge(struct mending *m)
         o->keeps = o->is_alone && o->part != PART_CORE && !store_lost_state(o->store);
         /* Nor is a part of the index of segment files: it no longer says where extents begin. */
         o->keeps &= !row || row->machine != REPLICA_TOPIC;
+        o->keeps |= is_salvaged(m->host, o, row);
         alone += o->is_alone;
     }
     return alone;
@@ -213,6 +223,9 @@ static err erase_lost(struct mending *m)
 
     for (u32 i = 0; i < m->count && !e; i++) {
         struct owner *o = &m->owners[i];
+        if (o->keeps && !o->is_alone)
+            env_log(m->host->self->env, LOG_ERROR,
+                    "rows damaged: this replica keeps its readable rows part=%" PRIu64, o->part);
         if (!o->has_lost || o->keeps || MUTANT(damaged_rows_kept)) continue;
         env_log(m->host->self->env, LOG_ERROR,
                 "rows damaged: some rows cannot be read, so this replica drops all its rows and "

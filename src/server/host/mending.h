@@ -6,8 +6,9 @@
 
 struct replica_host;
 
-/* Before any replica is made. Those that lost something lose all, and are made anew by their logs,
- * or refilled by others. Where nobody else has it, ERR_NOT_FOUND with the ways out, and nothing was
+/* Before any replica is made. Eventual replicas and registers keep their readable rows. Other replicas
+ * that lost a row drop all rows, and are rebuilt from their logs or resynced.
+ * Where nobody else has it, ERR_NOT_FOUND with the ways out, and nothing was
  * changed; unless an operator accepts the loss: then they go on with the rows that can be read. */
 MUST_USE err mending_boot(struct replica_host *host, char *problem, size_t size);
 /* All replicas are made, and know what they lost. */

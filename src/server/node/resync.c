@@ -71,8 +71,9 @@ static bool needs_resync(const struct node *n, const struct partition *h, bool *
     bool lacks = h->part && resync_lacks_rows(h->part);
     bool is_lost = p && has_lost_voter(n, map, p, lacks, &is_replaceable);
     bool takes = p && status.takes_state && is_voter(p, n->self.config.self);
+    bool is_repaired = status.repairs_itself && lacks && (!p || p->member_count > 1);
 
-    *is_automatic |= (is_lost && is_replaceable) || (status.repairs_itself && lacks) || takes;
+    *is_automatic |= (is_lost && is_replaceable) || is_repaired || takes;
     return is_lost || lacks || takes;
 }
 

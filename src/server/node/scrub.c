@@ -113,7 +113,7 @@ static bool has_quorum_elsewhere(const struct node *n, const struct core_part *p
     return others > voters / 2;
 }
 
-/* The repair drops whole replicas. Without other copies, the rows that can be read are worth more. */
+/* The repair drops Raft replicas. Without other copies, the rows that can be read are worth more. */
 static void repair_if_safe(struct node *n, const struct core *map)
 {
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {

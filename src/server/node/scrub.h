@@ -2,7 +2,7 @@
  * continue after a restart (docs/formats/identity.md#scrub-positions).
  *
  * Only a start can repair a store file. So after damage the node restarts itself, once other nodes can
- * refill each replica with rows in that file. Until then those replicas count as not intact. */
+ * resync each replica with rows in that file. Until then those replicas count as not intact. */
 #pragma once
 
 #include "server/objects/objects.h"
@@ -36,6 +36,6 @@ void scrub_begin(struct node *n); /* blocks */
 void scrub_step(struct node *n);  /* several times a second */
 void scrub_done(struct scrub *s);
 bool scrub_doubts(const struct scrub *s, const struct store *store); /* it may have damaged rows */
-/* STATUS_DAMAGED: no peer may count on this node to refill a replica. */
+/* STATUS_DAMAGED: no peer may count on this node to resync a replica. */
 bool scrub_reports_damage(const struct node *n, u64 marks_of_peers);
 void scrub_metrics(const struct scrub *s, struct buf *out);

@@ -47,13 +47,31 @@ static void warn_of_leaderless(struct warnings *w, enum warning_kind kind, u64 i
     mem_copy(row->rest, said.rest, sizeof row->rest);
 }
 
+/* A replica that has dropped its rows has its votes, and no log. */
+static bool has_dropped_replica(struct survey *s, u64 id)
+{
+    for (u32 i = 0; i < s->count; i++) {
+        const struct json *l = &s->each[i].local;
+        u32 row = s->each[i].answers ? survey_replica(s, i, id) : 0;
+        if (row && json_get_true(l, row, "crashed") && json_get(l, row, "last") &&
+            !json_get_u64(l, row, "last") &&
+            !str_equal(json_get_str(l, row, "durability"), STR("memory")))
+            return true;
+    }
+    return false;
+}
+
 static void warn_of_no_leader(struct survey *s, u32 g, struct warnings *w)
 {
     struct survey_voters v = survey_voters_of(s, g);
     u64 id = json_get_u64(&s->groups, g, "id");
     str keyspace = json_get_str(&s->groups, g, "keyspace");
+    bool has_dropped = has_dropped_replica(s, id);
 
-    if (survey_needs_loss(&v)) /* each with its own number in the remedy */
+    if (survey_needs_loss(&v) && has_dropped && v.well)
+        warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_LOST_ROWS, id, STR_ARG(keyspace), v.lost,
+                     v.all, id);
+    else if (survey_needs_loss(&v) && !has_dropped) /* each with its own number in the remedy */
         warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_NEEDS_RECOVER, id, STR_ARG(keyspace),
                      v.crashed, v.all, id);
     else if (v.silent)
@@ -110,7 +128,10 @@ static bool warn_of_few(struct survey *s, u32 g, struct warnings *w)
     if (is_silent)
         warnings_add(w, WARNING_OUTAGE, REMEDY_REPLICAS_SILENT, id, STR_ARG(keyspace), v.silent,
                      v.all);
-    if (is_lost)
+    if (is_lost && (v.lost == v.all || survey_needs_loss(&v)))
+        warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_LOST_ROWS, id, STR_ARG(keyspace), v.lost,
+                     v.all, id);
+    else if (is_lost)
         warnings_add(w, WARNING_OUTAGE,
                      "group %lu (%.*s): %u of %u replicas lost their data and cannot serve until "
                      "they are rebuilt from other replicas",

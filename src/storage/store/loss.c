@@ -1,5 +1,6 @@
 /* What an engine could not read when it was opened, as the stores on it see that. */
 #include "base/bytes.h"
+#include "storage/store/lost_keys.h"
 #include "storage/store/store_internal.h"
 
 static bool meets(const struct kvs_loss *loss, struct kvs_range range)
@@ -49,6 +50,35 @@ bool store_lost_state(const struct store *s)
     buf_done(&from);
     buf_done(&to);
     return lost || s->broken;
+}
+
+/* 0 for a bound before the keys with this prefix, and the maximum for a bound behind those keys. */
+static u64 number_of_bound(str bound, str prefix)
+{
+    u8 bytes[8] = {0};
+    int order = str_compare(str_from(bound.at, size_min(bound.len, prefix.len)), prefix);
+
+    if (order) return order < 0 ? 0 : UINT64_MAX;
+    mem_copy(bytes, bound.at + prefix.len, size_min(bound.len - prefix.len, sizeof bytes));
+    return get_u64be(bytes);
+}
+
+bool store_lost_keys(const struct store *s, u32 keyspace, u64 *first, u64 *last)
+{
+    const struct kvs_loss *loss = s->kvs->ops->loss(s->kvs);
+    u8 bytes[HEAD_PREFIX_BYTES];
+    str prefix = str_from(bytes, sizeof bytes);
+
+    head_key_put(bytes, keyspace, 0);
+    *first = UINT64_MAX;
+    *last = 0;
+    for (u32 i = 0; loss && i < loss->count; i++) {
+        u64 lower = number_of_bound(loss->ranges[i].lower, prefix);
+        if (lower == UINT64_MAX || str_compare(loss->ranges[i].upper, prefix) <= 0) continue;
+        *first = u64_min(*first, lower);
+        *last = u64_max(*last, number_of_bound(loss->ranges[i].upper, prefix));
+    }
+    return *first <= *last;
 }
 
 enum { HEAD_PREFIX = 5, POSITION_BYTES = 8, RANGES_TOLD = 8 };

@@ -8,7 +8,7 @@ from lib import fillers, topics, walfile
 from lib.namespaces import mount_tmpfs, must, require_namespaces
 from lib.remedies import follows
 from lib.report import expect, wait_until
-from lib.tables import damage_largest_table
+from lib.tables import damage_largest_table, load_beyond_log, restart_with_damage
 
 OBJECT = os.urandom(1 << 20)
 
@@ -163,6 +163,67 @@ def damage_on_two_of_three_nodes(site):
     site.cured("STORE_UNREPAIRED")
     for number in range(data.end):
         site.await_reply(data.value, "GET", f"k{number}", keyspace=data.name)
+
+
+def recover_from_damage(site, settings, shares, lost_max):
+    def read(key):
+        reply = site.redis("GET", key, keyspace="data")
+        return [reply] if reply is None or isinstance(reply, bytes) else None
+
+    rows = load_beyond_log(site, *settings)
+    restart_with_damage(site, shares)
+    site.obey(site.warning("GROUP_LOST_ROWS"))
+    site.await_reply("OK", "SET", "k", "v", keyspace="data")
+    site.quorate("node", "ok-to-wipe", "1", "--wait")
+    lost = [key for key, value in rows.items() if wait_until(lambda k=key: read(k), key) != [value]]
+    expect(len(lost) <= lost_max, f"lost: {lost}")
+
+
+@follows("GROUP_LOST_ROWS", nodes=3)
+def lost_rows_in_two_raft_replicas(site):
+    recover_from_damage(site, [], {2: 0.3, 3: 0.7}, 0)
+
+
+@follows("GROUP_LOST_ROWS", nodes=3)
+def lost_rows_in_two_replicas_of_registers(site):
+    recover_from_damage(site, ["leader=none"], {2: 0.5, 3: 0.5}, 0)
+
+
+@follows("GROUP_LOST_ROWS", nodes=3)
+def lost_rows_in_all_eventual_replicas(site):
+    recover_from_damage(site, ["consistency=eventual"], {1: 0.3, 2: 0.5, 3: 0.7}, 15)
+
+
+def wipe_only_replica(site, setting):
+    site.add_keyspace("data", setting, "partitions=hash:1", "replicas=1", "--accept-risk")
+    site.await_reply("OK", "SET", "k", "v", keyspace="data")
+    group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "data")
+    node = site.node(group["members"][0]["node"])
+    node.terminate()
+    node.wipe()
+    node.start()
+    advice = site.warning("GROUP_LOST_ROWS")
+    for at in site.nodes:
+        expect(site.redis("GET", "k", keyspace="data", at=at) is not None, "the replica serves")
+    site.obey(advice)
+    site.await_reply(None, "GET", "k", keyspace="data")
+    site.restart(node)
+    site.await_reply("OK", "SET", "k", "v", keyspace="data")
+
+
+@follows("GROUP_LOST_ROWS", nodes=3)
+def wiped_only_eventual_replica(site):
+    wipe_only_replica(site, "consistency=eventual")
+
+
+@follows("GROUP_LOST_ROWS", nodes=3)
+def wiped_only_causal_replica(site):
+    wipe_only_replica(site, "consistency=causal")
+
+
+@follows("GROUP_LOST_ROWS", nodes=3)
+def wiped_only_replica_of_registers(site):
+    wipe_only_replica(site, "leader=none")
 
 
 @follows("STORE_DAMAGED", nodes=3)

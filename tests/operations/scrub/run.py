@@ -12,8 +12,9 @@ from lib import fillers
 from lib.cluster import LONG_REQUEST_TIMEOUT
 from lib.patience import administer
 from lib.protocols import FourProtocols
+from lib.remedies import Site
 from lib.report import expect, run_cases, wait_until
-from lib.tables import damage_largest_table
+from lib.tables import damage_largest_table, load_beyond_log, restart_with_damage
 
 REPAIR_DELAY_MS = 3000
 FLAGS = ["--value-max", "512KB", "--wal-segment", "4MB", *LONG_REQUEST_TIMEOUT]
@@ -88,7 +89,44 @@ def restarts(directory):
         expect(position(node)[0] == began and position(node)[1] > after, f"at {position(node)}")
 
 
+def salvage(settings, shares, heals=True):
+    """Node 1 misses the last changes, so only nodes 2 and 3 have acknowledged those."""
+    def case(directory):
+        with Site(tempfile.mkdtemp(dir=directory), 3) as site:
+            site.begin()
+            rows = load_beyond_log(site, *settings)
+            site.node(1).terminate()
+            rows |= {"k1": b"changed", "k2": None, "new": b"added"}
+            for key in "k1", "new":
+                site.await_reply("OK", "SET", key, rows[key], keyspace="data")
+            site.await_reply(0, "DEL", "k2", keyspace="data")
+            site.stop_all()
+            for node in site.nodes[1:]:
+                node.start()
+            wait_until(lambda: all(node.serving() for node in site.nodes[1:]), "the restart")
+            for number in range(400):  # only the logs have these, and some fall into a lost range
+                key, at = f"late{number % 199}", site.node(2 + number % 2)
+                rows[key] = b"%d" % number
+                site.await_reply("OK", "SET", key, number, keyspace="data", at=at)
+            site.kill_all()
+            restart_with_damage(site, shares)
+            if heals:
+                administer(site, "node", "ok-to-wipe", "1", "--wait")
+            for node in site.nodes:
+                level = () if "leader=none" in settings else ("AT", "local")
+                for key, value in rows.items():
+                    site.await_reply(value, *level, "GET", key, keyspace="data", at=node)
+                if level:
+                    site.await_reply(len(rows) - 1, *level, "DBSIZE", keyspace="data", at=node)
+    return case
+
+
+TWO = {2: 0.3, 3: 0.7}
 CASES = [
+    ("two damaged eventual replicas lose no change", salvage(["consistency=eventual"], TWO)),
+    ("two damaged causal replicas lose no change", salvage(["consistency=causal"], TWO)),
+    ("two damaged replicas of registers serve each key", salvage(["leader=none"], TWO, False)),
+    ("a damaged replica of registers is rebuilt", salvage(["leader=none"], {3: 0.5})),
     ("damage that nobody reads is found, counted, and repaired once that is safe", damage),
     ("a round over the store continues after kill -9", restarts),
 ]

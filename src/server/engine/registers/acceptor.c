@@ -1,5 +1,6 @@
 /* This node's replica of a partition of registers, as the cluster asks about it (engine.h). It may
  * always leave, because the new members have agreed on all of its keys before. */
+#include "replica/machine/salvage.h"
 #include "server/engine/registers/moving.h"
 #include "server/engine/registers/proposers_internal.h"
 
@@ -34,10 +35,13 @@ bool proposers_may_back_up(struct engine *e)
            own.epoch >= s->epoch;
 }
 
-/* No other replica knows what this one has promised. */
+/* No other replica knows what this one has promised. A rebuild deletes the salvaged rows, so a
+ * majority of intact replicas must first list all keys, and each key is chosen again. */
 bool proposers_needs_rebuild(struct engine *e)
 {
     struct register_stats own;
 
-    return own_stats(&proposers_from(e)->set, &own) && own.lacks;
+    if (!own_stats(&proposers_from(e)->set, &own) || !own.lacks) return false;
+    return !salvage_has_range(own.lacks) ||
+           proposers_has_caught_up(e, proposers_from(e)->set.epoch);
 }

@@ -1,20 +1,23 @@
 /* See moving.h. */
 #include "server/engine/registers/moving.h"
 
+#include "replica/machine/salvage.h"
 #include "server/engine/registers/proposers_internal.h"
 
 #define LOOK_EVERY (20 * NANOS_MS)
 #define ASK_TIME   (2 * NANOS_SEC)
 #define AT_ONCE    16 /* keys of one member: clients' rounds find all disks busy with these */
 
-enum walk_step { WALK_TELL, WALK_LIST, WALK_OVER };
+/* The keys of a salvaged member are chosen again too, so that a lagging member gets them. That list
+ * is incomplete, so the walk then waits until the member's loss is accepted, and starts again. */
+enum walk_step { WALK_TELL, WALK_LIST, WALK_WAIT, WALK_OVER };
 
 struct walk { /* over the keys of one old member */
     struct moving *all;
     node_id node;
     enum walk_step step;
     struct gateway_request req;
-    bool is_asked, has_failed;
+    bool is_asked, has_failed, is_incomplete;
     struct buf from, next;
     struct buf page; /* its keys, of which the first `begun` bytes are done or under way */
     size_t begun;
@@ -85,7 +88,7 @@ static void go_through_page(struct walk *w)
         proposers_choose_again(w->all->proposers, key, on_chosen, w);
     }
     if (w->left) return;
-    if (!w->has_failed && !w->next.len) w->step = WALK_OVER;
+    if (!w->has_failed && !w->next.len) w->step = w->is_incomplete ? WALK_WAIT : WALK_OVER;
     if (!w->has_failed) {
         buf_clear(&w->from);
         buf_append_str(&w->from, buf_str(&w->next));
@@ -97,7 +100,7 @@ static void on_chosen(void *context, bool is_so)
     struct walk *w = context;
 
     w->left--;
-    w->has_failed |= !is_so;
+    w->has_failed |= !is_so && !w->is_incomplete;
     go_through_page(w);
 }
 
@@ -113,16 +116,19 @@ static void on_told(struct gateway_request *req, const struct gateway_reply *rep
     struct paxos_said said;
 
     w->is_asked = false;
-    if (w->step == WALK_TELL && is_answer(reply, &said)) w->step = WALK_LIST;
+    if ((w->step != WALK_TELL && w->step != WALK_WAIT) || !is_answer(reply, &said)) return;
+    w->step = WALK_LIST;
+    w->is_incomplete = false;
 }
 
 static void on_list(struct gateway_request *req, const struct gateway_reply *reply)
 {
     struct walk *w = CONTAINER_OF(req, struct walk, req);
-    struct paxos_said said;
+    struct paxos_said said = {0};
 
     w->is_asked = false;
-    if (!is_answer(reply, &said)) return; /* the same page again */
+    if (!is_answer(reply, &said) && !said.state.len) return; /* the same page again */
+    w->is_incomplete |= !said.agrees;
     struct reader r = reader_of(said.state);
     str next = reader_str(&r, reader_u32(&r));
     buf_clear(&w->next);
@@ -145,6 +151,8 @@ static void go_on(struct walk *w)
     else if (w->step == WALK_LIST)
         ask(w, buf_str(&w->from), &(struct paxos_ask){.kind = PAXOS_LIST, .epoch = m->epoch},
             on_list);
+    else if (w->step == WALK_WAIT) /* an empty page, behind all keys */
+        ask(w, STR("\xff"), &(struct paxos_ask){.kind = PAXOS_LIST, .epoch = m->epoch}, on_told);
 }
 
 /* ---- all of them ---- */
@@ -189,7 +197,7 @@ static bool knows_floor(const struct moving *m, const struct register_stats *own
 static bool is_told(const struct moving *m, const struct register_stats *own)
 {
     bool knows_epoch = own->epoch >= m->proposers->set.epoch;
-    return own->lacks || (knows_epoch && knows_floor(m, own));
+    return (own->lacks && !salvage_has_range(own->lacks)) || (knows_epoch && knows_floor(m, own));
 }
 
 /* This node's replica follows its map, and takes part in nothing before it is told. */

@@ -246,6 +246,16 @@ static void begin(struct call *k)
         call_execute_in_order(k);
 }
 
+bool copies_doubts_only_replica(const struct copies *c, const struct gateway_request *r)
+{
+    if (c->set.majority > 1 || r->kind != GATEWAY_READ || !level_is_leaders(r->level) ||
+        entry_op(rcbuf_str(r->entry)) != ENTRY_COMMAND)
+        return false;
+    const struct core *map = map_newest(c->set.front->map);
+    const struct core_part *p = map ? core_part(map, c->set.front->partition->id) : NULL;
+    return p && p->member_count == 1 && core_member_is_lost(map, &p->members[0]);
+}
+
 static void copies_submit(struct engine *e, struct gateway_request *r)
 {
     struct copies *c = copies_from(e);
@@ -273,8 +283,9 @@ static void copies_submit(struct engine *e, struct gateway_request *r)
                        .sees = sees,
                        .removes = removes,
                        .hears_all = removes_all};
-    bool goes_alone = sees && (want > 1 || !copies_sees_here(c, r->order));
-    k->turn = (struct turn){.order = r->order, .looks = sees ? goes_alone : !writes && want > 1};
+    bool counts = want > 1 || copies_doubts_only_replica(c, r);
+    bool goes_alone = sees && (counts || !copies_sees_here(c, r->order));
+    k->turn = (struct turn){.order = r->order, .looks = sees ? goes_alone : !writes && counts};
     k->turn.changes = sees || writes || !k->turn.looks;
     list_push(&c->calls, &k->link);
     r->call = k;

@@ -88,6 +88,8 @@ struct other *call_ask(struct call *k, struct copy *at, enum gateway_kind kind, 
 u32 call_count_having(const struct call *k);
 bool call_counts(const struct call *k,
                  const struct copy *at); /* or it is elsewhere, and those here are enough */
+/* An only replica on a new disk must say with each reply whether its loss has been accepted. */
+bool copies_doubts_only_replica(const struct copies *c, const struct gateway_request *r);
 bool call_has_enough(const struct call *k);
 bool call_waits_for_map(
     struct call

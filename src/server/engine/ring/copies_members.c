@@ -9,8 +9,9 @@
 
 #include "base/bytes.h"
 #include "model/core/reads.h"
-#include "replica/part/status.h"
 #include "model/ring/ring.h"
+#include "model/ring/salvage.h"
+#include "replica/part/status.h"
 
 #define FENCE_EVERY   (50 * NANOS_MS)
 #define STANDINS_LOOK (100 * NANOS_MS)
@@ -241,6 +242,8 @@ static bool is_whole_again(struct copies *c)
         if (!has && at->exchange) exchange_soon(at->exchange);
     }
     dots_done(&mine);
+    if (!others || ring_salvage_awaits_rows(part_machine(c->set.front->partition->part)))
+        return false;
     return heard == others || witnesses + c->writes > others + 1;
 }
 

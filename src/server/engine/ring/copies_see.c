@@ -178,7 +178,9 @@ static void on_seen(struct gateway_request *req, const struct gateway_reply *rep
     } else if (is_answer && news.len) {
         dots_copy(&k->need, &sight.clock);
         call_spread(k, news);
-    } else if (k->client && is_answer && k->want > 1 && !call_has_enough(k)) {
+    } else if (k->client && is_answer &&
+               (k->want > 1 || copies_doubts_only_replica(k->copies, k->client)) &&
+               !call_has_enough(k)) {
         call_refuse(k, OUTCOME_NO_QUORUM);
     } else if (k->client) {
         if (is_answer && k->want > 1) copies_agreed(k->copies, k->looked_at);
