@@ -39,13 +39,16 @@ def load_beyond_log(site, *settings):
     def restart_recycles_logs():
         site.stop_all()
         site.start()
-        return all(int(Path(walfile.segments(node.dir)[0]).name, 16) > 1 for node in site.nodes)
+        return all(int(Path(walfile.segments(node.dir)[0]).name, 16) > 1 for node in holders)
 
     rows = {f"k{number}": os.urandom(200_000) for number in range(100)}
     site.add_keyspace("data", "partitions=hash:1", *settings)
     for key, value in rows.items():
         site.await_reply("OK", "SET", key, value, keyspace="data")
-    administer(site, "node", "ok-to-wipe", "1", "--wait")
+    group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "data")
+    holders = [site.node(member["node"]) for member in group["members"]]
+    if len(holders) > 2:  # two replicas both acknowledge each write
+        administer(site, "node", "ok-to-wipe", "1", "--wait")
     wait_until(lambda: not any(node.metric("eventual_unconfirmed_changes") for node in site.nodes),
                "all changes are stable")
     wait_until(restart_recycles_logs, "the first log files are gone")

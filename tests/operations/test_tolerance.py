@@ -207,6 +207,8 @@ def test_an_only_replica_that_begins_again_is_not_intact(tmp_path):
         site.start()
         await_figures(site, solo=(-1, -1))
         assert isinstance(site.redis("GET", "k", keyspace="solo"), RespError)
+        site.obey(site.warning("GROUP_LOST_ROWS"))
+        await_figures(site, solo=(0, 0))
 
 
 def test_an_only_replica_of_registers_refuses_requests_on_a_new_disk(tmp_path):

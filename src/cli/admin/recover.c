@@ -59,7 +59,7 @@ static void see_replica(struct found *f, const struct survey *s, u64 node)
     if (!counts) return; /* its votes may be lost as well */
     f->heard++;
     f->recovering += doubtful;
-    f->has_dropped |= doubtful && !last;
+    f->has_dropped |= doubtful && !last && !str_equal(json_get_str(local, g, "durability"), STR("memory"));
     if (f->heard > 1 && (term < f->term || (term == f->term && last <= f->last))) return;
     f->node = node;
     f->term = term;
@@ -117,9 +117,9 @@ static int await(const struct found *f, const struct http_place *place)
                  g ? (const char *)json_get_str(&j, g, "recovery").at : "");
         json_done(&j);
         if (leads || strcmp(state, "done") == 0) {
-            printf("group %lu resumes with the log of node %lu, up to %lu; writes that were only in memory are lost (MEMORY_LOSS in its "
+            printf("group %lu resumes with the log of node %lu, up to %lu; %s are lost (MEMORY_LOSS in its "
                    "log)\n",
-                   f->group, f->node, f->last);
+                   f->group, f->node, f->last, f->has_dropped ? "any later writes" : "writes that were only in memory");
             return 0;
         }
         if (strcmp(state, "longer log elsewhere") == 0)
@@ -215,12 +215,13 @@ static int decide(struct verb_call *call, struct survey *s, struct found *f)
         return 1;
     }
     if (f->recovering == 0) return refuse("NOTNEEDED", "no replica has lost data: the group will elect a leader automatically");
-    printf("group %lu: %u of %u voters answer, %u of them crashed with entries in memory; the longest log is on node %lu, up to %lu\n",
-           f->group, f->heard, f->voters, f->recovering, f->node, f->last);
-    if (f->has_dropped)
-        printf("a replica has lost its rows, so all writes behind that log are lost, also those "
-               "that were on disk\n");
+    if (f->has_dropped && (v.silent || v.refusing))
+        return refuse("NOQUORUM", "a replica that does not answer may have the lost rows");
+    printf("group %lu: %u of %u voters answer, %u of them %s; the longest log is on node %lu, up to %lu\n",
+           f->group, f->heard, f->voters, f->recovering, f->has_dropped ? "lost rows" : "crashed with entries in memory", f->node, f->last);
     if (call->dry_run) return 0;
+    if (!flags->accept_loss && f->has_dropped)
+        return refuse("LOSS", "acknowledged writes after that log will be lost; confirm with --accept-loss");
     if (!flags->accept_loss)
         return refuse(
             "LOSS",

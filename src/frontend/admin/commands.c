@@ -6,6 +6,7 @@
 #include "base/hex.h"
 #include "frontend/admin/backup_topics.h"
 #include "model/core/setting_units.h"
+#include "server/node/resync.h"
 
 #include <stdio.h>
 
@@ -364,8 +365,15 @@ void admin_post_recover(struct admin_request *r)
                      "accept-loss=1 (--accept-loss)", id);
         return;
     }
-    switch (cluster_recover(node_cluster(r->door->node), p->id)) {
+    err e = resync_check_recovery(r->door->node, p->id);
+    switch (e ? e : cluster_recover(node_cluster(r->door->node), p->id)) {
     case OK: break;
+    case ERR_WOULD_BLOCK:
+        admin_refuse(r->reply, 503, "NOQUORUM", "a replica that does not answer may have the lost rows");
+        return;
+    case ERR_UNSUPPORTED:
+        admin_refuse(r->reply, 409, "LEVEL", "this recovery needs format level 4: upgrade every node and run " "quorate version raise, or drop the keyspace");
+        return;
     case ERR_NOT_FOUND:
         admin_refuse(r->reply, 409, "NOSUCH", "group %llu has no replica on this node", id);
         return;

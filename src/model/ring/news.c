@@ -440,7 +440,8 @@ void ring_clock(struct ring_call *c)
     if (c->failed) return;
     dots_encode(&c->ring->clock, c->w.out);
     buf_append_u64(c->w.out, ring_told_fence(c->ring));
-    buf_append_u64(c->w.out, ring_told_sum(c->ring));
+    bool awaits_rows = ring_salvage_awaits_rows(&c->ring->base);
+    buf_append_u64(c->w.out, awaits_rows ? RING_SUM_AWAITS_ROWS : ring_told_sum(c->ring));
     if (c->ring->newest_link) buf_append_u64(c->w.out, c->ring->newest_link);
 }
 
@@ -489,7 +490,7 @@ void ring_whole(struct ring_call *c)
 
     u64 life = reader_u64(&r);
     if (r.bad) c->failed = ERR_MALFORMED;
-    if (life == c->ring->lacks && !ring_salvage_awaits_rows(&c->ring->base)) {
+    if (life == c->ring->lacks) {
         ring_salvage_end(c);
         c->ring->lacks = 0;
     } /* else it has lost some again */

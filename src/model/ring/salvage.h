@@ -8,6 +8,10 @@
 #include "base/err.h"
 
 #include <stdbool.h>
+#include <stdint.h>
+
+/* In place of the sum of its rows: the replica has rows that its clock does not show yet. */
+#define RING_SUM_AWAITS_ROWS UINT64_MAX
 
 struct machine;
 struct ring_call;

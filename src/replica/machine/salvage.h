@@ -6,6 +6,8 @@
 
 #include "replica/machine/entry.h"
 
+#define SALVAGE_LEVEL 4 /* the format level of a range in `lacks`, and of SALVAGE_ACCEPTED */
+
 /* The body of a TICK: an operator lets the replica continue with the rows that it has. */
 #define SALVAGE_ACCEPTED STR("\0\0\0\0accept-loss")
 

@@ -1,4 +1,5 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
+#include "replica/machine/salvage.h"
 #include "replica/part/transfers.h"
 
 #include "storage/store/size.h"
@@ -9,6 +10,12 @@ static bool is_anothers(const struct part *p)
 {
     const struct raft_config *c = p->boot.config;
     return p->options.raft.is_alone && c->count == 1 && c->members[0].node != p->options.self;
+}
+
+static bool recounts_after_loss(const struct part *p)
+{
+    if (!p->machine->ops->loss.lost) return p->options.accepts_loss;
+    return p->options.has_siblings && (!p->host.level || p->host.level(p->host.context) >= SALVAGE_LEVEL);
 }
 
 err part_new(struct env *env, struct store *store, struct machine *machine,
@@ -49,8 +56,7 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     files_attach(p);
     err e = boot_load_marker(p, p->boot.config);
     if (!e && is_anothers(p)) e = ERR_WRONG_IDENTITY;
-    bool keeps_rows = machine->ops->loss.lost ? options->has_siblings : options->accepts_loss;
-    if (!e && options->has_lost_rows && keeps_rows) e = boot_recount(p, p->boot.config);
+    if (!e && options->has_lost_rows && recounts_after_loss(p)) e = boot_recount(p, p->boot.config);
     if (e) {
         part_free(p);
         return e;

@@ -6,12 +6,13 @@
  * soon after its start, and then as any node uses a map that may be old.
  *
  * A metadata replica of a cluster with users saves it too: its checkpoint may have a dropped user. */
-#include "server/cluster/cluster_internal.h"
+#include "server/cluster/saved_map.h"
 
 #include "base/bytes.h"
 #include "base/crc.h"
 #include "base/mutant.h"
 #include "security/crypt/keys.h"
+#include "server/cluster/cluster_internal.h"
 
 #define FILE_NAME  "map"
 #define FORMAT     1
@@ -80,6 +81,18 @@ void saved_map_open(struct cluster *c)
     buf_done(&bytes);
 }
 
+u32 saved_map_level(const struct self *self)
+{
+    struct buf bytes = {0};
+
+    err e = env_file_read(self->env, FILE_NAME, BYTES_MAX, &bytes);
+    struct core *map = e ? NULL : decode(self, &bytes);
+    u32 level = map ? core_cluster(map)->version : QUORATE_LEVEL_MIN;
+    if (map) core_free(map);
+    buf_done(&bytes);
+    return level;
+}
+
 /* ---- saving ---- */
 
 static const struct key *newest_key(const struct cluster *c)
@@ -132,6 +145,7 @@ static bool needs_file(const struct cluster *c)
     for (u32 i = 0; i < c->replicas->count; i++) {
         const struct replica_row *row = &c->replicas->rows[i];
         if (replica_traits(row->machine)->serves_without_core) return true;
+        if (row->machine == REPLICA_REGISTERS) return true; /* for saved_map_level */
         if (row->machine == REPLICA_CORE && c->self->had_users) return true;
     }
     return false;

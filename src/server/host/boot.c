@@ -42,7 +42,7 @@ static err name_founders(struct replica_host *host, char *problem, size_t size)
 }
 
 /* One replica, of a group whose members others change: no catalog. */
-static err add_fixed(struct replica_host *host, char *problem, size_t size)
+static err add_fixed(struct replica_host *host, u32 level, char *problem, size_t size)
 {
     const struct node_config *c = &host->self->config;
     struct replica_row row = {
@@ -58,7 +58,7 @@ static err add_fixed(struct replica_host *host, char *problem, size_t size)
     if (members.count) raft_config_encode(&members, &encoded);
     row.founders = buf_str(&encoded);
     host->founds = true;
-    err e = mending_boot(host, problem, size);
+    err e = mending_boot(host, level, problem, size);
     if (!e) e = host_add(host, &row);
     buf_done(&encoded);
     return e;
@@ -77,7 +77,7 @@ static err knows_others(const struct replica_host *host, char *problem, size_t s
     return ERR_NOT_FOUND;
 }
 
-static err add_replicas(struct replica_host *host, char *problem, size_t size)
+static err add_replicas(struct replica_host *host, u32 level, char *problem, size_t size)
 {
     struct env *env = host->self->env;
     bool is_founder = !host->self->identity.has_joined, found;
@@ -100,7 +100,7 @@ static err add_replicas(struct replica_host *host, char *problem, size_t size)
         if (!e) e = name_founders(host, problem, size);
     }
     if (!e) e = knows_others(host, problem, size);
-    if (!e) e = mending_boot(host, problem, size);
+    if (!e) e = mending_boot(host, level, problem, size);
     for (u32 i = 0; i < host->replicas.count && !e; i++) {
         const struct replica_row *row = &host->replicas.rows[i];
         host->founds |= row->part == PART_CORE && row->founders.len;
@@ -152,7 +152,8 @@ err host_open_store(struct replica_host *host, const struct part_host *calls,
         snprintf(problem, size, "cannot list the directory `" SEGMENTS_DIR "`: %s", err_text(e));
         return e;
     }
-    e = c->fixed_members ? add_fixed(host, problem, size) : add_replicas(host, problem, size);
+    u32 level = calls->level(calls->context);
+    e = c->fixed_members ? add_fixed(host, level, problem, size) : add_replicas(host, level, problem, size);
     if (!e) e = mending_end(host);
     if (e && !problem[0]) snprintf(problem, size, "cannot read the state store: %s", err_text(e));
     return e;

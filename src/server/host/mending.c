@@ -2,6 +2,7 @@
 #include "server/host/mending.h"
 
 #include "base/mutant.h"
+#include "replica/machine/salvage.h"
 #include "replica/part/status.h"
 #include "server/host/host.h"
 #include "server/self/directory.h"
@@ -22,6 +23,7 @@ struct mending {
     struct replica_host *host;
     struct owner *owners;
     u32 count, cap;
+    u32 level;
 };
 
 static void add_owner(void *context, u64 part)
@@ -133,7 +135,7 @@ static u32 judge(struct mending *m)
         o->keeps = o->is_alone && o->part != PART_CORE && !store_lost_state(o->store);
         /* Nor is a part of the index of segment files: it no longer says where extents begin. */
         o->keeps &= !row || row->machine != REPLICA_TOPIC;
-        o->keeps |= is_salvaged(m->host, o, row);
+        o->keeps |= m->level >= SALVAGE_LEVEL && is_salvaged(m->host, o, row);
         alone += o->is_alone;
     }
     return alone;
@@ -236,9 +238,9 @@ static err erase_lost(struct mending *m)
     return e;
 }
 
-err mending_boot(struct replica_host *host, char *problem, size_t size)
+err mending_boot(struct replica_host *host, u32 level, char *problem, size_t size)
 {
-    struct mending m = {.host = host};
+    struct mending m = {.host = host, .level = level};
     struct kvs *k = host->kvs;
     err e = OK;
 

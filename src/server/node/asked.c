@@ -1,5 +1,6 @@
 /* What its partitions and other nodes ask of the node. */
 #include "model/kv/redis/outcome.h"
+#include "server/cluster/saved_map.h"
 #include "server/node/node_state.h"
 #include "wire/peer/join.h"
 #include "wire/remedy/remedy.h"
@@ -165,6 +166,8 @@ u32 node_on_level(void *context)
 
     if (n->self.config.fixed_members)
         return node_level_max(&n->self.config); /* of one program, and no map that says so */
+    if (!n->cluster && n->host.kvs && n->host.kvs->ops->loss(n->host.kvs))
+        return saved_map_level(&n->self); /* the repair of the store depends on the level */
     return k ? k->version : QUORATE_LEVEL_MIN;
 }
 

@@ -2,6 +2,7 @@
 #include "server/node/resync.h"
 
 #include "base/mutant.h"
+#include "replica/machine/salvage.h"
 #include "replica/part/status.h"
 #include "server/node/engines.h"
 #include "server/node/node_state.h"
@@ -62,6 +63,48 @@ static bool has_lost_voter(const struct node *n, const struct core *map, const s
     return has;
 }
 
+/* Another voter of an eventual partition is intact, or has not answered yet. */
+static bool may_have_source(const struct partition *h, const struct core_part *p)
+{
+    struct gateway_lag lags[CORE_MEMBERS_MAX];
+    u32 count = h->gateway ? gateway_lags(h->gateway, lags, ARRAY_LEN(lags)) : 0, lacking = 1;
+
+    for (u32 i = 0; i < count; i++) lacking += lags[i].resyncs || lags[i].is_learner;
+    return lacking < p->member_count;
+}
+
+/* A replica that has dropped its log would vote against the longer log of the silent voter. */
+static bool has_silent_and_damaged_voters(const struct node *n, const struct core_part *p)
+{
+    bool has_silent = false, has_damaged = false;
+
+    for (const struct core_member *m = p->members; m < p->members + p->member_count; m++) {
+        if (m->role != CORE_VOTER || m->node == n->self.config.self) continue;
+        has_silent |= !peers_is_connected(n->peers, m->node);
+        has_damaged |= (peers_marks(n->peers, m->node) & STATUS_DAMAGED) != 0;
+    }
+    return has_silent && has_damaged;
+}
+
+err resync_check_recovery(const struct node *n, u64 group)
+{
+    const struct core *map = map_newest(node_map(n));
+    const struct core_part *p = core_part(map, group);
+    const struct partition *h = parts_find(n->host.parts, group);
+
+    if (!p || !h || !h->part) return ERR_NOT_FOUND;
+    if (core_part_traits(map, p)->has_leader) {
+        bool is_on_disk = !core_keyspace(map, p->keyspace)->settings[CORE_DURABILITY];
+        bool waits = is_on_disk && !partition_leader(h) && has_silent_and_damaged_voters(n, p);
+        return waits ? ERR_WOULD_BLOCK : OK;
+    }
+    struct engine_status status = status_of(h);
+    if (!status.lacks_data || core_part_traits(map, p)->self_governed) return ERR_STALE;
+    /* The intact replica would take the lost rows for deleted. */
+    if (status.repairs_itself && may_have_source(h, p)) return ERR_STALE;
+    return core_cluster(map)->version < SALVAGE_LEVEL ? ERR_UNSUPPORTED : OK;
+}
+
 static bool needs_resync(const struct node *n, const struct partition *h, bool *is_automatic)
 {
     const struct core *map = map_newest(node_map(n));
@@ -71,7 +114,7 @@ static bool needs_resync(const struct node *n, const struct partition *h, bool *
     bool lacks = h->part && resync_lacks_rows(h->part);
     bool is_lost = p && has_lost_voter(n, map, p, lacks, &is_replaceable);
     bool takes = p && status.takes_state && is_voter(p, n->self.config.self);
-    bool is_repaired = status.repairs_itself && lacks && (!p || p->member_count > 1);
+    bool is_repaired = status.repairs_itself && lacks && (!p || may_have_source(h, p));
 
     *is_automatic |= (is_lost && is_replaceable) || is_repaired || takes;
     return is_lost || lacks || takes;

@@ -61,6 +61,17 @@ static bool has_dropped_replica(struct survey *s, u64 id)
     return false;
 }
 
+bool warnings_must_give_up_rows(struct survey *s, u32 group)
+{
+    struct survey_voters v = survey_voters_of(s, group);
+
+    if (v.silent || v.refusing || !v.lost) return false;
+    if (str_equal(json_get_str(&s->groups, group, "leader"), STR("none")))
+        return v.lost == v.all || survey_needs_loss(&v);
+    return v.well && survey_needs_loss(&v) &&
+           has_dropped_replica(s, json_get_u64(&s->groups, group, "id"));
+}
+
 static void warn_of_no_leader(struct survey *s, u32 g, struct warnings *w)
 {
     struct survey_voters v = survey_voters_of(s, g);
@@ -68,7 +79,7 @@ static void warn_of_no_leader(struct survey *s, u32 g, struct warnings *w)
     str keyspace = json_get_str(&s->groups, g, "keyspace");
     bool has_dropped = has_dropped_replica(s, id);
 
-    if (survey_needs_loss(&v) && has_dropped && v.well)
+    if (warnings_must_give_up_rows(s, g))
         warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_LOST_ROWS, id, STR_ARG(keyspace), v.lost,
                      v.all, id);
     else if (survey_needs_loss(&v) && !has_dropped) /* each with its own number in the remedy */
@@ -128,7 +139,7 @@ static bool warn_of_few(struct survey *s, u32 g, struct warnings *w)
     if (is_silent)
         warnings_add(w, WARNING_OUTAGE, REMEDY_REPLICAS_SILENT, id, STR_ARG(keyspace), v.silent,
                      v.all);
-    if (is_lost && (v.lost == v.all || survey_needs_loss(&v)))
+    if (is_lost && warnings_must_give_up_rows(s, g))
         warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_LOST_ROWS, id, STR_ARG(keyspace), v.lost,
                      v.all, id);
     else if (is_lost)

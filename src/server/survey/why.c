@@ -4,6 +4,7 @@
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
 #include "server/survey/tolerance.h"
+#include "server/survey/warnings_internal.h"
 #include "wire/remedy/remedy.h"
 
 #include <stdarg.h>
@@ -227,16 +228,21 @@ static void say_cuts(const struct why *y)
 static void say_recoveries(const struct why *y)
 {
     struct look *l = y->look;
+    bool is_memory = !l->keyspace ||
+                     str_equal(json_get_str(&l->answer, l->keyspace, "durability"), STR("memory"));
 
-    if (l->keyspace &&
-        !str_equal(json_get_str(&l->answer, l->keyspace, "durability"), STR("memory")))
-        return;
     for (u32 i = 0, shown = 0; i < l->count && shown < IDS_SHOWN; i++) {
         const struct look_group *g = &l->groups[i];
         struct survey_voters v = survey_voters_of(&l->survey, g->item);
-        if (look_serves(g) || !survey_needs_loss(&v)) continue;
+        bool has_lost_rows = warnings_must_give_up_rows(&l->survey, g->item);
+        if (look_serves(g) || !(has_lost_rows || (is_memory && survey_needs_loss(&v)))) continue;
         shown++;
-        say(y, WHY_REMEDY, REMEDY_WHY_NEEDS_RECOVER, g->id, v.crashed, v.all);
+        if (has_lost_rows)
+            say(y, WHY_REMEDY, REMEDY_GROUP_LOST_ROWS, g->id,
+                STR_ARG(json_get_str(&l->survey.groups, g->item, "keyspace")), v.lost, v.all,
+                g->id);
+        else
+            say(y, WHY_REMEDY, REMEDY_WHY_NEEDS_RECOVER, g->id, v.crashed, v.all);
     }
 }
 
@@ -472,6 +478,7 @@ static void say_eventual(const struct why *y, str keyspace)
             quorum);
     if (fewest < of || y->verdict.missing) say_cuts(y);
     say_of_nodes(y);
+    say_recoveries(y);
     say_full_members(y);
 }
 

@@ -57,7 +57,7 @@ static u32 service_quorum(const struct core_keyspace *k, u32 voters)
 
 struct members {
     node_set voters, observers, given_up;
-    node_set emptied; /* an only replica that has begun again on a new disk */
+    node_set emptied; /* an only replica that has begun again on a new disk, without an operator */
     node_set leaving; /* may be no voter any more, although the map still lists it */
     u32 count, count_max;
 };
@@ -67,6 +67,7 @@ static struct members members_of(const struct tolerance *t, const struct core *m
 {
     bool swaps = p->op.kind == CORE_OP_MOVE && p->op.step == CORE_STEP_SWAP;
     bool is_tied_to_disk = p->is_chunk_group || core_part_traits(map, p)->has_leader;
+    bool restarts_empty = p->member_count == 1 && core_cluster(map)->version < 4;
     struct members m = {0};
 
     for (const struct core_member *row = p->members; row < p->members + p->member_count; row++) {
@@ -76,7 +77,7 @@ static struct members members_of(const struct tolerance *t, const struct core *m
         m.count++;
         m.voters |= node;
         if (is_tied_to_disk && core_member_is_lost(map, row)) m.given_up |= node;
-        if (p->member_count == 1 && core_member_is_lost(map, row)) m.emptied = node;
+        if (restarts_empty && core_member_is_lost(map, row)) m.emptied = node;
         if (row->replica == p->op.out && (swaps || p->op.kind == CORE_OP_REMOVE)) m.leaving |= node;
     }
     m.count_max = m.count + (swaps && !p->op.out);

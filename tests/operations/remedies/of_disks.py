@@ -2,11 +2,14 @@
 import contextlib
 import os
 import shutil
+from http.client import HTTPConnection
 from pathlib import Path
 
 from lib import fillers, topics, walfile
+from lib.cluster import binary, http_get
 from lib.namespaces import mount_tmpfs, must, require_namespaces
-from lib.remedies import follows
+from lib.released import LEVEL_3, released_binary
+from lib.remedies import PATTERNS, follows
 from lib.report import expect, wait_until
 from lib.tables import damage_largest_table, load_beyond_log, restart_with_damage
 
@@ -165,13 +168,29 @@ def damage_on_two_of_three_nodes(site):
         site.await_reply(data.value, "GET", f"k{number}", keyspace=data.name)
 
 
+def group_of_data(site):
+    return next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "data")
+
+
+def post_recover(node, group):
+    connection = HTTPConnection(node.host, node.admin_port)
+    connection.request("POST", f"/v1/groups/{group}/recover", "accept-loss=1")
+    reply = connection.getresponse().read().decode()
+    connection.close()
+    return reply
+
+
 def recover_from_damage(site, settings, shares, lost_max):
     def read(key):
         reply = site.redis("GET", key, keyspace="data")
         return [reply] if reply is None or isinstance(reply, bytes) else None
 
     rows = load_beyond_log(site, *settings)
+    expect("HASLEADER" in post_recover(site.node(1), group_of_data(site)["id"]), "a recovery")
     restart_with_damage(site, shares)
+    site.diagnosis("GROUP_LOST_ROWS", "data")
+    wait_until(lambda: any(http_get(n.host, n.admin_port, "/readyz")[0] == 200 for n in site.nodes),
+               "a ready node")
     site.obey(site.warning("GROUP_LOST_ROWS"))
     site.await_reply("OK", "SET", "k", "v", keyspace="data")
     site.quorate("node", "ok-to-wipe", "1", "--wait")
@@ -194,11 +213,54 @@ def lost_rows_in_all_eventual_replicas(site):
     recover_from_damage(site, ["consistency=eventual"], {1: 0.3, 2: 0.5, 3: 0.7}, 15)
 
 
+@follows("GROUP_LOST_ROWS", nodes=3)
+def lost_rows_while_the_intact_replica_is_down(site):
+    load_beyond_log(site)
+    group = str(group_of_data(site)["id"])
+    restart_with_damage(site, {2: 0.3, 3: 0.7})
+    site.warning("GROUP_LOST_ROWS")
+    site.node(1).terminate()
+    wait_until(lambda: "may have the lost rows" in site.output("group", "recover", group,
+                                                               "--accept-loss"), "a refusal")
+    expect("NOQUORUM" in post_recover(site.node(2), group), "a recovery")
+    expect(not PATTERNS["GROUP_LOST_ROWS"].search(site.output("status")), "a loss is advised")
+    site.node(1).start()
+    site.obey(site.warning("GROUP_LOST_ROWS"))
+
+
+@follows("GROUP_LOST_ROWS", nodes=3)
+def lost_rows_beside_a_wiped_replica(site):
+    rows = load_beyond_log(site, "consistency=eventual", "replicas=2", "--accept-risk")
+    damaged, wiped = (member["node"] for member in group_of_data(site)["members"])
+    site.stop_all()
+    site.node(wiped).wipe()
+    restart_with_damage(site, {damaged: 0.5})
+    site.obey(site.warning("GROUP_LOST_ROWS"))
+    site.await_reply("OK", "SET", "k", "v", keyspace="data")
+    kept = sum(site.must("GET", key, keyspace="data") == value for key, value in rows.items())
+    expect(kept >= 85, f"only {kept} keys are left")
+
+
+@follows(nodes=3, is_started=False)
+def lost_rows_below_level_4(site):
+    site.binary = released_binary(LEVEL_3)
+    site.begin()
+    site.stop_all()
+    site.binary = binary()
+    site.start()
+    rows = load_beyond_log(site, "consistency=eventual")
+    restart_with_damage(site, {3: 0.5})
+    expect("keeps its readable rows" not in site.node(3).log(), "a salvage")
+    site.binary = released_binary(LEVEL_3)
+    site.restart(site.node(3))
+    for key, value in rows.items():
+        site.await_reply(value, "AT", "local", "GET", key, keyspace="data", at=site.node(3))
+
+
 def wipe_only_replica(site, setting):
     site.add_keyspace("data", setting, "partitions=hash:1", "replicas=1", "--accept-risk")
     site.await_reply("OK", "SET", "k", "v", keyspace="data")
-    group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "data")
-    node = site.node(group["members"][0]["node"])
+    node = site.node(group_of_data(site)["members"][0]["node"])
     node.terminate()
     node.wipe()
     node.start()

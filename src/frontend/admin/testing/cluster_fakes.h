@@ -2,6 +2,7 @@
  * at once or, told so, not yet. A `struct cluster *` is the fake itself. */
 #pragma once
 
+#include "server/node/resync.h"
 #include "server/cluster/cluster.h"
 
 #include "base/mem.h"
@@ -57,6 +58,7 @@ bool cluster_hand_over(struct cluster *c, u64 part, u32 replica)
     return true;
 }
 
+err resync_check_recovery(const struct node *n, u64 group) { return (void)n, (void)group, OK; }
 err cluster_recover(struct cluster *c, u64 part)
 {
     fake_of(c)->recovered = part;

@@ -11,6 +11,7 @@
 #include "model/core/reads.h"
 #include "model/ring/ring.h"
 #include "model/ring/salvage.h"
+#include "replica/machine/salvage.h"
 #include "replica/part/status.h"
 
 #define FENCE_EVERY   (50 * NANOS_MS)
@@ -224,26 +225,38 @@ static u64 own_lacks(const struct copies *c)
     return is_ring(part) ? ring_machine_lacks(part_machine(part)) : 0;
 }
 
+/* Below that level, an only replica continues without an operator. */
+static bool can_accept_loss(const struct copies *c)
+{
+    const struct core *map = map_newest(c->set.front->map);
+
+    return !map || !core_cluster(map) || core_cluster(map)->version >= SALVAGE_LEVEL;
+}
+
 /* It has what enough others had since it is here: of whatever it acknowledged before, one of them has it. Those who lost something, too, are no
  * such witnesses, unless all were heard. */
 static bool is_whole_again(struct copies *c)
 {
     struct dots mine = {0};
-    u32 others = 0, heard = 0, witnesses = 0;
+    u32 others = 0, heard = 0, witnesses = 0, awaiting = 0;
 
     ring_machine_clock(part_machine(c->set.front->partition->part), &mine);
     for (u32 i = 0; i < c->set.count; i++) {
         struct copy *at = &c->all[i];
         if (!at->member.in_old || at->member.node == c->set.front->self->config.self) continue;
-        bool has = at->said_at && dots_covers(&mine, &at->said);
+        bool awaits = at->sum == RING_SUM_AWAITS_ROWS && !at->member.is_removed;
+        bool has = at->said_at && !awaits && dots_covers(&mine, &at->said);
         others++;
+        awaiting += awaits;
         heard += has || at->member.is_removed;
         witnesses += has && !at->member.lacks;
         if (!has && at->exchange) exchange_soon(at->exchange);
     }
     dots_done(&mine);
-    if (!others || ring_salvage_awaits_rows(part_machine(c->set.front->partition->part)))
-        return false;
+    if (!others) return !can_accept_loss(c);
+    /* A whole member lacks stable dots only after an operator has accepted their loss. */
+    if (ring_salvage_awaits_rows(part_machine(c->set.front->partition->part)))
+        return witnesses && heard + awaiting == others;
     return heard == others || witnesses + c->writes > others + 1;
 }
 
@@ -363,7 +376,9 @@ bool copies_may_leave(struct engine *e)
         if (own && own->member.is_member && at->member.goes &&
             !replica_set_is_in_reach(&c->set, &at->member))
             continue;
-        bool has = at->said_at && dots_covers(&at->said, &c->fenced);
+        /* No member resyncs a former replica, so a salvaged replica could never send its changes. */
+        bool gives_up = ring_salvage_awaits_rows(part_machine(part)) && !at->member.lacks;
+        bool has = at->said_at && (gives_up || dots_covers(&at->said, &c->fenced));
         members++;
         have += has;
         others_lack |= !has && replica_set_is_in_reach(&c->set, &at->member);

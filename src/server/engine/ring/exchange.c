@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "replica/part/status.h"
 #include "model/ring/ring.h"
+#include "model/ring/salvage.h"
 
 #define EVERY_MIN  (200 * NANOS_MS)
 #define EVERY_MAX  (20 * NANOS_SEC)
@@ -119,6 +120,7 @@ static void fill_it(struct exchange *x, bool mends)
 static bool differs(const struct exchange *x)
 {
     const struct copy *other = other_of(x);
+    if (x->sum == RING_SUM_AWAITS_ROWS || other->sum == RING_SUM_AWAITS_ROWS) return false;
     return x->sum && other->sum && x->sum != other->sum && dots_equal(&x->mine, &other->said);
 }
 
