@@ -28,6 +28,7 @@ MODES = {
         "--past --founders 3 --workloads snapshots", "--etcd", "--kafka", "--s3", "--links",
         "--drill --features hash,s3,links --steps crash-node"], 3),
 }
+SALVAGE_MODES = ["--eventual", "--config tests/engines/registers/simulate.conf"]
 SEED_LINE = re.compile(r"seed (\d+) trace-hash [0-9a-f]{16}")
 
 
@@ -44,7 +45,19 @@ def simulate(options, first, last, jobs=None):
     return ended
 
 
+def check_salvage(options):
+    done = run_limited([binary(), "sim", *options.split(), "--faults", "lost-rows,crash", "--nodes",
+                        "3", "--seeds", f"1-{4 * FACTOR}", "--until", "40s", "--mode", "safety",
+                        "--verbose"], FACTOR * SCRIPT_WATCHDOG)
+    expect(done.returncode == 0, f"status {done.returncode}: {done.args}")
+    expect("keeps its readable rows" in done.stdout, "no replica was salvaged")
+
+
 def body(suite):
+    for options in SALVAGE_MODES:
+        if suite.wants(claim := f"damaged replicas are salvaged: sim {options}"):
+            with suite.case(claim):
+                check_salvage(options)
     for options, count in MODES.items():
         for which, first, last in (("first seeds", 1, 2), ("further seeds", 3, FACTOR * count)):
             if suite.wants(claim := f"{which}, {first} to {last}: sim {options}".rstrip()):

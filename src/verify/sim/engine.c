@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "storage/store/store_internal.h"
 #include "verify/sim/disk.h"
 
 struct engine {
@@ -157,6 +158,18 @@ void engine_go_back(struct engine *e, enum engine_copy which)
 bool engine_damage(struct engine *e, u64 chance)
 {
     return kvs_image_damage(e->image, chance);
+}
+
+bool engine_would_damage(const struct engine *e, u64 chance, const struct store *store)
+{
+    struct kvs_image *copy = kvs_image_copy(e->image);
+    struct kvs *k = kvs_image_damage(copy, chance) ? kvs_memory_open(copy) : NULL;
+
+    bool meets = k && store_meets_loss(store, k->ops->loss(k));
+    /* Most blocks of local rows hold the checkpoint record, without which nothing is salvaged. */
+    meets = meets && k->ops->loss(k)->ranges[0].lower.at[0] != ZONE_LOCAL;
+    kvs_image_free(copy);
+    return meets;
 }
 
 void engine_wipe(struct engine *e)

@@ -6,6 +6,7 @@
 
 struct disk;
 struct engine;
+struct store;
 
 struct engine *engine_new(struct disk *d);
 void engine_free(struct engine *e);
@@ -20,3 +21,4 @@ void engine_drop_copy(struct engine *e, enum engine_copy which);
 bool engine_has_copy(const struct engine *e, enum engine_copy which);
 void engine_go_back(struct engine *e, enum engine_copy which);
 bool engine_damage(struct engine *e, u64 chance); /* kvs_image_damage */
+bool engine_would_damage(const struct engine *e, u64 chance, const struct store *store);

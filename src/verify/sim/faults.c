@@ -489,6 +489,8 @@ void faults_start(struct world *w)
     for (u32 row = 0; row < ARRAY_LEN(rows); row++)
         if (f->enabled[row] && rows[row].strike)
             world_at(w, w->now + chance_exponential(p, f->mean[row]), EVENT_FAULT, 0, fire_fault, f, row);
+    if (w->cluster && w->options->faults && sim_list_has(w->options->faults, "lost-rows"))
+        lost_blocks_start(w);
 }
 
 /* The ways for one node to stay away: no power, a disk that never answers, no links. */

@@ -112,6 +112,44 @@ bool lost_log_strike(struct world *w, struct prng *p)
     return any;
 }
 
+static bool lose_leaderless_block(struct world *w, struct prng *p, struct host *h)
+{
+    if (!h->up || !h->node || node_is_joining(h->node) || observe_others_are_damaged(w, h->id)) return false;
+    struct parts *ps = node_parts(h->node);
+    if (node_wal(h->node)->segments.at[0]->seq == 1) return false; /* a replay would repair all */
+    for (u32 i = 0; i < 64 * parts_count(ps); i++) {
+        const struct partition *at = parts_at(ps, (u32)prng_below(p, parts_count(ps)));
+        u64 chance = prng_next(p);
+        if (!at->part || !part_machine(at->part)->ops->loss.lost) continue;
+        if (!engine_would_damage(h->engine, chance, at->store)) continue;
+        host_crash(h, true, "some rows of a leaderless replica cannot be read");
+        if (!engine_damage(h->engine, chance)) return false;
+        disk_doubt(h->disk);
+        faults_use_atlas(w);
+        return true;
+    }
+    return false;
+}
+
+static void fire_lost_block(struct world *w, void *context, u64 unused)
+{
+    struct prng *p = world_chance(w, CHANCE_FAULT);
+
+    (void)context, (void)unused;
+    if (faults_are_over(w)) return;
+    struct host *h = faults_atlas(w);
+    if (!disk_is_corrupted(h->disk)) h = w->hosts[prng_below(p, w->nodes)];
+    w->fault_count += lose_leaderless_block(w, p, h);
+    lost_blocks_start(w);
+}
+
+void lost_blocks_start(struct world *w)
+{
+    nanos wait = chance_between(world_chance(w, CHANCE_FAULT), 100 * NANOS_MS, 3 * NANOS_SEC);
+
+    world_at(w, w->now + wait, EVENT_CRASH, faults_atlas(w)->id, fire_lost_block, NULL, 0);
+}
+
 /* The first time the rows are kept, later they come back: as of then, or none, or without some that follow each other. */
 bool lost_rows_strike(struct world *w, struct prng *p)
 {

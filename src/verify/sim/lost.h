@@ -9,3 +9,5 @@
 bool lost_log_strike(struct world *w, struct prng *p);
 bool lost_rows_strike(struct world *w, struct prng *p);
 bool copied_back_strike(struct world *w, struct prng *p);
+/* Every few seconds until the faults end, a leaderless replica loses a block of its store. */
+void lost_blocks_start(struct world *w);
