@@ -28,7 +28,8 @@ MODES = {
         "--past --founders 3 --workloads snapshots", "--etcd", "--kafka", "--s3", "--links",
         "--drill --features hash,s3,links --steps crash-node"], 3),
 }
-SALVAGE_MODES = ["--eventual", "--config tests/engines/registers/simulate.conf"]
+SALVAGE_MODES = ["--eventual", "--swarm --features causal,carts",
+                 "--config tests/engines/registers/simulate.conf"]
 SEED_LINE = re.compile(r"seed (\d+) trace-hash [0-9a-f]{16}")
 
 
@@ -47,7 +48,7 @@ def simulate(options, first, last, jobs=None):
 
 def check_salvage(options):
     done = run_limited([binary(), "sim", *options.split(), "--faults", "lost-rows,crash", "--nodes",
-                        "3", "--seeds", f"1-{4 * FACTOR}", "--until", "40s", "--mode", "safety",
+                        "3", "--seeds", f"1-{8 * FACTOR}", "--until", "40s", "--mode", "safety",
                         "--verbose"], FACTOR * SCRIPT_WATCHDOG)
     expect(done.returncode == 0, f"status {done.returncode}: {done.args}")
     expect("keeps its readable rows" in done.stdout, "no replica was salvaged")

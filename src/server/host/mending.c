@@ -6,6 +6,7 @@
 #include "replica/part/status.h"
 #include "server/host/host.h"
 #include "server/self/directory.h"
+#include "storage/store/lost_keys.h"
 #include "wire/remedy/remedy.h"
 
 #include <inttypes.h>
@@ -112,13 +113,24 @@ static bool is_in_log(const struct replica_host *host, const struct owner *o)
 
 /* ---- what becomes of them ---- */
 
+/* Without its index of changes, an eventual replica would keep rows that the other replicas remove. */
+static bool has_lost_index(const struct owner *o, const struct replica_row *row)
+{
+    u32 keyspace, count;
+    u64 first, last;
+
+    host_place_of(o->part, &keyspace, &count);
+    return row->machine == REPLICA_RING && store_lost_keys(o->store, keyspace + 1, &first, &last);
+}
+
 /* See replica/machine/salvage.h. No member would resync a store of hints. */
 static bool is_salvaged(const struct replica_host *host, const struct owner *o,
                         const struct replica_row *row)
 {
     return o->has_lost && row && !row->deleting && replicas_has_siblings(row) &&
            row->machine != REPLICA_LEDGER && !replica_stands_in(row->replica) &&
-           !store_lost_state(o->store) && (row->refills || !is_in_log(host, o));
+           !store_lost_state(o->store) && !has_lost_index(o, row) &&
+           (row->refills || !is_in_log(host, o));
 }
 
 static u32 judge(struct mending *m)
