@@ -305,6 +305,8 @@ static bool find_stable(struct copies *c, const struct dots *mine, struct dots *
         if (at->member.node == self || !at->member.is_member || MUTANT(ring_index_forgotten_early))
             continue;
         if (!at->said_at || !dots_covers(mine, &at->said)) return false;
+        /* Its clock may lack older stable dots, and rows with those dots would never be settled. */
+        if (at->member.lacks) return false;
         dots_meet(out, &at->said);
     }
     return links_bound(c, out, &(u64){0}) && out->count;
