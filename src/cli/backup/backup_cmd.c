@@ -1,34 +1,29 @@
 /* `quorate backup`: all keyspaces as of one stamp, while the cluster works. */
-#include "base/hex.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
+#include "cli/backup/backup_manifest.h"
+#include "cli/backup/backup_verify.h"
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
-#include "cli/backup/restore_snapshot.h"
 #include "cli/backup/s3_client.h"
 #include "cli/backup/target.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
 #include "cli/common/table.h"
 #include "cli/common/verbs.h"
-#include "model/bucket/backup.h"
 #include "model/core/core.h"
 
 #include <string.h>
 
 enum { CUTS_MAX = 10 }; /* that one backup reads from, each until a node fails */
 
-/* Members of the manifest that list files. */
-static const char *const file_lists[] = {"groups", "scripts", "users"};
-
 struct backup {
     const char *dir;
     struct backup_cut cut;
     struct backup_blobs blobs;
-    u32 format;            /* of the manifest: 1 where all values are strings */
-    u64 bytes;             /* of its files */
-    bool wants_new_cut;    /* the problem is a node's, and may pass */
-    bool has_subject_keys; /* it may have created some */
+    u32 format;         /* of the manifest: 1 where all values are strings */
+    u64 bytes;          /* of its files */
+    bool wants_new_cut; /* the problem is a node's, and may pass */
     char problem[BACKUP_PROBLEM_MAX];
 };
 
@@ -42,12 +37,6 @@ static bool fail_for_now(struct backup *b, const char *problem)
 {
     b->wants_new_cut = true;
     return fail(b, problem);
-}
-
-static bool is_left_out(const struct backup *b, u32 k)
-{
-    return backup_uses(&b->cut.keyspaces, k, STORED_BACKUP_MISSING) ||
-           backup_is_confined(&b->cut, &b->cut.keyspaces, k);
 }
 
 /* ---- rows and manifest ---- */
@@ -141,127 +130,12 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
     return true;
 }
 
-static void put_settings(struct buf *out, const struct json *cluster)
-{
-    u32 all = json_get(cluster, 0, "settings");
-    bool first = true;
-
-    buf_append_u8(out, '{');
-    for (u32 s = 0; s < CORE_CLUSTER_SETTINGS; s++) {
-        const char *name = core_setting_name(s);
-        if (json_get(cluster, all, name))
-            json_put_text(out, &first, name, json_get_str(cluster, all, name));
-    }
-    buf_append_u8(out, '}');
-}
-
-static void put_key(struct buf *out, const struct backup_key *key)
-{
-    char name[2 * MASTER_NAME_BYTES + 1] = "";
-    bool first = false;
-
-    hex_write(key->name, MASTER_NAME_BYTES, name);
-    json_put_text(out, &first, "key", str_of(name));
-}
-
-/* Copies a member whose value is an object of texts, if there is one. */
-static void put_texts(struct buf *out, const struct json *j, u32 parent, const char *name)
-{
-    u32 texts = json_get(j, parent, name);
-
-    if (!texts) return;
-    buf_printf(out, ",\"%s\":{", name);
-    for (u32 s = json_each(j, texts, 0), count = 0; s; s = json_each(j, texts, s)) {
-        if (count++) buf_append_u8(out, ',');
-        json_put(out, json_name(j, s));
-        buf_append_u8(out, ':');
-        json_put(out, json_str(j, s));
-    }
-    buf_append_u8(out, '}');
-}
-
-static void put_topic(struct buf *out, const struct json *j, u32 k)
-{
-    bool first = false;
-
-    json_put_text(out, &first, "topic-id", json_get_str(j, k, "topic-id"));
-    json_put_number(out, &first, "groups", json_get_u64(j, k, "groups"));
-    if (json_get(j, k, "assigned-replicas"))
-        json_put_number(out, &first, "assigned-replicas", json_get_u64(j, k, "assigned-replicas"));
-    put_texts(out, j, k, "settings");
-}
-
 static u32 count_topics(const struct json *j)
 {
     u32 all = json_get(j, 0, "keyspaces"), count = 0;
 
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) count += backup_is_topic(j, k);
     return count;
-}
-
-static void put_keyspace(struct buf *out, const struct json *j, u32 k,
-                         const struct backup_keys *keys)
-{
-    const struct backup_key *key = backup_keys_of(keys, json_get_u64(j, k, "id"));
-    static const char *const settings[] = {"partitions", "consistency", "durability", "level",
-                                           "code",       "residency",   "subjects"};
-    static const char *const copies[] = {"read", "write", "conflict"};
-    static const char *const numbers[] = {"id", "replicas", "value-bytes-max"};
-    bool first = true;
-
-    buf_append_u8(out, '{');
-    json_put_text(out, &first, "name", json_get_str(j, k, "name"));
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        if (json_get(j, k, numbers[i])) /* a model may lack a setting */
-            json_put_number(out, &first, numbers[i], json_get_u64(j, k, numbers[i]));
-    for (size_t i = 0; i < ARRAY_LEN(settings); i++)
-        if (json_get(j, k, settings[i]))
-            json_put_text(out, &first, settings[i], json_get_str(j, k, settings[i]));
-    for (size_t i = 0; i < ARRAY_LEN(copies) && backup_uses(j, k, STORED_BACKUP_MERGED); i++)
-        json_put_text(out, &first, copies[i], json_get_str(j, k, copies[i]));
-    if (json_get(j, k, "model")) json_put_text(out, &first, "model", json_get_str(j, k, "model"));
-    if (backup_uses(j, k, STORED_BACKUP_FROM_MAJORITY))
-        json_put_text(out, &first, "leader", STR("none"));
-    for (const char *const *s = backup_late_settings; *s; s++)
-        if (json_get(j, k, *s)) json_put_text(out, &first, *s, json_get_str(j, k, *s));
-    for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++) {
-        str text = json_get_str(j, k, core_text_setting_name(s));
-        if (text.len) json_put_text(out, &first, core_text_setting_name(s), text);
-    }
-    json_put_bool(out, &first, "accepted-risk", json_get_true(j, k, "accepted-risk"));
-    if (json_get_true(j, k, "origin")) json_put_bool(out, &first, "origin", true);
-    if (backup_is_topic(j, k)) put_topic(out, j, k);
-    if (key) put_key(out, key);
-    buf_append_u8(out, '}');
-}
-
-static void put_head(struct buf *out, struct backup *b)
-{
-    const struct backup_cut *c = &b->cut;
-    const struct json *j = &c->keyspaces;
-    u32 all = json_get(j, 0, "keyspaces"), count = 0;
-    bool first = true;
-
-    json_put_text(out, &first, "program", STR(QUORATE_VERSION));
-    json_put_text(out, &first, "cluster", json_get_str(&c->cluster, 0, "cluster"));
-    json_put_number(out, &first, "version", json_get_u64(&c->cluster, 0, "version"));
-    json_put_number(out, &first, "stamp", c->stamp);
-    json_put_number(out, &first, "unix-us", c->stamp >> 12);
-    json_put_name(out, &first, "settings");
-    put_settings(out, &c->cluster);
-    put_texts(out, j, 0, "kafka-settings");
-    json_put_name(out, &first, "keyspaces");
-    buf_append_u8(out, '[');
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
-        if (str_equal(json_get_str(j, k, "name"), STR("core")) || is_left_out(b, k)) continue;
-        if (count++) buf_append_u8(out, ',');
-        put_keyspace(out, j, k, c->keys);
-        if (backup_is_of_kafka(j, k) && b->format < 6) b->format = 6;
-        if (backup_is_bucket(j, k) && b->format < 7) b->format = 7;
-        if (json_get(j, k, "subjects") || json_get(j, k, "residency")) b->format = 8;
-        b->has_subject_keys |= c->keys && json_get(j, k, "subjects");
-    }
-    buf_append_u8(out, ']');
 }
 
 /* The nodes need their snapshots no longer. */
@@ -289,6 +163,16 @@ static bool take_blobs(struct backup *b, struct progress *progress, struct buf *
     return true;
 }
 
+static bool has_subjects(const struct backup_cut *c)
+{
+    const struct json *j = &c->keyspaces;
+    u32 all = json_get(j, 0, "keyspaces");
+
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
+        if (json_get(j, k, "subjects") && !backup_is_left_out(c, j, k)) return true;
+    return false;
+}
+
 /* Before the manifest, so that no backup exists whose keys the file lacks. The backup creates keys
  * after its timestamp, so the manifest says which listing has them all. */
 static bool write_subject_keys(struct backup *b, struct verb_call *call, struct buf *manifest)
@@ -312,7 +196,7 @@ static bool write_all(struct backup *b, struct verb_call *call)
 
     for (u32 i = 0; i < c->group_count; i++) all += c->groups[i].bytes;
     buf_append_u8(&manifest, '{');
-    put_head(&manifest, b);
+    b->format = backup_manifest_put_head(&manifest, c);
     progress_begin(&progress, "backup", all);
     buf_append_text(&manifest, ",\"users\":[");
     bool ok = take_users(b, &manifest);
@@ -324,7 +208,7 @@ static bool write_all(struct backup *b, struct verb_call *call)
     buf_append_u8(&manifest, ']');
     ok = ok && take_blobs(b, &progress, &manifest);
     progress_end(&progress);
-    if (ok && b->has_subject_keys) ok = write_subject_keys(b, call, &manifest);
+    if (ok && c->keys && has_subjects(c)) ok = write_subject_keys(b, call, &manifest);
     buf_printf(&manifest, ",\"format\":%u}", b->format);
     if (ok) ok = backup_manifest_write(b->dir, buf_str(&manifest), b->problem, sizeof b->problem);
     buf_done(&manifest);
@@ -377,7 +261,7 @@ static bool may_copy(struct backup *b, const struct verb_call *call)
                      STR_ARG(json_get_str(j, k, "name")),
                      STR_ARG(json_get_str(j, k, "datacentres")));
         else if (json_get(j, k, "subjects") && !b->cut.keys && !call->accept_risk &&
-                 !is_left_out(b, k))
+                 !backup_is_left_out(&b->cut, j, k))
             snprintf(b->problem, sizeof b->problem,
                      "keyspace %.*s has subjects, which cannot be erased from a plain backup: give "
                      "a master key and --keys FILE, or pass --accept-risk",
@@ -390,7 +274,6 @@ static bool may_copy(struct backup *b, const struct verb_call *call)
 static bool take_all(struct backup *b, struct verb_call *call, struct backup_keys *keys)
 {
     for (u32 cuts = 1;; cuts++) {
-        b->format = keys->cipher ? 3 : 1;
         b->bytes = 0;
         b->wants_new_cut = false;
         b->problem[0] = 0;
@@ -448,7 +331,7 @@ static void print_json(const struct backup *b)
     json_put_number(&out, &first, "bytes", b->bytes);
     if (b->blobs.base) json_put_number(&out, &first, "bytes-from-base", b->blobs.shared_bytes);
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
-        if (!is_left_out(b, k)) continue;
+        if (!backup_is_left_out(&b->cut, j, k)) continue;
         if (!count++) json_put_name(&out, &first, "left-out");
         buf_append_u8(&out, count == 1 ? '[' : ',');
         buf_printf(&out, "\"%.*s\"",
@@ -522,117 +405,6 @@ static int backup_take(struct verb_call *call)
     json_done(&b.blobs.held);
     backup_keys_done(&keys);
     return ok ? 0 : 1;
-}
-
-/* ---- verify ---- */
-
-static bool verify_file(const char *dir, const struct backup_keys *k, const struct json *j, u32 g,
-                        u64 stamp, struct backup_totals *totals, struct progress *progress)
-{
-    static const char *const names[] = {"group",     "keyspace",   "rows",
-                                        "row-bytes", "file-bytes", "crc32c"};
-    struct backup_reader r;
-    struct backup_row row;
-    u64 before = 0;
-    bool ok = backup_reader_open(&r, dir, json_get_str(j, g, "file"), k);
-
-    if (ok && r.is_locked) {
-        ok = backup_reader_skip(&r);
-        totals->locked++;
-    }
-    while (ok && !r.is_locked && backup_reader_next(&r, &row)) {
-        if (r.bytes != before) (void)progress_add(progress, r.bytes - before);
-        before = r.bytes;
-    }
-    const u64 found[] = {r.group, r.keyspace, r.row_count, r.row_bytes, r.bytes, r.crc};
-    if (r.problem[0]) {
-        fprintf(stderr, "%s: %s\n", dir, r.problem);
-        ok = false;
-    }
-    for (size_t i = 0; ok && i < ARRAY_LEN(names); i++) {
-        if (found[i] == json_get_u64(j, g, names[i])) continue;
-        fprintf(stderr, "%s: group %lu has %s %lu, the manifest says %lu\n", dir, r.group, names[i],
-                found[i], json_get_u64(j, g, names[i]));
-        ok = false;
-    }
-    if (ok && r.stamp != stamp) {
-        fprintf(stderr, "%s: group %lu has a different timestamp\n", dir, r.group);
-        ok = false;
-    }
-    struct backup_blobs blobs = {.dir = dir, .keys = k, .progress = progress};
-    if (ok && r.format == &bucket_backup_format &&
-        !(ok = backup_blobs_verify(&blobs, json_get_str(j, g, "file"))))
-        fprintf(stderr, "%s: %s\n", dir, blobs.problem);
-    totals->keys += r.key_count;
-    totals->shredded += r.shredded;
-    backup_reader_close(&r);
-    return ok;
-}
-
-bool backup_verify(const char *dir, const struct backup_keys *k, struct backup_totals *out)
-{
-    struct progress progress;
-    struct json j = {0};
-    char problem[BACKUP_PROBLEM_MAX];
-    u32 root;
-    bool ok = true;
-
-    *out = (struct backup_totals){0};
-    if (!backup_manifest_read(dir, &j, &root, problem, sizeof problem)) {
-        fprintf(stderr, "%s\n", problem);
-        return false;
-    }
-    u64 stamp = json_get_u64(&j, root, "stamp");
-    out->bytes = json_get_u64(&j, root, "blob-bytes");
-    for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
-        u32 files = json_get(&j, root, file_lists[i]);
-        for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
-            out->bytes += json_get_u64(&j, g, "file-bytes");
-    }
-    progress_begin(&progress, "verify", out->bytes);
-    for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
-        u32 files = json_get(&j, root, file_lists[i]);
-        for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
-            ok = verify_file(dir, k, &j, g, stamp, out, &progress) && ok;
-    }
-    progress_end(&progress);
-    json_done(&j);
-    return ok;
-}
-
-static int backup_check(struct verb_call *call)
-{
-    struct backup_keys secrets;
-    struct backup_totals totals;
-
-    if (!backup_reach_target(call)) return 2;
-    if (restore_is_snapshot(call->words[0])) return restore_verify_snapshot(call);
-    if (!backup_keys_open(&secrets, call)) return 2;
-    bool found = backup_keys_find(&secrets, call, backup_flags(call)->keys_file);
-    bool whole = found && backup_verify(call->words[0], &secrets, &totals);
-    backup_keys_done(&secrets);
-    if (!found) return 1;
-    if (!whole)
-        return call_fail(call, "CORRUPT", "%s is damaged: do not rely on it", call->words[0]);
-    if (call->json) {
-        printf("{\"keys\":%lu,\"bytes\":%lu,\"locked-files\":%u", totals.keys, totals.bytes,
-               totals.locked);
-        if (totals.shredded) printf(",\"rows-of-erased-subjects\":%lu", totals.shredded);
-        printf("}\n");
-        return 0;
-    }
-    if (totals.locked)
-        printf("%s is intact, %s; %u files were not checked, because their encryption keys are "
-               "missing\n",
-               call->words[0], units_bytes(totals.bytes).at, totals.locked);
-    else
-        printf("%s is intact: %lu keys, %s\n", call->words[0], totals.keys,
-               units_bytes(totals.bytes).at);
-    if (totals.shredded)
-        printf("%lu rows of subjects were not checked: those subjects are erased, or --keys does "
-               "not name the current file\n",
-               totals.shredded);
-    return 0;
 }
 
 static int backup_keep_keys(struct verb_call *call)

@@ -120,6 +120,11 @@ bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces
                                         json_get_str(keyspaces, k, "datacentres"));
 }
 
+bool backup_is_left_out(const struct backup_cut *c, const struct json *keyspaces, u32 k)
+{
+    return backup_uses(keyspaces, k, STORED_BACKUP_MISSING) || backup_is_confined(c, keyspaces, k);
+}
+
 static u32 majority_of(const struct json *j, u32 g)
 {
     u32 all = json_get(j, g, "members"), voters = 0;
@@ -147,8 +152,7 @@ static void list_groups(struct backup_cut *c)
         str keyspace = json_get_str(j, g, "keyspace");
         u32 k = find_keyspace(&c->keyspaces, keyspace);
         bool is_eventual = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_MERGED);
-        bool is_left_out = k && (backup_uses(&c->keyspaces, k, STORED_BACKUP_MISSING) ||
-                                 backup_is_confined(c, &c->keyspaces, k) ||
+        bool is_left_out = k && (backup_is_left_out(c, &c->keyspaces, k) ||
                                  (!c->takes_topics && backup_is_of_kafka(&c->keyspaces, k)));
         if (str_equal(keyspace, STR("core")) || is_left_out ||
             (is_eventual && !c->takes_eventual)) {

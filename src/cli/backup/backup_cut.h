@@ -63,6 +63,7 @@ static inline bool backup_is_of_kafka(const struct json *keyspaces, u32 k)
 }
 /* Its residency forbids a copy in the cut's datacentre, so it is left out. */
 bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces, u32 k);
+bool backup_is_left_out(const struct backup_cut *c, const struct json *keyspaces, u32 k);
 
 /* Settings of a keyspace that come back behind its keys: it would drop, refuse or note them as they come. NULL ends them. */
 extern const char *const backup_late_settings[];

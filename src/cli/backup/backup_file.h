@@ -100,7 +100,7 @@ struct backup_totals {
     u64 shredded; /* rows of subjects whose key is missing */
 };
 
-/* Read all of it and check every checksum; what is wrong goes to standard error. backup_cmd.c */
+/* Read all of it and check every checksum; what is wrong goes to standard error. backup_verify.c */
 bool backup_verify(const char *dir, const struct backup_keys *k, struct backup_totals *out);
 
 /* The manifest: item *root in j. False: problem. */
