@@ -44,7 +44,7 @@ FOREIGN = {
     "isa-l.h": {"base"},
     "isa-l/crc.h": {"base", "wire/s3"},
     "pthread.h": {"security/crypt", "runtime/env", "base", "runtime/reactor", "storage/store", "verify/sim", "verify/bench", "cli/chaos",
-                  "cli/client/redis_test.c"},
+                  "cli/client/redis_test.c", "cli/backup", "cli/common"},
     "sodium.h": {"security/audit", "security/auth", "security/jwt", "security/privacy", "model/ledger", "algorithms/merkle", "server/peers", "server/self",
                  "wire/s3", "cli/admin", "cli/backup", "cli/spec", "cli/observe"},
     "crypt.h": {"security/auth"},

@@ -1,5 +1,6 @@
 /* `quorate backup`: all keyspaces as of one stamp, while the cluster works. */
-#include "cli/backup/backup_cut.h"
+#include "cli/backup/backup_base.h"
+#include "cli/backup/backup_copy.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/backup_manifest.h"
 #include "cli/backup/backup_verify.h"
@@ -21,8 +22,9 @@ struct backup {
     const char *dir;
     struct backup_cut cut;
     struct backup_blobs blobs;
-    u32 format;         /* of the manifest: 1 where all values are strings */
-    u64 bytes;          /* of its files */
+    u32 format; /* of the manifest: 1 where all values are strings */
+    u64 bytes;  /* of its files */
+    u64 base_bytes, missing;
     bool wants_new_cut; /* the problem is a node's, and may pass */
     char problem[BACKUP_PROBLEM_MAX];
 };
@@ -41,39 +43,6 @@ static bool fail_for_now(struct backup *b, const char *problem)
 
 /* ---- rows and manifest ---- */
 
-static void put_file(struct buf *out, const struct backup_group *g, const struct backup_writer *w)
-{
-    const char *file = strrchr(w->path, '/') + 1;
-    bool first = true;
-
-    buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
-    json_put_number(out, &first, "group", g->id);
-    json_put_number(out, &first, "keyspace", g->keyspace);
-    if (g->partition) json_put_number(out, &first, "slot-first", g->partition);
-    json_put_text(out, &first, "file", str_of(file));
-    json_put_number(out, &first, "rows", w->rows);
-    json_put_number(out, &first, "row-bytes", w->row_bytes);
-    json_put_number(out, &first, "file-bytes", w->bytes);
-    json_put_number(out, &first, "crc32c", w->crc);
-    buf_append_u8(out, '}');
-}
-
-static bool take_group(struct backup *b, const struct backup_group *g, struct progress *progress,
-                       struct buf *manifest)
-{
-    struct backup_writer w;
-
-    if (!backup_take_rows(&b->cut, g, b->dir, progress, &w))
-        return w.broke_off ? fail_for_now(b, w.problem) : fail(b, w.problem);
-    if (w.has_newer_types && b->format < 2) b->format = 2;
-    /* A program of level 2 would take the TTL records of level 3 for no TTL. */
-    if (g->is_eventual && b->format < 5)
-        b->format = json_get_u64(&b->cut.cluster, 0, "version") >= 3 ? 5 : 4;
-    put_file(manifest, g, &w);
-    b->bytes += w.bytes;
-    return true;
-}
-
 /* Scripts or users. An empty file is not kept. */
 static bool list_extra(struct backup *b, bool is_taken, const struct backup_group *g,
                        const struct backup_writer *w, const char *what, struct buf *manifest)
@@ -87,7 +56,8 @@ static bool list_extra(struct backup *b, bool is_taken, const struct backup_grou
         target_remove(w->path);
         return true;
     }
-    put_file(manifest, g, w);
+    struct backup_entry entry = backup_entry_of(w);
+    backup_manifest_put_entry(manifest, g, &entry);
     b->bytes += w->bytes;
     return true;
 }
@@ -122,6 +92,7 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
         for (bool needs_all = false; g < end; g++) {
             if (g->keyspace != keyspace) continue;
             bool is_taken = backup_take_scripts(&b->cut, g, b->dir, progress, &w);
+            if (w.broke_off && !w.is_unknown) backup_cut_note_failed_read(&b->cut, g);
             if (!list_extra(b, is_taken, g, &w, what, manifest)) return false;
             needs_all |= w.has_feed_state;
             if (!needs_all) break;
@@ -130,36 +101,27 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
     return true;
 }
 
-static u32 count_topics(const struct json *j)
+static u32 count_topics(const struct backup_cut *c)
 {
+    const struct json *j = &c->keyspaces;
     u32 all = json_get(j, 0, "keyspaces"), count = 0;
 
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) count += backup_is_topic(j, k);
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
+        count += backup_is_topic(j, k) && !backup_is_left_out(c, j, k);
     return count;
 }
 
-/* The nodes need their snapshots no longer. */
-static bool take_blobs(struct backup *b, struct progress *progress, struct buf *manifest)
+static bool take_groups(struct backup *b, struct progress *progress, struct buf *manifest)
 {
-    const struct json *j = &b->cut.keyspaces;
-    u32 all = json_get(j, 0, "keyspaces");
-    char file[64];
+    struct backup_copy copy = {.blobs = &b->blobs, .manifest = manifest, .format = b->format};
 
-    backup_cut_end(&b->cut);
     b->blobs.progress = progress;
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
-        for (u32 i = 0; backup_uses(j, k, STORED_BACKUP_BLOBS) && i < b->cut.group_count; i++) {
-            if (b->cut.groups[i].keyspace != json_get_u64(j, k, "id")) continue;
-            snprintf(file, sizeof file, "group-%lu.rows", b->cut.groups[i].id);
-            if (json_get(j, k, "residency"))
-                b->blobs.place = b->cut.nodes[b->cut.groups[i].node].place;
-            if (backup_blobs_take(&b->blobs, json_get_str(j, k, "name"), str_of(file))) continue;
-            b->wants_new_cut = b->blobs.wants_new_cut;
-            return fail(b, b->blobs.problem);
-        }
-    }
-    b->bytes += b->blobs.bytes;
-    if (b->blobs.bytes) buf_printf(manifest, ",\"blob-bytes\":%lu", b->blobs.bytes);
+    if (!backup_copy_groups(&copy))
+        return copy.wants_new_cut ? fail_for_now(b, copy.problem) : fail(b, copy.problem);
+    b->format = copy.format;
+    b->bytes += copy.bytes + b->blobs.bytes;
+    b->base_bytes = copy.base_bytes + b->blobs.shared_bytes;
+    b->missing = copy.missing;
     return true;
 }
 
@@ -203,10 +165,9 @@ static bool write_all(struct backup *b, struct verb_call *call)
     buf_append_text(&manifest, "],\"scripts\":[");
     ok = ok && take_scripts(b, &progress, &manifest);
     buf_append_text(&manifest, "],\"groups\":[");
-    for (u32 i = 0; i < c->group_count && ok; i++)
-        ok = take_group(b, &c->groups[i], &progress, &manifest);
+    ok = ok && take_groups(b, &progress, &manifest);
     buf_append_u8(&manifest, ']');
-    ok = ok && take_blobs(b, &progress, &manifest);
+    if (b->blobs.bytes) buf_printf(&manifest, ",\"blob-bytes\":%lu", b->blobs.bytes);
     progress_end(&progress);
     if (ok && c->keys && has_subjects(c)) ok = write_subject_keys(b, call, &manifest);
     buf_printf(&manifest, ",\"format\":%u}", b->format);
@@ -254,7 +215,8 @@ static bool may_copy(struct backup *b, const struct verb_call *call)
     u32 all = json_get(j, 0, "keyspaces");
 
     for (u32 k = json_each(j, all, 0); k && !b->problem[0]; k = json_each(j, all, k))
-        if (json_get(j, k, "residency") && !b->cut.datacentre)
+        if (json_get(j, k, "residency") && !b->cut.datacentre &&
+            backup_is_selected(b->cut.selection, j, k))
             snprintf(b->problem, sizeof b->problem,
                      "keyspace %.*s has a residency in %.*s: say with --datacentre NAME where this "
                      "backup is made and stored",
@@ -287,6 +249,7 @@ static bool take_all(struct backup *b, struct verb_call *call, struct backup_key
         if (!b->wants_new_cut || cuts == CUTS_MAX) return false;
         if (!backup_cut_abandon(&b->cut)) return fail(b, b->cut.problem);
         fprintf(stderr, "%s; restarting with a new snapshot\n", b->problem);
+        if (b->cut.skips_damaged) tool_sleep_ms(NULL, 1000); /* for a repair or an election */
     }
 }
 
@@ -308,7 +271,9 @@ static void print_left_out(const struct backup_cut *c)
     u32 all = json_get(j, 0, "keyspaces");
 
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
-        if (backup_uses(j, k, STORED_BACKUP_MISSING))
+        if (!backup_is_selected(c->selection, j, k))
+            continue;
+        else if (backup_uses(j, k, STORED_BACKUP_MISSING))
             printf("skipped %.*s: ledgers are not backed up; keep their members in several "
                    "locations\n",
                    STR_ARG(json_get_str(j, k, "name")));
@@ -327,11 +292,13 @@ static void print_json(const struct backup *b)
     buf_append_u8(&out, '{');
     json_put_number(&out, &first, "stamp", b->cut.stamp);
     json_put_number(&out, &first, "groups", b->cut.group_count);
-    json_put_number(&out, &first, "topics", count_topics(j));
+    json_put_number(&out, &first, "topics", count_topics(&b->cut));
     json_put_number(&out, &first, "bytes", b->bytes);
-    if (b->blobs.base) json_put_number(&out, &first, "bytes-from-base", b->blobs.shared_bytes);
+    if (b->blobs.base) json_put_number(&out, &first, "bytes-from-base", b->base_bytes);
+    if (b->missing) json_put_number(&out, &first, "missing", b->missing);
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
-        if (!backup_is_left_out(&b->cut, j, k)) continue;
+        if (!backup_is_left_out(&b->cut, j, k) || json_get_u64(j, k, "id") == CORE_KEYSPACE)
+            continue;
         if (!count++) json_put_name(&out, &first, "left-out");
         buf_append_u8(&out, count == 1 ? '[' : ',');
         buf_printf(&out, "\"%.*s\"",
@@ -342,26 +309,28 @@ static void print_json(const struct backup *b)
     buf_done(&out);
 }
 
-static bool base_is_backup(struct verb_call *call)
+static void print_text(const struct backup *b)
 {
-    char problem[BACKUP_PROBLEM_MAX];
-    struct json j;
-    u32 root;
+    const struct backup_selection *s = b->cut.selection;
 
-    if (!backup_flags(call)->base) return true;
-    if (!backup_manifest_read(backup_flags(call)->base, &j, &root, problem, sizeof problem))
-        return !call_fail(call, "USAGE", "--base: %s", problem);
-    json_done(&j);
-    return true;
+    printf("%s holds %s%s keyspaces as of timestamp %lu: %u groups, %s\n", b->dir,
+           b->missing ? "the readable data of " : "",
+           s->include.count || s->exclude.count ? "the selected" : "all", b->cut.stamp,
+           b->cut.group_count, units_bytes(b->bytes).at);
+    if (count_topics(&b->cut)) printf("topics: %u\n", count_topics(&b->cut));
+    if (b->blobs.base) printf("from %s: %s\n", b->blobs.base, units_bytes(b->base_bytes).at);
+    print_left_out(&b->cut);
 }
 
-static int backup_take(struct verb_call *call)
+static int take_with_base(struct verb_call *call, const struct backup_base *base)
 {
-    if (!backup_reach_target(call) || !base_is_backup(call)) return 2;
     struct backup b = {.dir = call->words[0],
                        .cut = {.place = call->place,
                                .takes_eventual = true,
                                .takes_topics = true,
+                               .selection = &backup_flags(call)->selection,
+                               .skips_damaged = backup_flags(call)->skip_damaged,
+                               .base = base,
                                .datacentre = backup_flags(call)->datacentre}};
     struct backup_keys keys;
 
@@ -389,22 +358,35 @@ static int backup_take(struct verb_call *call)
         if (b.problem[0] && b.cut.is_refused)
             call_fail(call, "REFUSED", "%s; nothing is left in %s", b.problem, b.dir);
         else if (b.problem[0])
-            call_fail(call, "FAILED", "%s; nothing is left in %s, try again", b.problem, b.dir);
+            call_fail(call, "FAILED", "%s%s; nothing is left in %s, try again", b.problem,
+                      b.cut.advice, b.dir);
         target_remove_dir(b.dir);
     } else if (call->json) {
         print_json(&b);
     } else {
-        printf("%s holds all keyspaces as of timestamp %lu: %u groups, %s\n", b.dir, b.cut.stamp,
-               b.cut.group_count, units_bytes(b.bytes).at);
-        if (count_topics(&b.cut.keyspaces)) printf("topics: %u\n", count_topics(&b.cut.keyspaces));
-        if (backup_flags(call)->base)
-            printf("from %s: %s\n", backup_flags(call)->base, units_bytes(b.blobs.shared_bytes).at);
-        print_left_out(&b.cut);
+        print_text(&b);
     }
+    if (ok && b.missing) backup_print_missing(b.dir, b.cut.keys);
     backup_cut_done(&b.cut);
     json_done(&b.blobs.held);
     backup_keys_done(&keys);
-    return ok ? 0 : 1;
+    return !ok ? 1 : b.missing ? BACKUP_EXIT_PARTIAL : 0;
+}
+
+static int backup_take(struct verb_call *call)
+{
+    char problem[BACKUP_PROBLEM_MAX];
+    struct backup_base base;
+
+    if (!backup_reach_target(call)) return 2;
+    if (!backup_flags(call)->base) return take_with_base(call, NULL);
+    if (!backup_base_open(&base, backup_flags(call)->base, problem)) {
+        call_fail(call, "USAGE", "--base: %s", problem);
+        return 2;
+    }
+    int status = take_with_base(call, &base);
+    backup_base_done(&base);
+    return status;
 }
 
 static int backup_keep_keys(struct verb_call *call)

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/search.h"
+#include "cli/backup/backup_selection.h"
 #include "cli/client/admin.h"
 #include "cli/client/backoff.h"
 #include "cli/common/progress.h"
@@ -94,12 +95,15 @@ static const char *why_silent(const struct backup_cut *c)
 
 /* ---- what there is ---- */
 
-static u32 find_keyspace(const struct json *j, str name)
+/* Groups come in about the order of their keyspaces, so the search begins at the previous result. */
+static u32 find_keyspace(const struct json *j, str name, u32 previous)
 {
-    u32 all = json_get(j, 0, "keyspaces");
+    u32 all = json_get(j, 0, "keyspaces"), k = previous;
 
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
-        if (str_equal(json_get_str(j, k, "name"), name)) return k;
+    do {
+        if (k && str_equal(json_get_str(j, k, "name"), name)) return k;
+        k = json_each(j, all, k);
+    } while (k != previous);
     return 0;
 }
 
@@ -122,7 +126,9 @@ bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces
 
 bool backup_is_left_out(const struct backup_cut *c, const struct json *keyspaces, u32 k)
 {
-    return backup_uses(keyspaces, k, STORED_BACKUP_MISSING) || backup_is_confined(c, keyspaces, k);
+    return backup_uses(keyspaces, k, STORED_BACKUP_MISSING) ||
+           backup_is_confined(c, keyspaces, k) ||
+           (c->selection && !backup_is_selected(c->selection, keyspaces, k));
 }
 
 static u32 majority_of(const struct json *j, u32 g)
@@ -138,19 +144,27 @@ static int by_id(const void *a, const void *b)
 {
     const struct backup_group *x = a, *y = b;
 
+    if (x->is_missing != y->is_missing) return x->is_missing - y->is_missing;
     return (x->id > y->id) - (x->id < y->id);
+}
+
+static int by_value(const void *a, const void *b)
+{
+    const u64 *x = a, *y = b;
+
+    return (*x > *y) - (*x < *y);
 }
 
 static void list_groups(struct backup_cut *c)
 {
     const struct json *j = &c->map;
-    u32 all = json_get(j, 0, "groups");
+    u32 all = json_get(j, 0, "groups"), k = 0;
 
     c->groups = mem_zalloc_array(json_count(j, all) + 1, sizeof *c->groups);
     c->others = mem_zalloc_array(json_count(j, all) + 1, sizeof *c->others);
     for (u32 g = json_each(j, all, 0); g; g = json_each(j, all, g)) {
         str keyspace = json_get_str(j, g, "keyspace");
-        u32 k = find_keyspace(&c->keyspaces, keyspace);
+        k = find_keyspace(&c->keyspaces, keyspace, k);
         bool is_eventual = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_MERGED);
         bool is_left_out = k && (backup_is_left_out(c, &c->keyspaces, k) ||
                                  (!c->takes_topics && backup_is_of_kafka(&c->keyspaces, k)));
@@ -162,15 +176,22 @@ static void list_groups(struct backup_cut *c)
         u32 majority = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_FROM_MAJORITY)
                            ? majority_of(j, g)
                            : 0;
-        c->groups[c->group_count++] = (struct backup_group){
-            .id = json_get_u64(j, g, "id"),
-            .keyspace = k ? json_get_u64(&c->keyspaces, k, "id") : 0,
-            .bytes = json_get_u64(j, g, "bytes") * u64_max(majority, 1),
-            .partition = (u32)json_get_u64(j, g, "slot-first"),
-            .is_eventual = is_eventual,
-            .majority = majority};
+        struct backup_group *group = &c->groups[c->group_count++];
+        *group = (struct backup_group){.id = json_get_u64(j, g, "id"),
+                                       .keyspace = k ? json_get_u64(&c->keyspaces, k, "id") : 0,
+                                       .bytes = json_get_u64(j, g, "bytes") * u64_max(majority, 1),
+                                       .partition = (u32)json_get_u64(j, g, "slot-first"),
+                                       .is_eventual = is_eventual,
+                                       .item = g,
+                                       .keyspace_item = k,
+                                       .majority = majority};
+        backup_cut_recall_troubles(c, group);
+        if (group->is_missing) c->others[c->other_count++] = group->id;
+        c->missing_count += group->is_missing;
     }
     qsort(c->groups, c->group_count, sizeof *c->groups, by_id); /* searched while writes are held */
+    qsort(c->others, c->other_count, sizeof *c->others, by_value);
+    c->group_count -= c->missing_count;
 }
 
 static bool list_nodes(struct backup_cut *c, const struct json *j)
@@ -210,7 +231,19 @@ static void forget_groups(struct backup_cut *c)
     mem_free(c->others);
     c->groups = NULL;
     c->others = NULL;
-    c->group_count = c->other_count = 0;
+    c->group_count = c->other_count = c->missing_count = 0;
+}
+
+/* A misspelt name must not make a backup that lacks the keyspace. */
+static bool has_selection(struct backup_cut *c)
+{
+    str pattern = backup_unmatched_pattern(c->selection, &c->keyspaces);
+
+    bool is_chosen = c->selection->include.count || c->selection->exclude.count || c->missing_count;
+    if (!pattern.len && (c->group_count || !is_chosen)) return true;
+    c->is_final = c->is_refused = true;
+    if (!pattern.len) return say(c, "no readable partition is selected");
+    return say(c, "--include %.*s matches no keyspace; a topic is topic:NAME", SHOWN(pattern));
 }
 
 /* What there is to cut. After a failure the next attempt begins at another node. */
@@ -219,12 +252,14 @@ static bool look(struct backup_cut *c)
     struct json nodes = {0};
 
     forget_groups(c);
+    c->advice[0] = 0;
     /* A keyspace that is made between these two is known, and its groups are not: hold sees that. */
     bool ok = backup_cut_ask(c, "/v1/cluster", &c->cluster) &&
               backup_cut_ask(c, "/v1/groups", &c->map) &&
               backup_cut_ask(c, BACKUP_KEYSPACES_PATH, &c->keyspaces) &&
               backup_cut_ask(c, "/v1/nodes", &nodes) && list_nodes(c, &nodes);
     if (ok) list_groups(c);
+    ok = ok && (!c->selection || has_selection(c));
     if (!ok && c->node_count) c->place = c->nodes[tool_random(c->env) % c->node_count].place;
     json_done(&nodes);
     return ok;
@@ -248,8 +283,10 @@ void backup_cut_done(struct backup_cut *c)
     json_done(&c->map);
     forget_groups(c);
     mem_free(c->nodes);
+    mem_free(c->troubles);
     c->nodes = NULL;
-    c->node_count = 0;
+    c->troubles = NULL;
+    c->node_count = c->trouble_count = c->trouble_cap = 0;
 }
 
 /* ---- drain, hold, cut, wait ---- */
@@ -265,9 +302,7 @@ static struct backup_group *group_of(struct backup_cut *c, u64 id)
 /* Did the map name it when it was asked for? */
 static bool is_known(struct backup_cut *c, u64 id)
 {
-    for (u32 i = 0; i < c->other_count; i++)
-        if (c->others[i] == id) return true;
-    return group_of(c, id);
+    return group_of(c, id) || bsearch(&id, c->others, c->other_count, sizeof id, by_value);
 }
 
 /* Of registers any so many replicas are enough, if all of them are held at one time. */
@@ -349,6 +384,7 @@ static bool gather(struct backup_cut *c, int for_ms,
     for (u32 n = 0; n < c->node_count && ok; n++)
         ok = ask_one(c, n, for_ms, &j) ? take_held(c, n, &j) : !c->is_final;
     json_done(&j);
+    if (ok) backup_cut_note_absent(c);
     for (u32 i = 0; i < c->group_count && ok; i++)
         if (!c->groups[i].held || c->groups[i].node == UINT32_MAX)
             ok = say(
@@ -502,8 +538,9 @@ void backup_cut_keep(struct backup_cut *c)
     struct json j = {0};
     char path[64];
 
+    if (c->is_kept_elsewhere) return;
     if (c->keep_more) c->keep_more(c->context);
-    if (now < c->kept_at + KEEP_MS * NANOS_MS) return;
+    if (c->has_ended || now < c->kept_at + KEEP_MS * NANOS_MS) return;
     c->kept_at = now;
     snprintf(path, sizeof path, "/v1/backup?stamp=%lu", c->stamp);
     /* Who is gone is met when its rows are read. */
@@ -564,7 +601,7 @@ bool backup_cut_make(struct backup_cut *c)
     if (!c->node_count && !meet_nodes(c)) return false;
     for (u32 attempt = 1; !backup_cut_try(c); attempt++) {
         u64 ms = (tool_now(c->env) - began) / NANOS_MS;
-        if (c->is_final || ms > ATTEMPTS_MS) return false;
+        if (c->is_final || ms > (u64)ATTEMPTS_MS * (1 + c->skips_damaged)) return false;
         if (ms > QUIET_MS && strcmp(told, c->problem) != 0) {
             fprintf(stderr, "no snapshot yet (%s); retrying\n", c->problem);
             memcpy(told, c->problem, sizeof told);

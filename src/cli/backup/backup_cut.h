@@ -21,8 +21,11 @@ struct backup_node {
 
 struct backup_group { /* one that has to be in it */
     u64 id, keyspace, bytes;
-    u32 partition; /* its number in a topic */
-    u32 node;      /* in nodes: who cut it */
+    u32 partition;           /* its number in a topic */
+    u32 node;                /* in nodes: who cut it */
+    u32 item, keyspace_item; /* in the cut's `map` and `keyspaces` */
+    u32 failed_reads;        /* in earlier cuts */
+    bool is_missing;         /* --skip-damaged has given the group up */
     bool held, cut;
     bool is_eventual; /* any replica that may hold does */
     u32 majority;     /* of registers so many replicas have to, each for itself: `at`. Else 0 */
@@ -37,6 +40,7 @@ struct backup_cut {
     struct backup_group *groups;
     u64 *others; /* groups that are not in it: of the core, of keyspaces that are left out */
     u32 node_count, group_count, other_count;
+    u32 missing_count; /* these follow the group_count groups of the cut */
     u32 draining;      /* groups that had a transaction open when they were last asked */
     u32 drains;        /* attempts that waited for those */
     u32 status;        /* of the latest answer; 0: there was none */
@@ -52,7 +56,14 @@ struct backup_cut {
     bool takes_eventual;            /* their keyspaces, too */
     bool takes_topics;              /* and the coordinator */
     const char *datacentre;         /* where the backup is stored; NULL: nobody has said */
-    char problem[512];              /* of the latest call that returned false */
+    const struct backup_selection *selection; /* NULL: all keyspaces */
+    const struct backup_base *base;           /* NULL: all files are full ones */
+    bool skips_damaged;
+    bool is_kept_elsewhere;          /* a worker's copy, for which backup_cut_keep does nothing */
+    struct backup_trouble *troubles; /* by group, through all attempts */
+    u32 trouble_count, trouble_cap;
+    char advice[384];  /* follows the problem if a group is to blame */
+    char problem[512]; /* of the latest call that returned false */
 };
 
 bool backup_is_topic(const struct json *keyspaces, u32 k);
@@ -82,6 +93,13 @@ void backup_cut_keep(struct backup_cut *c);
 /* The nodes give up what they keep for a backup. */
 void backup_cut_end(struct backup_cut *c);
 void backup_cut_done(struct backup_cut *c);
+
+/* backup_damage.c */
+void backup_cut_note_absent(struct backup_cut *c); /* the groups that are not `held` */
+void backup_cut_note_failed_read(struct backup_cut *c, const struct backup_group *g);
+void backup_cut_recall_troubles(struct backup_cut *c, struct backup_group *g);
+void backup_describe_span(const struct backup_cut *c, const struct backup_group *g,
+                          struct buf *out);
 
 /* The rows of a group into a file of `dir`. False: out->problem, out->broke_off. backup_rows.c */
 struct backup_writer;

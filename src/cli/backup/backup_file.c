@@ -4,11 +4,13 @@
 #include "base/bytes.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "cli/backup/backup_delta.h"
 #include "cli/backup/s3_client.h"
 #include "cli/backup/subject_keys.h"
 #include "cli/backup/target.h"
 #include "model/core/definitions.h"
 #include "model/kv/redis/backup_format.h"
+#include "replica/machine/backup_missing.h"
 #include "server/node/backup_formats.h"
 
 #include <stdarg.h>
@@ -21,8 +23,9 @@
  * last block has rows = 0 and the payload rows:u64 | bytes of all rows:u64. */
 enum {
     FMT = 1,
-    FMT_MAX = 8,    /* of a manifest */
-    FIRST_TYPE = 1, /* the only type of rows under a manifest of format 1 */
+    FILE_DELTA = 256, /* a flag in the `fmt` of a file */
+    FMT_MAX = 9,      /* of a manifest */
+    FIRST_TYPE = 1,   /* the only type of rows under a manifest of format 1 */
     HEADER_BYTES = BACKUP_HEADER_BYTES,
     BLOCK_HEAD = BACKUP_BLOCK_HEAD_BYTES,
     ROW_HEAD = 18,
@@ -57,32 +60,45 @@ static bool write_all(struct backup_writer *w, const void *bytes, size_t count)
 bool backup_writer_open(struct backup_writer *w, const char *dir, const char *kind, u64 group,
                         u32 keyspace, u64 stamp, const struct backup_keys *keys)
 {
+    *w = (struct backup_writer){0};
+    return backup_writer_begin(w, dir, kind, group, keyspace, stamp, keys);
+}
+
+bool backup_writer_begin(struct backup_writer *w, const char *dir, const char *kind, u64 group,
+                         u32 keyspace, u64 stamp, const struct backup_keys *keys)
+{
     const struct backup_key *key = backup_keys_of(keys, keyspace);
     u8 header[HEADER_BYTES], seal[BACKUP_SEAL_BYTES];
 
-    *w = (struct backup_writer){0};
     snprintf(w->path, sizeof w->path, "%s/%s-%lu.rows", dir, kind, group);
     w->file = target_create(w->path);
     if (!w->file) {
         say(w->problem, "cannot create %s: %s", w->path, target_problem());
         return false;
     }
-    backup_header_encode(key ? BACKUP_FILE_SEALED : BACKUP_FILE_PLAIN, keyspace, group, stamp,
-                         header);
+    backup_header_encode((key ? BACKUP_FILE_SEALED : BACKUP_FILE_PLAIN) |
+                             (w->delta ? FILE_DELTA : 0),
+                         keyspace, group, stamp, header);
     if (key) backup_seal_new(&w->seal, keys, key, str_from(header, sizeof header), seal);
     return write_all(w, header, sizeof header) && (!key || write_all(w, seal, sizeof seal));
 }
 
-static bool write_sealed(struct backup_writer *w, const u8 *at, u32 bytes)
+static bool write_block(struct backup_writer *w, u32 rows, str payload)
 {
-    buf_clear(&w->sealed);
-    u8 *to = buf_reserve(&w->sealed, BLOCK_HEAD + (size_t)bytes + CIPHER_TAG_BYTES);
-    mem_copy(to, at, BLOCK_HEAD + (size_t)bytes);
-    bytes += CIPHER_TAG_BYTES;
-    backup_seal_block(&w->seal, to + BLOCK_HEAD, bytes);
-    put_u32(to, bytes);
-    put_u32(to + 8, crc32c_more(crc32c(to, 8), to + BLOCK_HEAD, bytes));
-    return write_all(w, to, BLOCK_HEAD + bytes);
+    struct buf *stored = &w->sealed;
+    u8 head[BLOCK_HEAD];
+
+    buf_clear(stored);
+    if (w->delta && rows)
+        delta_encode(w->delta, payload, stored);
+    else
+        buf_append_str(stored, payload);
+    if (w->seal.cipher) {
+        buf_append(stored, (const u8[CIPHER_TAG_BYTES]){0}, CIPHER_TAG_BYTES);
+        backup_seal_block(&w->seal, buf_bytes(stored), stored->len);
+    }
+    backup_block_head_encode(rows, buf_str(stored), head);
+    return write_all(w, head, sizeof head) && write_all(w, buf_bytes(stored), stored->len);
 }
 
 static bool has_newer_types(str payload)
@@ -126,11 +142,12 @@ static bool take_block(struct backup_writer *w, const u8 *at, u32 bytes, u32 row
         if (!w->ended) say(w->problem, "rows for %s are missing", w->path);
     } else {
         w->rows += rows;
+        w->missing += bytes && at[BLOCK_HEAD] == BACKUP_MISSING_ROW;
         w->row_bytes += bytes;
     }
     if (w->problem[0]) return false;
     if (w->divert) return !rows || w->divert(w->context, str_from(at + BLOCK_HEAD, bytes));
-    return w->seal.cipher ? write_sealed(w, at, bytes) : write_all(w, at, BLOCK_HEAD + bytes);
+    return write_block(w, rows, str_from(at + BLOCK_HEAD, bytes));
 }
 
 bool backup_writer_take(struct backup_writer *w, str bytes)
@@ -169,6 +186,13 @@ bool backup_writer_put(struct backup_writer *w, const struct backup_row *row)
     return w->put.len < BLOCK_BYTES || put_block(w);
 }
 
+bool backup_writer_put_missing(struct backup_writer *w, str what)
+{
+    return (!w->put_count || put_block(w)) &&
+           backup_writer_put(w, &(struct backup_row){.type = BACKUP_MISSING_ROW, .value = what}) &&
+           (!w->put_count || put_block(w));
+}
+
 bool backup_writer_end(struct backup_writer *w)
 {
     if (w->put_count && !put_block(w)) return false;
@@ -195,6 +219,8 @@ void backup_writer_abandon(struct backup_writer *w)
 {
     target_close(w->file);
     w->file = NULL;
+    delta_encoder_free(w->delta);
+    w->delta = NULL;
     buf_done(&w->part);
     buf_done(&w->put);
     buf_done(&w->sealed);
@@ -222,6 +248,15 @@ static bool damaged(struct backup_reader *r, const char *what)
     return false;
 }
 
+static bool base_is_damaged(struct backup_reader *r)
+{
+    const char *why = r->delta->base.problem;
+
+    say(r->problem, "base-%lu.rows: %s", r->group,
+        why[0] ? why : "the file does not fit its delta");
+    return false;
+}
+
 static bool read_all(struct backup_reader *r, void *to, size_t count)
 {
     if (target_read(r->file, to, count) != count) return false;
@@ -241,7 +276,14 @@ bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
         say(r->problem, "the manifest names a file outside the backup: %.*s", STR_ARG(file));
         return false;
     }
-    return backup_reader_begin(r, target_open(path), path, keys);
+    if (!backup_reader_begin(r, target_open(path), path, keys)) return false;
+    if (!r->is_delta) return true;
+    snprintf(path, sizeof path, "%s/base-%lu.rows", dir, r->group);
+    r->delta = mem_zalloc(sizeof *r->delta);
+    struct backup_reader *base = &r->delta->base;
+    return (backup_reader_begin(base, target_open(path), path, keys) && base->group == r->group &&
+            !base->seal.cipher == !r->seal.cipher) ||
+           base_is_damaged(r);
 }
 
 bool backup_reader_begin(struct backup_reader *r, struct target_file *file, const char *path,
@@ -254,8 +296,8 @@ bool backup_reader_begin(struct backup_reader *r, struct target_file *file, cons
         say(r->problem, "cannot read %s: %s", path, target_problem());
         return false;
     }
-    if (!read_all(r, header, sizeof header) || memcmp(header, BACKUP_MAGIC, 8) != 0 ||
-        get_u32(header + 8) < FMT || get_u32(header + 8) > BACKUP_FILE_SNAPSHOT ||
+    u32 format = read_all(r, header, sizeof header) ? get_u32(header + 8) & ~(u32)FILE_DELTA : 0;
+    if (format < FMT || format > BACKUP_FILE_SNAPSHOT || memcmp(header, BACKUP_MAGIC, 8) != 0 ||
         get_u32(header + 32) != crc32c(header, 32)) {
         say(r->problem, "%s is not a backup file, or its header is damaged", path);
         return false;
@@ -265,7 +307,8 @@ bool backup_reader_begin(struct backup_reader *r, struct target_file *file, cons
     r->group = get_u64(header + 16);
     r->stamp = get_u64(header + 24);
     r->is_snapshot = get_u32(header + 8) == BACKUP_FILE_SNAPSHOT;
-    if (get_u32(header + 8) != BACKUP_FILE_SEALED) return true;
+    r->is_delta = get_u32(header + 8) & FILE_DELTA;
+    if (format != BACKUP_FILE_SEALED) return true;
     if (!read_all(r, seal, sizeof seal)) return damaged(r, "the file ends too early");
     r->is_locked = !backup_seal_open(&r->seal, keys, str_from(header, sizeof header), seal);
     return true;
@@ -281,10 +324,12 @@ static bool unseal(struct backup_reader *r, u32 *bytes)
     return true;
 }
 
-static bool read_block(struct backup_reader *r)
+/* `counts`: the caller will not decode and count the rows. */
+static bool read_block(struct backup_reader *r, bool counts)
 {
     u8 head[BLOCK_HEAD];
 
+    if (r->is_delta && !r->delta) return damaged(r, "a delta has no base");
     if (!read_all(r, head, sizeof head)) return damaged(r, "the file ends too early");
     u32 bytes = get_u32(head), rows = get_u32(head + 4);
     if (bytes > BLOCK_BYTES_MAX) return damaged(r, "a block's length is damaged");
@@ -297,9 +342,15 @@ static bool read_block(struct backup_reader *r)
     if (!unseal(r, &bytes))
         return damaged(r, "a block was changed (it fails authentication with its key)");
     r->rows = reader_of(str_from(buf_bytes(&r->block), r->is_locked ? 0 : bytes));
+    if (rows && r->delta && !r->is_locked) {
+        if (!delta_decode(r->delta, str_from(buf_bytes(&r->block), bytes), BLOCK_BYTES_MAX))
+            return base_is_damaged(r);
+        r->rows = reader_of(buf_str(&r->delta->rows));
+        bytes = (u32)r->delta->rows.len;
+    }
     if (rows) {
         r->row_bytes += bytes;
-        if (r->is_locked) r->row_count += rows;
+        if (counts) r->row_count += rows;
         return true;
     }
     r->ended = true;
@@ -308,12 +359,20 @@ static bool read_block(struct backup_reader *r)
         return damaged(r, "rows are missing");
     if (!r->is_snapshot && target_read(r->file, head, 1))
         return damaged(r, "unexpected data after the end");
+    if (r->delta && !backup_reader_skip(&r->delta->base)) return base_is_damaged(r);
     return false;
+}
+
+bool backup_reader_next_block(struct backup_reader *r, str *rows)
+{
+    if (r->is_delta || r->ended || r->problem[0] || !read_block(r, true)) return false;
+    *rows = reader_str(&r->rows, reader_left(&r->rows));
+    return true;
 }
 
 bool backup_reader_skip(struct backup_reader *r)
 {
-    while (!r->ended && !r->problem[0] && read_block(r)) continue;
+    while (!r->ended && !r->problem[0] && read_block(r, true)) continue;
     return !r->problem[0];
 }
 
@@ -354,13 +413,18 @@ bool backup_reader_next(struct backup_reader *r, struct backup_row *out)
         say(r->problem, "group %lu is encrypted, and its key is missing", r->group);
         return false;
     }
-    for (;; r->shredded++) {
+    for (;;) {
         if (r->problem[0] || r->ended) return false;
-        if (reader_left(&r->rows) == 0 && !read_block(r)) return false;
+        if (reader_left(&r->rows) == 0 && !read_block(r, false)) return false;
         if (!backup_row_decode(&r->rows, out)) return damaged(r, "a row is damaged");
         r->row_count++;
+        if (out->type == BACKUP_MISSING_ROW) {
+            buf_printf(&r->missing, "%.*s\n", STR_ARG(out->value));
+            continue;
+        }
         if (out->type != BACKUP_SUBJECT_ROW) return inspect_row(r, out);
         err e = subject_row_open(r->keys, out, &r->opened);
+        r->shredded += e == ERR_NOT_FOUND;
         if (e == ERR_NOT_FOUND) continue;
         struct reader plain = reader_of(buf_str(&r->opened));
         if (e || !backup_row_decode(&plain, out)) return damaged(r, "a subject's row is damaged");
@@ -375,6 +439,10 @@ void backup_reader_close(struct backup_reader *r)
     buf_done(&r->block);
     buf_done(&r->last);
     buf_done(&r->opened);
+    buf_done(&r->missing);
+    if (r->delta) delta_decoder_done(r->delta);
+    mem_free(r->delta);
+    r->delta = NULL;
 }
 
 bool backup_manifest_read(const char *dir, struct json *j, u32 *root, char *problem, size_t size)

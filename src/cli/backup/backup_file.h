@@ -27,11 +27,14 @@ struct backup_writer {
     u64 bytes;         /* of the file */
     u32 crc;           /* of the whole file */
     u64 rows, row_bytes;
-    bool ended;           /* the block of totals was there, and fits */
-    bool has_newer_types; /* than a manifest of format 1 allows */
-    bool has_feed_state;  /* a subscription, a cursor or a consumer, which differ by partition */
-    bool broke_off;       /* the node failed, not the file: backup_rows.c */
-    bool is_unknown;      /* the node's program does not serve such rows */
+    u64 missing;                 /* records of BACKUP_MISSING_ROW */
+    struct delta_encoder *delta; /* owned; NULL: the file is a full one */
+    u64 base_bytes;              /* of the delta's base */
+    bool ended;                  /* the block of totals was there, and fits */
+    bool has_newer_types;        /* than a manifest of format 1 allows */
+    bool has_feed_state; /* a subscription, a cursor or a consumer, which differ by partition */
+    bool broke_off;      /* the node failed, not the file: backup_rows.c */
+    bool is_unknown;     /* the node's program does not serve such rows */
     /* Optional: takes the rows of each block that is checked, in place of a file. */
     bool (*divert)(void *context, str rows);
     void *context;
@@ -41,11 +44,15 @@ struct backup_writer {
 /* The file KIND-GROUP.rows. Encrypted, if keys has one of the keyspace; it may be NULL. False: problem says why. */
 bool backup_writer_open(struct backup_writer *w, const char *dir, const char *kind, u64 group,
                         u32 keyspace, u64 stamp, const struct backup_keys *keys);
+/* The same for a writer that is zero, apart from its delta. */
+bool backup_writer_begin(struct backup_writer *w, const char *dir, const char *kind, u64 group,
+                         u32 keyspace, u64 stamp, const struct backup_keys *keys);
 /* Bytes of blocks as a node sends them, in any pieces; each block is checked before it is written.
  */
 bool backup_writer_take(struct backup_writer *w, str bytes);
 /* Instead of that, for rows that no node sends: each of them, and then the end. */
 bool backup_writer_put(struct backup_writer *w, const struct backup_row *row);
+bool backup_writer_put_missing(struct backup_writer *w, str what);
 bool backup_writer_end(struct backup_writer *w);
 /* Durable, or not: problem. */
 bool backup_writer_close(struct backup_writer *w);
@@ -71,8 +78,11 @@ struct backup_reader {
     bool is_snapshot; /* a trailer follows the last block */
     bool is_locked;   /* encrypted, and the key is not there: it can be skipped, and counted */
     const struct backup_keys *keys;
-    struct buf opened; /* the latest row of a subject */
-    u64 shredded;      /* rows that were passed by, because their subject's key is gone */
+    bool is_delta;
+    struct delta_decoder *delta;
+    struct buf missing; /* a line for each record of BACKUP_MISSING_ROW so far */
+    struct buf opened;  /* the latest row of a subject */
+    u64 shredded;       /* rows that were passed by, because their subject's key is gone */
     struct backup_seal seal;
     char problem[BACKUP_PROBLEM_MAX];
 };
@@ -84,6 +94,8 @@ bool backup_reader_begin(struct backup_reader *r, struct target_file *file, cons
 bool backup_row_decode(struct reader *r, struct backup_row *out);
 /* False: the end, or with a problem a damaged file. */
 bool backup_reader_next(struct backup_reader *r, struct backup_row *out);
+/* In place of that, for a base: the rows of the next block, which are not inspected. */
+bool backup_reader_next_block(struct backup_reader *r, str *rows);
 /* To the end, with all checksums. False: a damaged file. */
 bool backup_reader_skip(struct backup_reader *r);
 void backup_reader_close(struct backup_reader *r);
@@ -96,6 +108,7 @@ bool backup_reach_target(struct verb_call *call);
 
 struct backup_totals {
     u64 keys, bytes;
+    u64 missing;  /* items that --skip-damaged has left out */
     u32 locked;   /* files whose key is missing */
     u64 shredded; /* rows of subjects whose key is missing */
 };

@@ -6,6 +6,39 @@
 #include "cli/common/commands.h"
 #include "model/core/core.h"
 
+struct backup_entry backup_entry_of(const struct backup_writer *w)
+{
+    struct backup_entry e = {.rows = w->rows,
+                             .row_bytes = w->row_bytes,
+                             .bytes = w->bytes,
+                             .base_bytes = w->base_bytes,
+                             .missing = w->missing,
+                             .crc = w->crc,
+                             .has_newer_types = w->has_newer_types};
+
+    (void)snprintf(e.file, sizeof e.file, "%s", strrchr(w->path, '/') + 1);
+    return e;
+}
+
+void backup_manifest_put_entry(struct buf *out, const struct backup_group *g,
+                               const struct backup_entry *e)
+{
+    bool first = true;
+
+    buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
+    json_put_number(out, &first, "group", g->id);
+    json_put_number(out, &first, "keyspace", g->keyspace);
+    if (g->partition) json_put_number(out, &first, "slot-first", g->partition);
+    json_put_text(out, &first, "file", str_of(e->file));
+    json_put_number(out, &first, "rows", e->rows);
+    json_put_number(out, &first, "row-bytes", e->row_bytes);
+    json_put_number(out, &first, "file-bytes", e->bytes);
+    json_put_number(out, &first, "crc32c", e->crc);
+    if (e->base_bytes) json_put_number(out, &first, "base-bytes", e->base_bytes);
+    if (e->missing) json_put_number(out, &first, "missing", e->missing);
+    buf_append_u8(out, '}');
+}
+
 static void put_settings(struct buf *out, const struct json *cluster)
 {
     u32 all = json_get(cluster, 0, "settings");

@@ -2,6 +2,7 @@
  * the latest is what the backup has (machine/backup.h: resolve). Nothing accepted by a majority is missing then, as all of them were held at one time. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "cli/backup/backup_base.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/subject_keys.h"
@@ -12,7 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { ROWS_MS = 30000 };
+enum { ROWS_MS = 30000, STRICT_READS = 4 };
 
 struct taking {
     struct backup_cut *cut;
@@ -38,9 +39,8 @@ static bool begin_sealing(struct taking *t, const struct backup_group *g,
                           const struct http_place *node)
 {
     const struct json *j = &t->cut->keyspaces;
-    u32 all = json_get(j, 0, "keyspaces"), k = json_each(j, all, 0);
+    u32 k = g->keyspace_item;
 
-    while (k && json_get_u64(j, k, "id") != g->keyspace) k = json_each(j, all, k);
     if (!t->cut->keys || !k || !json_get(j, k, "subjects")) return true;
     t->sealer = subject_sealer_new(&t->writer, t->cut->keys, node, json_get_str(j, k, "name"),
                                    t->cut->stamp);
@@ -60,6 +60,13 @@ static bool end_sealing(struct taking *t, bool is_received)
     return ok;
 }
 
+/* A replica that has met damage resigns, so a later cut reads another replica. */
+static bool accepts_gaps(const struct backup_cut *c, const struct backup_group *g)
+{
+    return c->skips_damaged && (g->failed_reads >= STRICT_READS ||
+                                json_count(&c->map, json_get(&c->map, g->item, "members")) == 1);
+}
+
 /* Those of one replica: its keys, or its scripts. */
 static bool take_replica(struct backup_cut *c, const struct backup_group *g, u32 node, bool scripts,
                          const char *dir, struct progress *progress, struct backup_writer *out)
@@ -75,11 +82,13 @@ static bool take_replica(struct backup_cut *c, const struct backup_group *g, u32
     struct http_answer a;
 
     if (c->datacentre && !url_put(datacentre, sizeof datacentre, c->datacentre)) datacentre[0] = 0;
-    snprintf(path, sizeof path, "/v1/groups/%lu/%s?stamp=%lu&subjects=1%s%s", g->id,
+    snprintf(path, sizeof path, "/v1/groups/%lu/%s?stamp=%lu&subjects=1%s%s%s", g->id,
              scripts ? "scripts" : "rows", c->stamp, datacentre[0] ? "&datacentre=" : "",
-             datacentre);
-    bool ok = backup_writer_open(&t.writer, dir, scripts ? "scripts" : "group", g->id,
-                                 (u32)g->keyspace, c->stamp, c->keys) &&
+             datacentre, !scripts && accepts_gaps(c, g) ? "&skip-damaged=1" : "");
+    bool ok = (scripts || g->majority
+                   ? backup_writer_open(&t.writer, dir, scripts ? "scripts" : "group", g->id,
+                                        (u32)g->keyspace, c->stamp, c->keys)
+                   : backup_base_open_writer(c, g, dir, &t.writer)) &&
               begin_sealing(&t, g, &q.place);
     if (ok) {
         http_ask(&q, &a);
@@ -181,7 +190,7 @@ static bool take_members(struct merge *m, struct backup_cut *c, const struct bac
     snprintf(file, sizeof file, "group-%lu.rows", g->id);
     for (u32 i = 0; i < g->majority; i++) {
         struct member *at = &m->at[i];
-        snprintf(at->dir, sizeof at->dir, "%s/replica-%u", dir, i);
+        snprintf(at->dir, sizeof at->dir, "%s/replica-%lu-%u", dir, g->id, i);
         if (!target_make_dir(at->dir)) {
             snprintf(m->out->problem, sizeof m->out->problem, "cannot create %s: %s", at->dir,
                      target_problem());
@@ -216,13 +225,13 @@ static bool take_majority(struct backup_cut *c, const struct backup_group *g, co
 {
     struct merge *m = mem_zalloc(sizeof *m);
 
+    *out = (struct backup_writer){0};
     m->out = out;
     m->cut = c;
-    bool ok = take_members(m, c, g, dir, progress) &&
-              backup_writer_open(out, dir, "group", g->id, (u32)g->keyspace, c->stamp, c->keys);
+    bool ok = take_members(m, c, g, dir, progress) && backup_base_open_writer(c, g, dir, out);
     if (ok && merge_all(m))
         ok = backup_writer_close(out);
-    else if (ok) {
+    else {
         backup_writer_abandon(out);
         ok = false;
     }

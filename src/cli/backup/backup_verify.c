@@ -1,5 +1,6 @@
 #include "cli/backup/backup_verify.h"
 
+#include "base/hex.h"
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/restore_snapshot.h"
@@ -8,6 +9,45 @@
 
 /* Members of the manifest that list files. */
 static const char *const file_lists[] = {"groups", "scripts", "users"};
+
+static void print_missing_in(const char *dir, const struct backup_keys *keys, const struct json *j,
+                             u32 root, u32 file)
+{
+    u32 all = json_get(j, root, "keyspaces"), k = json_each(j, all, 0);
+    struct backup_reader r;
+    char partition[40] = "";
+
+    while (k && json_get_u64(j, k, "id") != json_get_u64(j, file, "keyspace"))
+        k = json_each(j, all, k);
+    if (backup_is_topic(j, k))
+        (void)snprintf(partition, sizeof partition, ", partition %lu",
+                       json_get_u64(j, file, "slot-first"));
+    if (backup_reader_open(&r, dir, json_get_str(j, file, "file"), keys))
+        while (backup_reader_next(&r, &(struct backup_row){0})) continue;
+    if (r.problem[0])
+        buf_printf(&r.missing, "%lu items; %s", json_get_u64(j, file, "missing"), r.problem);
+    for (str lines = buf_str(&r.missing); lines.len;) {
+        str line = str_cut(&lines, '\n');
+        (void)fprintf(stderr, "missing from %.*s%s: %.*s\n", STR_ARG(json_get_str(j, k, "name")),
+                      partition, STR_ARG(line));
+    }
+    backup_reader_close(&r);
+}
+
+void backup_print_missing(const char *dir, const struct backup_keys *keys)
+{
+    char problem[BACKUP_PROBLEM_MAX];
+    struct json j;
+    u32 root;
+
+    if (!backup_manifest_read(dir, &j, &root, problem, sizeof problem)) {
+        (void)fprintf(stderr, "%s\n", problem);
+        return;
+    }
+    for (u32 all = json_get(&j, root, "groups"), f = 0; (f = json_each(&j, all, f));)
+        if (json_get(&j, f, "missing")) print_missing_in(dir, keys, &j, root, f);
+    json_done(&j);
+}
 
 static bool verify_file(const char *dir, const struct backup_keys *k, const struct json *j, u32 g,
                         u64 stamp, struct backup_totals *totals, struct progress *progress)
@@ -21,6 +61,7 @@ static bool verify_file(const char *dir, const struct backup_keys *k, const stru
 
     if (ok && r.is_locked) {
         ok = backup_reader_skip(&r);
+        if (r.is_delta) r.row_bytes = json_get_u64(j, g, "row-bytes"); /* only the key tells */
         totals->locked++;
     }
     while (ok && !r.is_locked && backup_reader_next(&r, &row)) {
@@ -46,6 +87,7 @@ static bool verify_file(const char *dir, const struct backup_keys *k, const stru
     if (ok && r.format == &bucket_backup_format &&
         !(ok = backup_blobs_verify(&blobs, json_get_str(j, g, "file"))))
         (void)fprintf(stderr, "%s: %s\n", dir, blobs.problem);
+    totals->missing += json_get_u64(j, g, "missing");
     totals->keys += r.key_count;
     totals->shredded += r.shredded;
     backup_reader_close(&r);
@@ -70,7 +112,7 @@ bool backup_verify(const char *dir, const struct backup_keys *k, struct backup_t
     for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
         u32 files = json_get(&j, root, file_lists[i]);
         for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
-            out->bytes += json_get_u64(&j, g, "file-bytes");
+            out->bytes += json_get_u64(&j, g, "file-bytes") + json_get_u64(&j, g, "base-bytes");
     }
     progress_begin(&progress, "verify", out->bytes);
     for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
@@ -79,41 +121,87 @@ bool backup_verify(const char *dir, const struct backup_keys *k, struct backup_t
             ok = verify_file(dir, k, &j, g, stamp, out, &progress) && ok;
     }
     progress_end(&progress);
+    if (out->missing) backup_print_missing(dir, k);
     json_done(&j);
     return ok;
 }
 
+/* Names each keyspace that a restore with these keys would refuse. */
+static bool keys_can_restore(const char *dir, const struct backup_keys *keys)
+{
+    char problem[BACKUP_PROBLEM_MAX];
+    u8 name[MASTER_NAME_BYTES];
+    struct json j;
+    u32 root;
+    bool ok = true;
+
+    if (!backup_manifest_read(dir, &j, &root, problem, sizeof problem)) return false;
+    for (u32 all = json_get(&j, root, "keyspaces"), k = 0; (k = json_each(&j, all, k));) {
+        if (!hex_read(json_get_str(&j, k, "key"), name, sizeof name)) continue;
+        const struct backup_key *key = backup_keys_named(keys, name);
+        u64 needed_us = json_get(&j, k, "subjects") ? json_get_u64(&j, root, "subjects-us") : 0;
+        if (key && key->subjects_us >= needed_us) continue;
+        (void)fprintf(
+            stderr, "keyspace %.*s cannot be restored: %s\n", STR_ARG(json_get_str(&j, k, "name")),
+            key ? "the keys of its subjects are older than the backup" : "its key is missing");
+        ok = false;
+    }
+    json_done(&j);
+    return ok;
+}
+
+static void print_json(const struct backup_totals *t)
+{
+    printf("{\"keys\":%lu,\"bytes\":%lu,\"locked-files\":%u", t->keys, t->bytes, t->locked);
+    if (t->shredded) printf(",\"rows-of-erased-subjects\":%lu", t->shredded);
+    if (t->missing) printf(",\"missing\":%lu", t->missing);
+    printf("}\n");
+}
+
+static void print_text(const char *dir, const struct backup_totals *t)
+{
+    if (t->locked)
+        printf("%s is intact, %s; %u files were not checked, because their encryption keys are "
+               "missing\n",
+               dir, units_bytes(t->bytes).at, t->locked);
+    else
+        printf("%s is intact: %lu keys, %s\n", dir, t->keys, units_bytes(t->bytes).at);
+    if (t->shredded)
+        printf("%lu rows of subjects were not checked: those subjects are erased, or --keys does "
+               "not name the current file\n",
+               t->shredded);
+    if (t->missing) printf("the backup is partial; missing items: %lu\n", t->missing);
+}
+
+static int check_with_keys(struct verb_call *call, struct backup_keys *keys)
+{
+    const struct backup_flags *flags = backup_flags(call);
+    const char *dir = call->words[0];
+    struct backup_totals totals;
+
+    if (!backup_keys_find(keys, call, flags->keys_file)) return 1;
+    if (!backup_verify(dir, keys, &totals))
+        return call_fail(call, "CORRUPT", "%s is damaged: do not rely on it", dir);
+    if (flags->keys_file && (!keys_can_restore(dir, keys) || totals.locked))
+        return call_fail(call, "WRONGKEY",
+                         "the given keys cannot restore all of %s: a keyspace was dropped or "
+                         "erased, or the master key or --keys is not that of the backup",
+                         dir);
+    if (call->json)
+        print_json(&totals);
+    else
+        print_text(dir, &totals);
+    return totals.missing ? BACKUP_EXIT_PARTIAL : 0;
+}
+
 int backup_check(struct verb_call *call)
 {
-    struct backup_keys secrets;
-    struct backup_totals totals;
+    struct backup_keys keys;
 
     if (!backup_reach_target(call)) return 2;
     if (restore_is_snapshot(call->words[0])) return restore_verify_snapshot(call);
-    if (!backup_keys_open(&secrets, call)) return 2;
-    bool found = backup_keys_find(&secrets, call, backup_flags(call)->keys_file);
-    bool whole = found && backup_verify(call->words[0], &secrets, &totals);
-    backup_keys_done(&secrets);
-    if (!found) return 1;
-    if (!whole)
-        return call_fail(call, "CORRUPT", "%s is damaged: do not rely on it", call->words[0]);
-    if (call->json) {
-        printf("{\"keys\":%lu,\"bytes\":%lu,\"locked-files\":%u", totals.keys, totals.bytes,
-               totals.locked);
-        if (totals.shredded) printf(",\"rows-of-erased-subjects\":%lu", totals.shredded);
-        printf("}\n");
-        return 0;
-    }
-    if (totals.locked)
-        printf("%s is intact, %s; %u files were not checked, because their encryption keys are "
-               "missing\n",
-               call->words[0], units_bytes(totals.bytes).at, totals.locked);
-    else
-        printf("%s is intact: %lu keys, %s\n", call->words[0], totals.keys,
-               units_bytes(totals.bytes).at);
-    if (totals.shredded)
-        printf("%lu rows of subjects were not checked: those subjects are erased, or --keys does "
-               "not name the current file\n",
-               totals.shredded);
-    return 0;
+    if (!backup_keys_open(&keys, call)) return 2;
+    int status = check_with_keys(call, &keys);
+    backup_keys_done(&keys);
+    return status;
 }

@@ -21,6 +21,7 @@ struct blob {
     struct object_id id;
     struct blob_record record;
     char path[BACKUP_PATH_MAX];
+    bool is_lost;
     crypto_onetimeauth_state tag;
 };
 
@@ -51,6 +52,7 @@ static bool ask(struct backup_blobs *b, str bucket, const char *action, str body
     char path[128];
 
     (void)snprintf(path, sizeof path, "/v1/buckets/%.*s/%s", STR_ARG(bucket), action);
+    b->is_unreadable = false;
     for (u32 tries = 0;; tries++) {
         struct http_request q = {.place = b->place,
                                  .method = "POST",
@@ -59,8 +61,13 @@ static bool ask(struct backup_blobs *b, str bucket, const char *action, str body
                                  .timeout_ms = strcmp(action, "hold") ? ANSWER_MS : HOLD_MS};
         http_ask(&q, a);
         if (a->whole && a->status == 200) return true;
+        b->is_unreadable |= a->whole && (a->status == 409 || a->status == 504);
         bool is_transient = a->whole ? a->status == 503 || a->status == 504 : !a->refused;
-        if (!is_transient || progress_is_stopped() || !backoff_wait(&retry)) break;
+        if (!is_transient || progress_is_stopped()) break;
+        if (b->cut && b->has_waited ? tries >= b->cut->node_count : !backoff_wait(&retry)) {
+            b->has_waited = b->cut && b->cut->skips_damaged;
+            break;
+        }
         if (b->cut && b->cut->node_count)
             b->place = b->cut->nodes[tries % b->cut->node_count].place;
         http_answer_done(a);
@@ -102,13 +109,18 @@ static bool hold_all(struct backup_blobs *b)
     for (u32 k = json_each(&b->held, all, 0); k; k = json_each(&b->held, all, k)) {
         struct json j = {0};
         if (!backup_uses(&b->held, k, STORED_BACKUP_BLOBS) ||
-            backup_is_confined(b->cut, &b->held, k))
+            backup_is_left_out(b->cut, &b->held, k))
             continue;
         bool is_held = ask(b, json_get_str(&b->held, k, "name"), "hold", str_of(body), &a) &&
                        json_parse(&j, buf_str(&a.body)) == OK;
         u64 lasts_ms = is_held ? json_get_u64(&j, 0, "lasts-ms") : HOLD_MS;
         b->renew_at = u64_min(b->renew_at, began + lasts_ms * NANOS_MS / 3);
-        ok &= is_held || a.status == 404;
+        /* The readable partitions of a bucket may still be copied, as after a lapsed hold. */
+        if (!is_held && a.status != 404 && !(b->is_unreadable && b->cut->skips_damaged)) ok = false;
+        if (!is_held && b->is_unreadable)
+            (void)snprintf(b->cut->advice, sizeof b->cut->advice,
+                           "; to back up the rest, pass --skip-damaged, or --exclude %.*s",
+                           STR_ARG(json_get_str(&b->held, k, "name")));
         json_done(&j);
         http_answer_done(&a);
     }
@@ -183,14 +195,14 @@ static bool each_blob(struct backup_blobs *b, str bucket, str file,
     bool ok = backup_reader_open(&r, b->dir, file, b->keys) && sodium_init() >= 0;
 
     while (ok && backup_reader_next(&r, &row)) {
-        if (b->cut) backup_blobs_renew(b);
         if (!bucket_backup_chunked_blob(&row, &blob.record)) continue;
         blob.name = bucket_key_name(row.key, &blob.id);
         name_file(b->dir, &blob.id, blob.path);
         begin_tag(&blob);
+        blob.is_lost = false;
         ok = handle(b, &blob);
         b->count++;
-        b->bytes += blob.record.size;
+        if (!blob.is_lost) b->bytes += blob.record.size;
     }
     if (r.problem[0]) ok = fail(b, "%s", r.problem);
     backup_reader_close(&r);
@@ -209,7 +221,8 @@ static void name_object(struct backup_blobs *b, const struct blob *blob)
 
     buf_printf(&text, "%s (object ", b->problem);
     escape_word(&text, blob->name);
-    fail(b, "%.*s; see quorate bucket check)", STR_ARG(buf_str(&text)));
+    fail(b, "%.*s; see quorate bucket check)%s", STR_ARG(buf_str(&text)),
+         b->is_unreadable ? "; to back up the rest, pass --skip-damaged" : "");
     buf_done(&text);
 }
 
@@ -219,9 +232,10 @@ static bool download(struct backup_blobs *b, struct blob *blob, struct target_fi
 
     for (u64 offset = 0; ok && offset < blob->record.size;) {
         struct http_answer a;
-        backup_blobs_renew(b);
         ok = ask_about(b, blob, "read", (struct bucket_request){.number = offset}, &a);
         if (!ok) name_object(b, blob);
+        blob->is_lost = !ok && b->is_unreadable && b->cut->skips_damaged && !b->wants_new_cut &&
+                        !progress_is_stopped();
         str piece = buf_str(&a.body);
         if (ok && (!piece.len || piece.len > blob->record.size - offset))
             ok = fail(b, "the blob for %s has another size than in its row", blob->path);
@@ -251,7 +265,8 @@ static bool take(struct backup_blobs *b, struct blob *blob)
     ok = ok && write_piece(b, blob, f, str_from(tag, sizeof tag)) &&
          (target_commit(f) || fail(b, "cannot write %s: %s", blob->path, target_problem()));
     target_close(f);
-    return ok;
+    if (blob->is_lost) buf_append(&b->lost, &blob->id, sizeof blob->id);
+    return ok || blob->is_lost;
 }
 
 bool backup_blobs_take(struct backup_blobs *b, str bucket, str file)

@@ -19,6 +19,9 @@ struct backup_blobs {
     u64 hold;
     nanos renew_at;
     bool wants_new_cut;
+    struct buf lost;    /* the ids of the blobs that --skip-damaged has left out */
+    bool is_unreadable; /* by a node's answer to the latest request */
+    bool has_waited;    /* in vain; with --skip-damaged, later requests try each node only once */
 
     u64 count, bytes, shared_bytes;
     char problem[BACKUP_PROBLEM_MAX];

@@ -20,11 +20,27 @@
     FLAG_TEXT("--datacentre", "NAME", struct backup_flags, datacentre,                             \
               "where the copy is made and stored; keyspaces with a residency need it")
 
+static bool add_included(void *flags, str list, struct problem *problem)
+{
+    return backup_patterns_add(&((struct backup_flags *)flags)->selection.include, list, problem);
+}
+
+static bool add_excluded(void *flags, str list, struct problem *problem)
+{
+    return backup_patterns_add(&((struct backup_flags *)flags)->selection.exclude, list, problem);
+}
+
 const struct flag_table backup_take_flags = FLAG_TABLE(
     struct backup_flags, FLAG_RISK, KEYS, ENDPOINT,
     FLAG_TEXT("--base", "DIR", struct backup_flags, base,
-              "an earlier backup in the same file system or S3 server; objects that it has are not "
-              "copied again"),
+              "an earlier backup in the same file system or S3 server; data that it has is not "
+              "stored again"),
+    FLAG_CUSTOM("--include", "NAME,...", add_included,
+                "back up only these keyspaces, buckets and topics (topic:NAME); * is a wildcard"),
+    FLAG_CUSTOM("--exclude", "NAME,...", add_excluded,
+                "leave these out, so that they need no quorum"),
+    FLAG_SWITCH("--skip-damaged", struct backup_flags, skip_damaged,
+                "leave out and name the data that no replica can read, and then exit with 3"),
     DATACENTRE);
 const struct flag_table backup_check_flags = FLAG_TABLE(struct backup_flags, KEYS, ENDPOINT);
 const struct flag_table backup_keys_flags = FLAG_TABLE(struct backup_flags, KEYS, DATACENTRE);

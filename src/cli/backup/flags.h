@@ -1,12 +1,15 @@
 /* The flags of `quorate backup`, `restore` and `export`. */
 #pragma once
 
+#include "cli/backup/backup_selection.h"
 #include "cli/common/verbs.h"
 
 struct backup_flags {
     const char *master_key_file, *master_key_command, *keys_file;
     const char *endpoint, *base, *datacentre, *only;
     bool keep_records;
+    struct backup_selection selection;
+    bool skip_damaged;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base in S3, without a final slash */
 };
 

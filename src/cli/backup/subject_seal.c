@@ -6,6 +6,7 @@
 #include "model/kv/redis/subjects.h"
 #include "wire/resp/resp.h"
 
+#include <sodium.h>
 #include <stdlib.h>
 
 enum { HEAD_BYTES = CIPHER_NONCE_BYTES + CIPHER_TAG_BYTES };
@@ -157,7 +158,11 @@ static bool seal_row(void *context, str subject, const struct backup_row *row)
     buf_append(&s->value, (const u8[HEAD_BYTES]){0}, HEAD_BYTES);
     backup_row_encode(row, &s->value);
     u8 *at = buf_bytes(&s->value);
-    cipher_random(at, CIPHER_NONCE_BYTES);
+    /* A synthetic nonce: an unchanged row has the same ciphertext, which --base needs. */
+    u8 nonce[crypto_generichash_BYTES_MIN];
+    derive(&k->key, "subject nonces", key);
+    crypto_generichash(nonce, sizeof nonce, at, s->value.len, key, sizeof key);
+    mem_copy(at, nonce, CIPHER_NONCE_BYTES);
     derive(&k->key, "subject rows", key);
     cipher_seal(s->cipher, key, at, at + HEAD_BYTES, s->value.len - HEAD_BYTES,
                 at + CIPHER_NONCE_BYTES);

@@ -5,6 +5,7 @@
 #include "runtime/env/env_real.h"
 
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
@@ -76,12 +77,14 @@ bool progress_add(struct progress *p, u64 bytes)
 {
     nanos now = env_real_mono();
 
+    pthread_mutex_lock(&p->lock);
     p->done += bytes;
     if (p->is_screen) {
         if (now >= p->shown_at + REDRAW) show(p, now, "");
     } else if (now >= (p->shown_at ? p->shown_at : p->begun) + RETELL) {
         show(p, now, "\n");
     }
+    pthread_mutex_unlock(&p->lock);
     return !is_asked_to_stop(p);
 }
 

@@ -4,10 +4,13 @@
 
 #include "base/types.h"
 
+#include <pthread.h>
+
 struct progress {
     const char *what;
     u64 all, done; /* bytes; all is a guess that may grow */
     nanos begun, shown_at;
+    pthread_mutex_t lock; /* any thread may call progress_add */
     bool is_screen;
     int stop_fd; /* SIGINT and SIGTERM; 0: they end the process */
 };

@@ -148,6 +148,7 @@ void admin_get_rows(struct admin_request *r)
         return;
     }
     if (!take_u64(r, "stamp", &stamp) || !may_copy(r, (u64)group)) return;
+    if (admin_is_yes(r, "skip-damaged")) node_backup_skip_damaged(r->door->node, (u64)group, stamp);
     rows = mem_zalloc(sizeof *rows);
     rows->group = (u64)group;
     rows->stamp = stamp;

@@ -260,7 +260,7 @@ static const struct route {
     {.path = "/v1/groups/*/rows",
      .right = ADMIN_RIGHT_BACKUP,
      .get = admin_get_rows,
-     .what = "rows of the group's backup snapshot: stamp=N"},
+     .what = "rows of the group's backup snapshot: stamp=N, skip-damaged=1"},
     {.path = "/v1/groups/*/scripts",
      .right = ADMIN_RIGHT_BACKUP,
      .get = admin_get_scripts,

@@ -48,6 +48,8 @@ u64 part_rows_part(const struct part_rows *r);
 nanos part_rows_until(const struct part_rows *r); /* when nobody will read on */
 /* Their reader has those of others to read first. Of another stamp: nothing. */
 void part_rows_keep(struct part_rows *r, u64 stamp);
+/* From now on, a record of BACKUP_MISSING_ROW replaces each run of damaged batches. */
+void part_rows_skip_damaged(struct part_rows *r, u64 stamp);
 
 /* The next rows, in the order of the store.
  *

@@ -2,6 +2,7 @@
 #include "replica/part/transfers.h"
 
 #include "replica/machine/backup.h"
+#include "replica/machine/backup_missing.h"
 #include "replica/machine/files.h"
 
 #define WRITE_PATIENCE (60 * NANOS_SEC)  /* from the barrier to its checkpoint */
@@ -22,7 +23,7 @@ struct part_rows {
     struct { /* of a machine with files */
         struct segment_source *source;
         u64 from; /* of the piece that is being read */
-        bool is_reading, is_done;
+        bool is_reading, is_done, skips_damaged;
         u64 damaged; /* the file that could not be read; 0: none */
         err why;
     } batches;
@@ -235,6 +236,11 @@ void part_rows_keep(struct part_rows *r, u64 stamp)
     if (r->stamp == stamp) r->until = env_mono(r->env) + READ_PATIENCE;
 }
 
+void part_rows_skip_damaged(struct part_rows *r, u64 stamp)
+{
+    r->batches.skips_damaged |= r->stamp == stamp;
+}
+
 /* A cursor is where in a large row to go on:u64 | the store's cursor, behind which that row comes. */
 #define FROM_BYTES 8
 
@@ -330,6 +336,15 @@ static void put_head(struct part_rows *r, struct buf *cursor, struct buf *out, u
     *rows = 1;
 }
 
+static void put_missing(const struct segment_piece *piece, struct buf *out)
+{
+    struct buf text = {0};
+
+    buf_printf(&text, "offsets %lu to %lu", piece->from, piece->next - 1);
+    backup_row_encode(&(struct backup_row){.type = BACKUP_MISSING_ROW, .value = buf_str(&text)}, out);
+    buf_done(&text);
+}
+
 /* Appends the piece that a worker has read, if it is there, and starts to read the next. */
 static err put_batches(struct part_rows *r, size_t bytes, struct buf *out, u32 *rows)
 {
@@ -344,10 +359,11 @@ static err put_batches(struct part_rows *r, size_t bytes, struct buf *out, u32 *
                 (unsigned long long)r->part, err_text(e));
         r->batches.damaged = segment_error_is_damage(e) ? number : 0;
         r->batches.why = e;
-        return ERR_STALE;
+        if (!r->batches.damaged || !r->batches.skips_damaged) return ERR_STALE;
+        put_missing(&piece, out);
     }
-    *rows = piece.batches.len > 0;
-    if (*rows) backup_row_encode(&(struct backup_row){.type = r->files->backup_type, .value = piece.batches}, out);
+    *rows = e || piece.batches.len > 0;
+    if (*rows && !e) backup_row_encode(&(struct backup_row){.type = r->files->backup_type, .value = piece.batches}, out);
     r->batches.from = piece.next;
     r->batches.is_reading = piece.next < end;
     r->batches.is_done = piece.next >= end;

@@ -120,6 +120,13 @@ static struct part_rows *rows_of(struct node *n, u64 group)
     return r ? r : parts_rows_left(n->host.parts, group);
 }
 
+void node_backup_skip_damaged(struct node *n, u64 group, u64 stamp)
+{
+    struct part_rows *r = rows_of(n, group);
+
+    if (r) part_rows_skip_damaged(r, stamp);
+}
+
 static err check_read(struct node *n, err e)
 {
     if (e && e != ERR_STALE)

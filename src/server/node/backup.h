@@ -27,6 +27,7 @@ void node_backup_cut(struct node *n, u64 id, u64 stamp, backup_each_fn each, voi
 void node_backup_state(struct node *n, backup_each_fn each, void *context);
 /* Rows that nobody reads go after two minutes: those of this stamp are wanted still. */
 void node_backup_keep(struct node *n, u64 stamp);
+void node_backup_skip_damaged(struct node *n, u64 group, u64 stamp); /* part_rows_skip_damaged */
 void node_backup_end(struct node *n);
 /* Rows as docs/formats/backup.md has them, from a cursor that begins empty. ERR_STALE: there is no
  * such cut. */

@@ -86,8 +86,8 @@ static err read_piece(struct segment_task *t)
     if (!count) return OK;
     s->number = f->number;
     err e = read_extents(s, &f->extents[first], &count);
-    if (e) return e;
     s->piece.next = u64_min(s->to, segment_extent_end(&f->extents[first + count - 1]));
+    if (e) return e; /* a backup may continue at piece.next */
     s->piece.created_ms = f->created_ms;
     s->piece.appended_ms = f->appended_ms;
     s->piece.ends_file = first + count == f->count;

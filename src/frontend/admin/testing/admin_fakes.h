@@ -186,6 +186,7 @@ void node_backup_state(struct node *n, backup_each_fn each, void *context)
 {
     (void)n, (void)each, (void)context;
 }
+void node_backup_skip_damaged(struct node *n, u64 group, u64 stamp) { (void)n, (void)group, (void)stamp; }
 void node_backup_keep(struct node *n, u64 stamp) { (void)n, (void)stamp; }
 void node_backup_end(struct node *n) { (void)n; }
 bool node_is_stopping(const struct node *n) { return (void)n, false; }

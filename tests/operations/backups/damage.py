@@ -1,0 +1,113 @@
+"""Backups beside lost data, and with lost keys."""
+
+import json
+import re
+from pathlib import Path
+
+from common import command, key_flags, redis, started
+
+from lib.report import expect
+from lib.s3 import KIB, MIB, S3Cluster, data, fill, names, upload_parts, verify
+from lib.topics import equal, segment_files
+from lib.topics import fill as fill_topic
+
+
+def manifest(path):
+    return json.loads(Path(path, "manifest.json").read_text(encoding="ascii"))["manifest"]
+
+
+def lost_partition(directory):
+    with started(directory, 3, tls=True, users=True) as c:
+        c.create_topic("scratch", 1, 1)
+        c.create_topic("events")
+        c.produce("events", 0, ["a"])
+        c.commit("readers", "events", {0: 1})
+        c.make_keyspace("single", "replicas=1", "partitions=hash:6")
+        c.partition_leader("scratch").kill9()
+        for name, *flags in (
+            ("with", "--include", "default", "--include", "topic:e*"),
+            ("without", "--exclude", "topic:scratch,single"),
+        ):
+            command(c, "backup", f"{directory}/{name}", *flags, says=["the selected keyspaces"])
+            held = {k["name"] for k in manifest(f"{directory}/{name}")["keyspaces"]}
+            equal(held, {"default", "topic:events", "kafka:coordinator"})
+        path = f"{directory}/rest"
+        command(c, "backup", path, "--include", "events", status=1, says=["matches no keyspace"])
+        missing = ["topic:scratch, partition 0: all offsets", "missing from single: slots "]
+        command(c, "backup", path, "--skip-damaged", status=3, says=missing)
+        equal(manifest(path)["format"], 9)
+        command(c, "backup", "verify", path, status=3, says=missing)
+    with started(f"{directory}/target", users=True) as c:
+        command(c, "restore", path, "--accept-risk", says=missing)
+        equal(len(c.consume("events")), 1)
+
+
+def lost_objects(directory):
+    path, keys = f"{directory}/backup", key_flags(directory)
+    with S3Cluster(directory, 1) as c:
+        c.start()
+        s3, box = c.s3(), c.bucket("box", "replicas=1")
+        fill(s3, box, [100 * KIB], "broken")
+        s3.complete_multipart_upload(**upload_parts(s3, box, "parts", [data(5 * MIB), b"end"]))
+        upload_parts(s3, box, "o0001", [data(100 * KIB)])
+        for fragment in c.fragments():
+            fragment.unlink()
+        bodies = fill(s3, box, [10, 100 * KIB])
+        command(c, "backup", path, *keys, status=1, says=["broken0000", "--skip-damaged"])
+        missing = ["box: object broken0000", "box: object parts", "open upload of o0001"]
+        command(c, "backup", path, *keys, "--skip-damaged", status=3, says=missing)
+        expect("broken" not in command(c, "backup", "verify", path, status=3), "a name is plain")
+    with S3Cluster(f"{directory}/target", 1) as c:
+        c.start()
+        command(c, "restore", path, *keys, "--accept-risk", says=missing)
+        equal(names(c.s3(), box), sorted(bodies))
+        verify(c.s3(), box, bodies)
+        equal(json.loads(c.quorate("bucket", "check", "--json"))["problems"], [])
+
+
+def damage_leader(c):
+    c.create_topic("events")
+    fill_topic(c, "events", 2)
+    command(c, "backup", f"{c.dir}/before")  # its checkpoint writes the segment file
+    with segment_files(c.partition_leader("events"))[0].open("r+b") as file:
+        file.seek(900_000)
+        file.write(b"damage")
+
+
+def other_replica(directory):
+    with started(directory, 3) as c:
+        damage_leader(c)
+        command(c, "backup", f"{directory}/backup", "--skip-damaged", says=["holds all"])
+
+
+def lost_offsets(directory):
+    path = f"{directory}/backup"
+    with started(directory) as c:
+        damage_leader(c)
+        command(c, "backup", path, status=1, says=["--skip-damaged", "topic:events"])
+        said = command(c, "backup", path, "--skip-damaged", status=3)
+    [(first, last)] = re.findall(r"topic:events, partition 0: offsets (\d+) to (\d+)", said)
+    with started(f"{directory}/target") as c:
+        command(c, "restore", path, "--accept-risk")
+        equal([r.offset for r in c.consume("events")], [*range(int(first)), *range(int(last) + 1, 80)])
+
+
+def lost_key(directory):
+    path, keys = f"{directory}/backup", key_flags(directory)
+    with started(directory) as c:
+        c.make_keyspace("orders", "replicas=1")
+        redis(c, "orders", ("SET", "k", "v"))
+        command(c, "backup", path, *keys)
+        command(c, "ks", "erase", "orders")
+        command(c, "backup", "keys", keys[-1])
+        command(c, "backup", "verify", path, *keys, status=1, says=["orders cannot be restored"])
+        command(c, "backup", "verify", path, says=["were not checked"])
+
+
+CASES = [
+    ("a partition without a quorum can be excluded, or skipped and named", lost_partition),
+    ("lost objects are skipped and named, and the others restore", lost_objects),
+    ("records that one replica has lost are read from another", other_replica),
+    ("lost offsets are named, and the records around them restore", lost_offsets),
+    ("verify fails with key files that cannot restore the backup", lost_key),
+]

@@ -1,0 +1,21 @@
+#!/usr/bin/python3
+"""Selected, partial, incremental and rehearsed backups. Words select cases."""
+
+import os
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import damage
+import incremental
+
+from lib.report import run_cases
+
+
+def in_own_directory(case):
+    return lambda directory: case(tempfile.mkdtemp(dir=directory))
+
+
+if __name__ == "__main__":
+    CASES = damage.CASES + incremental.CASES
+    run_cases("backups", [(claim, in_own_directory(case)) for claim, case in CASES])
