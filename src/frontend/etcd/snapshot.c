@@ -1,6 +1,9 @@
 /* Maintenance.Snapshot: the keys and leases as of one revision, as a file that `quorate restore`
  * takes (docs/formats/mvcc.md). The next piece is read when the client has taken the last one, so a
- * snapshot needs little memory and holds up no write. A compaction beyond its revision ends it. */
+ * snapshot needs little memory and holds up no write.
+ *
+ * The leader serves the pieces, and meanwhile keeps the rows of that revision from compaction. If no
+ * leader answers, the local replica serves the rest. */
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
 #include "replica/machine/backup.h"
@@ -11,7 +14,8 @@
 struct snapshot {
     struct etcd_call call;
     struct sha256 *sha;
-    struct buf next; /* the request for the next piece, while it waits for the client */
+    struct buf next; /* the request for the next piece */
+    struct level level;
     u64 revision;
     u64 file_bytes, rows, row_bytes;
 };
@@ -90,6 +94,7 @@ static void on_piece(struct etcd_call *call, struct mvcc_reply *reply)
         return;
     }
     s->revision = records.next.revision;
+    buf_clear(&s->next);
     if (!s->file_bytes) send_header(s);
     if (records.count) send_block(s, records.count, records.bytes);
     if (!records.next.resume.len) {
@@ -104,9 +109,20 @@ static void read_piece(struct etcd_call *call)
 {
     struct snapshot *s = snapshot_of(call);
 
-    if (!s->next.len) return;
-    etcd_call_read(call, buf_str(&s->next), (struct level){LEVEL_FOLLOWER, 0}, on_piece);
-    buf_clear(&s->next);
+    if (s->next.len && !call->request.entry)
+        etcd_call_read(call, buf_str(&s->next), s->level, on_piece);
+}
+
+static void on_error(struct etcd_call *call, enum etcd_error error)
+{
+    struct snapshot *s = snapshot_of(call);
+
+    if (s->level.kind == LEVEL_LOCAL || (error != ETCD_NO_LEADER && error != ETCD_TIMEOUT)) {
+        etcd_call_fail(call, error);
+        return;
+    }
+    s->level = ETCD_SERIALIZABLE;
+    read_piece(call);
 }
 
 static void on_message(struct etcd_call *call, const ProtobufCMessage *message)
@@ -116,6 +132,8 @@ static void on_message(struct etcd_call *call, const ProtobufCMessage *message)
     (void)message;
     if (!etcd_may_administer(call, AUTH_ADMIN_BACKUP, true)) return;
     s->sha = sha256_new();
+    s->level = ETCD_LINEARIZABLE;
+    call->on_error = on_error;
     mvcc_encode_export(&(struct mvcc_export){0}, &s->next);
     read_piece(call);
 }

@@ -4,6 +4,8 @@
 
 #include "model/mvcc/mvcc_internal.h"
 
+#define EXPORT_HOLD_US (30 * (u64)MICROS_SEC) /* after each piece but the last */
+
 static void append_number_record(u8 type, str key, u64 number, struct buf *out)
 {
     u8 value[8];
@@ -105,7 +107,28 @@ static u32 export_leases(struct mvcc *m, struct buf *out)
     return 1 + m->leases.count;
 }
 
-enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *export, struct buf *out)
+/* The hold of this revision, or else the hold that ends first. */
+static struct mvcc_export_hold *find_hold(struct mvcc *m, u64 revision)
+{
+    struct mvcc_export_hold *first = m->export_holds;
+
+    for (u32 i = 0; i < MVCC_EXPORT_HOLDS; i++) {
+        struct mvcc_export_hold *hold = &m->export_holds[i];
+        if (hold->revision == revision) return hold;
+        if (hold->until_us < first->until_us) first = hold;
+    }
+    return first;
+}
+
+bool mvcc_export_is_running(const struct mvcc *m, u64 time_us)
+{
+    for (u32 i = 0; i < MVCC_EXPORT_HOLDS; i++)
+        if (time_us < m->export_holds[i].until_us) return true;
+    return false;
+}
+
+enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *export, u64 time_us,
+                                 struct buf *out)
 {
     enum mvcc_status status = mvcc_check_revision(m, export->revision);
     u64 revision = export->revision ? export->revision : m->state.revision;
@@ -116,7 +139,13 @@ enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *expor
     struct mvcc_key_row row;
     struct mvcc_version version;
 
-    if (status) return status;
+    struct mvcc_export_hold *hold = find_hold(m, revision);
+    bool is_held = hold->revision == revision && m->state.sweep.revision <= revision;
+    if (status && !(status == MVCC_COMPACTED && is_held)) return status;
+    if (!is_held) *hold = (struct mvcc_export_hold){.revision = revision};
+    if (!is_held || !export->revision) hold->exports++;
+    hold->until_us = time_us + EXPORT_HOLD_US;
+
     buf_append_u64(out, revision);
     buf_append_u64(out, 0); /* the number of records, and their bytes */
     u32 count = export->revision ? 0 : export_leases(m, out);
@@ -134,6 +163,7 @@ enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *expor
     put_u32(buf_bytes(out) + at + 8, count);
     put_u32(buf_bytes(out) + at + 12, (u32)(out->len - at - 16));
     buf_append_str(out, resume);
+    if (!resume.len && !--hold->exports) *hold = (struct mvcc_export_hold){0};
     mvcc_cursor_close(&c);
     return out->len - at <= MVCC_REPLY_BYTES_MAX ? MVCC_OK : MVCC_REPLY_TOO_LARGE;
 }

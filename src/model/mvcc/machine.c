@@ -76,7 +76,7 @@ static enum mvcc_status run(struct mvcc *m, const struct mvcc_request *r, u64 ti
     case MVCC_ALARM: return mvcc_alarm_set(m, r->alarm.alarm, r->alarm.activate, out);
     case MVCC_LOAD: return mvcc_load(m, r->records);
     case MVCC_DEFRAGMENT: mvcc_reclaim(m); return MVCC_OK;
-    case MVCC_EXPORT: return mvcc_export_run(m, &r->export, out);
+    case MVCC_EXPORT: return mvcc_export_run(m, &r->export, time_us, out);
     case MVCC_RANGE_PIECE: return run_piece(m, r, out);
     case MVCC_CHANGES: return mvcc_changes_run(m, &r->changes, out);
     case MVCC_LEASE_TTL:

@@ -556,6 +556,37 @@ TEST(export, a_later_piece_has_the_revision_of_the_first)
     fixture_done(&f);
 }
 
+TEST(export, delays_the_sweep_until_its_end_a_timeout_or_a_full_disk)
+{
+    enum { FINISHED, ABANDONED, DISK_FULL, ENDINGS };
+    u8 *large = mem_zalloc(MVCC_PIECE_BYTES);
+
+    for (u32 ending = 0; ending < ENDINGS; ending++) {
+        struct fixture f;
+        fixture_init(&f);
+        CHECK_EQ(put_leased(&f, "a", str_from(large, MVCC_PIECE_BYTES), 0), MVCC_OK);
+        struct mvcc_export rest = {put(&f, "b", "old"), STR("b")};
+        CHECK(export_piece(&f, (struct mvcc_export){0}).next.resume.len);
+        del(&f, "b", "");
+        CHECK_EQ(compact(&f, put(&f, "c", "new")), MVCC_OK);
+        fixture_maintain(&f);
+        CHECK(mvcc_sweep_is_due(mvcc_of(&f)));
+
+        if (ending == FINISHED) {
+            str records = export_piece(&f, rest).bytes;
+            CHECK(memmem(records.at, records.len, "old", 3));
+        }
+        if (ending == ABANDONED) fixture_wait(&f, 31000);
+        f.lacks_space = ending == DISK_FULL;
+        fixture_maintain(&f);
+        CHECK(!mvcc_sweep_is_due(mvcc_of(&f)));
+        mvcc_encode_export(&rest, &f.body);
+        CHECK_EQ(fixture_send(&f), MVCC_COMPACTED);
+        fixture_done(&f);
+    }
+    mem_free(large);
+}
+
 TEST(load, a_restore_refuses_clients_until_its_end)
 {
     struct fixture f;
@@ -657,6 +688,7 @@ TEST_MAIN(RUN(history, without_space_a_compaction_at_the_last_delete_frees_its_v
           RUN(retention, keeps_the_last_revisions_and_at_most_a_tenth_more),
           RUN(retention, keeps_its_time_across_restarts_and_then_compacts_an_idle_keyspace),
           RUN(export, a_later_piece_has_the_revision_of_the_first),
+          RUN(export, delays_the_sweep_until_its_end_a_timeout_or_a_full_disk),
           RUN(load, a_restore_refuses_clients_until_its_end),
           RUN(load, keeps_revisions_and_may_be_repeated),
           RUN(loss, raises_the_revision_and_hides_a_key_without_its_value))

@@ -72,6 +72,8 @@ void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look
     if (look->time_jumped && m->leases.count) flags |= TICK_RESTARTS_LEASES;
     if (mvcc_retention_is_due(m, time_us)) flags |= TICK_APPLIES_RETENTION;
     if (mvcc_sweep_is_due(m) && time_us >= m->sweep_after_us) sweep = sweep_size(m);
+    if (!look->lacks_space && !m->state.alarm_count && mvcc_export_is_running(m, time_us))
+        sweep = 0;
     buf_append_u32(body, flags | TICK_MAINTAINS);
     buf_append_u32(body, sweep);
     if (look->serving_for >= GRACE && !m->state.is_loading)

@@ -77,6 +77,13 @@ struct mvcc_work { /* the progress of the entry that is being applied */
     struct buf reply;           /* from the first pause on */
 };
 
+#define MVCC_EXPORT_HOLDS 16
+
+struct mvcc_export_hold { /* not replicated: a leader proposes no sweep until the hold ends */
+    u64 revision, until_us;
+    u32 exports;
+};
+
 struct mvcc {
     struct machine base;
     struct store *store;
@@ -92,6 +99,7 @@ struct mvcc {
     u64 swept_bytes;               /* since the last mvcc_reclaim, or the start */
     u64 sweep_changes; /* state.changes after the latest entry of an unfinished sweep, or 0 */
     u64 sweep_writes;  /* the changes written between that entry and the one before it */
+    struct mvcc_export_hold export_holds[MVCC_EXPORT_HOLDS];
     struct buf scratch, kept_value;
 };
 
@@ -244,7 +252,9 @@ MUST_USE err mvcc_retention_apply(struct mvcc *m, str body);
 void mvcc_backup_begin(const struct mvcc *m, struct buf *state, u64 *rows);
 MUST_USE err mvcc_backup_row(const struct machine_backup *b, u32 keyspace, str key, str value,
                              u64 *from, struct buf *out, bool *told);
-enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *export, struct buf *out);
+enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *export, u64 time_us,
+                                 struct buf *out);
+bool mvcc_export_is_running(const struct mvcc *m, u64 time_us);
 
 /* ---- fetch.c ---- */
 

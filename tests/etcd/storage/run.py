@@ -132,6 +132,24 @@ def backup(directory):
         expect("holds keys" in refusal(target, "restore", place, "etcd"), "a second restore")
 
 
+def snapshot_at_survivor(directory):
+    path = Path(directory, "survivor.db")
+    with EtcdApiCluster(os.path.join(directory, "survivor"), tls=True) as source:
+        source.start()
+        wanted, old_revision = populate(source)
+        source.enable_auth()
+        survivor = source.etcd_leader()
+        for node in source.nodes:
+            if node is not survivor:
+                node.kill9()
+        source.etcdctl("snapshot", "save", path, at=survivor)
+    with EtcdApiCluster(os.path.join(directory, "successor"), 1) as target:
+        target.node(1).start()
+        target.wait_ready()
+        target.quorate("restore", str(path))
+        expect_restored(target, wanted, old_revision)
+
+
 def snapshot(directory):
     path = Path(directory, "snapshot.db")
     with EtcdApiCluster(os.path.join(directory, "saved")) as source:
@@ -397,6 +415,7 @@ if __name__ == "__main__":
             ("an accepted loss of the only log raises the revision once", lost_log),
             ("a crash right after an accepted loss does not lose the raise", lost_log_and_crash),
             ("an accepted loss with durability=memory raises the revision once", lost_memory),
+            ("a lone survivor saves a snapshot", snapshot_at_survivor),
             ("encrypted replicas catch up by snapshot and move, with history and leases", replicas),
             ("a follower of a large keyspace catches up from the log on disk", catch_up),
             ("the holder of a lease can renew it after an outage", outage),
