@@ -75,6 +75,7 @@ pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.38) # sqlite3_vtab_in
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
+pkg_check_modules(CURL REQUIRED libcurl>=7.85)
 
 # Debian 13 has llhttp as a library. Debian 12 has it as C source, to which our warnings do not apply.
 pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp)
@@ -137,7 +138,7 @@ set(kv_redis_uses m)
 set(document_uses m)
 set(search_uses stemmer utf8proc m)
 set(server_uses PkgConfig::SODIUM)
-set(cli_uses PkgConfig::YAML PkgConfig::SQLITE PkgConfig::LIBPQ PkgConfig::SODIUM z m)
+set(cli_uses PkgConfig::YAML PkgConfig::SQLITE PkgConfig::LIBPQ PkgConfig::SODIUM curl z m)
 
 # The page is taken in as it is packed.
 set(page ${CMAKE_SOURCE_DIR}/src/frontend/admin/page.html.gz)

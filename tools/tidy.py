@@ -50,6 +50,7 @@ FOREIGN = {
     "crypt.h": {"security/auth"},
     "libstemmer.h": {"model/search"},
     "utf8proc.h": {"model/search"},
+    "curl/curl.h": {"cli/backup"},
     "sqlite3.h": {"cli/sql"},
     "postgresql/libpq-fe.h": {"cli/origin"},
     "cmocka.h": {"base"},

@@ -31,9 +31,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def serve(self):
         with contextlib.suppress(ConnectionError):  # the test has ended a node
-            body = self.read_body()
+            self.body = self.read_body()
             answer = self.server.intercept(self)
-            status, body, fields = (*answer, []) if answer else self.forward(body)
+            status, body, fields = (*answer, [])[:3] if answer else self.forward(self.body)
             self.send_response_only(status)
             for name, value in fields:
                 if name.lower() not in ("connection", "content-length", "transfer-encoding"):
@@ -45,11 +45,17 @@ class Handler(BaseHTTPRequestHandler):
     do_GET = do_PUT = do_POST = do_DELETE = serve  # noqa: N815
 
 
-class Interceptor(ThreadingHTTPServer):
-    """intercept(request) returns (status, body), or None to pass the request to port `target`."""
+class KeepAliveHandler(Handler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
-    def __init__(self, target, intercept):
-        super().__init__(("127.0.0.1", 0), Handler)
+
+class Interceptor(ThreadingHTTPServer):
+    """intercept(request) returns (status, body), (status, body, fields), or None to pass the
+    request to port `target`. A ConnectionError closes the connection."""
+
+    def __init__(self, target, intercept, handler=Handler):
+        super().__init__(("127.0.0.1", 0), handler)
         self.target, self.intercept = target, intercept
         self.address = f"127.0.0.1:{self.server_port}"
 

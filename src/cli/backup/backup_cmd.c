@@ -355,12 +355,15 @@ static int take_with_base(struct verb_call *call, const struct backup_base *base
     bool ok = take_all(&b, call, &keys);
     backup_cut_end(&b.cut);
     if (!ok) {
-        if (b.problem[0] && b.cut.is_refused)
+        if (!target_remove_dir(b.dir) && b.problem[0])
+            call_fail(call, b.cut.is_refused ? "REFUSED" : "FAILED",
+                      "%s; files may be left in %s, remove them before you try again", b.problem,
+                      b.dir);
+        else if (b.problem[0] && b.cut.is_refused)
             call_fail(call, "REFUSED", "%s; nothing is left in %s", b.problem, b.dir);
         else if (b.problem[0])
             call_fail(call, "FAILED", "%s%s; nothing is left in %s, try again", b.problem,
                       b.cut.advice, b.dir);
-        target_remove_dir(b.dir);
     } else if (call->json) {
         print_json(&b);
     } else {

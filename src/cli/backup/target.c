@@ -7,12 +7,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define CLAIM      "claim" /* an object that keeps two backups from beginning under one prefix */
-#define PART_BYTES (16 * MIB)
-#define READ_BYTES (8 * MIB)
+#define CLAIM          "claim" /* an object that keeps two backups from beginning under one prefix */
+#define PART_BYTES     (16 * MIB)
+#define READ_BYTES     (8 * MIB)
+#define COPY_BYTES_MAX (5120 * (u64)MIB) /* of CopyObject */
 
 struct target_file {
     char path[BACKUP_PATH_MAX + 64];
@@ -22,10 +24,12 @@ struct target_file {
     /* Otherwise: */
     struct buf data; /* not sent yet, or not read yet */
     struct s3_upload upload;
-    u64 fetched, size;
+    char object[BACKUP_PATH_MAX + 80]; /* the current one: PATH, then PATH.1, PATH.2, ... */
+    u32 object_index;
+    u64 fetched, size; /* of that object */
 };
 
-static const char *latest_target_problem = "";
+static _Thread_local const char *latest_target_problem = "";
 
 const char *target_problem(void) { return latest_target_problem; }
 
@@ -93,26 +97,23 @@ void target_empty_dir(const char *dir)
     buf_done(&names);
 }
 
-void target_remove_dir(const char *dir)
+bool target_remove_dir(const char *dir)
 {
-    if (target_is_remote(dir))
-        remove_in(dir, CLAIM);
-    else
-        rmdir(dir);
+    struct buf names = {0};
+
+    if (!target_is_remote(dir)) return rmdir(dir) == 0;
+    bool ok = remove_in(dir, CLAIM) && s3_client_list(dir, &names) && !names.len;
+    buf_done(&names);
+    return ok;
 }
 
 bool target_share(const char *from, const char *to, u64 bytes)
 {
-    struct buf first = {0};
     struct stat about;
-    u64 size;
 
     if (!target_is_remote(from))
         return stat(from, &about) == 0 && (u64)about.st_size == bytes && link(from, to) == 0;
-    bool ok = s3_client_read(from, 0, 1, &first, &size) && size == bytes &&
-              s3_client_copy(from, to);
-    buf_done(&first);
-    return ok;
+    return bytes <= COPY_BYTES_MAX && s3_client_has_size(from, bytes) && s3_client_copy(from, to);
 }
 
 bool target_put_last(const char *dir, const char *name, str bytes)
@@ -133,6 +134,25 @@ bool target_put_last(const char *dir, const char *name, str bytes)
 
 /* ---- Files ---- */
 
+/* A file's size is unknown in advance, parts must be equal (R2), and a part must fit in memory. So
+ * a full object is followed by another object, which may be empty. Tests lower the limit. */
+static u64 full_object_bytes(void)
+{
+    return (u64)PART_BYTES * (getenv("QUORATE_TEST_SMALL_OBJECTS") ? 2 : S3_UPLOAD_PARTS_MAX);
+}
+
+static void select_object(struct target_file *f, u32 index)
+{
+    char suffix[12] = "";
+
+    if (index) (void)snprintf(suffix, sizeof suffix, ".%u", index);
+    size_t len = strlen(f->path);
+    mem_copy(f->object, f->path, len);
+    mem_copy(f->object + len, suffix, sizeof suffix);
+    f->object_index = index;
+    f->fetched = 0;
+}
+
 static struct target_file *new_file(const char *path, const char *mode)
 {
     FILE *local = target_is_remote(path) ? NULL : fopen(path, mode);
@@ -140,6 +160,7 @@ static struct target_file *new_file(const char *path, const char *mode)
     if (!local_result(local || target_is_remote(path))) return NULL;
     struct target_file *f = mem_zalloc(sizeof *f);
     (void)snprintf(f->path, sizeof f->path, "%s", path);
+    select_object(f, 0);
     f->local = local;
     f->is_uncommitted = mode[0] == 'w';
     return f;
@@ -149,17 +170,24 @@ struct target_file *target_create(const char *path) { return new_file(path, "wxe
 
 static bool send_part(struct target_file *f)
 {
-    bool ok = remote_result(s3_upload_add(&f->upload, f->path, buf_str(&f->data)));
-
+    if (!remote_result(s3_upload_add(&f->upload, f->object, buf_str(&f->data)))) return false;
     buf_clear(&f->data);
-    return ok;
+    if (f->upload.bytes < full_object_bytes()) return true;
+    if (!remote_result(s3_upload_complete(&f->upload, f->object))) return false;
+    s3_upload_done(&f->upload, f->object);
+    select_object(f, f->object_index + 1);
+    return true;
 }
 
 bool target_write(struct target_file *f, str bytes)
 {
     if (f->local) return local_result(!bytes.len || fwrite(bytes.at, bytes.len, 1, f->local) == 1);
-    if (f->data.len >= PART_BYTES && !send_part(f)) return false;
-    buf_append_str(&f->data, bytes);
+    for (size_t done = 0; done < bytes.len;) {
+        size_t piece = size_min(bytes.len - done, PART_BYTES - f->data.len);
+        buf_append(&f->data, bytes.at + done, piece);
+        done += piece;
+        if (f->data.len == PART_BYTES && !send_part(f)) return false;
+    }
     return true;
 }
 
@@ -170,9 +198,10 @@ bool target_commit(struct target_file *f)
     if (f->local)
         ok = local_result(!fflush(f->local) && !fsync(fileno(f->local)));
     else if (!f->upload.count)
-        ok = remote_result(s3_client_put(f->path, buf_str(&f->data)));
+        ok = remote_result(s3_client_put(f->object, buf_str(&f->data)));
     else
-        ok = send_part(f) && remote_result(s3_upload_complete(&f->upload, f->path));
+        ok = (!f->data.len || send_part(f)) &&
+             remote_result(s3_upload_complete(&f->upload, f->object));
     f->is_uncommitted = !ok;
     return ok;
 }
@@ -180,8 +209,10 @@ bool target_commit(struct target_file *f)
 static bool fetch(struct target_file *f)
 {
     f->has_failed = !remote_result(
-        s3_client_read(f->path, f->fetched, READ_BYTES, &f->data, &f->size));
+        s3_client_read(f->object, f->fetched, READ_BYTES, &f->data, &f->size));
     f->fetched += f->data.len;
+    if (f->fetched == f->size && f->size == full_object_bytes())
+        select_object(f, f->object_index + 1);
     return f->data.len > 0;
 }
 
@@ -227,7 +258,11 @@ void target_close(struct target_file *f)
     if (!f) return;
     if (f->local) (void)fclose(f->local);
     if (f->local && f->is_uncommitted) unlink(f->path);
-    s3_upload_done(&f->upload, f->path);
+    s3_upload_done(&f->upload, f->object);
+    while (f->is_uncommitted && f->object_index) {
+        select_object(f, f->object_index - 1);
+        target_remove(f->object);
+    }
     buf_done(&f->data);
     mem_free(f);
 }

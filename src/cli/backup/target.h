@@ -1,5 +1,6 @@
 /* Where the files of a backup are: in a directory, or below s3://BUCKET/PREFIX. After a false or
- * NULL result, target_problem says why. */
+ * NULL result, target_problem says why. Several threads may work at once, each with its own files
+ * and its own problem. */
 #pragma once
 
 #include "base/buf.h"
@@ -10,7 +11,7 @@ const char *target_problem(void);
 bool target_make_dir(const char *dir); /* false also if it exists */
 void target_remove(const char *path);
 void target_empty_dir(const char *dir);
-void target_remove_dir(const char *dir); /* if it is empty */
+bool target_remove_dir(const char *dir); /* false: files may be left */
 /* Gives `to` the bytes of `from` without reading them, if that file has this size. */
 bool target_share(const char *from, const char *to, u64 bytes);
 /* Atomically, and durable with everything else in the directory. */

@@ -22,7 +22,6 @@ enum place_tls {
     PLACE_TLS_AS_SET, /* by TLS if there are --tls-ca or its kin */
     PLACE_TLS_NEVER,  /* redis://, http:// */
     PLACE_TLS_ALWAYS, /* rediss://, https:// */
-    PLACE_TLS_OF_S3, /* the same, trusting AWS_CA_BUNDLE or the system, and showing no certificate */
 };
 
 struct http_place { /* where a server is */

@@ -111,7 +111,6 @@ static void read_answer(struct line *l, const struct http_request *q, struct htt
 
     do more = receive(l, &in, q->timeout_ms);
     while (more >= 0 && take_input(parser, &in, more == 0, q, out));
-    if (out->status && q->answer_fields) buf_append_str(q->answer_fields, http_parser_head(parser)->fields.text);
     str to = out->status && !q->own_fields.text.len ? http_fields_get(http_parser_head(parser)->fields, "location") : (str){0};
     if (to.len && to.len < LOCATION_BYTES_MAX) snprintf(location, LOCATION_BYTES_MAX, "%.*s", STR_ARG(to));
     http_parser_free(parser);

@@ -22,7 +22,6 @@ struct http_request {
     void *context;
     /* For a server that is no node: these replace Host and the login, and no redirect is followed. */
     struct http_fields own_fields;
-    struct buf *answer_fields; /* optional: gains the text of the answer's fields */
     struct tool_env *env;
 };
 

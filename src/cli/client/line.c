@@ -135,7 +135,6 @@ bool place_wants_tls(const struct http_place *to, struct tls_options *out)
     *out = (struct tls_options){.cert = variable("QUORATE_TLS_CERT"),
                                 .key = variable("QUORATE_TLS_KEY"),
                                 .ca = variable("QUORATE_TLS_CA")};
-    if (to->tls == PLACE_TLS_OF_S3) *out = (struct tls_options){.ca = variable("AWS_CA_BUNDLE")};
     if (to->tls != PLACE_TLS_AS_SET) return to->tls != PLACE_TLS_NEVER;
     if (mode) return !read_tls_mode(mode, &is_on) || is_on;
     return out->ca || out->cert;

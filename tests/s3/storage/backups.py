@@ -107,7 +107,11 @@ def to_minio(directory):
     with S3Cluster(directory) as cluster, Minio(os.path.join(directory, "minio")) as minio:
         cluster.start()
         minio.start()
-        upload, path = populate(cluster), f"s3://{minio.bucket('backups')}/a b"
+        minio.s3().create_bucket(Bucket="backups", ObjectLockEnabledForBucket=True)
+        minio.s3().put_object_lock_configuration(Bucket="backups", ObjectLockConfiguration={
+            "ObjectLockEnabled": "Enabled",
+            "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+        upload, path = populate(cluster), "s3://backups/a b"
         wanted = contents(cluster)
         command(cluster, "backup", f"{path}/1", store=minio)
         command(cluster, "backup", f"{path}/1/", store=minio, fails="exists")
@@ -177,7 +181,7 @@ def unconfirmed_writes(directory):
 CASES = [
     ("an encrypted, incremental backup restores objects, parts and open uploads", incremental),
     ("a backup is whole while its objects are replaced", beside_deletes),
-    ("a backup to MinIO restores with equal digests", to_minio),
+    ("a backup to MinIO with Object Lock restores with equal digests", to_minio),
     ("of eight backups to one prefix at once, one is made", same_prefix),
     ("a backup to another cluster works over TLS", to_quorate),
     ("a backup repeats each write that S3 answers with 200 and no result", unconfirmed_writes),

@@ -8,6 +8,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspa
 import backups
 import failures
 import limits
+import stores
 
 from lib.report import run_cases
 
@@ -17,5 +18,5 @@ def in_own_directory(case):
 
 
 if __name__ == "__main__":
-    run_cases("s3-storage", [(claim, in_own_directory(case))
-                             for claim, case in failures.CASES + limits.CASES + backups.CASES])
+    cases = failures.CASES + limits.CASES + backups.CASES + stores.CASES
+    run_cases("s3-storage", [(claim, in_own_directory(case)) for claim, case in cases])
