@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
+#include "cli/backup/rehearsal.h"
 #include "cli/backup/restore_snapshot.h"
 #include "cli/common/table.h"
 #include "model/bucket/backup.h"
@@ -67,6 +68,7 @@ static bool verify_file(const char *dir, const struct backup_keys *k, const stru
     while (ok && !r.is_locked && backup_reader_next(&r, &row)) {
         if (r.bytes != before) (void)progress_add(progress, r.bytes - before);
         before = r.bytes;
+        totals->value_bytes_max = u64_max(totals->value_bytes_max, row.value.len);
     }
     const u64 found[] = {r.group, r.keyspace, r.row_count, r.row_bytes, r.bytes, r.crc};
     if (r.problem[0]) {
@@ -150,15 +152,16 @@ static bool keys_can_restore(const char *dir, const struct backup_keys *keys)
     return ok;
 }
 
-static void print_json(const struct backup_totals *t)
+static void print_json(const struct backup_totals *t, bool is_rehearsed)
 {
     printf("{\"keys\":%lu,\"bytes\":%lu,\"locked-files\":%u", t->keys, t->bytes, t->locked);
     if (t->shredded) printf(",\"rows-of-erased-subjects\":%lu", t->shredded);
     if (t->missing) printf(",\"missing\":%lu", t->missing);
+    if (is_rehearsed) printf(",\"compared\":%lu,\"unchecked\":%lu", t->compared, t->unchecked);
     printf("}\n");
 }
 
-static void print_text(const char *dir, const struct backup_totals *t)
+static void print_text(const char *dir, const struct backup_totals *t, bool is_rehearsed)
 {
     if (t->locked)
         printf("%s is intact, %s; %u files were not checked, because their encryption keys are "
@@ -170,6 +173,7 @@ static void print_text(const char *dir, const struct backup_totals *t)
         printf("%lu rows of subjects were not checked: those subjects are erased, or --keys does "
                "not name the current file\n",
                t->shredded);
+    if (is_rehearsed) printf("rehearsed: %lu items are equal after a restore\n", t->compared);
     if (t->missing) printf("the backup is partial; missing items: %lu\n", t->missing);
 }
 
@@ -187,10 +191,11 @@ static int check_with_keys(struct verb_call *call, struct backup_keys *keys)
                          "the given keys cannot restore all of %s: a keyspace was dropped or "
                          "erased, or the master key or --keys is not that of the backup",
                          dir);
+    if (flags->rehearse && !backup_rehearse(call, keys, &totals)) return 1;
     if (call->json)
-        print_json(&totals);
+        print_json(&totals, flags->rehearse);
     else
-        print_text(dir, &totals);
+        print_text(dir, &totals, flags->rehearse);
     return totals.missing ? BACKUP_EXIT_PARTIAL : 0;
 }
 
@@ -199,6 +204,10 @@ int backup_check(struct verb_call *call)
     struct backup_keys keys;
 
     if (!backup_reach_target(call)) return 2;
+    if (backup_flags(call)->rehearse && restore_is_snapshot(call->words[0])) {
+        call_fail(call, "USAGE", "--rehearse needs a backup's directory, not an etcdctl snapshot");
+        return 2;
+    }
     if (restore_is_snapshot(call->words[0])) return restore_verify_snapshot(call);
     if (!backup_keys_open(&keys, call)) return 2;
     int status = check_with_keys(call, &keys);

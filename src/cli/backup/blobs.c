@@ -22,6 +22,7 @@ struct blob {
     struct blob_record record;
     char path[BACKUP_PATH_MAX];
     bool is_lost;
+    u8 verified[TAG_BYTES];
     crypto_onetimeauth_state tag;
 };
 
@@ -186,6 +187,18 @@ static void begin_tag(struct blob *blob)
     crypto_onetimeauth_init(&blob->tag, key);
 }
 
+/* False: the row is no chunked blob. */
+static bool begin_blob(const struct backup_blobs *b, const struct backup_row *row,
+                       struct blob *blob)
+{
+    if (!bucket_backup_chunked_blob(row, &blob->record)) return false;
+    blob->name = bucket_key_name(row->key, &blob->id);
+    blob->is_lost = false;
+    name_file(b->dir, &blob->id, blob->path);
+    begin_tag(blob);
+    return true;
+}
+
 static bool each_blob(struct backup_blobs *b, str bucket, str file,
                       bool (*handle)(struct backup_blobs *b, struct blob *blob))
 {
@@ -195,11 +208,7 @@ static bool each_blob(struct backup_blobs *b, str bucket, str file,
     bool ok = backup_reader_open(&r, b->dir, file, b->keys) && sodium_init() >= 0;
 
     while (ok && backup_reader_next(&r, &row)) {
-        if (!bucket_backup_chunked_blob(&row, &blob.record)) continue;
-        blob.name = bucket_key_name(row.key, &blob.id);
-        name_file(b->dir, &blob.id, blob.path);
-        begin_tag(&blob);
-        blob.is_lost = false;
+        if (!begin_blob(b, &row, &blob)) continue;
         ok = handle(b, &blob);
         b->count++;
         if (!blob.is_lost) b->bytes += blob.record.size;
@@ -276,11 +285,11 @@ bool backup_blobs_take(struct backup_blobs *b, str bucket, str file)
 
 static bool has_right_tag(struct blob *blob, struct target_file *f)
 {
-    u8 wanted[TAG_BYTES], stored[TAG_BYTES + 1];
+    u8 stored[TAG_BYTES + 1];
 
-    crypto_onetimeauth_final(&blob->tag, wanted);
+    crypto_onetimeauth_final(&blob->tag, blob->verified);
     return target_read(f, stored, sizeof stored) == TAG_BYTES &&
-           mem_equal(stored, wanted, TAG_BYTES);
+           mem_equal(stored, blob->verified, TAG_BYTES);
 }
 
 static bool upload(struct backup_blobs *b, const struct blob *blob, u64 offset, str piece)
@@ -317,6 +326,16 @@ static bool read_back(struct backup_blobs *b, struct blob *blob)
     }
     mem_free(piece);
     target_close(f);
+    return ok;
+}
+
+bool backup_blob_read_tag(struct backup_blobs *b, const struct backup_row *row,
+                          u8 out[BACKUP_BLOB_TAG_BYTES])
+{
+    struct blob blob = {0};
+    bool ok = begin_blob(b, row, &blob) && read_back(b, &blob);
+
+    mem_copy(out, blob.verified, BACKUP_BLOB_TAG_BYTES);
     return ok;
 }
 

@@ -38,3 +38,8 @@ void backup_blobs_renew(void *blobs); /* if it is due */
 bool backup_blobs_take(struct backup_blobs *b, str bucket, str file);
 bool backup_blobs_verify(struct backup_blobs *b, str file);
 bool backup_blobs_restore(struct backup_blobs *b, str bucket, str file);
+
+#define BACKUP_BLOB_TAG_BYTES 16
+/* Verifies the chunked blob of this row. The tag depends on the blob's key, id and bytes. */
+bool backup_blob_read_tag(struct backup_blobs *b, const struct backup_row *row,
+                          u8 out[BACKUP_BLOB_TAG_BYTES]);

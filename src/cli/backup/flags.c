@@ -42,10 +42,17 @@ const struct flag_table backup_take_flags = FLAG_TABLE(
     FLAG_SWITCH("--skip-damaged", struct backup_flags, skip_damaged,
                 "leave out and name the data that no replica can read, and then exit with 3"),
     DATACENTRE);
-const struct flag_table backup_check_flags = FLAG_TABLE(struct backup_flags, KEYS, ENDPOINT);
+const struct flag_table backup_check_flags = FLAG_TABLE(
+    struct backup_flags, KEYS, ENDPOINT,
+    FLAG_SWITCH("--rehearse", struct backup_flags, rehearse,
+                "verify: restore into a scratch node in TMPDIR, and compare the records"),
+    FLAG_RISK, DATACENTRE);
 const struct flag_table backup_keys_flags = FLAG_TABLE(struct backup_flags, KEYS, DATACENTRE);
 const struct flag_table restore_flags = FLAG_TABLE(
     struct backup_flags, FLAG_RISK,
+    FLAG_SWITCH(
+        "--one-node", struct backup_flags, one_node,
+        "with --accept-risk: ignore the backup's replicas, codes, datacentres and size limits"),
     FLAG_SWITCH("--keep-records", struct backup_flags, keep_records,
                 "restore topics with retention.ms=-1, so that old records stay"),
     KEYS, ENDPOINT,

@@ -6,6 +6,7 @@
 #include "cli/backup/backup_file.h"
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
+#include "cli/backup/rehearsal.h"
 #include "cli/backup/subject_keys.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
@@ -576,6 +577,7 @@ static int restore_run(struct verb_call *call)
         ok = refuse(&r, "%s is damaged: nothing was written", r.dir);
     if (ok && !backup_manifest_read(r.dir, &r.manifest, &r.root, problem, sizeof problem))
         ok = refuse(&r, "%s", problem);
+    ok = ok && backup_manifest_fit_one_node(call, &r.manifest, r.root);
     u64 stamp = ok ? json_get_u64(&r.manifest, r.root, "stamp") : 0;
     ok = ok && restore_parts(&r, totals.bytes);
     ok = restore_users_end(&r.users) && ok;

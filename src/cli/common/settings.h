@@ -107,6 +107,7 @@ enum setting_id {
     SET_DIE_WITH_PARENT,
     SET_RESTLESS,
     SET_HISTORY_INTERVAL,
+    SET_SCRATCH,
     SETTING_COUNT
 };
 

@@ -218,6 +218,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                              "exit when the parent process PID exits"},
     [SET_HISTORY_INTERVAL] = {"history-interval", KIND_DURATION, BOTH | PASSED_ON | HIDDEN, "TIME", "10s", 200 * NANOS_MS,
                               3600 * NANOS_SEC, looking, "for tests: the time between samples of the metric history"},
+    [SET_SCRATCH] = {"scratch", KIND_SWITCH, FOR_START | HIDDEN, "on|off", "off", 0, 0, looking,
+ "for rehearsals: serve only the admin port, and never expire or change data"},
     [SET_RESTLESS] = {"restless", KIND_NUMBER, BOTH | PASSED_ON | HIDDEN, "N", "0", 0, UINT32_MAX,
                       looking, "for tests: move connections and groups off the first event loop at once, and back after N iterations"},
 };

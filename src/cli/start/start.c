@@ -13,6 +13,7 @@
 #include "cli/common/notify.h"
 #include "cli/common/ports.h"
 #include "cli/start/processors.h"
+#include "cli/start/scratch.h"
 #include "cli/start/tls_settings.h"
 #include "cli/common/values.h"
 #include "runtime/env/env_real.h"
@@ -55,6 +56,7 @@ struct running {
     struct node *node;
     const char *store; /* its directory */
     struct jwt_reload token_keys;
+    struct scratch_services scratch;
     int argc;
     char **argv;
 };
@@ -352,7 +354,9 @@ static err open_once(struct running *r, const struct settings *s, const struct e
     config->injector = r->injector;
     r->reactors = reactors_start(r->env, reactors_wanted(s), (u32)settings_number(s, SET_RESTLESS));
     if (!settings_switch(s, SET_SPREAD_GROUPS)) reactors_keep_guests(r->reactors);
-    e = node_new(r->env, config, features_register(), problem, size, &r->node);
+    bool is_scratch = settings_switch(s, SET_SCRATCH);
+    e = node_new(r->env, config, is_scratch ? scratch_services_init(&r->scratch) : features_register(), problem, size, &r->node);
+    if (!e) node_pause_sweep(r->node, is_scratch);
     if (e) reactors_stop(r->reactors);
     return e;
 }

@@ -5,7 +5,7 @@
 #include "base/hash128.h"
 #include "model/coordinator/coordinator_internal.h"
 
-static bool read_value(str value, str *group, struct coordinator_offset *offset)
+bool coordinator_backup_read_offset(str value, str *group, struct coordinator_offset *offset)
 {
     return coordinator_offset_row_decode(value, group, offset) == OK;
 }
@@ -47,7 +47,7 @@ err coordinator_backup_row(const struct machine_backup *b, u32 keyspace, str key
     (void)b, (void)keyspace;
     switch (key.len ? key.at[0] : 0) {
     case COORDINATOR_ROW_OFFSET:
-        if (!read_value(value, &group, &offset)) return ERR_CORRUPT;
+        if (!coordinator_backup_read_offset(value, &group, &offset)) return ERR_CORRUPT;
         row.type = COORDINATOR_RECORD_OFFSET;
         row.key = topic_of(&offset);
         break;
@@ -80,7 +80,7 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
     else if (row->type == COORDINATOR_RECORD_SHARE)
         is_valid = read_share(row->value, &(struct coordinator_share){0});
     else
-        is_valid = read_value(row->value, &group, &offset) &&
+        is_valid = coordinator_backup_read_offset(row->value, &group, &offset) &&
                    str_equal(row->key, topic_of(&offset));
     return is_valid ? OK : ERR_MALFORMED;
 }
@@ -113,7 +113,7 @@ static void note_commit(struct restorer *r, str value)
     struct coordinator_offset offset;
     str group;
 
-    if (!read_value(value, &group, &offset)) return;
+    if (!coordinator_backup_read_offset(value, &group, &offset)) return;
     r->commits = mem_grow(r->commits, r->commit_count, &r->commit_cap, sizeof *r->commits);
     r->commits[r->commit_count++] = commit_time_of(group, &offset);
 }
@@ -272,7 +272,8 @@ static bool read_request(str request, u64 map_epoch, struct coordinator_request 
 
     *out = (struct coordinator_request){COORDINATOR_COMMIT, .epoch = -1,
                                         .commit.map_epoch = map_epoch};
-    if (type == COORDINATOR_RECORD_OFFSET && read_value(value, &out->group, &offset)) {
+    if (type == COORDINATOR_RECORD_OFFSET &&
+        coordinator_backup_read_offset(value, &out->group, &offset)) {
         add_offset(offset, out, records);
     } else if (type == COORDINATOR_RECORD_STAGED && read_staged(value, &staged)) {
         if (staged.state == TRANSACTION_ONGOING) out->kind = COORDINATOR_RESTORE_STAGED;

@@ -25,3 +25,6 @@ MUST_USE err coordinator_backup_row(const struct machine_backup *b, u32 keyspace
                                     str value, u64 *from, struct buf *out, bool *told);
 
 extern const struct backup_format coordinator_backup_format;
+
+struct coordinator_offset;
+bool coordinator_backup_read_offset(str value, str *group, struct coordinator_offset *offset);

@@ -75,6 +75,8 @@ def body(suite: Suite) -> None:
         states = [fill(Keyspace(source, c.name, c), table, seed + at)
                   for at, c in enumerate(chosen)]
         source.quorate("backup", backup)
+        with suite.case("a rehearsal finds all configurations equal"):
+            source.quorate("backup", "verify", backup, "--rehearse")
     with Cluster(os.path.join(suite.dir, "target"), 3, FLAGS) as target:
         target.start()
         target.quorate("restore", backup)

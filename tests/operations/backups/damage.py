@@ -36,7 +36,7 @@ def lost_partition(directory):
         missing = ["topic:scratch, partition 0: all offsets", "missing from single: slots "]
         command(c, "backup", path, "--skip-damaged", status=3, says=missing)
         equal(manifest(path)["format"], 9)
-        command(c, "backup", "verify", path, status=3, says=missing)
+        command(c, "backup", "verify", path, "--rehearse", status=3, says=missing)
     with started(f"{directory}/target", users=True) as c:
         command(c, "restore", path, "--accept-risk", says=missing)
         equal(len(c.consume("events")), 1)
@@ -89,7 +89,9 @@ def lost_offsets(directory):
     [(first, last)] = re.findall(r"topic:events, partition 0: offsets (\d+) to (\d+)", said)
     with started(f"{directory}/target") as c:
         command(c, "restore", path, "--accept-risk")
-        equal([r.offset for r in c.consume("events")], [*range(int(first)), *range(int(last) + 1, 80)])
+        equal(
+            [r.offset for r in c.consume("events")], [*range(int(first)), *range(int(last) + 1, 80)]
+        )
 
 
 def lost_key(directory):

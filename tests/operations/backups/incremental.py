@@ -65,6 +65,7 @@ def every_model(directory):
         command(c, "subject", "erase", "people", "7")
         command(c, "backup", "keys", keys[-1], *keys[:2])
         command(c, "backup", "verify", third)
+        command(c, "backup", "verify", third, *keys, "--rehearse")
         wanted = read(c)
     with started(f"{directory}/target") as c:
         command(c, "restore", third, *keys, "--accept-risk", says=["1 rows of erased"])
@@ -98,7 +99,9 @@ def on_s3(directory):
         redis(c, "many", *(("SET", i, "old" * 100) for i in range(1000)))
         command(c, "backup", f"{path}/1", env=env)
         redis(c, "many", *(("SET", i, "new" * 100) for i in range(10)))
-        made = json.loads(command(c, "backup", f"{path}/2", "--base", f"{path}/1", "--json", env=env))
+        made = json.loads(
+            command(c, "backup", f"{path}/2", "--base", f"{path}/1", "--json", env=env)
+        )
         expect(made["bytes-from-base"] > 0.95 * made["bytes"], str(made))
         redis(c, "many", ["FLUSHALL"])
         command(c, "restore", f"{path}/2", "many", env=env)

@@ -8,6 +8,8 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import damage
 import incremental
+import rehearsals
+import scale
 
 from lib.report import run_cases
 
@@ -17,5 +19,5 @@ def in_own_directory(case):
 
 
 if __name__ == "__main__":
-    CASES = damage.CASES + incremental.CASES
+    CASES = damage.CASES + incremental.CASES + rehearsals.CASES + scale.CASES
     run_cases("backups", [(claim, in_own_directory(case)) for claim, case in CASES])

@@ -366,7 +366,8 @@ static bool may_sweep(const struct copies *c)
 
     for (u32 i = 0; i < c->set.count; i++)
         if (c->all[i].member.is_member && c->all[i].member.node < c->set.front->self->config.self)
-            return false;         /* that one does */
+            return false; /* that one does */
+    if (c->set.front->self->pauses_sweep) return false;
     if (c->is_edge) return false; /* the hub does; two would redo each other's sweeps for ever */
     return part && !c->sweep.is_under_way && ring_machine_stats(part_machine(part), &stats) &&
            stats.abouts;

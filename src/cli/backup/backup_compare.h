@@ -1,0 +1,23 @@
+/* Compares a backup with a backup of the node into which it was restored. */
+#pragma once
+
+#include "cli/backup/backup_file.h"
+
+struct backup_side {
+    const char *dir;
+    const struct backup_keys *keys;
+    struct json manifest;
+    u32 root;
+};
+
+struct backup_comparison {
+    struct backup_side original, restored;
+    str own_user; /* of the rehearsal */
+    u64 bytes;    /* of the original */
+
+    u64 equal, unchecked; /* items, and records */
+    u32 differences;
+};
+
+/* Names each difference and each keyspace with unchecked records on standard error. */
+void backup_compare(struct backup_comparison *c);
