@@ -39,7 +39,7 @@ static void add_keyspace(struct table *t, const struct json *j, u32 k)
     else if (id == CORE_KEYSPACE_DEFAULT)
         table_cell(t, "0-15");
     else
-        table_cell(t, "%lu", id);
+        table_cell(t, "%lu", json_get(j, k, "number") ? json_get_u64(j, k, "number") : id);
     table_str(t, json_get(j, k, "partitions") ? json_get_str(j, k, "partitions") : STR("-"));
     table_cell(t, "%lu", json_get_u64(j, k, "groups"));
     table_cell(t, "%lu", json_get_u64(j, k, "led"));
@@ -183,14 +183,34 @@ static i64 count_etcd_keys(struct verb_call *call)
     return keys;
 }
 
+struct drop_flags {
+    bool erase, replace;
+};
+
+static const struct flag_table drop_flags = FLAG_TABLE(
+    struct drop_flags, FLAG_YES, FLAG_RISK,
+    FLAG_SWITCH("--erase", struct drop_flags, erase, "delete the data and the backup key at once, also with drop=keep"));
+static const struct flag_table undrop_flags = FLAG_TABLE(
+    struct drop_flags, FLAG_RISK,
+    FLAG_SWITCH("--replace", struct drop_flags, replace, "drop the keyspace that has the name now; that can be undone too"));
+
+static const struct drop_flags *flags_of(const struct verb_call *call) { return call->flags; }
+
 /* What would go with it, as far as it can be told: a keyspace without a leader has keys, too. */
 static bool confirm_drop(struct verb_call *call)
 {
     char path[300], question[400];
 
+    if (!call_get(call, "/v1/settings")) return false;
+    bool keeps = !flags_of(call)->erase &&
+                 str_equal(json_get_str(&call->answer, json_get(&call->answer, 0, "settings"), "drop"), STR("keep"));
+    if (flags_of(call)->erase && strpbrk(call->words[0], "@:")) { /* hidden, or a topic */
+        snprintf(question, sizeof question, "Delete the data and the backup key of %s for good?", call->words[0]);
+        return call_confirm(call, question);
+    }
     if (!path_of(call, path, sizeof path, "") || !call_get(call, path)) return false;
     u32 keyspace = json_get(&call->answer, 0, "keyspace");
-    const char *backups = json_get_str(&call->answer, keyspace, "backup-key").len ? " Its encrypted backups will become unreadable." : "";
+    const char *backups = !keeps && json_get_str(&call->answer, keyspace, "backup-key").len ? " Its encrypted backups will become unreadable." : "";
     bool has_databases = str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("linearizable"));
     i64 keys = is_etcd(&call->answer, keyspace) ? count_etcd_keys(call) : count_keys(call, has_databases);
     if (keys < 0) snprintf(question, sizeof question, "Drop keyspace %s with everything in it?%s", call->words[0], backups);
@@ -204,7 +224,36 @@ static int ks_drop(struct verb_call *call)
 
     if (!path_of(call, path, sizeof path, "/drop")) return 2;
     if (!call->dry_run && !call->yes && !call->json && isatty(STDIN_FILENO) && !confirm_drop(call)) return 1;
-    return call_command(call, path, "", "keyspace %s is dropped\n", call->words[0]);
+    return call_command(call, path, flags_of(call)->erase ? "erase=1" : "", "keyspace %s is dropped\n", call->words[0]);
+}
+
+static int ks_undrop(struct verb_call *call)
+{
+    char path[300];
+
+    if (!path_of(call, path, sizeof path, "/undrop")) return 2;
+    return call_command(call, path, flags_of(call)->replace ? "replace=1" : "", "keyspace %s is back\n", call->words[0]);
+}
+
+static int ks_dropped(struct verb_call *call)
+{
+    static const char *const columns[] = {"NAME", "STATE", "UNTIL", "BACKUP KEY"};
+    const struct json *j = &call->answer;
+    struct table t;
+
+    if (!call_get(call, "/v1/keyspaces")) return call_status(call);
+    table_init(&t, columns, ARRAY_LEN(columns));
+    u32 all = json_get(j, 0, "hidden");
+    for (u32 k = 0; all && (k = json_each(j, all, k));) {
+        u64 until_s = json_get_u64(j, k, "until-unix-s");
+        str key = json_get_str(j, k, "backup-key");
+        table_str(&t, json_get_str(j, k, "name"));
+        table_str(&t, json_get_str(j, k, "state"));
+        table_cell(&t, "%s", until_s ? units_utc(until_s * 1000).at : "-");
+        table_str(&t, key.len ? str_from(key.at, size_min(key.len, KEY_NAME_DIGITS)) : STR("-"));
+    }
+    table_print(&t, "", stdout);
+    return 0;
 }
 
 static int ks_erase(struct verb_call *call)
@@ -242,9 +291,12 @@ static const struct verb verbs[] = {
                                   "samples, history, notify, require-fence, topic, stream-node-max-entries and -bytes; for eventual keyspaces "
                                   "also conflict, read, write, sloppy", 1, 1,
      VERB_ROWS | VERB_POSTS, ks_set, &flags_risk},
-    {"drop", "NAME", "delete a keyspace and all its data; asks for confirmation only on a terminal", 1, 1,
-     VERB_POSTS, ks_drop, &flags_yes},
-    {"erase", "NAME", "delete a keyspace's backup key, which makes its encrypted backups unreadable; live data is not affected", 1, 1,
+    {"drop", "NAME", "delete a keyspace and all its data, or with the setting drop=keep hide it; asks for confirmation only on a terminal", 1, 1,
+     VERB_POSTS, ks_drop, &drop_flags},
+    {"dropped", "", "list what the cluster keeps of dropped keyspaces, buckets and topics", 0, 0, 0, ks_dropped, NULL},
+    {"undrop", "NAME", "bring back a keyspace, bucket or topic:NAME that was dropped under drop=keep", 1, 1,
+     VERB_POSTS, ks_undrop, &undrop_flags},
+    {"erase", "NAME", "delete the backup key of a live or dropped keyspace, which makes its encrypted backups unreadable; live data is not affected", 1, 1,
      VERB_POSTS, ks_erase, &flags_yes},
     {"pin", "NAME [PREFIX] node=N [group=ID]", "prefer a node for the keyspace's leaders; node=0 removes the pin. With PREFIX and node=N "
                                                "or group=ID, keys with the prefix get their own groups, led there (partitions=range)", 1,

@@ -178,10 +178,35 @@ static bool can_purge(const struct purge_nodes *nodes, struct verb_call *call)
     return true;
 }
 
+/* A dropped predecessor may still have the erased subjects, or their keys. */
+static bool has_no_hidden_copy(struct verb_call *call)
+{
+    const struct json *j = &call->answer;
+
+    if (!call_get(call, "/v1/keyspaces")) return false;
+    u32 all = json_get(j, 0, "hidden");
+    for (u32 k = 0; all && (k = json_each(j, all, k));) {
+        str name = json_get_str(j, k, "name");
+        if (!json_get(j, k, "subjects") ||
+            !str_equal(json_get_str(j, k, "public-name"), str_of(call->words[0])))
+            continue;
+        if (json_get(j, k, "backup-key") || json_get(j, k, "until-unix-s"))
+            return !call_fail(
+                call, "REFUSED",
+                "%.*s may still hold the erased subjects: run quorate ks drop %.*s --erase first",
+                STR_ARG(name), STR_ARG(name));
+        if (str_equal(json_get_str(j, k, "state"), STR("deleting")))
+            return !call_fail(call, "BUSY", "%.*s is still being deleted: try again",
+                              STR_ARG(name));
+    }
+    return true;
+}
+
 static bool purge(struct verb_call *call, struct purge_nodes *nodes, u64 mark)
 {
     if (mark && !is_complete(nodes, mark)) {
-        if (!can_purge(nodes, call) || !purge_partitions(call, mark)) return false;
+        if (!can_purge(nodes, call) || !has_no_hidden_copy(call) || !purge_partitions(call, mark))
+            return false;
         bool has_all = run_round(nodes, &(struct round){.mark = mark});
         (void)run_round(nodes,
                         &(struct round){.mark = mark, .destroys = true, .is_complete = has_all});

@@ -168,7 +168,7 @@ static void list_groups(struct backup_cut *c)
         bool is_eventual = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_MERGED);
         bool is_left_out = k && (backup_is_left_out(c, &c->keyspaces, k) ||
                                  (!c->takes_topics && backup_is_of_kafka(&c->keyspaces, k)));
-        if (str_equal(keyspace, STR("core")) || is_left_out ||
+        if (str_equal(keyspace, STR("core")) || json_get_true(j, g, "hidden") || is_left_out ||
             (is_eventual && !c->takes_eventual)) {
             c->others[c->other_count++] = json_get_u64(j, g, "id");
             continue;

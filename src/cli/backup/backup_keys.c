@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/flags.h"
+#include "cli/backup/keyspace_calls.h"
 #include "cli/backup/subject_keys.h"
 #include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
@@ -21,6 +22,8 @@
 #include <unistd.h>
 
 enum { FILE_BYTES_MAX = 1 << 30, SALT_BYTES = 16 }; /* the file has 104 bytes for each subject */
+
+enum { NAME_DIGITS = 2 * MASTER_NAME_BYTES };
 
 bool backup_keys_open(struct backup_keys *k, struct verb_call *call)
 {
@@ -86,19 +89,39 @@ static err unwrap(const struct backup_keys *k, str hex, u8 secret[CIPHER_KEY_BYT
 
 /* ---- of a cluster ---- */
 
-static bool tell(struct verb_call *call, const struct backup_keys *k, str name,
-                 const u8 secret[CIPHER_KEY_BYTES])
+void backup_keys_append_wrapped(const struct backup_keys *k, const u8 secret[CIPHER_KEY_BYTES],
+                                struct buf *out)
 {
     u8 wrapped[WRAPPED_KEY_BYTES];
-    char hex[2 * sizeof wrapped + 1] = "", plain[256], word[300], path[340], body[sizeof hex + 8];
 
     key_wrap(k->cipher, k->masters.at[0], secret, wrapped);
-    hex_write(wrapped, sizeof wrapped, hex);
-    snprintf(plain, sizeof plain, "%.*s", STR_ARG(name));
-    snprintf(body, sizeof body, "key=%s", hex);
-    return url_put(word, sizeof word, plain) &&
-           snprintf(path, sizeof path, "/v1/keyspaces/%s/key", word) < (int)sizeof path &&
-           call_post(call, path, body);
+    hex_append(out, wrapped, sizeof wrapped);
+}
+
+static bool tell(struct verb_call *call, const struct backup_keys *k, const struct json *j, u32 at,
+                 const u8 secret[CIPHER_KEY_BYTES])
+{
+    struct buf body = {0};
+
+    buf_append_text(&body, json_get(j, at, "id") ? "key=" : "kept=1&key=");
+    backup_keys_append_wrapped(k, secret, &body);
+    bool ok = keyspace_post(call, json_get_str(j, at, "name"), "/key", buf_str(&body));
+    buf_done(&body);
+    return ok;
+}
+
+/* The keys of dropped keyspaces follow a new master key too. */
+static bool rewrap_hidden(const struct backup_keys *k, struct verb_call *call, const struct json *j)
+{
+    u32 all = json_get(j, 0, "hidden"), place;
+    u8 secret[CIPHER_KEY_BYTES];
+    bool ok = true;
+
+    for (u32 at = 0; ok && all && (at = json_each(j, all, at));)
+        if (!unwrap(k, json_get_str(j, at, "backup-key"), secret, &place) && place)
+            ok = tell(call, k, j, at, secret);
+    cipher_forget(secret, sizeof secret);
+    return ok;
 }
 
 static bool take_one(struct backup_keys *k, struct verb_call *call, const struct json *j, u32 at)
@@ -117,7 +140,7 @@ static bool take_one(struct backup_keys *k, struct verb_call *call, const struct
                   "cannot use the key of keyspace %.*s: %s; give the master key of the last "
                   "backup, or delete the key with quorate ks erase",
                   STR_ARG(name), err_text(e));
-    bool ok = !e && ((hex.len && place == 0) || tell(call, k, name, secret));
+    bool ok = !e && ((hex.len && place == 0) || tell(call, k, j, at, secret));
     if (ok) add(k, json_get_u64(j, at, "id"), secret);
     cipher_forget(secret, sizeof secret);
     return ok;
@@ -134,7 +157,7 @@ bool backup_keys_take(struct backup_keys *k, struct verb_call *call, const struc
         if (!str_equal(json_get_str(keyspaces, at, "name"), STR("core")) &&
             !take_one(k, call, keyspaces, at))
             return false;
-    return true;
+    return rewrap_hidden(k, call, keyspaces);
 }
 
 /* ---- the file ---- */
@@ -164,6 +187,11 @@ static bool is_of_cluster(struct verb_call *call, const char *file, str cluster,
     return ok;
 }
 
+static str public_name(const struct json *j, u32 keyspace)
+{
+    return json_get_str(j, keyspace, json_get(j, keyspace, "public-name") ? "public-name" : "name");
+}
+
 /* When the file got the keys of that keyspace's subjects, or with an empty name of any. 0: never. */
 static u64 listed_at(const struct json *file, str keyspace)
 {
@@ -187,7 +215,7 @@ static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u3
     char problem[BACKUP_PROBLEM_MAX];
     u32 place;
 
-    if (json_get(j, at, "residency") && !listed_at(old, name)) {
+    if (json_get(j, at, "residency") && !listed_at(old, public_name(j, at))) {
         if (!backup_flags(call)->datacentre)
             return !call_fail(call, "USAGE",
                               "keyspace %.*s has a residency in %.*s: say with --datacentre NAME "
@@ -210,6 +238,47 @@ static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u3
     if (ok && out->len > FILE_BYTES_MAX - CORE_KEYSPACES_MAX * KIB)
         return !call_fail(call, "TOOBIG", "a keys file holds at most 10 million subjects");
     return ok || !call_fail(call, "FAILED", "%s", problem);
+}
+
+/* `names` has the name of each key, which begins the key's text. */
+static bool is_listed(str names, str key)
+{
+    for (size_t at = 0; key.len >= NAME_DIGITS && at < names.len; at += NAME_DIGITS)
+        if (mem_equal(names.at + at, key.at, NAME_DIGITS)) return true;
+    return false;
+}
+
+/* Of keyspaces that share a key, the first is the newest, and knows best which subjects are erased. */
+static bool put_keys(const struct backup_keys *k, struct verb_call *call, const char *list,
+                     const struct json *old, u64 listed_us, struct buf *names, struct buf *out)
+{
+    const struct json *j = &call->answer;
+    u32 all = json_get(j, 0, list);
+
+    for (u32 at = 0; all && (at = json_each(j, all, at));) {
+        str key = json_get_str(j, at, "backup-key");
+        bool first = true;
+        if (key.len < NAME_DIGITS || (json_get(j, at, "state") && is_listed(buf_str(names), key)))
+            continue;
+        buf_append_text(out, names->len ? ",\n{" : "\n{");
+        buf_append(names, key.at, NAME_DIGITS);
+        json_put_text(out, &first, "keyspace", public_name(j, at));
+        json_put_text(out, &first, "key", key);
+        if (json_get(j, at, "subjects") && !put_subjects(k, call, at, old, listed_us, out))
+            return false;
+        buf_append_u8(out, '}');
+    }
+    return true;
+}
+
+static void report_removed(const char *file, const struct json *old, str names)
+{
+    u32 all = old->count ? json_get(old, 0, "backup-keys") : 0;
+
+    for (u32 at = 0; all && (at = json_each(old, all, at));)
+        if (!is_listed(names, json_get_str(old, at, "key")))
+            fprintf(stderr, "removing the erased backup key of %.*s from %s\n",
+                    STR_ARG(json_get_str(old, at, "keyspace")), file);
 }
 
 static bool write_whole(int fd, str bytes)
@@ -235,26 +304,19 @@ static bool write_file(const struct backup_keys *k, struct verb_call *call, cons
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));
     buf_append_text(&out, ",\"backup-keys\":[");
-    first = true;
-    u32 all = json_get(j, 0, "keyspaces");
-    for (u32 at = json_each(j, all, 0); at; at = json_each(j, all, at)) {
-        bool one = true;
-        if (!json_get_str(j, at, "backup-key").len) continue;
-        buf_append_text(&out, first ? "\n{" : ",\n{");
-        first = false;
-        json_put_text(&out, &one, "keyspace", json_get_str(j, at, "name"));
-        json_put_text(&out, &one, "key", json_get_str(j, at, "backup-key"));
-        if (json_get(j, at, "subjects") && !put_subjects(k, call, at, old, *listed_us, &out)) {
-            buf_done(&out);
-            return false;
-        }
-        buf_append_u8(&out, '}');
+    struct buf names = {0};
+    bool ok = put_keys(k, call, "keyspaces", old, *listed_us, &names, &out) &&
+              put_keys(k, call, "hidden", old, *listed_us, &names, &out);
+    if (ok) report_removed(file, old, buf_str(&names));
+    buf_done(&names);
+    if (!ok) {
+        buf_done(&out);
+        return false;
     }
     buf_append_text(&out, "\n]}\n");
     snprintf(temporary, sizeof temporary, "%s.tmp", file);
     int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    bool ok = fd >= 0 && write_whole(fd, buf_str(&out)) && fsync(fd) == 0 &&
-              put_file(temporary, file);
+    ok = fd >= 0 && write_whole(fd, buf_str(&out)) && fsync(fd) == 0 && put_file(temporary, file);
     if (!ok) call_fail(call, "FAILED", "cannot write %s: %s", file, strerror(errno));
     if (fd >= 0) close(fd);
     buf_done(&out);
@@ -300,7 +362,7 @@ static bool open_all(struct backup_keys *k, const struct json *j, const char *li
     u8 secret[CIPHER_KEY_BYTES];
     bool is_whole = true;
 
-    for (u32 at = json_each(j, all, 0); at; at = json_each(j, all, at)) {
+    for (u32 at = 0; all && (at = json_each(j, all, at));) {
         if (unwrap(k, json_get_str(j, at, member), secret, &place)) continue;
         add(k, json_get_u64(j, at, "id"), secret);
         k->at[k->count - 1].subjects_us = json_get_u64(j, at, "subjects-us");
@@ -319,7 +381,8 @@ bool backup_keys_find(struct backup_keys *k, struct verb_call *call, const char 
     if (!k->cipher) return true;
     if (!file) {
         if (!call_get(call, BACKUP_KEYSPACES_PATH)) return false;
-        return open_all(k, &call->answer, "keyspaces", "backup-key");
+        return open_all(k, &call->answer, "keyspaces", "backup-key") &&
+               open_all(k, &call->answer, "hidden", "backup-key");
     }
     bool ok = parse_file(call, file, &j);
     if (ok && !open_all(k, &j, "backup-keys", "key"))

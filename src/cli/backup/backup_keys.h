@@ -39,6 +39,9 @@ const struct backup_key *backup_keys_of(const struct backup_keys *k,
                                         u64 keyspace); /* NULL: it is plain */
 const struct backup_key *backup_keys_named(const struct backup_keys *k,
                                            const u8 name[MASTER_NAME_BYTES]);
+/* In hex, encrypted with the newest master key, as a cluster stores a key. */
+void backup_keys_append_wrapped(const struct backup_keys *k, const u8 secret[CIPHER_KEY_BYTES],
+                                struct buf *out);
 void backup_keys_done(struct backup_keys *k);
 
 /* ---- a file of rows: docs/formats/backup.md ---- */

@@ -96,7 +96,7 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
     static const char *const settings[] = {"partitions", "consistency", "durability", "level",
                                            "code",       "residency",   "subjects"};
     static const char *const copies[] = {"read", "write", "conflict"};
-    static const char *const numbers[] = {"id", "replicas", "value-bytes-max"};
+    static const char *const numbers[] = {"id", "number", "lineage", "replicas", "value-bytes-max"};
     bool first = true;
 
     buf_append_u8(out, '{');

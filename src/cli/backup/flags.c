@@ -48,11 +48,28 @@ const struct flag_table backup_check_flags = FLAG_TABLE(
                 "verify: restore into a scratch node in TMPDIR, and compare the records"),
     FLAG_RISK, DATACENTRE);
 const struct flag_table backup_keys_flags = FLAG_TABLE(struct backup_flags, KEYS, DATACENTRE);
+
+static bool read_bump(void *flags, str text, struct problem *problem)
+{
+    i64 number;
+
+    if (!str_to_i64(text, &number) || number < 0 || number > 1LL << 50)
+        return problem_set(problem, "--bump-revision must be a number from 0 to 2^50, not '%.*s'",
+                           STR_ARG(text));
+    ((struct backup_flags *)flags)->bump_revision = (u64)number;
+    return true;
+}
+
 const struct flag_table restore_flags = FLAG_TABLE(
     struct backup_flags, FLAG_RISK,
     FLAG_SWITCH(
         "--one-node", struct backup_flags, one_node,
         "with --accept-risk: ignore the backup's replicas, codes, datacentres and size limits"),
+    FLAG_SWITCH("--replace", struct backup_flags, replace,
+                "load hidden copies of existing keyspaces, and then switch clients to them"),
+    FLAG_TEXT("--as", "NAME", struct backup_flags, as, "restore the one KEYSPACE under this name"),
+    FLAG_CUSTOM("--bump-revision", "N", read_bump,
+                "start etcd keyspaces N revisions above the time in microseconds"),
     FLAG_SWITCH("--keep-records", struct backup_flags, keep_records,
                 "restore topics with retention.ms=-1, so that old records stay"),
     KEYS, ENDPOINT,

@@ -5,6 +5,9 @@
 #include "cli/common/verbs.h"
 
 struct backup_flags {
+    const char *as;
+    bool replace;
+    u64 bump_revision;
     const char *master_key_file, *master_key_command, *keys_file;
     const char *endpoint, *base, *datacentre, *only;
     bool keep_records;

@@ -55,6 +55,7 @@ static bool explain(struct restore_client *c, const struct http_answer *a)
     else
         fail(c, "%s:%u answers %u", c->place.host, c->place.port, a->status);
     json_done(&j);
+    c->is_missing = a->whole && a->status == 404;
     c->sink.is_refused = a->whole && a->status == 409;
     return false;
 }

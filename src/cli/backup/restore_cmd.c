@@ -7,6 +7,8 @@
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/rehearsal.h"
+#include "cli/backup/keyspace_calls.h"
+#include "cli/backup/restore_lineage.h"
 #include "cli/backup/subject_keys.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
@@ -18,7 +20,7 @@
 #include "cli/common/table.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
-#include "model/core/core.h"
+#include "model/core/topics.h"
 
 #include <stdarg.h>
 #include <string.h>
@@ -26,6 +28,7 @@
 struct restore {
     struct verb_call *call;
     const char *dir;
+    char snapshot_dir[BACKUP_DIR_MAX];
     struct json manifest;
     u32 root;
     struct progress progress;
@@ -34,6 +37,7 @@ struct restore {
     bool is_whole; /* all of the backup, into a cluster that has no other keyspace */
     struct restore_counts counts;
     struct buf topic_ids; /* of the topics that are restored */
+    char new_name[300];   /* by --as; longer than any valid name */
     u32 settings;         /* of the cluster, that were changed */
     u32 erased;           /* keyspaces whose key is nowhere */
 };
@@ -50,24 +54,16 @@ static bool refuse(const struct restore *r, const char *format, ...)
     return !call_fail(r->call, "FAILED", "%s", reason);
 }
 
+struct target {
+    struct restore_target into;
+    struct restore_source source;
+    bool is_new;        /* this restore has created the keyspace */
+    bool gets_settings; /* of the backup */
+};
+
 static u32 named(const struct json *keyspaces, str name)
 {
-    u32 all = json_get(keyspaces, 0, "keyspaces");
-
-    for (u32 k = json_each(keyspaces, all, 0); k; k = json_each(keyspaces, all, k))
-        if (str_equal(json_get_str(keyspaces, k, "name"), name)) return k;
-    return 0;
-}
-
-/* The number to SELECT of a keyspace; 0: there is none of that name (the default one is SELECT 0 as
- * well). */
-static u64 keyspace_number(struct verb_call *call, str name, bool *found)
-{
-    u32 k = named(&call->answer, name);
-    u64 id = k ? json_get_u64(&call->answer, k, "id") : 0;
-
-    *found = k != 0;
-    return id == CORE_KEYSPACE_DEFAULT ? 0 : id;
+    return keyspace_item(keyspaces, 0, name);
 }
 
 static bool create(struct restore *r, u32 k)
@@ -146,34 +142,30 @@ static void tell_settings(const struct restore *r, u32 k)
 
 static bool set_settings(struct restore *r, u32 k, const char *const *names)
 {
-    char name[256], path[300], plain[256];
     struct buf others = {0};
 
-    snprintf(plain, sizeof plain, "%.*s", STR_ARG(json_get_str(&r->manifest, k, "name")));
-    if (!url_put(name, sizeof name, plain) || !call_get(r->call, "/v1/keyspaces")) return false;
+    if (!call_get(r->call, "/v1/keyspaces")) return false;
     for (const char *const *s = names; *s; s++) put_if_other(r, k, *s, "&", &others);
-    snprintf(path, sizeof path, "/v1/keyspaces/%s", name);
-    buf_append_u8(&others, 0);
-    bool ok = others.len == 1 || call_post(r->call, path, (const char *)buf_bytes(&others));
+    bool ok = !others.len ||
+              keyspace_post(r->call, json_get_str(&r->manifest, k, "name"), "", buf_str(&others));
     buf_done(&others);
     return ok;
 }
 
-/* The asked node can restore into the keyspace, and if its keys can be counted, there are none. */
-static bool is_ready(struct restore *r, str name, bool counts)
+/* The keyspace `default`, and one that an etcd client has created, start with a count that nobody
+ * has chosen. Missing replicas follow when nodes join. */
+static bool raise_replicas(struct restore *r, u32 k)
 {
-    struct restore_client client;
-    bool has_keys = false;
+    str name = json_get_str(&r->manifest, k, "name");
+    u64 replicas = json_get_u64(&r->manifest, k, "replicas");
+    char body[64];
 
-    bool ok = restore_client_open(&client, &r->call->place, name) &&
-              (!counts || client.model->has_keys(&client.sink, &has_keys));
-    if (!ok) refuse(r, "%s", client.sink.problem);
-    restore_client_close(&client);
-    if (!ok || !has_keys) return ok;
-    return refuse(r,
-                  "keyspace %.*s holds keys already: restore into a cluster that does not "
-                  "have it, or empty it (FLUSHALL, quorate ks drop)",
-                  STR_ARG(name));
+    if (!call_get(r->call, "/v1/keyspaces")) return false;
+    if (replicas <=
+        u64_max(json_get_u64(&r->call->answer, named(&r->call->answer, name), "replicas"), 3))
+        return true;
+    snprintf(body, sizeof body, "replicas=%lu&accept-risk=1", replicas);
+    return keyspace_post(r->call, name, "", str_of(body));
 }
 
 static bool evicts(const struct json *keyspaces, u32 k)
@@ -199,56 +191,82 @@ static bool keeps_protection(struct restore *r, u32 k, const char *setting)
     return ok;
 }
 
-/* It exists, and holds nothing. *made: it gets the settings of the backup. */
-static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
+/* Can the keyspace of that name take the backup's data? The call's answer lists the keyspaces. */
+static bool settings_fit(struct restore *r, const struct target *t)
 {
-    str name = json_get_str(&r->manifest, k, "name");
-    bool found;
+    str name = t->into.name;
+    u32 k = t->source.k;
 
-    if (!call_get(r->call, "/v1/keyspaces")) return false;
-    *number = keyspace_number(r->call, name, &found);
-    bool found_before = found;
-    *made = !found ||
-            (!*number && r->is_whole &&
-             restore_keyspace_is_untouched(&r->call->answer, named(&r->call->answer, name)));
-    if (found && json_get_true(&r->call->answer, named(&r->call->answer, name), "origin"))
+    if (json_get_true(&r->call->answer, named(&r->call->answer, name), "origin"))
         return refuse(r, "keyspace %.*s has an origin: run quorate %s drop first", STR_ARG(name),
                       json_get_true(&r->call->answer, named(&r->call->answer, name), "linked")
                           ? "link"
                           : "origin");
-    if (found && json_get_true(&r->manifest, k, "origin") &&
+    if (json_get_true(&r->manifest, k, "origin") &&
         evicts(&r->call->answer, named(&r->call->answer, name)))
         return refuse(r,
                       "keyspace %.*s evicts keys, so it could lose the backup's pending writes to "
                       "its origin: drop it, or set policy=noeviction until the restore has ended",
                       STR_ARG(name));
     str confined_to = json_get_str(&r->manifest, k, "datacentres");
-    if (!*made && confined_to.len && !r->call->accept_risk &&
+    if (!t->gets_settings && confined_to.len && !r->call->accept_risk &&
         !str_equal(confined_to,
                    json_get_str(&r->call->answer, named(&r->call->answer, name), "datacentres")))
         return refuse(r,
                       "keyspace %.*s exists without the backup's datacentres=%.*s: set that and "
                       "wait for the moves, or restore it elsewhere with --accept-risk",
                       STR_ARG(name), STR_ARG(confined_to));
-    if (!*made && !keeps_protection(r, k, "residency")) return false;
-    if (found && !keeps_protection(r, k, "subjects")) return false;
-    if (!*made) tell_settings(r, k);
-    if (!found) {
-        if (!create(r, k) || !call_get(r->call, "/v1/keyspaces")) return false;
-        *number = keyspace_number(r->call, name, &found);
-        if (!found)
-            return refuse(
-                r, "keyspace %.*s was created, but this node does not know it yet; try again",
-                STR_ARG(name));
-    }
-    bool counts = !backup_uses(&r->call->answer, named(&r->call->answer, name),
-                               STORED_BACKUP_FROM_MAJORITY);
-    if (found_before && !counts && !r->call->accept_risk)
-        return refuse(r,
-                      "keyspace %.*s already exists, and its keys cannot be counted: drop it, or "
-                      "overwrite its contents with --accept-risk",
+    str model = json_get_str(&r->manifest, k, "model");
+    if (t->into.replaces &&
+        !str_equal(model.len ? model : STR("redis"),
+                   json_get_str(&r->call->answer, named(&r->call->answer, name), "model")))
+        return refuse(r, "keyspace %.*s has another model than in the backup: use --as NAME",
                       STR_ARG(name));
-    return is_ready(r, name, counts);
+    return (t->gets_settings || keeps_protection(r, k, "residency")) &&
+           keeps_protection(r, k, "subjects");
+}
+
+static bool is_default(const struct target *t) { return str_equal(t->into.name, STR("default")); }
+
+static bool is_empty(struct restore *r, struct target *t, u32 there)
+{
+    bool has_keys;
+
+    if (backup_uses(&r->call->answer, there, STORED_BACKUP_FROM_MAJORITY))
+        return r->call->accept_risk || refuse(r,
+                                              "keyspace %.*s already exists, and its keys cannot "
+                                              "be counted: use --replace, or "
+                                              "overwrite its contents with --accept-risk",
+                                              STR_ARG(t->into.name));
+    if (!restore_target_check(&t->into, &has_keys)) return false;
+    if (has_keys && r->snapshot_dir[0])
+        return refuse(r, "keyspace %.*s has been written to: use --replace, or name a new keyspace",
+                      STR_ARG(t->into.name));
+    return !has_keys ||
+           refuse(r, "keyspace %.*s holds keys already: %s, or use --as NAME",
+                  STR_ARG(t->into.name),
+                  is_default(t) ? "empty it with FLUSHALL, because it cannot be replaced"
+                                : "empty it (FLUSHALL), use --replace");
+}
+
+/* Afterwards the keyspace exists, and is empty or will be replaced. */
+static bool prepare(struct restore *r, struct target *t)
+{
+    const struct json *here = &r->call->answer;
+
+    if (!call_get(r->call, "/v1/keyspaces")) return false;
+    u32 there = named(here, t->into.name);
+    if (!there) {
+        t->is_new = t->gets_settings = true;
+        return create(r, t->source.k) && restore_inherit(&t->into, &t->source, true);
+    }
+    bool is_implicit = (is_default(t) && r->is_whole) ||
+                       str_equal(json_get_str(here, there, "model"), STR("etcd"));
+    t->gets_settings = is_implicit && restore_keyspace_is_untouched(here, there);
+    t->into.replaces = backup_flags(r->call)->replace && !is_default(t);
+    if (!settings_fit(r, t)) return false;
+    if (!t->gets_settings) tell_settings(r, t->source.k);
+    return t->into.replaces || is_empty(r, t, there);
 }
 
 static bool add_progress(void *context, u64 bytes) { return progress_add(context, bytes); }
@@ -277,15 +295,16 @@ static bool has_subject_keys(struct restore *r, u32 k)
 }
 
 /* A keyspace that --accept-risk has let pass without subjects takes no keys. */
-static bool load_subject_keys(struct restore *r, u32 k)
+static bool load_subject_keys(struct restore *r, const struct target *t)
 {
-    str name = json_get_str(&r->manifest, k, "name");
+    str name = t->into.name;
+    u32 k = t->source.k;
     struct restore_client client;
 
     if (!key_of(r, k) || !json_get(&r->manifest, k, "subjects")) return true;
     if (!call_get(r->call, "/v1/keyspaces")) return false;
     if (!json_get(&r->call->answer, named(&r->call->answer, name), "subjects")) return true;
-    bool ok = restore_client_open(&client, &r->call->place, name) &&
+    bool ok = restore_target_open(&t->into, &client) &&
               subject_keys_restore(&r->secrets, key_of(r, k),
                                    json_get_u64(&r->manifest, r->root, "stamp"), &client);
     if (!ok)
@@ -296,13 +315,13 @@ static bool load_subject_keys(struct restore *r, u32 k)
 }
 
 /* The keyspace's files among those that the manifest lists under this name. */
-static bool load_files(struct restore *r, u32 k, const char *list)
+static bool load_files(struct restore *r, const struct target *t, const char *list)
 {
     const struct json *j = &r->manifest;
-    u32 files = json_get(j, r->root, list);
+    u32 files = json_get(j, r->root, list), k = t->source.k;
     str name = json_get_str(j, k, "name");
     struct restore_client client;
-    bool ok = restore_client_open(&client, &r->call->place, name);
+    bool ok = restore_target_open(&t->into, &client);
 
     struct backup_blobs blobs = {
         .dir = r->dir, .keys = &r->secrets, .progress = &r->progress, .place = client.place};
@@ -314,21 +333,20 @@ static bool load_files(struct restore *r, u32 k, const char *list)
         if (json_get_u64(j, f, "keyspace") != id) continue;
         client.sink.partition = (u32)json_get_u64(j, f, "slot-first");
         str file = json_get_str(j, f, "file");
-        ok = !backup_uses(j, k, STORED_BACKUP_BLOBS) || backup_blobs_restore(&blobs, name, file);
+        ok = !backup_uses(j, k, STORED_BACKUP_BLOBS) ||
+             backup_blobs_restore(&blobs, str_of(t->into.loaded), file);
         ok = ok && restore_client_load(&client, r->dir, file, &r->secrets, &r->counts);
     }
     ok = ok && restore_client_finish(&client);
-    if (!ok && backup_is_of_kafka(j, k))
-        refuse(r, "%s; %.*s is incomplete: delete the restored topics before another restore",
-               client.sink.problem, STR_ARG(name));
-    else if (!ok && backup_is_bucket(j, k))
-        refuse(r, "%s; bucket %.*s is incomplete: drop it (quorate ks drop) before another restore",
-               blobs.problem[0] ? blobs.problem : client.sink.problem, STR_ARG(name));
+    const char *problem = blobs.problem[0] ? blobs.problem : client.sink.problem;
+    const char *kind = backup_is_bucket(j, k)     ? "bucket "
+                       : backup_is_of_kafka(j, k) ? ""
+                                                  : "keyspace ";
+    if (!ok && t->into.replaces)
+        refuse(r, "%s; %s%.*s is unchanged", problem, kind, STR_ARG(name));
     else if (!ok)
-        refuse(r,
-               "%s; keyspace %.*s is incomplete: empty the keyspaces again (FLUSHALL, quorate ks "
-               "drop) before another restore",
-               client.sink.problem, STR_ARG(name));
+        refuse(r, "%s; %s%.*s is incomplete: restore again with --replace", problem, kind,
+               STR_ARG(name));
     restore_client_close(&client);
     return ok;
 }
@@ -403,7 +421,8 @@ static bool look_at_target(struct restore *r)
     for (u32 k = json_each(m, all, 0);
          k && (!backup_flags(call)->only || strcmp(backup_flags(call)->only, "keyspaces") == 0);
          k = json_each(m, all, k))
-        if (backup_is_topic(m, k) && is_wanted(r, k) && !restore_topic_is_absent(call, j, m, k))
+        if (backup_is_topic(m, k) && is_wanted(r, k) && !backup_flags(call)->replace &&
+            !restore_topic_is_absent(call, j, m, k))
             return false;
     return restore_users_look(&r->users);
 }
@@ -446,6 +465,52 @@ static bool load_users(struct restore *r)
     return ok;
 }
 
+static struct target target_of(struct restore *r, u32 k)
+{
+    struct target t = {.source = {&r->manifest, r->root, k, &r->secrets, key_of(r, k)}};
+
+    restore_target_init(&t.into, r->call, json_get_str(&r->manifest, k, "name"));
+    return t;
+}
+
+/* Scripts come last, because nodes begin to drive sagas as soon as their functions are there. */
+static bool load(struct restore *r, struct target *t)
+{
+    u32 erased, erased_later;
+
+    str topic_id = backup_flags(r->call)->as ? STR("")
+                                             : json_get_str(&r->manifest, t->source.k, "topic-id");
+    bool ok = restore_target_begin(&t->into, topic_id) &&
+              (t->is_new ||
+               restore_inherit(&t->into, &t->source, t->gets_settings && r->is_whole)) &&
+              restore_find_erasures(&t->into, &t->source, &erased) && load_subject_keys(r, t) &&
+              load_files(r, t, "groups") && load_files(r, t, "scripts");
+    if (ok && t->into.replaces)
+        ok = restore_find_erasures(&t->into, &t->source, &erased_later) &&
+             (erased_later == erased ||
+              refuse(r, "a subject of %.*s was erased during the restore: run it again",
+                     STR_ARG(t->into.name)));
+    return restore_target_end(&t->into, ok);
+}
+
+static bool restore_topic(struct restore *r, u32 k)
+{
+    struct target t = target_of(r, k);
+    u8 id[16];
+
+    if (!core_topic_id_parse(json_get_str(&r->manifest, k, "topic-id"), id))
+        return !call_fail(r->call, "CORRUPT", "the manifest describes an invalid topic");
+    buf_append(&r->topic_ids, id, sizeof id);
+    if (backup_flags(r->call)->replace) {
+        if (!call_get(r->call, BACKUP_KEYSPACES_PATH)) return false;
+        t.into.replaces = named(&r->call->answer, t.into.name);
+    }
+    if (!(t.into.replaces ? restore_topic_alter : restore_topic_create)(r->call, &r->manifest, k))
+        return false;
+    restore_topic_warn_if_expired(r->call, &r->manifest, r->root, k);
+    return load(r, &t);
+}
+
 /* The committed offsets come last, and only those of the restored topics. */
 static bool restore_topics(struct restore *r)
 {
@@ -454,52 +519,56 @@ static bool restore_topics(struct restore *r)
 
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         if (backup_is_coordinator(j, k)) coordinator = k;
-        if (!backup_is_topic(j, k) || !is_wanted(r, k)) continue;
-        if (!restore_topic_create(r->call, j, k, &r->topic_ids)) return false;
-        if (!load_files(r, k, "groups")) return false;
-        restore_topic_warn_if_expired(r->call, j, r->root, k);
+        if (backup_is_topic(j, k) && is_wanted(r, k) && !restore_topic(r, k)) return false;
     }
-    if (!coordinator || !r->topic_ids.len) return true;
-    if (has_key(r, coordinator))
-        return restore_coordinator_create(r->call) && load_files(r, coordinator, "groups");
+    if (!coordinator || !r->topic_ids.len || backup_flags(r->call)->as) return true;
+    struct target t = target_of(r, coordinator);
+    if (has_key(r, coordinator)) return restore_coordinator_create(r->call) && load(r, &t);
     fprintf(stderr,
             "the committed offsets are not restored: the key of kafka:coordinator is missing\n");
     return true;
 }
 
-struct target {
-    u64 number;
-    bool made;
-};
+/* Whatever the keyspace's other settings, the restored keys never lose auth=required. */
+static bool restore_keyspace(struct restore *r, struct target *t)
+{
+    static const char *const auth[] = {"auth", NULL};
+    const struct json *j = &r->manifest;
+    u32 k = t->source.k;
+
+    if (t->gets_settings && !restore_text_settings(r->call, j, k)) return false;
+    if (!restore_await_placement(r->call, j, k)) return false;
+    if (t->gets_settings && !t->is_new &&
+        !(set_settings(r, k, early_settings) && raise_replicas(r, k)))
+        return false;
+    if (!load(r, t)) return false;
+    if (t->gets_settings)
+        return set_settings(r, k, limit_settings) && set_settings(r, k, backup_late_settings);
+    return !str_equal(json_get_str(j, k, "auth"), STR("required")) || set_settings(r, k, auth);
+}
 
 /* `to` has a place for each keyspace of the manifest. */
 static bool restore_keyspaces(struct restore *r, u64 bytes, struct target *to)
 {
     const struct json *j = &r->manifest;
-    u32 all = json_get(j, r->root, "keyspaces"), i = 0;
+    u32 all = json_get(j, r->root, "keyspaces"), count = 0;
 
     /* All of them first, so that nothing is written if one is refused. */
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k), i++)
-        if (is_wanted(r, k) && !backup_is_of_kafka(j, k) &&
-            !(has_subject_keys(r, k) && prepare(r, k, &to[i].number, &to[i].made)))
-            return false;
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        if (!is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
+        to[count] = target_of(r, k);
+        if (!has_subject_keys(r, k) || !prepare(r, &to[count++])) return false;
+    }
     /* Users before keys, so that no key is ever open to everybody. */
     if (!backup_flags(r->call)->only && !(load_settings(r) && load_users(r))) return false;
     progress_begin(&r->progress, "restore", bytes);
-    i = 0;
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k), i++) {
-        if (!is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
-        if (to[i].made && !restore_text_settings(r->call, j, k)) return false;
-        if (!restore_await_placement(r->call, j, k)) return false;
-        if (to[i].made && !to[i].number && !set_settings(r, k, early_settings)) return false;
-        if (!load_subject_keys(r, k)) return false;
-        /* Scripts last, because nodes begin to drive sagas as soon as their functions are there. */
-        if (!load_files(r, k, "groups") || !load_files(r, k, "scripts")) return false;
-        if (to[i].made && !set_settings(r, k, limit_settings)) return false;
-        if (to[i].made && !set_settings(r, k, backup_late_settings)) return false;
-    }
-    if (!restore_topics(r)) return false;
+    for (u32 i = 0; i < count; i++)
+        if (!restore_keyspace(r, &to[i])) return false;
+    if (!restore_topics(r) || !call_get(r->call, "/v1/keyspaces")) return false;
     progress_end(&r->progress);
+    for (u32 i = 0; i < count; i++)
+        if (!backup_is_bucket(j, to[i].source.k))
+            restore_report_number(&to[i].into, &to[i].source, &r->call->answer);
     return true;
 }
 
@@ -516,8 +585,30 @@ static bool restore(struct restore *r, u64 bytes)
     return ok;
 }
 
+/* From here on the manifest and the command line have the name of --as. */
+static bool rename_keyspace(struct restore *r)
+{
+    const char *as = backup_flags(r->call)->as;
+    struct json *j = &r->manifest;
+    u32 k = keyspace_item(j, r->root, str_of(r->call->words[1]));
+
+    if (!k || backup_is_coordinator(j, k))
+        return refuse(r, "%s has no keyspace %s", r->dir, r->call->words[1]);
+    bool needs_prefix = backup_is_topic(j, k) && !str_begins(str_of(as), STR("topic:"));
+    snprintf(r->new_name, sizeof r->new_name, "%s%s", needs_prefix ? "topic:" : "", as);
+    if (keyspace_item(j, r->root, str_of(r->new_name)))
+        return refuse(r, "%s has a keyspace %s too: give --as another name", r->dir, r->new_name);
+    struct json_item *name = &j->items[json_get(j, k, "name")];
+    name->at = j->text.len;
+    name->len = strlen(r->new_name);
+    buf_append_text(&j->text, r->new_name);
+    r->call->words[1] = r->new_name;
+    return true;
+}
+
 static bool restore_parts(struct restore *r, u64 bytes)
 {
+    if (backup_flags(r->call)->as && !rename_keyspace(r)) return false;
     if (!look_at_target(r)) return false;
     if (wants_only(r, "users")) return load_users(r);
     if (wants_only(r, "settings")) return load_settings(r);
@@ -554,6 +645,32 @@ static void print_result(const struct restore *r, u64 stamp)
     if (r->counts.shredded) printf("skipped %lu rows of erased subjects\n", r->counts.shredded);
 }
 
+static int restore_snapshot(struct restore *r)
+{
+    struct verb_call *call = r->call;
+    const char *as = backup_flags(call)->as;
+    const char *keyspace = as ? as : call->word_count > 1 ? call->words[1] : "etcd";
+    u64 bytes;
+
+    if (call->word_count > 2 || backup_flags(call)->only) {
+        call_fail(call, "USAGE", "a snapshot has one keyspace: quorate restore FILE [KEYSPACE]");
+        return 2;
+    }
+    progress_hold_signals();
+    if (!restore_snapshot_open(call, keyspace, r->snapshot_dir, &r->manifest, &bytes)) return 1;
+    r->dir = r->snapshot_dir;
+    struct target t = target_of(r, named(&r->manifest, str_of(keyspace)));
+    progress_begin(&r->progress, "restore", bytes);
+    bool ok = prepare(r, &t) && restore_keyspace(r, &t);
+    progress_end(&r->progress);
+    json_done(&r->manifest);
+    if (ok && call->json) printf("{\"keys\":%lu}\n", r->counts.keys);
+    if (ok && !call->json)
+        printf("restored %lu keys from %s into keyspace %s\n", r->counts.keys, call->words[0],
+               keyspace);
+    return ok ? 0 : 1;
+}
+
 static int restore_run(struct verb_call *call)
 {
     if (!backup_reach_target(call)) return 2;
@@ -561,13 +678,17 @@ static int restore_run(struct verb_call *call)
     char problem[BACKUP_PROBLEM_MAX];
     struct backup_totals totals = {0};
 
-    if (restore_is_snapshot(r.dir)) return restore_snapshot(call);
+    if (restore_is_snapshot(r.dir)) return restore_snapshot(&r);
     bool is_of_cluster = wants_only(&r, "users") || wants_only(&r, "settings");
     if (is_of_cluster ? call->word_count > 1
                       : backup_flags(call)->only && !wants_only(&r, "keyspaces")) {
         call_fail(
             call, "USAGE",
             "--only must be keyspaces, users or settings; users and settings take no KEYSPACE");
+        return 2;
+    }
+    if (backup_flags(call)->as && call->word_count != 2) {
+        call_fail(call, "USAGE", "--as needs exactly one KEYSPACE");
         return 2;
     }
     progress_hold_signals();
@@ -594,14 +715,16 @@ static const struct verb verbs[] = {
 const struct noun restore_noun = {
     "restore",
     "Restore the keyspaces of a backup. In the target cluster, these keyspaces must be missing or "
-    "empty. Its partitions and\n"
-    "nodes may differ from the original's. A new cluster also gets the users, roles and settings.\n"
+    "empty, unless you give --replace.\n"
+    "Its partitions and nodes may differ from the original's. A new cluster also gets the users, "
+    "roles and settings.\n"
     "In place of DIR, a file from `etcdctl snapshot save` is restored into KEYSPACE (default: "
     "etcd).",
     verbs, ARRAY_LEN(verbs),
     "  quorate restore /var/backups/monday\n"
     "  quorate restore /var/backups/monday --node 10.1.0.1:8379\n"
-    "  quorate restore /var/backups/monday orders\n"
+    "  quorate restore /var/backups/monday orders --replace\n"
+    "  quorate restore /var/backups/monday orders --as orders-monday\n"
     "  quorate restore /var/backups/monday topic:events\n"
     "  quorate restore /var/backups/monday --only users\n"
     "  quorate restore s3://backups/monday --endpoint https://s3.example.com\n"

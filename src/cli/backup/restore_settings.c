@@ -17,7 +17,7 @@ bool restore_keyspace_is_untouched(const struct json *keyspaces, u32 keyspace)
     core_keyspace_settings_default(defaults);
     for (u32 s = 0; s < CORE_KEYSPACE_SETTINGS && is_untouched; s++) {
         u32 value = json_get(keyspaces, keyspace, core_keyspace_setting_name(s));
-        if (!value || s == CORE_REPLICAS) continue;
+        if (!value || s == CORE_REPLICAS || s == CORE_MODEL) continue;
         buf_clear(&text);
         core_keyspace_setting_print(s, defaults[s], &text);
         is_untouched = str_equal(json_str(keyspaces, value), buf_str(&text));
@@ -117,7 +117,7 @@ static bool cluster_is_untouched(const struct json *answer, u32 settings)
 
     core_settings_default(defaults);
     for (u32 s = 0; s < CORE_CLUSTER_SETTINGS && is_untouched; s++) {
-        if (!is_restored(s)) continue;
+        if (!is_restored(s) || !json_get(answer, settings, core_setting_name(s))) continue;
         buf_clear(&text);
         core_setting_print(s, defaults[s], &text);
         is_untouched = str_equal(json_get_str(answer, settings, core_setting_name(s)),
@@ -145,7 +145,7 @@ bool restore_settings(struct verb_call *call, const struct json *manifest, u32 r
     for (u32 s = 0; s < CORE_CLUSTER_SETTINGS; s++) {
         const char *name = core_setting_name(s);
         str value = json_get_str(manifest, wanted, name);
-        if (!is_restored(s) || !value.len) continue;
+        if (!is_restored(s) || !value.len || !json_get(&call->answer, present, name)) continue;
         if (str_equal(value, json_get_str(&call->answer, present, name))) continue;
         buf_printf(&others, "%s%s=%.*s", count++ ? separator : "", name, STR_ARG(value));
     }

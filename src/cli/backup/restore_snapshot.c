@@ -3,16 +3,14 @@
 
 #include "base/units.h"
 #include "cli/backup/backup_file.h"
-#include "cli/backup/flags.h"
-#include "cli/backup/restore_client.h"
-#include "cli/common/progress.h"
-#include "model/core/core.h"
+#include "cli/backup/keyspace_calls.h"
+#include "cli/backup/restore_target.h"
+#include "cli/backup/target.h"
+#include "model/core/hidden.h"
 #include "model/mvcc/backup.h"
 #include "security/crypt/sha256.h"
 
 #include <sys/stat.h>
-
-#define DEFAULT_KEYSPACE "etcd"
 
 struct snapshot {
     struct verb_call *call;
@@ -20,6 +18,7 @@ struct snapshot {
     char dir[BACKUP_DIR_MAX];
     str name; /* within `dir` */
     u64 bytes, keys;
+    u8 trailer[4 * KIB]; /* its beginning */
 };
 
 bool restore_is_snapshot(const char *path)
@@ -67,6 +66,7 @@ static bool verify(struct snapshot *s)
 
     while (is_snapshot && backup_reader_next(&reader, &row)) s->keys += row.type == MVCC_RECORD_KEY;
     s->bytes = reader.bytes;
+    if (is_snapshot) (void)target_read(reader.file, s->trailer, sizeof s->trailer);
     backup_reader_close(&reader);
     if (!is_snapshot)
         return !call_fail(
@@ -91,80 +91,81 @@ int restore_verify_snapshot(struct verb_call *call)
     return 0;
 }
 
-static bool create_if_missing(struct snapshot *s)
+/* ---- The manifest ---- */
+
+static bool model_fits(struct snapshot *s)
 {
     const struct json *j = &s->call->answer;
-    char name[3 * CORE_NAME_BYTES_MAX + 1], body[sizeof name + 48];
 
     if (!call_get(s->call, "/v1/keyspaces")) return false;
-    u32 all = json_get(j, 0, "keyspaces");
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
-        if (str_equal(json_get_str(j, k, "name"), str_of(s->keyspace))) return true;
-    if (!url_put(name, sizeof name, s->keyspace)) return fail(s, "the keyspace's name is too long");
-    if (!call_get(s->call, "/v1/nodes")) return false;
-    u32 nodes = json_get(j, 0, "nodes"), up = 0;
-    for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n))
-        up += str_equal(json_get_str(j, n, "state"), STR("up"));
-    /* Like one that a listener creates, it starts on the nodes there are and grows to three. */
-    (void)snprintf(body, sizeof body, "name=%s&model=etcd%s", name,
-                   up < 3 && !s->call->accept_risk ? "&accept-risk=1" : "");
-    return call_post(s->call, "/v1/keyspaces", body);
-}
-
-static bool check_target(struct snapshot *s, struct restore_client *client)
-{
-    bool has_keys = false;
-
-    if (!restore_client_open(client, &s->call->place, str_of(s->keyspace)))
-        return fail(s, client->sink.problem);
-    if (strcmp(client->model->name, core_model_at(CORE_MODEL_ETCD)->name) != 0)
-        return !call_fail(s->call, "FAILED",
-                          "keyspace %s has model=%s, and a snapshot needs model=etcd", s->keyspace,
-                          client->model->name);
-    if (!client->model->has_keys(&client->sink, &has_keys)) return fail(s, client->sink.problem);
-    return !has_keys ||
+    u32 k = keyspace_item(j, 0, str_of(s->keyspace));
+    return !k || str_equal(json_get_str(j, k, "model"), STR("etcd")) ||
            !call_fail(s->call, "FAILED",
-                      "keyspace %s has been written to: name a new one (quorate restore %s "
-                      "KEYSPACE), or drop it with quorate ks drop",
-                      s->keyspace, s->path);
+                      "keyspace %s has model=%.*s, and a snapshot needs model=etcd", s->keyspace,
+                      STR_ARG(json_get_str(j, k, "model")));
 }
 
-static bool add_progress(void *context, u64 bytes) { return progress_add(context, bytes); }
-
-static bool load(struct snapshot *s, struct restore_client *client, struct restore_counts *counts)
+/* `k` borrows from the trailer. False: the snapshot is of an earlier release, and has no row. */
+static bool decode_row(const struct snapshot *s, struct core_keyspace *k)
 {
-    struct progress progress;
+    struct reader r = reader_of(str_from(s->trailer, sizeof s->trailer));
 
-    client->progress = add_progress;
-    client->context = &progress;
-    progress_begin(&progress, "restore", s->bytes);
-    bool ok = restore_client_load(client, s->dir, s->name, NULL, counts);
-    progress_end(&progress);
-    client->progress = NULL;
-    client->context = NULL;
-    return ok || !call_fail(s->call, "FAILED",
-                            "%s; keyspace %s is incomplete: drop it before another restore",
-                            client->sink.problem, s->keyspace);
+    return core_keyspace_decode(reader_str(&r, reader_u32(&r)), k) == OK;
 }
 
-int restore_snapshot(struct verb_call *call)
+static void put_settings(struct buf *out, bool *first, const struct core_keyspace *k)
 {
-    struct snapshot s = {.call = call,
-                         .path = call->words[0],
-                         .keyspace = call->word_count > 1 ? call->words[1] : DEFAULT_KEYSPACE};
-    struct restore_client client = {0};
-    struct restore_counts counts = {0};
+    u64 defaults[CORE_KEYSPACE_SETTINGS];
+    struct buf value = {0};
 
-    if (call->word_count > 2 || backup_flags(call)->only) {
-        call_fail(call, "USAGE", "a snapshot has one keyspace: quorate restore FILE [KEYSPACE]");
-        return 2;
+    core_keyspace_settings_default(defaults);
+    json_put_number(out, first, "replicas", k->settings[CORE_REPLICAS]);
+    for (u32 s = 0; s < CORE_KEYSPACE_SETTINGS; s++) {
+        if (k->settings[s] == defaults[s] || s == CORE_MODEL || s == CORE_REPLICAS) continue;
+        buf_clear(&value);
+        core_keyspace_setting_print(s, k->settings[s], &value);
+        json_put_text(out, first, core_keyspace_setting_name(s), buf_str(&value));
     }
-    progress_hold_signals();
-    bool ok = split_path(&s) && verify(&s) && create_if_missing(&s) && check_target(&s, &client) &&
-              load(&s, &client, &counts);
-    restore_client_close(&client);
-    if (ok && call->json) printf("{\"keys\":%lu}\n", counts.keys);
-    if (ok && !call->json)
-        printf("restored %lu keys from %s into keyspace %s\n", counts.keys, s.path, s.keyspace);
-    return ok ? 0 : 1;
+    for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++)
+        if (k->texts[s].len) json_put_text(out, first, core_text_setting_name(s), k->texts[s]);
+    buf_done(&value);
+}
+
+/* Like a keyspace that a listener creates, this one starts on the nodes there are. */
+static void put_manifest(const struct snapshot *s, u64 nodes_up, struct buf *out)
+{
+    struct core_keyspace k;
+    bool first = true, has_row = decode_row(s, &k);
+
+    buf_append_text(out, "{\"keyspaces\":[{");
+    json_put_text(out, &first, "name", str_of(s->keyspace));
+    json_put_text(out, &first, "model", STR("etcd"));
+    json_put_bool(out, &first, "accepted-risk",
+                  has_row ? k.accepted_risk || nodes_up < k.settings[CORE_REPLICAS] : nodes_up < 3);
+    if (has_row) put_settings(out, &first, &k);
+    if (has_row) json_put_number(out, &first, "lineage", k.lineage);
+    if (has_row && str_equal(core_str(&k.name), str_of(s->keyspace)))
+        json_put_number(out, &first, "number", core_keyspace_number(&k));
+    buf_append_text(out, "}],\"groups\":[{\"file\":");
+    json_put(out, s->name);
+    buf_append_text(out, "}]}");
+}
+
+bool restore_snapshot_open(struct verb_call *call, const char *keyspace, char dir[BACKUP_DIR_MAX],
+                           struct json *manifest, u64 *bytes)
+{
+    struct snapshot s = {.call = call, .path = call->words[0], .keyspace = keyspace};
+    struct buf text = {0};
+    u64 nodes_up;
+
+    if (!split_path(&s) || !verify(&s) || !model_fits(&s) ||
+        !restore_count_nodes_up(call, &nodes_up))
+        return false;
+    put_manifest(&s, nodes_up, &text);
+    bool ok = json_parse(manifest, buf_str(&text)) == OK ||
+              fail(&s, "the file's name is not valid text");
+    buf_done(&text);
+    mem_copy(dir, s.dir, sizeof s.dir);
+    *bytes = s.bytes;
+    return ok;
 }

@@ -2,6 +2,8 @@
 
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/flags.h"
+#include "cli/backup/keyspace_calls.h"
+#include "cli/backup/restore_target.h"
 #include "model/core/topics.h"
 #include "replica/machine/entry.h"
 #include "runtime/env/env_real.h"
@@ -30,7 +32,7 @@ bool restore_topic_is_absent(struct verb_call *call, const struct json *present,
 {
     if (!has_keyspace(present, "name", json_get_str(manifest, k, "name"))) return true;
     return !call_fail(call, "EXISTS",
-                      "topic %.*s already exists: delete it (quorate topic delete), or name what "
+                      "topic %.*s already exists: use --replace or --as NAME, or name what "
                       "to restore",
                       STR_ARG(topic_name(manifest, k)));
 }
@@ -91,18 +93,6 @@ static bool read_settings(const struct json *manifest, u32 k, struct core_topic_
     return is_valid;
 }
 
-static bool count_nodes_up(struct verb_call *call, u64 *out)
-{
-    const struct json *j = &call->answer;
-
-    if (!call_get(call, "/v1/nodes")) return false;
-    u32 nodes = json_get(j, 0, "nodes");
-    *out = 0;
-    for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n))
-        *out += str_equal(json_get_str(j, n, "state"), STR("up"));
-    return true;
-}
-
 /* A cluster with too few nodes refuses the topic, unless the operator accepts fewer replicas or the
  * source had too few nodes as well. */
 static bool plan_replicas(struct verb_call *call, const struct json *manifest, u32 k,
@@ -116,7 +106,7 @@ static bool plan_replicas(struct verb_call *call, const struct json *manifest, u
     plan->replicas = u64_max(json_get_u64(manifest, k, "replicas"),
                              min_insync ? 2 * (min_insync - 1) : 0);
     if (!accepts_fewer && assigned <= plan->replicas) return true;
-    if (!count_nodes_up(call, &up)) return false;
+    if (!restore_count_nodes_up(call, &up)) return false;
     if (accepts_fewer && up < plan->replicas)
         plan->replicas = 0;
     else
@@ -176,25 +166,39 @@ static void append_plan(struct buf *body, const struct topic_plan *plan)
     }
 }
 
-bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k,
-                          struct buf *ids)
+bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k)
 {
     const struct json *j = manifest;
     struct topic_plan plan = {0};
     struct buf body = {0};
-    u8 id[16];
 
     bool is_valid = read_settings(j, k, &plan.config) &&
-                    core_topic_id_parse(json_get_str(j, k, "topic-id"), id) &&
                     append_parameter(&body, STR("name"), topic_name(j, k)) &&
-                    append_parameter(&body, STR("topic-id"), json_get_str(j, k, "topic-id")) &&
+                    (backup_flags(call)->as ||
+                     append_parameter(&body, STR("topic-id"), json_get_str(j, k, "topic-id"))) &&
                     append_parameter(&body, STR("partitions"), json_get_str(j, k, "groups"));
     if (!is_valid) call_fail(call, "CORRUPT", "the manifest describes an invalid topic");
     bool ok = is_valid && plan_replicas(call, j, k, &plan) &&
               plan_settings(call, topic_name(j, k), &plan);
     if (ok) append_plan(&body, &plan);
     ok = ok && call_post_plain(call, "/v1/topics", buf_str(&body));
-    if (ok) buf_append(ids, id, sizeof id);
+    buf_done(&body);
+    return ok;
+}
+
+bool restore_topic_alter(struct verb_call *call, const struct json *manifest, u32 k)
+{
+    u32 there = keyspace_item(&call->answer, 0, json_get_str(manifest, k, "name"));
+    u64 partitions = json_get_u64(manifest, k, "groups");
+    char path[CORE_NAME_BYTES_MAX + 16];
+    struct buf body = {0};
+
+    if (json_get_u64(&call->answer, there, "groups") < partitions)
+        buf_printf(&body, "partitions=%lu", partitions);
+    if (backup_flags(call)->keep_records)
+        (void)append_parameter(&body, STR("retention.ms"), STR("-1"));
+    (void)snprintf(path, sizeof path, "/v1/topics/%.*s", STR_ARG(topic_name(manifest, k)));
+    bool ok = !body.len || call_post_plain(call, path, buf_str(&body));
     buf_done(&body);
     return ok;
 }
@@ -211,7 +215,7 @@ void restore_topic_warn_if_expired(const struct verb_call *call, const struct js
         return;
     (void)fprintf(stderr,
                   "topic %.*s: the backup is older than retention.ms, so retention deletes the "
-                  "restored records; to keep them, delete the topic and restore it with "
+                  "restored records; to keep them, restore again with --replace "
                   "--keep-records\n",
                   STR_ARG(topic_name(manifest, k)));
 }

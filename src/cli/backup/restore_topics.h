@@ -9,9 +9,10 @@
  * BACKUP_KEYSPACES_PATH. */
 bool restore_topic_is_absent(struct verb_call *call, const struct json *present,
                              const struct json *manifest, u32 k);
-/* Appends the topic's id of 16 bytes to `ids`. */
-bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k,
-                          struct buf *ids);
+/* With the id of the backup, unless --as renames the topic. */
+bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k);
+/* Before --replace: gives the topic in the call's answer enough partitions, and --keep-records. */
+bool restore_topic_alter(struct verb_call *call, const struct json *manifest, u32 k);
 void restore_topic_warn_if_expired(const struct verb_call *call, const struct json *manifest,
                                    u32 root, u32 k);
 bool restore_coordinator_create(struct verb_call *call); /* unless it exists */

@@ -110,7 +110,7 @@ const struct subject_key *subject_keys_find(const struct backup_keys *k, const u
 
 /* ---- Into a cluster ---- */
 
-static bool send_key(struct restore_sink *sink, const struct subject_key *s, u64 stamp)
+static bool send_key(struct restore_sink *sink, const struct subject_key *s, u64 stamp, bool adopts)
 {
     char number[24];
 
@@ -118,21 +118,21 @@ static bool send_key(struct restore_sink *sink, const struct subject_key *s, u64
     const str adopt[] = {STR("Q.SUBJECT"), STR("ADOPT"), subject_name_str(&s->name),
                          str_from(s->secret, sizeof s->secret), str_of(number)};
     const str read[] = {STR("Q.SUBJECT"), STR("RECORD"), subject_name_str(&s->name)};
-    return restore_send_words(sink, 0, adopt, ARRAY_LEN(adopt)) &&
+    return (!adopts || s->is_erased || restore_send_words(sink, 0, adopt, ARRAY_LEN(adopt))) &&
            restore_send_words(sink, 0, read, ARRAY_LEN(read));
 }
 
 /* An erased subject stays out. Another key in the cluster would orphan what producers have
  * encrypted with the backup's key. */
 static bool take_record(struct subject_key *s, const struct subject_record *record, u64 stamp,
-                        struct restore_sink *sink)
+                        bool adopts, struct restore_sink *sink)
 {
-    s->is_erased = record->erased_at > stamp;
-    if (s->is_erased || !record->has_key || mem_equal(record->key, s->secret, sizeof s->secret))
+    s->is_erased |= record->erased_at > stamp;
+    if (!adopts || s->is_erased || !record->has_key ||
+        mem_equal(record->key, s->secret, sizeof s->secret))
         return true;
     (void)snprintf(sink->problem, sizeof sink->problem,
-                   "the keyspace has another key for one of them; drop the keyspace, and let "
-                   "nothing call Q.SUBJECT KEY before the restore");
+                   "the keyspace has another key for one of them; restore with --replace");
     return false;
 }
 
@@ -143,7 +143,7 @@ static int by_name(const void *a, const void *b)
 }
 
 /* The replies come in any order. */
-static bool restore_batch(struct subject_key *first, u32 count, u64 stamp,
+static bool restore_batch(struct subject_key *first, u32 count, u64 stamp, bool adopts,
                           struct restore_sink *sink)
 {
     struct buf replies = {0};
@@ -152,19 +152,19 @@ static bool restore_batch(struct subject_key *first, u32 count, u64 stamp,
     bool ok = true;
 
     qsort(first, count, sizeof *first, by_name);
-    for (u32 i = 0; i < count && ok; i++) ok = send_key(sink, &first[i], stamp);
+    for (u32 i = 0; i < count && ok; i++) ok = send_key(sink, &first[i], stamp, adopts);
     ok = ok && sink->flush(sink, &replies);
     for (struct reader r = reader_of(buf_str(&replies));
          ok && subject_next_record(&r, &wanted.name, &record);) {
         struct subject_key *s = bsearch(&wanted, first, count, sizeof *first, by_name);
-        ok = !s || take_record(s, &record, stamp, sink);
+        ok = !s || take_record(s, &record, stamp, adopts, sink);
     }
     buf_done(&replies);
     return ok;
 }
 
-bool subject_keys_restore(struct backup_keys *k, const struct backup_key *of, u64 stamp,
-                          struct restore_client *client)
+static bool visit_all(struct backup_keys *k, const struct backup_key *of, u64 stamp, bool adopts,
+                      struct restore_client *client)
 {
     u32 count = 0;
     bool ok = true;
@@ -176,8 +176,20 @@ bool subject_keys_restore(struct backup_keys *k, const struct backup_key *of, u6
         k->subjects[count++] = s;
     }
     for (u32 at = 0; at < count && ok; at += RESTORE_BATCH)
-        ok = restore_batch(k->subjects + at, (u32)u64_min(RESTORE_BATCH, count - at), stamp,
+        ok = restore_batch(k->subjects + at, (u32)u64_min(RESTORE_BATCH, count - at), stamp, adopts,
                            &client->sink);
     subject_keys_sort(k);
     return ok;
+}
+
+bool subject_keys_restore(struct backup_keys *k, const struct backup_key *of, u64 stamp,
+                          struct restore_client *client)
+{
+    return visit_all(k, of, stamp, true, client);
+}
+
+bool subject_keys_mark_erased(struct backup_keys *k, const struct backup_key *of, u64 stamp,
+                              struct restore_client *client)
+{
+    return visit_all(k, of, stamp, false, client);
 }

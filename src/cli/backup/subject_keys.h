@@ -36,6 +36,10 @@ const struct subject_key *subject_keys_find(const struct backup_keys *k, const u
 bool subject_keys_restore(struct backup_keys *k, const struct backup_key *of, u64 stamp,
                           struct restore_client *client);
 
+/* Only reads the erasures of the client's keyspace. */
+bool subject_keys_mark_erased(struct backup_keys *k, const struct backup_key *of, u64 stamp,
+                              struct restore_client *client);
+
 /* ---- subject_seal.c: rows ---- */
 
 void subject_key_label(struct subject_key *key); /* from its secret */

@@ -201,7 +201,7 @@ bool url_put(char *out, size_t size, const char *word)
 {
     struct buf text = {0};
 
-    for (; *word && text.len + sizeof "%XX" <= size; word++) percent_append(&text, str_from(word, 1), "-_.:");
+    for (; *word && text.len + sizeof "%XX" <= size; word++) percent_append(&text, str_from(word, 1), "-_.:@");
     mem_copy(out, buf_bytes(&text), text.len);
     out[text.len] = 0;
     buf_done(&text);

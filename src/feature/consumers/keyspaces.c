@@ -38,7 +38,7 @@ void door_q_consumer_keyspaces(struct call *call)
     }
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
     for (u32 i = 0; i < count; i++) {
-        if (!has_consumers(map, all[i]->id) || !may_list(call, all[i])) continue;
+        if (all[i]->hidden || !has_consumers(map, all[i]->id) || !may_list(call, all[i])) continue;
         resp_bulk(&(struct resp_writer){&names, 2}, core_str(&all[i]->name));
         listed++;
     }

@@ -3,8 +3,10 @@
 #include "feature/sagas/sagas_door.h"
 
 #include "base/mem.h"
+#include "model/core/core.h"
 #include "model/kv/redis/machine.h"
 #include "model/saga/saga.h"
+#include "server/map/map.h"
 #include "server/node/node.h"
 #include "feature/sagas/ask.h"
 #include "feature/sagas/calls.h"
@@ -28,6 +30,7 @@ struct saga_task { /* of a partition that is led here, and may have sagas */
 
 struct conductor {
     const struct self *self;
+    const struct map *map;
     struct tasks *tasks;
     struct calls calls;
     u32 promised; /* of the room for calls, to partitions that are asked for some */
@@ -147,8 +150,10 @@ static bool may_have_sagas(void *context, u64 partition, const struct machine *m
 {
     const struct kv *kv = kv_machine_kv(m);
 
-    (void)context, (void)partition;
-    return kv && kv_has_key(kv, STR(SAGA_KEY)) && kv_count_scripts(m).libraries;
+    if (!kv || !kv_has_key(kv, STR(SAGA_KEY)) || !kv_count_scripts(m).libraries) return false;
+    const struct core *map = map_newest(((const struct conductor *)context)->map);
+    const struct core_part *p = map ? core_part(map, partition) : NULL;
+    return !p || !core_keyspace(map, p->keyspace)->hidden;
 }
 
 static const struct task_type saga_task_type = {.task_bytes = sizeof(struct saga_task),
@@ -163,6 +168,7 @@ static void *conductor_new(struct node *n, u32 kind)
     struct conductor *c = mem_zalloc(sizeof *c);
 
     c->self = node_self(n);
+    c->map = node_map(n);
     c->tasks = tasks_new(c->self, node_parts(n), &saga_task_type, c);
     calls_init(&c->calls, n, kind);
     return c;

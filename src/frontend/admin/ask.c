@@ -17,6 +17,7 @@ static void put_result(struct buf *out, bool *first, const struct core_command *
     switch (cmd->op) {
     case CORE_KS_CREATE:
     case CORE_NODE_JOIN: json_put_number(out, first, "id", reader_u32(&r)); break;
+    case CORE_HIDDEN:
     case CORE_TOPIC:
         if (result.len) json_put_number(out, first, "id", reader_u32(&r));
         break;

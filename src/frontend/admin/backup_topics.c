@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 #include "frontend/admin/admin_internal.h"
+#include "model/core/hidden.h"
 #include "model/core/regions.h"
 #include "model/core/topics.h"
 
@@ -11,6 +12,7 @@ const struct core_keyspace *admin_backup_keyspace(const struct core *map, str la
 {
     const u8 *colon = label.len ? memchr(label.at, ':', label.len) : NULL;
 
+    if (core_hidden_labelled(map, label)) return core_hidden_labelled(map, label);
     if (!colon) return core_keyspace_named(map, label);
     str name = str_from(colon + 1, (size_t)(label.at + label.len - colon - 1));
     const struct core_keyspace *candidates[] = {core_topic_named(map, name), core_coordinator(map)};
@@ -84,6 +86,7 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
     buf_append_u8(out, '{');
     json_put_text(out, &first, "name", core_str(&label));
     json_put_number(out, &first, "id", k->id);
+    if (k->lineage) json_put_number(out, &first, "lineage", k->lineage);
     json_put_text(out, &first, "model", str_of(core_keyspace_model(k)->name));
     json_put_number(out, &first, "groups", k->part_count);
     json_put_number(out, &first, "replicas", k->settings[CORE_REPLICAS]);

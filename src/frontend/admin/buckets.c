@@ -5,6 +5,7 @@
 #include "frontend/admin/restore.h"
 #include "model/bucket/backup.h"
 #include "model/core/buckets.h"
+#include "model/core/hidden.h"
 #include "server/access/authorize.h"
 #include "server/objects/backup.h"
 #include "server/objects/check.h"
@@ -66,7 +67,9 @@ static const struct core_keyspace *find_bucket(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
     const struct core_keyspace *k = map ? core_bucket_named(map, r->name) : NULL;
+    const struct core_keyspace *hidden = map ? core_hidden_labelled(map, r->name) : NULL;
 
+    if (hidden && core_is_bucket(hidden) && hidden->hidden == CORE_STAGED) k = hidden;
     if (map && !k)
         admin_refuse(r->reply, 404, "NOSUCH", "there is no bucket %.*s", STR_ARG(r->name));
     return k && !admin_is_outside(r, k) ? k : NULL;
@@ -199,7 +202,7 @@ void admin_post_bucket_restore(struct admin_request *r)
     const struct core_keyspace *k = find_bucket(r);
 
     if (!k || admin_refuses_cache(r, k)) return;
-    if (admin_may_restore_bucket(r->client, r->name))
+    if (admin_may_restore_bucket(r->client, r->keyspace))
         start_with_body(r, restore_piece);
     else
         admin_refuse(r->reply, 409, "REFUSED", "%s", BUCKET_RESTORE_RIGHTS);

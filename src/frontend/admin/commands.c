@@ -3,8 +3,8 @@
 
 #include "frontend/admin/commands.h"
 
-#include "base/hex.h"
-#include "frontend/admin/backup_topics.h"
+#include "frontend/admin/hidden.h"
+#include "model/core/hidden.h"
 #include "model/core/setting_units.h"
 #include "server/node/resync.h"
 
@@ -109,8 +109,9 @@ bool admin_make_ks_set(struct admin_request *r, const struct core *map, struct c
 
 bool admin_make_ks_drop(struct admin_request *r, const struct core *map, struct core_command *cmd)
 {
+    if (admin_is_yes(r, "erase") && core_cluster(map)->version >= CORE_HIDDEN_LEVEL)
+        return admin_make_ks_erase(r, map, cmd);
     const struct core_keyspace *k = the_keyspace(r, map);
-
     if (!k) return false;
     cmd->op = CORE_KS_DROP;
     cmd->keyspace = k->id;
@@ -129,28 +130,6 @@ bool admin_make_ks_pin(struct admin_request *r, const struct core *map, struct c
     cmd->op = CORE_KS_PIN;
     cmd->keyspace = k->id;
     cmd->node = (u32)node;
-    return true;
-}
-
-/* key=HEX, encrypted by whoever asks; without it the keyspace has none any more. */
-bool admin_make_ks_key(struct admin_request *r, const struct core *map, struct core_command *cmd)
-{
-    const struct core_keyspace *k = admin_backup_keyspace(map, r->name);
-    str hex = admin_param(r->params, "key");
-    u8 *at = (u8 *)(uintptr_t)hex.at; /* of our copy of the request; two digits become one byte */
-
-    if (!k) return the_keyspace(r, map); /* which refuses the request */
-    if (core_cluster(map)->version < 2) {
-        admin_refuse(r->reply, 409, "VERSION", "backup keys need format level 2: upgrade all nodes, then run quorate version raise");
-        return false;
-    }
-    if (hex.len > 2 * CORE_TEXT_BYTES_MAX || !hex_read(hex, at, hex.len / 2)) {
-        admin_refuse(r->reply, 400, "INVALID", "key=HEX must be at most %d bytes, with two hex digits per byte", CORE_TEXT_BYTES_MAX);
-        return false;
-    }
-    cmd->op = CORE_KS_KEY;
-    cmd->keyspace = k->id;
-    cmd->name = str_from(at, hex.len / 2);
     return true;
 }
 

@@ -12,7 +12,6 @@ bool admin_make_ks_create(struct admin_request *r, const struct core *map,
 bool admin_make_ks_set(struct admin_request *r, const struct core *map, struct core_command *cmd);
 bool admin_make_ks_drop(struct admin_request *r, const struct core *map, struct core_command *cmd);
 bool admin_make_ks_pin(struct admin_request *r, const struct core *map, struct core_command *cmd);
-bool admin_make_ks_key(struct admin_request *r, const struct core *map, struct core_command *cmd);
 bool admin_make_drain(struct admin_request *r, const struct core *map, struct core_command *cmd);
 bool admin_make_undrain(struct admin_request *r, const struct core *map, struct core_command *cmd);
 bool admin_make_remove(struct admin_request *r, const struct core *map, struct core_command *cmd);

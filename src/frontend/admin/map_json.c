@@ -5,6 +5,8 @@
 #include "base/hex.h"
 #include "frontend/admin/backup_topics.h"
 #include "base/search.h"
+#include "frontend/admin/hidden.h"
+#include "model/core/hidden.h"
 #include "model/core/regions.h"
 #include "model/core/definitions.h"
 #include "model/core/reads.h"
@@ -54,6 +56,14 @@ static void put_printed(struct buf *out, bool *first, const char *name, const st
         json_put(out, buf_str(value));
 }
 
+static void put_hex(struct buf *out, bool *first, const char *name, const struct core_uuid *id)
+{
+    json_put_name(out, first, name);
+    buf_append_u8(out, '"');
+    hex_append(out, id->bytes, sizeof id->bytes);
+    buf_append_u8(out, '"');
+}
+
 /* ---- keyspaces ---- */
 
 static void put_keyspace(struct buf *out, const struct core *map, const struct core_keyspace *k)
@@ -65,6 +75,8 @@ static void put_keyspace(struct buf *out, const struct core *map, const struct c
     buf_append_u8(out, '{');
     json_put_text(out, &first, "name", core_str(&k->name));
     json_put_number(out, &first, "id", k->id);
+    if (k->number) json_put_number(out, &first, "number", k->number);
+    if (k->lineage) json_put_number(out, &first, "lineage", k->lineage);
     for (u32 s = 0; s < CORE_KEYSPACE_SETTINGS; s++) {
         bool is_of_rings = s == CORE_READ || s == CORE_WRITE || s == CORE_CONFLICT || s == CORE_SLOPPY;
         if (!core_model_has_setting(core_keyspace_model(k), s)) continue;
@@ -114,10 +126,13 @@ void admin_get_keyspaces(struct admin_request *r)
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
     bool with_kafka = admin_param(r->params, "kafka").len;
     if (with_kafka) admin_put_kafka_defaults(out, &first, map);
+    put_hex(out, &first, "cluster", &core_cluster(map)->uuid);
+    admin_put_hidden(out, &first, map);
     json_put_name(out, &first, "keyspaces");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
         bool is_kafka = core_keyspace_model(all[i])->is_kafka;
+        if (all[i]->hidden) continue;
         if (is_kafka ? !with_kafka : core_keyspace_model(all[i])->is_internal) continue;
         if (i) buf_append_u8(out, ',');
         if (is_kafka)
@@ -185,14 +200,6 @@ static u32 leaders_on(const struct core *map, u32 node)
             found += parts[i]->leader && parts[i]->members[m].replica == parts[i]->leader &&
                      parts[i]->members[m].node == node;
     return found;
-}
-
-static void put_hex(struct buf *out, bool *first, const char *name, const struct core_uuid *id)
-{
-    json_put_name(out, first, name);
-    buf_append_u8(out, '"');
-    hex_append(out, id->bytes, sizeof id->bytes);
-    buf_append_u8(out, '"');
 }
 
 static void put_gossip(struct buf *out, bool *first, const struct member_info *m)
@@ -435,6 +442,7 @@ static void put_group(struct buf *out, const struct core *map, const struct core
     json_put_number(out, &first, "id", p->id);
     struct core_text label = k ? core_keyspace_label(k) : (struct core_text){0};
     json_put_text(out, &first, "keyspace", core_str(&label));
+    if (k && k->hidden) json_put_bool(out, &first, "hidden", true);
     if (p->is_range) {
         json_put_text(out, &first, "from", p->from);
         json_put_text(out, &first, "to", p->to);
@@ -545,6 +553,7 @@ void admin_get_summary(struct admin_request *r)
     core_nodes(map, &nodes);
     const struct core_keyspace *const *of_all_models = core_keyspaces(map, &total);
     for (u32 i = 0; i < total; i++) {
+        if (of_all_models[i]->hidden) continue;
         keyspaces += !core_keyspace_model(of_all_models[i])->is_internal;
         topics += core_is_topic(of_all_models[i]);
     }
@@ -564,6 +573,7 @@ void admin_get_summary(struct admin_request *r)
     json_put_number(out, &first, "groups", groups);
     json_put_number(out, &first, "led", led);
     json_put_number(out, &first, "operations", under_way);
+    if (core_has_backup_key(map, STR(""))) json_put_bool(out, &first, "has-backup-keys", true);
     put_settings(out, &first, c);
     buf_append_text(out, "}\n");
 }

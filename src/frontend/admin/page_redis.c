@@ -5,6 +5,7 @@
 #include "frontend/admin/page.h"
 
 #include "base/mem.h"
+#include "model/core/hidden.h"
 
 enum { REPLIES_BYTES_MAX = 4 * MIB };
 
@@ -169,7 +170,7 @@ void page_post_redis(struct admin_request *q)
     if (k->id == CORE_KEYSPACE_DEFAULT) /* SELECT 0 would stay in the user's home keyspace */
         buf_append_text(&r->requests, "SELECT default\r\n");
     else
-        buf_printf(&r->requests, "SELECT %u\r\n", k->id);
+        buf_printf(&r->requests, "SELECT %u\r\n", core_keyspace_number(k));
     buf_append_str(&r->requests, requests);
     buf_append_text(&r->requests, "QUIT\r\n");
     admin_wait_begin(q->client, &r->wait);

@@ -4,6 +4,7 @@
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/buckets.h"
 #include "model/core/buckets.h"
+#include "model/core/hidden.h"
 #include "model/core/residency.h"
 #include "model/core/topics.h"
 #include "model/kv/redis/subjects.h"
@@ -37,6 +38,8 @@ static const struct core_keyspace *find_keyspace(struct admin_request *r)
     const struct core *map = admin_map(r);
     const struct core_keyspace *k = map ? admin_backup_keyspace(map, r->name) : NULL;
 
+    /* Backups and restores still read the subjects' records of a dropped keyspace. */
+    if (k && core_is_gone_for_clients(map, k->id) && !k->settings[CORE_SUBJECTS]) k = NULL;
     if (k && restore_model_of(k)) return admin_refuses_cache(r, k) ? NULL : k;
     if (map)
         admin_refuse(r->reply, 404, "NOSUCH", "there is no keyspace %.*s to restore into",
@@ -56,6 +59,7 @@ void admin_get_restore(struct admin_request *r)
     json_put_text(out, &first, "model", str_of(restore_model_of(k)->name));
     json_put_number(out, &first, "value-bytes-max", r->door->self->config.value_bytes_max);
     json_put_number(out, &first, "id", k->id);
+    json_put_number(out, &first, "level", core_cluster(admin_map(r))->version);
     const struct core_node *inside = core_may_serve(admin_map(r), k, r->door->self->config.self)
                                          ? NULL
                                          : core_node_inside(admin_map(r), k);
@@ -200,7 +204,7 @@ static void post_batch(struct admin_request *r, bool is_of_subject_keys)
     struct admin_restore *a = mem_zalloc(sizeof *a);
     a->wait.drop = drop;
     a->client = r->client;
-    a->keyspace = core_keyspace_label(k);
+    a->keyspace = core_public_label(k);
     a->body = r->client->upload;
     r->client->upload = (struct buf){0};
     a->batch = (struct restore_batch){
@@ -221,7 +225,7 @@ static void post_batch(struct admin_request *r, bool is_of_subject_keys)
     if (core_is_topic(k) || k == core_coordinator(admin_map(r)))
         a->batch.policy.lacks_keys = !admin_may_restore_topics(r->client);
     else if (core_is_bucket(k))
-        a->batch.policy.lacks_keys = !admin_may_restore_bucket(r->client, core_str(&k->name));
+        a->batch.policy.lacks_keys = !admin_may_restore_bucket(r->client, core_str(&a->keyspace));
     else
         take_rights(a);
     if (restore_batch_start(&a->batch)) {

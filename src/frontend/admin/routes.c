@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "frontend/admin/admin.h"
 #include "frontend/admin/commands.h"
+#include "frontend/admin/hidden.h"
 #include "frontend/admin/page.h"
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/buckets.h"
@@ -304,7 +305,23 @@ static const struct route {
     {.path = "/v1/keyspaces/*/drop",
      .is_of_keyspace = true,
      .make = admin_make_ks_drop,
-     .what = "delete the keyspace and all its data"},
+     .what = "drop the keyspace as the setting drop says; erase=1 deletes its data and backup key at once"},
+    {.path = "/v1/keyspaces/*/undrop",
+     .is_of_keyspace = true,
+     .make = admin_make_ks_undrop,
+     .what = "bring a dropped keyspace back; replace=1 drops a keyspace that has taken its name"},
+    {.path = "/v1/keyspaces/*/stage",
+     .is_of_keyspace = true,
+     .make = admin_make_ks_stage,
+     .what = "create a hidden, empty copy for quorate restore --replace"},
+    {.path = "/v1/keyspaces/*/switch",
+     .is_of_keyspace = true,
+     .make = admin_make_ks_switch,
+     .what = "put that copy in the place of the keyspace replaces=ID"},
+    {.path = "/v1/keyspaces/*/inherit",
+     .is_of_keyspace = true,
+     .make = admin_make_ks_inherit,
+     .what = "take number=N, lineage=N and key=HEX from a backup that is being restored"},
     {.path = "/v1/keyspaces/*/key",
      .right = ADMIN_RIGHT_BACKUP,
      .is_of_keyspace = true,
@@ -612,7 +629,7 @@ static bool is_allowed(struct admin_request *r, const struct route *route)
     if (right == ADMIN_RIGHT_BY_METHOD) right = r->is_post ? ADMIN_RIGHT_WRITE : ADMIN_RIGHT_READ;
     if (right == ADMIN_RIGHT_BACKUP && MUTANT(access_route_without_its_right))
         right = ADMIN_RIGHT_READ;
-    if (route && route->is_of_keyspace) r->keyspace = r->name;
+    if (route && route->is_of_keyspace) r->keyspace = admin_rights_keyspace(r);
     return admin_may(r, right, route && !(r->is_post && route->make) ? route->also : 0);
 }
 

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "frontend/etcd/scrape.h"
 #include "replica/part/status.h"
+#include "server/gateway/routes.h"
 #include "server/peers/peers.h"
 #include "wire/http/form.h"
 #include "wire/json/json.h"
@@ -153,10 +154,29 @@ static void on_probed(struct etcd_call *call, struct mvcc_reply *reply)
         respond(call, NULL);
 }
 
+/* A read would create the keyspace. The node is healthy if a client's first request could do so. */
+static void probe_without_keyspace(struct probe *p)
+{
+    const struct routes *routes = p->call.endpoint->frontend->routes;
+    const struct core *map = routes_map(routes);
+
+    if (!map || routes_map_is_awaited(routes) || p->call.endpoint->problem[0])
+        on_probe_failed(&p->call, ETCD_NO_LEADER);
+    else
+        respond(&p->call,
+                core_cluster(map)->version < 3
+                    ? "quorate: the etcd API needs format level 3; run quorate version raise"
+                    : NULL);
+}
+
 static void start_probe(struct probe *p)
 {
     bool needs_quorum = p->is_json && p->checks & BIT(LINEARIZABLE_READ);
 
+    if (!etcd_endpoint_refresh(p->call.endpoint)) {
+        probe_without_keyspace(p);
+        return;
+    }
     p->call.on_error = on_probe_failed;
     etcd_call_set_timer(&p->call, PROBE_TIME, on_probe_timeout);
     etcd_call_read_summary(&p->call, needs_quorum ? ETCD_LINEARIZABLE : ETCD_SERIALIZABLE,

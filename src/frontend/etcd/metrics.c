@@ -38,7 +38,7 @@ static struct report *report_on_all(const struct etcd_frontend *f, u32 *count)
 
     *count = 0;
     for (u32 i = 0; i < all; i++) {
-        if (keyspaces[i]->settings[CORE_MODEL] != CORE_MODEL_ETCD) continue;
+        if (keyspaces[i]->settings[CORE_MODEL] != CORE_MODEL_ETCD || keyspaces[i]->hidden) continue;
         reports = mem_grow(reports, *count, &cap, sizeof *reports);
         reports[(*count)++] = report_on(f, keyspaces[i]);
     }

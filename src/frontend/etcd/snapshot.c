@@ -6,8 +6,10 @@
  * leader answers, the local replica serves the rest. */
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
+#include "model/core/hidden.h"
 #include "replica/machine/backup.h"
 #include "security/crypt/sha256.h"
+#include "server/gateway/routes.h"
 
 #define BLOB_BYTES (32 * KIB)
 
@@ -69,6 +71,24 @@ static void send_header(struct snapshot *s)
     send_bytes(s, str_from(header, sizeof header));
 }
 
+/* The keyspace's row gives a restore the settings. Earlier releases take it for padding. */
+static void send_settings(struct snapshot *s)
+{
+    const struct core *map = routes_map(s->call.endpoint->frontend->routes);
+    const struct core_keyspace *k = core_keyspace(map, s->call.endpoint->keyspace);
+    struct buf row = {0};
+
+    if (!k) return;
+    struct core_keyspace copy = *k;
+    copy.key.len = 0;
+    copy.lineage = core_keyspace_lineage(map, k);
+    buf_append_u32(&row, 0);
+    core_keyspace_encode(&copy, &row);
+    put_u32(buf_bytes(&row), (u32)(row.len - sizeof(u32)));
+    send_bytes(s, buf_str(&row));
+    buf_done(&row);
+}
+
 /* etcdctl accepts a file whose length is a multiple of 512, plus a SHA-256. */
 static void send_end(struct snapshot *s)
 {
@@ -78,6 +98,7 @@ static void send_end(struct snapshot *s)
     put_u64(totals, s->rows);
     put_u64(totals + 8, s->row_bytes);
     send_block(s, 0, str_from(totals, sizeof totals));
+    send_settings(s);
     send_bytes(s, str_from(zeros, round_up(s->file_bytes, sizeof zeros) - s->file_bytes));
     sha256_end(s->sha, sum);
     send_blob(s, str_from(sum, sizeof sum), 0);

@@ -23,7 +23,7 @@ const struct core_keyspace *kafka_listed_next(const struct core *map, u32 *at)
 
     while (*at < count) {
         const struct core_keyspace *k = all[(*at)++];
-        if (core_keyspace_model(k)->is_kafka) return k;
+        if (core_keyspace_model(k)->is_kafka && !k->hidden) return k;
     }
     return NULL;
 }

@@ -2,6 +2,7 @@
 #include "frontend/redis/door.h"
 
 #include "base/mem.h"
+#include "model/core/hidden.h"
 #include "server/node/node_calls.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/commands/acl_change.h"
@@ -264,10 +265,27 @@ bool redis_door_before_requests(struct redis_door *d)
     return replies_wait;
 }
 
+/* Blocked and subscribed clients would wait for ever, and a pool would never find the keyspace that
+ * has replaced its own. After an erasing drop, idle clients stay and get errors. */
+static void close_clients_of_hidden(struct redis_door *d, const struct core *map)
+{
+    LIST_EACH(at, &d->frontend.connections)
+    {
+        struct client *c = CONTAINER_OF(at, struct client, admission.link);
+        if (c->gone || c->closed || c->admission.is_rejected ||
+            c->keyspace->id < CORE_KEYSPACE_FIRST)
+            continue;
+        const struct core_keyspace *k = core_keyspace(map, c->keyspace->id);
+        if (k && k->hidden && (k->hidden == CORE_DROPPED || redis_client_is_blocked(c)))
+            redis_client_close_now(c);
+    }
+}
+
 static void note_map_epoch(struct redis_door *d)
 {
     const struct core *map = routes_map(d->routes);
 
+    if (map && UNLIKELY(core_cluster(map)->epoch != d->map_epoch)) close_clients_of_hidden(d, map);
     d->map_epoch = map ? core_cluster(map)->epoch : 0;
 }
 

@@ -24,8 +24,8 @@ static void put_buckets(struct s3_call *call, const struct core *map, u64 most)
 
     for (u32 i = 0; i < count; i++) {
         str name = core_str(&all[i]->name);
-        if (core_is_bucket(all[i]) && str_begins(name, prefix) && str_compare(name, after) > 0 &&
-            s3_may_enter(call, name))
+        if (core_is_bucket(all[i]) && !all[i]->hidden && str_begins(name, prefix) &&
+            str_compare(name, after) > 0 && s3_may_enter(call, name))
             buckets[shown++] = all[i];
     }
     qsort((void *)buckets, shown, sizeof(void *), by_name);

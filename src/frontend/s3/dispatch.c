@@ -2,6 +2,7 @@
 #include "frontend/s3/cache.h"
 
 #include "model/core/buckets.h"
+#include "model/core/hidden.h"
 #include "model/core/residency.h"
 #include "server/cluster/cluster.h"
 #include "server/node/node.h"
@@ -173,7 +174,7 @@ static enum s3_error confirm_absence(struct s3_call *call)
 {
     const struct core *map = objects_map(call->co);
 
-    if (!map || !core_keyspace_was_dropped(map, call->bucket))
+    if (!map || !core_is_gone_for_clients(map, call->bucket))
         return S3_NO_BUCKET; /* a copy's source */
     if (bucket_refresh_map(call->co)) return S3_NOT_READY;
     return core_bucket_named(objects_map(call->co), call->request.bucket) ? S3_UNAVAILABLE

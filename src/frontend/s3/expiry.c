@@ -126,7 +126,8 @@ static const struct core_part *next_partition(const struct walk *w, u64 after)
     LOWER_BOUND(at, count, parts[at]->id <= after);
     for (; at < count; at++)
         if (core_part_leader_node(parts[at]) == w->frontend->self->config.self &&
-            core_is_bucket(core_keyspace(map, parts[at]->keyspace)))
+            core_is_bucket(core_keyspace(map, parts[at]->keyspace)) &&
+            !core_keyspace(map, parts[at]->keyspace)->hidden)
             return parts[at];
     return NULL;
 }

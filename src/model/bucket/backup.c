@@ -133,11 +133,16 @@ static bool table_has_rows(struct restore_sink *sink, enum bucket_table table, b
     return ok;
 }
 
+static bool has_live_keys(struct restore_sink *sink, bool *out)
+{
+    *out = false;
+    return table_has_rows(sink, BUCKET_OBJECTS, out);
+}
+
 /* Blobs count, because a restore that broke off has left some of those that it would write again. */
 static bool has_keys(struct restore_sink *sink, bool *out)
 {
-    *out = false;
-    return table_has_rows(sink, BUCKET_OBJECTS, out) && table_has_rows(sink, BUCKET_BLOBS, out);
+    return has_live_keys(sink, out) && table_has_rows(sink, BUCKET_BLOBS, out);
 }
 
 bool bucket_backup_chunked_blob(const struct backup_row *row, struct blob_record *out)
@@ -189,8 +194,11 @@ static bool restore_end(void *context)
     return r->sink->flush(r->sink, NULL);
 }
 
-static const struct restore_model bucket_restore_model = {
-    .name = "bucket", .has_keys = has_keys, .decode = decode, .judge = judge};
+static const struct restore_model bucket_restore_model = {.name = "bucket",
+                                                          .has_keys = has_keys,
+                                                          .has_live_keys = has_live_keys,
+                                                          .decode = decode,
+                                                          .judge = judge};
 
 const struct backup_format bucket_backup_format = {.types = (u64)1 << BUCKET_RECORD_ROW,
                                                    .inspect = inspect,

@@ -57,6 +57,7 @@ static const core_handler handlers[CORE_OPS_END] = {
     [CORE_TOPIC] = core_do_topic,
     [CORE_BUCKET] = core_do_bucket,
     [CORE_DEFINE] = core_do_define,
+    [CORE_HIDDEN] = core_do_hidden,
 };
 
 static void run(struct core_call *call)

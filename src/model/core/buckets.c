@@ -243,7 +243,7 @@ void core_do_bucket(struct core_call *call)
 
     if (cmd->kind == CORE_BUCKET_CREATE)
         create_bucket(call);
-    else if (!core_is_bucket(k))
+    else if (!core_is_bucket(k) || k->hidden == CORE_DROPPED)
         core_refuse(call, CORE_NO_SUCH, "there is no bucket %u", cmd->keyspace);
     else if (cmd->kind == CORE_BUCKET_CREATE_POOL)
         create_pool(call, k);
@@ -252,7 +252,7 @@ void core_do_bucket(struct core_call *call)
     else if (cmd->kind == CORE_BUCKET_DROP && core_bucket_link(call->core, k->id))
         core_refuse(call, CORE_UNSAFE, "the bucket has a link to another cluster");
     else if (cmd->kind == CORE_BUCKET_DROP)
-        core_delete_keyspace(call, k);
+        core_drop_by_setting(call, k);
     else if (cmd->kind == CORE_BUCKET_REOPEN)
         core_save_keyspace(call, k);
     else

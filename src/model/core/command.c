@@ -22,6 +22,7 @@ static const char *const fields_of[CORE_OPS_END] = {
     [CORE_VERSION_RAISE] = "v", [CORE_ID_BLOCK_TAKE] = "K",
     [CORE_USER_SET] = "feab",   [CORE_USER_DROP] = "fa",      [CORE_KS_KEY] = "ka",
     [CORE_TOPIC] = "B",         [CORE_BUCKET] = "KkeUa",        [CORE_DEFINE] = "kKfeawB",
+    [CORE_HIDDEN] = "KkfeodUa",
 };
 
 static void put_short(struct buf *out, str s)
@@ -96,6 +97,7 @@ void core_command_encode(const struct core_command *c, struct buf *out)
         case 'n': buf_append_u32(out, c->node); break;
         case 'k': buf_append_u32(out, c->keyspace); break;
         case 'r': buf_append_u32(out, c->replica); break;
+        case 'd': buf_append_u32(out, c->number); break;
         case 'p': buf_append_u64(out, c->part); break;
         case 'e': buf_append_u64(out, c->epoch); break;
         case 'o': buf_append_u64(out, c->other); break;
@@ -179,6 +181,7 @@ err core_command_decode(str bytes, struct core_command *out)
         case 'n': out->node = reader_u32(&r); break;
         case 'k': out->keyspace = reader_u32(&r); break;
         case 'r': out->replica = reader_u32(&r); break;
+        case 'd': out->number = reader_u32(&r); break;
         case 'p': out->part = reader_u64(&r); break;
         case 'e': out->epoch = reader_u64(&r); break;
         case 'o': out->other = reader_u64(&r); break;
@@ -195,7 +198,7 @@ err core_command_decode(str bytes, struct core_command *out)
         default: get_list(&r, *f, out);
         }
     }
-    if (op == CORE_KS_CREATE || op == CORE_TOPIC || op == CORE_BUCKET)
+    if (op == CORE_KS_CREATE || op == CORE_TOPIC || op == CORE_BUCKET || op == CORE_HIDDEN)
         out->unreachable = reader_str(&r, reader_left(&r) / sizeof(u32) * sizeof(u32));
     if (!reader_left(&r)) return reader_end(&r);
     for (u32 i = 0; i < count_specs(out); i++)

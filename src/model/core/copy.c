@@ -122,6 +122,14 @@ static void take_definition(struct core *c, const struct core_object *o)
     if (old) core_definition_free(old);
 }
 
+static void take_kept_key(struct core *c, const struct core_object *o)
+{
+    struct core_kept_key *old;
+
+    REPLACE(c->kept_keys, c->kept_key_count, o, old);
+    mem_free(old);
+}
+
 /* The id in the row that core_load_row has just appended. */
 static u64 id_of_last(const struct core *c, u8 kind)
 {
@@ -131,6 +139,7 @@ static u64 id_of_last(const struct core *c, u8 kind)
     case CORE_PART: return c->parts[c->part_count - 1]->id;
     case CORE_USER: return c->users[c->user_count - 1]->id;
     case CORE_DEFINITION: return c->definitions[c->definition_count - 1]->id;
+    case CORE_KEPT_KEY: return c->kept_keys[c->kept_key_count - 1]->id;
     default: return 0;
     }
 }
@@ -147,6 +156,7 @@ static err take_object(struct core *c, const struct core_object *o, struct touch
     case CORE_PART: take_part(c, o, t); break;
     case CORE_USER: take_user(c, o); break;
     case CORE_DEFINITION: take_definition(c, o); break;
+    case CORE_KEPT_KEY: take_kept_key(c, o); break;
     default: break;
     }
     return OK;

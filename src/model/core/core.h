@@ -21,7 +21,7 @@
 #define CORE_GROUP            1 /* the partition that hosts the core itself */
 #define CORE_KEYSPACE         1 /* its keyspace, "core" */
 #define CORE_KEYSPACE_DEFAULT 2
-#define CORE_KEYSPACE_FIRST   16 /* of those made later: also the number Redis clients SELECT */
+#define CORE_KEYSPACE_FIRST   16 /* the first id, and database number, of those made later */
 
 #define CORE_NODES_MAX      1000 /* not removed; as many removed ones are remembered */
 #define CORE_KEYSPACES_MAX  10000 /* from level 3 on: core_keyspaces_max */
@@ -72,6 +72,8 @@ enum core_cluster_setting {
     CORE_GARBAGE_DELAY_S,  /* the fragments of a deleted object or a stalled upload stay so long */
     CORE_SCRUB_INTERVAL_S, /* every fragment is read and verified once in this time */
     CORE_CHUNK_GROUPS,     /* of a new pool */
+    CORE_DROP,             /* enum core_drop: hidden.h */
+    CORE_DROP_GRACE_S,     /* a dropped keyspace is kept so long */
     CORE_CLUSTER_SETTINGS
 };
 
@@ -195,6 +197,7 @@ enum core_object_kind {
     CORE_PART = 4,
     CORE_USER = 5, /* or a role; level 2 */
     CORE_DEFINITION = 6, /* level 3: definitions.h */
+    CORE_KEPT_KEY = 7,   /* level 4: hidden.h */
     CORE_KINDS_END
 };
 enum core_node_state { CORE_JOINING = 1, CORE_UP, CORE_DRAINING, CORE_DRAINED, CORE_REMOVED };
@@ -305,6 +308,13 @@ struct core_keyspace {
 
     u64 created_us;            /* of a bucket */
     struct core_uuid name_key; /* of a pool: encrypts the object names in fragments */
+
+    /* Level 4: hidden.h. */
+    u32 number;                   /* 0: the id. Read it with core_keyspace_number */
+    u64 lineage;                  /* 0: its own. Read it with core_keyspace_lineage */
+    u8 hidden;                    /* enum core_hidden; 0: clients reach the keyspace */
+    u64 hidden_us;                /* since when */
+    struct core_text public_name; /* of a hidden keyspace, whose `name` is NAME@ID */
 };
 
 struct core_user { /* or a role: users.c */
@@ -341,6 +351,7 @@ enum core_op_code {
     CORE_TOPIC,  /* level 3: core_topic_command */
     CORE_BUCKET, /* level 3: buckets.h */
     CORE_DEFINE, /* level 3: definitions.h */
+    CORE_HIDDEN, /* level 4: hidden.h */
     CORE_OPS_END
 };
 
@@ -383,7 +394,7 @@ struct core_setting_row {
 struct core_command { /* each operation uses the members its row in command.c names */
     u8 op, flags, mask, kind, step;
     struct core_uuid uuid;
-    u32 version, node, keyspace, replica;
+    u32 version, node, keyspace, replica, number;
     u64 part, epoch, other, term;
     u64 if_epoch; /* of any operation (level 3): it applies only to the map of this epoch; 0: to any */
     u16 slot;
@@ -464,7 +475,7 @@ str core_node_address(const struct core_node *n, enum listener_protocol protocol
 /* Of a rack DATACENTRE/LABEL; empty: it was started without one. */
 str core_datacentre(const struct core_node *n);
 const struct core_node *const *core_nodes(const struct core *c, u32 *count); /* by id */
-const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *count); /* topics too */
+const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *count); /* topics and hidden ones too */
 bool core_keyspace_name_is_valid(str name); /* by its length and characters */
 u32 core_keyspaces_max(const struct core *c); /* at its level */
 const struct core_part *const *core_parts(const struct core *c, u32 *count);

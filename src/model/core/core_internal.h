@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "model/core/definitions.h"
+#include "model/core/hidden.h"
 #include "model/core/regions.h"
 
 #include <stdarg.h>
@@ -33,6 +34,8 @@ struct core {
     u64 users_epoch;
     struct core_definition **definitions; /* by id, and so by keyspace */
     u32 definition_count, definition_cap;
+    struct core_kept_key **kept_keys; /* by id */
+    u32 kept_key_count, kept_key_cap;
     u64 time_us;       /* of the entry that is being applied */
     bool is_linked;    /* the derived fields of nodes and keyspaces agree with the partitions */
     u64 parts_checked; /* while linking; tests measure work by it */
@@ -133,6 +136,20 @@ void core_do_user_drop(struct core_call *call);
 void core_do_topic(struct core_call *call);
 void core_do_bucket(struct core_call *call);
 void core_do_define(struct core_call *call);
+void core_do_hidden(struct core_call *call);
+
+/* ---- Kept keys: keys.c, rows.c and state.c. An empty key changes nothing ---- */
+
+void core_keep_key(struct core_call *call, const struct core_keyspace *k, str key);
+/* The key becomes that of `k`, or a kept key if `k` has another. The caller saves `k`. */
+void core_inherit_key(struct core_call *call, struct core_keyspace *k, str key);
+void core_erase_keys(struct core_call *call, str label, u64 lineage); /* 0: of every lineage */
+void core_rewrap_kept_key(struct core_call *call);
+struct core_kept_key *core_find_kept_key(const struct core *c, u64 id);
+void core_save_kept_key(struct core_call *call, struct core_kept_key *kept);
+void core_drop_kept_key(struct core *c, struct core_kept_key *kept);
+void core_kept_key_encode(const struct core_kept_key *o, struct buf *out);
+MUST_USE err core_kept_key_decode(str row, struct core_kept_key *out);
 
 /* ---- settings.c ---- */
 
@@ -178,6 +195,8 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
 struct core_part *core_make_part(struct core *c, const struct core_keyspace *k,
                                  struct core_node *const *nodes, u32 count);
 void core_delete_keyspace(struct core_call *call, struct core_keyspace *k);
+bool core_check_drop(struct core_call *call, const struct core_keyspace *k); /* false: refused */
+void core_drop_by_setting(struct core_call *call, struct core_keyspace *k);  /* hidden_apply.c */
 bool core_check_pin(struct core_call *call, u32 node); /* 0: to none. False: it is refused */
 
 bool core_has_room_for(struct core_call *call,

@@ -216,7 +216,7 @@ static bool keyspace_fits(struct core_call *call)
     else if (!kind || kind->level > call->core->cluster.version ||
              !(cmd->name.len || cmd->flags & CORE_UNDEFINE))
         core_refuse(call, CORE_INVALID, "a definition needs a known kind and a name");
-    else if (!k)
+    else if (!k || core_is_gone_for_clients(call->core, k->id))
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
     else if (!(kind->keyspaces & class_of(k)))
         core_refuse(call, CORE_INVALID,

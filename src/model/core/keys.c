@@ -1,6 +1,9 @@
 /* Keys of keyspaces, for what leaves the nodes: backups. The core has them encrypted with a master key that it does not know, and
- * sees their names alone. Whoever drops a keyspace, or only its key, makes its backups unreadable. */
+ * sees their names alone. Whoever erases a keyspace, or only its key, makes its backups unreadable. */
 #include "model/core/core_internal.h"
+
+#include "base/hash.h"
+#include "base/search.h"
 
 static str name_of(str key) { return str_from(key.at, CORE_KEY_NAME_BYTES); }
 
@@ -26,4 +29,89 @@ void core_do_ks_key(struct core_call *call)
         mem_copy(k->key.bytes, key.at, key.len);
         core_save_keyspace(call, k);
     }
+}
+
+/* ---- Keys that outlive their keyspace: hidden.h ---- */
+
+const struct core_kept_key *const *core_kept_keys(const struct core *c, u32 *count)
+{
+    *count = c->kept_key_count;
+    return (const struct core_kept_key *const *)c->kept_keys;
+}
+
+bool core_has_backup_key(const struct core *c, str label)
+{
+    for (u32 i = 0; i < c->keyspace_count; i++)
+        if (c->keyspaces[i]->key.len &&
+            (!label.len || core_has_public_label(c->keyspaces[i], label)))
+            return true;
+    for (u32 i = 0; i < c->kept_key_count; i++)
+        if (!label.len || str_equal(core_str(&c->kept_keys[i]->label), label)) return true;
+    return false;
+}
+
+void core_keep_key(struct core_call *call, const struct core_keyspace *k, str key)
+{
+    struct core *c = call->core;
+    struct core_kept_key kept = {.lineage = core_keyspace_lineage(c, k),
+                                 .label = core_public_label(k),
+                                 .key.len = (u8)key.len};
+    u32 at;
+
+    if (!key.len) return;
+    mem_copy(kept.key.bytes, key.at, key.len);
+    kept.id =
+        hash_mix(hash64(kept.label.bytes, kept.label.len), hash64(key.at, CORE_KEY_NAME_BYTES)) | 1;
+    if (core_find_kept_key(c, kept.id)) return;
+    LOWER_BOUND(at, c->kept_key_count, c->kept_keys[at]->id < kept.id);
+    c->kept_keys = mem_insert((void *)c->kept_keys, at, &c->kept_key_count, &c->kept_key_cap,
+                              sizeof *c->kept_keys);
+    c->kept_keys[at] = mem_copy_of(&kept, sizeof kept);
+    core_save_kept_key(call, c->kept_keys[at]);
+}
+
+void core_inherit_key(struct core_call *call, struct core_keyspace *k, str key)
+{
+    if (!k->key.len) {
+        k->key.len = (u8)key.len;
+        mem_copy(k->key.bytes, key.at, key.len);
+    } else if (key.len && !str_equal(name_of(core_str(&k->key)), name_of(key))) {
+        core_keep_key(call, k, key);
+    }
+}
+
+void core_erase_keys(struct core_call *call, str label, u64 lineage)
+{
+    struct core *c = call->core;
+
+    for (u32 i = 0; i < c->keyspace_count; i++) {
+        struct core_keyspace *k = c->keyspaces[i];
+        if (!k->key.len || (lineage && lineage != core_keyspace_lineage(c, k))) continue;
+        if (!core_has_public_label(k, label)) continue;
+        k->key.len = 0;
+        if (k->hidden == CORE_RETIRED) k->hidden = CORE_RETIRING; /* the subjects' keys go too */
+        core_save_keyspace(call, k);
+    }
+    for (u32 i = c->kept_key_count; i-- > 0;) {
+        struct core_kept_key *kept = c->kept_keys[i];
+        if ((lineage && lineage != kept->lineage) || !str_equal(core_str(&kept->label), label))
+            continue;
+        core_note_gone(call, CORE_KEPT_KEY, kept->id);
+        core_drop_kept_key(c, kept);
+    }
+}
+
+void core_rewrap_kept_key(struct core_call *call)
+{
+    struct core_kept_key *kept = core_find_kept_key(call->core, call->cmd->other);
+    str key = call->cmd->name;
+
+    if (!kept || key.len <= CORE_KEY_NAME_BYTES ||
+        !str_begins(key, name_of(core_str(&kept->key)))) {
+        core_refuse(call, CORE_NO_SUCH, "the cluster keeps no such backup key");
+        return;
+    }
+    kept->key.len = (u8)key.len;
+    mem_copy(kept->key.bytes, key.at, key.len);
+    core_save_kept_key(call, kept);
 }

@@ -332,7 +332,7 @@ void core_do_ks_create(struct core_call *call)
     }
     if (there) {
         core_refuse(call, CORE_EXISTS, "there is a keyspace %.*s already (number %u)",
-                    STR_ARG(name), there->id);
+                    STR_ARG(name), core_keyspace_number(there));
         buf_append_u32(&call->result, there->id);
         return;
     }
@@ -353,7 +353,7 @@ static struct core_keyspace *the_keyspace(struct core_call *call)
 {
     struct core_keyspace *k = core_find_keyspace(call->core, call->cmd->keyspace);
 
-    if (k && core_keyspace_model(k)->is_internal) k = NULL;
+    if (k && (k->hidden || core_keyspace_model(k)->is_internal)) k = NULL;
     if (!k)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u; quorate ks list shows them",
                     call->cmd->keyspace);
@@ -402,6 +402,22 @@ void core_delete_keyspace(struct core_call *call, struct core_keyspace *k)
     for (u32 i = 0; i < c->node_count; i++) core_note_drained(call, c->nodes[i]->id);
 }
 
+bool core_check_drop(struct core_call *call, const struct core_keyspace *k)
+{
+    if (k->id == CORE_KEYSPACE || k->id == CORE_KEYSPACE_DEFAULT) {
+        core_refuse(call, CORE_UNSAFE,
+                    "keyspace %.*s cannot be dropped; FLUSHALL empties databases",
+                    STR_ARG(core_str(&k->name)));
+        return false;
+    }
+    const char *refusal = core_drop_refusal(call->core, k->id);
+    if (refusal) {
+        core_refuse(call, CORE_UNSAFE, "keyspace %.*s %s", STR_ARG(core_str(&k->name)), refusal);
+        return false;
+    }
+    return true;
+}
+
 void core_do_ks_drop(struct core_call *call)
 {
     struct core_keyspace *k = the_keyspace(call);
@@ -414,18 +430,7 @@ void core_do_ks_drop(struct core_call *call)
                     k->id, STR_ARG(core_str(&k->name)));
         return;
     }
-    if (k->id == CORE_KEYSPACE || k->id == CORE_KEYSPACE_DEFAULT) {
-        core_refuse(call, CORE_UNSAFE,
-                    "keyspace %.*s cannot be dropped; FLUSHALL empties databases",
-                    STR_ARG(core_str(&k->name)));
-        return;
-    }
-    const char *refusal = core_drop_refusal(call->core, k->id);
-    if (refusal) {
-        core_refuse(call, CORE_UNSAFE, "keyspace %.*s %s", STR_ARG(core_str(&k->name)), refusal);
-        return;
-    }
-    core_delete_keyspace(call, k);
+    if (core_check_drop(call, k)) core_drop_by_setting(call, k);
 }
 
 bool core_check_pin(struct core_call *call, u32 node)

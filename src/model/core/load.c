@@ -18,6 +18,7 @@ err core_load_row(struct core *c, str key, str value)
     struct core_part part;
     struct core_user user;
     struct core_definition definition;
+    struct core_kept_key kept;
     err e;
 
     switch (key.len ? key.at[0] : 0) {
@@ -59,6 +60,13 @@ err core_load_row(struct core *c, str key, str value)
                                   sizeof *c->definitions);
         c->definitions[c->definition_count++] = mem_copy_of(&definition, sizeof definition);
         return OK;
+    case CORE_KEPT_KEY:
+        e = core_kept_key_decode(value, &kept);
+        if (e) return e;
+        c->kept_keys = mem_grow((void *)c->kept_keys, c->kept_key_count, &c->kept_key_cap,
+                                sizeof *c->kept_keys);
+        c->kept_keys[c->kept_key_count++] = mem_copy_of(&kept, sizeof kept);
+        return OK;
     default: return ERR_UNSUPPORTED;
     }
 }
@@ -82,6 +90,7 @@ BY_ID(core_keyspace, keyspaces_by_id)
 BY_ID(core_part, parts_by_id)
 BY_ID(core_user, users_by_id)
 BY_ID(core_definition, definitions_by_id)
+BY_ID(core_kept_key, kept_keys_by_id)
 
 /* Do the partitions of a keyspace follow each other without gap or overlap? */
 static bool spans_are_whole(const struct core_keyspace *k)
@@ -176,6 +185,8 @@ static void sort_by_id(struct core *c)
     if (c->user_count) qsort((void *)c->users, c->user_count, sizeof(void *), users_by_id);
     if (c->definition_count)
         qsort((void *)c->definitions, c->definition_count, sizeof(void *), definitions_by_id);
+    if (c->kept_key_count)
+        qsort((void *)c->kept_keys, c->kept_key_count, sizeof(void *), kept_keys_by_id);
 }
 
 err core_load(struct core *c)

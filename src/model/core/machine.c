@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "model/core/buckets.h"
 #include "model/core/core.h"
+#include "model/core/hidden.h"
 #include "model/core/topics.h"
 #include "replica/machine/machine.h"
 
@@ -85,6 +86,7 @@ static enum machine_growth growth(const struct machine *m, const struct entry *e
     case CORE_TOPIC: return growth_of_topic(cmd.key);
     case CORE_BUCKET: return cmd.kind < CORE_BUCKET_DROP ? GROWTH_ADDS : GROWTH_FREES;
     case CORE_DEFINE: return cmd.flags & CORE_UNDEFINE ? GROWTH_FREES : GROWTH_ADDS;
+    case CORE_HIDDEN: return cmd.kind == CORE_HIDDEN_STAGE ? GROWTH_ADDS : GROWTH_FREES;
     case CORE_KS_DROP:
     case CORE_KS_SET:
     case CORE_SETTINGS:

@@ -84,6 +84,7 @@ static void put_object(const struct core *c, u8 kind, u64 id, struct buf *out)
     case CORE_KS: core_keyspace_encode(core_find_keyspace(c, (u32)id), out); break;
     case CORE_USER: core_user_encode(core_find_user(c, id), out); break;
     case CORE_DEFINITION: core_definition_encode(core_find_definition(c, id), out); break;
+    case CORE_KEPT_KEY: core_kept_key_encode(core_find_kept_key(c, id), out); break;
     default: core_part_encode(core_find_part(c, id), out);
     }
     put_u32(buf_bytes(out) + at, (u32)(out->len - at - 4));
@@ -97,6 +98,7 @@ static u64 changed_at(const struct core *c, u8 kind, u64 id)
     const struct core_part *p;
     const struct core_user *u;
     const struct core_definition *d;
+    const struct core_kept_key *kept;
 
     switch (kind) {
     case CORE_CLUSTER: return c->cluster_changed;
@@ -104,6 +106,7 @@ static u64 changed_at(const struct core *c, u8 kind, u64 id)
     case CORE_KS: k = core_find_keyspace(c, (u32)id); return k ? k->changed : 0;
     case CORE_USER: u = core_find_user(c, id); return u ? u->changed : 0;
     case CORE_DEFINITION: d = core_find_definition(c, id); return d ? d->changed : 0;
+    case CORE_KEPT_KEY: kept = core_find_kept_key(c, id); return kept ? kept->changed : 0;
     default: p = core_find_part(c, id); return p ? p->changed : 0;
     }
 }
@@ -273,6 +276,7 @@ static void page_fill(struct page *page, u8 kind, u64 after)
     case CORE_KS: PAGE_ALL(page, CORE_KS, c->keyspaces, c->keyspace_count, after); break;
     case CORE_USER: PAGE_ALL(page, CORE_USER, c->users, c->user_count, after); break;
     case CORE_DEFINITION: PAGE_ALL(page, CORE_DEFINITION, c->definitions, c->definition_count, after); break;
+    case CORE_KEPT_KEY: PAGE_ALL(page, CORE_KEPT_KEY, c->kept_keys, c->kept_key_count, after); break;
     default: PAGE_ALL(page, CORE_PART, c->parts, c->part_count, after);
     }
 }

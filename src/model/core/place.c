@@ -49,6 +49,7 @@ bool core_command_places_replicas(const struct core_command *c)
 {
     struct core_topic_change change;
 
+    if (c->op == CORE_HIDDEN) return c->kind == CORE_HIDDEN_STAGE;
     if (c->op == CORE_BUCKET) return c->kind <= CORE_BUCKET_CREATE_POOL;
     if (c->op != CORE_TOPIC) return c->op == CORE_KS_CREATE;
     if (core_topic_change_decode(c->key, &change) || change.assignment.len) return false;

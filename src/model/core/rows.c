@@ -7,6 +7,7 @@
 #define ROW_FMT 1
 #define ROW_FMT_EXTENDED 2 /* level 3; only for a row that format 1 cannot hold */
 #define ROW_FMT_CHUNK_GROUP 3 /* level 3: format 1, and the position of each member */
+#define ROW_FMT_LINEAGE 4 /* level 4: a prefix of a keyspace's row */
 
 /* As of the first release, whose rows always have so many. */
 #define CLUSTER_SETTINGS_FIRST  (CORE_SPLIT_LOAD + 1)
@@ -184,12 +185,40 @@ static bool get_texts(struct reader *r, struct core_keyspace *out)
     return true;
 }
 
+static bool needs_lineage_prefix(const struct core_keyspace *k)
+{
+    return k->number || k->lineage || k->hidden;
+}
+
+static void put_lineage_prefix(struct buf *out, const struct core_keyspace *k)
+{
+    buf_append_u8(out, ROW_FMT_LINEAGE);
+    buf_append_u32(out, k->number);
+    buf_append_u64(out, k->lineage);
+    buf_append_u8(out, k->hidden);
+    if (!k->hidden) return;
+    buf_append_u64(out, k->hidden_us);
+    put_text(out, &k->public_name);
+}
+
+static void get_lineage_prefix(struct reader *r, struct core_keyspace *out)
+{
+    out->number = reader_u32(r);
+    out->lineage = reader_u64(r);
+    out->hidden = reader_u8(r);
+    if (!needs_lineage_prefix(out) || out->hidden >= CORE_HIDDEN_STATES) r->bad = true;
+    if (!out->hidden) return;
+    out->hidden_us = reader_u64(r);
+    get_text(r, &out->public_name);
+}
+
 void core_keyspace_encode(const struct core_keyspace *o, struct buf *out)
 {
     u64 normal[CORE_KEYSPACE_SETTINGS];
     bool has_texts = count_texts(o) > 0;
 
     core_keyspace_settings_default(normal);
+    if (needs_lineage_prefix(o)) put_lineage_prefix(out, o);
     buf_append_u8(out, has_texts ? ROW_FMT_EXTENDED : ROW_FMT);
     buf_append_u32(out, o->id);
     buf_append_u64(out, o->changed);
@@ -214,6 +243,11 @@ err core_keyspace_decode(str row, struct core_keyspace *out)
     *out = (struct core_keyspace){0};
     core_keyspace_settings_default(out->settings);
     u8 fmt = reader_u8(&r);
+    if (fmt == ROW_FMT_LINEAGE) {
+        get_lineage_prefix(&r, out);
+        fmt = reader_u8(&r);
+        if (r.bad) return ERR_CORRUPT;
+    }
     if (fmt != ROW_FMT && fmt != ROW_FMT_EXTENDED) return ERR_UNSUPPORTED;
     out->id = reader_u32(&r);
     out->changed = reader_u64(&r);
@@ -235,6 +269,29 @@ err core_keyspace_decode(str row, struct core_keyspace *out)
     if (has_key) get_text(&r, &out->key);
     if (out->id == 0 || risk > 1 || (has_key && out->key.len <= CORE_KEY_NAME_BYTES)) return ERR_CORRUPT;
     return finish(&r);
+}
+
+void core_kept_key_encode(const struct core_kept_key *o, struct buf *out)
+{
+    buf_append_u8(out, ROW_FMT);
+    buf_append_u64(out, o->id);
+    buf_append_u64(out, o->changed);
+    buf_append_u64(out, o->lineage);
+    put_text(out, &o->label);
+    put_text(out, &o->key);
+}
+
+err core_kept_key_decode(str row, struct core_kept_key *out)
+{
+    struct reader r = reader_of(row);
+
+    if (reader_u8(&r) != ROW_FMT) return ERR_UNSUPPORTED;
+    *out = (struct core_kept_key){.id = reader_u64(&r)};
+    out->changed = reader_u64(&r);
+    out->lineage = reader_u64(&r);
+    get_text(&r, &out->label);
+    get_text(&r, &out->key);
+    return out->key.len > CORE_KEY_NAME_BYTES ? finish(&r) : ERR_CORRUPT;
 }
 
 void core_user_encode(const struct core_user *o, struct buf *out)

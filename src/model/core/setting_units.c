@@ -37,6 +37,7 @@ static const struct {
     {"stream-node-max-bytes", to_redis_size},
     {"replace-after", to_seconds},
     {"garbage-delay", to_seconds},
+    {"drop-grace", to_seconds},
     {"scrub-interval", to_seconds},
     {"clock-bound", to_ms},
     {"history", to_time},

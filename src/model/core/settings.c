@@ -32,6 +32,7 @@ static const char *const auth_words[] = {"optional", "required", NULL};
 static const char *const residency_words[] = {"none", "stored", "strict", NULL};
 static const char *const subjects_words[] = {"none", "hashtag", NULL};
 static const char *const paused_words[] = {"no", "yes", NULL};
+static const char *const drop_words[] = {"unset", "erase", "keep", NULL};
 static const char *const anonymous_words[] = {"inherited", "local", NULL};
 /* Letters of this word, not the word. */
 static const char *const notice_letters[] = {NOTICE_LETTERS, NULL};
@@ -54,6 +55,8 @@ static const struct setting cluster_settings[CORE_CLUSTER_SETTINGS] = {
     [CORE_GARBAGE_DELAY_S] = {"garbage-delay", 1, 30 * 86400, 900, NULL, false, false, false, 3, false},
     [CORE_SCRUB_INTERVAL_S] = {"scrub-interval", 1, 366 * 86400, 30 * 86400, NULL, false, false, false, 3, false},
     [CORE_CHUNK_GROUPS] = {"chunk-groups", 4, CORE_HASH_PARTS_MAX, 256, NULL, false, false, false, 3, false},
+    [CORE_DROP] = {"drop", 0, CORE_DROP_KEEP, CORE_DROP_UNSET, drop_words, false, false, false, 4, false},
+    [CORE_DROP_GRACE_S] = {"drop-grace", 1, 366 * 86400, 86400, NULL, false, false, false, 4, false},
 };
 
 static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
@@ -340,7 +343,7 @@ static bool take_row(struct core_call *call, const struct setting *table, u32 co
         return true;
     }
     may[0] = 0;
-    u32 level = CORE_WORDING(call, 2, UINT32_MAX);
+    u32 level = CORE_WORDING(call, 2, call->core->cluster.version);
     for (u32 i = 0; i < count; i++)
         if (table[i].since <= level) add_word(may, sizeof may, ", ", table[i].name);
     for (u32 i = 0; texts && i < CORE_TEXT_SETTINGS; i++)

@@ -43,6 +43,7 @@ void core_empty(struct core *c)
     for (u32 i = 0; i < c->part_count; i++) core_part_free(c->parts[i]);
     for (u32 i = 0; i < c->user_count; i++) core_user_free(c->users[i]);
     for (u32 i = 0; i < c->definition_count; i++) core_definition_free(c->definitions[i]);
+    while (c->kept_key_count) mem_free(c->kept_keys[--c->kept_key_count]);
     c->node_count = c->keyspace_count = c->part_count = c->user_count = c->definition_count = 0;
     hash_table_done(&c->keyspace_names);
     hash_table_done(&c->topic_ids);
@@ -64,6 +65,7 @@ void core_free(struct core *c)
     mem_free(c->parts);
     mem_free((void *)c->users);
     mem_free((void *)c->definitions);
+    mem_free((void *)c->kept_keys);
     mem_free(c->changes);
     buf_done(&c->row);
     mem_free(c);
@@ -86,6 +88,11 @@ struct core_keyspace *core_find_keyspace(const struct core *c, u32 id)
     FIND_BY_ID(c->keyspaces, c->keyspace_count, id);
 }
 
+struct core_kept_key *core_find_kept_key(const struct core *c, u64 id)
+{
+    FIND_BY_ID(c->kept_keys, c->kept_key_count, id);
+}
+
 void core_index_keyspace(struct core *c, struct core_keyspace *k)
 {
     hash_table_add(&c->keyspace_names, &k->by_name, core_name_hash(core_str(&k->name)));
@@ -105,7 +112,7 @@ const struct core_keyspace *core_keyspace_named(const struct core *c, str name)
 
     for (; l; l = hash_table_next(l)) {
         const struct core_keyspace *k = CONTAINER_OF(l, struct core_keyspace, by_name);
-        if (str_equal(core_str(&k->name), name) && !core_keyspace_model(k)->is_internal) return k;
+        if (str_equal(core_str(&k->name), name) && !k->hidden && !core_keyspace_model(k)->is_internal) return k;
     }
     return NULL;
 }
@@ -180,7 +187,7 @@ static str row_key(u8 out[9], enum core_object_kind kind, u64 id)
 {
     out[0] = (u8)kind;
     if (kind == CORE_CLUSTER) return str_from(out, 1);
-    if (kind == CORE_PART || kind == CORE_USER || kind == CORE_DEFINITION) {
+    if (kind != CORE_NODE && kind != CORE_KS) {
         put_u64be(out + 1, id);
         return str_from(out, 9);
     }
@@ -290,6 +297,16 @@ void core_save_definition(struct core_call *call, struct core_definition *d)
     core_note_change(call->core, CORE_DEFINITION, d->id);
 }
 
+void core_save_kept_key(struct core_call *call, struct core_kept_key *kept)
+{
+    stamp(call);
+    kept->changed = call->core->cluster.epoch;
+    buf_clear(&call->core->row);
+    core_kept_key_encode(kept, &call->core->row);
+    write_row(call->core, CORE_KEPT_KEY, kept->id);
+    core_note_change(call->core, CORE_KEPT_KEY, kept->id);
+}
+
 void core_note_gone(struct core_call *call, enum core_object_kind kind, u64 id)
 {
     stamp(call);
@@ -337,6 +354,13 @@ void core_drop_definition(struct core *c, struct core_definition *d)
     delete_row(c, CORE_DEFINITION, d->id);
     take_out((void **)c->definitions, &c->definition_count, d);
     core_definition_free(d);
+}
+
+void core_drop_kept_key(struct core *c, struct core_kept_key *kept)
+{
+    delete_row(c, CORE_KEPT_KEY, kept->id);
+    take_out((void **)c->kept_keys, &c->kept_key_count, kept);
+    mem_free(kept);
 }
 
 void core_drop_part(struct core *c, struct core_part *p)

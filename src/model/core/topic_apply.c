@@ -188,6 +188,26 @@ static void create(struct core_call *call, const struct core_topic_change *chang
     save(call, k, change->assignment, d);
 }
 
+struct core_keyspace *core_copy_topic(struct core_call *call, const struct core_keyspace *k,
+                                      const struct core_uuid *id)
+{
+    struct topic_decision d = {.partitions = k->part_count,
+                               .replicas = (u32)k->settings[CORE_REPLICAS],
+                               .config = k->topic_config};
+
+    create(call, &(struct core_topic_change){.name = core_str(&k->name), .id = *id}, &d);
+    struct core_keyspace *copy = call->core->keyspaces[call->core->keyspace_count - 1];
+    for (u32 i = 0; i < k->part_count; i++) { /* the planner moves the assigned partitions */
+        struct core_part *p = copy->parts[i];
+        if (!k->parts[i]->assigned_count) continue;
+        p->assigned_count = k->parts[i]->assigned_count;
+        memcpy(p->assigned, k->parts[i]->assigned, sizeof p->assigned);
+        p->prefer_node = k->parts[i]->prefer_node;
+        core_save_leader(call, p);
+    }
+    return copy;
+}
+
 static u64 coordinator_replicas(const struct core *c)
 {
     return u64_max((u64)core_topic_setting(c, NULL, CORE_TOPIC_OFFSETS_REPLICATION_FACTOR),
@@ -233,7 +253,7 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
         take_decision(k, d);
         save(call, k, change->assignment, d);
         break;
-    case CORE_TOPIC_DELETE: core_delete_keyspace(call, k); break;
+    case CORE_TOPIC_DELETE: core_drop_by_setting(call, k); break;
     case CORE_TOPIC_ASSIGN:
         assign(k->parts[change->partitions], change->assignment, 0, d->nodes_each);
         core_save_leader(call, k->parts[change->partitions]);

@@ -47,7 +47,8 @@ static const struct core_keyspace *find(const struct core *c, enum core_model_in
 
     for (; l; l = hash_table_next(l)) {
         const struct core_keyspace *k = CONTAINER_OF(l, struct core_keyspace, by_name);
-        if (k->settings[CORE_MODEL] == model && matches(core_str(&k->name), name)) return k;
+        if (k->settings[CORE_MODEL] == model && !k->hidden && matches(core_str(&k->name), name))
+            return k;
     }
     return NULL;
 }
@@ -69,6 +70,9 @@ const struct core_keyspace *core_coordinator(const struct core *c)
 
 const struct core_keyspace *core_keyspace_labelled(const struct core *c, str label)
 {
+    const struct core_keyspace *hidden = core_hidden_labelled(c, label);
+
+    if (hidden) return hidden;
     if (str_begins(label, POOL_PREFIX))
         return core_pool_named(c,
                                str_from(label.at + POOL_PREFIX.len, label.len - POOL_PREFIX.len));
@@ -100,7 +104,7 @@ const struct core_keyspace *core_topic_with_id(const struct core *c, const u8 id
 
     for (; l; l = hash_table_next(l)) {
         const struct core_keyspace *k = CONTAINER_OF(l, struct core_keyspace, by_topic_id);
-        if (mem_equal(k->topic_id.bytes, id, 16)) return k;
+        if (mem_equal(k->topic_id.bytes, id, 16) && !k->hidden) return k;
     }
     return NULL;
 }
@@ -125,7 +129,7 @@ const struct core_keyspace *core_topic_next(const struct core *c, u32 *at)
 {
     while (*at < c->keyspace_count) {
         const struct core_keyspace *k = c->keyspaces[(*at)++];
-        if (core_is_topic(k)) return k;
+        if (core_is_topic(k) && !k->hidden) return k;
     }
     return NULL;
 }

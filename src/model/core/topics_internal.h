@@ -26,3 +26,7 @@ static inline u32 assignment_node(str assignment, size_t index)
 
     return reader_u32(&r);
 }
+
+/* An empty topic with the name and settings of `k`. The caller hides one of the two. */
+struct core_keyspace *core_copy_topic(struct core_call *call, const struct core_keyspace *k,
+                                      const struct core_uuid *id);

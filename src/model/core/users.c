@@ -139,7 +139,7 @@ static void keep_doors_open(struct core_call *call)
 
     make_open(call, STR("default"), false);
     for (u32 i = 0; i < c->keyspace_count; i++)
-        if (c->keyspaces[i]->id >= CORE_KEYSPACE_FIRST &&
+        if (c->keyspaces[i]->id >= CORE_KEYSPACE_FIRST && !c->keyspaces[i]->hidden &&
             core_keyspace_model(c->keyspaces[i])->serves_redis)
             make_open(call, core_str(&c->keyspaces[i]->name), true);
 }

@@ -12,3 +12,6 @@ enum mvcc_record_type {                         /* stored numbers; a file has th
 };
 
 extern const struct backup_format mvcc_backup_format; /* restore.c */
+
+/* Raises the revision of a loaded copy above that of the keyspace that the copy will replace. */
+bool mvcc_restore_overtake(struct restore_sink *copy, struct restore_sink *original);

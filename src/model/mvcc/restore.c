@@ -4,10 +4,11 @@
 #include "model/mvcc/reply.h"
 #include "replica/machine/entry.h"
 
-#define LOAD_BYTES (128 * KIB)
+#define LOAD_BYTES      (128 * KIB)
+#define REVISION_MARGIN 1000000 /* more writes than a keyspace takes while it is being replaced */
 
 /* The load record that a backup record becomes. False: it is damaged. */
-static bool append_record(const struct backup_row *record, struct buf *out)
+static bool append_record(const struct backup_row *record, u64 revision_min, struct buf *out)
 {
     struct reader key = reader_of(record->key), value = reader_of(record->value);
     struct mvcc_row row = {0};
@@ -16,7 +17,9 @@ static bool append_record(const struct backup_row *record, struct buf *out)
     if (record->type == MVCC_RECORD_STATE) {
         /* The source may have gone on after the backup, and its clients may have cached that. */
         kind = MVCC_LOAD_REVISION;
-        row.mod_revision = u64_min(reader_u64(&value), MVCC_REVISION_MAX) + MVCC_REVISION_JUMP;
+        row.mod_revision = u64_min(reader_u64(&value), MVCC_REVISION_MAX);
+        row.mod_revision = row.mod_revision < revision_min ? revision_min
+                                                           : row.mod_revision + MVCC_REVISION_JUMP;
     } else if (record->type == MVCC_RECORD_LEASE) {
         kind = MVCC_LOAD_LEASE;
         row.lease = (i64)__builtin_bswap64(reader_u64(&key));
@@ -38,7 +41,7 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
 {
     (void)previous_key;
     *out = row->type == MVCC_RECORD_KEY ? BACKUP_ITEM_KEY : BACKUP_ITEM_NONE;
-    return append_record(row, NULL) ? OK : ERR_MALFORMED;
+    return append_record(row, 0, NULL) ? OK : ERR_MALFORMED;
 }
 
 /* ---- In the command line ---- */
@@ -76,7 +79,8 @@ static bool restore(void *restorer, const struct backup_row *row)
     if (row->type != r->type && !flush(r)) return false;
     r->type = row->type;
     if (!r->load.len) mvcc_encode_load(&r->load);
-    return append_record(row, &r->load) && (r->load.len < LOAD_BYTES || send_load(r));
+    return append_record(row, r->sink->revision_min, &r->load) &&
+           (r->load.len < LOAD_BYTES || send_load(r));
 }
 
 static bool restore_end(void *restorer)
@@ -97,21 +101,55 @@ static void restorer_free(void *restorer)
     mem_free(r);
 }
 
-/* A keyspace that clients have emptied counts too: they know its revisions. */
-static bool has_keys(struct restore_sink *sink, bool *out)
+/* Only the numbers in `out` are valid. */
+static bool read_summary(struct restore_sink *sink, struct mvcc_summary *out, u64 *revision)
 {
     struct buf request = {0}, replies = {0};
     struct mvcc_reply reply;
-    struct mvcc_summary summary;
 
     mvcc_encode_status(&request);
     bool ok = sink->send(sink, 0, buf_str(&request)) && sink->flush(sink, &replies);
     struct reader r = reader_of(buf_str(&replies));
     ok = ok && !mvcc_reply_decode(mvcc_read_bytes(&r), &reply) &&
-         !mvcc_summary_decode(reply.body, &summary);
-    if (ok) *out = summary.in_use || summary.keys || summary.leases;
+         !mvcc_summary_decode(reply.body, out);
+    if (ok && revision) *revision = reply.revision;
     buf_done(&request);
     buf_done(&replies);
+    return ok;
+}
+
+/* A keyspace that clients have emptied takes no load: it has their history. */
+static bool has_keys(struct restore_sink *sink, bool *out)
+{
+    struct mvcc_summary summary;
+
+    if (!read_summary(sink, &summary, NULL)) return false;
+    *out = summary.in_use || summary.keys || summary.leases;
+    return true;
+}
+
+static bool has_live_keys(struct restore_sink *sink, bool *out)
+{
+    struct mvcc_summary summary;
+
+    if (!read_summary(sink, &summary, NULL)) return false;
+    *out = summary.keys;
+    return true;
+}
+
+bool mvcc_restore_overtake(struct restore_sink *copy, struct restore_sink *original)
+{
+    struct mvcc_summary summary;
+    struct restorer r = {.sink = copy};
+    u64 revision;
+
+    if (!read_summary(original, &summary, &revision)) return false;
+    mvcc_encode_load(&r.load);
+    mvcc_encode_load_record(MVCC_LOAD_REVISION,
+                            &(struct mvcc_row){.mod_revision = revision + REVISION_MARGIN},
+                            &r.load);
+    bool ok = restore_end(&r);
+    buf_done(&r.load);
     return ok;
 }
 
@@ -160,8 +198,11 @@ static enum restore_verdict judge(str request, str bytes, struct buf *reason)
     return RESTORE_REFUSED;
 }
 
-static const struct restore_model model = {
-    .name = "etcd", .has_keys = has_keys, .decode = decode, .judge = judge};
+static const struct restore_model model = {.name = "etcd",
+                                           .has_keys = has_keys,
+                                           .has_live_keys = has_live_keys,
+                                           .decode = decode,
+                                           .judge = judge};
 
 const struct backup_format mvcc_backup_format = {
     .types = BIT(MVCC_RECORD_STATE) | BIT(MVCC_RECORD_LEASE) | BIT(MVCC_RECORD_KEY),

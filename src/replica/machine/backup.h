@@ -62,6 +62,7 @@ struct restore_sink {
     u64 value_bytes_max; /* of the cluster */
     u64 seed;            /* random, and new for each restorer */
     u64 stamp;           /* of the backup */
+    u64 revision_min;    /* for an etcd keyspace: above all that its clients have seen */
     u32 partition;       /* of a topic: the one that the file belongs to */
     str topic_ids;       /* of the topics that were restored, 16 bytes each */
     bool is_refused;     /* the keyspace has refused a request, and takes further ones */
@@ -138,6 +139,9 @@ struct restore_model {
     /* In the command line: asks whether the sink's keyspace holds anything. NULL for the models of
      * the Kafka API, whose restore creates what it loads. */
     bool (*has_keys)(struct restore_sink *sink, bool *out);
+    /* Likewise, and optional: do clients see any key? If not, but has_keys finds the traces of
+     * deleted keys, a restore replaces the keyspace. */
+    bool (*has_live_keys)(struct restore_sink *sink, bool *out);
 
     /* Fills in `out`, whose buffers come empty. The request is untrusted: an entry that passes must
      * not make `apply` fail. False: it is refused, and a sentence is appended to `reason`. */

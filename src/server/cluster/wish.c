@@ -89,7 +89,7 @@ void wish_begin(struct wishes *s, struct wish *w, struct cluster *c, const struc
     w->cluster = c;
     w->request.done = on_done;
     w->makes_keyspace = cmd->op == CORE_KS_CREATE || cmd->op == CORE_TOPIC ||
-                        cmd->op == CORE_BUCKET;
+                        cmd->op == CORE_BUCKET || cmd->op == CORE_HIDDEN;
     w->reply = (struct core_reply){0};
     list_push(&s->all, &w->link);
     cluster_ask(c, &w->request, cmd, 0);

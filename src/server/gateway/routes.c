@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "model/core/definitions.h"
+#include "model/core/hidden.h"
 #include "model/core/topics.h"
 #include "replica/machine/entry.h"
 
@@ -50,14 +51,14 @@ void routes_look(struct routes *r)
     r->version++;
 }
 
-u32 routes_numbered(const struct routes *r, u32 id)
+u32 routes_numbered(const struct routes *r, u32 number)
 {
     const struct core *map = routes_map(r);
 
-    if (id == CORE_KEYSPACE) return 0; /* the cluster's own */
-    if (!map) return id == CORE_KEYSPACE_DEFAULT ? id : 0;
-    const struct core_keyspace *k = core_keyspace(map, id);
-    return k && core_keyspace_model(k)->serves_redis ? id : 0;
+    if (number == CORE_KEYSPACE) return 0; /* the cluster's own */
+    if (!map) return number == CORE_KEYSPACE_DEFAULT ? number : 0;
+    const struct core_keyspace *k = core_keyspace_numbered(map, number);
+    return k ? k->id : 0;
 }
 
 u32 routes_named(const struct routes *r, str name)
@@ -66,7 +67,7 @@ u32 routes_named(const struct routes *r, str name)
 
     if (!map) return str_equal(name, STR("default")) ? CORE_KEYSPACE_DEFAULT : 0;
     const struct core_keyspace *k = core_keyspace_named(map, name);
-    return k ? routes_numbered(r, k->id) : 0;
+    return k && k->id != CORE_KEYSPACE && core_keyspace_model(k)->serves_redis ? k->id : 0;
 }
 
 /* ---- the table of a keyspace ---- */
@@ -133,8 +134,9 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
     if (k->version == r->version) return;
     if (MUTANT(routes_outlive_their_map) && k->count) return;
     const struct core *map = routes_map(r);
+    const struct core_keyspace *row = map ? core_keyspace(map, k->id) : NULL;
     if (map)
-        make_of_map(k, core_keyspace(map, k->id));
+        make_of_map(k, row && row->hidden && !r->reaches_hidden ? NULL : row);
     else
         make_alone(k);
     bool is_view = map && core_view_of(map, k->id);
@@ -144,7 +146,6 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
     k->origin_is_restored = origin && !origin->owner.len;
     k->has_link = map && core_owning_link_of(map, k->id);
     if (k->has_link) k->entry_flags |= ENTRY_KNOWS_VIEW; /* a cache has the guard of a view */
-    const struct core_keyspace *row = map ? core_keyspace(map, k->id) : NULL;
     k->has_residency = row && row->settings[CORE_RESIDENCY];
     k->has_subjects = row && row->settings[CORE_SUBJECTS];
     if (k->has_subjects) k->entry_flags |= ENTRY_HAS_SUBJECTS;

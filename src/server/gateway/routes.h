@@ -24,6 +24,7 @@ struct routes { /* to be read through the functions below only, as the others */
     u64 version;                /* one more for each look that found a change */
     /* The owner may set this before the first routes_hold. It gives keyspace_routes.policies. */
     u32 (*policies_of)(const struct core *map, const struct keyspace_routes *k);
+    bool reaches_hidden; /* likewise. False: a hidden keyspace has no partitions, like a deleted one */
 };
 
 struct route { /* a partition of the keyspace, in the order of their spans */
@@ -73,7 +74,7 @@ bool routes_map_is_awaited(const struct routes *r);
 
 /* The id of the keyspace a client may use by this name, or under this number; 0: there is none. */
 u32 routes_named(const struct routes *r, str name);
-u32 routes_numbered(const struct routes *r, u32 id);
+u32 routes_numbered(const struct routes *r, u32 number);
 
 static inline struct quota routes_quota_of(const struct core_keyspace *k)
 {

@@ -279,6 +279,7 @@ static void submit_more(struct restore_batch *b)
 bool restore_batch_start(struct restore_batch *b)
 {
     b->routes = routes_new(b->map, b->parts);
+    b->routes->reaches_hidden = true;
     routes_look(b->routes);
     b->table = routes_hold(b->routes, b->keyspace);
     b->unsent = reader_of(b->requests);

@@ -4,6 +4,7 @@
 #include "server/node/engines.h"
 #include "server/node/models.h"
 #include "server/node/node_state.h"
+#include "server/node/reaper.h"
 #include "server/peers/lives.h"
 #include "server/self/directory.h"
 #include "server/self/guard.h"
@@ -171,6 +172,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     disks_init(&n->disks, &n->self);
     n->objects = objects_new(
         &(struct objects_node){&n->self, n->peers, n->host.parts, node_map(n), n->cluster, node_on_span, n, &n->disks});
+    n->reaper = tasks_new(&n->self, n->host.parts, &reaper_task_type, n);
     n->audit = audit_new(&n->self);
     access_tell(n->access, audit_on_access, n->audit);
     if (!e) e = disks_open(&n->disks, problem, size);
@@ -239,6 +241,7 @@ void node_free(struct node *n)
     if (!n) return;
     joiner_free(n->joiner);
     for (u32 i = 0; i < n->door_count; i++) n->doors[i].ops->free(n->doors[i].door);
+    if (n->reaper) tasks_free(n->reaper);
     objects_free(n->objects);
     admission_done(&n->admission);
     latencies_done(&n->latencies);

@@ -4,6 +4,7 @@
 #include "server/node/degraded_scan.h"
 #include "server/node/disk_monitor.h"
 #include "server/node/node_state.h"
+#include "server/node/reaper.h"
 #include "server/node/series.h"
 #include "server/self/guard.h"
 #include "wire/peer/map.h"
@@ -296,6 +297,7 @@ static void set_wake(struct node *n)
             at = u64_min(at, n->doors[i].ops->deadline(n->doors[i].door));
     at = u64_min(at, n->next_status_at);
     at = u64_min(at, purge_deadline(n));
+    at = u64_min(at, tasks_deadline(n->reaper));
     at = u64_min(at, txns_deadline(n->txns));
     at = u64_min(at, objects_deadline(n->objects));
     if (n->cluster) at = u64_min(at, cluster_deadline(n->cluster));
@@ -367,6 +369,7 @@ bool node_turn(struct node *n)
     space_turn(n);
     encryption_turn(n);
     purge_turn(n);
+    tasks_turn(n->reaper);
     watch_log(n);
     watch_accepted_loss(n);
     if (n->duties) duties_turn(n->duties);

@@ -73,6 +73,7 @@ struct node {
     struct space space;
     struct encryption encryption;
     struct purge purge;
+    struct tasks *reaper;
     struct sizes sizes;
     struct disks disks;
     nanos report_disks_at;

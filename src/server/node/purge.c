@@ -368,7 +368,7 @@ static u32 list_unpurged(const struct node *n, struct buf *out)
     const struct core_keyspace *const *all = map ? core_keyspaces(map, &count) : NULL;
 
     for (u32 i = 0; i < count; i++) {
-        if (!all[i]->settings[CORE_SUBJECTS] || !is_unpurged(n, all[i])) continue;
+        if (!all[i]->settings[CORE_SUBJECTS] || all[i]->hidden || !is_unpurged(n, all[i])) continue;
         if (out) buf_append_text(out, listed ? "," : ",\"unpurged\":[");
         if (out) json_put(out, core_str(&all[i]->name));
         listed++;

@@ -1,5 +1,6 @@
 #include "server/objects/objects_internal.h"
 
+#include "model/core/hidden.h"
 #include "replica/machine/entry.h"
 #include "server/gateway/routes.h"
 
@@ -89,13 +90,13 @@ static enum bucket_status change_at_epoch(struct coroutine *co, enum core_bucket
     return change_map(co, &command, out);
 }
 
-/* 0: the map does not have the bucket. */
+/* 0: the map does not have the bucket, or has it as dropped. Partitions are closed at epoch 0. */
 static u64 epoch_of(const struct coroutine *co, u32 bucket)
 {
     const struct core *map = objects_map(co);
     const struct core_keyspace *k = map ? core_keyspace(map, bucket) : NULL;
 
-    return k && core_is_bucket(k) ? k->changed : 0;
+    return k && core_is_bucket(k) && k->hidden != CORE_DROPPED ? k->changed : 0;
 }
 
 /* The DeleteBucket that closed the partition may have died. */
@@ -274,6 +275,8 @@ enum bucket_status bucket_ask(struct coroutine *co, u32 bucket,
         if (is_about_objects(request) && has_link(co, bucket)) break;
         stamped.epoch = epoch_of(co, bucket);
         status = ask_at_epoch(co, bucket, &stamped, &fresh);
+        if (status == BUCKET_CLOSED && core_is_gone_for_clients(objects_map(co), bucket))
+            status = BUCKET_GONE;
     }
     bucket_answer_done(answer ? answer : &fresh);
     if (answer) *answer = fresh;

@@ -27,7 +27,7 @@ static struct partition_item *sorted_partitions(const struct json *j, u32 *count
 
     *count = 0;
     for (u32 g = groups ? json_each(j, groups, 0) : 0; g; g = json_each(j, groups, g))
-        if (str_begins(json_get_str(j, g, "keyspace"), LABEL_PREFIX))
+        if (str_begins(json_get_str(j, g, "keyspace"), LABEL_PREFIX) && !json_get(j, g, "hidden"))
             all[(*count)++] = (struct partition_item){json_get_u64(j, g, "keyspace-id"), g};
     qsort(all, *count, sizeof *all, compare_partitions);
     return all;

@@ -1,6 +1,7 @@
 /* See warnings.h. This file has the list and the order of its subjects. */
 #include "server/survey/warnings_internal.h"
 
+#include "model/core/hidden.h"
 #include "server/survey/tolerance.h"
 #include "wire/remedy/remedy.h"
 
@@ -37,6 +38,14 @@ static void warn_of_tolerance(const struct survey *s, struct warnings *w)
                  STR_ARG(t.reason));
 }
 
+static void warn_of_unset_drop(const struct json *cluster, struct warnings *w)
+{
+    if (cluster->count && json_get_true(cluster, 0, "has-backup-keys") &&
+        json_get_u64(cluster, 0, "version") >= CORE_HIDDEN_LEVEL &&
+        str_equal(json_get_str(cluster, json_get(cluster, 0, "settings"), "drop"), STR("unset")))
+        warnings_add(w, WARNING_NOTE, REMEDY_DROP_UNSET);
+}
+
 void warnings_take(struct survey *s, struct warnings *w)
 {
     u32 blocked = json_get(&s->plan, 0, "blocked");
@@ -47,6 +56,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     warnings_of_groups(s, w);
     warn_of_tolerance(s, w);
     warnings_of_definitions(s, w);
+    warn_of_unset_drop(&s->cluster, w);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warnings_add(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));
     if (json_get_true(&s->plan, 0, "paused"))

@@ -36,6 +36,7 @@ static const struct core_definition *walk_next(struct walk *w)
         while (w->definition_count) {
             const struct core_definition *d = *w->definitions++;
             w->definition_count--;
+            if (core_keyspace(w->map, core_definition_keyspace(d->id))->hidden) continue;
             if (w->set->type->selects(w->set, d, w->partition)) return d;
         }
         if (!w->keyspace_count) return NULL;

@@ -2,6 +2,7 @@
 #include "server/txn/txn_internal.h"
 
 #include "base/mutant.h"
+#include "model/core/hidden.h"
 #include "model/core/residency.h"
 
 #include <stdio.h>
@@ -64,6 +65,13 @@ static struct member *add_member(struct txn *t, const struct partition *h, u32 k
     return m;
 }
 
+static bool is_dropped(const struct txn *t, u32 keyspace)
+{
+    const struct core *map = routes_map(t->txns->routes);
+
+    return map && core_is_gone_for_clients(map, keyspace);
+}
+
 enum spread txn_place_everywhere(struct txn *t, u32 keyspace)
 {
     struct routes *r = t->txns->routes;
@@ -71,7 +79,7 @@ enum spread txn_place_everywhere(struct txn *t, u32 keyspace)
 
     routes_look(r);
     struct keyspace_routes *k = routes_hold(r, keyspace);
-    u32 count = routes_count(r, k);
+    u32 count = is_dropped(t, keyspace) ? 0 : routes_count(r, k);
     for (u32 at = 0; at < count; at++) {
         const struct partition *h = routes_at(r, k, at, &part);
         if (h) (void)add_member(t, h, keyspace);
@@ -88,7 +96,7 @@ static struct member *member_of(struct txn *t, u32 keyspace, u8 db, str key, enu
     for (u32 i = 0; i < t->member_count; i++)
         if (t->members[i].part == part && (!t->by_db || t->members[i].db == db))
             return &t->members[i];
-    if (!h) {
+    if (!h || is_dropped(t, keyspace)) {
         *how = NOWHERE;
         return NULL;
     }

@@ -594,6 +594,7 @@ struct txns *txns_new(struct self *self, const struct map *map, struct parts *pa
     ts->parts = parts;
     ts->calls = *calls;
     ts->routes = routes_new(map, parts);
+    ts->routes->reaches_hidden = true; /* for outcomes; members.c starts nothing there */
     list_init(&ts->sleeping);
     list_init(&ts->all);
     list_init(&ts->letters);

@@ -95,12 +95,13 @@ def populate(cluster):
 
 def expect_restored(cluster, wanted, old_revision):
     equal(rows(cluster), wanted, "rows")
-    equal(revision(cluster), old_revision + JUMP, "revision")
+    restored = revision(cluster)
+    expect(restored >= old_revision + JUMP, f"revision {restored} follows {old_revision}")
     status, error = cluster.post("/v3/kv/range", {**ALL, "revision": old_revision})
     expect(status == 400 and "compacted" in error["message"], f"an old revision: {error}")
     lease = call(cluster, "lease/timetolive", {"ID": 7, "keys": True})
     equal((lease["grantedTTL"], lease["keys"]), ("3600", [b64("leased")]), "lease")
-    equal(put(cluster, "k00000", "new"), old_revision + JUMP + 1, "next revision")
+    equal(put(cluster, "k00000", "new"), restored + 1, "next revision")
 
 
 def refusal(cluster, *words):

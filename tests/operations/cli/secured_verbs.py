@@ -155,7 +155,12 @@ def keyspaces_and_groups(q: Shell) -> None:
     q.settle(name, 1)
     q("changer", "group", "transfer", group, f"to={holders[1]}", says="transfer has begun")
     q("changer", "ks", "pin", name, f"node={holders[1]}", says="follow the pin")
+    q.cluster.quorate("settings", "drop=keep")
     q("changer", "ks", "drop", name, says="is dropped")
+    q("looker", "ks", "dropped", says=name)
+    q("changer", "ks", "undrop", name, says="is back")
+    q.cluster.quorate("settings", "drop=erase")
+    q("changer", "ks", "drop", name, "--erase", says="is dropped")
     q("changer", "rebalance", "resume", says="is resumed")
 
 

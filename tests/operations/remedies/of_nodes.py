@@ -197,6 +197,16 @@ def paused_rebalancing(site):
     site.obey(site.warning("REBALANCE_PAUSED"))
 
 
+@follows("DROP_UNSET")
+def encrypted_backups_without_a_choice(site):
+    master = Path(site.dir, "backup.master")
+    master.touch(0o600)
+    master.write_text("ab" * 32)
+    keys = ["--master-key-file", str(master), "--keys", f"{site.dir}/backup.keys"]
+    site.quorate("backup", f"{site.dir}/monday", *keys)
+    site.obey(site.warning("DROP_UNSET"))
+
+
 @follows("CHAOS_RUN", "CHAOS_FAULT", "DISK_SLOW", nodes=3, flags=["--allow-chaos", "on"])
 def chaos_with_a_slow_disk(site):
     def inject():

@@ -4,6 +4,7 @@
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/groups/groups_internal.h"
 #include "frontend/kafka/listed.h"
+#include "model/core/hidden.h"
 #include "model/topic/reply.h"
 #include "server/self/metric.h"
 
@@ -191,6 +192,7 @@ static void forget_if_deleted(struct kafka_call *call, struct partition_pass *p,
     const u8 *topic = o->partition.topic;
     const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend), topic);
 
+    if (!k) k = core_kept_topic_with_id(kafka_map(call->frontend), topic);
     if (k) request.forget.map_epoch = k->topic_since; /* a restore has brought the id back */
     if (p->forgotten_count == ARRAY_LEN(p->forgotten) || o->map_epoch >= request.forget.map_epoch)
         return;

@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "frontend/kafka/records/records_internal.h"
 #include "frontend/kafka/transactions/transactions_internal.h"
+#include "model/core/hidden.h"
 #include "model/topic/reply.h"
 
 #define COMPLETIONS_MAX 1024
@@ -40,7 +41,7 @@ static void on_group_marked(struct kafka_call *call, void *context, const struct
 static void mark_partition(struct completion *c, const struct core *map, u32 index)
 {
     const struct coordinator_partition *wanted = coordinator_set_at(c->t.partitions, index);
-    const struct core_keyspace *k = core_topic_with_id(map, wanted->topic);
+    const struct core_keyspace *k = core_kept_topic_with_id(map, wanted->topic);
     const struct core_part *p = k ? core_topic_partition(k, (i32)get_u32be(wanted->index)) : NULL;
     struct topic_marker marker = {(u64)c->t.writer.id, c->t.serial, (u16)c->t.writer.epoch,
                                   c->t.state == TRANSACTION_COMMITTING,

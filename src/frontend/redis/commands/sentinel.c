@@ -61,7 +61,7 @@ static void publish(struct redis_door *d, str channel, str text)
     const struct core_keyspace *const *keyspaces = core_keyspaces(routes_map(d->routes), &count);
 
     for (u32 i = 0; i < count; i++) {
-        if (!core_keyspace_model(keyspaces[i])->serves_redis) continue;
+        if (!core_keyspace_model(keyspaces[i])->serves_redis || keyspaces[i]->hidden) continue;
         struct message m = {keyspaces[i]->id, CHANNEL_PLAIN, channel, text};
         /* An application that subscribes to `*` expects only its own messages. */
         messages_announce(d, &m, d->config->sentinel_masters[0] != 0);

@@ -4,6 +4,7 @@
 #include "base/glob.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/pubsub/event_channel.h"
+#include "model/core/hidden.h"
 
 struct wording {
     const struct message *message;
@@ -85,7 +86,9 @@ u32 messages_deliver(struct redis_door *d, const struct message *m)
     /* A client that could publish here would send Sentinel clients, and their passwords, anywhere. */
     if (UNLIKELY(str_equal(m->channel, STR(SENTINEL_SWITCH_CHANNEL)))) return 0;
     bool has_two_names = m->keyspace >= CORE_KEYSPACE_FIRST && m->kind == CHANNEL_PLAIN &&
-                         event_channel_renumber(m->channel, 0, m->keyspace, &name);
+                         event_channel_renumber(m->channel, 0,
+                                                core_number_of(routes_map(d->routes), m->keyspace),
+                                                &name);
     numbered.channel = buf_str(&name);
     u32 count = deliver(d, m, numbered.channel, SELECTED_OTHERWISE);
     if (has_two_names) count += deliver(d, &numbered, m->channel, SELECTED_BY_NUMBER);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "frontend/redis/residency.h"
+#include "model/core/hidden.h"
 #include "server/node/node_calls.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/pubsub/deliver.h"
@@ -251,6 +252,20 @@ static bool wants(const struct other *x, const struct message *m)
            has_class(x->classes, class_of(m->keyspace, CHANNEL_PATTERN, m->channel));
 }
 
+/* A class depends on no map, so class_of joins the two names only where the number is the id. */
+static bool listens_by_number(const struct redis_door *d, const struct other *x,
+                              const struct message *m)
+{
+    struct buf name = {0};
+
+    if (m->kind != CHANNEL_PLAIN || m->keyspace < CORE_KEYSPACE_FIRST) return false;
+    u32 number = core_number_of(routes_map(d->routes), m->keyspace);
+    bool listens = number != m->keyspace && event_channel_renumber(m->channel, 0, number, &name) &&
+                   has_class(x->classes, class_of(m->keyspace, CHANNEL_PLAIN, buf_str(&name)));
+    buf_done(&name);
+    return listens;
+}
+
 static void send(struct redis_door *d, struct other *x, const struct message *m, struct question *q)
 {
     struct others *o = &d->others;
@@ -290,7 +305,9 @@ void others_publish(struct redis_door *d, const struct message *m, struct questi
     d->others.last_number++;
     for (u32 i = 0; i < count; i++) {
         struct other *x = other_of(&d->others, ids[i]);
-        if (wants(x, m) && redis_residency_reaches(d, m->keyspace, ids[i])) send(d, x, m, q);
+        if ((wants(x, m) || listens_by_number(d, x, m)) &&
+            redis_residency_reaches(d, m->keyspace, ids[i]))
+            send(d, x, m, q);
     }
 }
 

@@ -162,7 +162,8 @@ static bool decode_subject_keys(u8 db, str request, const struct restore_policy 
               consumed == request.len;
     const struct redis_command *cmd = ok && p.argc ? command_of(&kv_commands, p.args, p.argc)
                                                    : NULL;
-    ok = cmd && subjects_is_command(cmd) && cmd->flags & CMD_INTERNAL && command_takes(cmd, p.argc);
+    ok = cmd && subjects_is_command(cmd) && cmd->flags & CMD_INTERNAL &&
+         strcmp(cmd->name, "q.subject|retire") != 0 && command_takes(cmd, p.argc);
     if (ok) {
         out->place = RESTORE_AT_KEY;
         out->key = p.args[2];

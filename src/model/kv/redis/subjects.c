@@ -419,26 +419,75 @@ static bool visit_record(void *context, str name, str value)
     return true;
 }
 
-/* RECORDS name cursor: a page of names and keys from a position in the name's slot, behind the
- * position of the next page, which may be in another partition. 0 follows the last slot. */
-void cmd_q_subject_records(struct kv_call *c)
+/* Visits a page of records from the position argv[3], which lies in the slot of argv[2]. The next
+ * position may be in another partition, and 0 follows the last slot. False: an error is replied. */
+static bool scan_records(struct kv_call *c, bool (*visit)(void *context, str name, str value),
+                         struct buf *page, u64 *next)
 {
     const struct kv *kv = c->machine->kv;
-    struct buf page = {0};
-    u64 next = 0;
     i64 cursor;
 
-    if (!kv_get_i64(c, c->argv[3], &cursor)) return;
+    *next = 0;
+    if (!kv_get_i64(c, c->argv[3], &cursor)) return false;
     if (cursor < 0 || (u64)cursor >> 48 != store_slot(c->argv[2])) {
         kv_reply_syntax_error(c);
-        return;
+        return false;
     }
+    if (kv->has_subjects && !kv_ok(c, kv_scan_db(kv, SUBJECT_DB, (u64)cursor,
+                                                 SCAN_ROWS | STORE_EXACT, visit, page, next)))
+        return false;
+    if (!*next && kv->span.slot_last + 1 < SLOTS) *next = (u64)(kv->span.slot_last + 1) << 48;
+    return true;
+}
+
+/* RECORDS name cursor: the position of the next page, and a page of names and keys. */
+void cmd_q_subject_records(struct kv_call *c)
+{
+    struct buf page = {0};
+    u64 next;
+
     buf_append_u64(&page, 0);
-    if (!kv->has_subjects ||
-        kv_ok(c, kv_scan_db(kv, SUBJECT_DB, (u64)cursor, SCAN_ROWS, visit_record, &page, &next))) {
-        if (!next && kv->span.slot_last + 1 < SLOTS) next = (u64)(kv->span.slot_last + 1) << 48;
+    if (scan_records(c, visit_record, &page, &next)) {
         put_u64(buf_bytes(&page), next);
         resp_bulk(&c->w, buf_str(&page));
     }
     buf_done(&page);
+}
+
+static bool visit_name(void *context, str name, str value)
+{
+    (void)value;
+    if (name.len == SUBJECT_NAME_BYTES) buf_append_str(context, name);
+    return true;
+}
+
+/* RETIRE name cursor keeps_keys: purges a flushed partition, and deletes a page of subjects' keys
+ * unless they are kept. The reply is next:u64 | has_erasure:u8. */
+void cmd_q_subject_retire(struct kv_call *c)
+{
+    struct buf names = {0};
+    u8 reply[9] = {0};
+    u64 next;
+
+    if (!scan_records(c, visit_name, &names, &next)) {
+        buf_done(&names);
+        return;
+    }
+    for (struct reader r = reader_of(buf_str(&names)); reader_left(&r);) {
+        str name = reader_str(&r, SUBJECT_NAME_BYTES);
+        struct subject_record record = find_record(c, name);
+        reply[8] |= record.erased_at != 0;
+        if (!record.has_key || str_equal(c->argv[4], STR("1"))) continue;
+        if (record.erased_at)
+            put_record(
+                c, name,
+                &(struct subject_record){.erased_at = record.erased_at, .mark = record.mark});
+        else
+            origin_remove_row(c->view, SUBJECT_DB, name);
+    }
+    buf_done(&names);
+    if (!kv_charge(c, 1)) return; /* a purge is not taken back */
+    purge(c->machine, next_mark(c->machine));
+    put_u64(reply, next);
+    resp_bulk(&c->w, str_from(reply, sizeof reply));
 }

@@ -1,0 +1,91 @@
+#include "cli/backup/restore_lineage.h"
+
+#include "base/hex.h"
+#include "cli/backup/flags.h"
+#include "cli/backup/keyspace_calls.h"
+#include "cli/backup/subject_keys.h"
+#include "model/core/hidden.h"
+
+/* For a keyspace in a manifest or in a cluster's list, whose object `root` names the cluster. */
+static u64 lineage_of(const struct json *j, u32 root, u32 k)
+{
+    struct core_uuid cluster;
+
+    if (json_get(j, k, "lineage")) return json_get_u64(j, k, "lineage");
+    if (!hex_read(json_get_str(j, root, "cluster"), cluster.bytes, sizeof cluster.bytes)) return 0;
+    return core_first_lineage(&cluster, (u32)json_get_u64(j, k, "id"));
+}
+
+static u64 number_of(const struct json *j, u32 k)
+{
+    return json_get_u64(j, k, json_get(j, k, "number") ? "number" : "id");
+}
+
+bool restore_inherit(const struct restore_target *t, const struct restore_source *s, bool is_new)
+{
+    bool is_copy = backup_flags(t->call)->as, has_lineages;
+    struct buf body = {0};
+
+    if (!restore_read_level(t->call, &has_lineages)) return false;
+    if (!has_lineages) return true;
+    buf_printf(&body, "lineage=%lu", lineage_of(s->manifest, s->root, s->k));
+    if (is_new && !is_copy) buf_printf(&body, "&number=%lu", number_of(s->manifest, s->k));
+    if (s->key && !is_copy) {
+        buf_append_text(&body, "&key=");
+        backup_keys_append_wrapped(s->keys, s->key->secret, &body);
+    }
+    bool ok = keyspace_post(t->call, str_of(t->loaded), "/inherit", buf_str(&body));
+    buf_done(&body);
+    return ok;
+}
+
+void restore_report_number(const struct restore_target *t, const struct restore_source *s,
+                           const struct json *present)
+{
+    u32 k = keyspace_item(present, 0, t->name);
+
+    if (k && number_of(s->manifest, s->k) && number_of(present, k) != number_of(s->manifest, s->k))
+        (void)fprintf(stderr,
+                      "keyspace %.*s is SELECT %lu here, and was SELECT %lu in the backup\n",
+                      STR_ARG(t->name), number_of(present, k), number_of(s->manifest, s->k));
+}
+
+static bool read_erasures(struct verb_call *call, const struct restore_source *s, u32 k)
+{
+    str keyspace = json_get_str(&call->answer, k, "name");
+    bool may_vanish = str_equal(json_get_str(&call->answer, k, "state"), STR("deleting"));
+    struct restore_client client;
+
+    bool ok = restore_client_open(&client, &call->place, keyspace) &&
+              subject_keys_mark_erased(s->keys, s->key, json_get_u64(s->manifest, s->root, "stamp"),
+                                       &client);
+    restore_client_close(&client);
+    /* A deleted keyspace vanishes once it is known to have no erasure. */
+    return ok || (may_vanish && client.is_missing) ||
+           !call_fail(call, "FAILED", "cannot read which subjects %.*s has erased: %s",
+                      STR_ARG(keyspace), client.sink.problem);
+}
+
+bool restore_find_erasures(const struct restore_target *t, const struct restore_source *s,
+                           u32 *erased)
+{
+    static const char *const lists[] = {"keyspaces", "hidden"};
+    const struct json *j = &t->call->answer;
+    u64 lineage = lineage_of(s->manifest, s->root, s->k);
+
+    *erased = 0;
+    if (!s->key || !json_get(s->manifest, s->k, "subjects")) return true;
+    if (!call_get(t->call, "/v1/keyspaces")) return false;
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        u32 all = json_get(j, 0, lists[i]);
+        for (u32 k = 0; all && (k = json_each(j, all, k));) {
+            str name = json_get_str(j, k, "name");
+            bool is_related = lineage_of(j, 0, k) == lineage || str_equal(name, t->name) ||
+                              str_equal(json_get_str(j, k, "public-name"), t->name);
+            if (is_related && json_get(j, k, "subjects") && !read_erasures(t->call, s, k))
+                return false;
+        }
+    }
+    for (u32 i = 0; i < s->keys->subject_count; i++) *erased += s->keys->subjects[i].is_erased;
+    return true;
+}

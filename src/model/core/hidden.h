@@ -1,0 +1,76 @@
+/* Hidden keyspaces, database numbers, lineages and kept backup keys (format level 4).
+ *
+ * A hidden keyspace is replicated, repaired and counted like any other, and core_keyspace finds it
+ * by id. No client reaches it: the lookups by name, number and topic id skip it. Its name is
+ * NAME@ID, so displays and metrics tell it from a successor.
+ *
+ *     visible  -- drop=keep, or replaced -->  DROPPED  -- UNDROP -->  visible
+ *     STAGED   -- SWITCH -->  visible
+ *     deleted with subjects=hashtag  -->  RETIRING  -- RETIRE -->  RETIRED, or gone */
+#pragma once
+
+#include "model/core/core.h"
+
+#define CORE_HIDDEN_LEVEL 4
+#define CORE_NUMBER_MAX   (1U << 24) /* that a restore may ask for */
+
+enum core_drop { CORE_DROP_UNSET, CORE_DROP_ERASE, CORE_DROP_KEEP }; /* UNSET erases too */
+
+enum core_hidden {
+    CORE_VISIBLE,
+    CORE_DROPPED,
+    CORE_STAGED,   /* a restore loads it, to replace the visible keyspace of its name */
+    CORE_RETIRING, /* its keys are being deleted */
+    CORE_RETIRED, /* only erasure records are left, and the subjects' keys if it has a backup key */
+    CORE_HIDDEN_STATES
+};
+
+/* `kind` of the command CORE_HIDDEN. The comments name the fields besides `keyspace`. */
+enum core_hidden_action {
+    CORE_HIDDEN_UNDROP = 1, /* flags */
+    CORE_HIDDEN_EXPIRE,     /* epoch: deletes the data, and keeps the backup key */
+    CORE_HIDDEN_ERASE,      /* flags: deletes both, also of a visible keyspace */
+    CORE_HIDDEN_ERASE_KEYS, /* name, a label, in place of the keyspace */
+    CORE_HIDDEN_RETIRE,     /* epoch; other: whether any record is left */
+    CORE_HIDDEN_STAGE,      /* uuid: of a topic. Returns the id of the empty copy */
+    CORE_HIDDEN_SWITCH,     /* other: the id of the keyspace that is replaced */
+    CORE_HIDDEN_INHERIT,    /* from a backup: number, other (lineage), name (key); each optional */
+    CORE_HIDDEN_REWRAP, /* other: a kept key, in place of the keyspace; name: under a new master key */
+    CORE_HIDDEN_ACTIONS_END
+};
+
+/* A backup key that outlives its keyspace. */
+struct core_kept_key {
+    u64 id; /* a hash of the label and of the key's name */
+    u64 changed, lineage;
+    struct core_text label, key;
+};
+
+const struct core_kept_key *const *core_kept_keys(const struct core *c, u32 *count);
+/* Has any keyspace or kept key with this public label a backup key? An empty label matches all. */
+bool core_has_backup_key(const struct core *c, str label);
+
+static inline u32 core_keyspace_number(const struct core_keyspace *k)
+{
+    return k->number ? k->number : k->id;
+}
+
+/* The number of keyspace `id`, or `id` if the map is NULL or lacks the keyspace. */
+u32 core_number_of(const struct core *c, u32 id);
+/* The visible keyspace that SELECT gives; NULL: none. */
+const struct core_keyspace *core_keyspace_numbered(const struct core *c, u32 number);
+
+/* A keyspace and all that are restored from its backups have one lineage, of 63 bits. */
+u64 core_first_lineage(const struct core_uuid *cluster, u32 keyspace);
+u64 core_keyspace_lineage(const struct core *c, const struct core_keyspace *k);
+
+struct core_text core_public_label(const struct core_keyspace *k); /* without @ID */
+bool core_has_public_label(const struct core_keyspace *k, str label);
+const struct core_keyspace *core_hidden_labelled(const struct core *c, str label); /* with @ID */
+const struct core_keyspace *core_last_dropped(const struct core *c, str public_label);
+/* The visible topic, or else a dropped topic: that still takes markers and keeps its offsets. */
+const struct core_keyspace *core_kept_topic_with_id(const struct core *c, const u8 id[16]);
+/* Is the keyspace deleted or dropped, as far as this map knows? */
+bool core_is_gone_for_clients(const struct core *c, u32 keyspace);
+/* When the data is due for deletion; UINT64_MAX: never. */
+u64 core_hidden_until_us(const struct core *c, const struct core_keyspace *k);

@@ -1,0 +1,249 @@
+"""Drops that can be undone, and restores over what a cluster has."""
+
+import json
+import os
+
+import pytest
+from lib.cluster import LONG_REQUEST_TIMEOUT, http_get
+from lib.etcd import b64
+from lib.protocols import FourProtocols
+from lib.report import Failed, wait_until
+from lib.resp import Closed
+
+LARGE = os.urandom(300_000)
+
+
+class Site(FourProtocols):
+    def __init__(self, directory, nodes=1, **options):
+        directory.mkdir(exist_ok=True)
+        master = directory / "master.key"
+        master.touch(0o600)
+        master.write_text(os.urandom(32).hex())
+        encryption = ["--master-key-file", str(master)]
+        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, *encryption], **options)
+        self.keys = [*encryption, "--keys", str(directory / "backup.keys")]
+
+    def create(self, name, *settings):
+        self.make_keyspace(name, f"replicas={len(self.nodes)}", *settings)
+        return self.show(name)["id"]
+
+    def show(self, name):
+        return self.ask(f"/v1/keyspaces/{name}")["keyspace"]
+
+    def hidden(self):
+        return {k["name"]: k["state"] for k in self.ask("/v1/keyspaces").get("hidden", [])}
+
+    def connect_to(self, keyspace, node=None):
+        client = (node or next(n for n in self.nodes if n.serving())).client()
+        client.must("SELECT", keyspace)
+        return client
+
+    def redis(self, keyspace, *words):
+        with self.connect_to(keyspace) as client:
+            return client.call(*words)
+
+    def put(self, key, value):
+        return int(self.etcd("kv/put", key=b64(key), value=b64(value))["header"]["revision"])
+
+    def backup(self, name):
+        self.quorate("backup", str(self.dir / name), *self.keys)
+
+    def restore(self, name, *words):
+        return self.quorate("restore", str(self.dir / name), *words, *self.keys)
+
+    def fill(self):
+        self.create("orders", "partitions=hash:2")
+        self.redis("orders", "MSET", "a", "old", "b", "old")
+        self.put("a", "old")
+        self.create_topic("events")
+        self.produce("events", 0, ["old"])
+        self.commit("readers", "events", {0: 1})
+        self.must_s3("PUT", "/photos")
+        self.must_s3("PUT", "/photos/a", LARGE)
+
+    def assert_filled(self):
+        assert self.redis(16, "MGET", "a", "b") == [b"old", b"old"]
+        assert self.etcd_value("a") == b"old"
+        assert [record.value for record in self.consume("events")] == [b"old"]
+        wait_until(lambda: self.committed_offsets("readers", "events") == {0: 1}, "the offsets")
+        assert self.must_s3("GET", "/photos/a").body == LARGE
+
+
+@pytest.fixture
+def site(tmp_path):
+    with Site(tmp_path) as cluster:
+        cluster.start()
+        cluster.quorate("settings", "chunk-groups=4")
+        yield cluster
+
+
+def test_undrop_reverses_the_drop_of_each_model(site):
+    site.quorate("settings", "drop=keep", "garbage-delay=5")
+    site.fill()
+    site.must_s3("PUT", "/empty")
+    with site.connect_to("orders") as blocked:
+        blocked.send("BLPOP", "queue", 0)
+        for name in "orders", "etcd", "photos":
+            site.quorate("ks", "drop", name)
+        with pytest.raises(Closed):
+            blocked.receive()
+    site.must_s3("DELETE", "/empty")
+    site.call("DeleteTopics", 4, topic_names=["events"], timeout_ms=30000)
+    assert b"<Name>" not in site.must_s3("GET", "/").body
+    assert "events" not in str(site.call("Metadata", 9, topics=None)) + site.quorate(
+        "topic", "list"
+    )
+    for name in 16, "orders", "orders@16":
+        assert site.redis(0, "SELECT", name) != "OK"
+    assert site.etcd_value("a") is None  # which creates another keyspace
+    site.backup("without")
+    assert "orders" not in (site.dir / "without/manifest.json").read_text()
+    site.kill_all()
+    site.start()
+    assert "topic:events@" in site.quorate("ks", "dropped")
+    wait_until(lambda: site.ask("/v1/survey"), "the page has its data")
+    with pytest.raises(Failed, match="--replace"):
+        site.quorate("ks", "undrop", "etcd")
+    for name in "orders", "etcd", "photos", "empty", "topic:events":
+        site.quorate("ks", "undrop", name, "--replace")
+    site.assert_filled()
+    site.must_s3("PUT", "/empty/a", b"open again")
+
+
+def test_the_backup_key_outlives_the_grace_period_until_it_is_erased(site):
+    site.quorate("settings", "drop=keep", "drop-grace=1")
+    for name in "kept", "erased", "at-once":
+        site.create(name)
+        site.redis(name, "SET", "a", "old")
+    site.backup("monday")
+    site.quorate("ks", "drop", "kept")
+    site.quorate("ks", "drop", "erased")
+    site.quorate("ks", "drop", "at-once", "--erase")
+    wait_until(lambda: site.hidden() == {"kept": "backup-key", "erased": "backup-key"}, site.hidden)
+    site.kill_all()
+    site.start()
+    site.quorate("ks", "erase", "erased", "--yes")
+    master, new = site.dir / "master.key", os.urandom(32).hex()
+    master.write_text(f"{new}\n{master.read_text()}\n")
+    site.backup("tuesday")
+    master.write_text(new)
+    assert json.loads(site.restore("monday", "--json"))["erased"] == 2
+    assert site.redis(16, "GET", "a") == b"old"
+
+
+def test_replace_brings_each_model_back_twice(site):
+    site.fill()
+    site.backup("monday")
+    key = site.show("orders")["backup-key"]
+    site.quorate("ks", "set", "orders", "value-bytes-max=2048")
+    for _ in range(2):
+        site.redis("orders", "SET", "a", "new")
+        revision = site.put("a", "new")
+        site.produce("events", 0, ["new"])
+        site.commit("readers", "events", {0: 2})
+        site.must_s3("PUT", "/photos/a", b"new")
+        site.restore("monday", "--replace")
+        site.assert_filled()
+        assert site.put("b", "later") > revision + 1
+    assert (site.show("orders")["backup-key"], site.show("orders")["value-bytes-max"]) == (
+        key,
+        2048,
+    )
+    site.quorate("ks", "undrop", "orders", "--replace")
+    assert site.redis(16, "GET", "a") == b"new"
+
+
+def test_emptied_keyspaces_and_other_names_take_a_restore(site):
+    site.fill()
+    site.backup("monday")
+    site.etcd("kv/deleterange", key=b64("a"))
+    site.must_s3("DELETE", "/photos/a")
+    site.restore("monday", "etcd", "photos")
+    for name, copy in ("orders", "copy"), ("topic:events", "copy"), ("photos", "album"):
+        site.restore("monday", name, "--as", copy)
+    site.assert_filled()
+    assert site.redis("copy", "GET", "a") == b"old"
+    assert [record.value for record in site.consume("copy")] == [b"old"]
+    assert site.must_s3("GET", "/album/a").body == LARGE
+
+
+def test_restores_after_erasing_drops_keep_number_key_and_rising_revisions(site):
+    assert http_get("127.0.0.1", site.etcd_port(site.node(1)), "/health")[0] == 200
+    assert "etcd" not in site.quorate("ks", "list")
+    revision = site.put("a", "old")
+    site.backup("monday")
+    for day in "tuesday", "wednesday":
+        site.quorate("ks", "drop", "etcd")
+        site.restore("monday", "etcd")
+        site.backup(day)
+        assert site.redis(16, "GET", "a") == b"old"
+        earlier, revision = revision, site.put("a", day)
+        assert revision > earlier
+
+
+def test_backups_and_snapshots_keep_the_settings_of_an_etcd_keyspace(site):
+    site.put("a", "old")
+    site.quorate("ks", "set", "etcd", "replicas=5", "history-revisions=77", "--accept-risk")
+    site.etcdctl("snapshot", "save", str(site.dir / "snapshot"))
+    site.quorate("ks", "drop", "etcd")
+    site.restore("snapshot")
+    site.restore("snapshot", "--replace")
+    assert site.etcd_value("a") == b"old"
+    site.add_admin()
+    site.quorate("ks", "set", "etcd", "auth=required")
+    site.backup("monday")
+    site.quorate("ks", "drop", "etcd")
+    site.create("etcd", "model=etcd")
+    site.restore("monday", "etcd")
+    shown = site.show("etcd")
+    assert (shown["replicas"], shown["history-revisions"], shown["auth"]) == (5, 77, "required")
+
+
+def test_an_erased_subject_stays_erased_through_drops_and_restores(site):
+    def assert_only_bob(keyspace):
+        assert site.redis(keyspace, "MGET", "a:{ann}", "a:{bob}") == [None, b"2"]
+
+    site.create("people", "subjects=hashtag", "partitions=hash:2")
+    site.redis("people", "MSET", "a:{ann}", 1, "a:{bob}", 2)
+    site.backup("monday")
+    site.quorate("subject", "erase", "people", "ann", "--yes")
+    for _ in range(2):
+        site.quorate("ks", "drop", "people")
+        wait_until(lambda: site.hidden() == {"people@16": "subject-records"}, site.hidden)
+        site.restore("monday", "people")
+        assert_only_bob("people")
+    site.restore("monday", "people", "--as", "copy")
+    assert_only_bob("copy")
+    site.restore("monday", "people", "--replace")
+    assert_only_bob("people")
+    site.quorate("subject", "erase", "people", "eve", "--yes")
+    with pytest.raises(Failed, match="may still hold the erased subjects"):
+        site.quorate("subject", "purge", "people")
+    site.quorate("settings", "drop=keep", "drop-grace=1")
+    site.quorate("ks", "drop", "people")
+    wait_until(lambda: set(site.hidden().values()) == {"subject-records"}, site.hidden)
+    site.backup("tuesday")
+    site.restore("monday", "people")
+    assert_only_bob("people")
+
+
+def test_a_secured_cluster_undoes_and_replaces_without_its_leader(tmp_path):
+    with Site(tmp_path, 3, tls=True, users=True) as site:
+        victim = site.start()
+        site.quorate("settings", "drop=keep")
+        number = site.create("orders", "notify=KEA")
+        site.redis("orders", "SET", "a", "old")
+        site.backup("monday")
+        site.redis("orders", "SET", "a", "new")
+        site.quorate("ks", "drop", "orders")
+        victim.kill9()
+        wait_until(lambda: site.ask("/v1/cluster")["core-leader"] not in (0, victim.id), "a leader")
+        site.quorate("ks", "undrop", "orders")
+        assert site.redis(number, "GET", "a") == b"new"
+        site.restore("monday", "orders", "--replace")
+        assert site.redis(number, "GET", "a") == b"old"
+        for node in set(site.nodes) - {victim}:
+            with site.connect_to(number, node) as listener:
+                listener.must("SUBSCRIBE", f"__keyevent@{number}__:set")
+                site.redis(number, "SET", "b", 1)
+                assert listener.receive()[2] == b"b"
