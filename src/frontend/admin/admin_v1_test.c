@@ -401,6 +401,8 @@ TEST(v1, streams_rows_as_fast_as_they_are_taken)
     CHECK(w->end->stream->out.len < 400 * KIB); /* one block, and no more while nobody reads */
     w->end->reads_nothing = false;
     env_flush(&w->door->env, w->end->stream);
+    fixture_event(w->door, w->end, ENV_DRAINED);
+    CHECK(admin_door_ops.deadline(w->door->door) <= w->door->self.now + NANOS_MS); /* the next block */
     for (u32 i = 0; i < 10; i++) fixture_event(w->door, w->end, ENV_DRAINED);
     CHECK_EQ(count_of(w->end, "4b00c\r\n"), 3);  /* 12 bytes of head and the rows */
     CHECK_EQ(count_of(w->end, "\r\n1c\r\n"), 1); /* the totals */

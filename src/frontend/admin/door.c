@@ -85,8 +85,10 @@ void admin_door_flush(void *door)
 static nanos deadline(const void *door)
 {
     const struct admin_door *d = door;
+    /* Rows advance by a block in each iteration. The pause prevents a spin while a worker reads. */
+    nanos http = u64_max(http_server_deadline(&d->http), d->self->now + NANOS_MS);
 
-    return u64_min(wishes_deadline(&d->wishes), verdict_deadline(d));
+    return u64_min(http, u64_min(wishes_deadline(&d->wishes), verdict_deadline(d)));
 }
 
 static void put_limits(const void *door, struct limits_now *out)
