@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "cli/backup/backup_manifest.h"
 #include "cli/backup/lost_objects.h"
-#include "cli/backup/target.h"
 #include "runtime/env/env_real.h"
 
 #include <pthread.h>
@@ -118,10 +117,10 @@ static bool has_joined(const struct worker *w)
 static bool run_workers(struct pool *p, struct backup_copy *copy)
 {
     struct backup_blobs *blobs = copy->blobs;
-    u32 started = 0, wanted = target_is_remote(blobs->dir) ? 1 : WORKERS;
+    u32 started = 0;
 
     p->next = 0;
-    while (started < wanted && start_worker(p, blobs, &p->workers[started])) started++;
+    while (started < WORKERS && start_worker(p, blobs, &p->workers[started])) started++;
     if (!started) (void)snprintf(copy->problem, sizeof copy->problem, "cannot start a thread");
     for (struct worker *w = p->workers; w < p->workers + started; w++) {
         while (!has_joined(w)) backup_cut_keep(blobs->cut);
