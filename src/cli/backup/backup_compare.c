@@ -1,6 +1,7 @@
 #include "cli/backup/backup_compare.h"
 
 #include "cli/backup/blobs.h"
+#include "cli/backup/keyspace_calls.h"
 #include "cli/backup/record_digest.h"
 #include "model/bucket/backup.h"
 #include "model/core/topics.h"
@@ -90,19 +91,10 @@ static void compare(struct pass *p, str name, u32 original, u32 restored)
             stderr, "%.*s: the records of type %u differ: %lu items in the backup, %lu restored\n",
             STR_ARG(name), type, x->count, y->count);
     }
-    c->unchecked += before.unchecked;
+    c->differences += before.unchecked || after.unchecked;
     if (before.unchecked)
         (void)fprintf(stderr, "%.*s: %lu records cannot be compared\n", STR_ARG(name),
                       before.unchecked);
-}
-
-static u32 keyspace_named(const struct backup_side *s, str name)
-{
-    const struct json *j = &s->manifest;
-    u32 all = json_get(j, s->root, "keyspaces"), k = json_each(j, all, 0);
-
-    while (k && !str_equal(json_get_str(j, k, "name"), name)) k = json_each(j, all, k);
-    return k;
 }
 
 void backup_compare(struct backup_comparison *c)
@@ -123,7 +115,7 @@ void backup_compare(struct backup_comparison *c)
     for (u32 k = 0; (k = json_each(j, all, k));) {
         if (backup_is_coordinator(j, k) && !ids.len) continue; /* restored only with a topic */
         str name = json_get_str(j, k, "name");
-        u32 restored = keyspace_named(&c->restored, name);
+        u32 restored = keyspace_item(&c->restored.manifest, c->restored.root, name);
         c->differences += !restored;
         if (restored)
             compare(&p, name, k, restored);

@@ -15,8 +15,8 @@ struct backup_comparison {
     str own_user; /* of the rehearsal */
     u64 bytes;    /* of the original */
 
-    u64 equal, unchecked; /* items, and records */
-    u32 differences;
+    u64 equal;       /* items */
+    u32 differences; /* whatever could not be compared counts too */
 };
 
 /* Names each difference and each keyspace with unchecked records on standard error. */

@@ -108,10 +108,10 @@ bool backup_reach_target(struct verb_call *call);
 
 struct backup_totals {
     u64 keys, bytes, value_bytes_max;
-    u64 compared, unchecked; /* by a rehearsal */
-    u64 missing;             /* items that --skip-damaged has left out */
-    u32 locked;              /* files whose key is missing */
-    u64 shredded;            /* rows of subjects whose key is missing */
+    u64 compared; /* by a rehearsal */
+    u64 missing;  /* items that --skip-damaged has left out */
+    u32 locked;   /* files whose key is missing */
+    u64 shredded; /* rows of subjects whose key is missing */
 };
 
 /* Read all of it and check every checksum; what is wrong goes to standard error. backup_verify.c */

@@ -157,7 +157,7 @@ static void print_json(const struct backup_totals *t, bool is_rehearsed)
     printf("{\"keys\":%lu,\"bytes\":%lu,\"locked-files\":%u", t->keys, t->bytes, t->locked);
     if (t->shredded) printf(",\"rows-of-erased-subjects\":%lu", t->shredded);
     if (t->missing) printf(",\"missing\":%lu", t->missing);
-    if (is_rehearsed) printf(",\"compared\":%lu,\"unchecked\":%lu", t->compared, t->unchecked);
+    if (is_rehearsed) printf(",\"compared\":%lu", t->compared);
     printf("}\n");
 }
 

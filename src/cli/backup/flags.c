@@ -46,7 +46,7 @@ const struct flag_table backup_check_flags = FLAG_TABLE(
     struct backup_flags, KEYS, ENDPOINT,
     FLAG_SWITCH("--rehearse", struct backup_flags, rehearse,
                 "verify: restore into a scratch node in TMPDIR, and compare the records"),
-    FLAG_RISK, DATACENTRE);
+    DATACENTRE);
 const struct flag_table backup_keys_flags = FLAG_TABLE(struct backup_flags, KEYS, DATACENTRE);
 
 static bool read_bump(void *flags, str text, struct problem *problem)

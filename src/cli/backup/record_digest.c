@@ -46,6 +46,34 @@ static void add_item(struct record_digest *d, const struct backup_row *row, u64 
 
 static str rest_of(struct reader *r) { return reader_str(r, reader_left(r)); }
 
+/* Of the candidates with one name, only that of the highest rank becomes an item. */
+struct candidate {
+    struct hash128 name, value;
+    u64 rank;
+    u8 type;
+};
+
+static int highest_first(const void *a, const void *b)
+{
+    const struct candidate *x = a, *y = b;
+    int order = record_digest_compare_ids(&x->name, &y->name);
+
+    return order ? order : (x->rank < y->rank) - (x->rank > y->rank);
+}
+
+static void add_candidates(struct record_digest *d)
+{
+    struct candidate *all = (void *)buf_bytes(&d->candidates);
+    size_t count = d->candidates.len / sizeof *all;
+
+    if (!all) return;
+    qsort(all, count, sizeof *all, highest_first);
+    for (size_t i = 0; i < count; i++)
+        if (!i || record_digest_compare_ids(&all[i - 1].name, &all[i].name))
+            add_item(d, &(struct backup_row){.type = all[i].type}, 0,
+                     str_from(&all[i], offsetof(struct candidate, rank)));
+}
+
 /* ---- Redis ---- */
 
 static bool has_expired(const struct record_digest *d, u64 at_us)
@@ -107,6 +135,21 @@ static bool add_ring_row(struct record_digest *d, const struct backup_row *row)
     return ring_contents_add(&d->ring, row->key, row->value);
 }
 
+static void note_feed_item(void *candidates, str name, u64 rank, str value)
+{
+    struct candidate c = {hash128(name.at, name.len), hash128(value.at, value.len), rank,
+                          BACKUP_FEED_STATE};
+
+    buf_append(candidates, &c, sizeof c);
+}
+
+static bool add_feed_state(struct record_digest *d, const struct backup_row *row)
+{
+    d->feed.put = note_feed_item;
+    d->feed.context = &d->candidates;
+    return feed_contents_add(&d->feed, row->key, row->value);
+}
+
 /* ---- Kafka ---- */
 
 static bool add_batches(struct record_digest *d, const struct backup_row *row)
@@ -142,45 +185,18 @@ static bool has_topic(const struct record_digest *d, const struct coordinator_pa
 }
 
 /* A restore may commit or drop a staged offset. So the latest offset of each partition counts. */
-struct offset {
-    struct hash128 place, value;
-    u64 order;
-};
-
 static void note_offset(struct record_digest *d, str group, const struct coordinator_offset *o,
                         bool is_staged)
 {
-    struct offset noted = {.order = 2 * o->committed_us + is_staged};
-
     if (!has_topic(d, &o->partition)) return;
     put_text(d, group);
     buf_append(&d->item, &o->partition, sizeof o->partition);
-    noted.place = take_hash(d);
+    struct hash128 name = take_hash(d);
     put_text(d, o->metadata);
     buf_append_u64(&d->item, (u64)o->offset);
-    noted.value = take_hash(d);
-    buf_append(&d->offsets, &noted, sizeof noted);
-}
-
-static int latest_first(const void *a, const void *b)
-{
-    const struct offset *x = a, *y = b;
-    int order = record_digest_compare_ids(&x->place, &y->place);
-
-    return order ? order : (x->order < y->order) - (x->order > y->order);
-}
-
-static void add_offsets(struct record_digest *d)
-{
-    struct offset *all = (void *)buf_bytes(&d->offsets);
-    size_t count = d->offsets.len / sizeof *all;
-
-    if (!all) return;
-    qsort(all, count, sizeof *all, latest_first);
-    for (size_t i = 0; i < count; i++)
-        if (!i || record_digest_compare_ids(&all[i - 1].place, &all[i].place))
-            add_item(d, &(struct backup_row){.type = COORDINATOR_RECORD_OFFSET}, 0,
-                     str_from(&all[i], offsetof(struct offset, order)));
+    struct candidate c = {name, take_hash(d), 2 * o->committed_us + is_staged,
+                          COORDINATOR_RECORD_OFFSET};
+    buf_append(&d->candidates, &c, sizeof c);
 }
 
 static bool note_offsets(struct record_digest *d, const struct backup_row *row)
@@ -250,6 +266,7 @@ static bool add_record(struct record_digest *d, const struct backup_row *row)
     case BACKUP_SET:
     case BACKUP_ZSET:
     case BACKUP_STREAM: return add_elements(d, row);
+    case BACKUP_FEED_STATE: return add_feed_state(d, row);
     case RING_ROW: return add_ring_row(d, row);
     case BACKUP_USER: return add_user(d, row);
     case TOPIC_RECORD_BATCHES: return add_batches(d, row);
@@ -288,7 +305,8 @@ void record_digest_add(struct record_digest *d, const struct backup_row *row)
 void record_digest_end(struct record_digest *d)
 {
     ring_contents_end(&d->ring);
-    add_offsets(d);
-    buf_done(&d->offsets);
+    add_candidates(d);
+    buf_done(&d->candidates);
+    buf_done(&d->feed.parked);
     buf_done(&d->item);
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/hash128.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "model/ring/contents.h"
 #include "replica/machine/backup.h"
 
@@ -23,7 +24,8 @@ struct record_digest {
     struct digest_sum sums[DIGEST_TYPES]; /* by the type of the record */
     u64 unchecked;                        /* records that cannot be compared */
 
-    struct buf item, offsets;
+    struct buf item, candidates;
+    struct feed_contents feed;
     struct ring_contents ring;
     u64 topic_start, idempotency_ms;
 };

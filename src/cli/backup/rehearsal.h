@@ -4,7 +4,7 @@
 
 #include "cli/backup/backup_file.h"
 
-/* For a verified backup. Sets totals->compared and ->unchecked. False: the failure was reported. */
+/* For a verified backup. Sets totals->compared. False: the failure was reported. */
 bool backup_rehearse(struct verb_call *call, const struct backup_keys *keys,
                      struct backup_totals *totals);
 

@@ -89,17 +89,34 @@ def planted_differences(directory):
             command(c, "backup", "verify", path, "--rehearse", status=1, says=[said])
 
 
-def unchecked(directory):
-    words = "backup", "verify", f"{directory}/backup", "--rehearse"
+def subscriptions(directory):
+    path, keys = f"{directory}/backup", key_flags(directory)
     with started(directory) as c:
-        redis(c, "default", ("Q.FEED", "SUBSCRIBE", "audit", "k"), ("SET", "k", "v"))
-        command(c, "backup", words[2])
-    command(c, *words, status=1, says=["cannot be compared"])
-    command(c, *words, "--accept-risk", says=["cannot be compared", "are equal"])
+        c.make_keyspace("people", "replicas=1", "partitions=hash:3", "subjects=hashtag")
+        redis(c, "people", ("Q.FEED", "SUBSCRIBE", "audit", ""))
+        redis(c, "people", *(("MSET", f"a{{{i}}}", i, f"b{{{i + 1}}}", i) for i in range(10)))
+        command(c, "subject", "erase", "people", "3")
+        command(c, "backup", path, *keys)
+    command(c, "backup", "verify", path, *keys, "--rehearse")
+
+
+def changing_data(directory):
+    """Retention, compaction and the end of a lease are due as soon as the restore has ended."""
+    path = f"{directory}/backup"
+    with started(directory, flags=[*LONG_REQUEST_TIMEOUT, "--debug-commands", "on"]) as c:
+        redis(c, "default", ("DEBUG", "SET-ACTIVE-EXPIRE", 0))
+        c.create_topic("brief", configs={"retention.ms": 1})
+        c.create_topic("latest", configs={"cleanup.policy": "compact", "max.compaction.lag.ms": 1})
+        for topic in ["brief", "latest"] * 3:
+            c.produce(topic, 0, [("key", "value")])
+        c.etcd("kv/put", key=b64("k"), value=b64("v"), lease=c.etcd("lease/grant", TTL=1)["ID"])
+        command(c, "backup", path)
+    command(c, "backup", "verify", path, "--rehearse")
 
 
 CASES = [
     ("a rehearsal restores what three nodes held, with users and encryption", every_model),
     ("a rehearsal finds planted differences that verify passes", planted_differences),
-    ("a record that cannot be compared fails a rehearsal", unchecked),
+    ("a rehearsal compares the pending changes of subscriptions", subscriptions),
+    ("nothing expires or is compacted during a rehearsal", changing_data),
 ]

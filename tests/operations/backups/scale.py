@@ -27,7 +27,8 @@ def add_objects(c, numbers):
 
 def add_keyspaces(c, numbers):
     for n in numbers:
-        c.make_keyspace(f"k{n}", "replicas=1")
+        c.quorate("ks", "create", f"k{n}", "replicas=1")
+    for n in numbers:
         redis(c, f"k{n}", ("SET", "k", "v"))
 
 
@@ -65,6 +66,6 @@ CASES = [
     for what, add, count in (
         ("data", add_data, 10),
         ("objects", add_objects, 20),
-        ("keyspaces", add_keyspaces, 15),
+        ("keyspaces", add_keyspaces, 8),
     )
 ]

@@ -152,7 +152,7 @@ def check_directories(directory, name, nodes):
 def restore(cluster, place, expected, encrypted=False):
     backup = os.path.join(place, "backup")
     keys = level2.backup_key_flags(place) if encrypted else []
-    verified = run_limited([cluster.binary, "backup", "verify", backup, *keys])
+    verified = run_limited([cluster.binary, "backup", "verify", backup, "--rehearse", *keys])
     expect(verified.returncode == 0, f"backup verify: {verified.stdout}{verified.stderr}")
     cluster.quorate("restore", backup, "--accept-risk", *keys)
     expect_reads(cluster, expected["backup"], "after the restore")

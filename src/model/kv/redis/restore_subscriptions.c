@@ -127,13 +127,19 @@ static str parked_name(str name, struct buf *out)
 
 /* A view's subscription is left out, because a restored view is rebuilt. So is that of a link, which
  * refuses a restored source. */
+static bool is_not_restored(const struct row_name *name, const struct feed_subscription *s)
+{
+    bool is_of_view = str_begins(name->subscription, STR(SUBSCRIPTION_CONSUMER_PREFIX)) &&
+                      !s->refuses_writes;
+
+    return is_of_view || s->records != WATCH_IMAGES;
+}
+
 static bool restore_settings(struct kv_machine *m, const struct row_name *name, str parked, str row)
 {
     struct feed_subscription old = {0}, *s = subscription_find(m, parked);
     bool is_valid = !subscription_decode(row, &old) && parked.len <= UINT8_MAX;
-    bool is_of_view = str_begins(name->subscription, STR(SUBSCRIPTION_CONSUMER_PREFIX)) &&
-                      !old.refuses_writes;
-    bool is_left_out = is_of_view || old.records != WATCH_IMAGES;
+    bool is_left_out = is_not_restored(name, &old);
 
     old.name = parked;
     old.refuses_writes = false;
@@ -224,6 +230,65 @@ void cmd_q_consumer_restore(struct kv_call *c)
     else
         resp_error(&c->w,
                    "ERR a subscription of the backup is damaged, or the keyspace has too many");
+}
+
+/* ---- Contents ---- */
+
+static bool put_subscription(struct feed_contents *c, const struct row_name *name, str row)
+{
+    struct feed_subscription s = {0};
+    struct buf value = {0};
+    bool is_valid = !subscription_decode(row, &s);
+
+    buf_clear(&c->parked);
+    if (is_valid && !is_not_restored(name, &s)) {
+        buf_append_u64(&value, s.acknowledged.hlc);
+        buf_append_str(&value, s.prefix);
+        buf_append_str(&value, s.fields);
+        c->put(c->context, parked_name(name->subscription, &c->parked), ~s.acknowledged.hlc,
+               buf_str(&value));
+    }
+    buf_done(&value);
+    subscription_forget_settings(&s);
+    return is_valid;
+}
+
+/* `name` begins with that of the subscription. */
+static void put_changes(const struct feed_contents *c, str piece, struct buf *name)
+{
+    struct changes_entry e;
+    struct change x;
+
+    for (struct reader entries = reader_of(entries_of(piece)); changes_next_entry(&entries, &e);) {
+        struct reader r = reader_of(e.changes);
+        for (const u8 *from = r.at; changes_next(&r, &x); from = r.at, e.first.nth++) {
+            buf_truncate(name, c->parked.len);
+            change_place_encode(&e.first, name);
+            c->put(c->context, buf_str(name), 0, str_from(from, (size_t)(r.at - from)));
+        }
+    }
+}
+
+bool feed_contents_add(struct feed_contents *c, str key, str value)
+{
+    struct row_name name;
+    struct buf parked = {0};
+
+    if (key.len && key.at[0] == CURSOR_ROW_LETTER) {
+        struct reader r = reader_of(value);
+        reader_u8(&r);
+        u64 version = reader_u64(&r);
+        if (reader_left(&r)) c->put(c->context, key, version, value);
+        return !r.bad;
+    }
+    if (!read_row_name(key, &name)) return false;
+    if (str_equal(name.row, SUBSCRIPTION_SETTINGS_KEY)) return put_subscription(c, &name, value);
+    if (!is_piece(&name)) return true;
+    if (!changes_piece_is_whole(value)) return false;
+    if (str_equal(parked_name(name.subscription, &parked), buf_str(&c->parked)))
+        put_changes(c, value, &parked);
+    buf_done(&parked);
+    return true;
 }
 
 /* ---- Taking over ---- */

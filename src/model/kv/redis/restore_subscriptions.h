@@ -16,6 +16,15 @@
 bool is_row_of_feed_state(str key);
 bool restore_feed_state(struct restore_sink *sink, const struct backup_row *row);
 
+/* What a restore keeps of these records: cursors, subscriptions and their changes. Partitions repeat
+ * items, and of those with one name the highest rank counts. */
+struct feed_contents {
+    void (*put)(void *context, str name, u64 rank, str value);
+    void *context;
+    struct buf parked; /* the subscription that is being read; the caller frees it */
+};
+bool feed_contents_add(struct feed_contents *c, str key, str value); /* false: malformed */
+
 /* Moves the changes of a parked subscription into a new one, and removes the parked one. */
 void subscription_take_over(struct kv_machine *m, struct feed_subscription *s,
                             struct feed_subscription *parked);
