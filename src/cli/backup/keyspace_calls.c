@@ -11,6 +11,18 @@ u32 keyspace_item(const struct json *j, u32 root, str name)
     return 0;
 }
 
+bool keyspace_get(struct verb_call *call, str name)
+{
+    struct buf path = {0};
+
+    buf_append_text(&path, "/v1/keyspaces?only=");
+    percent_append(&path, name, "-_.");
+    buf_append_u8(&path, 0);
+    bool ok = call_get(call, (const char *)buf_bytes(&path));
+    buf_done(&path);
+    return ok;
+}
+
 bool keyspace_post(struct verb_call *call, str name, const char *tail, str body)
 {
     struct buf path = {0};

@@ -144,7 +144,7 @@ static bool set_settings(struct restore *r, u32 k, const char *const *names)
 {
     struct buf others = {0};
 
-    if (!call_get(r->call, "/v1/keyspaces")) return false;
+    if (!keyspace_get(r->call, json_get_str(&r->manifest, k, "name"))) return false;
     for (const char *const *s = names; *s; s++) put_if_other(r, k, *s, "&", &others);
     bool ok = !others.len ||
               keyspace_post(r->call, json_get_str(&r->manifest, k, "name"), "", buf_str(&others));
@@ -254,7 +254,7 @@ static bool prepare(struct restore *r, struct target *t)
 {
     const struct json *here = &r->call->answer;
 
-    if (!call_get(r->call, "/v1/keyspaces")) return false;
+    if (!keyspace_get(r->call, t->into.name)) return false;
     u32 there = named(here, t->into.name);
     if (!there) {
         t->is_new = t->gets_settings = true;

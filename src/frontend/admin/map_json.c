@@ -124,6 +124,7 @@ void admin_get_keyspaces(struct admin_request *r)
     if (!map) return;
     struct buf *out = begin(r, map, &first);
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
+    str only = admin_param(r->params, "only");
     bool with_kafka = admin_param(r->params, "kafka").len;
     if (with_kafka) admin_put_kafka_defaults(out, &first, map);
     put_hex(out, &first, "cluster", &core_cluster(map)->uuid);
@@ -132,9 +133,9 @@ void admin_get_keyspaces(struct admin_request *r)
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
         bool is_kafka = core_keyspace_model(all[i])->is_kafka;
-        if (all[i]->hidden) continue;
+        if (all[i]->hidden || (only.len && !str_equal(only, core_str(&all[i]->name)))) continue;
         if (is_kafka ? !with_kafka : core_keyspace_model(all[i])->is_internal) continue;
-        if (i) buf_append_u8(out, ',');
+        if (buf_bytes(out)[out->len - 1] != '[') buf_append_u8(out, ',');
         if (is_kafka)
             admin_put_kafka_keyspace(out, map, all[i]);
         else
