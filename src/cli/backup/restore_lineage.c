@@ -30,7 +30,7 @@ bool restore_inherit(const struct restore_target *t, const struct restore_source
     if (!has_lineages) return true;
     buf_printf(&body, "lineage=%lu", lineage_of(s->manifest, s->root, s->k));
     if (is_new && !is_copy) buf_printf(&body, "&number=%lu", number_of(s->manifest, s->k));
-    if (s->key && !is_copy) {
+    if (s->key && !is_copy && !backup_flags(t->call)->one_node) { /* a rehearsal has its own keys */
         buf_append_text(&body, "&key=");
         backup_keys_append_wrapped(s->keys, s->key->secret, &body);
     }
