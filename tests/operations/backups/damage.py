@@ -6,7 +6,7 @@ from pathlib import Path
 
 from common import command, key_flags, redis, started
 
-from lib.report import expect
+from lib.report import expect, wait_until
 from lib.s3 import KIB, MIB, S3Cluster, data, fill, names, upload_parts, verify
 from lib.topics import equal, segment_files
 from lib.topics import fill as fill_topic
@@ -40,6 +40,22 @@ def lost_partition(directory):
     with started(f"{directory}/target", users=True) as c:
         command(c, "restore", path, "--accept-risk", says=missing)
         equal(len(c.consume("events")), 1)
+
+
+def lost_bucket(directory):
+    path = f"{directory}/backup"
+    with started(directory, 3, flags=()) as c:
+        c.make_keyspace("single", "model=bucket", "replicas=1")
+        c.make_keyspace("safe", "model=bucket")
+        c.must_s3("PUT", "/safe/large", data(100 * KIB))
+        holder = wait_until(
+            lambda: c.ask("/v1/groups?keyspace=single")["groups"][0]["leader-node"], "a leader"
+        )
+        c.node(holder).kill9()
+        command(c, "backup", path, status=1, says=["--skip-damaged", "--exclude single"])
+        says = ["missing from single: the keys from", '"missing":1']
+        command(c, "backup", path, "--skip-damaged", "--json", status=3, says=says)
+    command(c, "backup", "verify", path, "--rehearse", status=3, says=["1 keys"])
 
 
 def lost_objects(directory):
@@ -108,6 +124,7 @@ def lost_key(directory):
 
 CASES = [
     ("a partition without a quorum can be excluded, or skipped and named", lost_partition),
+    ("a bucket without a quorum is skipped beside an intact one", lost_bucket),
     ("lost objects are skipped and named, and the others restore", lost_objects),
     ("records that one replica has lost are read from another", other_replica),
     ("lost offsets are named, and the records around them restore", lost_offsets),

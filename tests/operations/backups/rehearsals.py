@@ -114,7 +114,17 @@ def changing_data(directory):
     command(c, "backup", "verify", path, "--rehearse")
 
 
+def large_value(directory):
+    flags = [*LONG_REQUEST_TIMEOUT, "--value-max", "20MB"]
+    with started(directory, flags=flags) as c:
+        c.make_keyspace("large", "replicas=1", f"value-bytes-max={20 << 20}")
+        redis(c, "large", ("SET", "k", bytes(17 << 20)))
+        command(c, "backup", f"{directory}/backup")
+    command(c, "backup", "verify", f"{directory}/backup", "--rehearse")
+
+
 CASES = [
+    ("a rehearsal takes values beyond the default limit", large_value),
     ("a rehearsal restores what three nodes held, with users and encryption", every_model),
     ("a rehearsal finds planted differences that verify passes", planted_differences),
     ("a rehearsal compares the pending changes of subscriptions", subscriptions),
