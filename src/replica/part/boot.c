@@ -216,6 +216,7 @@ static void replay_hard_state(struct boot_log *b, const struct wal_replayed *r)
         .accepts = get_u32(payload.at + 12) & HARD_ACCEPTS,
     };
     b->saw_hard = true;
+    b->saw_loss |= hs.impaired;
     if (hs.term >= b->hard.term) {
         b->hard = hs;
         return;
@@ -331,6 +332,8 @@ static bool lacks_rows(const struct part *p, struct boot_log *b)
     if (b->before.index > marker || first > marker + 1) return true;
     if (marker == 0 && first && merge_took_rows(p)) return true;
     if (b->reached <= marker || b->damaged || MUTANT(lost_rows_ignored)) return false;
+    /* A loss or a salvage changes such a machine outside its log, so a replay would give other results. */
+    if (b->saw_loss && p->options.has_siblings && p->machine->ops->loss.recount) return true;
     return boot_last(b) < b->reached || has_merge(b, marker + 1, b->reached);
 }
 

@@ -630,6 +630,34 @@ TEST(boot, a_loss_is_told_at_each_start_until_a_checkpoint_has_it)
     done(&x);
 }
 
+static err recount_nothing(struct machine *m) { return (void)m, OK; }
+
+TEST(boot, a_log_that_began_with_a_loss_does_not_replace_lost_rows)
+{
+    struct machine_ops ops = texts_ops;
+
+    ops.loss.lost = count_loss;
+    ops.loss.recount = recount_nothing;
+    for (u32 had_loss = 0; had_loss < 2; had_loss++) {
+        struct fixture x = {
+            .rig = rig_new(3), .image = kvs_image_new(), .has_siblings = true, .ops = &ops};
+        start(&x, false);
+        CHECK_OK(part_boot(x.part, x.rig->w));
+        log_stage_hard_state(x.part, &(struct raft_hard_state){.term = 1, .impaired = had_loss});
+        write_entry(&x, 1);
+        x.part->checkpoint.marker.index = 1; /* rows that the next start does not find */
+        log_stage_hard_state(x.part, &(struct raft_hard_state){.term = 1});
+        CHECK_OK(rig_settle(x.rig));
+        crash(&x);
+        losses = 0;
+        start(&x, false);
+        CHECK_OK(part_boot(x.part, x.rig->w));
+        CHECK_EQ(losses, had_loss);
+        CHECK_EQ(raft_last(x.part->raft).index, !had_loss);
+        done(&x);
+    }
+}
+
 TEST(boot, older_rows_with_a_log_that_has_all_they_lack_lose_nothing)
 {
     for (u64 marker = 0; marker <= 5; marker += 3) {
@@ -819,6 +847,7 @@ TEST_MAIN(RUN(boot, entries_behind_a_replaced_suffix_that_the_marker_covers_are_
           RUN(boot, commits_told_beside_an_install_are_not_learned),
           RUN(boot, a_replica_whose_rows_are_lost_or_older_does_not_vote),
           RUN(boot, a_loss_is_told_at_each_start_until_a_checkpoint_has_it),
+          RUN(boot, a_log_that_began_with_a_loss_does_not_replace_lost_rows),
           RUN(boot, older_rows_with_a_log_that_has_all_they_lack_lose_nothing),
           RUN(boot, rows_lost_before_an_upgrade_has_its_first_checkpoint_are_missed),
           RUN(boot, a_loss_is_accepted_only_where_nobody_else_is_a_member),

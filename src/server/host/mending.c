@@ -105,7 +105,9 @@ static void ignore_unit(void *context, const struct wal_unit_info *u) { (void)co
 static bool is_in_log(const struct replica_host *host, const struct owner *o)
 {
     struct retelling t = {.owner = o, .self = host->self->config.self, .next = 1, .is_whole = true};
+    const struct replica_row *row = replicas_find(&host->replicas, o->part);
 
+    if (row && row->refills) return false; /* the log began with a loss */
     err e = wal_inspect(host->self->env, "wal/r0", "witness", host->self->identity.disk_keys.keys,
                         ignore_unit, on_frame, on_damage, &t);
     return !e && t.is_whole && t.next > 1 && t.next > t.reached;
@@ -129,8 +131,7 @@ static bool is_salvaged(const struct replica_host *host, const struct owner *o,
 {
     return o->has_lost && row && !row->deleting && replicas_has_siblings(row) &&
            row->machine != REPLICA_LEDGER && !replica_stands_in(row->replica) &&
-           !store_lost_state(o->store) && !has_lost_index(o, row) &&
-           (row->refills || !is_in_log(host, o));
+           !store_lost_state(o->store) && !has_lost_index(o, row) && !is_in_log(host, o);
 }
 
 static u32 judge(struct mending *m)
