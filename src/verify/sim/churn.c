@@ -495,7 +495,7 @@ static void swarm_step(struct churn *c, const struct core *map)
         join(c, any_spare(w));
         return;
     }
-    if (regions_alter(c, map)) return;
+    if (regions_alter(c, map) || churn_undrop(c, map)) return;
     if (churn_unbind_clocks(c, map) || (!chance_one_in(p, 4) && swarm_create_keyspace(c, map))) return;
     if (c->lost_count && !w->options->drill && chance_one_in(p, 4)) {
         ask_node(c, CORE_NODE_REMOVE, CORE_FORCE, c->lost[0], "remove lost node");
@@ -506,7 +506,7 @@ static void swarm_step(struct churn *c, const struct core *map)
     case FEATURE_SPLIT: churn_split_any(c, map); break;
     case FEATURE_MERGE: churn_merge_any(c, map); break;
     case FEATURE_ALTER: (chance_one_in(p, 4) ? tune : swarm_alter_keyspace)(c); break;
-    case FEATURE_DROP: churn_drop_one(c, map); break;
+    case FEATURE_DROP: churn_drop_or_set_keep(c, map); break;
     case FEATURE_SECRET: new_secret(c); break;
     case FEATURE_RESTART: roll(w); break;
     default: break;

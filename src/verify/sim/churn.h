@@ -47,5 +47,6 @@ bool churn_works_at(struct world *w, u32 level);
 u32 churn_keyspace(const struct world *w, struct prng *p);
 u32 churn_keyspace_of(const struct world *w, struct prng *p, feature_set kinds); /* of one of these kinds; 0: of any */
 bool churn_drops(const struct world *w, u32 keyspace); /* it is, or may be, on its way out */
+bool churn_has_deleted(const struct world *w, u32 keyspace); /* the same, and no undrop has brought it back */
 /* Its keyspace has no leader: what is read there rests on no clock, and no move of a leader excuses a refusal. */
 bool churn_has_no_leader(const struct world *w, str key);

@@ -19,8 +19,9 @@ struct churn {
     struct station stations[WORLD_NODES_MAX];
     node_id lost[LOST_MAX]; /* nodes whose disk is gone for ever: to be removed by force */
     u32 lost_count;
-    bool drops[KEYSPACES_MAX]; /* by id: a drop was asked */
-    u32 made;                  /* names given so far */
+    bool drops[KEYSPACES_MAX];   /* by id: a drop was asked */
+    bool undrops[KEYSPACES_MAX]; /* likewise */
+    u32 made;                    /* names given so far */
     bool tuned;
     bool raises;    /* the cluster's level was asked to rise */
     u32 level;      /* that every running member has seen, at least */
@@ -44,6 +45,8 @@ bool churn_unbind_clocks(struct churn *c,
                          const struct core *map); /* false: clock-bound is as this seed wants it */
 bool churn_make_partitions(struct churn *c, const struct core *map);
 void churn_make_one(struct churn *c, u32 partitions); /* 0: cut by key ranges */
+void churn_drop_or_set_keep(struct churn *c, const struct core *map);
+bool churn_undrop(struct churn *c, const struct core *map); /* false: nothing was asked */
 void churn_drop_one(struct churn *c, const struct core *map);
 void churn_split_at(struct churn *c, const struct core_part *p, u16 slot, str key);
 void churn_merge_from(struct churn *c, const struct core *map, const struct core_part *p);

@@ -1,5 +1,6 @@
 /* The operator's keyspaces: made and dropped, their partitions split and merged. */
 #include "base/mem.h"
+#include "model/core/hidden.h"
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/client.h"
 #include "verify/sim/faults.h"
@@ -12,6 +13,13 @@
 bool churn_drops(const struct world *w, u32 keyspace)
 {
     return keyspace < KEYSPACES_MAX && w->churn->drops[keyspace];
+}
+
+bool churn_has_deleted(const struct world *w, u32 keyspace)
+{
+    if (!churn_drops(w, keyspace)) return false;
+    const struct core *map = churn_map(w);
+    return !w->churn->undrops[keyspace] || !map || core_is_gone_for_clients(map, keyspace);
 }
 
 u32 churn_keyspace_of(const struct world *w, struct prng *p, feature_set kinds)
@@ -45,7 +53,8 @@ u32 churn_keyspaces_made(const struct core *map)
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
 
     for (u32 i = 0; i < count; i++)
-        made += core_keyspace_model(all[i])->serves_redis && !reserved_keyspaces_include(all[i]);
+        made += !all[i]->hidden && core_keyspace_model(all[i])->serves_redis &&
+                !reserved_keyspaces_include(all[i]);
     return made - 2; /* the core's and the default one */
 }
 
@@ -154,6 +163,50 @@ void churn_drop_one(struct churn *c, const struct core *map)
     struct core_command cmd = {.op = CORE_KS_DROP, .keyspace = id, .name = core_str(&k->name)};
     if (id < KEYSPACES_MAX) c->drops[id] = true;
     churn_ask(c, &cmd, "drop keyspace", id);
+}
+
+/* Of the operator's own keyspaces. */
+static const struct core_keyspace *find_dropped(const struct core *map)
+{
+    u32 count;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i < count && all[i]->id < KEYSPACES_MAX; i++) {
+        struct core_keyspace visible = *all[i];
+        visible.name = visible.public_name;
+        if (visible.hidden == CORE_DROPPED && visible.settings[CORE_MODEL] == CORE_MODEL_REDIS &&
+            !reserved_keyspaces_include(&visible))
+            return all[i];
+    }
+    return NULL;
+}
+
+bool churn_undrop(struct churn *c, const struct core *map)
+{
+    const struct core_keyspace *k = find_dropped(map);
+
+    if (!k || !chance_one_in(world_chance(c->world, CHANCE_MEMBERS), 3)) return false;
+    struct core_command cmd = {.op = CORE_HIDDEN, .kind = CORE_HIDDEN_UNDROP, .keyspace = k->id};
+    c->undrops[k->id] = true;
+    churn_ask(c, &cmd, "undrop keyspace", k->id);
+    return true;
+}
+
+void churn_drop_or_set_keep(struct churn *c, const struct core *map)
+{
+    struct prng *p = world_chance(c->world, CHANCE_MEMBERS);
+    const struct core_cluster *cluster = core_cluster(map);
+
+    if (cluster->version >= CORE_HIDDEN_LEVEL && !cluster->settings[CORE_DROP] &&
+        chance_one_in(p, 2)) {
+        struct core_command keep = {
+            .op = CORE_SETTINGS,
+            .row_count = 2,
+            .rows = {{STR("drop"), STR("keep")}, {STR("drop-grace"), STR("8")}}};
+        churn_ask(c, &keep, "drop=keep, with drop-grace", 8);
+    } else {
+        churn_drop_one(c, map);
+    }
 }
 
 static const struct core_part *any_made_part(struct churn *c, const struct core *map)

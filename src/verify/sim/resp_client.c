@@ -219,7 +219,7 @@ static bool audit_key(struct client *c, u32 key)
     u32 db = client_db_of_key(client_text(c, key));
     const struct workload *k;
 
-    if (db && churn_drops(c->host->world, db)) return false;
+    if (db && churn_has_deleted(c->host->world, db)) return false;
     if (db != c->db) select_db(c, TAG_AUDIT_SELECT, db);
     for (u32 row = 0; (k = c->audit_workloads(row)); row++) {
         if (!k->has_key || !k->has_key(client_text(c, key))) continue;
