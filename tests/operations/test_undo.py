@@ -1,14 +1,20 @@
 """Drops that can be undone, and restores over what a cluster has."""
 
+import binascii
+import itertools
 import json
 import os
+import re
+import struct
+import urllib.request
 
 import pytest
 from lib.cluster import LONG_REQUEST_TIMEOUT, http_get
 from lib.etcd import b64
+from lib.kafka_txn import Producer, committed_values, wait_for_state
 from lib.protocols import FourProtocols
 from lib.report import Failed, wait_until
-from lib.resp import Closed
+from lib.resp import Closed, encode
 
 LARGE = os.urandom(300_000)
 
@@ -167,6 +173,85 @@ def test_emptied_keyspaces_and_other_names_take_a_restore(site):
     assert site.must_s3("GET", "/album/a").body == LARGE
 
 
+def test_one_key_or_object_is_restored_beside_newer_data(site):
+    site.fill()
+    site.create("flags", "leader=none")
+    site.redis("flags", "SET", "a", "old")
+    site.redis("orders", "RPUSH", "list", 1, 2)
+    site.must_s3("PUT", "/photos/small", b"small")
+    created = site.must_s3("POST", "/photos/parts?uploads").body.decode()
+    upload = "/photos/parts?uploadId=" + re.search("<UploadId>(.*?)<", created)[1]
+    parts = ""
+    for number, body in (1, LARGE * 18), (2, b"end"):
+        etag = site.must_s3("PUT", f"{upload}&partNumber={number}", body).headers["ETag"]
+        parts += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+    site.must_s3("POST", upload, f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>")
+    objects = {name: site.must_s3("GET", f"/photos/{name}") for name in ("a", "small", "parts")}
+    site.backup("monday")
+    site.redis("orders", "MSET", "a", "new", "b", "new")
+    site.redis("orders", "LPUSH", "list", 0)
+    site.put("a", "new")
+    items = [(keyspace, "--key", "a") for keyspace in ("orders", "etcd", "flags")]
+    for name in objects:
+        site.must_s3("PUT", f"/photos/{name}", b"new")
+        items.append(("photos", "--object", name))
+    for item in *items, ("orders", "--key", "list"):
+        with pytest.raises(Failed, match="exists: --replace"):
+            site.restore("monday", *item)
+        site.restore("monday", *item, "--replace")
+    with pytest.raises(Failed, match="does not have it"):
+        site.restore("monday", "orders", "--key", "never")
+    assert site.redis("orders", "MGET", "a", "b") == [b"old", b"new"]
+    assert site.redis("orders", "LRANGE", "list", 0, -1) == [b"1", b"2"]
+    assert site.etcd_value("a") == b"old"
+    for name, old in objects.items():
+        got = site.must_s3("GET", f"/photos/{name}")
+        assert (got.headers["ETag"], got.body) == (old.headers["ETag"], old.body)
+    assert b"<Upload>" not in site.must_s3("GET", "/photos?uploads").body
+
+
+def test_a_dropped_topic_gets_its_markers_and_leaderless_keyspaces_come_back(site):
+    site.quorate("settings", "drop=keep")
+    site.create_topic("events")
+    producer = Producer(site, "writer")
+    producer.write("events", ["late"])
+    site.quorate("topic", "delete", "events", "--yes")
+    producer.commit()
+    wait_for_state(site, "writer", "CompleteCommit")
+    site.quorate("ks", "undrop", "topic:events")
+    assert len(committed_values(site, "events")) == 1
+    for name, setting in ("carts", "consistency=eventual"), ("flags", "leader=none"):
+        number = site.create(name, setting)
+        site.redis(name, "SET", "a", "old")
+        site.backup(name)
+        site.redis(name, "SET", "a", "new")
+        site.restore(name, name, "--replace")
+        assert site.redis(number, "GET", "a") == b"old"
+        site.quorate("ks", "undrop", name, "--replace")
+        assert site.redis(number, "GET", "a") == b"new"
+
+
+def test_a_restore_locks_a_data_set_that_was_created_again(site):
+    def create():
+        site.create("clinic")
+        site.redis("clinic", "FT.CREATE", "visits", "SCHEMA", "patient", "TAG")
+        options = "index=visits", "unit=patient", "max-rows=1", "epsilon=2"
+        assert site.redis("clinic", "Q.DATASET", "CREATE", "visits", *options) == "OK"
+
+    def count():
+        return site.redis("clinic", "Q.DP", "COUNT", "visits", "*", "EPSILON", 1)
+
+    create()
+    site.redis("clinic", "HSET", "visit", "patient", "ann")
+    site.backup("monday")
+    site.quorate("ks", "drop", "clinic")
+    create()
+    site.restore("monday", "clinic")
+    assert "locked" in str(count()).lower()
+    assert site.redis("clinic", "Q.DATASET", "SET", "visits", "epsilon=1") == "OK"
+    assert isinstance(count(), int)
+
+
 def test_restores_after_erasing_drops_keep_number_key_and_rising_revisions(site):
     assert http_get("127.0.0.1", site.etcd_port(site.node(1)), "/health")[0] == 200
     assert "etcd" not in site.quorate("ks", "list")
@@ -197,6 +282,28 @@ def test_backups_and_snapshots_keep_the_settings_of_an_etcd_keyspace(site):
     site.restore("monday", "etcd")
     shown = site.show("etcd")
     assert (shown["replicas"], shown["history-revisions"], shown["auth"]) == (5, 77, "required")
+
+
+def test_an_erasing_drop_leaves_no_data_and_no_key_of_a_subject(site):
+    def read(name, route, *words):
+        batch = struct.pack("<BI", 0, len(encode(*words))) + encode(*words)
+        url = f"http://127.0.0.1:{site.node(1).admin_port}/v1/keyspaces/{name}/{route}"
+        with urllib.request.urlopen(url, batch) as answer:
+            return answer.read()[12:]
+
+    def is_empty(name):
+        in_slot_0 = next(n for n in itertools.count() if not binascii.crc_hqx(b"%d" % n, 0) % 16384)
+        keys = read(name, "subject-keys", "Q.SUBJECT", "RECORDS", in_slot_0, 0)
+        return read(name, "restore", "DBSIZE") == b":0\r\n", keys == b"$8\r\n%s\r\n" % bytes(8)
+
+    site.create("people", "subjects=hashtag")
+    site.redis("people", "MSET", *(word for n in range(2500) for word in (f"a:{{{n}}}", n)))
+    site.backup("monday")
+    site.quorate("subject", "erase", "people", "7", "--yes")
+    assert is_empty("people") == (False, False)
+    site.quorate("ks", "drop", "people")
+    wait_until(lambda: site.hidden() == {"people@16": "subject-records"}, site.hidden)
+    assert is_empty("people@16") == (True, True)
 
 
 def test_an_erased_subject_stays_erased_through_drops_and_restores(site):

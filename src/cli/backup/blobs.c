@@ -21,7 +21,7 @@ struct blob {
     struct object_id id;
     struct blob_record record;
     char path[BACKUP_PATH_MAX];
-    bool is_lost;
+    bool is_lost, stays_pending;
     u8 verified[TAG_BYTES];
     crypto_onetimeauth_state tag;
 };
@@ -298,9 +298,12 @@ static bool upload(struct backup_blobs *b, const struct blob *blob, u64 offset, 
     struct http_answer a;
 
     blob_record_append(&blob->record, &record);
-    bool ok = ask_about(
-        b, blob, "restore",
-        (struct bucket_request){.number = offset, .blob = buf_str(&record), .list = piece}, &a);
+    bool ok = ask_about(b, blob, "restore",
+                        (struct bucket_request){.op = blob->stays_pending ? BUCKET_EXTEND_BLOB : 0,
+                                                .number = offset,
+                                                .blob = buf_str(&record),
+                                                .list = piece},
+                        &a);
     http_answer_done(&a);
     buf_done(&record);
     return ok;
@@ -347,4 +350,18 @@ bool backup_blobs_verify(struct backup_blobs *b, str file)
 bool backup_blobs_restore(struct backup_blobs *b, str bucket, str file)
 {
     return each_blob(b, bucket, file, read_back);
+}
+
+bool backup_blob_restore_as(struct backup_blobs *b, str bucket, const struct backup_row *row,
+                            const struct object_id *id)
+{
+    struct blob blob = {.bucket = bucket, .stays_pending = true};
+
+    if (!bucket_backup_chunked_blob(row, &blob.record) || sodium_init() < 0)
+        return fail(b, "a blob's record is damaged");
+    blob.name = bucket_key_name(row->key, &blob.id);
+    name_file(b->dir, &blob.id, blob.path);
+    begin_tag(&blob);
+    blob.id = *id;
+    return read_back(b, &blob);
 }

@@ -43,3 +43,8 @@ bool backup_blobs_restore(struct backup_blobs *b, str bucket, str file);
 /* Verifies the chunked blob of this row. The tag depends on the blob's key, id and bytes. */
 bool backup_blob_read_tag(struct backup_blobs *b, const struct backup_row *row,
                           u8 out[BACKUP_BLOB_TAG_BYTES]);
+
+struct object_id;
+/* Stores the chunked blob of this record as a pending blob with a new id. */
+bool backup_blob_restore_as(struct backup_blobs *b, str bucket, const struct backup_row *row,
+                            const struct object_id *id);

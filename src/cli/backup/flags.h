@@ -5,7 +5,7 @@
 #include "cli/common/verbs.h"
 
 struct backup_flags {
-    const char *as;
+    const char *as, *key, *object;
     bool replace;
     u64 bump_revision;
     const char *master_key_file, *master_key_command, *keys_file;

@@ -8,6 +8,7 @@
 #include "cli/backup/flags.h"
 #include "cli/backup/rehearsal.h"
 #include "cli/backup/keyspace_calls.h"
+#include "cli/backup/restore_item.h"
 #include "cli/backup/restore_lineage.h"
 #include "cli/backup/subject_keys.h"
 #include "cli/common/commands.h"
@@ -345,8 +346,9 @@ static bool load_files(struct restore *r, const struct target *t, const char *li
     if (!ok && t->into.replaces)
         refuse(r, "%s; %s%.*s is unchanged", problem, kind, STR_ARG(name));
     else if (!ok)
-        refuse(r, "%s; %s%.*s is incomplete: restore again with --replace", problem, kind,
-               STR_ARG(name));
+        refuse(r, "%s; %s%.*s is incomplete: %s", problem, kind, STR_ARG(name),
+               is_default(t) ? "empty it with FLUSHALL, and restore again"
+                             : "restore again with --replace");
     restore_client_close(&client);
     return ok;
 }
@@ -529,7 +531,8 @@ static bool restore_topics(struct restore *r)
     return true;
 }
 
-/* Whatever the keyspace's other settings, the restored keys never lose auth=required. */
+/* Whatever the keyspace's other settings, the restored keys never lose auth=required. An anonymous
+ * caller would lock itself out, and so sets that after the load. */
 static bool restore_keyspace(struct restore *r, struct target *t)
 {
     static const char *const auth[] = {"auth", NULL};
@@ -541,10 +544,15 @@ static bool restore_keyspace(struct restore *r, struct target *t)
     if (t->gets_settings && !t->is_new &&
         !(set_settings(r, k, early_settings) && raise_replicas(r, k)))
         return false;
+    bool needs_auth = str_equal(json_get_str(j, k, "auth"), STR("required"));
+    if (needs_auth && !call_get(r->call, "/v1/keyspaces/default/restore")) return false;
+    if (needs_auth && json_get_true(&r->call->answer, 0, "authenticated") &&
+        !set_settings(r, k, auth))
+        return false;
     if (!load(r, t)) return false;
     if (t->gets_settings)
         return set_settings(r, k, limit_settings) && set_settings(r, k, backup_late_settings);
-    return !str_equal(json_get_str(j, k, "auth"), STR("required")) || set_settings(r, k, auth);
+    return !needs_auth || set_settings(r, k, auth);
 }
 
 /* `to` has a place for each keyspace of the manifest. */
@@ -585,6 +593,35 @@ static bool restore(struct restore *r, u64 bytes)
     return ok;
 }
 
+/* Of --key or --object; NULL: whole keyspaces are restored. */
+static const char *item_name(const struct verb_call *call)
+{
+    return backup_flags(call)->key ? backup_flags(call)->key : backup_flags(call)->object;
+}
+
+static bool restore_one_item(struct restore *r, str keyspace, u64 bytes)
+{
+    u32 k = keyspace_item(&r->manifest, r->root, keyspace), erased;
+    struct target t = target_of(r, k);
+    struct backup_blobs blobs = {.dir = r->dir, .keys = &r->secrets, .progress = &r->progress};
+    bool has_level;
+
+    if (backup_is_of_kafka(&r->manifest, k) || backup_uses(&r->manifest, k, STORED_BACKUP_MERGED))
+        return refuse(r, "topics and eventual keyspaces are restored only whole: use --as NAME");
+    if (!restore_read_level(r->call, &has_level) || !call_get(r->call, "/v1/keyspaces"))
+        return false;
+    if (!has_level)
+        return refuse(r, "--key and --object need format level 4: run quorate version raise");
+    if (!named(&r->call->answer, keyspace))
+        return refuse(r, "there is no keyspace %.*s to restore into", STR_ARG(keyspace));
+    progress_begin(&r->progress, "restore", bytes);
+    bool ok = settings_fit(r, &t) && has_subject_keys(r, k) &&
+              restore_find_erasures(&t.into, &t.source, &erased) &&
+              restore_item(&t.into, &t.source, str_of(item_name(r->call)), &blobs, &r->counts);
+    progress_end(&r->progress);
+    return ok;
+}
+
 /* From here on the manifest and the command line have the name of --as. */
 static bool rename_keyspace(struct restore *r)
 {
@@ -612,6 +649,8 @@ static bool restore_parts(struct restore *r, u64 bytes)
     if (!look_at_target(r)) return false;
     if (wants_only(r, "users")) return load_users(r);
     if (wants_only(r, "settings")) return load_settings(r);
+    if (item_name(r->call))
+        return count_erased(r) && restore_one_item(r, str_of(r->call->words[1]), bytes);
     return count_erased(r) && restore(r, bytes);
 }
 
@@ -661,7 +700,8 @@ static int restore_snapshot(struct restore *r)
     r->dir = r->snapshot_dir;
     struct target t = target_of(r, named(&r->manifest, str_of(keyspace)));
     progress_begin(&r->progress, "restore", bytes);
-    bool ok = prepare(r, &t) && restore_keyspace(r, &t);
+    bool ok = item_name(call) ? restore_one_item(r, str_of(keyspace), bytes)
+                              : prepare(r, &t) && restore_keyspace(r, &t);
     progress_end(&r->progress);
     json_done(&r->manifest);
     if (ok && call->json) printf("{\"keys\":%lu}\n", r->counts.keys);
@@ -678,6 +718,10 @@ static int restore_run(struct verb_call *call)
     char problem[BACKUP_PROBLEM_MAX];
     struct backup_totals totals = {0};
 
+    if (backup_flags(call)->key && backup_flags(call)->object) {
+        call_fail(call, "USAGE", "give --key or --object, not both");
+        return 2;
+    }
     if (restore_is_snapshot(r.dir)) return restore_snapshot(&r);
     bool is_of_cluster = wants_only(&r, "users") || wants_only(&r, "settings");
     if (is_of_cluster ? call->word_count > 1
@@ -687,8 +731,8 @@ static int restore_run(struct verb_call *call)
             "--only must be keyspaces, users or settings; users and settings take no KEYSPACE");
         return 2;
     }
-    if (backup_flags(call)->as && call->word_count != 2) {
-        call_fail(call, "USAGE", "--as needs exactly one KEYSPACE");
+    if ((backup_flags(call)->as || item_name(call)) && call->word_count != 2) {
+        call_fail(call, "USAGE", "--as, --key and --object need exactly one KEYSPACE");
         return 2;
     }
     progress_hold_signals();

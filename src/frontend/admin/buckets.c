@@ -126,8 +126,8 @@ void admin_post_bucket_hold(struct admin_request *r)
 
 static struct blob_piece piece_of(const struct bucket_job *job)
 {
-    return (struct blob_piece){job->bucket, job->request.name, job->request.id,
-                               job->request.number};
+    return (struct blob_piece){job->bucket, job->request.name, job->request.id, job->request.number,
+                               job->request.op == BUCKET_EXTEND_BLOB};
 }
 
 static enum bucket_status read_piece(struct bucket_job *job)

@@ -66,7 +66,15 @@ enum bucket_status bucket_restore_row(struct bucket_call *call)
 
 /* ---- In the node ---- */
 
-/* The request is a RESTORE_ROW, or a LIST. */
+static bool is_read(u8 op) { return op == BUCKET_LIST || op == BUCKET_GET_BLOB; }
+
+/* One object is restored by the requests of an upload. */
+static bool is_write(u8 op)
+{
+    return op == BUCKET_RESTORE_ROW || op == BUCKET_PUT || op == BUCKET_CREATE_UPLOAD ||
+           op == BUCKET_PUT_PART || op == BUCKET_COMPLETE || op == BUCKET_ABORT;
+}
+
 static bool decode(u8 db, str bytes, const struct restore_policy *policy, struct restore_entry *out,
                    struct buf *reason)
 {
@@ -77,14 +85,14 @@ static bool decode(u8 db, str bytes, const struct restore_policy *policy, struct
         buf_append_text(reason, BUCKET_RESTORE_RIGHTS);
         return false;
     }
-    if (!bucket_request_decode(bytes, &r) || (r.op != BUCKET_RESTORE_ROW && r.op != BUCKET_LIST)) {
+    if (!bucket_request_decode(bytes, &r) || !(is_read(r.op) || is_write(r.op))) {
         buf_append_text(reason, "this is no record of a bucket");
         return false;
     }
     r.epoch = policy->keyspace_epoch;
     out->place = RESTORE_AT_KEY;
     out->key = r.name;
-    out->is_write = r.op == BUCKET_RESTORE_ROW;
+    out->is_write = is_write(r.op);
     out->op = ENTRY_COMMAND;
     bucket_request_append(&r, &out->body);
     return true;
@@ -97,13 +105,15 @@ static enum restore_verdict judge(str request, str bytes, struct buf *reason)
     (void)request;
     if (bucket_reply_decode(bytes, &reply) && reply.status == BUCKET_OK) return RESTORE_DONE;
     buf_append_text(reason, reply.status == BUCKET_CLOSED ? "the bucket is being deleted"
-                                                          : "the bucket has refused a record");
+                            : reply.status == BUCKET_CONDITION_FAILED
+                                ? "the object exists: --replace overwrites it"
+                                : "the bucket has refused a record");
     return RESTORE_REFUSED;
 }
 
 /* ---- In the command line ---- */
 
-static bool send_request(struct restore_sink *sink, const struct bucket_request *request)
+bool bucket_restore_send(struct restore_sink *sink, const struct bucket_request *request)
 {
     struct buf bytes = {0};
 
@@ -120,9 +130,9 @@ static bool table_has_rows(struct restore_sink *sink, enum bucket_table table, b
     bool ok = true;
 
     while (ok && reply.has_more && !reply.list.len) {
-        ok = send_request(sink,
-                          &(struct bucket_request){
-                              .op = BUCKET_LIST, .name = reply.next, .number = table, .limit = 1});
+        ok = bucket_restore_send(
+            sink, &(struct bucket_request){
+                      .op = BUCKET_LIST, .name = reply.next, .number = table, .limit = 1});
         buf_clear(&replies);
         ok = ok && sink->flush(sink, &replies);
         struct reader r = reader_of(buf_str(&replies));
@@ -181,10 +191,10 @@ static bool restore(void *context, const struct backup_row *row)
     if (is_left_out(row)) return true;
     if (row->db != r->table && !r->sink->flush(r->sink, NULL)) return false;
     r->table = row->db;
-    return send_request(r->sink, &(struct bucket_request){.op = BUCKET_RESTORE_ROW,
-                                                          .name = row->key,
-                                                          .number = row->db,
-                                                          .record = row->value});
+    return bucket_restore_send(r->sink, &(struct bucket_request){.op = BUCKET_RESTORE_ROW,
+                                                                 .name = row->key,
+                                                                 .number = row->db,
+                                                                 .record = row->value});
 }
 
 static bool restore_end(void *context)

@@ -15,3 +15,5 @@ extern const struct backup_format bucket_backup_format;
 
 /* True: the record is a live blob whose bytes are in chunks. */
 bool bucket_backup_chunked_blob(const struct backup_row *row, struct blob_record *out);
+
+bool bucket_restore_send(struct restore_sink *sink, const struct bucket_request *request);

@@ -15,3 +15,5 @@ extern const struct backup_format mvcc_backup_format; /* restore.c */
 
 /* Raises the revision of a loaded copy above that of the keyspace that the copy will replace. */
 bool mvcc_restore_overtake(struct restore_sink *copy, struct restore_sink *original);
+/* Writes a record of MVCC_RECORD_KEY as a client would: at a new revision, and without a lease. */
+bool mvcc_restore_key(struct restore_sink *sink, const struct backup_row *record, bool overwrites);

@@ -153,13 +153,36 @@ bool mvcc_restore_overtake(struct restore_sink *copy, struct restore_sink *origi
     return ok;
 }
 
+bool mvcc_restore_key(struct restore_sink *sink, const struct backup_row *record, bool overwrites)
+{
+    struct reader value = reader_of(record->value);
+    struct buf txn = {0};
+
+    (void)reader_str(&value, 4 * sizeof(u64)); /* the revisions, the version and the lease */
+    mvcc_encode_txn(NULL, &txn);
+    mvcc_encode_mark(MVCC_IF, &txn);
+    if (!overwrites)
+        mvcc_encode_compare(&(struct mvcc_compare){.span.key = record->key,
+                                                   .target = MVCC_VERSION,
+                                                   .relation = MVCC_EQUAL},
+                            &txn);
+    mvcc_encode_mark(MVCC_THEN, &txn);
+    mvcc_encode_put(&(struct mvcc_put){.key = record->key, .value = mvcc_read_rest(&value)}, &txn);
+    mvcc_encode_mark(MVCC_ELSE, &txn);
+    mvcc_encode_mark(MVCC_END, &txn);
+    bool ok = sink->send(sink, 0, buf_str(&txn)) && sink->flush(sink, NULL);
+    buf_done(&txn);
+    return ok;
+}
+
 /* ---- In the node ---- */
 
-/* An import reads the keys and leases back, to compare them with the source's. */
+/* An import reads the keys and leases back, to compare them with the source's. A transaction
+ * restores one key. */
 static bool is_accepted(u8 kind)
 {
     return kind == MVCC_LOAD || kind == MVCC_STATUS || kind == MVCC_RANGE_PIECE ||
-           kind == MVCC_LEASES;
+           kind == MVCC_LEASES || kind == MVCC_TXN;
 }
 
 static bool decode(u8 db, str body, const struct restore_policy *policy, struct restore_entry *out,
@@ -191,10 +214,16 @@ static bool decode(u8 db, str body, const struct restore_policy *policy, struct 
 static enum restore_verdict judge(str request, str bytes, struct buf *reason)
 {
     struct mvcc_reply reply;
+    struct mvcc_request asked;
+    struct mvcc_result result;
 
-    (void)request;
-    if (!mvcc_reply_decode(bytes, &reply) && !reply.status) return RESTORE_DONE;
-    buf_append_text(reason, mvcc_status_text(reply.status));
+    if (mvcc_reply_decode(bytes, &reply) || reply.status)
+        buf_append_text(reason, mvcc_status_text(reply.status));
+    else if (!mvcc_request_decode(request, &asked) && asked.kind == MVCC_TXN &&
+             mvcc_result_next(&reply.body, &result) && result.kind == MVCC_IF && !result.succeeded)
+        buf_append_text(reason, "the key exists: --replace overwrites it");
+    else
+        return RESTORE_DONE;
     return RESTORE_REFUSED;
 }
 

@@ -78,7 +78,7 @@ enum bucket_status blob_piece_restore(struct coroutine *co, const struct blob_pi
         blob_writer_init(&w, co, piece->bucket, piece->name);
         blob_writer_resume(&w, &piece->id, has_begun ? &stored : original, has_begun);
         status = write_piece(&w, str_from(data.at + known, data.len - known),
-                             end == original->size);
+                             end == original->size && !piece->stays_pending);
         blob_writer_done(&w);
     }
     bucket_answer_done(&answer);

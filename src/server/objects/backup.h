@@ -8,6 +8,7 @@ struct blob_piece {
     str name; /* of the object */
     struct object_id id;
     u64 offset;
+    bool stays_pending; /* after a restore of the last piece: a PUT will commit the blob */
 };
 
 /* Appends up to `bytes`. The blob may be dead. */

@@ -22,7 +22,7 @@ from scenarios import SCENARIOS
 from stream import KEYS, Stream
 
 COMMANDS = 10_000 if os.environ.get("LONG") else 1000
-PLACEMENT = ("id", "groups", "led", "changed")  # may differ in another cluster
+PLACEMENT = ("id", "number", "lineage", "groups", "led", "changed")  # may differ in another cluster
 FLAGS = ["--memory", "256MB", *LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
 
 

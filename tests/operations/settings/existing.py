@@ -19,6 +19,8 @@ class Existing:
             return [f"there is no {self.file}"]
         text = path.read_text()
         case = f", {self.case})" if path.suffix == ".c" else f'"{self.case}"'
+        if path.name.startswith("test_") and self.case.startswith("test_"):
+            case = f"def {self.case}("
         found = [] if case in text else [f"{self.file} has no case {self.case!r}"]
         return found + [f"{self.file} does not mention {name}"
                         for name in (self.spelled or self.settings).split()

@@ -320,6 +320,16 @@ def quotas_after_restart_and_restore(directory):
             write(data, QUOTA)
 
 
+def kept_drop(directory):
+    with on_disks(directory, [DISK_MB] * 3) as cluster:
+        administer(cluster, "settings", "drop=keep")
+        live = fillers.Redis(cluster, "live")
+        fill(fillers.Redis(cluster, "old"))
+        administer(cluster, "ks", "drop", "old")
+        write(live, RECOVERY_BYTES)
+        expect("old@" not in cluster.quorate("ks", "dropped"), "the keyspace is still kept")
+
+
 WAYS = {
     "DEL across partitions": fillers.Transaction,
     "a script": fillers.Script,
@@ -341,6 +351,7 @@ CASES = [
         (f"a stale replica is rebuilt: {kind.__name__}", functools.partial(stale_replica, kind))
         for kind in (OnePartition, fillers.Redis, fillers.Etcd, fillers.Topic)
     ),
+    ("full disks end the grace period of a dropped keyspace", kept_drop),
     ("a full eventual replica reads and deletes what it lacks", full_eventual_replica),
     ("scripts free large disks that another program has filled at once", large_disks_fill_at_once),
     ("writes return after another program has taken the working space", working_space_is_taken),

@@ -28,6 +28,8 @@ static const char *const commands[] = {
     "pexpireat",
     "hpexpireat",
     "dbsize",
+    "exists",
+    "del",
     "function|list",
     "function|load",
     "script|load",
