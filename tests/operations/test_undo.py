@@ -252,6 +252,24 @@ def test_a_restore_locks_a_data_set_that_was_created_again(site):
     assert isinstance(count(), int)
 
 
+def test_each_number_selects_the_same_keyspace_in_a_new_cluster(site, tmp_path):
+    numbers = {name: site.create(name) for name in ("trial", "orders", "sessions")}
+    for name in numbers:
+        site.redis(name, "SET", "owner", name)
+    site.quorate("ks", "drop", "trial")
+    site.backup("monday")
+    site.restore("monday", "orders", "--replace")
+    assert site.redis(site.show("orders")["id"], "GET", "owner") == b"orders"
+    site.backup("tuesday")
+    with Site(tmp_path / "new") as new:
+        new.start()
+        new.quorate("restore", str(site.dir / "tuesday"), *site.keys)
+        assert new.redis(0, "SELECT", numbers.pop("trial")) != "OK"
+        for name, number in numbers.items():
+            assert new.redis(number, "GET", "owner") == name.encode()
+            assert new.show(name)["id"] == number
+
+
 def test_restores_after_erasing_drops_keep_number_key_and_rising_revisions(site):
     assert http_get("127.0.0.1", site.etcd_port(site.node(1)), "/health")[0] == 200
     assert "etcd" not in site.quorate("ks", "list")
@@ -349,8 +367,9 @@ def test_a_secured_cluster_undoes_and_replaces_without_its_leader(tmp_path):
         assert site.redis(number, "GET", "a") == b"new"
         site.restore("monday", "orders", "--replace")
         assert site.redis(number, "GET", "a") == b"old"
-        for node in set(site.nodes) - {victim}:
-            with site.connect_to(number, node) as listener:
-                listener.must("SUBSCRIBE", f"__keyevent@{number}__:set")
+        databases = number, site.show("orders")["id"]
+        for node, db in itertools.product(set(site.nodes) - {victim}, databases):
+            with site.connect_to(db, node) as listener:
+                listener.must("SUBSCRIBE", f"__keyevent@{db}__:set")
                 site.redis(number, "SET", "b", 1)
                 assert listener.receive()[2] == b"b"

@@ -24,6 +24,7 @@
 #include "model/core/topics.h"
 
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct restore {
@@ -58,6 +59,7 @@ static bool refuse(const struct restore *r, const char *format, ...)
 struct target {
     struct restore_target into;
     struct restore_source source;
+    u64 rank;           /* for sorting */
     bool is_new;        /* this restore has created the keyspace */
     bool gets_settings; /* of the backup */
 };
@@ -259,7 +261,8 @@ static bool prepare(struct restore *r, struct target *t)
     u32 there = named(here, t->into.name);
     if (!there) {
         t->is_new = t->gets_settings = true;
-        return create(r, t->source.k) && restore_inherit(&t->into, &t->source, true);
+        return restore_skip_ids(r->call, &t->source) && create(r, t->source.k) &&
+               restore_inherit(&t->into, &t->source, true);
     }
     bool is_implicit = (is_default(t) && r->is_whole) ||
                        str_equal(json_get_str(here, there, "model"), STR("etcd"));
@@ -555,18 +558,36 @@ static bool restore_keyspace(struct restore *r, struct target *t)
     return !needs_auth || set_settings(r, k, auth);
 }
 
+static int by_rank(const void *a, const void *b)
+{
+    u64 x = ((const struct target *)a)->rank, y = ((const struct target *)b)->rank;
+
+    return (x > y) - (x < y);
+}
+
 /* `to` has a place for each keyspace of the manifest. */
 static bool restore_keyspaces(struct restore *r, u64 bytes, struct target *to)
 {
     const struct json *j = &r->manifest;
     u32 all = json_get(j, r->root, "keyspaces"), count = 0;
+    bool has_numbers;
 
-    /* All of them first, so that nothing is written if one is refused. */
+    if (!restore_read_level(r->call, &has_numbers)) return false;
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         if (!is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
         to[count] = target_of(r, k);
-        if (!has_subject_keys(r, k) || !prepare(r, &to[count++])) return false;
+        to[count].rank = has_numbers
+                             ? restore_creation_rank(&to[count].source,
+                                                     json_get_u64(&r->call->answer, 0, "next-id"))
+                             : k;
+        count++;
     }
+    qsort(to, count, sizeof *to, by_rank);
+    /* All of them first, so that nothing is written if one is refused. */
+    for (u32 i = 0; i < count; i++)
+        if (!has_subject_keys(r, to[i].source.k) || !prepare(r, &to[i])) return false;
+    for (u32 i = 0; i < count; i++) to[i].rank = to[i].source.k; /* loads follow the manifest */
+    qsort(to, count, sizeof *to, by_rank);
     /* Users before keys, so that no key is ever open to everybody. */
     if (!backup_flags(r->call)->only && !(load_settings(r) && load_users(r))) return false;
     progress_begin(&r->progress, "restore", bytes);

@@ -1,6 +1,7 @@
 #include "cli/backup/restore_lineage.h"
 
 #include "base/hex.h"
+#include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
 #include "cli/backup/subject_keys.h"
@@ -19,6 +20,24 @@ static u64 lineage_of(const struct json *j, u32 root, u32 k)
 static u64 number_of(const struct json *j, u32 k)
 {
     return json_get_u64(j, k, json_get(j, k, "number") ? "number" : "id");
+}
+
+u64 restore_creation_rank(const struct restore_source *s, u64 next_id)
+{
+    if (backup_is_bucket(s->manifest, s->k)) return (1ULL << 32) + s->k;
+    return (u32)(number_of(s->manifest, s->k) - next_id); /* lower numbers wrap to the end */
+}
+
+bool restore_skip_ids(struct verb_call *call, const struct restore_source *s)
+{
+    u64 number = backup_flags(call)->as ? 0 : number_of(s->manifest, s->k);
+    bool has_numbers;
+    char body[32];
+
+    if (!restore_read_level(call, &has_numbers)) return false;
+    if (!has_numbers || number <= json_get_u64(&call->answer, 0, "next-id")) return true;
+    (void)snprintf(body, sizeof body, "number=%lu", number);
+    return keyspace_post(call, STR("default"), "/inherit", str_of(body));
 }
 
 bool restore_inherit(const struct restore_target *t, const struct restore_source *s, bool is_new)

@@ -27,6 +27,6 @@ bool restore_target_open(const struct restore_target *t, struct restore_client *
 /* Puts a complete copy in the original's place, and deletes an incomplete copy. */
 bool restore_target_end(struct restore_target *t, bool is_complete);
 
-/* Does the cluster have hidden keyspaces, numbers and lineages? */
+/* Does the cluster have hidden keyspaces, numbers and lineages? The call's answer has "next-id". */
 bool restore_read_level(struct verb_call *call, bool *has_hidden);
 bool restore_count_nodes_up(struct verb_call *call, u64 *out);

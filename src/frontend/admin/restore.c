@@ -60,6 +60,7 @@ void admin_get_restore(struct admin_request *r)
     json_put_number(out, &first, "value-bytes-max", r->door->self->config.value_bytes_max);
     json_put_number(out, &first, "id", k->id);
     json_put_number(out, &first, "level", core_cluster(admin_map(r))->version);
+    json_put_number(out, &first, "next-id", core_cluster(admin_map(r))->next_keyspace);
     json_put_bool(out, &first, "authenticated", r->client->principal.is_verified);
     const struct core_node *inside = core_may_serve(admin_map(r), k, r->door->self->config.self)
                                          ? NULL

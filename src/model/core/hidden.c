@@ -26,7 +26,7 @@ const struct core_keyspace *core_keyspace_numbered(const struct core *c, u32 num
     if (is_selected_by(usual, number)) return usual;
     for (u32 i = 0; i < c->keyspace_count; i++)
         if (is_selected_by(c->keyspaces[i], number)) return c->keyspaces[i];
-    return NULL;
+    return usual && is_selected_by(usual, usual->number) ? usual : NULL;
 }
 
 u64 core_first_lineage(const struct core_uuid *cluster, u32 keyspace)

@@ -57,7 +57,7 @@ static inline u32 core_keyspace_number(const struct core_keyspace *k)
 
 /* The number of keyspace `id`, or `id` if the map is NULL or lacks the keyspace. */
 u32 core_number_of(const struct core *c, u32 id);
-/* The visible keyspace that SELECT gives; NULL: none. */
+/* The visible keyspace that SELECT gives: by its number, or else by its id. NULL: none. */
 const struct core_keyspace *core_keyspace_numbered(const struct core *c, u32 number);
 
 /* A keyspace and all that are restored from its backups have one lineage, of 63 bits. */

@@ -247,7 +247,8 @@ static void lock_data_sets(struct core_call *call, u32 keyspace)
     }
 }
 
-/* Later ids lie above an inherited number, so a new keyspace can always use its id as number. */
+/* Later ids lie above an inherited number, so a new keyspace can always use its id as number.
+ * `default` takes no number: there the ids skip ahead, so that the next keyspace gets this one. */
 static void inherit(struct core_call *call, struct core_keyspace *k)
 {
     const struct core_command *cmd = call->cmd;
@@ -264,6 +265,8 @@ static void inherit(struct core_call *call, struct core_keyspace *k)
         k->number = cmd->number;
         c->cluster.next_keyspace = (u32)u64_max(c->cluster.next_keyspace, k->number + 1);
     }
+    if (k->id == CORE_KEYSPACE_DEFAULT && cmd->number <= CORE_NUMBER_MAX)
+        c->cluster.next_keyspace = (u32)u64_max(c->cluster.next_keyspace, cmd->number);
     if (is_foreign) k->lineage = cmd->other;
     core_inherit_key(call, k, cmd->name);
     core_save_keyspace(call, k);

@@ -32,7 +32,7 @@ static str words_for(const struct wording *m, u8 proto)
 
 /* A pattern that matches both names of a notification (event_channel.h) gets it once, under the
  * number that its client has selected. */
-enum audience { ALL, SELECTED_BY_NUMBER, SELECTED_OTHERWISE };
+enum audience { ALL, SELECTED_BY_NUMBER, SELECTED_OTHERWISE, NOBODY };
 
 static u32 push_to(struct redis_door *d, const struct channel *ch, const struct message *m,
                    bool by_pattern, enum audience audience)
@@ -46,6 +46,7 @@ static u32 push_to(struct redis_door *d, const struct channel *ch, const struct 
     {
         struct client *c = CONTAINER_OF(l, struct subscription, of_channel)->client;
         if (c->gone || c->closed) continue;
+        if (audience == NOBODY) break;
         if (audience == (c->settings.by_number ? SELECTED_OTHERWISE : SELECTED_BY_NUMBER)) continue;
         redis_push(c, words_for(&words, c->settings.proto));
         count++;
@@ -92,6 +93,12 @@ u32 messages_deliver(struct redis_door *d, const struct message *m)
     numbered.channel = buf_str(&name);
     u32 count = deliver(d, m, numbered.channel, SELECTED_OTHERWISE);
     if (has_two_names) count += deliver(d, &numbered, m->channel, SELECTED_BY_NUMBER);
+    if (has_two_names && core_number_of(routes_map(d->routes), m->keyspace) != m->keyspace) {
+        buf_clear(&name); /* SELECT takes the id too */
+        (void)event_channel_renumber(m->channel, 0, m->keyspace, &name);
+        numbered.channel = buf_str(&name);
+        count += deliver(d, &numbered, m->channel, NOBODY);
+    }
     buf_done(&name);
     return count;
 }
