@@ -11,7 +11,7 @@ install(DIRECTORY share/examples DESTINATION share/doc/quorate)
 include(tools/manual.cmake)
 install(DIRECTORY share/prometheus share/grafana DESTINATION share/quorate)
 install(FILES LICENSE DESTINATION share/doc/quorate RENAME copyright)
-install(FILES share/systemd/quorate.service DESTINATION lib/systemd/system)
+install(FILES share/systemd/quorate.service share/systemd/quorate-backup@.service DESTINATION lib/systemd/system)
 # Only the package owns files in /etc: `make install` would write over yours.
 install(FILES share/examples/one.yaml DESTINATION /etc/quorate RENAME quorate.yaml COMPONENT debian EXCLUDE_FROM_ALL)
 

@@ -247,6 +247,17 @@ groups:
           description: >-
             `quorate status --node HOST:8379` names the file or the server, with the time that is left and the remedy.
 
+      - alert: QuorateBackupUnhealthy
+        expr: max by (job, schedule) (quorate_backup_healthy) == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the backup schedule {{ $labels.schedule }} is failing, partial, overdue or without an agent"
+          description: >-
+            `quorate schedule list --node HOST:8379` shows the problem, the ages of the last complete backup and
+            rehearsal, and the agent's host. The agent's log has the cause.
+
       - alert: QuorateConsistencyViolation
         expr: increase(quorate_checker_violations_total[1h]) > 0
         labels:

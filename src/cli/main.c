@@ -36,6 +36,7 @@ const struct command commands_table[] = {
     {"diff", "show how the cluster differs from a spec file", NULL, &diff_noun},
     {"apply", "change the cluster to match a spec file", NULL, &apply_noun},
     {"backup", "write a consistent backup of all keyspaces to a directory or to S3", NULL, &backup_noun},
+    {"schedule", "take, rehearse and expire backups at intervals", NULL, &schedule_noun},
     {"restore", "restore a backup into a cluster", NULL, &restore_noun},
     {"import", "import keys from a running Redis, Valkey or etcd, or from Redis files", import_main, NULL},
     {"feed", "print the change feed of a keyspace", NULL, &feed_noun},

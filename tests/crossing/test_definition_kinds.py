@@ -30,7 +30,8 @@ def read_rows():
             for row in re.findall(r"(?ms)^KIND\((.*?)\)$", text)]
 
 
-ROWS = read_rows()
+# A schedule is in no keyspace of users; operations/backups tests it.
+ROWS = [row for row in read_rows() if row.keyspaces != "KIND_IN_CORE"]
 RECIPES = {value.kind: value for path in Path(ROOT, "src").rglob("test_recipes.py")
            for value in runpy.run_path(str(path)).values()
            if isinstance(value, type) and issubclass(value, Recipe) and value.kind}

@@ -63,6 +63,7 @@ export function Health({ survey, isOutdated }: { survey: Survey; isOutdated: boo
           <h1>{words}</h1>
           <p class="quiet">{isOutdated ? `Last known: ${headline}` : capitalized(headline)}.</p>
           {!isOutdated && <p class="quiet">{capitalized(survey["tolerance-text"])}.</p>}
+          {!isOutdated && survey["schedules-text"]?.split("\n").map((line) => <p class="quiet" key={line}>{capitalized(line)}.</p>)}
         </div>
       </div>
       {remedies.length > 0 && (

@@ -106,6 +106,7 @@ export interface Survey {
   version: number;
   "core-leader": number;
   warnings: { kind: "note" | "trouble" | "outage"; text: string }[];
+  "schedules-text"?: string;
   "warnings-left-out": number;
   "groups-serving": number;
   "groups-weak": number;

@@ -14,6 +14,7 @@
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
 #include "server/survey/rebalancing.h"
+#include "server/survey/schedules.h"
 #include "server/survey/tolerance.h"
 #include "server/survey/topics.h"
 #include "server/survey/warnings.h"
@@ -352,6 +353,7 @@ static void print_all(struct survey *s, const struct verb_call *call)
     print_line(s, survey_say_conflicts);
     print_line(s, survey_say_index_builds);
     print_line(s, survey_say_anomalies);
+    print_line(s, survey_say_schedules);
     print_line(s, say_tolerance);
     print_warnings(s);
 }

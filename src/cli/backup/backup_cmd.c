@@ -7,6 +7,7 @@
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/s3_client.h"
+#include "cli/backup/schedule_agent.h"
 #include "cli/backup/target.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
@@ -404,6 +405,15 @@ static int backup_keep_keys(struct verb_call *call)
     return 0;
 }
 
+/* Without a schedule, the word `agent` is a directory, as in earlier releases. */
+static int backup_agent(struct verb_call *call)
+{
+    if (call->word_count) return keys_are_kept(call) ? schedule_agent_run(call, backup_take) : 2;
+    (void)fprintf(stderr, "no SCHEDULE is named, so this is one backup into the directory agent\n");
+    call->words[call->word_count++] = "agent";
+    return backup_take(call);
+}
+
 static const struct verb verbs[] = {
     {"verify", "DIR", "read a whole backup or etcdctl snapshot, and verify every checksum", 1, 1,
      VERB_TELLS, backup_check, &backup_check_flags},
@@ -411,6 +421,8 @@ static const struct verb verbs[] = {
      "rewrite the key file of encrypted backups, without the keys of dropped or erased keyspaces "
      "and subjects",
      1, 1, VERB_TELLS, backup_keep_keys, &backup_keys_flags},
+    {"agent", "SCHEDULE", "take, rehearse and expire the backups of a schedule, until stopped", 0,
+     1, VERB_TELLS, backup_agent, &backup_take_flags},
     {NULL, "DIR", "", 1, 1, VERB_TELLS, backup_take, &backup_take_flags},
 };
 

@@ -104,8 +104,10 @@ bool s3_client_delete(const char *path)
     return ask_and_forget((struct s3_operation){"DELETE", .path = without_scheme(path)});
 }
 
+enum list_mode { FIRST_KEYS, LEVEL_KEYS, LEVEL_PREFIXES };
+
 /* A page of a versioned bucket may have few keys or none, although more keys follow. */
-bool s3_client_list(const char *dir, struct buf *names)
+static bool list(const char *dir, enum list_mode mode, struct buf *names)
 {
     str prefix = without_scheme(dir), next = {0};
     struct s3_operation c = {"GET", .path = s3_take_until(&prefix, '/')};
@@ -115,6 +117,7 @@ bool s3_client_list(const char *dir, struct buf *names)
 
     do {
         buf_clear(&query);
+        if (mode != FIRST_KEYS) buf_append_text(&query, "delimiter=%2F&");
         buf_append_text(&query, "list-type=2&prefix=");
         percent_append(&query, prefix, PERCENT_UNRESERVED);
         buf_append_text(&query, next.len ? "%2F&continuation-token=" : "%2F");
@@ -126,16 +129,24 @@ bool s3_client_list(const char *dir, struct buf *names)
         if (!ok || !c.answer.root) break;
         S3_EACH_CHILD(e, c.answer.root)
         {
-            str key = s3_xml_text(e, "Key");
+            str key = s3_xml_text(e, mode == LEVEL_PREFIXES ? "Prefix" : "Key");
             if (!str_take_prefix(&key, prefix) || !s3_take_prefix(&key, "/") || !key.len) continue;
+            if (mode == LEVEL_PREFIXES) key = str_cut(&key, '/');
             buf_printf(names, "%.*s%c", STR_ARG(key), 0);
             count++;
         }
         next = s3_xml_text(c.answer.root, "NextContinuationToken");
-    } while (next.len && count < 2);
+    } while (next.len && (mode != FIRST_KEYS || count < 2));
     s3_http_response_done(&c.answer);
     buf_done(&query);
     return ok;
+}
+
+bool s3_client_list(const char *dir, struct buf *names) { return list(dir, FIRST_KEYS, names); }
+
+bool s3_client_list_level(const char *dir, bool of_prefixes, struct buf *names)
+{
+    return list(dir, of_prefixes ? LEVEL_PREFIXES : LEVEL_KEYS, names);
 }
 
 bool s3_client_is_cluster(const char *path, str cluster)

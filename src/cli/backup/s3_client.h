@@ -25,6 +25,8 @@ bool s3_client_copy(const char *from, const char *to);
 bool s3_client_delete(const char *path);
 /* Appends the first names below DIR/, at least two if there are two, each followed by a NUL. */
 bool s3_client_list(const char *dir, struct buf *names);
+/* The same with all names directly below DIR/: those of objects, or else the common prefixes. */
+bool s3_client_list_level(const char *dir, bool of_prefixes, struct buf *names);
 /* True: the server is a node of the Quorate cluster with this id. */
 bool s3_client_is_cluster(const char *path, str cluster);
 

@@ -71,12 +71,43 @@ static bool remove_file(const char *path)
 
 void target_remove(const char *path) { (void)remove_file(path); }
 
-static bool remove_in(const char *dir, const char *name)
+bool target_remove_in(const char *dir, const char *name)
 {
     char path[BACKUP_PATH_MAX + NAME_MAX];
 
-    return (size_t)snprintf(path, sizeof path, "%s/%s", dir, name) < sizeof path &&
-           remove_file(path);
+    bool ok = (size_t)snprintf(path, sizeof path, "%s/%s", dir, name) < sizeof path &&
+              remove_file(path);
+    return target_is_remote(dir) ? remote_result(ok) : local_result(ok);
+}
+
+bool target_remove_first(const char *dir, const char *name)
+{
+    if (target_is_remote(dir)) return target_remove_in(dir, name);
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool ok = local_result(fd >= 0 && !unlinkat(fd, name, 0) && !fsync(fd));
+    if (fd >= 0) close(fd);
+    return ok;
+}
+
+bool target_list(const char *dir, enum target_entries entries, struct buf *names)
+{
+    struct stat about;
+
+    if (target_is_remote(dir))
+        return remote_result(s3_client_list_level(dir, entries == TARGET_DIRS, names));
+    DIR *local = opendir(dir);
+    if (!local) return local_result(false);
+    for (const struct dirent *e; errno = 0, (e = readdir(local));) {
+        if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..")) continue;
+        if (fstatat(dirfd(local), e->d_name, &about, AT_SYMLINK_NOFOLLOW)) {
+            if (errno != ENOENT) break;
+        } else if ((entries == TARGET_DIRS) == S_ISDIR(about.st_mode)) {
+            buf_append(names, e->d_name, strlen(e->d_name) + 1);
+        }
+    }
+    bool ok = local_result(!errno);
+    closedir(local);
+    return ok;
 }
 
 void target_empty_dir(const char *dir)
@@ -85,13 +116,13 @@ void target_empty_dir(const char *dir)
     struct buf names = {0};
     bool ok = target_is_remote(dir);
 
-    for (const struct dirent *e; local && (e = readdir(local));) remove_in(dir, e->d_name);
+    for (const struct dirent *e; local && (e = readdir(local));) target_remove_in(dir, e->d_name);
     if (local) closedir(local);
     while (ok && s3_client_list(dir, &names) && names.len &&
            !str_equal(buf_str(&names), str_from(CLAIM, sizeof CLAIM))) {
         for (; ok && names.len; buf_consume(&names, strlen((const char *)buf_bytes(&names)) + 1)) {
             const char *name = (const char *)buf_bytes(&names);
-            ok = !strcmp(name, CLAIM) || remove_in(dir, name);
+            ok = !strcmp(name, CLAIM) || target_remove_in(dir, name);
         }
     }
     buf_done(&names);
@@ -102,7 +133,7 @@ bool target_remove_dir(const char *dir)
     struct buf names = {0};
 
     if (!target_is_remote(dir)) return rmdir(dir) == 0;
-    bool ok = remove_in(dir, CLAIM) && s3_client_list(dir, &names) && !names.len;
+    bool ok = target_remove_in(dir, CLAIM) && s3_client_list(dir, &names) && !names.len;
     buf_done(&names);
     return ok;
 }

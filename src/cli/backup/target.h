@@ -12,6 +12,12 @@ bool target_make_dir(const char *dir); /* false also if it exists */
 void target_remove(const char *path);
 void target_empty_dir(const char *dir);
 bool target_remove_dir(const char *dir); /* false: files may be left */
+/* Appends the names of all files or of all directories in `dir`, each followed by a NUL. Symbolic
+ * links count as files. */
+enum target_entries { TARGET_FILES, TARGET_DIRS };
+bool target_list(const char *dir, enum target_entries entries, struct buf *names);
+bool target_remove_in(const char *dir, const char *name);
+bool target_remove_first(const char *dir, const char *name); /* durable before later removals */
 /* Gives `to` the bytes of `from` without reading them, if that file has this size. */
 bool target_share(const char *from, const char *to, u64 bytes);
 /* Atomically, and durable with everything else in the directory. */

@@ -32,7 +32,7 @@ struct command {
 };
 int command_run(const struct command *c, int argc, char **argv);
 extern const struct noun audit_noun, cert_noun, secret_noun, config_noun, price_noun, why_unavailable_noun, explain_noun;
-extern const struct noun events_noun, export_noun, backup_noun, restore_noun, status_noun, top_noun, ks_noun, topic_noun, bucket_noun, node_noun, group_noun, settings_noun, limits_noun, rebalance_noun, version_noun;
+extern const struct noun events_noun, export_noun, backup_noun, schedule_noun, restore_noun, status_noun, top_noun, ks_noun, topic_noun, bucket_noun, node_noun, group_noun, settings_noun, limits_noun, rebalance_noun, version_noun;
 extern const struct noun encryption_noun, feed_noun, saga_noun;
 extern const struct noun residency_noun, subject_noun;
 extern const struct noun origin_noun, link_noun, service_noun;

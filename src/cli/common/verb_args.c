@@ -25,6 +25,7 @@ static const struct placeholder {
     {"saga", "ID", KIND_TEXT, 0, TEXT_MAX},
     {"ks", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
     {"topic", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
+    {"schedule", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
     {"cert", "DIR", KIND_TEXT, 0, 400},
     {"cert", "FILE.crt", KIND_TEXT, 0, 400},
     {"backup", "DIR", KIND_TEXT, 0, BACKUP_DIR_MAX},

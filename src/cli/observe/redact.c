@@ -14,7 +14,7 @@ enum { HASH_BYTES = 8 };
 static const struct {
     const char *document, *members;
 } allowed[] = {
-    {"cluster", "cluster paused anonymous"},
+    {"cluster", "cluster paused anonymous name problem"},
     {"nodes", "state peer redis admin protocol keyspace address rack member incarnation refused"},
     {"groups", "keyspace leader role kind step"},
     {"plan", "kind why reason blocked"},

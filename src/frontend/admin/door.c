@@ -1,5 +1,6 @@
 /* The admin frontend in the node's table: its listener, and the order of its work in an iteration. */
 #include "frontend/admin/page.h"
+#include "frontend/admin/schedules.h"
 
 #include "base/mem.h"
 #include "frontend/admin/buckets.h"
@@ -101,6 +102,12 @@ static void put_limits(const void *door, struct limits_now *out)
                                                           .has_use = true};
 }
 
+static void put_metrics(const void *door, struct buf *out)
+{
+    admin_chaos_metrics(door, out);
+    admin_schedule_metrics(door, out);
+}
+
 const struct door_ops admin_door_ops = {.name = "admin",
                                         .make = admin_door_new,
                                         .open = admin_door_open,
@@ -111,6 +118,6 @@ const struct door_ops admin_door_ops = {.name = "admin",
                                         .turn = admin_door_turn,
                                         .flush = admin_door_flush,
                                         .deadline = deadline,
-                                        .metrics = admin_chaos_metrics,
+                                        .metrics = put_metrics,
                                         .status = admin_chaos_status,
                                         .limits = put_limits};

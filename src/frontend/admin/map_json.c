@@ -6,6 +6,7 @@
 #include "frontend/admin/backup_topics.h"
 #include "base/search.h"
 #include "frontend/admin/hidden.h"
+#include "frontend/admin/schedules.h"
 #include "model/core/hidden.h"
 #include "model/core/regions.h"
 #include "model/core/definitions.h"
@@ -575,6 +576,7 @@ void admin_get_summary(struct admin_request *r)
     json_put_number(out, &first, "led", led);
     json_put_number(out, &first, "operations", under_way);
     if (core_has_backup_key(map, STR(""))) json_put_bool(out, &first, "has-backup-keys", true);
+    admin_put_schedules(r->door, out, &first);
     put_settings(out, &first, c);
     buf_append_text(out, "}\n");
 }

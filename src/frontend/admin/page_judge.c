@@ -9,6 +9,7 @@
 #include "server/survey/moves.h"
 #include "server/survey/objects.h"
 #include "server/survey/rebalancing.h"
+#include "server/survey/schedules.h"
 #include "server/survey/tolerance.h"
 #include "server/survey/topics.h"
 #include "server/survey/warnings.h"
@@ -201,6 +202,9 @@ static void put_tolerance(struct judge *j, str document, bool *first)
     buf_append_str(j->out, document.len ? str_cut(&document, '\n') : STR("null"));
     survey_say_tolerance(&j->look.survey, STR(""), &text);
     json_put_text(j->out, first, "tolerance-text", buf_str(&text));
+    buf_clear(&text);
+    if (survey_say_schedules(&j->look.survey, &text))
+        json_put_text(j->out, first, "schedules-text", buf_str(&text));
     buf_done(&text);
 }
 

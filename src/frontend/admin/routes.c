@@ -11,10 +11,12 @@
 #include "frontend/admin/logs_json.h"
 #include "frontend/admin/residency.h"
 #include "frontend/admin/restore.h"
+#include "frontend/admin/schedules.h"
 #include "frontend/admin/series_json.h"
 #include "frontend/admin/stored_json.h"
 #include "frontend/admin/topics.h"
 #include "frontend/admin/verdict.h"
+#include "model/core/definitions.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -406,6 +408,16 @@ static const struct route {
      .get = admin_get_sample,
      .post = admin_post_sample,
      .what = "requests on sampled keys: since=N; POST rate=N seconds=N samples every N-th key"},
+    {.path = "/v1/schedules/*",
+     .make = admin_make_schedule_set,
+     .what = "create or replace a backup schedule: to=DIR every=DURATION keep=DURATION"},
+    {.path = "/v1/schedules/*/drop",
+     .make = admin_make_schedule_drop,
+     .what = "delete the schedule, but none of its backups"},
+    {.path = "/v1/schedules/*/report",
+     .right = ADMIN_RIGHT_BACKUP,
+     .make = admin_make_schedule_report,
+     .what = "the lease and the results of quorate backup agent: agent=ID event=EVENT"},
     {.path = "/v1/secret",
      .right = ADMIN_RIGHT_USERS,
      .get = admin_get_secret,
@@ -529,11 +541,11 @@ static bool only_partitions_changed(const struct core *map, u64 epoch)
 
     if (!epoch || !core_changes_since(map, epoch, &changes)) return false;
     while (core_changes_next(&changes, &kind, &id))
-        if (kind != CORE_PART) return false;
+        if (kind != CORE_PART && !(kind == CORE_DEFINITION && core_definition_keyspace(id) == CORE_KEYSPACE)) return false;
     return true;
 }
 
-/* False: refused. Elections and moves do not count, because they can raise the epoch more often than
+/* False: refused. Elections, moves and schedules do not count, because they can raise the epoch more often than
  * a distant client can read it. */
 static bool take_condition(struct admin_request *r, const struct core *map, u64 *if_epoch)
 {
@@ -561,7 +573,7 @@ static bool make_and_ask(struct admin_request *r, const struct route *route)
 
     if (!map || !take_condition(r, map, &if_epoch) || !route->make(r, map, &cmd)) return true;
     /* The metadata service refuses the command if any change comes between this map and the command. */
-    cmd.if_epoch = !if_epoch || cmd.op == CORE_PART_BEGIN ? if_epoch : core_cluster(map)->epoch;
+    if (if_epoch) cmd.if_epoch = cmd.op == CORE_PART_BEGIN ? if_epoch : core_cluster(map)->epoch;
     str unknown = admin_param_unknown(r->params);
     if (unknown.len) {
         admin_refuse(r->reply, 400, "INVALID", "unknown parameter %.*s; this route: %s", STR_ARG(unknown),

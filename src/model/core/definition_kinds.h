@@ -20,6 +20,7 @@ enum kind_keyspaces {
     KIND_IN_LEADERLESS = BIT(1),
     KIND_IN_ANY_REDIS = KIND_IN_REDIS | KIND_IN_LEADERLESS,
     KIND_IN_BUCKET = BIT(2),
+    KIND_IN_CORE = BIT(3), /* belongs to the cluster, and is in no backup */
 };
 
 enum kind_flow { /* where the definition takes data; residency.c checks the way */

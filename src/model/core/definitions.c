@@ -199,7 +199,8 @@ static void drop_all_of_kind(struct core_call *call)
 static u32 class_of(const struct core_keyspace *k) /* enum kind_keyspaces, or 0 */
 {
     if (core_is_bucket(k)) return KIND_IN_BUCKET;
-    if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS) return 0;
+    if (k->id == CORE_KEYSPACE) return KIND_IN_CORE;
+    if (k->settings[CORE_MODEL] != CORE_MODEL_REDIS) return 0;
     return core_engine_traits(k)->has_leader ? KIND_IN_REDIS : KIND_IN_LEADERLESS;
 }
 

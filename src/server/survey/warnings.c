@@ -2,6 +2,7 @@
 #include "server/survey/warnings_internal.h"
 
 #include "model/core/hidden.h"
+#include "server/survey/schedules.h"
 #include "server/survey/tolerance.h"
 #include "wire/remedy/remedy.h"
 
@@ -56,6 +57,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     warnings_of_groups(s, w);
     warn_of_tolerance(s, w);
     warnings_of_definitions(s, w);
+    warnings_of_schedules(s, w);
     warn_of_unset_drop(&s->cluster, w);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warnings_add(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));

@@ -10,6 +10,7 @@ import damage
 import incremental
 import rehearsals
 import scale
+import schedules
 
 from lib.report import run_cases
 
@@ -20,4 +21,5 @@ def in_own_directory(case):
 
 if __name__ == "__main__":
     CASES = damage.CASES + incremental.CASES + rehearsals.CASES + scale.CASES
+    CASES += schedules.CASES
     run_cases("backups", [(claim, in_own_directory(case)) for claim, case in CASES])

@@ -8,6 +8,7 @@ import os
 import subprocess
 from collections.abc import Callable
 
+from lib.backup_agent import running_agent
 from lib.cluster import DIE_WITH_PARENT, EXTRA_PORT, ROOT
 from lib.report import WATCHDOG, Failed, expect, wait_until
 from lib.resp import Client
@@ -21,6 +22,7 @@ USERS = {
     "logger": ["+admin.logs"],
     "registrar": ["+admin.users"],
     "archivist": ["+admin.backup"],
+    "scheduler": ["+admin.backup", "+admin.write"],
     "stopper": ["+admin.chaos"],
     "restorer": [*DATA, "+admin.write"],
     "prober": ["+admin.read", "+select", "+q.explain", "+at", "+get", "~*", "home=home",
@@ -246,6 +248,18 @@ def backup_and_restore(q: Shell) -> None:
         expect(c.call("GET", "k") == b"kept", "the restored key is there")
 
 
+def schedules(q: Shell) -> None:
+    options = [f"to={q.cluster.dir}", "every=1h", "keep=1d", "include=default"]
+    q.cluster.quorate("settings", "drop=erase")
+    q("scheduler", "schedule", "set", "main", *options, says="is set")
+    q("changer", "schedule", "set", "main", *options, says="+admin.backup", status=1)
+    q.check_refusals(("backup", "agent", "main"), True, "")
+    with running_agent(q.cluster, "main", env=environment(q.login("archivist")), login=[]):
+        wait_until(lambda: "last complete" in q("looker", "schedule", "list"), "a backup")
+    q.done.add(("backup", "agent"))
+    q("changer", "schedule", "drop", "main", says="is dropped")
+
+
 def export_and_import(q: Shell) -> None:
     """Without --keyspace, the keys go to the importing user's home keyspace."""
     name, dump = f"{q.tag}-exported", f"{q.tag}.rdb"
@@ -453,6 +467,7 @@ def stopped_node(q: Shell) -> None:
 
 
 STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,
+         schedules,
          export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
          sql, consumers, origins, subjects, specs, private_queries,
          services,

@@ -14,7 +14,8 @@ from lib.secured import SecuredCluster, environment
 
 NOBODY = "127.0.0.1:1"
 NEEDS = {"ks": ["list"], "node": ["list"], "group": ["list"], "rebalance": ["status"], "version": ["show"], "backup": ["{}/none"],
-         "export": ["{}/none.rdb"], "price": ["default"], "why-unavailable": ["default"], "explain": ["default"], "config": ["show"]}
+         "export": ["{}/none.rdb"], "price": ["default"], "why-unavailable": ["default"], "explain": ["default"], "config": ["show"],
+         "schedule": ["list"]}
 
 
 def quorate(*words, **options):

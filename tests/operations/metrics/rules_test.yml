@@ -193,3 +193,15 @@ tests:
             value: 1
           - labels: 'ALERTS{alertname="QuorateToleranceUnknown",alertstate="firing",severity="warning",job="quorate"}'
             value: 1
+  - interval: 30s
+    input_series:
+      - series: 'quorate_backup_healthy{job="quorate",instance="a",schedule="well"}'
+        values: '1x60'
+      - series: 'quorate_backup_healthy{job="quorate",instance="a",schedule="late"}'
+        values: '0x60'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing",schedule!=""}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="QuorateBackupUnhealthy",alertstate="firing",severity="warning",job="quorate",schedule="late"}'
+            value: 1

@@ -5,6 +5,7 @@ import socket
 from pathlib import Path
 
 from lib import ledger
+from lib.backup_agent import running_agent
 from lib.background import in_threads
 from lib.namespaces import must
 from lib.patience import administer
@@ -205,6 +206,15 @@ def encrypted_backups_without_a_choice(site):
     keys = ["--master-key-file", str(master), "--keys", f"{site.dir}/backup.keys"]
     site.quorate("backup", f"{site.dir}/monday", *keys)
     site.obey(site.warning("DROP_UNSET"))
+
+
+@follows("SCHEDULE_WITHOUT_AGENT")
+def schedule_without_agent(site):
+    site.quorate("settings", "drop=keep")
+    site.quorate("schedule", "set", "main", f"to={site.dir}", "every=1h", "keep=1d")
+    words = site.command_in(site.warning("SCHEDULE_WITHOUT_AGENT"), 0)
+    with running_agent(site, *words[2:]):
+        wait_until(lambda: "last complete backup" in site.output("status"), "a backup")
 
 
 @follows("CHAOS_RUN", "CHAOS_FAULT", "DISK_SLOW", nodes=3, flags=["--allow-chaos", "on"])

@@ -17,7 +17,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 INSTALLED = """bin/quorate lib/systemd/system/quorate.service share/man/man1/quorate.1 share/man/man1/quorate-ks.1 share/bash-completion/completions/quorate
 share/zsh/site-functions/_quorate share/fish/vendor_completions.d/quorate.fish
-share/doc/quorate/copyright share/doc/quorate/examples/one.yaml""".split()
+lib/systemd/system/quorate-backup@.service share/doc/quorate/copyright share/doc/quorate/examples/one.yaml""".split()
 PROFILE = "yes" if os.environ.get("LONG") else "no"  # the profile-guided build compiles twice
 
 
