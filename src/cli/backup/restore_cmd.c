@@ -664,6 +664,23 @@ static bool rename_keyspace(struct restore *r)
     return true;
 }
 
+/* The live keyspace may have what --skip-damaged has left out. */
+static bool is_complete_enough(const struct restore *r)
+{
+    const struct json *j = &r->manifest;
+    u32 all = json_get(j, r->root, "keyspaces"), files = json_get(j, r->root, "groups");
+
+    if (!backup_flags(r->call)->replace || r->call->accept_risk) return true;
+    for (u32 f = 0; (f = json_each(j, files, f));)
+        for (u32 k = 0; json_get(j, f, "missing") && (k = json_each(j, all, k));)
+            if (json_get_u64(j, k, "id") == json_get_u64(j, f, "keyspace") && is_wanted(r, k))
+                return refuse(
+                    r,
+                    "the backup lacks a part of %.*s: use --as NAME, or replace with --accept-risk",
+                    STR_ARG(json_get_str(j, k, "name")));
+    return true;
+}
+
 static bool restore_parts(struct restore *r, u64 bytes)
 {
     if (backup_flags(r->call)->as && !rename_keyspace(r)) return false;
@@ -672,7 +689,7 @@ static bool restore_parts(struct restore *r, u64 bytes)
     if (wants_only(r, "settings")) return load_settings(r);
     if (item_name(r->call))
         return count_erased(r) && restore_one_item(r, str_of(r->call->words[1]), bytes);
-    return count_erased(r) && restore(r, bytes);
+    return count_erased(r) && is_complete_enough(r) && restore(r, bytes);
 }
 
 static void print_result(const struct restore *r, u64 stamp)

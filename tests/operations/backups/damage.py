@@ -108,6 +108,7 @@ def lost_offsets(directory):
         equal(
             [r.offset for r in c.consume("events")], [*range(int(first)), *range(int(last) + 1, 80)]
         )
+        command(c, "restore", path, "topic:events", "--replace", status=1, says=["lacks a part"])
 
 
 def lost_key(directory):
