@@ -232,7 +232,7 @@ static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u3
             "give --master-key-file",
             STR_ARG(name));
     buf_printf(out, ",\"subjects-us\":%lu,\"subjects\":\"", listed_us);
-    bool ok = subject_keys_fetch(k, secret, &call->place, name, out, problem);
+    bool ok = subject_keys_fetch(k, secret, &call->place, j, at, out, problem);
     buf_append_u8(out, '"');
     cipher_forget(secret, sizeof secret);
     if (ok && out->len > FILE_BYTES_MAX - CORE_KEYSPACES_MAX * KIB)

@@ -39,18 +39,125 @@ static void derive(const u8 backup_key[CIPHER_KEY_BYTES], u8 out[CIPHER_KEY_BYTE
     cipher_derive(backup_key, "subject keys", NULL, 0, out);
 }
 
-bool subject_keys_fetch(const struct backup_keys *k, const u8 backup_key[CIPHER_KEY_BYTES],
-                        const struct http_place *node, str keyspace, struct buf *out,
-                        char problem[BACKUP_PROBLEM_MAX])
+static int by_entry_name(const void *a, const void *b) { return memcmp(a, b, SUBJECT_NAME_BYTES); }
+
+/* Removes the entries whose names are in `others`, which gets sorted. */
+static void subtract(struct buf *entries, struct buf *others, size_t other_bytes)
 {
-    u8 key[CIPHER_KEY_BYTES], nonce[CIPHER_NONCE_BYTES], tag[CIPHER_TAG_BYTES];
-    struct restore_client client;
-    struct buf entries = {0};
+    struct buf kept = {0};
+    size_t count = others->len / other_bytes;
+
+    if (!count) return;
+    qsort(buf_bytes(others), count, other_bytes, by_entry_name);
+    for (size_t at = 0; at < entries->len; at += ENTRY_BYTES)
+        if (!bsearch(buf_bytes(entries) + at, buf_bytes(others), count, other_bytes, by_entry_name))
+            buf_append(&kept, buf_bytes(entries) + at, ENTRY_BYTES);
+    buf_done(entries);
+    *entries = kept;
+}
+
+static bool fetch_all(struct restore_sink *sink, struct buf *entries)
+{
     u64 cursor = 0;
 
-    bool ok = restore_client_open_subject_keys(&client, node, keyspace);
-    do ok = ok && fetch_page(&client.sink, &cursor, &entries);
-    while (ok && cursor);
+    while (fetch_page(sink, &cursor, entries))
+        if (!cursor) return true;
+    return false;
+}
+
+static bool remove_erased(struct restore_sink *sink, struct buf *entries)
+{
+    struct buf replies = {0}, erased = {0};
+    struct subject_record record;
+    struct subject_name name;
+    bool ok = true;
+
+    for (size_t at = 0; ok && at < entries->len;) {
+        for (u32 i = 0; ok && i < RESTORE_BATCH && at < entries->len; i++, at += ENTRY_BYTES) {
+            const str words[] = {STR("Q.SUBJECT"), STR("RECORD"),
+                                 str_from(buf_bytes(entries) + at, SUBJECT_NAME_BYTES)};
+            ok = restore_send_words(sink, 0, words, ARRAY_LEN(words));
+        }
+        ok = ok && sink->flush(sink, &replies);
+        for (struct reader r = reader_of(buf_str(&replies));
+             subject_next_record(&r, &name, &record);)
+            if (record.erased_at) buf_append_str(&erased, subject_name_str(&name));
+        buf_clear(&replies);
+    }
+    subtract(entries, &erased, SUBJECT_NAME_BYTES);
+    buf_done(&replies);
+    buf_done(&erased);
+    return ok;
+}
+
+struct listing {
+    const struct http_place *node;
+    const struct json *keyspaces;
+    u32 newest; /* of the keyspaces that share a backup key */
+    char *problem;
+};
+
+static bool ask_keyspace(const struct listing *l, u32 k,
+                         bool (*ask)(struct restore_sink *sink, struct buf *entries),
+                         struct buf *entries)
+{
+    str name = json_get_str(l->keyspaces, k, "name");
+    struct restore_client client;
+
+    bool ok = restore_client_open_subject_keys(&client, l->node, name) &&
+              ask(&client.sink, entries);
+    if (!ok)
+        (void)snprintf(l->problem, BACKUP_PROBLEM_MAX, "cannot read the subjects' keys of %.*s: %s",
+                       STR_ARG(name), client.sink.problem);
+    restore_client_close(&client);
+    return ok;
+}
+
+/* The hidden keyspace after `k` with subjects and with the name of the newest; 0: none. */
+static u32 next_namesake(const struct listing *l, u32 k)
+{
+    const struct json *j = l->keyspaces;
+    u32 all = json_get(j, 0, "hidden");
+    str name = json_get_str(j, l->newest, json_get(j, l->newest, "state") ? "public-name" : "name");
+
+    while (all && (k = json_each(j, all, k)))
+        if (k != l->newest && json_get(j, k, "subjects") &&
+            str_equal(json_get_str(j, k, "public-name"), name))
+            return k;
+    return 0;
+}
+
+/* The backups of a replaced keyspace need the keys of subjects that its successor has never seen. */
+static bool add_replaced(const struct listing *l, u32 k, struct buf *entries)
+{
+    str key = json_get_str(l->keyspaces, l->newest, "backup-key");
+    struct buf more = {0};
+
+    if (!str_begins(json_get_str(l->keyspaces, k, "backup-key"),
+                    str_from(key.at, 2UL * MASTER_NAME_BYTES)))
+        return true;
+    bool ok = ask_keyspace(l, k, fetch_all, &more);
+    subtract(&more, entries, ENTRY_BYTES);
+    ok = ok && ask_keyspace(l, l->newest, remove_erased, &more);
+    for (u32 other = 0; ok && more.len && (other = next_namesake(l, other));)
+        ok = other == k || ask_keyspace(l, other, remove_erased, &more);
+    buf_append_str(entries, buf_str(&more));
+    buf_done(&more);
+    return ok;
+}
+
+bool subject_keys_fetch(const struct backup_keys *k, const u8 backup_key[CIPHER_KEY_BYTES],
+                        const struct http_place *node, const struct json *keyspaces, u32 keyspace,
+                        struct buf *out, char problem[BACKUP_PROBLEM_MAX])
+{
+    u8 key[CIPHER_KEY_BYTES], nonce[CIPHER_NONCE_BYTES], tag[CIPHER_TAG_BYTES];
+    const struct listing l = {node, keyspaces, keyspace, problem};
+    struct buf entries = {0};
+
+    problem[0] = 0;
+    bool ok = ask_keyspace(&l, keyspace, fetch_all, &entries);
+    for (u32 other = 0; ok && (other = next_namesake(&l, other));)
+        ok = add_replaced(&l, other, &entries);
     if (ok) {
         derive(backup_key, key);
         cipher_random(nonce, sizeof nonce);
@@ -59,11 +166,7 @@ bool subject_keys_fetch(const struct backup_keys *k, const u8 backup_key[CIPHER_
         hex_append(out, nonce, sizeof nonce);
         hex_append(out, tag, sizeof tag);
         hex_append(out, buf_bytes(&entries), entries.len);
-    } else {
-        (void)snprintf(problem, BACKUP_PROBLEM_MAX, "cannot read the subjects' keys of %.*s: %s",
-                       STR_ARG(keyspace), client.sink.problem);
     }
-    restore_client_close(&client);
     buf_done(&entries);
     return ok;
 }

@@ -24,8 +24,8 @@ struct subject_key {
 
 /* Appends the keyspace's keys, encrypted with its backup key, as hex. False: `problem`. */
 bool subject_keys_fetch(const struct backup_keys *k, const u8 backup_key[CIPHER_KEY_BYTES],
-                        const struct http_place *node, str keyspace, struct buf *out,
-                        char problem[BACKUP_PROBLEM_MAX]);
+                        const struct http_place *node, const struct json *keyspaces, u32 keyspace,
+                        struct buf *out, char problem[BACKUP_PROBLEM_MAX]);
 /* Adds those to k->subjects, for the latest of k->at. False: the text is damaged. */
 bool subject_keys_add(struct backup_keys *k, str hex);
 void subject_keys_sort(struct backup_keys *k); /* after the last subject_keys_add */
