@@ -2,6 +2,7 @@
 
 import binascii
 import itertools
+import http.client
 import json
 import os
 import re
@@ -350,6 +351,55 @@ def test_an_erased_subject_stays_erased_through_drops_and_restores(site):
     site.backup("tuesday")
     site.restore("monday", "people")
     assert_only_bob("people")
+
+
+def test_the_keys_file_keeps_the_subjects_of_a_replaced_keyspace(site):
+    site.create("people", "subjects=hashtag")
+    site.backup("monday")
+    site.restore("monday", "people", "--replace")
+    site.redis("people", "MSET", "a:{ann}", 1, "a:{bob}", 2)
+    site.backup("tuesday")
+    site.quorate("ks", "undrop", "people", "--replace", "--accept-risk")
+    site.quorate("subject", "erase", "people", "ann", "--yes")
+    for day in "wednesday", "thursday":
+        site.backup(day)
+        assert ": 1 key" in site.quorate("backup", "verify", str(site.dir / "tuesday"), *site.keys)
+        site.restore("monday", "people", "--replace")
+    site.restore("tuesday", "people", "--replace")
+    assert site.redis("people", "MGET", "a:{ann}", "a:{bob}") == [None, b"2"]
+
+
+def test_a_restore_installs_no_erased_or_foreign_backup_key(site, tmp_path):
+    site.create("orders")
+    site.backup("monday")
+    site.quorate("ks", "erase", "orders", "--yes")
+    site.restore("monday", "orders", "--replace")
+    assert not site.show("orders").get("backup-key")
+    with Site(tmp_path / "other") as other:
+        other.start()
+        other.quorate("restore", str(site.dir / "monday"), "orders", *site.keys)
+        other.backup("tuesday")
+
+
+def test_the_administrator_of_one_keyspace_restores_but_inherits_nothing(site, monkeypatch):
+    site.create("mine")
+    site.redis("mine", "SET", "a", "old")
+    site.backup("monday")
+    site.redis("mine", "SET", "a", "new")
+    site.add_admin()
+    site.quorate(
+        "user", "set", "tenant", "on", ">secret", "+admin.read", "(keyspace=mine ~* +@all)"
+    )
+    connection = http.client.HTTPConnection("127.0.0.1", site.node(1).admin_port)
+    login = {"Authorization": f"Basic {b64('tenant:secret')}"}
+    connection.request("POST", "/v1/keyspaces/mine/inherit", "number=99", login)
+    assert connection.getresponse().status == 403
+    connection.close()
+    with monkeypatch.context() as patch:
+        patch.setenv("QUORATE_USER", "tenant")
+        patch.setenv("QUORATE_PASSWORD", "secret")
+        site.restore("monday", "mine", "--replace")
+    assert site.redis(16, "GET", "a") == b"old"
 
 
 def test_a_secured_cluster_undoes_and_replaces_without_its_leader(tmp_path):

@@ -15,7 +15,7 @@ bool keyspace_get(struct verb_call *call, str name)
 {
     struct buf path = {0};
 
-    buf_append_text(&path, "/v1/keyspaces?only=");
+    buf_append_text(&path, "/v1/keyspaces?kafka=1&only=");
     percent_append(&path, name, "-_.");
     buf_append_u8(&path, 0);
     bool ok = call_get(call, (const char *)buf_bytes(&path));

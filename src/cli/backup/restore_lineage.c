@@ -40,16 +40,28 @@ bool restore_skip_ids(struct verb_call *call, const struct restore_source *s)
     return keyspace_post(call, STR("default"), "/inherit", str_of(body));
 }
 
+/* Another cluster's key may be under another master key, with which the next backup would fail.
+ * A keyspace of the backup's lineage lacks the key only after `ks erase`. */
+static bool needs_backup_key(const struct json *present, str name, const struct restore_source *s)
+{
+    u32 k = keyspace_item(present, 0, name);
+
+    return str_equal(json_get_str(present, 0, "cluster"),
+                     json_get_str(s->manifest, s->root, "cluster")) &&
+           (!k || lineage_of(present, 0, k) != lineage_of(s->manifest, s->root, s->k));
+}
+
 bool restore_inherit(const struct restore_target *t, const struct restore_source *s, bool is_new)
 {
     bool is_copy = backup_flags(t->call)->as, has_lineages;
     struct buf body = {0};
 
     if (!restore_read_level(t->call, &has_lineages)) return false;
-    if (!has_lineages) return true;
+    if (!has_lineages || !json_get_true(&t->call->answer, 0, "may-inherit")) return true;
+    if (s->key && !keyspace_get(t->call, t->name)) return false;
     buf_printf(&body, "lineage=%lu", lineage_of(s->manifest, s->root, s->k));
     if (is_new && !is_copy) buf_printf(&body, "&number=%lu", number_of(s->manifest, s->k));
-    if (s->key && !is_copy && !backup_flags(t->call)->one_node) { /* a rehearsal has its own keys */
+    if (s->key && !is_copy && needs_backup_key(&t->call->answer, t->name, s)) {
         buf_append_text(&body, "&key=");
         backup_keys_append_wrapped(s->keys, s->key->secret, &body);
     }

@@ -10,6 +10,7 @@
 #include "model/kv/redis/subjects.h"
 #include "security/auth/acl.h"
 #include "security/auth/range.h"
+#include "server/access/authorize.h"
 #include "server/node/audit.h"
 #include "server/node/backup_formats.h"
 #include "server/node/backup_restore.h"
@@ -47,6 +48,14 @@ static const struct core_keyspace *find_keyspace(struct admin_request *r)
     return NULL;
 }
 
+static bool may_inherit(struct admin_client *c)
+{
+    struct access *access = node_access(c->door->node);
+    struct auth_request request = auth_verb_request(AUTH_ADMIN_WRITE, (str){0});
+
+    return access_is_open(access) || access_would_allow(access, &c->principal, &request);
+}
+
 void admin_get_restore(struct admin_request *r)
 {
     const struct core_keyspace *k = find_keyspace(r);
@@ -62,6 +71,7 @@ void admin_get_restore(struct admin_request *r)
     json_put_number(out, &first, "level", core_cluster(admin_map(r))->version);
     json_put_number(out, &first, "next-id", core_cluster(admin_map(r))->next_keyspace);
     json_put_bool(out, &first, "authenticated", r->client->principal.is_verified);
+    json_put_bool(out, &first, "may-inherit", may_inherit(r->client));
     const struct core_node *inside = core_may_serve(admin_map(r), k, r->door->self->config.self)
                                          ? NULL
                                          : core_node_inside(admin_map(r), k);

@@ -320,8 +320,7 @@ static const struct route {
      .is_of_keyspace = true,
      .make = admin_make_ks_switch,
      .what = "put that copy in the place of the keyspace replaces=ID"},
-    {.path = "/v1/keyspaces/*/inherit",
-     .is_of_keyspace = true,
+    {.path = "/v1/keyspaces/*/inherit", /* numbers, lineages and keys affect other keyspaces */
      .make = admin_make_ks_inherit,
      .what = "take number=N, lineage=N and key=HEX from a backup that is being restored"},
     {.path = "/v1/keyspaces/*/key",
