@@ -421,8 +421,10 @@ static const struct verb verbs[] = {
      "rewrite the key file of encrypted backups, without the keys of dropped or erased keyspaces "
      "and subjects",
      1, 1, VERB_TELLS, backup_keep_keys, &backup_keys_flags},
-    {"agent", "SCHEDULE", "take, rehearse and expire the backups of a schedule, until stopped", 0,
-     1, VERB_TELLS, backup_agent, &backup_take_flags},
+    {"agent", "[SCHEDULE]",
+     "take, rehearse and expire the backups of SCHEDULE until stopped; without SCHEDULE, the word "
+     "agent is a DIR",
+     0, 1, VERB_TELLS, backup_agent, &backup_take_flags},
     {NULL, "DIR", "", 1, 1, VERB_TELLS, backup_take, &backup_take_flags},
 };
 
