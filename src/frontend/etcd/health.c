@@ -160,13 +160,15 @@ static void probe_without_keyspace(struct probe *p)
     const struct routes *routes = p->call.endpoint->frontend->routes;
     const struct core *map = routes_map(routes);
 
-    if (!map || routes_map_is_awaited(routes) || p->call.endpoint->problem[0])
+    if (map && core_cluster(map)->version < 3) {
+        respond(&p->call, "quorate: the etcd API needs format level 3; run quorate version raise");
+        return;
+    }
+    p->has_read = map && !p->call.endpoint->problem[0];
+    if (!p->has_read || (p->checks & BIT(LINEARIZABLE_READ) && routes_map_is_awaited(routes)))
         on_probe_failed(&p->call, ETCD_NO_LEADER);
     else
-        respond(&p->call,
-                core_cluster(map)->version < 3
-                    ? "quorate: the etcd API needs format level 3; run quorate version raise"
-                    : NULL);
+        respond(&p->call, NULL);
 }
 
 static void start_probe(struct probe *p)
