@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "model/core/buckets.h"
 #include "model/core/core.h"
+#include "model/core/definitions.h"
 #include "model/core/hidden.h"
 #include "model/core/topics.h"
 #include "replica/machine/machine.h"
@@ -85,7 +86,9 @@ static enum machine_growth growth(const struct machine *m, const struct entry *e
     case CORE_KS_CREATE: return GROWTH_ADDS;
     case CORE_TOPIC: return growth_of_topic(cmd.key);
     case CORE_BUCKET: return cmd.kind < CORE_BUCKET_DROP ? GROWTH_ADDS : GROWTH_FREES;
-    case CORE_DEFINE: return cmd.flags & CORE_UNDEFINE ? GROWTH_FREES : GROWTH_ADDS;
+    case CORE_DEFINE:
+        if (cmd.flags & CORE_UNDEFINE) return GROWTH_FREES;
+        return cmd.kind == CORE_SCHEDULE ? GROWTH_BOUNDED : GROWTH_ADDS; /* backups must go on */
     case CORE_HIDDEN: return cmd.kind == CORE_HIDDEN_STAGE ? GROWTH_ADDS : GROWTH_FREES;
     case CORE_KS_DROP:
     case CORE_KS_SET:

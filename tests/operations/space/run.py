@@ -14,6 +14,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import fillers
+from lib.backup_agent import running_agent
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
 from lib.etcd import b64
 from lib.ledger import Agent, name, open_ledger
@@ -118,6 +119,10 @@ def restart_back_up_and_join(directory):
         backup = str(Path(cluster.dir, "backup"))
         cluster.quorate("backup", backup)
         must(cluster.binary, "backup", "verify", backup)
+        administer(cluster, "settings", "drop=erase")
+        administer(cluster, "schedule", "set", "main", f"to={cluster.dir}", "every=1h", "keep=1d")
+        with running_agent(cluster, "main"):
+            wait_until(lambda: "last complete" in cluster.quorate("schedule", "list"), "a run", 1)
         newcomer = cluster.add_node()
         newcomer.start()
         wait_until(newcomer.is_ready, "a new node joins")
