@@ -351,7 +351,7 @@ void admin_post_recover(struct admin_request *r)
         admin_refuse(r->reply, 503, "NOQUORUM", "a replica that does not answer may have the lost rows");
         return;
     case ERR_UNSUPPORTED:
-        admin_refuse(r->reply, 409, "LEVEL", "this recovery needs format level 4: upgrade every node and run " "quorate version raise, or drop the keyspace");
+        admin_refuse(r->reply, 409, "LEVEL", "this recovery needs format level 4: upgrade every node and run quorate version raise, or drop the keyspace");
         return;
     case ERR_NOT_FOUND:
         admin_refuse(r->reply, 409, "NOSUCH", "group %llu has no replica on this node", id);
