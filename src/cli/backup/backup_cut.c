@@ -352,7 +352,8 @@ static bool ask_hold(struct backup_cut *c, u32 n, int for_ms, struct json *out)
 {
     char path[128];
 
-    snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d", c->id, for_ms);
+    snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d%s", c->id, for_ms,
+             c->undrained ? "&undrained=1" : "");
     return ask_node(c, n, "POST", path, out);
 }
 
@@ -398,7 +399,8 @@ static bool gather(struct backup_cut *c, int for_ms,
 }
 
 /* Until no transaction over partitions is open. One whose coordinator has died takes longer than
- * others should wait, so the attempt fails then. */
+ * others should wait, so the attempt fails then. A transaction with a missing partition never ends, so
+ * a partial backup goes on after the longest wait. */
 static bool drain(struct backup_cut *c)
 {
     nanos until = tool_now(c->env) + u64_min(++c->drains, GROWTH_MAX) * DRAIN_MS * NANOS_MS;
@@ -406,8 +408,9 @@ static bool drain(struct backup_cut *c)
 
     while (gather(c, DRAIN_LEASE_MS, ask_drain)) {
         if (!c->draining) return true;
-        if (!backoff_wait(&wait))
-            return say(c, "%u groups have unfinished transactions", c->draining);
+        if (backoff_wait(&wait)) continue;
+        if (c->missing_count && c->drains >= GROWTH_MAX) c->undrained = c->draining;
+        return c->undrained || say(c, "%u groups have unfinished transactions", c->draining);
     }
     return false;
 }
@@ -524,6 +527,7 @@ static bool agree(struct backup_cut *c)
 {
     c->id = (tool_random(c->env) >> 2) + 1;
     c->has_ended = false;
+    c->undrained = 0;
     if (!gather(c, 1, ask_drain)) return false;
     if (drain(c) && gather(c, HOLD_MS, ask_hold) && cut(c) && is_same_cutting(c) &&
         wait_for_cuts(c))
@@ -608,5 +612,9 @@ bool backup_cut_make(struct backup_cut *c)
         }
         if (!pause_after(attempt)) return say(c, "stopped");
     }
+    if (c->undrained)
+        fprintf(stderr,
+                "%u groups have unfinished transactions, whose writes the backup may lack\n",
+                c->undrained);
     return true;
 }

@@ -42,6 +42,7 @@ struct backup_cut {
     u32 node_count, group_count, other_count;
     u32 missing_count; /* these follow the group_count groups of the cut */
     u32 draining;      /* groups that had a transaction open when they were last asked */
+    u32 undrained;     /* groups that a partial backup cuts with open transactions */
     u32 drains;        /* attempts that waited for those */
     u32 status;        /* of the latest answer; 0: there was none */
     bool is_final;     /* no further attempt can help */

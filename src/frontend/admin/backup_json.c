@@ -77,11 +77,12 @@ void admin_post_backup_drain(struct admin_request *r)
 
 void admin_post_backup_hold(struct admin_request *r)
 {
-    u64 id, for_ms;
+    u64 id, for_ms, undrained;
 
+    if (!admin_take_number(r, "undrained", 1, 0, &undrained)) return;
     if (!take_u64(r, "id", &id) || !take_u64(r, "for-ms", &for_ms)) return;
     struct list_writer w = begin(r);
-    node_backup_hold(r->door->node, id, u64_min(for_ms, 1000000) * NANOS_MS, put_group, &w);
+    node_backup_hold(r->door->node, id, u64_min(for_ms, 1000000) * NANOS_MS, undrained, put_group, &w);
     buf_append_text(w.out, "]}\n");
 }
 

@@ -4,6 +4,7 @@
 #include "replica/machine/backup.h"
 #include "replica/machine/backup_missing.h"
 #include "replica/machine/files.h"
+#include "replica/part/cut_undrained.h"
 
 #define WRITE_PATIENCE (60 * NANOS_SEC)  /* from the barrier to its checkpoint */
 #define READ_PATIENCE  (120 * NANOS_SEC) /* from one piece of rows to the next */
@@ -80,6 +81,12 @@ bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc)
         p->cut.drain_until = p->now + DRAIN_FOR;
         return false;
     }
+    return part_cut_hold_undrained(p, id, until, last_hlc);
+}
+
+bool part_cut_hold_undrained(struct part *p, u64 id, nanos until, u64 *last_hlc)
+{
+    if (!may_cut(p)) return false;
     give_up(p, PART_CUT_HELD);
     p->cut.id = id;
     p->cut.until = until;

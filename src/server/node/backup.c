@@ -1,6 +1,6 @@
 #include "server/node/backup.h"
 
-#include "replica/part/backup.h"
+#include "replica/part/cut_undrained.h"
 #include "replica/part/reshape.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
@@ -54,14 +54,14 @@ void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void
     }
 }
 
-void node_backup_hold(struct node *n, u64 id, nanos how_long, backup_each_fn each, void *context)
+void node_backup_hold(struct node *n, u64 id, nanos how_long, bool is_undrained, backup_each_fn each, void *context)
 {
     nanos until = env_mono(n->self.env) + u64_min(how_long, BACKUP_HOLD_MAX);
     u64 hlc;
 
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = source_at(n, i);
-        if (!h || !part_cut_hold(h->part, id, until, &hlc)) continue;
+        if (!h || !(is_undrained ? part_cut_hold_undrained : part_cut_hold)(h->part, id, until, &hlc)) continue;
         parts_touch(n->host.parts, h);
         tell(h, hlc, each, context);
     }

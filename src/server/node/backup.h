@@ -21,7 +21,8 @@ typedef void (*backup_each_fn)(void *context, const struct backup_group *g);
 /* The groups that could be held here prepare no new transaction for so long, and are named. */
 void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context);
 /* Of those led here: they stamp nothing for so long. Who is not named did not hold. */
-void node_backup_hold(struct node *n, u64 id, nanos how_long, backup_each_fn each, void *context);
+void node_backup_hold(struct node *n, u64 id, nanos how_long, bool is_undrained,
+                      backup_each_fn each, void *context);
 /* Each group that was held under this id, cut or failed. */
 void node_backup_cut(struct node *n, u64 id, u64 stamp, backup_each_fn each, void *context);
 void node_backup_state(struct node *n, backup_each_fn each, void *context);

@@ -169,8 +169,9 @@ void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void
     each(context, &(struct backup_group){.group = 2, .is_drained = true});
     each(context, &(struct backup_group){.group = 3});
 }
-void node_backup_hold(struct node *n, u64 id, nanos how_long, backup_each_fn each, void *context)
+void node_backup_hold(struct node *n, u64 id, nanos how_long, bool is_undrained, backup_each_fn each, void *context)
 {
+    (void)is_undrained;
     struct backup_group g = {.group = 2, .hlc = 1000 + id, .state = 1};
 
     fixture_of(n)->held_for = how_long;
