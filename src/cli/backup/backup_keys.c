@@ -204,6 +204,16 @@ static u64 listed_at(const struct json *file, str keyspace)
     return latest;
 }
 
+/* The file's item for this backup key. 0: none. */
+static u32 find_listed(const struct json *file, str key)
+{
+    u32 all = file->count ? json_get(file, 0, "backup-keys") : 0;
+
+    for (u32 at = 0; all && (at = json_each(file, all, at));)
+        if (str_begins(json_get_str(file, at, "key"), str_from(key.at, NAME_DIGITS))) return at;
+    return 0;
+}
+
 /* Of the keyspace `at` in the call's answer. The list has a hash of each subject, so a residency
  * applies to it. A file that has the list never loses it, because backups need it. False: said. */
 static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u32 at,
@@ -231,9 +241,20 @@ static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u3
             "the keys of the subjects of %.*s need the master key of the last backup: "
             "give --master-key-file",
             STR_ARG(name));
-    buf_printf(out, ",\"subjects-us\":%lu,\"subjects\":\"", listed_us);
-    bool ok = subject_keys_fetch(k, secret, &call->place, j, at, out, problem);
-    buf_append_u8(out, '"');
+    u32 listed = find_listed(old, json_get_str(j, at, "backup-key"));
+    struct subject_fallback fallback = {.hex = listed ? json_get_str(old, listed, "subjects")
+                                                      : STR("")};
+    buf_append_text(out, ",\"subjects\":\"");
+    bool ok = subject_keys_fetch(k, secret, &call->place, j, at,
+                                 backup_flags(call)->skip_damaged ? &fallback : NULL, out, problem);
+    if (fallback.is_used && json_get(j, at, "state")) /* the list is no newer than it was */
+        listed_us = listed ? json_get_u64(old, listed, "subjects-us") : 0;
+    buf_printf(out, "\",\"subjects-us\":%lu", listed_us);
+    if (ok && fallback.is_used)
+        fprintf(stderr,
+                "the dropped or replaced keyspace %.*s does not answer: the keys file keeps "
+                "its subjects' keys, and may lack its latest erasures\n",
+                STR_ARG(public_name(j, at)));
     cipher_forget(secret, sizeof secret);
     if (ok && out->len > FILE_BYTES_MAX - CORE_KEYSPACES_MAX * KIB)
         return !call_fail(call, "TOOBIG", "a keys file holds at most 10 million subjects");

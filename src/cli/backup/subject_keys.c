@@ -95,7 +95,16 @@ struct listing {
     const struct json *keyspaces;
     u32 newest; /* of the keyspaces that share a backup key */
     char *problem;
+    struct subject_fallback *fallback;
 };
+
+/* The client calls this before a retry. */
+static bool use_fallback(void *fallback, u64 bytes)
+{
+    (void)bytes;
+    ((struct subject_fallback *)fallback)->is_used = true;
+    return false;
+}
 
 static bool ask_keyspace(const struct listing *l, u32 k,
                          bool (*ask)(struct restore_sink *sink, struct buf *entries),
@@ -104,8 +113,12 @@ static bool ask_keyspace(const struct listing *l, u32 k,
     str name = json_get_str(l->keyspaces, k, "name");
     struct restore_client client;
 
-    bool ok = restore_client_open_subject_keys(&client, l->node, name) &&
-              ask(&client.sink, entries);
+    bool ok = restore_client_open_subject_keys(&client, l->node, name);
+    if (l->fallback && json_get(l->keyspaces, k, "state")) {
+        client.progress = use_fallback;
+        client.context = l->fallback;
+    }
+    ok = ok && ask(&client.sink, entries);
     if (!ok)
         (void)snprintf(l->problem, BACKUP_PROBLEM_MAX, "cannot read the subjects' keys of %.*s: %s",
                        STR_ARG(name), client.sink.problem);
@@ -141,6 +154,32 @@ static bool add_replaced(const struct listing *l, u32 k, struct buf *entries)
     ok = ok && ask_keyspace(l, l->newest, remove_erased, &more);
     for (u32 other = 0; ok && more.len && (other = next_namesake(l, other));)
         ok = other == k || ask_keyspace(l, other, remove_erased, &more);
+    if (ok) buf_append_str(entries, buf_str(&more));
+    buf_done(&more);
+    return ok;
+}
+
+/* Adds the keys of the file, except for subjects that the visible keyspace has erased. */
+static bool add_listed(const struct listing *l, struct cipher *cipher,
+                       const u8 backup_key[CIPHER_KEY_BYTES], struct buf *entries)
+{
+    struct backup_key key = {0};
+    struct backup_keys file = {.cipher = cipher, .at = &key, .count = 1};
+    struct buf more = {0};
+
+    mem_copy(key.secret, backup_key, sizeof key.secret);
+    bool ok = !l->fallback->hex.len || subject_keys_add(&file, l->fallback->hex);
+    cipher_forget(&key, sizeof key);
+    if (!ok) (void)snprintf(l->problem, BACKUP_PROBLEM_MAX, "the keys file is damaged");
+    for (u32 i = 0; i < file.subject_count; i++) {
+        buf_append_str(&more, subject_name_str(&file.subjects[i].name));
+        buf_append(&more, file.subjects[i].secret, SUBJECT_KEY_BYTES);
+        cipher_forget(&file.subjects[i], sizeof *file.subjects);
+    }
+    mem_free(file.subjects);
+    subtract(&more, entries, ENTRY_BYTES);
+    if (ok && !json_get(l->keyspaces, l->newest, "state"))
+        ok = ask_keyspace(l, l->newest, remove_erased, &more);
     buf_append_str(entries, buf_str(&more));
     buf_done(&more);
     return ok;
@@ -148,16 +187,18 @@ static bool add_replaced(const struct listing *l, u32 k, struct buf *entries)
 
 bool subject_keys_fetch(const struct backup_keys *k, const u8 backup_key[CIPHER_KEY_BYTES],
                         const struct http_place *node, const struct json *keyspaces, u32 keyspace,
-                        struct buf *out, char problem[BACKUP_PROBLEM_MAX])
+                        struct subject_fallback *fallback, struct buf *out,
+                        char problem[BACKUP_PROBLEM_MAX])
 {
     u8 key[CIPHER_KEY_BYTES], nonce[CIPHER_NONCE_BYTES], tag[CIPHER_TAG_BYTES];
-    const struct listing l = {node, keyspaces, keyspace, problem};
+    const struct listing l = {node, keyspaces, keyspace, problem, fallback};
     struct buf entries = {0};
 
     problem[0] = 0;
     bool ok = ask_keyspace(&l, keyspace, fetch_all, &entries);
     for (u32 other = 0; ok && (other = next_namesake(&l, other));)
         ok = add_replaced(&l, other, &entries);
+    if (fallback && fallback->is_used) ok = add_listed(&l, k->cipher, backup_key, &entries);
     if (ok) {
         derive(backup_key, key);
         cipher_random(nonce, sizeof nonce);

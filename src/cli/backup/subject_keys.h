@@ -22,10 +22,18 @@ struct subject_key {
 
 /* ---- subject_keys.c: the keys file ---- */
 
-/* Appends the keyspace's keys, encrypted with its backup key, as hex. False: `problem`. */
+/* For --skip-damaged: the keys file stands in for a hidden keyspace that does not answer. */
+struct subject_fallback {
+    str hex; /* the file's list for this backup key; may be empty */
+    bool is_used;
+};
+
+/* Appends the keyspace's keys, encrypted with its backup key, as hex. False: `problem`.
+ * `fallback` may be NULL. */
 bool subject_keys_fetch(const struct backup_keys *k, const u8 backup_key[CIPHER_KEY_BYTES],
                         const struct http_place *node, const struct json *keyspaces, u32 keyspace,
-                        struct buf *out, char problem[BACKUP_PROBLEM_MAX]);
+                        struct subject_fallback *fallback, struct buf *out,
+                        char problem[BACKUP_PROBLEM_MAX]);
 /* Adds those to k->subjects, for the latest of k->at. False: the text is damaged. */
 bool subject_keys_add(struct backup_keys *k, str hex);
 void subject_keys_sort(struct backup_keys *k); /* after the last subject_keys_add */
