@@ -21,13 +21,13 @@ LARGE = os.urandom(300_000)
 
 
 class Site(FourProtocols):
-    def __init__(self, directory, nodes=1, **options):
+    def __init__(self, directory, nodes=1, flags=LONG_REQUEST_TIMEOUT, **options):
         directory.mkdir(exist_ok=True)
         master = directory / "master.key"
         master.touch(0o600)
         master.write_text(os.urandom(32).hex())
         encryption = ["--master-key-file", str(master)]
-        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, *encryption], **options)
+        super().__init__(directory, nodes, [*flags, *encryption], **options)
         self.keys = [*encryption, "--keys", str(directory / "backup.keys")]
 
     def create(self, name, *settings):

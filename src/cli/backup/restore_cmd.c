@@ -28,6 +28,7 @@
 #include <string.h>
 
 struct restore {
+    bool is_unfenced; /* of any target: the restore goes on, and exits with 1 */
     struct verb_call *call;
     const char *dir;
     char snapshot_dir[BACKUP_DIR_MAX];
@@ -242,14 +243,17 @@ static bool is_empty(struct restore *r, struct target *t, u32 there)
                                               "overwrite its contents with --accept-risk",
                                               STR_ARG(t->into.name));
     if (!restore_target_check(&t->into, &has_keys)) return false;
+    bool can_replace = false;
+    if (has_keys && !restore_read_level(r->call, &can_replace)) return false;
     if (has_keys && r->snapshot_dir[0])
-        return refuse(r, "keyspace %.*s has been written to: use --replace, or name a new keyspace",
-                      STR_ARG(t->into.name));
+        return refuse(r, "keyspace %.*s has been written to: %s, or name a new keyspace",
+                      STR_ARG(t->into.name), can_replace ? "use --replace" : "drop it");
     return !has_keys ||
            refuse(r, "keyspace %.*s holds keys already: %s, or use --as NAME",
                   STR_ARG(t->into.name),
                   is_default(t) ? "empty it with FLUSHALL, because it cannot be replaced"
-                                : "empty it (FLUSHALL), use --replace");
+                  : can_replace ? "empty it (FLUSHALL), use --replace"
+                                : "empty it (FLUSHALL), drop it");
 }
 
 /* Afterwards the keyspace exists, and is empty or will be replaced. */
@@ -495,7 +499,9 @@ static bool load(struct restore *r, struct target *t)
              (erased_later == erased ||
               refuse(r, "a subject of %.*s was erased during the restore: run it again",
                      STR_ARG(t->into.name)));
-    return restore_target_end(&t->into, ok);
+    ok = restore_target_end(&t->into, ok);
+    r->is_unfenced |= t->into.is_unfenced;
+    return ok;
 }
 
 static bool restore_topic(struct restore *r, u32 k)
@@ -740,6 +746,7 @@ static int restore_snapshot(struct restore *r)
     progress_begin(&r->progress, "restore", bytes);
     bool ok = item_name(call) ? restore_one_item(r, str_of(keyspace), bytes)
                               : prepare(r, &t) && restore_keyspace(r, &t);
+    ok = ok && !r->is_unfenced;
     progress_end(&r->progress);
     json_done(&r->manifest);
     if (ok && call->json) printf("{\"keys\":%lu}\n", r->counts.keys);
@@ -783,7 +790,7 @@ static int restore_run(struct verb_call *call)
     ok = ok && backup_manifest_fit_one_node(call, &r.manifest, r.root);
     u64 stamp = ok ? json_get_u64(&r.manifest, r.root, "stamp") : 0;
     ok = ok && restore_parts(&r, totals.bytes);
-    ok = restore_users_end(&r.users) && ok;
+    ok = restore_users_end(&r.users) && ok && !r.is_unfenced;
     json_done(&r.manifest);
     backup_keys_done(&r.secrets);
     if (ok) print_result(&r, stamp);

@@ -121,5 +121,8 @@ bool restore_target_end(struct restore_target *t, bool is_complete)
         return false;
     }
     (void)snprintf(body, sizeof body, "replaces=%lu", t->original);
-    return keyspace_post(t->call, str_of(t->loaded), "/switch", str_of(body));
+    if (keyspace_post(t->call, str_of(t->loaded), "/switch", str_of(body))) return true;
+    const struct json *j = &t->call->answer;
+    t->is_unfenced = j->count && str_equal(json_get_str(j, 0, "error"), STR("UNFENCED"));
+    return t->is_unfenced;
 }

@@ -14,7 +14,8 @@ struct restore_target {
     str name;         /* borrowed */
     char loaded[256]; /* the name that takes the data */
     bool replaces;
-    u64 original; /* the id of the keyspace that is replaced, once the copy exists */
+    bool is_unfenced; /* reported: the copy is in place, but some nodes may serve the original */
+    u64 original;     /* the id of the keyspace that is replaced, once the copy exists */
 };
 
 void restore_target_init(struct restore_target *t, struct verb_call *call, str name);

@@ -2,6 +2,7 @@
 #include "frontend/admin/admin_internal.h"
 
 #include "base/mem.h"
+#include "server/cluster/fence.h"
 
 struct admin_ask {
     struct admin_wait wait;
@@ -68,6 +69,11 @@ static void on_done(struct wish *w, const struct wish_answer *a)
 
     if (a->reply)
         admin_put_core_reply(&out, &ask->cmd, a->reply);
+    else if (str_equal(a->failed->name, STR(FENCE_UNCONFIRMED)))
+        admin_refuse(
+            &out, 504, "UNFENCED",
+            "the change is made, but too few replicas of the old keyspace have confirmed "
+            "it. Nodes that are cut off may still serve the old keyspace: stop or reconnect them");
     else
         put_failure(&out, a->failed);
     if (out.status == 200 && !a->all_know) {

@@ -2,6 +2,7 @@
 #include "server/cluster/wish.h"
 
 #include "base/mutant.h"
+#include "server/cluster/fence.h"
 
 #define SETTLE_TIME                                                                                \
     (5 * NANOS_SEC) /* a node that lives and does not follow the map is not waited for any longer */
@@ -52,6 +53,19 @@ static void on_done(struct cluster_request *request, const struct core_reply *re
     end(w, &(struct wish_answer){.reply = reply, .failed = failed, .all_know = true});
 }
 
+/* Marks the wishes that wait for a fence. */
+static void on_hidden(struct cluster_request *request, const struct core_reply *reply,
+                      const struct outcome *failed)
+{
+    on_done(request, reply, failed);
+}
+
+static bool lacks_fence(const struct wish *w)
+{
+    return w->request.done == on_hidden && w->reply.status == CORE_OK &&
+           !fence_is_confirmed(w->cluster, w->reply.epoch);
+}
+
 static struct wish *next_due(struct wishes *s, bool *all_know)
 {
     LIST_EACH(at, &s->all)
@@ -59,7 +73,7 @@ static struct wish *next_due(struct wishes *s, bool *all_know)
         struct wish *w = CONTAINER_OF(at, struct wish, link);
         if (!w->reply.epoch) continue;
         *all_know = cluster_has_settled(w->cluster, w->reply.epoch, w->keyspace);
-        if (*all_know || s->self->now >= w->until) return w;
+        if ((*all_know && !lacks_fence(w)) || s->self->now >= w->until) return w;
     }
     return NULL;
 }
@@ -71,8 +85,11 @@ void wishes_look(struct wishes *s)
 
     while ((w = next_due(s, &all_know))) {
         struct core_reply reply = w->reply;
+        struct outcome unfenced = {.kind = OUTCOME_UNKNOWN, .name = STR(FENCE_UNCONFIRMED)};
+        struct wish_answer answer = {.reply = &reply, .all_know = all_know};
+        if (lacks_fence(w)) answer = (struct wish_answer){.failed = &unfenced};
         w->reply.epoch = 0;
-        end(w, &(struct wish_answer){.reply = &reply, .all_know = all_know});
+        end(w, &answer);
     }
 }
 
@@ -87,7 +104,7 @@ void wish_begin(struct wishes *s, struct wish *w, struct cluster *c, const struc
 {
     w->of = s;
     w->cluster = c;
-    w->request.done = on_done;
+    w->request.done = fence_is_needed(c, cmd) ? on_hidden : on_done;
     w->makes_keyspace = cmd->op == CORE_KS_CREATE || cmd->op == CORE_TOPIC ||
                         cmd->op == CORE_BUCKET || cmd->op == CORE_HIDDEN;
     w->reply = (struct core_reply){0};

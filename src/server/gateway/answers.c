@@ -1,6 +1,8 @@
 /* Answers of partitions, from here and from other nodes: what they mean for a request. */
 #include "server/gateway/gateway_internal.h"
 
+#include "server/gateway/hidden.h"
+
 #define RETRY_AFTER    (20 * NANOS_MS)
 #define STALE_PATIENCE (500 * NANOS_MS)
 
@@ -89,6 +91,7 @@ enum move {
     REFUSE_BUSY,
     REFUSE_LIMIT,
     REFUSE_MEMORY,
+    REFUSE_HIDDEN,
     TIME_OUT,
     GIVE_BACK,
     ASK_LEADER
@@ -106,6 +109,13 @@ static bool is_outdated(const struct gateway_request *r, const struct gateway_re
     return r->in_log_maybe && r->index == GATEWAY_WOULD_BLOCK && reply->outcome.kind == OUTCOME_OK;
 }
 
+/* The request may have come after the drop was acknowledged: server/cluster/fence.h. */
+static bool used_stale_map(struct gateway *g, const struct gateway_request *r)
+{
+    return UNLIKELY(gateway_hidden_epoch(g)) && !g->only && r->kind <= GATEWAY_VERSIONS &&
+           r->serial <= g->outside.stale_serial;
+}
+
 /* "Not done" ends a request only if no earlier send of it may be in a log; else the leader is asked again, until it is known or
  * the time is up. */
 static enum move move_of(struct gateway *g, struct gateway_request *r, const struct part_answer *a,
@@ -116,6 +126,7 @@ static enum move move_of(struct gateway *g, struct gateway_request *r, const str
     switch (a->status) {
     case PART_DONE:
     case PART_TOLD:
+        if (used_stale_map(g, r)) return REFUSE_HIDDEN;
         if (is_outdated(r, reply)) return ASK_AGAIN;
         if (gateway_order_is_ahead(r, a->hlc, from == g->target)) return REFUSE_TOKEN;
         return wait_is_over(g, r, reply->outcome.number) ? ANSWER : ASK_AGAIN;
@@ -212,6 +223,11 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
         break;
     case REFUSE_LIMIT:
         gateway_refuse_at_limit(g, r, r->limit ? r->limit : LIMIT_PARTITION_WAITS);
+        break;
+    case REFUSE_HIDDEN:
+        gateway_refuse(
+            g, r,
+            (struct outcome){.kind = gateway_is_write(r) ? OUTCOME_UNKNOWN : OUTCOME_NO_QUORUM});
         break;
     case TIME_OUT: gateway_time_out(g, r, true); break;
     case GIVE_BACK: gateway_give_back(g, r); break;

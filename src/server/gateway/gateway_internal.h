@@ -59,7 +59,9 @@ struct gateway {
     node_id only;          /* requests go there, whoever leads; 0: to the leader */
     struct engine *engine; /* has the requests; NULL: the partition has a leader */
     struct {               /* outside.c */
-        u64 map_epoch;     /* of `is_strict` */
+        u64 map_epoch;     /* of `is_strict` and of the fields below */
+        u64 hidden_epoch, hidden_us; /* gateway_hidden_epoch, and the time of that change */
+        u64 stale_serial; /* requests up to this serial came before the keyspace was known as hidden */
         u32 keyspace;      /* 0: the map has never named the partition */
         bool is_strict;
         struct list refused; /* REQUEST_OUTSIDE */

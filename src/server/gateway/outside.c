@@ -2,7 +2,9 @@
  * so a node outside the datacentres refuses here whatever its frontends have let pass. */
 #include "server/gateway/gateway_internal.h"
 
+#include "model/core/hidden.h"
 #include "model/core/residency.h"
+#include "server/gateway/hidden.h"
 #include "server/map/map.h"
 
 #define REFUSAL_DELAY (5 * NANOS_MS) /* so that a caller that tries again at once does not spin */
@@ -17,6 +19,28 @@ static const struct core_keyspace *keyspace_of(struct gateway *g)
     return map ? core_keyspace(map, g->outside.keyspace) : NULL;
 }
 
+static void follow_map(struct gateway *g)
+{
+    if (!g->map || LIKELY(g->outside.map_epoch == map_epoch(g->map))) return;
+    const struct core_keyspace *k = keyspace_of(g);
+    g->outside.map_epoch = map_epoch(g->map);
+    if (!k) return;
+    g->outside.is_strict = k->settings[CORE_RESIDENCY] == CORE_RESIDENCY_STRICT;
+    if (!k->hidden || k->hidden == CORE_STAGED) {
+        g->outside.hidden_epoch = 0;
+    } else if (!g->outside.hidden_epoch || g->outside.hidden_us != k->hidden_us) {
+        g->outside.hidden_epoch = k->changed;
+        g->outside.hidden_us = k->hidden_us;
+        g->outside.stale_serial = g->serial;
+    }
+}
+
+u64 gateway_hidden_epoch(struct gateway *g)
+{
+    follow_map(g);
+    return g->outside.hidden_epoch;
+}
+
 static bool is_member(const struct core_part *p, node_id node)
 {
     for (u32 i = 0; p && i < p->member_count; i++)
@@ -28,12 +52,7 @@ static bool is_member(const struct core_part *p, node_id node)
  * hand its data over. */
 bool gateway_excludes(struct gateway *g, node_id node, str entry)
 {
-    if (!g->map) return false;
-    if (UNLIKELY(g->outside.map_epoch != map_epoch(g->map))) {
-        const struct core_keyspace *k = keyspace_of(g);
-        g->outside.map_epoch = map_epoch(g->map);
-        if (k) g->outside.is_strict = k->settings[CORE_RESIDENCY] == CORE_RESIDENCY_STRICT;
-    }
+    follow_map(g);
     if (LIKELY(!g->outside.is_strict)) return false;
     const struct core *map = map_newest(g->map);
     const struct core_keyspace *k = keyspace_of(g);

@@ -20,7 +20,7 @@ static struct core *map_with_strict_keyspace(void)
 
     core_settings_default(settings);
     core_keyspace_settings_default(plain.settings);
-    struct core *map = core_sketch_new(3, settings, &(struct core_topic_config){0});
+    struct core *map = core_sketch_new(4, settings, &(struct core_topic_config){0});
     core_sketch_node(map, SELF, STR("fra/a"), CORE_UP);
     core_sketch_node(map, INSIDE, STR("fra/b"), CORE_UP);
     core_sketch_node(map, OUTSIDE, STR("nyc/a"), CORE_UP);
@@ -55,4 +55,30 @@ TEST(outside, a_partition_that_has_left_the_map_keeps_its_residency)
     core_free(map);
 }
 
-TEST_MAIN(RUN(outside, a_partition_that_has_left_the_map_keeps_its_residency))
+TEST(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged)
+{
+    struct core *map = map_with_strict_keyspace();
+    struct op write, read, marker;
+
+    world_open();
+    w.map = map;
+    w.g->map = &(struct map){0};
+    w.partition.id = core_keyspace_named(map, STR("people"))->parts[0]->id;
+    submit(&write, GATEWAY_WRITE, "lease", NULL);
+    submit(&read, GATEWAY_READ, "lease", NULL);
+    apply(map, (struct core_command){
+                   .op = CORE_SETTINGS, .row_count = 1, .rows = {{STR("drop"), STR("keep")}}});
+    apply(map, (struct core_command){
+                   .op = CORE_KS_DROP, .keyspace = CORE_KEYSPACE_FIRST, .name = STR("people")});
+    submit(&marker, GATEWAY_WRITE, "lease", NULL);
+    turn(0);
+    CHECK_EQ(w.count, 3);
+    for (u32 i = 0; i < w.count; i++) answer(&w.asked[i], PART_DONE, 1, "+ok");
+    CHECK(write.failed && str_begins(str_of(write.reply), STR("UNKNOWN")) && read.failed);
+    CHECK(marker.done && !marker.failed);
+    world_close();
+    core_free(map);
+}
+
+TEST_MAIN(RUN(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged),
+          RUN(outside, a_partition_that_has_left_the_map_keeps_its_residency))

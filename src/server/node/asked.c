@@ -1,5 +1,6 @@
 /* What its partitions and other nodes ask of the node. */
 #include "model/kv/redis/outcome.h"
+#include "server/cluster/fence.h"
 #include "server/cluster/saved_map.h"
 #include "server/node/node_state.h"
 #include "wire/peer/join.h"
@@ -338,8 +339,9 @@ static err on_forward(struct node *n, struct partition *h, node_id from, const s
         if (entry_decode(fw.entry, &checked)) return ERR_MALFORMED;
     }
     if (h && h->gateway && UNLIKELY(gateway_excludes(h->gateway, from, fw.entry)))
-        return OK;        /* its map is old; it times out until it has the new one */
-    if (!h || !h->part) { /* whoever asks has an old map */
+        return OK; /* its map is old; it times out until it has the new one */
+    if (!h || !h->part ||
+        fence_refuses(n->cluster, h, from, f, body)) { /* whoever asks has an old map */
         struct part_answer a = {.part = f->part,
                                 .to = {from, f->src_boot, f->req},
                                 .status = PART_NOT_LEADER,
@@ -384,6 +386,7 @@ err node_on_frame(void *context, node_id from, const struct frame *f, str body)
 
     struct partition *h = f->part ? parts_way(n->host.parts, f->part) : NULL;
     if (h) parts_touch(n->host.parts, h);
+    if (f->type != FRAME_FORWARD && fence_refuses(n->cluster, h, from, f, body)) return OK;
     switch (f->type) {
     case FRAME_MAP_PULL:
     case FRAME_MAP:

@@ -2,6 +2,7 @@
  * at once or, told so, not yet. A `struct cluster *` is the fake itself. */
 #pragma once
 
+#include "server/cluster/fence.h"
 #include "server/node/resync.h"
 #include "server/cluster/cluster.h"
 
@@ -101,6 +102,11 @@ void cluster_ask(struct cluster *c, struct cluster_request *r, const struct core
     core_command_encode(cmd, &f->command);
 }
 
+bool fence_is_needed(const struct cluster *c, const struct core_command *cmd)
+{
+    return (void)c, (void)cmd, false;
+}
+bool fence_is_confirmed(const struct cluster *c, u64 epoch) { return (void)c, (void)epoch, true; }
 bool cluster_has_settled(const struct cluster *c, u64 epoch, u32 keyspace)
 {
     (void)epoch, (void)keyspace;

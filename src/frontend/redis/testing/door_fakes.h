@@ -6,6 +6,7 @@
  * memory does (fixture_serve). */
 #pragma once
 
+#include "server/cluster/fence.h"
 #include "replica/part/status.h"
 #include "server/cluster/cluster.h"
 #include "server/node/members.h"
@@ -168,6 +169,11 @@ bool node_knows_time(const struct node *n) { return (void)n, true; }
 u64 node_time_us(const struct node *n) { return ((struct fixture *)(void *)n)->wall_us; }
 /* The core answers at once, and every node knows. */
 struct cluster *node_cluster(const struct node *n) { return (struct cluster *)(void *)n; }
+bool fence_is_needed(const struct cluster *c, const struct core_command *cmd)
+{
+    return (void)c, (void)cmd, false;
+}
+bool fence_is_confirmed(const struct cluster *c, u64 epoch) { return (void)c, (void)epoch, true; }
 bool cluster_has_settled(const struct cluster *c, u64 epoch, u32 keyspace)
 {
     return (void)c, (void)epoch, (void)keyspace, true;
