@@ -245,7 +245,8 @@ static bool is_refusal_final(const struct agent *a, u64 begun)
     if (!verdicts) return false;
     if (memmem(buf_bytes(verdicts), verdicts->len, "-NOPERM", strlen("-NOPERM"))) return true;
     for (u32 i = 0; i < a->member_count; i++)
-        if (a->members[i].current && !a->members[i].verdicts.len) return now_ms() >= begun + ANEW_MS;
+        if (a->members[i].current && !a->members[i].verdicts.len)
+            return now_ms() >= begun + ANEW_MS;
     return true;
 }
 

@@ -156,9 +156,9 @@ TEST(removals, reach_a_replica_without_space)
 {
     struct ring_world w;
     static const char *const pairs[][2] = {
-        {"SET k v", "DEL k"},         {"INCR n", "DEL n"},         {"HSET h a 1 b 2", "HDEL h a"},
-        {"SADD s a b", "SREM s a"},   {"ZADD z 1 a", "ZREM z a"},  {"RPUSH l a b", "LPOP l"},
-        {"RPUSH l c", "DEL l"},       {"SET t v", "PEXPIRE t 100"}};
+        {"SET k v", "DEL k"},       {"INCR n", "DEL n"},         {"HSET h a 1 b 2", "HDEL h a"},
+        {"SADD s a b", "SREM s a"}, {"ZADD z 1 a", "ZREM z a"},  {"RPUSH l a b", "LPOP l"},
+        {"RPUSH l c", "DEL l"},     {"SET t v", "PEXPIRE t 100"}};
 
     ring_world_init(&w, 1);
     for (u32 i = 0; i < ARRAY_LEN(pairs); i++) {

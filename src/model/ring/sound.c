@@ -11,7 +11,7 @@ static bool knows_own_dots(const struct ring *r) { return !salvage_has_range(r->
 bool ring_are_dots(const struct ring *r, const struct dots *dots)
 {
     bool are = !knows_own_dots(r) || dots_last(dots, r->actor) <=
-               dots_last(&r->clock, r->actor); /* it has made no more */
+                                         dots_last(&r->clock, r->actor); /* it has made no more */
 
     for (u32 i = 0; i < dots->count; i++) are &= dots->runs[i].last <= COUNTER_MAX;
     return are;
@@ -19,7 +19,8 @@ bool ring_are_dots(const struct ring *r, const struct dots *dots)
 
 static bool is_dot(const struct ring *r, struct dot dot)
 {
-    return dot.counter <= COUNTER_MAX && (dot.actor != r->actor || !knows_own_dots(r) || dots_has(&r->clock, dot));
+    return dot.counter <= COUNTER_MAX &&
+           (dot.actor != r->actor || !knows_own_dots(r) || dots_has(&r->clock, dot));
 }
 
 bool ring_is_of_shape(str row, const struct leaf *l)

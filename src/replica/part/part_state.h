@@ -47,7 +47,7 @@ struct boot_log {               /* boot.c: what replay has found so far */
     u64 reached;           /* by the store's marker, as the log said last; 0: it does not say */
     struct raft_hard_state hard;
     bool saw_hard, saw_anything;
-    bool saw_loss; /* some hard state, not only the latest, was impaired */
+    bool saw_loss;   /* some hard state, not only the latest, was impaired */
     bool damaged;    /* behind a hole: entries are not trusted until a repair mark or a snapshot */
     bool suspect;    /* a hole that no earlier start has dealt with */
     bool lacks_rows; /* the store went back, and the log does not go on from there */

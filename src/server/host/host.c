@@ -87,8 +87,7 @@ static struct part_options options_of_row(struct replica_host *host, const struc
     o.has_lost_rows = host->kvs->ops->loss(host->kvs) != NULL;
     o.members = founders;
     /* An only replica must learn of a lost disk too, or it would answer as if empty. */
-    o.has_siblings = replicas_has_siblings(row) ||
-                     (row->refills && row->machine != REPLICA_LEDGER);
+    o.has_siblings = replicas_has_siblings(row) || (row->refills && row->machine != REPLICA_LEDGER);
     o.raft.is_alone = replica_traits(row->machine)->has_own_log;
     o.refills = row->refills || (row->started && !row->founders.len);
     o.slot_first = row->slot_first;

@@ -106,7 +106,7 @@ struct peers {
     bool listening;
     nanos started_at;
     nanos removed_heard_at; /* the latest frame of a former member */
-    u32 life; /* of this start: lives.h */
+    u32 life;               /* of this start: lives.h */
     struct lives lives;
     struct seal_keys seal;
     bool

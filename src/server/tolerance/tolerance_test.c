@@ -10,7 +10,7 @@ struct scene { /* node i + 1 has place i, and says the same of each of its copie
     struct core_fixture f;
     u32 count;
     node_set silent, lost, unverified, full, behind, unconfirmed;
-    node_set cut; /* these do not reach each other */
+    node_set cut;       /* these do not reach each other */
     node_set connected; /* although silent, or no member */
     node_set handoff, weak_write;
     bool has_no_leader;
