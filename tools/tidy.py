@@ -87,8 +87,10 @@ BANNED_IN_CORES = [
     (r"\b(printf|puts|putchar|perror|getenv|socket|fopen|fork)\s*\(", set(), "results, env_log or env"),
 ]
 # The few that exist on purpose: the active mutant; who a command is, its terminal, and the filters of stdout and stderr;
-# a backup command's S3 server and its latest error; a CRC table that is filled before main.
-MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "s3_here", "latest_target_problem", "nvme_tables", "nvme_fold_factors"}
+# a CRC table that is filled before main.
+MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "nvme_tables", "nvme_fold_factors"}
+# A backup command's S3 server and credentials, and each thread's connection and latest error. The simulator uses no S3 target.
+MUTABLE_ALLOWED |= {"configured_route", "credential_cache", "curl_once", "curl_handle_key", "latest_route", "s3_problem", "latest_target_problem"}
 # What features_register writes once, before the first node and the first thread. It is the same for all nodes.
 MUTABLE_ALLOWED |= {"feature_services", "feature_table", "door_commands", "extensions", "policy_list", "policy_count", "origin_linked_source"}
 

@@ -26,7 +26,7 @@ static struct {
     pthread_mutex_t lock;
     struct aws_credentials current;
     i64 renew_at_s;
-} cache = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} credential_cache = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static i64 wall_seconds(void) { return (i64)(env_real_wall_us() / 1000000); }
 
@@ -54,10 +54,10 @@ static bool adopt(struct aws_credentials found, str expiration)
                             "profile in the shared credentials file");
     if (!http_is_field_value(found.id) || !http_is_field_value(found.token))
         return s3_http_fail("the credentials contain a control character");
-    assign(&cache.current, found);
-    cache.renew_at_s = INT64_MAX;
+    assign(&credential_cache.current, found);
+    credential_cache.renew_at_s = INT64_MAX;
     if (aws_read_expiration(expiration, &end))
-        cache.renew_at_s = (end - now) / 2 > RENEW_AHEAD_S ? end - RENEW_AHEAD_S : (now + end) / 2;
+        credential_cache.renew_at_s = (end - now) / 2 > RENEW_AHEAD_S ? end - RENEW_AHEAD_S : (now + end) / 2;
     return true;
 }
 
@@ -246,24 +246,24 @@ static bool load(void)
 
 bool aws_credentials_get(struct aws_credentials *out)
 {
-    pthread_mutex_lock(&cache.lock);
-    if ((!cache.current.id.len || wall_seconds() >= cache.renew_at_s) && !load())
-        cache.renew_at_s = wall_seconds() + RENEW_PAUSE_S;
-    assign(out, cache.current);
-    pthread_mutex_unlock(&cache.lock);
+    pthread_mutex_lock(&credential_cache.lock);
+    if ((!credential_cache.current.id.len || wall_seconds() >= credential_cache.renew_at_s) && !load())
+        credential_cache.renew_at_s = wall_seconds() + RENEW_PAUSE_S;
+    assign(out, credential_cache.current);
+    pthread_mutex_unlock(&credential_cache.lock);
     return out->id.len;
 }
 
 static bool is_current(const struct aws_credentials *c)
 {
-    return str_equal(c->id, cache.current.id) && str_equal(c->secret, cache.current.secret) &&
-           str_equal(c->token, cache.current.token);
+    return str_equal(c->id, credential_cache.current.id) && str_equal(c->secret, credential_cache.current.secret) &&
+           str_equal(c->token, credential_cache.current.token);
 }
 
 bool aws_credentials_renew(const struct aws_credentials *refused)
 {
-    pthread_mutex_lock(&cache.lock);
+    pthread_mutex_lock(&credential_cache.lock);
     bool differs = !is_current(refused) || (load() && !is_current(refused));
-    pthread_mutex_unlock(&cache.lock);
+    pthread_mutex_unlock(&credential_cache.lock);
     return differs;
 }

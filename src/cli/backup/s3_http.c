@@ -22,7 +22,7 @@
     "ConditionalRequestConflict Throttling IDPCommunicationError"
 
 static _Thread_local char s3_problem[600];
-static pthread_key_t handle_key;
+static pthread_key_t curl_handle_key;
 
 bool s3_http_fail(const char *format, ...)
 {
@@ -53,18 +53,18 @@ static void free_handle(void *curl) { curl_easy_cleanup(curl); }
 
 static void init_library(void)
 {
-    if (curl_global_init(CURL_GLOBAL_DEFAULT) || pthread_key_create(&handle_key, free_handle))
+    if (curl_global_init(CURL_GLOBAL_DEFAULT) || pthread_key_create(&curl_handle_key, free_handle))
         panic("libcurl cannot start");
 }
 
 static CURL *thread_handle(void)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    static pthread_once_t curl_once = PTHREAD_ONCE_INIT;
 
-    pthread_once(&once, init_library);
-    CURL *curl = pthread_getspecific(handle_key);
+    pthread_once(&curl_once, init_library);
+    CURL *curl = pthread_getspecific(curl_handle_key);
     if (!curl) curl = curl_easy_init();
-    if (!curl || pthread_setspecific(handle_key, curl)) panic("libcurl cannot start");
+    if (!curl || pthread_setspecific(curl_handle_key, curl)) panic("libcurl cannot start");
     return curl;
 }
 
