@@ -33,6 +33,8 @@ bool part_cut_drain(struct part *p, nanos until, bool *is_drained);
 /* `id` names this attempt; no other has it. An earlier cut is given up. False: as above, or a
  * transaction is open; then the partition drains for a second, for a caller that tries again. */
 bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc);
+/* For a partial backup: also with open transactions, whose prepared writes the rows then lack. */
+bool part_cut_hold_undrained(struct part *p, u64 id, nanos until, u64 *last_hlc);
 /* False: that hold has lapsed or was lost, or the stamp is not one to follow what was given. */
 bool part_cut_make(struct part *p, u64 id, u64 stamp);
 enum part_cut_state part_cut_state(const struct part *p, u64 *stamp, u64 *index);

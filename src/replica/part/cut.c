@@ -4,7 +4,6 @@
 #include "replica/machine/backup.h"
 #include "replica/machine/backup_missing.h"
 #include "replica/machine/files.h"
-#include "replica/part/cut_undrained.h"
 
 #define WRITE_PATIENCE (60 * NANOS_SEC)  /* from the barrier to its checkpoint */
 #define READ_PATIENCE  (120 * NANOS_SEC) /* from one piece of rows to the next */

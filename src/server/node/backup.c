@@ -1,6 +1,6 @@
 #include "server/node/backup.h"
 
-#include "replica/part/cut_undrained.h"
+#include "replica/part/backup.h"
 #include "replica/part/reshape.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
