@@ -53,16 +53,9 @@ static void on_done(struct cluster_request *request, const struct core_reply *re
     end(w, &(struct wish_answer){.reply = reply, .failed = failed, .all_know = true});
 }
 
-/* Marks the wishes that wait for a fence. */
-static void on_hidden(struct cluster_request *request, const struct core_reply *reply,
-                      const struct outcome *failed)
-{
-    on_done(request, reply, failed);
-}
-
 static bool lacks_fence(const struct wish *w)
 {
-    return w->request.done == on_hidden && w->reply.status == CORE_OK &&
+    return w->needs_fence && w->reply.status == CORE_OK &&
            !fence_is_confirmed(w->cluster, w->reply.epoch);
 }
 
@@ -104,7 +97,8 @@ void wish_begin(struct wishes *s, struct wish *w, struct cluster *c, const struc
 {
     w->of = s;
     w->cluster = c;
-    w->request.done = fence_is_needed(c, cmd) ? on_hidden : on_done;
+    w->request.done = on_done;
+    w->needs_fence = fence_is_needed(c, cmd);
     w->makes_keyspace = cmd->op == CORE_KS_CREATE || cmd->op == CORE_TOPIC ||
                         cmd->op == CORE_BUCKET || cmd->op == CORE_HIDDEN;
     w->reply = (struct core_reply){0};

@@ -25,7 +25,7 @@ struct wish { /* embedded in its asker's object, which stays until done or wish_
     struct core_reply reply; /* with an epoch: the nodes are waited for */
     struct buf texts;        /* of it */
     u32 keyspace;            /* that was made; 0: none */
-    bool makes_keyspace;
+    bool makes_keyspace, needs_fence;
     nanos until;
 };
 
