@@ -64,14 +64,15 @@ def rights_are_those_of_the_node(node):
             rules = ["-@all", "keyspace=*"] + ([f"+admin.{right}"] if right in RIGHTS else [])
             client.must("ACL", "SETUSER", right, "on", ">secret", *rules)
         client.must("ACL", "SETUSER", "default", "off")
-    wrong = []
+    wrong, texts = [], reference.read_notes()["routes"]
     for route in reference.routes():
         path = route.path.replace("*", "nosuch")
+        needs_two = "Also needs `+admin." in texts[f"{route.method} {route.path}"]
         for user in (None, "login", *RIGHTS):
             status, body = request(node, route.method, path, user)
             refused = status in (401, 403) and json.loads(body)["error"] in ("NOAUTH", "NOPERM")
             allowed = {"none", user, user and "login"} & {*route.rights}
-            if refused == bool(allowed):
+            if refused == bool(allowed and not needs_two):
                 wrong.append(f"{route.method} {route.path} as {user}: {status}")
     expect(not wrong, "\n".join(wrong))
 
