@@ -57,7 +57,8 @@ static bool adopt(struct aws_credentials found, str expiration)
     assign(&credential_cache.current, found);
     credential_cache.renew_at_s = INT64_MAX;
     if (aws_read_expiration(expiration, &end))
-        credential_cache.renew_at_s = (end - now) / 2 > RENEW_AHEAD_S ? end - RENEW_AHEAD_S : (now + end) / 2;
+        credential_cache.renew_at_s = (end - now) / 2 > RENEW_AHEAD_S ? end - RENEW_AHEAD_S
+                                                                      : (now + end) / 2;
     return true;
 }
 
@@ -247,7 +248,8 @@ static bool load(void)
 bool aws_credentials_get(struct aws_credentials *out)
 {
     pthread_mutex_lock(&credential_cache.lock);
-    if ((!credential_cache.current.id.len || wall_seconds() >= credential_cache.renew_at_s) && !load())
+    if ((!credential_cache.current.id.len || wall_seconds() >= credential_cache.renew_at_s) &&
+        !load())
         credential_cache.renew_at_s = wall_seconds() + RENEW_PAUSE_S;
     assign(out, credential_cache.current);
     pthread_mutex_unlock(&credential_cache.lock);
@@ -256,7 +258,8 @@ bool aws_credentials_get(struct aws_credentials *out)
 
 static bool is_current(const struct aws_credentials *c)
 {
-    return str_equal(c->id, credential_cache.current.id) && str_equal(c->secret, credential_cache.current.secret) &&
+    return str_equal(c->id, credential_cache.current.id) &&
+           str_equal(c->secret, credential_cache.current.secret) &&
            str_equal(c->token, credential_cache.current.token);
 }
 
