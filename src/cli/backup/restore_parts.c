@@ -1,0 +1,282 @@
+/* The order of a restore: checks, the cluster's settings, users, keyspaces, topics and offsets. */
+#include "base/mem.h"
+#include "cli/backup/backup_cut.h"
+#include "cli/backup/flags.h"
+#include "cli/backup/keyspace_calls.h"
+#include "cli/backup/restore_internal.h"
+#include "cli/backup/restore_item.h"
+#include "cli/backup/restore_topics.h"
+#include "model/core/topics.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Some may have been erased since. All of them: more likely the keys are elsewhere. */
+static bool count_erased(struct restore *r)
+{
+    const struct json *j = &r->manifest;
+    u32 all = json_get(j, r->root, "keyspaces"), wanted = 0;
+
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        wanted += restore_is_named(r, k);
+        if (!restore_is_named(r, k) || restore_has_key(r, k)) continue;
+        r->erased++;
+        (void)fprintf(
+            stderr,
+            "keyspace %.*s cannot be restored: its key is missing; the keyspace was dropped or "
+            "erased, or --keys names the wrong file\n",
+            STR_ARG(json_get_str(j, k, "name")));
+    }
+    if (!r->erased || r->erased < wanted) return true;
+    return restore_fail(
+        r,
+        "%s is encrypted, and none of its keys is available: give the --master-key-file "
+        "FILE and --keys FILE that the backup used",
+        r->dir);
+}
+
+static bool is_in_backup(void *context, str keyspace)
+{
+    const struct restore *r = context;
+    const struct json *j = &r->manifest;
+    u32 all = json_get(j, r->root, "keyspaces");
+
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
+        if (str_equal(json_get_str(j, k, "name"), keyspace)) return true;
+    return false;
+}
+
+/* A cluster with other keyspaces has clients that the backup knows nothing of. */
+static bool look_at_target(struct restore *r)
+{
+    struct verb_call *call = r->call;
+    const struct json *j = &call->answer;
+
+    for (u32 i = 1; i < call->word_count; i++)
+        if (!is_in_backup(r, str_of(call->words[i])))
+            return restore_fail(r, "%s has no keyspace %s", r->dir, call->words[i]);
+    if (!call_get(call, BACKUP_KEYSPACES_PATH)) return false;
+    r->is_whole = call->word_count == 1 && !backup_flags(call)->only;
+    u32 all = json_get(j, 0, "keyspaces");
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        str name = json_get_str(j, k, "name");
+        r->is_whole &= str_equal(name, STR("core")) || is_in_backup(r, name);
+    }
+    const struct json *m = &r->manifest;
+    all = json_get(m, r->root, "keyspaces");
+    for (u32 k = json_each(m, all, 0);
+         k && (!backup_flags(call)->only || strcmp(backup_flags(call)->only, "keyspaces") == 0);
+         k = json_each(m, all, k))
+        if (backup_is_topic(m, k) && restore_is_wanted(r, k) && !backup_flags(call)->replace &&
+            !restore_topic_is_absent(call, j, m, k))
+            return false;
+    return restore_users_look(&r->users);
+}
+
+static bool load_settings(struct restore *r)
+{
+    enum restore_settings_mode mode = r->is_whole ? RESTORE_IF_UNTOUCHED : RESTORE_NEVER;
+
+    if (restore_wants_only(r, "settings")) mode = RESTORE_ALWAYS;
+    return restore_settings(r->call, &r->manifest, r->root, mode, &r->settings) &&
+           restore_kafka_settings(r->call, &r->manifest, r->root, mode, &r->settings);
+}
+
+static bool load_users(struct restore *r)
+{
+    const struct json *j = &r->manifest;
+    u32 files = json_get(j, r->root, "users"), file = files ? json_each(j, files, 0) : 0;
+    struct backup_reader reader;
+
+    if (!file)
+        return !restore_wants_only(r, "users") ||
+               restore_fail(r, "%s has no users or roles", r->dir);
+    if (!restore_wants_only(r, "users") && !(r->is_whole && r->users.is_open)) {
+        (void)fprintf(
+            stderr,
+            "the users and roles of the backup are not restored, so this cluster's rules apply "
+            "to the restored keys; to add the missing users: quorate restore %s --only users\n",
+            r->dir);
+        return true;
+    }
+    bool ok = backup_reader_open(&reader, r->dir, json_get_str(j, file, "file"), &r->secrets);
+    if (ok && reader.is_locked)
+        ok = restore_fail(r,
+                          "the users of the backup are encrypted with the key of keyspace default, "
+                          "which is missing; to restore without them: --only keyspaces");
+    ok = ok && restore_users(&r->users, &reader, is_in_backup, r);
+    if (reader.problem[0]) restore_fail(r, "%s", reader.problem);
+    backup_reader_close(&reader);
+    return ok;
+}
+
+static bool restore_topic(struct restore *r, u32 k)
+{
+    struct restore_task t = restore_task_of(r, k);
+    u8 id[16];
+
+    if (!core_topic_id_parse(json_get_str(&r->manifest, k, "topic-id"), id))
+        return !call_fail(r->call, "CORRUPT", "the manifest describes an invalid topic");
+    buf_append(&r->topic_ids, id, sizeof id);
+    if (backup_flags(r->call)->replace) {
+        if (!call_get(r->call, BACKUP_KEYSPACES_PATH)) return false;
+        t.into.replaces = keyspace_item(&r->call->answer, 0, t.into.name);
+    }
+    if (!(t.into.replaces ? restore_topic_alter : restore_topic_create)(r->call, &r->manifest, k))
+        return false;
+    restore_topic_warn_if_expired(r->call, &r->manifest, r->root, k);
+    return restore_load(r, &t);
+}
+
+/* The committed offsets come last, and only those of the restored topics. */
+static bool restore_topics(struct restore *r)
+{
+    const struct json *j = &r->manifest;
+    u32 all = json_get(j, r->root, "keyspaces"), coordinator = 0;
+
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        if (backup_is_coordinator(j, k)) coordinator = k;
+        if (backup_is_topic(j, k) && restore_is_wanted(r, k) && !restore_topic(r, k)) return false;
+    }
+    if (!coordinator || !r->topic_ids.len || backup_flags(r->call)->as) return true;
+    struct restore_task t = restore_task_of(r, coordinator);
+    if (restore_has_key(r, coordinator))
+        return restore_coordinator_create(r->call) && restore_load(r, &t);
+    (void)fprintf(
+        stderr,
+        "the committed offsets are not restored: the key of kafka:coordinator is missing\n");
+    return true;
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    u64 x = ((const struct restore_task *)a)->rank, y = ((const struct restore_task *)b)->rank;
+
+    return (x > y) - (x < y);
+}
+
+/* `to` has a place for each keyspace of the manifest. */
+static bool restore_keyspaces(struct restore *r, u64 bytes, struct restore_task *to)
+{
+    const struct json *j = &r->manifest;
+    u32 all = json_get(j, r->root, "keyspaces"), count = 0;
+    bool has_numbers;
+
+    if (!restore_read_level(r->call, &has_numbers)) return false;
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        if (!restore_is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
+        to[count] = restore_task_of(r, k);
+        to[count].rank = has_numbers
+                             ? restore_creation_rank(&to[count].source,
+                                                     json_get_u64(&r->call->answer, 0, "next-id"))
+                             : k;
+        count++;
+    }
+    qsort(to, count, sizeof *to, by_rank);
+    /* All of them first, so that nothing is written if one is refused. */
+    for (u32 i = 0; i < count; i++)
+        if (!restore_has_subject_keys(r, to[i].source.k) || !restore_prepare(r, &to[i]))
+            return false;
+    for (u32 i = 0; i < count; i++) to[i].rank = to[i].source.k; /* loads follow the manifest */
+    qsort(to, count, sizeof *to, by_rank);
+    /* Users before keys, so that no key is ever open to everybody. */
+    if (!backup_flags(r->call)->only && !(load_settings(r) && load_users(r))) return false;
+    progress_begin(&r->progress, "restore", bytes);
+    for (u32 i = 0; i < count; i++)
+        if (!restore_keyspace(r, &to[i])) return false;
+    if (!restore_topics(r) || !call_get(r->call, "/v1/keyspaces")) return false;
+    progress_end(&r->progress);
+    for (u32 i = 0; i < count; i++)
+        if (!backup_is_bucket(j, to[i].source.k))
+            restore_report_number(&to[i].into, &to[i].source, &r->call->answer);
+    return true;
+}
+
+static bool restore(struct restore *r, u64 bytes)
+{
+    u32 count = json_count(&r->manifest, json_get(&r->manifest, r->root, "keyspaces"));
+    struct restore_client client;
+
+    if (!restore_client_probe(&client, &r->call->place))
+        return restore_fail(r, "%s", client.sink.problem);
+    struct restore_task *to = mem_zalloc_array(count + 1, sizeof *to);
+    bool ok = restore_keyspaces(r, bytes, to);
+    mem_free(to);
+    return ok;
+}
+
+bool restore_one_item(struct restore *r, str keyspace, u64 bytes)
+{
+    u32 k = keyspace_item(&r->manifest, r->root, keyspace), erased;
+    struct restore_task t = restore_task_of(r, k);
+    struct backup_blobs blobs = {.dir = r->dir, .keys = &r->secrets, .progress = &r->progress};
+    bool has_level;
+
+    if (backup_is_of_kafka(&r->manifest, k) || backup_uses(&r->manifest, k, STORED_BACKUP_MERGED))
+        return restore_fail(r,
+                            "topics and eventual keyspaces are restored only whole: use --as NAME");
+    if (!restore_read_level(r->call, &has_level) || !call_get(r->call, "/v1/keyspaces"))
+        return false;
+    if (!has_level)
+        return restore_fail(r, "--key and --object need format level 4: run quorate version raise");
+    if (!keyspace_item(&r->call->answer, 0, keyspace))
+        return restore_fail(r, "there is no keyspace %.*s to restore into", STR_ARG(keyspace));
+    progress_begin(&r->progress, "restore", bytes);
+    bool ok = restore_settings_fit(r, &t) && restore_has_subject_keys(r, k) &&
+              restore_find_erasures(&t.into, &t.source, &erased) &&
+              restore_item(&t.into, &t.source, str_of(restore_item_name(r->call)), &blobs,
+                           &r->counts);
+    progress_end(&r->progress);
+    return ok;
+}
+
+/* From here on the manifest and the command line have the name of --as. */
+static bool rename_keyspace(struct restore *r)
+{
+    const char *as = backup_flags(r->call)->as;
+    struct json *j = &r->manifest;
+    u32 k = keyspace_item(j, r->root, str_of(r->call->words[1]));
+
+    if (!k || backup_is_coordinator(j, k))
+        return restore_fail(r, "%s has no keyspace %s", r->dir, r->call->words[1]);
+    bool needs_prefix = backup_is_topic(j, k) && !str_begins(str_of(as), STR("topic:"));
+    (void)snprintf(r->new_name, sizeof r->new_name, "%s%s", needs_prefix ? "topic:" : "", as);
+    if (keyspace_item(j, r->root, str_of(r->new_name)))
+        return restore_fail(r, "%s has a keyspace %s too: give --as another name", r->dir,
+                            r->new_name);
+    struct json_item *name = &j->items[json_get(j, k, "name")];
+    name->at = j->text.len;
+    name->len = strlen(r->new_name);
+    buf_append_text(&j->text, r->new_name);
+    r->call->words[1] = r->new_name;
+    return true;
+}
+
+/* The live keyspace may have what --skip-damaged has left out. */
+static bool is_complete_enough(const struct restore *r)
+{
+    const struct json *j = &r->manifest;
+    u32 all = json_get(j, r->root, "keyspaces"), files = json_get(j, r->root, "groups");
+
+    if (!backup_flags(r->call)->replace || r->call->accept_risk) return true;
+    for (u32 f = 0; (f = json_each(j, files, f));)
+        for (u32 k = 0; json_get(j, f, "missing") && (k = json_each(j, all, k));)
+            if (json_get_u64(j, k, "id") == json_get_u64(j, f, "keyspace") &&
+                restore_is_wanted(r, k))
+                return restore_fail(
+                    r,
+                    "the backup lacks a part of %.*s: use --as NAME, or replace with --accept-risk",
+                    STR_ARG(json_get_str(j, k, "name")));
+    return true;
+}
+
+bool restore_parts(struct restore *r, u64 bytes)
+{
+    if (backup_flags(r->call)->as && !rename_keyspace(r)) return false;
+    if (!look_at_target(r)) return false;
+    if (restore_wants_only(r, "users")) return load_users(r);
+    if (restore_wants_only(r, "settings")) return load_settings(r);
+    if (restore_item_name(r->call))
+        return count_erased(r) && restore_one_item(r, str_of(r->call->words[1]), bytes);
+    return count_erased(r) && is_complete_enough(r) && restore(r, bytes);
+}
