@@ -52,6 +52,17 @@ bool s3_client_read(const char *path, u64 offset, u64 length, struct buf *out, u
     return ok;
 }
 
+bool s3_client_exists(const char *path, bool *out)
+{
+    struct s3_operation c = {"GET", without_scheme(path),
+                             .extra = {STR("Range"), STR("bytes=0-0")}};
+
+    *out = s3_operation_run(&c) || c.answer.status == 416;
+    bool ok = *out || c.answer.status == 404;
+    s3_http_response_done(&c.answer);
+    return ok;
+}
+
 bool s3_client_has_size(const char *path, u64 bytes)
 {
     struct buf first = {0};

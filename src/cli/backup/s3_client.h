@@ -17,6 +17,7 @@ const char *s3_client_problem(void);
 
 /* Appends up to `length` bytes, and none at the end. `size` gets the object's. */
 bool s3_client_read(const char *path, u64 offset, u64 length, struct buf *out, u64 *size);
+bool s3_client_exists(const char *path, bool *out);
 bool s3_client_has_size(const char *path, u64 bytes);
 bool s3_client_put(const char *path, str body);
 /* `is_taken`: another client has put the object. A server without conditional writes never says so. */

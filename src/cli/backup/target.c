@@ -166,10 +166,15 @@ bool target_put_last(const char *dir, const char *name, str bytes)
 /* ---- Files ---- */
 
 /* A file's size is unknown in advance, parts must be equal (R2), and a part must fit in memory. So
- * a full object is followed by another object, which may be empty. Tests lower the limit. */
+ * a full object is followed by another object, which may be empty. Some stores allow fewer parts. */
 static u64 full_object_bytes(void)
 {
-    return (u64)PART_BYTES * (getenv("QUORATE_TEST_SMALL_OBJECTS") ? 2 : S3_UPLOAD_PARTS_MAX);
+    const char *text = getenv("QUORATE_S3_PARTS_MAX");
+    i64 parts;
+
+    bool is_lower = text && str_to_i64(str_of(text), &parts) && parts > 0 &&
+                    parts < S3_UPLOAD_PARTS_MAX;
+    return (u64)PART_BYTES * (is_lower ? (u64)parts : S3_UPLOAD_PARTS_MAX);
 }
 
 static void select_object(struct target_file *f, u32 index)
@@ -242,8 +247,12 @@ static bool fetch(struct target_file *f)
     f->has_failed = !remote_result(
         s3_client_read(f->object, f->fetched, READ_BYTES, &f->data, &f->size));
     f->fetched += f->data.len;
-    if (f->fetched == f->size && f->size == full_object_bytes())
+    if (f->data.len && f->fetched == f->size && f->size % PART_BYTES == 0) {
+        bool continues; /* the writer's limit is unknown */
         select_object(f, f->object_index + 1);
+        f->has_failed = !remote_result(s3_client_exists(f->object, &continues));
+        if (!continues) f->size = 0;
+    }
     return f->data.len > 0;
 }
 

@@ -137,7 +137,8 @@ def large_files(directory):
 
     with Setup(directory, 49 * MIB, KeepAliveHandler) as setup:
         setup.front.intercept = observe
-        setup.round_trip("large", QUORATE_TEST_SMALL_OBJECTS="1")
+        setup.run("backup", "s3://backups/large", QUORATE_S3_PARTS_MAX="2")
+        setup.restore("s3://backups/large")
         same(parts[:-1], [16 * MIB] * 3)
         same(sum(name.endswith(".1") for name in names(setup.store.s3(), "backups")), 1)
         expect(len(set(connections)) < len(connections) / 2, "connections are not reused")
