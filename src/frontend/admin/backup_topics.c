@@ -6,7 +6,7 @@
 #include "model/core/regions.h"
 #include "model/core/topics.h"
 
-_Static_assert(CORE_TOPIC_SETTINGS + 4 <= ADMIN_PARAMS_MAX, "a restore sends a topic at once");
+_Static_assert(CORE_TOPIC_SETTINGS + 5 <= ADMIN_PARAMS_MAX, "a restore sends a topic at once");
 
 const struct core_keyspace *admin_backup_keyspace(const struct core *map, str label)
 {
@@ -76,6 +76,25 @@ static void put_replication(struct buf *out, bool *first, const struct core *map
         json_put_bool(out, first, "accepted-risk", true);
 }
 
+/* A new field stays in the row, so a rehearsal fails until a restore sets that field. */
+void admin_put_portable_row(struct buf *out, bool *first, const struct core_keyspace *k)
+{
+    struct core_keyspace portable = *k;
+    struct buf row = {0};
+
+    portable.id = CORE_KEYSPACE_FIRST;
+    portable.name.len = portable.key.len = 0;
+    portable.number = 0;
+    portable.changed = portable.lineage = portable.topic_since = portable.created_us = 0;
+    portable.accepted_risk = false;
+    core_keyspace_encode(&portable, &row);
+    json_put_name(out, first, "row");
+    buf_append_u8(out, '"');
+    hex_append(out, buf_bytes(&row), row.len);
+    buf_append_u8(out, '"');
+    buf_done(&row);
+}
+
 void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
                               const struct core_keyspace *k)
 {
@@ -97,6 +116,7 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
         json_put_name(out, &first, "settings");
         put_settings(out, map, k);
         put_replication(out, &first, map, k);
+        admin_put_portable_row(out, &first, k);
     }
     hex_append(&key, k->key.bytes, k->key.len);
     if (key.len) json_put_text(out, &first, "backup-key", buf_str(&key));

@@ -19,3 +19,5 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
                               const struct core_keyspace *k);
 /* The member "kafka-settings" of that answer: the cluster-wide settings that are set. */
 void admin_put_kafka_defaults(struct buf *out, bool *first, const struct core *map);
+/* The member "row": the keyspace's catalogue row, without its identity and its backup key. */
+void admin_put_portable_row(struct buf *out, bool *first, const struct core_keyspace *k);

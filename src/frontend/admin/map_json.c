@@ -67,7 +67,7 @@ static void put_hex(struct buf *out, bool *first, const char *name, const struct
 
 /* ---- keyspaces ---- */
 
-static void put_keyspace(struct buf *out, const struct core *map, const struct core_keyspace *k)
+static void put_keyspace(struct buf *out, const struct core *map, const struct core_keyspace *k, bool with_row)
 {
     struct buf value = {0};
     bool first = true;
@@ -107,6 +107,7 @@ static void put_keyspace(struct buf *out, const struct core *map, const struct c
     if (k->settings[CORE_RESIDENCY]) json_put_number(out, &first, "replicas-outside", core_replicas_outside(map, k));
     if (core_origin_of(map, k->id)) json_put_bool(out, &first, "origin", true);
     if (core_owning_link_of(map, k->id)) json_put_bool(out, &first, "linked", true);
+    if (with_row) admin_put_portable_row(out, &first, k);
     if (k->key.len) {
         buf_clear(&value);
         hex_append(&value, k->key.bytes, k->key.len);
@@ -126,6 +127,7 @@ void admin_get_keyspaces(struct admin_request *r)
     struct buf *out = begin(r, map, &first);
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
     str only = admin_param(r->params, "only");
+    const struct core_keyspace *named = only.len ? admin_backup_keyspace(map, only) : NULL;
     bool with_kafka = admin_param(r->params, "kafka").len;
     if (with_kafka) admin_put_kafka_defaults(out, &first, map);
     put_hex(out, &first, "cluster", &core_cluster(map)->uuid);
@@ -134,13 +136,13 @@ void admin_get_keyspaces(struct admin_request *r)
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
         bool is_kafka = core_keyspace_model(all[i])->is_kafka;
-        if (all[i]->hidden || (only.len && !str_equal(only, core_str(&all[i]->name)))) continue;
+        if (all[i]->hidden || (only.len && all[i] != named)) continue;
         if (is_kafka ? !with_kafka : core_keyspace_model(all[i])->is_internal) continue;
         if (buf_bytes(out)[out->len - 1] != '[') buf_append_u8(out, ',');
         if (is_kafka)
             admin_put_kafka_keyspace(out, map, all[i]);
         else
-            put_keyspace(out, map, all[i]);
+            put_keyspace(out, map, all[i], with_kafka);
     }
     buf_append_text(out, "]}\n");
 }
@@ -174,7 +176,7 @@ void admin_get_keyspace(struct admin_request *r)
     }
     struct buf *out = begin(r, map, &first);
     json_put_name(out, &first, "keyspace");
-    put_keyspace(out, map, k);
+    put_keyspace(out, map, k, false);
     buf_append_text(out, "}\n");
 }
 

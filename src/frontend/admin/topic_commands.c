@@ -152,6 +152,7 @@ bool admin_make_topic_create(struct admin_request *r, const struct core *map,
                                        .name = admin_param(r->params, "name")};
     str id = admin_param(r->params, "topic-id");
 
+    if (admin_is_yes(r, "import")) change.action = CORE_TOPIC_IMPORT;
     if (id.len && !core_topic_id_parse(id, change.id.bytes)) {
         admin_refuse(r->reply, 400, "INVALID", "topic-id must be 22 characters of URL-safe Base64");
         return false;

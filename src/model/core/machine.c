@@ -67,6 +67,7 @@ static enum machine_growth growth_of_topic(str encoded)
     if (core_topic_change_decode(encoded, &change)) return GROWTH_ADDS;
     switch (change.action) {
     case CORE_TOPIC_CREATE:
+    case CORE_TOPIC_IMPORT:
     case CORE_TOPIC_CREATE_ON_USE: return GROWTH_ADDS;
     case CORE_TOPIC_ALTER: return change.partitions ? GROWTH_ADDS : GROWTH_FREES;
     case CORE_TOPIC_CREATE_COORDINATOR: return GROWTH_BOUNDED;

@@ -54,7 +54,7 @@ bool core_command_places_replicas(const struct core_command *c)
     if (c->op != CORE_TOPIC) return c->op == CORE_KS_CREATE;
     if (core_topic_change_decode(c->key, &change) || change.assignment.len) return false;
     return change.action == CORE_TOPIC_CREATE || change.action == CORE_TOPIC_CREATE_ON_USE ||
-           change.action == CORE_TOPIC_CREATE_COORDINATOR ||
+           change.action == CORE_TOPIC_CREATE_COORDINATOR || change.action == CORE_TOPIC_IMPORT ||
            (change.action == CORE_TOPIC_ALTER && change.partitions);
 }
 

@@ -247,6 +247,7 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
     assert(k || !needs_topic);
     switch (change->action) {
     case CORE_TOPIC_CREATE:
+    case CORE_TOPIC_IMPORT:
     case CORE_TOPIC_CREATE_ON_USE: create(call, change, d); break;
     case CORE_TOPIC_ALTER:
         if (change->replicas) end_assignments(call, k);

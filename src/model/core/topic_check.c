@@ -32,6 +32,8 @@ static i64 cluster_setting(const struct check *k, enum core_topic_setting s)
     return core_topic_setting(k->core, NULL, s);
 }
 
+static bool is_import(const struct check *k) { return k->change->action == CORE_TOPIC_IMPORT; }
+
 /* ---- names ---- */
 
 static bool check_new_name(struct check *k)
@@ -129,11 +131,11 @@ static bool take_replicas(struct check *k)
     if (replicas > CORE_VOTERS_MAX)
         return refuse(k, CORE_TOPIC_BAD_REPLICAS, "a partition has at most %d replicas",
                       CORE_VOTERS_MAX);
-    if (replicas > up)
+    if (replicas > up && !is_import(k))
         return refuse(k, CORE_TOPIC_BAD_REPLICAS,
                       "a replication factor of %u needs as many nodes, and %u %s up", replicas, up,
                       up == 1 ? "is" : "are");
-    if (replicas) k->decision->replicas = tolerant(k, replicas);
+    if (replicas) k->decision->replicas = is_import(k) ? replicas : tolerant(k, replicas);
     return true;
 }
 
@@ -253,7 +255,8 @@ static bool take_topic_settings(struct check *k)
          new_value(k, CORE_TOPIC_FLUSH_MS, CORE_OF_TOPIC) != INT64_MAX))
         return refuse(k, CORE_TOPIC_BAD_SETTING,
                       "flush.messages and flush.ms need quorate.durability=disk");
-    return check_compaction_lags(k, CORE_OF_TOPIC) && check_min_insync(k, fewest_replicas(k));
+    return (is_import(k) || check_compaction_lags(k, CORE_OF_TOPIC)) &&
+           check_min_insync(k, fewest_replicas(k));
 }
 
 /* ---- the actions ---- */
@@ -270,6 +273,12 @@ static bool check_create(struct check *k)
         return false;
     if (d->nodes_each) d->replicas = d->nodes_each;
     return take_topic_settings(k);
+}
+
+static bool check_import(struct check *k)
+{
+    if (k->core->cluster.version >= 4) return check_create(k);
+    return refuse(k, CORE_TOPIC_NEEDS_LEVEL, "the import of a topic needs format level 4");
 }
 
 static bool check_create_on_use(struct check *k)
@@ -356,6 +365,7 @@ enum core_topic_refusal core_topic_decide(const struct core *c,
         [CORE_TOPIC_ASSIGN] = check_assign,
         [CORE_TOPIC_SET_DEFAULTS] = check_defaults,
         [CORE_TOPIC_CREATE_COORDINATOR] = check_coordinator,
+        [CORE_TOPIC_IMPORT] = check_import,
     };
     struct check k = {.core = c, .change = change, .decision = out, .reason = reason};
 

@@ -71,6 +71,7 @@ enum core_topic_action {
     CORE_TOPIC_ASSIGN,       /* one partition to the nodes in `assignment`; empty: to the planner */
     CORE_TOPIC_SET_DEFAULTS, /* the cluster's settings */
     CORE_TOPIC_CREATE_COORDINATOR,
+    CORE_TOPIC_IMPORT, /* level 4: CREATE, also of a state that only later changes lead to */
     CORE_TOPIC_ACTIONS_END
 };
 
