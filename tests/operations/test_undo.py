@@ -178,7 +178,12 @@ def test_one_key_or_object_is_restored_beside_newer_data(site):
     site.fill()
     site.create("flags", "leader=none")
     site.redis("flags", "SET", "a", "old")
-    site.redis("orders", "RPUSH", "list", 1, 2)
+    site.create("carts", "consistency=eventual")
+    for name in "orders", "carts":
+        site.redis(name, "RPUSH", "list", 1, 2)
+    site.redis("carts", "INCRBY", "a", 5)
+    site.redis("carts", "INCR", "deleted")
+    site.redis("carts", "DEL", "deleted")
     site.must_s3("PUT", "/photos/small", b"small")
     created = site.must_s3("POST", "/photos/parts?uploads").body.decode()
     upload = "/photos/parts?uploadId=" + re.search("<UploadId>(.*?)<", created)[1]
@@ -190,20 +195,24 @@ def test_one_key_or_object_is_restored_beside_newer_data(site):
     objects = {name: site.must_s3("GET", f"/photos/{name}") for name in ("a", "small", "parts")}
     site.backup("monday")
     site.redis("orders", "MSET", "a", "new", "b", "new")
-    site.redis("orders", "LPUSH", "list", 0)
+    for name in "orders", "carts":
+        site.redis(name, "LPUSH", "list", 0)
+    site.redis("carts", "INCR", "a")
     site.put("a", "new")
-    items = [(keyspace, "--key", "a") for keyspace in ("orders", "etcd", "flags")]
+    items = [(keyspace, "--key", "a") for keyspace in ("orders", "etcd", "flags", "carts")]
     for name in objects:
         site.must_s3("PUT", f"/photos/{name}", b"new")
         items.append(("photos", "--object", name))
-    for item in *items, ("orders", "--key", "list"):
+    for item in *items, ("orders", "--key", "list"), ("carts", "--key", "list"):
         with pytest.raises(Failed, match="exists: --replace"):
             site.restore("monday", *item)
         site.restore("monday", *item, "--replace")
-    with pytest.raises(Failed, match="does not have it"):
-        site.restore("monday", "orders", "--key", "never")
+    for name in "orders", "carts":
+        with pytest.raises(Failed, match="does not have it"):
+            site.restore("monday", name, "--key", "deleted")
+        assert site.redis(name, "LRANGE", "list", 0, -1) == [b"1", b"2"]
     assert site.redis("orders", "MGET", "a", "b") == [b"old", b"new"]
-    assert site.redis("orders", "LRANGE", "list", 0, -1) == [b"1", b"2"]
+    assert site.redis("carts", "GET", "a") == b"5"
     assert site.etcd_value("a") == b"old"
     for name, old in objects.items():
         got = site.must_s3("GET", f"/photos/{name}")

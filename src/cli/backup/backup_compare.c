@@ -2,6 +2,7 @@
 
 #include "cli/backup/blobs.h"
 #include "cli/backup/keyspace_calls.h"
+#include "cli/backup/keyspace_row.h"
 #include "cli/backup/record_digest.h"
 #include "model/bucket/backup.h"
 #include "model/core/topics.h"
@@ -97,6 +98,34 @@ static void compare(struct pass *p, str name, u32 original, u32 restored)
                       before.unchecked);
 }
 
+/* Without what depends on the number of nodes. `default` has the partitions of its cluster. */
+static bool encode_settings(const struct json *j, u32 k, struct buf *out)
+{
+    struct core_keyspace row;
+
+    if (!keyspace_row_read(j, k, &row)) return false;
+    keyspace_row_fit_one_node(&row);
+    row.accepted_risk = false;
+    core_topic_config_put(&row.topic_config, CORE_TOPIC_MIN_INSYNC_REPLICAS, 1);
+    if (str_equal(json_get_str(j, k, "name"), STR("default"))) row.settings[CORE_PARTITIONS] = 1;
+    core_keyspace_encode(&row, out);
+    return true;
+}
+
+static void compare_settings(struct backup_comparison *c, str name, u32 original, u32 restored)
+{
+    struct buf before = {0}, after = {0};
+
+    if (!encode_settings(&c->original.manifest, original, &before) ||
+        !encode_settings(&c->restored.manifest, restored, &after) ||
+        !str_equal(buf_str(&before), buf_str(&after))) {
+        c->differences++;
+        (void)fprintf(stderr, "%.*s: the settings differ\n", STR_ARG(name));
+    }
+    buf_done(&before);
+    buf_done(&after);
+}
+
 void backup_compare(struct backup_comparison *c)
 {
     const struct json *j = &c->original.manifest;
@@ -117,6 +146,7 @@ void backup_compare(struct backup_comparison *c)
         str name = json_get_str(j, k, "name");
         u32 restored = keyspace_item(&c->restored.manifest, c->restored.root, name);
         c->differences += !restored;
+        if (restored && json_get(j, k, "row")) compare_settings(c, name, k, restored);
         if (restored)
             compare(&p, name, k, restored);
         else

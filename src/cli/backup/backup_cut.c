@@ -29,24 +29,6 @@ enum {
     KEEP_MS = 20000
 };
 
-const char *const backup_late_settings[] = {"maxmemory",
-                                            "policy",
-                                            "samples",
-                                            "notify",
-                                            "require-fence",
-                                            "sloppy",
-                                            "history",
-                                            "history-bytes",
-                                            "history-revisions",
-                                            "auth",
-                                            "public",
-                                            "stream-node-max-entries",
-                                            "stream-node-max-bytes",
-                                            "max-requests",
-                                            "max-connections",
-                                            "disk-quota",
-                                            NULL};
-
 static bool say(struct backup_cut *c, const char *format, ...) PRINTF_LIKE(2, 3);
 static bool say(struct backup_cut *c, const char *format, ...)
 {

@@ -77,9 +77,6 @@ static inline bool backup_is_of_kafka(const struct json *keyspaces, u32 k)
 bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces, u32 k);
 bool backup_is_left_out(const struct backup_cut *c, const struct json *keyspaces, u32 k);
 
-/* Settings of a keyspace that come back behind its keys: it would drop, refuse or note them as they come. NULL ends them. */
-extern const char *const backup_late_settings[];
-
 /* Lists the groups, drains, holds and cuts them, and waits until their rows are ready. Tries again
  * for half a minute, through other nodes if need be. False: problem. */
 bool backup_cut_make(struct backup_cut *c);

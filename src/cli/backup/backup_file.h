@@ -114,8 +114,10 @@ struct backup_totals {
     u64 shredded; /* rows of subjects whose key is missing */
 };
 
-/* Read all of it and check every checksum; what is wrong goes to standard error. backup_verify.c */
-bool backup_verify(const char *dir, const struct backup_keys *k, struct backup_totals *out);
+/* Reads the manifest and all files, and names any damage on standard error. The caller frees
+ * `manifest` in any case. backup_verify.c */
+bool backup_verify(const char *dir, const struct backup_keys *k, struct json *manifest, u32 *root,
+                   struct backup_totals *out);
 
 /* The manifest: item *root in j. False: problem. */
 bool backup_manifest_read(const char *dir, struct json *j, u32 *root, char *problem, size_t size);

@@ -93,9 +93,6 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
                          const struct backup_keys *keys)
 {
     const struct backup_key *key = backup_keys_of(keys, json_get_u64(j, k, "id"));
-    static const char *const settings[] = {"partitions", "consistency", "durability", "level",
-                                           "code",       "residency",   "subjects"};
-    static const char *const copies[] = {"read", "write", "conflict"};
     static const char *const numbers[] = {"id", "number", "lineage", "replicas", "value-bytes-max"};
     bool first = true;
 
@@ -104,16 +101,11 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         if (json_get(j, k, numbers[i])) /* a model may lack a setting */
             json_put_number(out, &first, numbers[i], json_get_u64(j, k, numbers[i]));
-    for (size_t i = 0; i < ARRAY_LEN(settings); i++)
-        if (json_get(j, k, settings[i]))
-            json_put_text(out, &first, settings[i], json_get_str(j, k, settings[i]));
-    for (size_t i = 0; i < ARRAY_LEN(copies) && backup_uses(j, k, STORED_BACKUP_MERGED); i++)
-        json_put_text(out, &first, copies[i], json_get_str(j, k, copies[i]));
-    if (json_get(j, k, "model")) json_put_text(out, &first, "model", json_get_str(j, k, "model"));
-    if (backup_uses(j, k, STORED_BACKUP_FROM_MAJORITY))
-        json_put_text(out, &first, "leader", STR("none"));
-    for (const char *const *s = backup_late_settings; *s; s++)
-        if (json_get(j, k, *s)) json_put_text(out, &first, *s, json_get_str(j, k, *s));
+    for (u32 s = 0; s < CORE_KEYSPACE_SETTINGS; s++) {
+        const char *name = core_keyspace_setting_name(s);
+        if (s != CORE_REPLICAS && s != CORE_VALUE_BYTES_MAX && json_get(j, k, name))
+            json_put_text(out, &first, name, json_get_str(j, k, name));
+    }
     for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++) {
         str text = json_get_str(j, k, core_text_setting_name(s));
         if (text.len) json_put_text(out, &first, core_text_setting_name(s), text);
@@ -121,6 +113,7 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
     json_put_bool(out, &first, "accepted-risk", json_get_true(j, k, "accepted-risk"));
     if (json_get_true(j, k, "origin")) json_put_bool(out, &first, "origin", true);
     if (backup_is_topic(j, k)) put_topic(out, j, k);
+    if (json_get(j, k, "row")) json_put_text(out, &first, "row", json_get_str(j, k, "row"));
     if (key) put_key(out, key);
     buf_append_u8(out, '}');
 }

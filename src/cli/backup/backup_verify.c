@@ -35,6 +35,13 @@ static void print_missing_in(const char *dir, const struct backup_keys *keys, co
     backup_reader_close(&r);
 }
 
+static void print_missing(const char *dir, const struct backup_keys *keys, const struct json *j,
+                          u32 root)
+{
+    for (u32 all = json_get(j, root, "groups"), f = 0; (f = json_each(j, all, f));)
+        if (json_get(j, f, "missing")) print_missing_in(dir, keys, j, root, f);
+}
+
 void backup_print_missing(const char *dir, const struct backup_keys *keys)
 {
     char problem[BACKUP_PROBLEM_MAX];
@@ -45,8 +52,7 @@ void backup_print_missing(const char *dir, const struct backup_keys *keys)
         (void)fprintf(stderr, "%s\n", problem);
         return;
     }
-    for (u32 all = json_get(&j, root, "groups"), f = 0; (f = json_each(&j, all, f));)
-        if (json_get(&j, f, "missing")) print_missing_in(dir, keys, &j, root, f);
+    print_missing(dir, keys, &j, root);
     json_done(&j);
 }
 
@@ -96,59 +102,55 @@ static bool verify_file(const char *dir, const struct backup_keys *k, const stru
     return ok;
 }
 
-bool backup_verify(const char *dir, const struct backup_keys *k, struct backup_totals *out)
+bool backup_verify(const char *dir, const struct backup_keys *k, struct json *manifest, u32 *root,
+                   struct backup_totals *out)
 {
     struct progress progress;
-    struct json j = {0};
     char problem[BACKUP_PROBLEM_MAX];
-    u32 root;
     bool ok = true;
 
     *out = (struct backup_totals){0};
-    if (!backup_manifest_read(dir, &j, &root, problem, sizeof problem)) {
+    if (!backup_manifest_read(dir, manifest, root, problem, sizeof problem)) {
         (void)fprintf(stderr, "%s\n", problem);
         return false;
     }
-    u64 stamp = json_get_u64(&j, root, "stamp");
-    out->bytes = json_get_u64(&j, root, "blob-bytes");
+    u64 stamp = json_get_u64(manifest, *root, "stamp");
+    out->bytes = json_get_u64(manifest, *root, "blob-bytes");
     for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
-        u32 files = json_get(&j, root, file_lists[i]);
-        for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
-            out->bytes += json_get_u64(&j, g, "file-bytes") + json_get_u64(&j, g, "base-bytes");
+        u32 files = json_get(manifest, *root, file_lists[i]);
+        for (u32 g = files ? json_each(manifest, files, 0) : 0; g;
+             g = json_each(manifest, files, g))
+            out->bytes += json_get_u64(manifest, g, "file-bytes") +
+                          json_get_u64(manifest, g, "base-bytes");
     }
     progress_begin(&progress, "verify", out->bytes);
     for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
-        u32 files = json_get(&j, root, file_lists[i]);
-        for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
-            ok = verify_file(dir, k, &j, g, stamp, out, &progress) && ok;
+        u32 files = json_get(manifest, *root, file_lists[i]);
+        for (u32 g = files ? json_each(manifest, files, 0) : 0; g;
+             g = json_each(manifest, files, g))
+            ok = verify_file(dir, k, manifest, g, stamp, out, &progress) && ok;
     }
     progress_end(&progress);
-    if (out->missing) backup_print_missing(dir, k);
-    json_done(&j);
+    print_missing(dir, k, manifest, *root);
     return ok;
 }
 
 /* Names each keyspace that a restore with these keys would refuse. */
-static bool keys_can_restore(const char *dir, const struct backup_keys *keys)
+static bool keys_can_restore(const struct json *j, u32 root, const struct backup_keys *keys)
 {
-    char problem[BACKUP_PROBLEM_MAX];
     u8 name[MASTER_NAME_BYTES];
-    struct json j;
-    u32 root;
     bool ok = true;
 
-    if (!backup_manifest_read(dir, &j, &root, problem, sizeof problem)) return false;
-    for (u32 all = json_get(&j, root, "keyspaces"), k = 0; (k = json_each(&j, all, k));) {
-        if (!hex_read(json_get_str(&j, k, "key"), name, sizeof name)) continue;
+    for (u32 all = json_get(j, root, "keyspaces"), k = 0; (k = json_each(j, all, k));) {
+        if (!hex_read(json_get_str(j, k, "key"), name, sizeof name)) continue;
         const struct backup_key *key = backup_keys_named(keys, name);
-        u64 needed_us = json_get(&j, k, "subjects") ? json_get_u64(&j, root, "subjects-us") : 0;
+        u64 needed_us = json_get(j, k, "subjects") ? json_get_u64(j, root, "subjects-us") : 0;
         if (key && key->subjects_us >= needed_us) continue;
         (void)fprintf(
-            stderr, "keyspace %.*s cannot be restored: %s\n", STR_ARG(json_get_str(&j, k, "name")),
+            stderr, "keyspace %.*s cannot be restored: %s\n", STR_ARG(json_get_str(j, k, "name")),
             key ? "the keys of its subjects are older than the backup" : "its key is missing");
         ok = false;
     }
-    json_done(&j);
     return ok;
 }
 
@@ -177,21 +179,22 @@ static void print_text(const char *dir, const struct backup_totals *t, bool is_r
     if (t->missing) printf("the backup is partial; missing items: %lu\n", t->missing);
 }
 
-static int check_with_keys(struct verb_call *call, struct backup_keys *keys)
+static int check_with_keys(struct verb_call *call, struct backup_keys *keys, struct json *manifest)
 {
     const struct backup_flags *flags = backup_flags(call);
     const char *dir = call->words[0];
     struct backup_totals totals;
+    u32 root;
 
     if (!backup_keys_find(keys, call, flags->keys_file)) return 1;
-    if (!backup_verify(dir, keys, &totals))
+    if (!backup_verify(dir, keys, manifest, &root, &totals))
         return call_fail(call, "CORRUPT", "%s is damaged: do not rely on it", dir);
-    if (flags->keys_file && (!keys_can_restore(dir, keys) || totals.locked))
+    if (flags->keys_file && (!keys_can_restore(manifest, root, keys) || totals.locked))
         return call_fail(call, "WRONGKEY",
                          "the given keys cannot restore all of %s: a keyspace was dropped or "
                          "erased, or the master key or --keys is not that of the backup",
                          dir);
-    if (flags->rehearse && !backup_rehearse(call, keys, &totals)) return 1;
+    if (flags->rehearse && !backup_rehearse(call, keys, manifest, root, &totals)) return 1;
     if (call->json)
         print_json(&totals, flags->rehearse);
     else
@@ -202,6 +205,7 @@ static int check_with_keys(struct verb_call *call, struct backup_keys *keys)
 int backup_check(struct verb_call *call)
 {
     struct backup_keys keys;
+    struct json manifest = {0};
 
     if (!backup_reach_target(call)) return 2;
     if (backup_flags(call)->rehearse && restore_is_snapshot(call->words[0])) {
@@ -210,7 +214,8 @@ int backup_check(struct verb_call *call)
     }
     if (restore_is_snapshot(call->words[0])) return restore_verify_snapshot(call);
     if (!backup_keys_open(&keys, call)) return 2;
-    int status = check_with_keys(call, &keys);
+    int status = check_with_keys(call, &keys, &manifest);
+    json_done(&manifest);
     backup_keys_done(&keys);
     return status;
 }

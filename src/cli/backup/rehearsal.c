@@ -6,29 +6,6 @@
 #include "cli/backup/scratch_node.h"
 #include "cli/common/progress.h"
 
-bool backup_manifest_fit_one_node(struct verb_call *call, struct json *manifest, u32 root)
-{
-    static const char *const removed[] = {"code",    "residency", "datacentres",
-                                          "leaders", "observers", "read",
-                                          "write",   "maxmemory", "disk-quota"};
-    struct json *j = manifest;
-    size_t one = j->text.len;
-
-    if (!backup_flags(call)->one_node) return true;
-    if (!call->accept_risk)
-        return !call_fail(call, "USAGE",
-                          "--one-node gives up replication and residency: add --accept-risk");
-    buf_append_u8(&j->text, '1');
-    for (u32 all = json_get(j, root, "keyspaces"), k = 0; (k = json_each(j, all, k));) {
-        u32 replicas = backup_is_of_kafka(j, k) ? 0 : json_get(j, k, "replicas");
-        if (replicas) j->items[replicas].at = one, j->items[replicas].len = 1;
-        for (size_t i = 0; i < ARRAY_LEN(removed); i++)
-            if (json_get(j, k, removed[i]))
-                j->items[json_get(j, k, removed[i]) - 1].len = 0; /* the name */
-    }
-    return true;
-}
-
 /* The scratch node stores a copy. */
 static bool obeys_residency(struct verb_call *call, const struct backup_side *s)
 {
@@ -64,12 +41,14 @@ static bool restore_part(struct verb_call *call, struct scratch_node *node, cons
     return scratch_node_run(node, words);
 }
 
-/* The users come last, so that none of them can write before the restore. */
+/* Topics inherit from the settings, which the restore of a selection would leave out. The users
+ * come last, so that none of them can write before the restore. */
 static bool restore(struct verb_call *call, struct scratch_node *node, const struct backup_side *s)
 {
     u32 users = json_get(&s->manifest, s->root, "users");
 
-    return restore_part(call, node, NULL) &&
+    return (!json_get(&s->manifest, s->root, "settings") || restore_part(call, node, "settings")) &&
+           restore_part(call, node, NULL) &&
            (!users || !json_count(&s->manifest, users) || restore_part(call, node, "users"));
 }
 
@@ -103,9 +82,9 @@ static bool read_back(const struct verb_call *call, struct scratch_node *node,
 }
 
 bool backup_rehearse(struct verb_call *call, const struct backup_keys *keys,
-                     struct backup_totals *totals)
+                     const struct json *manifest, u32 root, struct backup_totals *totals)
 {
-    struct backup_comparison c = {.original = {.dir = call->words[0], .keys = keys},
+    struct backup_comparison c = {.original = {call->words[0], keys, *manifest, root},
                                   .bytes = totals->bytes};
     struct scratch_node node = {0};
 
@@ -114,13 +93,12 @@ bool backup_rehearse(struct verb_call *call, const struct backup_keys *keys,
             call, "WRONGKEY",
             "the rehearsal of an encrypted backup needs its master key and --keys FILE");
     progress_hold_signals();
-    bool ok = read_manifest(&c.original, &node.problem) && obeys_residency(call, &c.original) &&
+    bool ok = obeys_residency(call, &c.original) &&
               scratch_node_start(&node, totals->value_bytes_max) &&
               restore(call, &node, &c.original) && read_back(call, &node, &c);
     if (c.differences)
         (void)problem_set(&node.problem, "the restored data differs from %s", call->words[0]);
     scratch_node_done(&node);
-    json_done(&c.original.manifest);
     totals->compared = c.equal;
     if (progress_is_stopped()) return !call_fail(call, "FAILED", "stopped");
     if (problem_is_set(&node.problem)) return !call_fail(call, "FAILED", "%s", node.problem.text);

@@ -1,7 +1,6 @@
 /* `quorate restore`: the command line and the result. */
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
-#include "cli/backup/rehearsal.h"
 #include "cli/backup/restore_internal.h"
 #include "cli/backup/restore_snapshot.h"
 #include "cli/common/commands.h"
@@ -41,19 +40,20 @@ static int restore_snapshot(struct restore *r)
     struct verb_call *call = r->call;
     const char *as = backup_flags(call)->as;
     const char *keyspace = as ? as : call->word_count > 1 ? call->words[1] : "etcd";
-    u64 bytes;
 
     if (call->word_count > 2 || backup_flags(call)->only) {
         call_fail(call, "USAGE", "a snapshot has one keyspace: quorate restore FILE [KEYSPACE]");
         return 2;
     }
     progress_hold_signals();
-    if (!restore_snapshot_open(call, keyspace, r->snapshot_dir, &r->manifest, &bytes)) return 1;
+    if (!restore_snapshot_open(call, keyspace, r->snapshot_dir, &r->manifest, &r->totals.bytes))
+        return 1;
     r->dir = r->snapshot_dir;
     struct restore_task t = restore_task_of(r, keyspace_item(&r->manifest, 0, str_of(keyspace)));
-    progress_begin(&r->progress, "restore", bytes);
-    bool ok = restore_item_name(call) ? restore_one_item(r, str_of(keyspace), bytes)
-                                      : restore_prepare(r, &t) && restore_keyspace(r, &t);
+    progress_begin(&r->progress, "restore", r->totals.bytes);
+    bool ok = restore_cluster_read(call, &r->cluster) &&
+              (restore_item_name(call) ? restore_one_item(r, str_of(keyspace))
+                                       : restore_prepare(r, &t) && restore_keyspace(r, &t));
     ok = ok && !r->is_unfenced;
     progress_end(&r->progress);
     json_done(&r->manifest);
@@ -68,13 +68,14 @@ static int restore_run(struct verb_call *call)
 {
     if (!backup_reach_target(call)) return 2;
     struct restore r = {.call = call, .dir = call->words[0], .users.call = call};
-    char problem[BACKUP_PROBLEM_MAX];
-    struct backup_totals totals = {0};
 
     if (backup_flags(call)->key && backup_flags(call)->object) {
         call_fail(call, "USAGE", "give --key or --object, not both");
         return 2;
     }
+    if (backup_flags(call)->one_node && !call->accept_risk)
+        return call_fail(call, "USAGE",
+                         "--one-node gives up replication and residency: add --accept-risk");
     if (restore_is_snapshot(r.dir)) return restore_snapshot(&r);
     bool is_of_cluster = restore_wants_only(&r, "users") || restore_wants_only(&r, "settings");
     if (is_of_cluster ? call->word_count > 1
@@ -91,13 +92,10 @@ static int restore_run(struct verb_call *call)
     progress_hold_signals();
     if (!backup_keys_open(&r.secrets, call)) return 2;
     bool ok = backup_keys_find(&r.secrets, call, backup_flags(call)->keys_file);
-    if (ok && !backup_verify(r.dir, &r.secrets, &totals))
+    if (ok && !backup_verify(r.dir, &r.secrets, &r.manifest, &r.root, &r.totals))
         ok = restore_fail(&r, "%s is damaged: nothing was written", r.dir);
-    if (ok && !backup_manifest_read(r.dir, &r.manifest, &r.root, problem, sizeof problem))
-        ok = restore_fail(&r, "%s", problem);
-    ok = ok && backup_manifest_fit_one_node(call, &r.manifest, r.root);
     u64 stamp = ok ? json_get_u64(&r.manifest, r.root, "stamp") : 0;
-    ok = ok && restore_parts(&r, totals.bytes);
+    ok = ok && restore_parts(&r);
     ok = restore_users_end(&r.users) && ok && !r.is_unfenced;
     json_done(&r.manifest);
     backup_keys_done(&r.secrets);

@@ -2,6 +2,7 @@
  * returns false has reported the failure. */
 #pragma once
 
+#include "cli/backup/keyspace_row.h"
 #include "cli/backup/restore_lineage.h"
 #include "cli/backup/restore_users.h"
 #include "cli/common/progress.h"
@@ -9,10 +10,12 @@
 struct restore {
     bool is_unfenced; /* of any target: the restore goes on, and exits with 1 */
     struct verb_call *call;
+    struct restore_cluster cluster;
     const char *dir;
     char snapshot_dir[BACKUP_DIR_MAX];
     struct json manifest;
     u32 root;
+    struct backup_totals totals;
     struct progress progress;
     struct backup_keys secrets;
     struct restore_users users;
@@ -43,6 +46,9 @@ bool restore_is_wanted(const struct restore *r, u32 k); /* both */
 bool restore_wants_only(const struct restore *r, const char *part);
 /* Of --key or --object; NULL: whole keyspaces are restored. */
 const char *restore_item_name(const struct verb_call *call);
+str restore_name_of(const struct restore *r, u32 k); /* in the cluster, so after --as */
+bool restore_row_of(const struct restore *r, u32 k,
+                    struct core_keyspace *out); /* after --one-node */
 struct restore_task restore_task_of(struct restore *r, u32 k);
 bool restore_is_default(const struct restore_task *t);
 
@@ -61,5 +67,5 @@ bool restore_keyspace(struct restore *r, struct restore_task *t); /* settings an
 
 /* ---- restore_parts.c ---- */
 
-bool restore_one_item(struct restore *r, str keyspace, u64 bytes);
-bool restore_parts(struct restore *r, u64 bytes);
+bool restore_one_item(struct restore *r, str keyspace);
+bool restore_parts(struct restore *r);

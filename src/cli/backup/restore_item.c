@@ -4,14 +4,16 @@
 #include "model/bucket/backup.h"
 #include "model/kv/redis/restore_rows.h"
 #include "model/mvcc/backup.h"
+#include "model/ring/restore.h"
 
 struct item {
     str name;
     bool overwrites;
     struct restore_client client;
     struct backup_blobs *blobs;
-    struct buf rows; /* encoded, in the order of the backup */
-    u64 keys;        /* a Redis key may be in several databases */
+    const struct backup_format *format; /* of the rows */
+    struct buf rows;                    /* encoded, in the order of the backup */
+    u64 keys;                           /* a Redis key may be in several databases */
 };
 
 static bool fail(struct item *it, const char *reason)
@@ -44,9 +46,11 @@ static bool collect_rows(struct item *it, str file)
 
     while (ok && backup_reader_next(&r, &row)) {
         str name = row.type == BUCKET_RECORD_ROW ? bucket_key_name(row.key, &id) : row.key;
-        if (!str_equal(name, it->name) || !r.format || r.format->model != it->client.model)
-            continue;
+        bool is_wanted = r.format == &ring_backup_format ? ring_row_is_of_key(row.key, it->name)
+                                                         : str_equal(name, it->name);
+        if (!is_wanted || !r.format || r.format->model != it->client.model) continue;
         if (r.format == &mvcc_backup_format && row.type != MVCC_RECORD_KEY) continue;
+        it->format = r.format;
         backup_row_encode(&row, &it->rows);
         it->keys += r.item == BACKUP_ITEM_KEY;
     }
@@ -74,20 +78,51 @@ static bool make_room(struct item *it, const struct backup_row *row)
     return ok;
 }
 
+static bool restore_rows_into(const struct item *it, struct restore_sink *sink)
+{
+    struct backup_row row;
+    bool ok = true;
+
+    cipher_random(&sink->seed, sizeof sink->seed);
+    void *restorer = it->format->restorer_new(sink);
+    for (struct reader r = reader_of(buf_str(&it->rows)); ok && next_row(&r, &row);)
+        ok = it->format->restore(restorer, &row);
+    ok = ok && it->format->restore_end(restorer);
+    it->format->restorer_free(restorer);
+    return ok;
+}
+
 static bool write_redis_key(struct item *it)
 {
-    struct restore_rows restorer = {.sink = &it->client.sink};
     struct backup_row row;
     bool ok = true;
     int db = -1;
 
     for (struct reader r = reader_of(buf_str(&it->rows)); ok && next_row(&r, &row); db = row.db)
         ok = row.db == db || make_room(it, &row);
-    for (struct reader r = reader_of(buf_str(&it->rows)); ok && next_row(&r, &row);)
-        ok = restore_row(&restorer, &row);
-    ok = ok && restore_rows_end(&restorer);
-    restore_rows_done(&restorer);
-    return ok;
+    return ok && restore_rows_into(it, &it->client.sink);
+}
+
+static bool note_value(void *has_value, str key, str rows)
+{
+    (void)key, (void)rows;
+    *(bool *)has_value = true;
+    return true;
+}
+
+/* A deleted key of an eventual keyspace keeps rows until all replicas know of the deletion. */
+static bool has_eventual_value(const struct item *it)
+{
+    bool has_value = false;
+    struct ring_restore *dry_run = ring_restore_new(0, note_value, &has_value);
+    struct backup_row row;
+    err e = OK;
+
+    for (struct reader r = reader_of(buf_str(&it->rows)); !e && next_row(&r, &row);)
+        e = ring_restore_row(dry_run, row.key, row.value);
+    if (!e) e = ring_restore_end(dry_run);
+    ring_restore_free(dry_run);
+    return !e && has_value;
 }
 
 /* ---- An object. Its blobs get new ids, because the bucket may still have the old ones ---- */
@@ -189,6 +224,7 @@ static bool write_item(struct item *it)
     struct reader rows = reader_of(buf_str(&it->rows));
     struct backup_row first;
 
+    if (it->format == &ring_backup_format && !has_eventual_value(it)) it->keys = 0;
     if (!it->keys || !next_row(&rows, &first)) return fail(it, "the backup does not have it");
     if (first.type == MVCC_RECORD_KEY)
         return mvcc_restore_key(&it->client.sink, &first, it->overwrites);

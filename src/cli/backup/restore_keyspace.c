@@ -1,177 +1,179 @@
 /* Creates or checks the keyspace that a restore loads, and applies the settings around the load. */
+#include "base/percent.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
 #include "cli/backup/restore_internal.h"
 #include "cli/backup/restore_settings.h"
-#include "model/core/core.h"
+#include "replica/machine/cache.h"
 
-#include <string.h>
+/* A set of settings has a bit for each. The text settings follow the others. */
+#define SETTING(s) ((u64)1 << (s))
+#define TEXT(s)    SETTING(CORE_KEYSPACE_SETTINGS + (s))
+enum { SETTING_COUNT = CORE_KEYSPACE_SETTINGS + CORE_TEXT_SETTINGS };
+_Static_assert(SETTING_COUNT <= 64, "a set has a bit for each setting");
 
-static bool create(struct restore *r, u32 k)
+/* An existing keyspace keeps these. */
+#define SHAPE                                                                                      \
+    (SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS) | SETTING(CORE_CONSISTENCY) |               \
+     SETTING(CORE_LEADER) | SETTING(CORE_F) | SETTING(CORE_MODEL) | SETTING(CORE_CODE) |           \
+     SETTING(CORE_SUBJECTS))
+#define REGIONS (TEXT(CORE_DATACENTRES) | TEXT(CORE_LEADERS) | TEXT(CORE_OBSERVERS))
+/* These come before the keys. All others follow, because they may refuse, evict or announce keys. */
+#define EARLY                                                                                      \
+    (SETTING(CORE_LEVEL) | SETTING(CORE_DURABILITY) | SETTING(CORE_RESIDENCY) |                    \
+     SETTING(CORE_READ) | SETTING(CORE_WRITE) | SETTING(CORE_CONFLICT))
+
+struct rows {
+    struct core_keyspace wanted;
+    struct core_keyspace present; /* borrows from the call's answer; the defaults if it is absent */
+};
+
+/* The call's answer lists the keyspace, if it exists. */
+static bool read_rows(const struct restore *r, const struct restore_task *t, struct rows *out)
 {
-    static const char *const settings[] = {"partitions", "consistency", "replicas",
-                                           "durability", "level",       "leader",
-                                           "code",       "residency",   "subjects"};
-    static const char *const eventual[] = {"partitions", "consistency", "replicas", "read",
-                                           "write",      "conflict",    "residency"};
-    const struct json *j = &r->manifest;
-    bool is_eventual = backup_uses(j, k, STORED_BACKUP_MERGED);
-    const char *const *names = is_eventual ? eventual : settings;
-    size_t count = is_eventual ? ARRAY_LEN(eventual) : ARRAY_LEN(settings);
-    char name[256], plain[256], value[300];
-    struct buf more = {0};
+    u32 there = keyspace_item(&r->call->answer, 0, t->into.name);
 
-    (void)snprintf(plain, sizeof plain, "%.*s", STR_ARG(json_get_str(j, k, "name")));
-    if (!url_put(name, sizeof name, plain))
-        return restore_fail(r, "the manifest names an invalid keyspace");
-    buf_printf(&more, "name=%s", name);
-    for (size_t i = 0; i < count; i++) {
-        (void)snprintf(plain, sizeof plain, "%.*s", STR_ARG(json_get_str(j, k, names[i])));
-        if (plain[0] && url_put(value, sizeof value, plain))
-            buf_printf(&more, "&%s=%s", names[i], value);
+    *out = (struct rows){0};
+    core_keyspace_settings_default(out->present.settings);
+    if (there && !keyspace_row_read(&r->call->answer, there, &out->present))
+        return restore_fail(r, "keyspace %.*s has settings of a newer program",
+                            STR_ARG(t->into.name));
+    return restore_row_of(r, t->source.k, &out->wanted);
+}
+
+/* A restore removes no text setting, and no protection. */
+static u64 differences(const struct rows *rows)
+{
+    const struct core_keyspace *wanted = &rows->wanted;
+    u64 set = 0;
+
+    for (u32 s = 0; s < CORE_KEYSPACE_SETTINGS; s++) {
+        if ((s == CORE_RESIDENCY || s == CORE_SUBJECTS) && !wanted->settings[s]) continue;
+        if (wanted->settings[s] != rows->present.settings[s]) set |= SETTING(s);
     }
-    /* A cluster below level 3 refuses the setting, and has only the default model. */
-    (void)snprintf(plain, sizeof plain, "%.*s", STR_ARG(json_get_str(j, k, "model")));
-    if (plain[0] && strcmp(plain, core_model_at(0)->name) != 0 &&
-        url_put(value, sizeof value, plain))
-        buf_printf(&more, "&model=%s", value);
-    restore_append_regions(&more, j, k);
-    if (json_get_true(j, k, "accepted-risk") && !r->call->accept_risk)
-        buf_append_text(&more, "&accept-risk=1");
-    buf_append_u8(&more, 0);
-    bool made = call_post(r->call, "/v1/keyspaces", (const char *)buf_bytes(&more));
-    buf_done(&more);
-    return made;
+    for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++)
+        if (wanted->texts[s].len && !str_equal(wanted->texts[s], rows->present.texts[s]))
+            set |= TEXT(s);
+    return set;
 }
 
-/* A setting as `quorate ks set` takes it, if the keyspace has another value than the backup. */
-static void put_if_other(const struct restore *r, u32 k, const char *name, const char *blank,
-                         struct buf *out)
+/* With the separator '&' as a request's body, and with ' ' as `quorate ks set` takes settings. */
+static void put_settings(const struct core_keyspace *row, u64 set, char separator, struct buf *out)
 {
-    const struct json *here = &r->call->answer;
-    str wanted = json_get_str(&r->manifest, k, name);
-    u32 there = keyspace_item(here, 0, json_get_str(&r->manifest, k, "name"));
+    struct buf printed = {0};
 
-    if (wanted.len && !str_equal(wanted, json_get_str(here, there, name)))
-        buf_printf(out, "%s%s=%.*s", out->len ? blank : "", name, STR_ARG(wanted));
+    for (u32 s = 0; s < SETTING_COUNT; s++) {
+        if (!(set & SETTING(s))) continue;
+        bool is_text = s >= CORE_KEYSPACE_SETTINGS;
+        buf_clear(&printed);
+        if (!is_text) core_keyspace_setting_print(s, row->settings[s], &printed);
+        str value = is_text ? row->texts[s - CORE_KEYSPACE_SETTINGS] : buf_str(&printed);
+        if (out->len) buf_append_u8(out, (u8)separator);
+        buf_printf(out, "%s=",
+                   is_text ? core_text_setting_name(s - CORE_KEYSPACE_SETTINGS)
+                           : core_keyspace_setting_name(s));
+        if (separator == '&')
+            percent_append(out, value, "-_.");
+        else
+            buf_append_str(out, value);
+    }
+    buf_done(&printed);
 }
 
-/* Settings that a keyspace gets before its keys, and that can be changed. */
-static const char *const early_settings[] = {"durability", "level", "residency", NULL};
-/* After its keys, which may be older than the limit. */
-static const char *const limit_settings[] = {"value-bytes-max", NULL};
-
-static const char *const region_settings[] = {"datacentres", "leaders", "observers", NULL};
-
-/* Whoever made it has chosen them. */
-static void tell_settings(const struct restore *r, u32 k)
+static bool create(struct restore *r, const struct restore_task *t)
 {
-    str name = json_get_str(&r->manifest, k, "name");
+    struct buf body = {0};
+    struct rows rows;
+
+    if (!read_rows(r, t, &rows) || !restore_skip_ids(&t->into, &t->source)) return false;
+    buf_append_text(&body, rows.wanted.accepted_risk ? "accept-risk=1&name=" : "name=");
+    percent_append(&body, t->into.name, "-_.");
+    put_settings(&rows.wanted,
+                 SETTING(CORE_REPLICAS) | (differences(&rows) & (SHAPE | REGIONS | EARLY)), '&',
+                 &body);
+    bool ok = call_post_plain(r->call, "/v1/keyspaces", buf_str(&body));
+    if (ok) r->cluster.next_id = json_get_u64(&r->call->answer, 0, "id") + 1;
+    buf_done(&body);
+    return ok;
+}
+
+static bool set_settings(struct restore *r, const struct restore_task *t,
+                         const struct core_keyspace *row, u64 set)
+{
+    struct buf body = {0};
+
+    if (set & SETTING(CORE_REPLICAS) || (set & REGIONS && row->accepted_risk))
+        buf_append_text(&body, "accept-risk=1");
+    put_settings(row, set, '&', &body);
+    bool ok = !set || keyspace_post(r->call, t->into.name, "", buf_str(&body));
+    buf_done(&body);
+    return ok;
+}
+
+static bool report_kept_settings(const struct restore *r, const struct restore_task *t)
+{
     struct buf others = {0};
+    struct rows rows;
 
-    for (const char *const *s = early_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
-    for (const char *const *s = limit_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
-    for (const char *const *s = backup_late_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
-    for (const char *const *s = region_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
+    if (!read_rows(r, t, &rows)) return false;
+    u64 set = differences(&rows) & ~(SHAPE | TEXT(CORE_DESCRIPTION));
+    put_settings(&rows.wanted, set, ' ', &others);
     if (others.len)
         (void)fprintf(stderr,
                       "keyspace %.*s already exists and keeps its settings; to apply those of the "
                       "backup: quorate ks set %.*s %.*s\n",
-                      STR_ARG(name), STR_ARG(name), STR_ARG(buf_str(&others)));
+                      STR_ARG(t->into.name), STR_ARG(t->into.name), STR_ARG(buf_str(&others)));
     buf_done(&others);
+    return true;
 }
 
-static bool set_settings(struct restore *r, u32 k, const char *const *names)
-{
-    struct buf others = {0};
-
-    if (!keyspace_get(r->call, json_get_str(&r->manifest, k, "name"))) return false;
-    for (const char *const *s = names; *s; s++) put_if_other(r, k, *s, "&", &others);
-    bool ok = !others.len ||
-              keyspace_post(r->call, json_get_str(&r->manifest, k, "name"), "", buf_str(&others));
-    buf_done(&others);
-    return ok;
-}
-
-/* The keyspace `default`, and one that an etcd client has created, start with a count that nobody
- * has chosen. Missing replicas follow when nodes join. */
-static bool raise_replicas(struct restore *r, u32 k)
-{
-    str name = json_get_str(&r->manifest, k, "name");
-    u64 replicas = json_get_u64(&r->manifest, k, "replicas");
-    char body[64];
-
-    if (!call_get(r->call, "/v1/keyspaces")) return false;
-    if (replicas <= u64_max(json_get_u64(&r->call->answer, keyspace_item(&r->call->answer, 0, name),
-                                         "replicas"),
-                            3))
-        return true;
-    (void)snprintf(body, sizeof body, "replicas=%lu&accept-risk=1", replicas);
-    return keyspace_post(r->call, name, "", str_of(body));
-}
-
-static bool evicts(const struct json *keyspaces, u32 k)
-{
-    str limit = json_get_str(keyspaces, k, "maxmemory");
-
-    return limit.len && !str_equal(limit, STR("0")) &&
-           !str_equal(json_get_str(keyspaces, k, "policy"), STR("noeviction"));
-}
-
-/* The keyspace that exists has this setting as in the backup, or the operator has said otherwise. */
-static bool keeps_protection(struct restore *r, u32 k, const char *setting)
+static bool keeps_protection(struct restore *r, const struct restore_task *t,
+                             const struct rows *rows, enum core_keyspace_setting s)
 {
     struct buf other = {0};
 
-    if (!r->call->accept_risk) put_if_other(r, k, setting, "", &other);
-    bool ok = !other.len ||
-              restore_fail(
-                  r,
-                  "keyspace %.*s exists without the backup's %.*s: drop it, or restore without "
-                  "that protection by --accept-risk",
-                  STR_ARG(json_get_str(&r->manifest, k, "name")), STR_ARG(buf_str(&other)));
+    if (r->call->accept_risk || !(differences(rows) & SETTING(s))) return true;
+    put_settings(&rows->wanted, SETTING(s), ' ', &other);
+    restore_fail(r,
+                 "keyspace %.*s exists without the backup's %.*s: drop it, or restore without "
+                 "that protection by --accept-risk",
+                 STR_ARG(t->into.name), STR_ARG(buf_str(&other)));
     buf_done(&other);
-    return ok;
+    return false;
 }
 
 bool restore_settings_fit(struct restore *r, const struct restore_task *t)
 {
+    const struct json *here = &r->call->answer;
     str name = t->into.name;
-    u32 k = t->source.k;
+    u32 there = keyspace_item(here, 0, name);
+    struct rows rows;
 
-    if (json_get_true(&r->call->answer, keyspace_item(&r->call->answer, 0, name), "origin"))
-        return restore_fail(
-            r, "keyspace %.*s has an origin: run quorate %s drop first", STR_ARG(name),
-            json_get_true(&r->call->answer, keyspace_item(&r->call->answer, 0, name), "linked")
-                ? "link"
-                : "origin");
-    if (json_get_true(&r->manifest, k, "origin") &&
-        evicts(&r->call->answer, keyspace_item(&r->call->answer, 0, name)))
+    if (!read_rows(r, t, &rows)) return false;
+    if (json_get_true(here, there, "origin"))
+        return restore_fail(r, "keyspace %.*s has an origin: run quorate %s drop first",
+                            STR_ARG(name),
+                            json_get_true(here, there, "linked") ? "link" : "origin");
+    if (json_get_true(&r->manifest, t->source.k, "origin") &&
+        rows.present.settings[CORE_MAXMEMORY] &&
+        rows.present.settings[CORE_POLICY] != CACHE_NOEVICTION)
         return restore_fail(
             r,
             "keyspace %.*s evicts keys, so it could lose the backup's pending writes to "
             "its origin: drop it, or set policy=noeviction until the restore has ended",
             STR_ARG(name));
-    str confined_to = json_get_str(&r->manifest, k, "datacentres");
-    if (!t->gets_settings && confined_to.len && !r->call->accept_risk &&
-        !str_equal(confined_to,
-                   json_get_str(&r->call->answer, keyspace_item(&r->call->answer, 0, name),
-                                "datacentres")))
+    if (!t->gets_settings && !r->call->accept_risk && differences(&rows) & TEXT(CORE_DATACENTRES))
         return restore_fail(
             r,
             "keyspace %.*s exists without the backup's datacentres=%.*s: set that and "
             "wait for the moves, or restore it elsewhere with --accept-risk",
-            STR_ARG(name), STR_ARG(confined_to));
-    str model = json_get_str(&r->manifest, k, "model");
-    if (t->into.replaces &&
-        !str_equal(
-            model.len ? model : STR("redis"),
-            json_get_str(&r->call->answer, keyspace_item(&r->call->answer, 0, name), "model")))
+            STR_ARG(name), STR_ARG(rows.wanted.texts[CORE_DATACENTRES]));
+    if (t->into.replaces && differences(&rows) & SETTING(CORE_MODEL))
         return restore_fail(r, "keyspace %.*s has another model than in the backup: use --as NAME",
                             STR_ARG(name));
-    return (t->gets_settings || keeps_protection(r, k, "residency")) &&
-           keeps_protection(r, k, "subjects");
+    return (t->gets_settings || keeps_protection(r, t, &rows, CORE_RESIDENCY)) &&
+           keeps_protection(r, t, &rows, CORE_SUBJECTS);
 }
 
 static bool is_empty(struct restore *r, struct restore_task *t, u32 there)
@@ -186,8 +188,7 @@ static bool is_empty(struct restore *r, struct restore_task *t, u32 there)
                             "overwrite its contents with --accept-risk",
                             STR_ARG(t->into.name));
     if (!restore_target_check(&t->into, &has_keys)) return false;
-    bool can_replace = false;
-    if (has_keys && !restore_read_level(r->call, &can_replace)) return false;
+    bool can_replace = r->cluster.has_hidden;
     if (has_keys && r->snapshot_dir[0])
         return restore_fail(r, "keyspace %.*s has been written to: %s, or name a new keyspace",
                             STR_ARG(t->into.name), can_replace ? "use --replace" : "drop it");
@@ -207,38 +208,56 @@ bool restore_prepare(struct restore *r, struct restore_task *t)
     u32 there = keyspace_item(here, 0, t->into.name);
     if (!there) {
         t->is_new = t->gets_settings = true;
-        return restore_skip_ids(r->call, &t->source) && create(r, t->source.k) &&
-               restore_inherit(&t->into, &t->source, true);
+        return create(r, t) && restore_inherit(&t->into, &t->source, true);
     }
     bool is_implicit = (restore_is_default(t) && r->is_whole) ||
                        str_equal(json_get_str(here, there, "model"), STR("etcd"));
     t->gets_settings = is_implicit && restore_keyspace_is_untouched(here, there);
     t->into.replaces = backup_flags(r->call)->replace && !restore_is_default(t);
     if (!restore_settings_fit(r, t)) return false;
-    if (!t->gets_settings) tell_settings(r, t->source.k);
+    if (!t->gets_settings && !report_kept_settings(r, t)) return false;
     return t->into.replaces || is_empty(r, t, there);
 }
 
-/* Whatever the keyspace's other settings, the restored keys never lose auth=required. An anonymous
- * caller would lock itself out, and so sets that after the load. */
+/* Takes the description out of *set if the cluster's format level has none. */
+static bool check_description(struct restore *r, const struct restore_task *t, u64 *set)
+{
+    if (r->cluster.has_hidden || !(*set & TEXT(CORE_DESCRIPTION))) return true;
+    if (!call_get(r->call, "/v1/version")) return false;
+    if (json_get_u64(&r->call->answer, 0, "version") >= 3) return true;
+    (void)fprintf(stderr,
+                  "keyspace %.*s is restored without its description, which needs format level "
+                  "3; run quorate version raise, then quorate ks set\n",
+                  STR_ARG(t->into.name));
+    *set &= ~TEXT(CORE_DESCRIPTION);
+    return true;
+}
+
+/* The restored keys never lose auth=required. `default`, and a keyspace that an etcd client has
+ * created, start with a replica count that nobody has chosen. */
+static u64 settings_to_change(const struct restore_task *t, const struct rows *rows)
+{
+    const u64 *wanted = rows->wanted.settings;
+
+    if (!t->gets_settings) return wanted[CORE_AUTH] ? differences(rows) & SETTING(CORE_AUTH) : 0;
+    bool has_more = wanted[CORE_REPLICAS] > u64_max(rows->present.settings[CORE_REPLICAS], 3);
+    return (differences(rows) & ~SHAPE) | (has_more ? SETTING(CORE_REPLICAS) : 0);
+}
+
 bool restore_keyspace(struct restore *r, struct restore_task *t)
 {
-    static const char *const auth[] = {"auth", NULL};
-    const struct json *j = &r->manifest;
-    u32 k = t->source.k;
+    u64 early = EARLY | SETTING(CORE_REPLICAS);
+    struct rows rows;
 
-    if (t->gets_settings && !restore_text_settings(r->call, j, k)) return false;
-    if (!restore_await_placement(r->call, j, k)) return false;
-    if (t->gets_settings && !t->is_new &&
-        !(set_settings(r, k, early_settings) && raise_replicas(r, k)))
-        return false;
-    bool needs_auth = str_equal(json_get_str(j, k, "auth"), STR("required"));
-    if (needs_auth && !call_get(r->call, "/v1/keyspaces/default/restore")) return false;
-    if (needs_auth && json_get_true(&r->call->answer, 0, "authenticated") &&
-        !set_settings(r, k, auth))
-        return false;
-    if (!restore_load(r, t)) return false;
-    if (t->gets_settings)
-        return set_settings(r, k, limit_settings) && set_settings(r, k, backup_late_settings);
-    return !needs_auth || set_settings(r, k, auth);
+    if (!keyspace_get(r->call, t->into.name) || !read_rows(r, t, &rows)) return false;
+    const struct core_keyspace *row = &rows.wanted;
+    u64 set = settings_to_change(t, &rows);
+    if (set & SETTING(CORE_AUTH)) { /* an anonymous caller would lock itself out of the load */
+        if (!call_get(r->call, "/v1/keyspaces/default/restore")) return false;
+        if (json_get_true(&r->call->answer, 0, "authenticated")) early |= SETTING(CORE_AUTH);
+    }
+    return check_description(r, t, &set) && set_settings(r, t, row, set & REGIONS) &&
+           (!row->texts[CORE_DATACENTRES].len || restore_await_placement(r->call, t->into.name)) &&
+           set_settings(r, t, row, set & early) && restore_load(r, t) &&
+           set_settings(r, t, row, set & ~(REGIONS | early));
 }

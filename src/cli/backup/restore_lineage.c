@@ -28,16 +28,14 @@ u64 restore_creation_rank(const struct restore_source *s, u64 next_id)
     return (u32)(number_of(s->manifest, s->k) - next_id); /* lower numbers wrap to the end */
 }
 
-bool restore_skip_ids(struct verb_call *call, const struct restore_source *s)
+bool restore_skip_ids(const struct restore_target *t, const struct restore_source *s)
 {
-    u64 number = backup_flags(call)->as ? 0 : number_of(s->manifest, s->k);
-    bool has_numbers;
+    u64 number = backup_flags(t->call)->as ? 0 : number_of(s->manifest, s->k);
     char body[32];
 
-    if (!restore_read_level(call, &has_numbers)) return false;
-    if (!has_numbers || number <= json_get_u64(&call->answer, 0, "next-id")) return true;
+    if (!t->cluster->has_hidden || number <= t->cluster->next_id) return true;
     (void)snprintf(body, sizeof body, "number=%lu", number);
-    return keyspace_post(call, STR("default"), "/inherit", str_of(body));
+    return keyspace_post(t->call, STR("default"), "/inherit", str_of(body));
 }
 
 /* Another cluster's key may be under another master key, with which the next backup would fail.
@@ -53,11 +51,10 @@ static bool needs_backup_key(const struct json *present, str name, const struct 
 
 bool restore_inherit(const struct restore_target *t, const struct restore_source *s, bool is_new)
 {
-    bool is_copy = backup_flags(t->call)->as, has_lineages;
+    bool is_copy = backup_flags(t->call)->as;
     struct buf body = {0};
 
-    if (!restore_read_level(t->call, &has_lineages)) return false;
-    if (!has_lineages || !json_get_true(&t->call->answer, 0, "may-inherit")) return true;
+    if (!t->cluster->has_hidden || !t->cluster->may_inherit) return true;
     if (s->key && !keyspace_get(t->call, t->name)) return false;
     buf_printf(&body, "lineage=%lu", lineage_of(s->manifest, s->root, s->k));
     if (is_new && !is_copy) buf_printf(&body, "&number=%lu", number_of(s->manifest, s->k));

@@ -14,7 +14,7 @@ struct restore_source {
 /* Keyspaces are created in this order, so that no new id takes a number that is still wanted. */
 u64 restore_creation_rank(const struct restore_source *s, u64 next_id);
 /* Before a creation: the keyspace gets its number as its id, if no higher id was given out. */
-bool restore_skip_ids(struct verb_call *call, const struct restore_source *s);
+bool restore_skip_ids(const struct restore_target *t, const struct restore_source *s);
 /* `is_new`: no client knows the keyspace's number yet. A copy under another name takes only the lineage. */
 bool restore_inherit(const struct restore_target *t, const struct restore_source *s, bool is_new);
 /* Reports a keyspace that has another database number than in the backup. `present` lists the keyspaces. */

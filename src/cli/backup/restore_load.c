@@ -5,8 +5,11 @@
 #include "cli/backup/keyspace_calls.h"
 #include "cli/backup/restore_internal.h"
 #include "cli/backup/subject_keys.h"
+#include "server/node/backup_restore.h"
 
-static bool add_progress(void *context, u64 bytes) { return progress_add(context, bytes); }
+#include <stdatomic.h>
+
+enum { WORKERS_MAX = 4 };
 
 /* A subject whose key is missing counts as erased, so the keys must be at least as new as the backup. */
 bool restore_has_subject_keys(struct restore *r, u32 k)
@@ -31,7 +34,7 @@ static bool load_subject_keys(struct restore *r, const struct restore_task *t)
     struct restore_client client;
 
     if (!restore_key_of(r, k) || !json_get(&r->manifest, k, "subjects")) return true;
-    if (!call_get(r->call, "/v1/keyspaces")) return false;
+    if (!keyspace_get(r->call, name)) return false;
     if (!json_get(&r->call->answer, keyspace_item(&r->call->answer, 0, name), "subjects"))
         return true;
     bool ok = restore_target_open(&t->into, &client) &&
@@ -44,31 +47,113 @@ static bool load_subject_keys(struct restore *r, const struct restore_task *t)
     return ok;
 }
 
-/* The keyspace's files among those that the manifest lists under this name. */
+/* ---- Files. Workers take one after another, each through a client of its own ---- */
+
+struct worker {
+    struct pool *pool;
+    pthread_t thread;
+    struct restore_client client;
+    struct backup_blobs blobs;
+    struct restore_counts counts;
+};
+
+struct pool {
+    struct restore *restore;
+    const struct restore_task *task;
+    u32 *files, count, cap; /* items of the manifest */
+    atomic_uint next;
+    _Atomic(const char *) problem; /* of the first worker that has failed */
+    struct worker workers[WORKERS_MAX];
+};
+
+static bool add_progress(void *pool, u64 bytes)
+{
+    struct pool *p = pool;
+
+    return progress_add(&p->restore->progress, bytes) && !p->problem;
+}
+
+static void *work(void *worker)
+{
+    struct worker *w = worker;
+    struct pool *p = w->pool;
+    struct restore *r = p->restore;
+    bool has_blobs = backup_uses(&r->manifest, p->task->source.k, STORED_BACKUP_BLOBS), ok = true;
+    const char *none = NULL;
+
+    w->blobs = (struct backup_blobs){
+        .dir = r->dir, .keys = &r->secrets, .progress = &r->progress, .place = w->client.place};
+    for (u32 i; ok && !p->problem && (i = p->next++) < p->count;) {
+        str file = json_get_str(&r->manifest, p->files[i], "file");
+        w->client.sink.partition = (u32)json_get_u64(&r->manifest, p->files[i], "slot-first");
+        ok = (!has_blobs || backup_blobs_restore(&w->blobs, str_of(p->task->into.loaded), file)) &&
+             restore_client_load(&w->client, r->dir, file, &r->secrets, &w->counts);
+    }
+    if (!ok || !restore_client_finish(&w->client))
+        atomic_compare_exchange_strong(
+            &p->problem, &none, w->blobs.problem[0] ? w->blobs.problem : w->client.sink.problem);
+    restore_client_close(&w->client);
+    return NULL;
+}
+
+/* A node has room for two uploads of the largest size, and a worker without room might starve. */
+static u32 count_workers(const struct pool *p, const struct restore_client *client)
+{
+    u64 room = 2 * restore_batch_bytes_max(client->sink.value_bytes_max);
+    u64 fitting = room / restore_batch_bytes_max(p->restore->totals.value_bytes_max);
+
+    return (u32)u64_min(u64_min(fitting, p->count), WORKERS_MAX);
+}
+
+/* `client` is open and unused, so a copy of it is another client. The caller is the first worker. */
+static void run_workers(struct pool *p, const struct restore_client *client, u32 wanted)
+{
+    struct restore_counts *sum = &p->restore->counts;
+    u32 started = 1;
+
+    for (u32 i = 0; i < WORKERS_MAX; i++)
+        p->workers[i] = (struct worker){.pool = p, .client = *client};
+    while (started < wanted &&
+           !pthread_create(&p->workers[started].thread, NULL, work, &p->workers[started]))
+        started++;
+    work(p->workers);
+    for (const struct worker *w = p->workers; w < p->workers + started; w++) {
+        if (w != p->workers) pthread_join(w->thread, NULL);
+        sum->keys += w->counts.keys;
+        sum->shredded += w->counts.shredded;
+        sum->libraries += w->counts.libraries;
+        sum->scripts += w->counts.scripts;
+        sum->definitions += w->counts.definitions;
+        sum->offsets += w->counts.offsets;
+    }
+}
+
+/* The keyspace's files among those that the manifest lists under this name. Files of scripts repeat
+ * each other, and one restorer needs all files of the coordinator. */
 static bool load_files(struct restore *r, const struct restore_task *t, const char *list)
 {
     const struct json *j = &r->manifest;
     u32 files = json_get(j, r->root, list), k = t->source.k;
-    str name = json_get_str(j, k, "name");
+    bool is_serial = strcmp(list, "scripts") == 0 || backup_is_coordinator(j, k);
+    str name = t->into.name;
+    struct pool p = {.restore = r, .task = t};
     struct restore_client client;
-    bool ok = restore_target_open(&t->into, &client);
 
-    struct backup_blobs blobs = {
-        .dir = r->dir, .keys = &r->secrets, .progress = &r->progress, .place = client.place};
-    client.progress = add_progress;
-    client.context = &r->progress;
-    client.sink.topic_ids = buf_str(&r->topic_ids);
     u64 id = json_get_u64(j, k, "id");
-    for (u32 f = files ? json_each(j, files, 0) : 0; f && ok; f = json_each(j, files, f)) {
+    for (u32 f = 0; files && (f = json_each(j, files, f));) {
         if (json_get_u64(j, f, "keyspace") != id) continue;
-        client.sink.partition = (u32)json_get_u64(j, f, "slot-first");
-        str file = json_get_str(j, f, "file");
-        ok = !backup_uses(j, k, STORED_BACKUP_BLOBS) ||
-             backup_blobs_restore(&blobs, str_of(t->into.loaded), file);
-        ok = ok && restore_client_load(&client, r->dir, file, &r->secrets, &r->counts);
+        p.files = mem_grow(p.files, p.count, &p.cap, sizeof *p.files);
+        p.files[p.count++] = f;
     }
-    ok = ok && restore_client_finish(&client);
-    const char *problem = blobs.problem[0] ? blobs.problem : client.sink.problem;
+    if (!p.count) return true;
+    bool ok = restore_target_open(&t->into, &client);
+    client.progress = add_progress;
+    client.context = &p;
+    client.sink.topic_ids = buf_str(&r->topic_ids);
+    if (ok) run_workers(&p, &client, is_serial ? 1 : count_workers(&p, &client));
+    mem_free(p.files);
+    const char *problem = ok ? p.problem : client.sink.problem;
+    ok = !problem;
     const char *kind = backup_is_bucket(j, k)     ? "bucket "
                        : backup_is_of_kafka(j, k) ? ""
                                                   : "keyspace ";

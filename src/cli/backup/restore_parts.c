@@ -68,7 +68,7 @@ static bool look_at_target(struct restore *r)
          k && (!backup_flags(call)->only || strcmp(backup_flags(call)->only, "keyspaces") == 0);
          k = json_each(m, all, k))
         if (backup_is_topic(m, k) && restore_is_wanted(r, k) && !backup_flags(call)->replace &&
-            !restore_topic_is_absent(call, j, m, k))
+            !restore_topic_is_absent(call, j, restore_name_of(r, k)))
             return false;
     return restore_users_look(&r->users);
 }
@@ -119,12 +119,12 @@ static bool restore_topic(struct restore *r, u32 k)
         return !call_fail(r->call, "CORRUPT", "the manifest describes an invalid topic");
     buf_append(&r->topic_ids, id, sizeof id);
     if (backup_flags(r->call)->replace) {
-        if (!call_get(r->call, BACKUP_KEYSPACES_PATH)) return false;
+        if (!keyspace_get(r->call, t.into.name)) return false;
         t.into.replaces = keyspace_item(&r->call->answer, 0, t.into.name);
     }
-    if (!(t.into.replaces ? restore_topic_alter : restore_topic_create)(r->call, &r->manifest, k))
+    if (!(t.into.replaces ? restore_topic_alter : restore_topic_create)(&t.into, &r->manifest, k))
         return false;
-    restore_topic_warn_if_expired(r->call, &r->manifest, r->root, k);
+    restore_topic_warn_if_expired(&t.into, &r->manifest, r->root, k);
     return restore_load(r, &t);
 }
 
@@ -156,19 +156,16 @@ static int by_rank(const void *a, const void *b)
 }
 
 /* `to` has a place for each keyspace of the manifest. */
-static bool restore_keyspaces(struct restore *r, u64 bytes, struct restore_task *to)
+static bool restore_keyspaces(struct restore *r, struct restore_task *to)
 {
     const struct json *j = &r->manifest;
     u32 all = json_get(j, r->root, "keyspaces"), count = 0;
-    bool has_numbers;
 
-    if (!restore_read_level(r->call, &has_numbers)) return false;
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         if (!restore_is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
         to[count] = restore_task_of(r, k);
-        to[count].rank = has_numbers
-                             ? restore_creation_rank(&to[count].source,
-                                                     json_get_u64(&r->call->answer, 0, "next-id"))
+        to[count].rank = r->cluster.has_hidden
+                             ? restore_creation_rank(&to[count].source, r->cluster.next_id)
                              : k;
         count++;
     }
@@ -181,7 +178,7 @@ static bool restore_keyspaces(struct restore *r, u64 bytes, struct restore_task 
     qsort(to, count, sizeof *to, by_rank);
     /* Users before keys, so that no key is ever open to everybody. */
     if (!backup_flags(r->call)->only && !(load_settings(r) && load_users(r))) return false;
-    progress_begin(&r->progress, "restore", bytes);
+    progress_begin(&r->progress, "restore", r->totals.bytes);
     for (u32 i = 0; i < count; i++)
         if (!restore_keyspace(r, &to[i])) return false;
     if (!restore_topics(r) || !call_get(r->call, "/v1/keyspaces")) return false;
@@ -192,36 +189,34 @@ static bool restore_keyspaces(struct restore *r, u64 bytes, struct restore_task 
     return true;
 }
 
-static bool restore(struct restore *r, u64 bytes)
+static bool restore(struct restore *r)
 {
     u32 count = json_count(&r->manifest, json_get(&r->manifest, r->root, "keyspaces"));
-    struct restore_client client;
-
-    if (!restore_client_probe(&client, &r->call->place))
-        return restore_fail(r, "%s", client.sink.problem);
     struct restore_task *to = mem_zalloc_array(count + 1, sizeof *to);
-    bool ok = restore_keyspaces(r, bytes, to);
+    bool ok = restore_keyspaces(r, to);
     mem_free(to);
     return ok;
 }
 
-bool restore_one_item(struct restore *r, str keyspace, u64 bytes)
+bool restore_one_item(struct restore *r, str keyspace)
 {
     u32 k = keyspace_item(&r->manifest, r->root, keyspace), erased;
     struct restore_task t = restore_task_of(r, k);
     struct backup_blobs blobs = {.dir = r->dir, .keys = &r->secrets, .progress = &r->progress};
-    bool has_level;
 
-    if (backup_is_of_kafka(&r->manifest, k) || backup_uses(&r->manifest, k, STORED_BACKUP_MERGED))
-        return restore_fail(r,
-                            "topics and eventual keyspaces are restored only whole: use --as NAME");
-    if (!restore_read_level(r->call, &has_level) || !call_get(r->call, "/v1/keyspaces"))
-        return false;
-    if (!has_level)
+    if (backup_is_of_kafka(&r->manifest, k))
+        return restore_fail(r, "topics are restored only whole: use --as NAME");
+    if (!keyspace_get(r->call, t.into.name)) return false;
+    if (!r->cluster.has_hidden)
         return restore_fail(r, "--key and --object need format level 4: run quorate version raise");
-    if (!keyspace_item(&r->call->answer, 0, keyspace))
-        return restore_fail(r, "there is no keyspace %.*s to restore into", STR_ARG(keyspace));
-    progress_begin(&r->progress, "restore", bytes);
+    u32 there = keyspace_item(&r->call->answer, 0, t.into.name);
+    if (!there)
+        return restore_fail(r, "there is no keyspace %.*s to restore into", STR_ARG(t.into.name));
+    if (backup_uses(&r->manifest, k, STORED_BACKUP_MERGED) &&
+        !backup_uses(&r->call->answer, there, STORED_BACKUP_MERGED))
+        return restore_fail(
+            r, "a key of an eventual keyspace is restored only into an eventual keyspace");
+    progress_begin(&r->progress, "restore", r->totals.bytes);
     bool ok = restore_settings_fit(r, &t) && restore_has_subject_keys(r, k) &&
               restore_find_erasures(&t.into, &t.source, &erased) &&
               restore_item(&t.into, &t.source, str_of(restore_item_name(r->call)), &blobs,
@@ -230,25 +225,20 @@ bool restore_one_item(struct restore *r, str keyspace, u64 bytes)
     return ok;
 }
 
-/* From here on the manifest and the command line have the name of --as. */
-static bool rename_keyspace(struct restore *r)
+static bool choose_new_name(struct restore *r)
 {
     const char *as = backup_flags(r->call)->as;
-    struct json *j = &r->manifest;
+    const struct json *j = &r->manifest;
     u32 k = keyspace_item(j, r->root, str_of(r->call->words[1]));
 
     if (!k || backup_is_coordinator(j, k))
         return restore_fail(r, "%s has no keyspace %s", r->dir, r->call->words[1]);
     bool needs_prefix = backup_is_topic(j, k) && !str_begins(str_of(as), STR("topic:"));
     (void)snprintf(r->new_name, sizeof r->new_name, "%s%s", needs_prefix ? "topic:" : "", as);
+    if (!as[0]) return restore_fail(r, "--as needs a name");
     if (keyspace_item(j, r->root, str_of(r->new_name)))
         return restore_fail(r, "%s has a keyspace %s too: give --as another name", r->dir,
                             r->new_name);
-    struct json_item *name = &j->items[json_get(j, k, "name")];
-    name->at = j->text.len;
-    name->len = strlen(r->new_name);
-    buf_append_text(&j->text, r->new_name);
-    r->call->words[1] = r->new_name;
     return true;
 }
 
@@ -270,13 +260,22 @@ static bool is_complete_enough(const struct restore *r)
     return true;
 }
 
-bool restore_parts(struct restore *r, u64 bytes)
+static bool read_cluster(struct restore *r)
 {
-    if (backup_flags(r->call)->as && !rename_keyspace(r)) return false;
+    struct restore_client client;
+
+    if (!restore_client_probe(&client, &r->call->place))
+        return restore_fail(r, "%s", client.sink.problem);
+    return restore_cluster_read(r->call, &r->cluster);
+}
+
+bool restore_parts(struct restore *r)
+{
+    if (backup_flags(r->call)->as && !choose_new_name(r)) return false;
     if (!look_at_target(r)) return false;
     if (restore_wants_only(r, "users")) return load_users(r);
     if (restore_wants_only(r, "settings")) return load_settings(r);
-    if (restore_item_name(r->call))
-        return count_erased(r) && restore_one_item(r, str_of(r->call->words[1]), bytes);
-    return count_erased(r) && is_complete_enough(r) && restore(r, bytes);
+    if (!count_erased(r) || !read_cluster(r)) return false;
+    if (restore_item_name(r->call)) return restore_one_item(r, str_of(r->call->words[1]));
+    return is_complete_enough(r) && restore(r);
 }

@@ -53,12 +53,28 @@ bool restore_wants_only(const struct restore *r, const char *part)
     return backup_flags(r->call)->only && strcmp(backup_flags(r->call)->only, part) == 0;
 }
 
+str restore_name_of(const struct restore *r, u32 k)
+{
+    return r->new_name[0] ? str_of(r->new_name) : json_get_str(&r->manifest, k, "name");
+}
+
+bool restore_row_of(const struct restore *r, u32 k, struct core_keyspace *out)
+{
+    if (!keyspace_row_read(&r->manifest, k, out))
+        return restore_fail(
+            r, "the settings of %.*s in the backup are invalid, or need a newer program",
+            STR_ARG(json_get_str(&r->manifest, k, "name")));
+    if (backup_flags(r->call)->one_node) keyspace_row_fit_one_node(out);
+    out->accepted_risk |= r->call->accept_risk;
+    return true;
+}
+
 struct restore_task restore_task_of(struct restore *r, u32 k)
 {
     struct restore_task t = {
         .source = {&r->manifest, r->root, k, &r->secrets, restore_key_of(r, k)}};
 
-    restore_target_init(&t.into, r->call, json_get_str(&r->manifest, k, "name"));
+    restore_target_init(&t.into, r->call, &r->cluster, restore_name_of(r, k));
     return t;
 }
 

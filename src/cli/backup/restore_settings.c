@@ -1,6 +1,5 @@
 #include "cli/backup/restore_settings.h"
 
-#include "base/percent.h"
 #include "cli/client/backoff.h"
 #include "model/core/core.h"
 
@@ -28,47 +27,6 @@ bool restore_keyspace_is_untouched(const struct json *keyspaces, u32 keyspace)
     return is_untouched;
 }
 
-static void append_text_setting(struct buf *body, const struct json *manifest, u32 keyspace,
-                                enum core_text_setting s)
-{
-    str text = json_get_str(manifest, keyspace, core_text_setting_name(s));
-
-    if (!text.len) return;
-    buf_printf(body, "%s%s=", body->len ? "&" : "", core_text_setting_name(s));
-    percent_append(body, text, "");
-}
-
-void restore_append_regions(struct buf *body, const struct json *manifest, u32 keyspace)
-{
-    append_text_setting(body, manifest, keyspace, CORE_DATACENTRES);
-    append_text_setting(body, manifest, keyspace, CORE_LEADERS);
-    append_text_setting(body, manifest, keyspace, CORE_OBSERVERS);
-}
-
-bool restore_text_settings(struct verb_call *call, const struct json *manifest, u32 keyspace)
-{
-    char name[CORE_NAME_BYTES_MAX + 1], word[sizeof name + 4], path[sizeof word + 16];
-    struct buf body = {0};
-
-    restore_append_regions(&body, manifest, keyspace);
-    bool has_regions = body.len; /* they are never left out */
-    append_text_setting(&body, manifest, keyspace, CORE_DESCRIPTION);
-    if (!body.len) return true;
-    (void)snprintf(name, sizeof name, "%.*s", STR_ARG(json_get_str(manifest, keyspace, "name")));
-    bool ok = call_get(call, "/v1/version");
-    if (ok && !has_regions && json_get_u64(&call->answer, 0, "version") < 3)
-        (void)fprintf(stderr,
-                      "keyspace %s is restored without its description, which needs format level "
-                      "3; run quorate version raise, then quorate ks set\n",
-                      name);
-    else if (ok)
-        ok = url_put(word, sizeof word, name) &&
-             snprintf(path, sizeof path, "/v1/keyspaces/%s", word) > 0 &&
-             call_post_plain(call, path, buf_str(&body));
-    buf_done(&body);
-    return ok;
-}
-
 static bool has_replica_outside(const struct json *j)
 {
     u32 groups = json_get(j, 0, "groups");
@@ -81,13 +39,11 @@ static bool has_replica_outside(const struct json *j)
     return false;
 }
 
-bool restore_await_placement(struct verb_call *call, const struct json *manifest, u32 keyspace)
+bool restore_await_placement(struct verb_call *call, str keyspace)
 {
     char name[CORE_NAME_BYTES_MAX + 1], word[sizeof name + 4], path[sizeof word + 32];
 
-    if (!json_get_str(manifest, keyspace, core_text_setting_name(CORE_DATACENTRES)).len)
-        return true;
-    (void)snprintf(name, sizeof name, "%.*s", STR_ARG(json_get_str(manifest, keyspace, "name")));
+    (void)snprintf(name, sizeof name, "%.*s", STR_ARG(keyspace));
     if (!url_put(word, sizeof word, name)) return false;
     (void)snprintf(path, sizeof path, "/v1/groups?keyspace=%s", word);
     struct backoff wait = {.pause_ms = PLACEMENT_LOOK_MS,

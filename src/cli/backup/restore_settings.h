@@ -16,13 +16,7 @@ bool restore_settings(struct verb_call *call, const struct json *manifest, u32 r
 
 /* Has this keyspace of a /v1/keyspaces answer only default settings, apart from its replicas? */
 bool restore_keyspace_is_untouched(const struct json *keyspaces, u32 keyspace);
-/* Gives the keyspace of the same name in the cluster the text settings of this one. */
-bool restore_text_settings(struct verb_call *call, const struct json *manifest, u32 keyspace);
 
 /* Waits until the keyspace has no replica outside its datacentres. `default` exists before it is
  * confined, and keys that were written earlier would pass through other datacentres. */
-bool restore_await_placement(struct verb_call *call, const struct json *manifest, u32 keyspace);
-
-/* Appends datacentres=, leaders= and observers= to a request. A new keyspace needs them from the
- * start, or its data would pass through other datacentres. */
-void restore_append_regions(struct buf *body, const struct json *manifest, u32 keyspace);
+bool restore_await_placement(struct verb_call *call, str keyspace);

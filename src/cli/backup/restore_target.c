@@ -1,17 +1,18 @@
 #include "cli/backup/restore_target.h"
 
 #include "base/percent.h"
-#include "cli/backup/backup_cut.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
 #include "model/core/hidden.h"
 #include "model/mvcc/backup.h"
 #include "runtime/env/env_real.h"
 
-bool restore_read_level(struct verb_call *call, bool *has_hidden)
+bool restore_cluster_read(struct verb_call *call, struct restore_cluster *out)
 {
     if (!call_get(call, "/v1/keyspaces/default/restore")) return false;
-    *has_hidden = json_get_u64(&call->answer, 0, "level") >= CORE_HIDDEN_LEVEL;
+    out->may_inherit = json_get_true(&call->answer, 0, "may-inherit");
+    out->next_id = json_get_u64(&call->answer, 0, "next-id");
+    out->has_hidden = json_get_u64(&call->answer, 0, "level") >= CORE_HIDDEN_LEVEL;
     return true;
 }
 
@@ -27,9 +28,10 @@ bool restore_count_nodes_up(struct verb_call *call, u64 *out)
     return true;
 }
 
-void restore_target_init(struct restore_target *t, struct verb_call *call, str name)
+void restore_target_init(struct restore_target *t, struct verb_call *call,
+                         const struct restore_cluster *cluster, str name)
 {
-    *t = (struct restore_target){.call = call, .name = name};
+    *t = (struct restore_target){.call = call, .cluster = cluster, .name = name};
     (void)snprintf(t->loaded, sizeof t->loaded, "%.*s", STR_ARG(name));
 }
 
@@ -53,7 +55,7 @@ bool restore_target_check(struct restore_target *t, bool *has_keys)
     if (!ok) call_fail(t->call, "FAILED", "%s", client.sink.problem);
     restore_client_close(&client);
     if (!ok || has_live_keys) return ok;
-    if (!restore_read_level(t->call, &t->replaces)) return false;
+    t->replaces = t->cluster->has_hidden;
     *has_keys = !t->replaces;
     return true;
 }
@@ -69,7 +71,7 @@ bool restore_target_begin(struct restore_target *t, str topic_id)
     bool ok = keyspace_post(t->call, t->name, "/stage", buf_str(&body));
     buf_done(&body);
     u64 id = ok ? json_get_u64(j, 0, "id") : 0;
-    if (!ok || !call_get(t->call, BACKUP_KEYSPACES_PATH)) return false;
+    if (!ok || !keyspace_get(t->call, t->name)) return false;
     u32 all = json_get(j, 0, "hidden"), original = keyspace_item(j, 0, t->name);
     for (u32 k = 0; all && original && (k = json_each(j, all, k));) {
         if (json_get_u64(j, k, "id") != id) continue;

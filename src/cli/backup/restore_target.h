@@ -1,7 +1,7 @@
 /* The keyspace that a restore loads: an empty one, or a hidden copy that then replaces the original
  * in one step. A false result means that the failure was reported.
  *
- *     restore_target_init(&t, call, name);
+ *     restore_target_init(&t, call, &cluster, name);
  *     ok = restore_target_check(&t, &has_keys) && restore_target_begin(&t, topic_id) && load(t.loaded);
  *     ok = restore_target_end(&t, ok); */
 #pragma once
@@ -9,8 +9,15 @@
 #include "cli/backup/restore_client.h"
 #include "cli/common/verbs.h"
 
+struct restore_cluster { /* is read once, at the start of a restore */
+    bool has_hidden;     /* hidden keyspaces, numbers and lineages: format level 4 */
+    bool may_inherit;
+    u64 next_id; /* of a keyspace; follows this restore's creations */
+};
+
 struct restore_target {
     struct verb_call *call;
+    const struct restore_cluster *cluster;
     str name;         /* borrowed */
     char loaded[256]; /* the name that takes the data */
     bool replaces;
@@ -18,7 +25,8 @@ struct restore_target {
     u64 original;     /* the id of the keyspace that is replaced, once the copy exists */
 };
 
-void restore_target_init(struct restore_target *t, struct verb_call *call, str name);
+void restore_target_init(struct restore_target *t, struct verb_call *call,
+                         const struct restore_cluster *cluster, str name);
 /* For a keyspace that exists, without --replace. *has_keys: the restore must be refused. A keyspace
  * that has only the traces of deleted keys will be replaced. */
 bool restore_target_check(struct restore_target *t, bool *has_keys);
@@ -28,6 +36,5 @@ bool restore_target_open(const struct restore_target *t, struct restore_client *
 /* Puts a complete copy in the original's place, and deletes an incomplete copy. */
 bool restore_target_end(struct restore_target *t, bool is_complete);
 
-/* Does the cluster have hidden keyspaces, numbers and lineages? The call's answer has "next-id". */
-bool restore_read_level(struct verb_call *call, bool *has_hidden);
+bool restore_cluster_read(struct verb_call *call, struct restore_cluster *out);
 bool restore_count_nodes_up(struct verb_call *call, u64 *out);

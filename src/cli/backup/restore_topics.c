@@ -3,16 +3,15 @@
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
-#include "cli/backup/restore_target.h"
+#include "cli/backup/keyspace_row.h"
 #include "model/core/topics.h"
 #include "replica/machine/entry.h"
 #include "runtime/env/env_real.h"
 
 #include <stdio.h>
 
-static str topic_name(const struct json *manifest, u32 k)
+static str topic_name(str label)
 {
-    str label = json_get_str(manifest, k, "name");
     size_t prefix = size_min(label.len, STR("topic:").len);
 
     return str_from(label.at + prefix, label.len - prefix);
@@ -27,14 +26,13 @@ static bool has_keyspace(const struct json *present, const char *member, str val
     return false;
 }
 
-bool restore_topic_is_absent(struct verb_call *call, const struct json *present,
-                             const struct json *manifest, u32 k)
+bool restore_topic_is_absent(struct verb_call *call, const struct json *present, str label)
 {
-    if (!has_keyspace(present, "name", json_get_str(manifest, k, "name"))) return true;
+    if (!has_keyspace(present, "name", label)) return true;
     return !call_fail(call, "EXISTS",
                       "topic %.*s already exists: use --replace or --as NAME, or name what "
                       "to restore",
-                      STR_ARG(topic_name(manifest, k)));
+                      STR_ARG(topic_name(label)));
 }
 
 static bool append_parameter(struct buf *body, str name, str value)
@@ -51,7 +49,7 @@ static i64 value_of(const struct json *j, u32 settings, enum core_topic_scope sc
                     enum core_topic_setting s)
 {
     const struct core_topic_setting_info *info = core_topic_setting_info(s);
-    u32 member = json_get(j, settings, info->names[scope]);
+    u32 member = info->names[scope] ? json_get(j, settings, info->names[scope]) : 0;
     struct buf reason = {0};
     i64 value;
 
@@ -67,11 +65,14 @@ static i64 setting_in_backup(const struct json *manifest, u32 k, enum core_topic
 }
 
 /* ---- The plan of a topic. Reassignments and changes of the cluster's defaults lead to states that
- * no new topic may have, so the plan is the nearest state that a new topic may have. ---- */
+ * no new topic may have. An import takes such a state. Below format level 4,
+ * the plan is the nearest state that a new topic may have. ---- */
 
 struct topic_plan {
     struct core_topic_config config;
-    u64 replicas; /* 0: the cluster's default */
+    u64 inherited; /* a bit for each setting that the source topic took from its cluster */
+    u64 replicas;  /* 0: the cluster's default */
+    bool is_import;
 };
 
 /* False: a setting is unknown or invalid. */
@@ -105,9 +106,11 @@ static bool plan_replicas(struct verb_call *call, const struct json *manifest, u
     /* min.insync.replicas was at most a majority of each partition's replicas. */
     plan->replicas = u64_max(json_get_u64(manifest, k, "replicas"),
                              min_insync ? 2 * (min_insync - 1) : 0);
-    if (!accepts_fewer && assigned <= plan->replicas) return true;
     if (!restore_count_nodes_up(call, &up)) return false;
-    if (accepts_fewer && up < plan->replicas)
+    bool lacks_nodes = up < plan->replicas &&
+                       !(plan->is_import && json_get_true(manifest, k, "accepted-risk"));
+    plan->is_import &= accepts_fewer || !lacks_nodes;
+    if (accepts_fewer && lacks_nodes)
         plan->replicas = 0;
     else
         plan->replicas = u64_max(plan->replicas, u64_min(assigned, up));
@@ -139,11 +142,20 @@ static bool plan_settings(struct verb_call *call, str topic, struct topic_plan *
             json_get(&call->answer, defaults, info->names[CORE_OF_CLUSTER]))
             core_topic_config_put(config, deleting[i], info->normal);
     }
+    for (u32 s = 0; plan->is_import && s < CORE_TOPIC_SETTINGS; s++) {
+        if (!(plan->inherited & config->is_set & CORE_TOPIC_BIT(s))) continue;
+        i64 here = value_of(&call->answer, defaults, CORE_OF_CLUSTER, s);
+        if (s == CORE_TOPIC_MIN_INSYNC_REPLICAS && plan->replicas)
+            here = (i64)u64_min((u64)here, plan->replicas);
+        if (here != config->values[s]) continue;
+        config->is_set &= ~CORE_TOPIC_BIT(s); /* the topic inherits that value again */
+        config->values[s] = 0;
+    }
     if (backup_flags(call)->keep_records)
         core_topic_config_put(config, CORE_TOPIC_RETENTION_MS, -1);
 
     i64 min_lag = config->values[CORE_TOPIC_MIN_COMPACTION_LAG_MS];
-    if (core_topic_config_has(config, CORE_TOPIC_MAX_COMPACTION_LAG_MS) &&
+    if (!plan->is_import && core_topic_config_has(config, CORE_TOPIC_MAX_COMPACTION_LAG_MS) &&
         config->values[CORE_TOPIC_MAX_COMPACTION_LAG_MS] < min_lag)
         adjust(plan, topic, CORE_TOPIC_MAX_COMPACTION_LAG_MS, min_lag);
 
@@ -158,6 +170,7 @@ static bool plan_settings(struct verb_call *call, str topic, struct topic_plan *
 /* No value of a setting needs escaping. */
 static void append_plan(struct buf *body, const struct topic_plan *plan)
 {
+    if (plan->is_import) buf_append_text(body, "&import=1");
     if (plan->replicas) buf_printf(body, "&replicas=%lu", plan->replicas);
     for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
         if (!core_topic_config_has(&plan->config, s)) continue;
@@ -166,29 +179,33 @@ static void append_plan(struct buf *body, const struct topic_plan *plan)
     }
 }
 
-bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k)
+bool restore_topic_create(const struct restore_target *t, const struct json *manifest, u32 k)
 {
+    struct verb_call *call = t->call;
     const struct json *j = manifest;
-    struct topic_plan plan = {0};
+    struct topic_plan plan = {.is_import = t->cluster->has_hidden};
+    struct core_keyspace row;
     struct buf body = {0};
 
-    bool is_valid = read_settings(j, k, &plan.config) &&
-                    append_parameter(&body, STR("name"), topic_name(j, k)) &&
+    bool is_valid = keyspace_row_read(j, k, &row) && read_settings(j, k, &plan.config) &&
+                    append_parameter(&body, STR("name"), topic_name(t->name)) &&
                     (backup_flags(call)->as ||
                      append_parameter(&body, STR("topic-id"), json_get_str(j, k, "topic-id"))) &&
                     append_parameter(&body, STR("partitions"), json_get_str(j, k, "groups"));
     if (!is_valid) call_fail(call, "CORRUPT", "the manifest describes an invalid topic");
+    if (is_valid && json_get(j, k, "row")) plan.inherited = ~row.topic_config.is_set;
     bool ok = is_valid && plan_replicas(call, j, k, &plan) &&
-              plan_settings(call, topic_name(j, k), &plan);
+              plan_settings(call, topic_name(t->name), &plan);
     if (ok) append_plan(&body, &plan);
     ok = ok && call_post_plain(call, "/v1/topics", buf_str(&body));
     buf_done(&body);
     return ok;
 }
 
-bool restore_topic_alter(struct verb_call *call, const struct json *manifest, u32 k)
+bool restore_topic_alter(const struct restore_target *t, const struct json *manifest, u32 k)
 {
-    u32 there = keyspace_item(&call->answer, 0, json_get_str(manifest, k, "name"));
+    struct verb_call *call = t->call;
+    u32 there = keyspace_item(&call->answer, 0, t->name);
     u64 partitions = json_get_u64(manifest, k, "groups");
     char path[CORE_NAME_BYTES_MAX + 16];
     struct buf body = {0};
@@ -197,13 +214,13 @@ bool restore_topic_alter(struct verb_call *call, const struct json *manifest, u3
         buf_printf(&body, "partitions=%lu", partitions);
     if (backup_flags(call)->keep_records)
         (void)append_parameter(&body, STR("retention.ms"), STR("-1"));
-    (void)snprintf(path, sizeof path, "/v1/topics/%.*s", STR_ARG(topic_name(manifest, k)));
+    (void)snprintf(path, sizeof path, "/v1/topics/%.*s", STR_ARG(topic_name(t->name)));
     bool ok = !body.len || call_post_plain(call, path, buf_str(&body));
     buf_done(&body);
     return ok;
 }
 
-void restore_topic_warn_if_expired(const struct verb_call *call, const struct json *manifest,
+void restore_topic_warn_if_expired(const struct restore_target *t, const struct json *manifest,
                                    u32 root, u32 k)
 {
     i64 retention_ms = setting_in_backup(manifest, k, CORE_TOPIC_RETENTION_MS);
@@ -211,13 +228,14 @@ void restore_topic_warn_if_expired(const struct verb_call *call, const struct js
     i64 age_ms = ((i64)env_real_wall_us() - (i64)hlc_us(json_get_u64(manifest, root, "stamp"))) /
                  1000;
 
-    if (backup_flags(call)->keep_records || !deletes || retention_ms < 0 || age_ms <= retention_ms)
+    if (backup_flags(t->call)->keep_records || !deletes || retention_ms < 0 ||
+        age_ms <= retention_ms)
         return;
     (void)fprintf(stderr,
                   "topic %.*s: the backup is older than retention.ms, so retention deletes the "
                   "restored records; to keep them, restore again with --replace "
                   "--keep-records\n",
-                  STR_ARG(topic_name(manifest, k)));
+                  STR_ARG(topic_name(t->name)));
 }
 
 bool restore_coordinator_create(struct verb_call *call)

@@ -4,16 +4,16 @@
 #pragma once
 
 #include "cli/backup/restore_settings.h"
+#include "cli/backup/restore_target.h"
 
 /* A topic is restored with its id, so it cannot go into one that exists. `present` is the answer to
  * BACKUP_KEYSPACES_PATH. */
-bool restore_topic_is_absent(struct verb_call *call, const struct json *present,
-                             const struct json *manifest, u32 k);
+bool restore_topic_is_absent(struct verb_call *call, const struct json *present, str label);
 /* With the id of the backup, unless --as renames the topic. */
-bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k);
+bool restore_topic_create(const struct restore_target *t, const struct json *manifest, u32 k);
 /* Before --replace: gives the topic in the call's answer enough partitions, and --keep-records. */
-bool restore_topic_alter(struct verb_call *call, const struct json *manifest, u32 k);
-void restore_topic_warn_if_expired(const struct verb_call *call, const struct json *manifest,
+bool restore_topic_alter(const struct restore_target *t, const struct json *manifest, u32 k);
+void restore_topic_warn_if_expired(const struct restore_target *t, const struct json *manifest,
                                    u32 root, u32 k);
 bool restore_coordinator_create(struct verb_call *call); /* unless it exists */
 /* Like restore_settings, for the cluster-wide Kafka settings. Adds to *changed. */

@@ -49,6 +49,16 @@ bool ring_same_key(str row, str other)
     return len && len == ring_prefix_of(other) && mem_equal(row.at, other.at, len);
 }
 
+bool ring_row_is_of_key(str row, str key)
+{
+    struct buf prefix = {0};
+
+    ring_prefix(key, &prefix);
+    bool is = str_begins(row, buf_str(&prefix));
+    buf_done(&prefix);
+    return is;
+}
+
 /* ---- who restores ---- */
 
 static struct dot next_dot(struct ring_restore *r) { return (struct dot){r->actor, ++r->counter}; }

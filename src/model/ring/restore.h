@@ -23,6 +23,7 @@ void ring_restore_free(struct ring_restore *r);
 
 /* Do both lie in the same key? */
 bool ring_same_key(str row, str other);
+bool ring_row_is_of_key(str row, str key);
 
 /* They have formats of level 3, and must be sent as Q.RESTORE key PARTS. */
 bool ring_restore_has_new_rows(str rows);

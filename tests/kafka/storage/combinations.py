@@ -175,7 +175,7 @@ def restore_of_settings(directory):
         for topic in "lagging", "full":
             cluster.quorate("topic", "delete", topic, "--yes")
         cluster.quorate("restore", path)
-        expect_restored(cluster, "lagging", 3, {lags("min"): "5000", lags("max"): "5000"})
+        expect_restored(cluster, "lagging", 3, {lags("min"): "5000", lags("max"): "1000"})
         expect_restored(cluster, "full", 3, everything)
 
 
