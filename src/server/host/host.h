@@ -30,6 +30,7 @@ struct replica_host {
 
     /* As this start found it. */
     bool accepts_loss; /* an operator goes on with what is left: server/self/directory.h */
+    bool is_offline;   /* server/recovery has opened the store; `support` is NULL */
     bool has_catalog, log_has_frames;
     bool founds; /* a member named at the start: its first two replicas may found their groups */
     char damaged_file[64]; /* of the store: mending.c */
@@ -43,6 +44,7 @@ struct replica_host {
 MUST_USE err host_open_store(struct replica_host *host, const struct part_host *calls,
                              const struct parts_ways *ways, char *problem, size_t size);
 MUST_USE err host_open_log(struct replica_host *host, char *problem, size_t size);
+struct wal_config host_log_config(const struct replica_host *host);
 void host_erase_rest(struct replica_host *host); /* deletions that a stop interrupted */
 /* The store has a checkpoint of this partition whose members do not include `row`'s replica: a store
  * that returns to an older state has the rows of deleted replicas again. No replica of the partition

@@ -18,10 +18,11 @@ struct replica_row {
     u64 part;
     replica_id replica;
     u8 machine;
-    bool started;  /* it may have promised something: an empty log is a lost one */
-    bool by_key;   /* its rows are in the order of their keys */
-    bool deleting; /* it is no member any more: its rows go, then the row here */
-    bool refills;  /* it was on another disk: what it had there comes from others */
+    bool started;        /* it may have promised something: an empty log is a lost one */
+    bool by_key;         /* its rows are in the order of their keys */
+    bool deleting;       /* it is no member any more: its rows go, then the row here */
+    bool refills;        /* it was on another disk: what it had there comes from others */
+    bool is_quarantined; /* a forced recovery found it in no map: only an operator deletes it */
     u32 keyspace_first, keyspace_count; /* of the store */
     u32 keyspace;                       /* of the core, that the partition is of */
     u16 slot_first, slot_last;          /* when the replica was noted; slot_last 0: all */

@@ -2,22 +2,26 @@
 #pragma once
 
 #include "server/self/disk_keys.h"
+#include "server/self/timeline.h"
 
 struct identity {
     u8 cluster_id[16], incarnation[16];
-    node_id node;      /* 0: asks to join */
-    u32 boot;          /* of this start; durable before anything is served */
-    bool blank;        /* the directory was made at this start */
-    bool has_joined;   /* its members were told to it: it is no founder's directory */
-    bool is_found;     /* the directory had one before this start */
-    bool is_named;     /* the cluster's id was given, not guessed */
-    bool is_encrypted; /* files of the directory need its keys */
+    node_id node;       /* 0: asks to join */
+    u32 boot;           /* of this start; durable before anything is served */
+    bool blank;         /* the directory was made at this start */
+    bool has_joined;    /* its members were told to it: it is no founder's directory */
+    bool is_found;      /* the directory had one before this start */
+    bool is_named;      /* the cluster's id was given, not guessed */
+    bool is_encrypted;  /* files of the directory need its keys */
+    bool is_recovering; /* `quorate recover apply` has begun, and not finished */
+    struct timeline timeline;
     struct disk_keys disk_keys;
 };
 
 struct join_outcome { /* what a node that asked to join was told */
     bool done;
     u8 cluster_id[16];
+    struct timeline timeline;
     node_id node;
     u32 member_count;
     struct node_member members[NODE_MEMBERS_MAX];
@@ -32,6 +36,11 @@ MUST_USE err identity_open(struct env *env, struct node_config *config, char *pr
 
 /* Only reads the file `identity`: the cluster, the node, the incarnation and is_encrypted. */
 MUST_USE err identity_read(struct env *env, struct identity *out);
+
+/* As identity_open, but writes nothing. `boot` is that of the latest start. */
+MUST_USE err identity_open_stopped(struct env *env, struct node_config *config, char *problem,
+                                   size_t problem_size, struct identity *out);
+MUST_USE err identity_write(struct env *env, const struct identity *id);
 
 /* The cluster has answered: from now on the directory is this member's. */
 MUST_USE err identity_settle(struct env *env, struct node_config *config,
