@@ -62,12 +62,14 @@ void admin_put_hidden(struct buf *out, bool *first, const struct core *map)
     const struct core_kept_key *const *kept = core_kept_keys(map, &kept_count);
 
     while (count && !all[count - 1]->hidden) count--;
+    while (kept_count && core_key_is_erased(kept[kept_count - 1])) kept_count--;
     if (!count && !kept_count) return;
     json_put_name(out, first, "hidden");
     buf_append_u8(out, '[');
     for (u32 i = count; i-- > 0;)
         if (all[i]->hidden) put_keyspace(out, map, all[i]);
-    for (u32 i = 0; i < kept_count; i++) put_kept_key(out, kept[i]);
+    for (u32 i = 0; i < kept_count; i++)
+        if (!core_key_is_erased(kept[i])) put_kept_key(out, kept[i]);
     buf_append_u8(out, ']');
 }
 

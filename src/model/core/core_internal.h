@@ -143,7 +143,8 @@ void core_do_hidden(struct core_call *call);
 void core_keep_key(struct core_call *call, const struct core_keyspace *k, str key);
 /* The key becomes that of `k`, or a kept key if `k` has another. The caller saves `k`. */
 void core_inherit_key(struct core_call *call, struct core_keyspace *k, str key);
-void core_erase_keys(struct core_call *call, str label, u64 lineage); /* 0: of every lineage */
+void core_erase_key_of(struct core_call *call, struct core_keyspace *k); /* the caller saves `k` */
+void core_erase_keys(struct core_call *call, str label, u64 lineage);    /* 0: of every lineage */
 void core_rewrap_kept_key(struct core_call *call);
 struct core_kept_key *core_find_kept_key(const struct core *c, u64 id);
 void core_save_kept_key(struct core_call *call, struct core_kept_key *kept);

@@ -46,6 +46,12 @@ struct core_kept_key {
     struct core_text label, key;
 };
 
+/* The name of a key that an operator has erased stays, so that no restore brings the key back. */
+static inline bool core_key_is_erased(const struct core_kept_key *kept)
+{
+    return kept->key.len == CORE_KEY_NAME_BYTES;
+}
+
 const struct core_kept_key *const *core_kept_keys(const struct core *c, u32 *count);
 /* Has any keyspace or kept key with this public label a backup key? An empty label matches all. */
 bool core_has_backup_key(const struct core *c, str label);

@@ -66,7 +66,7 @@ static void erase_data_and_key(struct core_call *call, struct core_keyspace *k)
     struct core_text label = core_public_label(k);
 
     if (!k->hidden) core_erase_keys(call, core_str(&label), core_keyspace_lineage(call->core, k));
-    k->key.len = 0;
+    core_erase_key_of(call, k);
     delete_data(call, k);
 }
 

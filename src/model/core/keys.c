@@ -46,8 +46,17 @@ bool core_has_backup_key(const struct core *c, str label)
             (!label.len || core_has_public_label(c->keyspaces[i], label)))
             return true;
     for (u32 i = 0; i < c->kept_key_count; i++)
-        if (!label.len || str_equal(core_str(&c->kept_keys[i]->label), label)) return true;
+        if (!core_key_is_erased(c->kept_keys[i]) &&
+            (!label.len || str_equal(core_str(&c->kept_keys[i]->label), label)))
+            return true;
     return false;
+}
+
+static u64 kept_key_id(const struct core_keyspace *k, str key)
+{
+    struct core_text label = core_public_label(k);
+
+    return hash_mix(hash64(label.bytes, label.len), hash64(key.at, CORE_KEY_NAME_BYTES)) | 1;
 }
 
 void core_keep_key(struct core_call *call, const struct core_keyspace *k, str key)
@@ -60,8 +69,7 @@ void core_keep_key(struct core_call *call, const struct core_keyspace *k, str ke
 
     if (!key.len) return;
     mem_copy(kept.key.bytes, key.at, key.len);
-    kept.id =
-        hash_mix(hash64(kept.label.bytes, kept.label.len), hash64(key.at, CORE_KEY_NAME_BYTES)) | 1;
+    kept.id = kept_key_id(k, key);
     if (core_find_kept_key(c, kept.id)) return;
     LOWER_BOUND(at, c->kept_key_count, c->kept_keys[at]->id < kept.id);
     c->kept_keys = mem_insert((void *)c->kept_keys, at, &c->kept_key_count, &c->kept_key_cap,
@@ -72,12 +80,31 @@ void core_keep_key(struct core_call *call, const struct core_keyspace *k, str ke
 
 void core_inherit_key(struct core_call *call, struct core_keyspace *k, str key)
 {
+    const struct core_kept_key *kept = key.len ? core_find_kept_key(call->core, kept_key_id(k, key))
+                                               : NULL;
+
+    if (kept && core_key_is_erased(kept)) return;
     if (!k->key.len) {
         k->key.len = (u8)key.len;
         mem_copy(k->key.bytes, key.at, key.len);
     } else if (key.len && !str_equal(name_of(core_str(&k->key)), name_of(key))) {
         core_keep_key(call, k, key);
     }
+}
+
+/* A drop with drop=erase may be a mistake that a restore undoes. `ks erase` and --erase are final. */
+static bool is_final(const struct core_call *call) { return call->cmd->op == CORE_HIDDEN; }
+
+void core_erase_key_of(struct core_call *call, struct core_keyspace *k)
+{
+    const struct core *c = call->core;
+    str name = name_of(core_str(&k->key));
+    bool leaves_name = k->key.len && k->hidden != CORE_STAGED && is_final(call);
+
+    k->key.len = 0;
+    for (u32 i = 0; leaves_name && i < c->keyspace_count; i++) /* unless the key is still in use */
+        leaves_name = !str_begins(core_str(&c->keyspaces[i]->key), name);
+    if (leaves_name) core_keep_key(call, k, name);
 }
 
 void core_erase_keys(struct core_call *call, str label, u64 lineage)
@@ -88,6 +115,7 @@ void core_erase_keys(struct core_call *call, str label, u64 lineage)
         struct core_keyspace *k = c->keyspaces[i];
         if (!k->key.len || (lineage && lineage != core_keyspace_lineage(c, k))) continue;
         if (!core_has_public_label(k, label)) continue;
+        if (is_final(call)) core_keep_key(call, k, name_of(core_str(&k->key)));
         k->key.len = 0;
         if (k->hidden == CORE_RETIRED) k->hidden = CORE_RETIRING; /* the subjects' keys go too */
         core_save_keyspace(call, k);
@@ -96,8 +124,15 @@ void core_erase_keys(struct core_call *call, str label, u64 lineage)
         struct core_kept_key *kept = c->kept_keys[i];
         if ((lineage && lineage != kept->lineage) || !str_equal(core_str(&kept->label), label))
             continue;
-        core_note_gone(call, CORE_KEPT_KEY, kept->id);
-        core_drop_kept_key(c, kept);
+        if (core_key_is_erased(kept)) continue;
+        if (is_final(call)) {
+            memset(kept->key.bytes + CORE_KEY_NAME_BYTES, 0, kept->key.len - CORE_KEY_NAME_BYTES);
+            kept->key.len = CORE_KEY_NAME_BYTES;
+            core_save_kept_key(call, kept);
+        } else {
+            core_note_gone(call, CORE_KEPT_KEY, kept->id);
+            core_drop_kept_key(c, kept);
+        }
     }
 }
 
@@ -106,7 +141,7 @@ void core_rewrap_kept_key(struct core_call *call)
     struct core_kept_key *kept = core_find_kept_key(call->core, call->cmd->other);
     str key = call->cmd->name;
 
-    if (!kept || key.len <= CORE_KEY_NAME_BYTES ||
+    if (!kept || core_key_is_erased(kept) || key.len <= CORE_KEY_NAME_BYTES ||
         !str_begins(key, name_of(core_str(&kept->key)))) {
         core_refuse(call, CORE_NO_SUCH, "the cluster keeps no such backup key");
         return;

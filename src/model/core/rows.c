@@ -291,7 +291,7 @@ err core_kept_key_decode(str row, struct core_kept_key *out)
     out->lineage = reader_u64(&r);
     get_text(&r, &out->label);
     get_text(&r, &out->key);
-    return out->key.len > CORE_KEY_NAME_BYTES ? finish(&r) : ERR_CORRUPT;
+    return out->key.len >= CORE_KEY_NAME_BYTES ? finish(&r) : ERR_CORRUPT;
 }
 
 void core_user_encode(const struct core_user *o, struct buf *out)
