@@ -344,7 +344,7 @@ def test_an_erased_subject_stays_erased_through_drops_and_restores(site):
     site.quorate("subject", "erase", "people", "ann", "--yes")
     for _ in range(2):
         site.quorate("ks", "drop", "people")
-        wait_until(lambda: site.hidden() == {"people@16": "subject-records"}, site.hidden)
+        wait_until(lambda: set(site.hidden().values()) == {"subject-records"}, site.hidden)
         site.restore("monday", "people")
         assert_only_bob("people")
     site.restore("monday", "people", "--as", "copy")
@@ -384,6 +384,12 @@ def test_a_restore_installs_no_erased_or_foreign_backup_key(site, tmp_path):
     site.quorate("ks", "erase", "orders", "--yes")
     site.restore("monday", "orders", "--replace")
     assert not site.show("orders").get("backup-key")
+    site.quorate("ks", "drop", "orders")
+    site.kill_all()
+    site.start()
+    site.restore("monday", "orders")
+    assert not site.show("orders").get("backup-key")
+    assert "backup-key" not in site.hidden().values()
     with Site(tmp_path / "other") as other:
         other.start()
         other.quorate("restore", str(site.dir / "monday"), "orders", *site.keys)

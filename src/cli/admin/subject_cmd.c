@@ -57,7 +57,7 @@ static void print_status(const struct verb_call *call, const i64 facts[FACTS],
     }
     printf("keys: %ld\nencryption key: %s\nerased: %s\n", facts[KEYS],
            facts[HAS_KEY] ? "yes" : "none",
-           facts[MARK] ? units_utc((u64)facts[ERASED_MS]).at : "never");
+           facts[ERASED_MS] ? units_utc((u64)facts[ERASED_MS]).at : "never");
     if (!facts[MARK]) return;
     printf("\n");
     if (purge_nodes_print(nodes, call, (u64)facts[MARK]))

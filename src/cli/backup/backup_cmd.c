@@ -143,7 +143,7 @@ static bool write_subject_keys(struct backup *b, struct verb_call *call, struct 
     u64 listed_us;
 
     call->is_unanswered = false;
-    if (!backup_keys_write(b->cut.keys, call, backup_flags(call)->keys_file, &listed_us))
+    if (!backup_keys_write(b->cut.keys, call, backup_flags(call)->keys_file, &b->cut, &listed_us))
         return call->is_unanswered &&
                fail_for_now(b, "the cluster did not list the keys of subjects");
     buf_printf(manifest, ",\"subjects-us\":%lu", listed_us);
@@ -195,7 +195,7 @@ static bool keep_keys(struct backup *b, struct verb_call *call, struct backup_ke
     call->retries = true;
     call->is_unanswered = false;
     bool ok = backup_keys_take(keys, call, &b->cut.keyspaces) &&
-              backup_keys_write(keys, call, backup_flags(call)->keys_file, &(u64){0});
+              backup_keys_write(keys, call, backup_flags(call)->keys_file, &b->cut, &(u64){0});
     if (ok ? has_all_keys(&call->answer, keys) : !call->is_unanswered) return ok;
     return fail_for_now(b, "the cluster did not confirm the keys of the backup");
 }
@@ -398,7 +398,7 @@ static int backup_keep_keys(struct verb_call *call)
     struct backup_keys keys;
 
     if (!backup_keys_open(&keys, call)) return 2;
-    bool is_written = backup_keys_write(&keys, call, call->words[0], &(u64){0});
+    bool is_written = backup_keys_write(&keys, call, call->words[0], NULL, &(u64){0});
     backup_keys_done(&keys);
     if (!is_written) return 1;
     if (!call->json) printf("%s has the current keys of all keyspaces\n", call->words[0]);

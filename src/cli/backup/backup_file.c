@@ -423,7 +423,7 @@ bool backup_reader_next(struct backup_reader *r, struct backup_row *out)
             continue;
         }
         if (out->type != BACKUP_SUBJECT_ROW) return inspect_row(r, out);
-        err e = subject_row_open(r->keys, out, &r->opened);
+        err e = subject_row_open(r, out, &r->opened);
         r->shredded += e == ERR_NOT_FOUND;
         if (e == ERR_NOT_FOUND) continue;
         struct reader plain = reader_of(buf_str(&r->opened));

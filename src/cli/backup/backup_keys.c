@@ -42,6 +42,7 @@ bool backup_keys_open(struct backup_keys *k, struct verb_call *call)
 void backup_keys_done(struct backup_keys *k)
 {
     cipher_free(k->cipher);
+    for (u32 i = 0; i < k->count; i++) buf_done(&k->at[i].erasures);
     if (k->at) cipher_forget(k->at, k->count * sizeof *k->at);
     mem_free(k->at);
     if (k->subjects) cipher_forget(k->subjects, k->subject_count * sizeof *k->subjects);
@@ -187,11 +188,6 @@ static bool is_of_cluster(struct verb_call *call, const char *file, str cluster,
     return ok;
 }
 
-static str public_name(const struct json *j, u32 keyspace)
-{
-    return json_get_str(j, keyspace, json_get(j, keyspace, "public-name") ? "public-name" : "name");
-}
-
 /* When the file got the keys of that keyspace's subjects, or with an empty name of any. 0: never. */
 static u64 listed_at(const struct json *file, str keyspace)
 {
@@ -214,18 +210,60 @@ static u32 find_listed(const struct json *file, str key)
     return 0;
 }
 
+struct file_writer {
+    const struct backup_keys *keys;
+    struct verb_call *call; /* its answer lists the keyspaces */
+    const struct backup_cut *cut;
+    struct json old; /* the file that is replaced */
+    bool lists_erasures;
+    u64 listed_us;
+};
+
+/* Earlier backups may need keys that only the old file still has. Below level 4 a key's absence is the
+ * only sign of an erasure, so there the old file counts only if some partition does not answer. */
+static bool put_list(const struct file_writer *w, u32 at, const u8 secret[CIPHER_KEY_BYTES],
+                     struct buf *out)
+{
+    const struct json *j = &w->call->answer;
+    struct subject_collector c = {.node = &w->call->place,
+                                  .keyspaces = j,
+                                  .newest = at,
+                                  .lists_erasures = w->lists_erasures,
+                                  .cut = w->cut};
+    u32 entry = find_listed(&w->old, json_get_str(j, at, "backup-key"));
+    u64 old_us = entry ? json_get_u64(&w->old, entry, "subjects-us") : 0;
+    struct subject_list list = {0}, old;
+
+    bool ok = subject_collect(&c, &list) || !call_fail(w->call, "FAILED", "%s", c.problem);
+    if (ok && old_us && (w->lists_erasures || c.is_partial)) {
+        ok = subject_list_open(&w->old, entry, w->keys->cipher, secret, &old) || !c.is_partial ||
+             !call_fail(w->call, "FAILED", "the keys file is damaged");
+        subject_list_merge(&list, &old);
+    }
+    subject_list_seal(&list, w->keys->cipher, secret, out);
+    subject_list_done(&list);
+    buf_printf(out, ",\"subjects-us\":%lu", c.is_stale ? old_us : w->listed_us);
+    if (ok && c.is_partial)
+        fprintf(
+            stderr,
+            "a partition of keyspace %.*s does not answer: the keys file keeps the keys that it "
+            "had for those subjects, and may lack their latest erasures\n",
+            STR_ARG(keyspace_public_name(j, at)));
+    return ok;
+}
+
 /* Of the keyspace `at` in the call's answer. The list has a hash of each subject, so a residency
  * applies to it. A file that has the list never loses it, because backups need it. False: said. */
-static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u32 at,
-                         const struct json *old, u64 listed_us, struct buf *out)
+static bool put_subjects(const struct file_writer *w, u32 at, struct buf *out)
 {
+    const struct backup_keys *k = w->keys;
+    struct verb_call *call = w->call;
     const struct json *j = &call->answer;
     str name = json_get_str(j, at, "name");
     u8 secret[CIPHER_KEY_BYTES];
-    char problem[BACKUP_PROBLEM_MAX];
     u32 place;
 
-    if (json_get(j, at, "residency") && !listed_at(old, public_name(j, at))) {
+    if (json_get(j, at, "residency") && !listed_at(&w->old, keyspace_public_name(j, at))) {
         if (!backup_flags(call)->datacentre)
             return !call_fail(call, "USAGE",
                               "keyspace %.*s has a residency in %.*s: say with --datacentre NAME "
@@ -241,24 +279,11 @@ static bool put_subjects(const struct backup_keys *k, struct verb_call *call, u3
             "the keys of the subjects of %.*s need the master key of the last backup: "
             "give --master-key-file",
             STR_ARG(name));
-    u32 listed = find_listed(old, json_get_str(j, at, "backup-key"));
-    struct subject_fallback fallback = {.hex = listed ? json_get_str(old, listed, "subjects")
-                                                      : STR("")};
-    buf_append_text(out, ",\"subjects\":\"");
-    bool ok = subject_keys_fetch(k, secret, &call->place, j, at,
-                                 backup_flags(call)->skip_damaged ? &fallback : NULL, out, problem);
-    if (fallback.is_used && json_get(j, at, "state")) /* the list is no newer than it was */
-        listed_us = listed ? json_get_u64(old, listed, "subjects-us") : 0;
-    buf_printf(out, "\",\"subjects-us\":%lu", listed_us);
-    if (ok && fallback.is_used)
-        fprintf(stderr,
-                "the dropped or replaced keyspace %.*s does not answer: the keys file keeps "
-                "its subjects' keys, and may lack its latest erasures\n",
-                STR_ARG(public_name(j, at)));
+    bool ok = put_list(w, at, secret, out);
     cipher_forget(secret, sizeof secret);
     if (ok && out->len > FILE_BYTES_MAX - CORE_KEYSPACES_MAX * KIB)
         return !call_fail(call, "TOOBIG", "a keys file holds at most 10 million subjects");
-    return ok || !call_fail(call, "FAILED", "%s", problem);
+    return ok;
 }
 
 /* `names` has the name of each key, which begins the key's text. */
@@ -269,11 +294,11 @@ static bool is_listed(str names, str key)
     return false;
 }
 
-/* Of keyspaces that share a key, the first is the newest, and knows best which subjects are erased. */
-static bool put_keys(const struct backup_keys *k, struct verb_call *call, const char *list,
-                     const struct json *old, u64 listed_us, struct buf *names, struct buf *out)
+/* Of keyspaces that share a key, the first is the newest. */
+static bool put_keys(const struct file_writer *w, const char *list, struct buf *names,
+                     struct buf *out)
 {
-    const struct json *j = &call->answer;
+    const struct json *j = &w->call->answer;
     u32 all = json_get(j, 0, list);
 
     for (u32 at = 0; all && (at = json_each(j, all, at));) {
@@ -283,10 +308,9 @@ static bool put_keys(const struct backup_keys *k, struct verb_call *call, const 
             continue;
         buf_append_text(out, names->len ? ",\n{" : "\n{");
         buf_append(names, key.at, NAME_DIGITS);
-        json_put_text(out, &first, "keyspace", public_name(j, at));
+        json_put_text(out, &first, "keyspace", keyspace_public_name(j, at));
         json_put_text(out, &first, "key", key);
-        if (json_get(j, at, "subjects") && !put_subjects(k, call, at, old, listed_us, out))
-            return false;
+        if (json_get(j, at, "subjects") && !put_subjects(w, at, out)) return false;
         buf_append_u8(out, '}');
     }
     return true;
@@ -309,9 +333,9 @@ static bool write_whole(int fd, str bytes)
     return true;
 }
 
-static bool write_file(const struct backup_keys *k, struct verb_call *call, const char *file,
-                       struct json *old, u64 *listed_us)
+static bool write_file(struct file_writer *w, const char *file)
 {
+    struct verb_call *call = w->call;
     char temporary[1024], cluster[64];
     struct buf out = {0};
     const struct json *j = &call->answer;
@@ -319,16 +343,17 @@ static bool write_file(const struct backup_keys *k, struct verb_call *call, cons
 
     if (!call_get(call, "/v1/cluster")) return false;
     snprintf(cluster, sizeof cluster, "%.*s", STR_ARG(json_get_str(j, 0, "cluster")));
-    if (!is_of_cluster(call, file, str_of(cluster), old) || !call_get(call, BACKUP_KEYSPACES_PATH))
+    w->lists_erasures = json_get_u64(j, 0, "version") >= 4;
+    if (!is_of_cluster(call, file, str_of(cluster), &w->old) ||
+        !call_get(call, BACKUP_KEYSPACES_PATH))
         return false;
-    *listed_us = u64_max(env_real_wall_us(), listed_at(old, STR("")) + 1);
+    w->listed_us = u64_max(env_real_wall_us(), listed_at(&w->old, STR("")) + 1);
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));
     buf_append_text(&out, ",\"backup-keys\":[");
     struct buf names = {0};
-    bool ok = put_keys(k, call, "keyspaces", old, *listed_us, &names, &out) &&
-              put_keys(k, call, "hidden", old, *listed_us, &names, &out);
-    if (ok) report_removed(file, old, buf_str(&names));
+    bool ok = put_keys(w, "keyspaces", &names, &out) && put_keys(w, "hidden", &names, &out);
+    if (ok) report_removed(file, &w->old, buf_str(&names));
     buf_done(&names);
     if (!ok) {
         buf_done(&out);
@@ -346,18 +371,19 @@ static bool write_file(const struct backup_keys *k, struct verb_call *call, cons
 
 /* Two writers take turns, or the older list could replace the newer one. */
 bool backup_keys_write(const struct backup_keys *k, struct verb_call *call, const char *file,
-                       u64 *listed_us)
+                       const struct backup_cut *cut, u64 *listed_us)
 {
-    struct json old = {0};
+    struct file_writer w = {.keys = k, .call = call, .cut = cut};
     char dir[1024];
     const char *slash = strrchr(file, '/');
 
     snprintf(dir, sizeof dir, "%.*s.", slash ? (int)(slash - file + 1) : 0, file);
     int lock = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (lock >= 0) (void)flock(lock, LOCK_EX); /* some file systems have no locks */
-    bool ok = write_file(k, call, file, &old, listed_us);
+    bool ok = write_file(&w, file);
     if (lock >= 0) close(lock);
-    json_done(&old);
+    json_done(&w.old);
+    *listed_us = w.listed_us;
     return ok;
 }
 
@@ -387,8 +413,7 @@ static bool open_all(struct backup_keys *k, const struct json *j, const char *li
         if (unwrap(k, json_get_str(j, at, member), secret, &place)) continue;
         add(k, json_get_u64(j, at, "id"), secret);
         k->at[k->count - 1].subjects_us = json_get_u64(j, at, "subjects-us");
-        if (k->at[k->count - 1].subjects_us)
-            is_whole &= subject_keys_add(k, json_get_str(j, at, "subjects"));
+        if (k->at[k->count - 1].subjects_us) is_whole &= subject_keys_add(k, j, at);
     }
     subject_keys_sort(k);
     cipher_forget(secret, sizeof secret);
@@ -422,7 +447,7 @@ static void derive(struct backup_seal *s, const struct backup_keys *k, const str
 
     mem_copy(said, header.at + 8, 24); /* format, keyspace, group, stamp */
     mem_copy(said + 24, salt, SALT_BYTES);
-    *s = (struct backup_seal){.cipher = k->cipher};
+    *s = (struct backup_seal){.cipher = k->cipher, .keyspace = (u32)(key - k->at)};
     cipher_derive(key->secret, "backup", said, sizeof said, s->key);
 }
 

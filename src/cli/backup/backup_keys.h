@@ -6,6 +6,7 @@
 #include "security/crypt/wrap.h"
 #include "wire/json/json.h"
 
+struct backup_cut;
 struct verb_call;
 struct subject_key;
 
@@ -13,6 +14,7 @@ struct backup_key {
     u64 keyspace; /* of the cluster that was asked */
     u8 name[MASTER_NAME_BYTES], secret[CIPHER_KEY_BYTES];
     u64 subjects_us; /* the keys file has the keys of its subjects as of this time; 0: it has none */
+    struct buf erasures; /* of its subjects: subject_list.h */
 };
 
 struct backup_keys {
@@ -31,10 +33,10 @@ bool backup_keys_open(struct backup_keys *k, struct verb_call *call);
 bool backup_keys_take(struct backup_keys *k, struct verb_call *call, const struct json *keyspaces);
 /* Those of a file, or with NULL of the cluster that is asked, as far as they are there. False: said. */
 bool backup_keys_find(struct backup_keys *k, struct verb_call *call, const char *file);
-/* The file, with what the cluster has now and nothing else. The keys of subjects need a master key,
+/* Writes the backup keys that the cluster has now. `cut` may be NULL. Subjects need a master key,
  * and get the time *listed_us, which is later than any that the file had. False: said. */
 bool backup_keys_write(const struct backup_keys *k, struct verb_call *call, const char *file,
-                       u64 *listed_us);
+                       const struct backup_cut *cut, u64 *listed_us);
 const struct backup_key *backup_keys_of(const struct backup_keys *k,
                                         u64 keyspace); /* NULL: it is plain */
 const struct backup_key *backup_keys_named(const struct backup_keys *k,
@@ -51,6 +53,7 @@ void backup_keys_done(struct backup_keys *k);
 struct backup_seal {
     struct cipher *cipher; /* NULL: the file is plain */
     u8 key[CIPHER_KEY_BYTES];
+    u32 keyspace; /* the place of its key in backup_keys.at */
     u64 blocks;
 };
 

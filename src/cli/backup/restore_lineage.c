@@ -1,21 +1,10 @@
 #include "cli/backup/restore_lineage.h"
 
-#include "base/hex.h"
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
 #include "cli/backup/subject_keys.h"
 #include "model/core/hidden.h"
-
-/* For a keyspace in a manifest or in a cluster's list, whose object `root` names the cluster. */
-static u64 lineage_of(const struct json *j, u32 root, u32 k)
-{
-    struct core_uuid cluster;
-
-    if (json_get(j, k, "lineage")) return json_get_u64(j, k, "lineage");
-    if (!hex_read(json_get_str(j, root, "cluster"), cluster.bytes, sizeof cluster.bytes)) return 0;
-    return core_first_lineage(&cluster, (u32)json_get_u64(j, k, "id"));
-}
 
 static u64 number_of(const struct json *j, u32 k)
 {
@@ -39,14 +28,11 @@ bool restore_skip_ids(const struct restore_target *t, const struct restore_sourc
 }
 
 /* Another cluster's key may be under another master key, with which the next backup would fail.
- * A keyspace of the backup's lineage lacks the key only after `ks erase`. */
-static bool needs_backup_key(const struct json *present, str name, const struct restore_source *s)
+ * The cluster itself ignores a key that was erased. */
+static bool needs_backup_key(const struct json *present, const struct restore_source *s)
 {
-    u32 k = keyspace_item(present, 0, name);
-
     return str_equal(json_get_str(present, 0, "cluster"),
-                     json_get_str(s->manifest, s->root, "cluster")) &&
-           (!k || lineage_of(present, 0, k) != lineage_of(s->manifest, s->root, s->k));
+                     json_get_str(s->manifest, s->root, "cluster"));
 }
 
 bool restore_inherit(const struct restore_target *t, const struct restore_source *s, bool is_new)
@@ -56,9 +42,9 @@ bool restore_inherit(const struct restore_target *t, const struct restore_source
 
     if (!t->cluster->has_hidden || !t->cluster->may_inherit) return true;
     if (s->key && !keyspace_get(t->call, t->name)) return false;
-    buf_printf(&body, "lineage=%lu", lineage_of(s->manifest, s->root, s->k));
+    buf_printf(&body, "lineage=%lu", keyspace_lineage(s->manifest, s->root, s->k));
     if (is_new && !is_copy) buf_printf(&body, "&number=%lu", number_of(s->manifest, s->k));
-    if (s->key && !is_copy && needs_backup_key(&t->call->answer, t->name, s)) {
+    if (s->key && !is_copy && needs_backup_key(&t->call->answer, s)) {
         buf_append_text(&body, "&key=");
         backup_keys_append_wrapped(s->keys, s->key->secret, &body);
     }
@@ -85,8 +71,7 @@ static bool read_erasures(struct verb_call *call, const struct restore_source *s
     struct restore_client client;
 
     bool ok = restore_client_open(&client, &call->place, keyspace) &&
-              subject_keys_mark_erased(s->keys, s->key, json_get_u64(s->manifest, s->root, "stamp"),
-                                       &client);
+              subject_erasures_read(s->keys, s->key, &client);
     restore_client_close(&client);
     /* A deleted keyspace vanishes once it is known to have no erasure. */
     return ok || (may_vanish && client.is_missing) ||
@@ -99,21 +84,23 @@ bool restore_find_erasures(const struct restore_target *t, const struct restore_
 {
     static const char *const lists[] = {"keyspaces", "hidden"};
     const struct json *j = &t->call->answer;
-    u64 lineage = lineage_of(s->manifest, s->root, s->k);
+    u64 lineage = keyspace_lineage(s->manifest, s->root, s->k);
 
     *erased = 0;
-    if (!s->key || !json_get(s->manifest, s->k, "subjects")) return true;
+    if (!t->cluster->has_hidden || !s->key || !json_get(s->manifest, s->k, "subjects")) return true;
     if (!call_get(t->call, "/v1/keyspaces")) return false;
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
         u32 all = json_get(j, 0, lists[i]);
         for (u32 k = 0; all && (k = json_each(j, all, k));) {
             str name = json_get_str(j, k, "name");
-            bool is_related = lineage_of(j, 0, k) == lineage || str_equal(name, t->name) ||
+            bool is_related = keyspace_lineage(j, 0, k) == lineage || str_equal(name, t->name) ||
                               str_equal(json_get_str(j, k, "public-name"), t->name);
             if (is_related && json_get(j, k, "subjects") && !read_erasures(t->call, s, k))
                 return false;
         }
     }
-    for (u32 i = 0; i < s->keys->subject_count; i++) *erased += s->keys->subjects[i].is_erased;
+    u64 stamp = json_get_u64(s->manifest, s->root, "stamp");
+    for (u32 i = 0; i < s->keys->subject_count; i++)
+        *erased += subject_key_is_erased(&s->keys->subjects[i], stamp);
     return true;
 }

@@ -38,6 +38,7 @@ static bool load_subject_keys(struct restore *r, const struct restore_task *t)
     if (!json_get(&r->call->answer, keyspace_item(&r->call->answer, 0, name), "subjects"))
         return true;
     bool ok = restore_target_open(&t->into, &client) &&
+              (!r->cluster.has_hidden || subject_erasures_restore(restore_key_of(r, k), &client)) &&
               subject_keys_restore(&r->secrets, restore_key_of(r, k),
                                    json_get_u64(&r->manifest, r->root, "stamp"), &client);
     if (!ok)

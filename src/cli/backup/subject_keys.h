@@ -4,8 +4,8 @@
 #pragma once
 
 #include "cli/backup/backup_file.h"
+#include "cli/backup/subject_list.h"
 #include "cli/client/http.h"
-#include "model/kv/subject.h"
 
 #define BACKUP_SUBJECT_ROW  27 /* the type of such a row: docs/formats/subjects.md */
 #define SUBJECT_LABEL_BYTES 16
@@ -16,37 +16,46 @@ struct subject_key {
     u8 label[SUBJECT_LABEL_BYTES]; /* names the key in a backup, and says nothing of the subject */
     struct subject_name name;
     u8 secret[SUBJECT_KEY_BYTES];
-    u32 keyspace;   /* its place in backup_keys.at */
-    bool is_erased; /* in the cluster that is restored into */
+    u32 keyspace;  /* its place in backup_keys.at */
+    u32 rank;      /* its place in the keys file, where a subject's present key comes first */
+    u64 erased_at; /* the subject's latest erasure, by the keys file or the cluster */
+    bool is_used;  /* by a row of the backup; the verification sets this */
 };
 
-/* ---- subject_keys.c: the keys file ---- */
+/* ---- subject_collect.c: from the cluster ---- */
 
-/* For --skip-damaged: the keys file stands in for a hidden keyspace that does not answer. */
-struct subject_fallback {
-    str hex; /* the file's list for this backup key; may be empty */
-    bool is_used;
+struct subject_collector {
+    const struct http_place *node;
+    const struct json *keyspaces;
+    u32 newest;                   /* of the keyspaces that share a backup key */
+    bool lists_erasures;          /* the cluster has format level 4 */
+    const struct backup_cut *cut; /* what this backup lacks need not answer; may be NULL */
+
+    bool is_partial; /* some partition was not read */
+    bool is_stale;   /* the newest keyspace was given up */
+    char problem[BACKUP_PROBLEM_MAX];
 };
 
-/* Appends the keyspace's keys, encrypted with its backup key, as hex. False: `problem`.
- * `fallback` may be NULL. */
-bool subject_keys_fetch(const struct backup_keys *k, const u8 backup_key[CIPHER_KEY_BYTES],
-                        const struct http_place *node, const struct json *keyspaces, u32 keyspace,
-                        struct subject_fallback *fallback, struct buf *out,
-                        char problem[BACKUP_PROBLEM_MAX]);
-/* Adds those to k->subjects, for the latest of k->at. False: the text is damaged. */
-bool subject_keys_add(struct backup_keys *k, str hex);
+bool subject_collect(struct subject_collector *c, struct subject_list *out);
+
+/* ---- subject_keys.c: from the keys file into a cluster ---- */
+
+/* Reads the file's entry of the latest of k->at. False: the entry is damaged. */
+bool subject_keys_add(struct backup_keys *k, const struct json *file, u32 entry);
 void subject_keys_sort(struct backup_keys *k); /* after the last subject_keys_add */
-const struct subject_key *subject_keys_find(const struct backup_keys *k, const u8 *label);
+/* `keyspace` is a place in k->at. A copy of the keyspace may still have a key that is erased here. */
+struct subject_key *subject_keys_find(const struct backup_keys *k, u32 keyspace, const u8 *label);
+/* Was the subject erased after the backup of this timestamp? */
+bool subject_key_is_erased(const struct subject_key *s, u64 stamp);
 
-/* Gives a cluster the keys of that backup key's subjects. A subject that the cluster has erased
- * after the backup's timestamp gets none, and its rows become unreadable here. */
+/* Gives the client's keyspace a key for each subject of `of` that is not erased. */
 bool subject_keys_restore(struct backup_keys *k, const struct backup_key *of, u64 stamp,
                           struct restore_client *client);
-
-/* Only reads the erasures of the client's keyspace. */
-bool subject_keys_mark_erased(struct backup_keys *k, const struct backup_key *of, u64 stamp,
-                              struct restore_client *client);
+/* Level 4: the first adds the erasures of the client's keyspace to those of `of`, and the second
+ * records all erasures of `of` in the client's keyspace. */
+bool subject_erasures_read(struct backup_keys *k, const struct backup_key *of,
+                           struct restore_client *client);
+bool subject_erasures_restore(const struct backup_key *of, struct restore_client *client);
 
 /* ---- subject_seal.c: rows ---- */
 
@@ -64,5 +73,5 @@ void subject_sealer_free(struct subject_sealer *s); /* accepts NULL */
 
 /* Decrypts a row of BACKUP_SUBJECT_ROW into `plain`, which is then an encoded row.
  * ERR_NOT_FOUND: its key is gone. ERR_CORRUPT. */
-MUST_USE err subject_row_open(const struct backup_keys *k, const struct backup_row *row,
+MUST_USE err subject_row_open(const struct backup_reader *file, const struct backup_row *row,
                               struct buf *plain);

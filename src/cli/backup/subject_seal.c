@@ -13,7 +13,7 @@ enum { HEAD_BYTES = CIPHER_NONCE_BYTES + CIPHER_TAG_BYTES };
 
 struct known { /* a subject of the block */
     struct subject_key key;
-    bool has_key;
+    bool has_key, is_erased;
     u64 mark; /* of its latest erasure */
 };
 
@@ -88,7 +88,7 @@ static void sort_subjects(struct subject_sealer *s)
     s->count = last + 1;
 }
 
-static bool is_settled(const struct known *k) { return k->has_key || k->key.is_erased; }
+static bool is_settled(const struct known *k) { return k->has_key || k->is_erased; }
 
 /* A subject that was erased after the backup's timestamp may have a new key by now. That key must
  * not open its old rows. */
@@ -108,7 +108,7 @@ static bool read_keys(struct subject_sealer *s)
     for (struct reader r = reader_of(buf_str(&replies)); subject_next_record(&r, &name, &record);) {
         struct known *k = find(s, name);
         if (!k) continue;
-        k->key.is_erased = record.erased_at > s->stamp;
+        k->is_erased = record.erased_at > s->stamp;
         k->has_key = record.has_key;
         k->mark = record.mark;
         mem_copy(k->key.secret, record.key, sizeof record.key);
@@ -142,7 +142,7 @@ static bool create_keys(struct subject_sealer *s)
 /* A subscription's log may still have changes of a subject from before its erasure. */
 static bool is_erased(const struct known *k, const struct backup_row *row)
 {
-    return k->key.is_erased || subjects_change_time(row) <= k->mark;
+    return k->is_erased || subjects_change_time(row) <= k->mark;
 }
 
 static bool seal_row(void *context, str subject, const struct backup_row *row)
@@ -226,13 +226,16 @@ void subject_sealer_free(struct subject_sealer *s)
     mem_free(s);
 }
 
-err subject_row_open(const struct backup_keys *k, const struct backup_row *row, struct buf *plain)
+err subject_row_open(const struct backup_reader *file, const struct backup_row *row,
+                     struct buf *plain)
 {
+    const struct backup_keys *k = file->keys;
     u8 key[CIPHER_KEY_BYTES];
 
     if (row->key.len != SUBJECT_LABEL_BYTES || row->value.len < HEAD_BYTES) return ERR_CORRUPT;
-    const struct subject_key *s = k ? subject_keys_find(k, row->key.at) : NULL;
-    if (!s || s->is_erased) return ERR_NOT_FOUND;
+    struct subject_key *s = k ? subject_keys_find(k, file->seal.keyspace, row->key.at) : NULL;
+    if (!s || subject_key_is_erased(s, file->stamp)) return ERR_NOT_FOUND;
+    if (!s->is_used) s->is_used = true; /* so the threads of a restore only read */
     buf_clear(plain);
     buf_append(plain, row->value.at + HEAD_BYTES, row->value.len - HEAD_BYTES);
     derive(s, "subject rows", key);

@@ -7,6 +7,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import damage
+import erasures
 import incremental
 import rehearsals
 import scale
@@ -21,5 +22,5 @@ def in_own_directory(case):
 
 if __name__ == "__main__":
     CASES = damage.CASES + incremental.CASES + rehearsals.CASES + scale.CASES
-    CASES += schedules.CASES
+    CASES += schedules.CASES + erasures.CASES
     run_cases("backups", [(claim, in_own_directory(case)) for claim, case in CASES])

@@ -36,6 +36,8 @@ static const char *const commands[] = {
     "json.set",
     "q.consumer|restore",
     "q.subject|adopt",
+    "q.subject|erased",
+    "q.subject|erasures",
     "q.subject|record",
 };
 
@@ -158,14 +160,15 @@ static bool decode_subject_keys(u8 db, str request, const struct restore_policy 
     struct resp_parser p;
     size_t consumed = 0;
 
-    (void)db, (void)policy;
+    (void)db;
     resp_parser_init(&p, KIB, KIB);
     bool ok = str_begins(request, STR("*")) && resp_parse(&p, request, &consumed) == RESP_REQUEST &&
               consumed == request.len;
     const struct redis_command *cmd = ok && p.argc ? command_of(&kv_commands, p.args, p.argc)
                                                    : NULL;
     ok = cmd && subjects_is_command(cmd) && cmd->flags & CMD_INTERNAL &&
-         strcmp(cmd->name, "q.subject|retire") != 0 && command_takes(cmd, p.argc);
+         (!(cmd->flags & CMD_WRITE) || strcmp(cmd->name, "q.subject|adopt") == 0) &&
+         cmd->level <= policy->level && command_takes(cmd, p.argc);
     if (ok) {
         out->place = RESTORE_AT_KEY;
         out->key = p.args[2];

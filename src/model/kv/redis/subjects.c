@@ -398,6 +398,25 @@ void cmd_q_subject_adopt(struct kv_call *c)
         resp_null(&c->w);
 }
 
+/* ERASED name timestamp: this keyspace never had the erased data, so the mark stays. A timestamp
+ * ahead of this clock would keep the subject's new data out of backups. */
+void cmd_q_subject_erased(struct kv_call *c)
+{
+    const struct kv *kv = c->machine->kv;
+    i64 at;
+
+    if (!kv_get_i64(c, c->argv[3], &at)) return;
+    if (c->argv[2].len != SUBJECT_NAME_BYTES || at <= 0) {
+        kv_reply_syntax_error(c);
+        return;
+    }
+    if (!reserve(c)) return;
+    struct subject_record record = find_record(c, c->argv[2]);
+    record.erased_at = u64_max(record.erased_at, u64_min((u64)at, kv_told(kv, kv->clock)));
+    put_record(c, c->argv[2], &record);
+    kv_reply_ok(c);
+}
+
 void cmd_q_subject_record(struct kv_call *c)
 {
     struct subject_record record = find_record(c, c->argv[2]);
@@ -405,17 +424,31 @@ void cmd_q_subject_record(struct kv_call *c)
     reply_record(c, c->argv[2], &record);
 }
 
+static bool decode_stored(str name, str value, struct subject_record *out)
+{
+    struct kv_row row;
+
+    return name.len == SUBJECT_NAME_BYTES && head_decode(value, &row) &&
+           row.head.type == HEAD_TYPE_STRING && subject_record_decode(row.value, out);
+}
+
 static bool visit_record(void *context, str name, str value)
 {
     struct subject_record record;
-    struct kv_row row;
 
-    if (name.len == SUBJECT_NAME_BYTES && head_decode(value, &row) &&
-        row.head.type == HEAD_TYPE_STRING && subject_record_decode(row.value, &record) &&
-        record.has_key) {
-        buf_append_str(context, name);
-        buf_append(context, record.key, sizeof record.key);
-    }
+    if (!decode_stored(name, value, &record) || !record.has_key) return true;
+    buf_append_str(context, name);
+    buf_append(context, record.key, sizeof record.key);
+    return true;
+}
+
+static bool visit_erasure(void *context, str name, str value)
+{
+    struct subject_record record;
+
+    if (!decode_stored(name, value, &record) || !record.erased_at) return true;
+    buf_append_str(context, name);
+    buf_append_u64(context, record.erased_at);
     return true;
 }
 
@@ -440,19 +473,23 @@ static bool scan_records(struct kv_call *c, bool (*visit)(void *context, str nam
     return true;
 }
 
-/* RECORDS name cursor: the position of the next page, and a page of names and keys. */
-void cmd_q_subject_records(struct kv_call *c)
+static void reply_page(struct kv_call *c, bool (*visit)(void *context, str name, str value))
 {
     struct buf page = {0};
     u64 next;
 
     buf_append_u64(&page, 0);
-    if (scan_records(c, visit_record, &page, &next)) {
+    if (scan_records(c, visit, &page, &next)) {
         put_u64(buf_bytes(&page), next);
         resp_bulk(&c->w, buf_str(&page));
     }
     buf_done(&page);
 }
+
+/* RECORDS name cursor: the position of the next page, and a page of names and keys. */
+void cmd_q_subject_records(struct kv_call *c) { reply_page(c, visit_record); }
+/* The same with names and timestamps. */
+void cmd_q_subject_erasures(struct kv_call *c) { reply_page(c, visit_erasure); }
 
 static bool visit_name(void *context, str name, str value)
 {
