@@ -70,9 +70,10 @@ static bool take_id(struct admin_request *r, const char *what, u64 max, u64 *out
     return false;
 }
 
-static const struct core_keyspace *the_keyspace(struct admin_request *r, const struct core *map)
+const struct core_keyspace *admin_find_keyspace(struct admin_request *r, const struct core *map,
+                                                admin_lookup_fn lookup)
 {
-    const struct core_keyspace *k = core_keyspace_named(map, r->name);
+    const struct core_keyspace *k = lookup(map, r->name);
 
     if (!k && !admin_refuse_topic(r, map, r->name))
         admin_refuse(r->reply, 404, "NOSUCH",
@@ -98,7 +99,7 @@ bool admin_make_ks_create(struct admin_request *r, const struct core *map, struc
 
 bool admin_make_ks_set(struct admin_request *r, const struct core *map, struct core_command *cmd)
 {
-    const struct core_keyspace *k = the_keyspace(r, map);
+    const struct core_keyspace *k = admin_find_keyspace(r, map, core_keyspace_named);
 
     if (!k) return false;
     cmd->op = CORE_KS_SET;
@@ -111,7 +112,7 @@ bool admin_make_ks_drop(struct admin_request *r, const struct core *map, struct 
 {
     if (admin_is_yes(r, "erase") && core_cluster(map)->version >= CORE_HIDDEN_LEVEL)
         return admin_make_ks_erase(r, map, cmd);
-    const struct core_keyspace *k = the_keyspace(r, map);
+    const struct core_keyspace *k = admin_find_keyspace(r, map, core_keyspace_named);
     if (!k) return false;
     cmd->op = CORE_KS_DROP;
     cmd->keyspace = k->id;
@@ -121,7 +122,7 @@ bool admin_make_ks_drop(struct admin_request *r, const struct core *map, struct 
 
 bool admin_make_ks_pin(struct admin_request *r, const struct core *map, struct core_command *cmd)
 {
-    const struct core_keyspace *k = the_keyspace(r, map);
+    const struct core_keyspace *k = admin_find_keyspace(r, map, core_keyspace_named);
     u64 node;
 
     if (!k || !take_number(r, "node", UINT32_MAX, &node) ||

@@ -7,6 +7,11 @@
 typedef bool (*admin_make_fn)(struct admin_request *r, const struct core *map,
                               struct core_command *cmd);
 
+typedef const struct core_keyspace *(*admin_lookup_fn)(const struct core *map, str name);
+/* The keyspace that the path names. NULL: the request is refused. */
+const struct core_keyspace *admin_find_keyspace(struct admin_request *r, const struct core *map,
+                                                admin_lookup_fn lookup);
+
 bool admin_make_ks_create(struct admin_request *r, const struct core *map,
                           struct core_command *cmd);
 bool admin_make_ks_set(struct admin_request *r, const struct core *map, struct core_command *cmd);

@@ -99,12 +99,7 @@ static bool has_level(struct admin_request *r, const struct core *map, u32 level
 
 static const struct core_keyspace *find_keyspace(struct admin_request *r, const struct core *map)
 {
-    const struct core_keyspace *k = admin_backup_keyspace(map, r->name);
-
-    if (!k && !admin_refuse_topic(r, map, r->name))
-        admin_refuse(r->reply, 404, "NOSUCH",
-                     "there is no keyspace %.*s; quorate ks list shows them", STR_ARG(r->name));
-    return k;
+    return admin_find_keyspace(r, map, admin_backup_keyspace);
 }
 
 /* `k` is NULL if the request is refused already. */

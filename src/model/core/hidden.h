@@ -1,8 +1,8 @@
 /* Hidden keyspaces, database numbers, lineages and kept backup keys (format level 4).
  *
- * A hidden keyspace is replicated, repaired and counted like any other, and core_keyspace finds it
- * by id. No client reaches it: the lookups by name, number and topic id skip it. Its name is
- * NAME@ID, so displays and metrics tell it from a successor.
+ * A hidden keyspace is replicated, repaired and counted like a visible keyspace. Clients cannot
+ * reach a hidden keyspace, because only the lookup by id (core_keyspace) returns such a row. The row's
+ * name is NAME@ID, so that displays and metrics distinguish the keyspace from a successor.
  *
  *     visible  -- drop=keep, or replaced -->  DROPPED  -- UNDROP -->  visible
  *     STAGED   -- SWITCH -->  visible
@@ -19,9 +19,9 @@ enum core_drop { CORE_DROP_UNSET, CORE_DROP_ERASE, CORE_DROP_KEEP }; /* UNSET er
 enum core_hidden {
     CORE_VISIBLE,
     CORE_DROPPED,
-    CORE_STAGED,   /* a restore loads it, to replace the visible keyspace of its name */
-    CORE_RETIRING, /* its keys are being deleted */
-    CORE_RETIRED, /* only erasure records are left, and the subjects' keys if it has a backup key */
+    CORE_STAGED,   /* a restore is loading this copy, which will replace the visible keyspace */
+    CORE_RETIRING, /* the reaper is deleting the data */
+    CORE_RETIRED,  /* only erasure records are left, and with a backup key the subjects' keys */
     CORE_HIDDEN_STATES
 };
 
@@ -29,7 +29,7 @@ enum core_hidden {
 enum core_hidden_action {
     CORE_HIDDEN_UNDROP = 1, /* flags */
     CORE_HIDDEN_EXPIRE,     /* epoch: deletes the data, and keeps the backup key */
-    CORE_HIDDEN_ERASE,      /* flags: deletes both, also of a visible keyspace */
+    CORE_HIDDEN_ERASE,      /* flags: deletes data and backup key, also of a visible keyspace */
     CORE_HIDDEN_ERASE_KEYS, /* name, a label, in place of the keyspace */
     CORE_HIDDEN_RETIRE,     /* epoch; other: whether any record is left */
     CORE_HIDDEN_STAGE,      /* uuid: of a topic. Returns the id of the empty copy */
@@ -61,12 +61,18 @@ static inline u32 core_keyspace_number(const struct core_keyspace *k)
     return k->number ? k->number : k->id;
 }
 
+/* Must nodes with an older map be kept from serving the keyspace (server/cluster/fence.h)? */
+static inline bool core_is_fenced(const struct core_keyspace *k)
+{
+    return k->hidden && k->hidden != CORE_STAGED;
+}
+
 /* The number of keyspace `id`, or `id` if the map is NULL or lacks the keyspace. */
 u32 core_number_of(const struct core *c, u32 id);
 /* The visible keyspace that SELECT gives: by its number, or else by its id. NULL: none. */
 const struct core_keyspace *core_keyspace_numbered(const struct core *c, u32 number);
 
-/* A keyspace and all that are restored from its backups have one lineage, of 63 bits. */
+/* A lineage is a 63-bit id that a keyspace shares with all its restored copies. */
 u64 core_first_lineage(const struct core_uuid *cluster, u32 keyspace);
 u64 core_keyspace_lineage(const struct core *c, const struct core_keyspace *k);
 
@@ -74,7 +80,7 @@ struct core_text core_public_label(const struct core_keyspace *k); /* without @I
 bool core_has_public_label(const struct core_keyspace *k, str label);
 const struct core_keyspace *core_hidden_labelled(const struct core *c, str label); /* with @ID */
 const struct core_keyspace *core_last_dropped(const struct core *c, str public_label);
-/* The visible topic, or else a dropped topic: that still takes markers and keeps its offsets. */
+/* The visible topic, or else a dropped topic, which still takes markers and keeps its offsets. */
 const struct core_keyspace *core_kept_topic_with_id(const struct core *c, const u8 id[16]);
 /* Is the keyspace deleted or dropped, as far as this map knows? */
 bool core_is_gone_for_clients(const struct core *c, u32 keyspace);

@@ -60,7 +60,7 @@ static void delete_data(struct core_call *call, struct core_keyspace *k)
     core_delete_keyspace(call, k);
 }
 
-/* The predecessors of a visible keyspace have keys to its backups too. */
+/* Replaced keyspaces of the same lineage hold copies of the backup key, which are erased too. */
 static void erase_data_and_key(struct core_call *call, struct core_keyspace *k)
 {
     struct core_text label = core_public_label(k);
@@ -101,7 +101,7 @@ static void erase(struct core_call *call, struct core_keyspace *k)
         erase_data_and_key(call, k);
 }
 
-/* A backup key of subjects stays in the row, so that the keys file goes on listing them. */
+/* A row with a backup key stays, so that the keys file continues to list the subjects' keys. */
 static void retire(struct core_call *call, struct core_keyspace *k)
 {
     if (call->cmd->other || k->key.len)
@@ -231,8 +231,8 @@ static void switch_to(struct core_call *call, struct core_keyspace *copy)
     reveal(call, copy);
 }
 
-/* The budget of a data set belongs to the epoch in `made`. The budgets here do not count what was
- * spent on the data of another lineage. */
+/* A privacy budget is valid only for the data set's epoch `made`. A new epoch locks the budget, which
+ * does not include the queries that ran on the restored data in another lineage. */
 static void lock_data_sets(struct core_call *call, u32 keyspace)
 {
     u32 count;
@@ -247,8 +247,8 @@ static void lock_data_sets(struct core_call *call, u32 keyspace)
     }
 }
 
-/* Later ids lie above an inherited number, so a new keyspace can always use its id as number.
- * `default` takes no number: there the ids skip ahead, so that the next keyspace gets this one. */
+/* The next keyspace id is raised above an inherited number, so a new keyspace can always use its id as
+ * its number. For `default`, the command only raises the next keyspace id to `number`. */
 static void inherit(struct core_call *call, struct core_keyspace *k)
 {
     const struct core_command *cmd = call->cmd;

@@ -133,8 +133,9 @@ struct cluster {
         struct core *found; /* in the file at the start, until `use_at` */
         nanos use_at, save_at;
         bool has_file;
-        u64 epoch, users_epoch; /* of the file */
-        u32 key;                /* that encrypts it; 0: none */
+        u64 epoch, users_epoch;         /* of the file */
+        u64 fence_epoch, scanned_epoch; /* the newest fence of a replica here, as of that map */
+        u32 key;                        /* that encrypts it; 0: none */
         struct map_save save;
     } saved_map;
 

@@ -5,16 +5,18 @@
 #include "model/core/hidden.h"
 #include "model/core/topics.h"
 #include "server/cluster/cluster_internal.h"
+#include "server/cluster/saved_map.h"
 #include "server/gateway/hidden.h"
 
 static bool is_stale(const struct cluster *c, node_id node, u64 epoch)
 {
-    struct peer_view peers[NODE_MEMBERS_MAX];
-    u32 count = peers_view(c->peers, peers, NODE_MEMBERS_MAX);
+    return node != c->self->config.self && (i32)(peers_map_epoch(c->peers, node) - (u32)epoch) < 0;
+}
 
-    for (u32 i = 0; i < count; i++)
-        if (peers[i].id == node) return (i32)(peers[i].map_epoch - (u32)epoch) < 0;
-    return node != c->self->config.self;
+static bool is_stale_after_restart(struct cluster *c, node_id node, u64 epoch)
+{
+    if (node == c->self->config.self) return saved_map_lacks_fence(c);
+    return is_stale(c, node, epoch) || peers_marks(c->peers, node) & STATUS_FENCE_UNSAVED;
 }
 
 static bool may_serve_clients(const struct frame *f, str body)
@@ -47,7 +49,7 @@ bool fence_is_needed(const struct cluster *c, const struct core_command *cmd)
 
 /* A stale leader needs no other replica for a read until its lease ends, which is before a successor
  * is elected. A learner may be a voter already. */
-static bool is_fenced(const struct cluster *c, const struct core_part *p, u64 epoch)
+static bool is_fenced(struct cluster *c, const struct core_part *p, u64 epoch)
 {
     const struct partition *h = parts_way(c->parts, p->id);
     u32 voters = 0, stale = 0;
@@ -55,17 +57,17 @@ static bool is_fenced(const struct cluster *c, const struct core_part *p, u64 ep
 
     for (const struct core_member *m = p->members; m < p->members + p->member_count; m++) {
         voters += m->role == CORE_VOTER;
-        stale += m->role != CORE_OBSERVER && is_stale(c, m->node, epoch);
+        stale += m->role != CORE_OBSERVER && is_stale_after_restart(c, m->node, epoch);
         if (m->replica == p->leader) leader = m->node;
     }
     if (!stale) return true;
     if (2 * stale > voters || !h || !h->gateway) return false;
     if (!gateway_has_leader(h->gateway)) return true;
     if (h->part) leader = partition_leader(h);
-    return leader && !is_stale(c, leader, epoch);
+    return leader && !is_stale_after_restart(c, leader, epoch);
 }
 
-bool fence_is_confirmed(const struct cluster *c, u64 epoch)
+bool fence_is_confirmed(struct cluster *c, u64 epoch)
 {
     u32 count;
 
@@ -73,7 +75,7 @@ bool fence_is_confirmed(const struct cluster *c, u64 epoch)
     const struct core_keyspace *const *all = core_keyspaces(map_newest(c->map), &count);
     for (u32 i = 0; i < count; i++) {
         const struct core_keyspace *k = all[i];
-        if (!k->hidden || k->hidden == CORE_STAGED || k->changed < epoch) continue;
+        if (!core_is_fenced(k) || k->changed < epoch) continue;
         for (u32 p = 0; p < k->part_count; p++)
             if (!is_fenced(c, k->parts[p], k->changed)) return false;
     }

@@ -1,12 +1,14 @@
-/* Keeps nodes with an old map from serving a keyspace that was dropped or replaced.
+/* The fence keeps nodes with an old map from serving a dropped, replaced or guarded keyspace.
  *
- * A node is stale until it reports a map that hides the keyspace. Any other node sends no client's
- * request there, so the sender tells clients from transaction outcomes, markers and repair.
+ * A node is stale until the node reports a map with that change. Only stale nodes send clients'
+ * requests to the keyspace. Informed nodes send only transaction outcomes, markers, repairs and loads.
  *
- * 1. A replica that is not stale refuses the requests, appends and candidacies of stale nodes.
- * 2. A gateway fails the requests that it took while its node was stale (gateway/answers.c). The
- *    leaderless engines serve only Redis clients, whose connections are closed then.
- * 3. The command that hides succeeds when stale nodes have no majority and no leader (wish.c). */
+ * 1. An informed replica refuses the requests, appends and candidacies of stale nodes.
+ * 2. A gateway fails the requests that arrived while the node was stale (gateway/answers.c). The
+ *    leaderless engines serve only Redis clients, and the frontend closes their connections.
+ * 3. An informed replica saves the map at once, and boots with the saved map (saved_map.c).
+ * 4. The command succeeds when, in each partition, the nodes without such a saved map have neither a
+ *    majority nor the leader (wish.c). */
 #pragma once
 
 #include "server/cluster/cluster.h"
@@ -18,4 +20,4 @@ bool fence_refuses(const struct cluster *c, const struct partition *h, node_id f
                    const struct frame *f, str body);
 bool fence_is_needed(const struct cluster *c, const struct core_command *cmd);
 /* For the keyspaces that were hidden at this epoch or later. */
-bool fence_is_confirmed(const struct cluster *c, u64 epoch);
+bool fence_is_confirmed(struct cluster *c, u64 epoch);

@@ -1,16 +1,17 @@
 /* The cluster map in the node's file `map` (docs/formats/identity.md).
  *
- * Local reads and eventual keyspaces need no other node, but they need a map. After a restart a
- * node has none, or the old one of its metadata replica's last checkpoint. So a node that may have
- * to serve them saves each map. It uses the saved one only if no other node has brought one as new
- * soon after its start, and then as any node uses a map that may be old.
+ * Every node saves the map. After a restart, a node otherwise has no map, or the old map of its
+ * metadata replica's last checkpoint. The node adopts the saved map:
  *
- * A metadata replica of a cluster with users saves it too: its checkpoint may have a dropped user. */
+ * - at once, if that map fences a replica of this node (fence.h);
+ * - after USE_AFTER without a newer map from a peer, if the node can serve without the metadata
+ *   service, or if the checkpoint may have a dropped user. */
 #include "server/cluster/saved_map.h"
 
 #include "base/bytes.h"
 #include "base/crc.h"
 #include "base/mutant.h"
+#include "model/core/hidden.h"
 #include "security/crypt/keys.h"
 #include "server/cluster/cluster_internal.h"
 
@@ -20,6 +21,7 @@
 #define USE_AFTER  (2 * NANOS_SEC)
 #define STREAM     0x6d617020u /* "map ": beside checkpoints */
 #define SAVE_EVERY (500 * NANOS_MS)
+#define SAVE_RATE  MIB /* bytes per second: the event loop encodes the whole map each time */
 
 enum { AT_FORMAT = 8, AT_CLUSTER = 12, AT_KEY = 28, AT_NONCE = 32, AT_TAG = 44, AT_PAGE = 60 };
 static const char magic[] = "QRTMAP  ";
@@ -27,6 +29,25 @@ static const char magic[] = "QRTMAP  ";
 static void derive(const struct key *key, u8 out[CIPHER_KEY_BYTES])
 {
     cipher_derive(key->files, "cluster map", FILE_NAME, sizeof FILE_NAME - 1, out);
+}
+
+struct fences {      /* of this node's replicas */
+    u64 epoch;       /* of the newest; 0: there is none */
+    bool keeps_data; /* in a dropped or guarded keyspace */
+};
+
+static struct fences fences_in(const struct cluster *c, const struct core *map)
+{
+    struct fences all = {0};
+
+    for (u32 i = 0; i < c->replicas->count; i++) {
+        const struct core_part *p = core_part(map, c->replicas->rows[i].part);
+        const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
+        if (!k || !core_is_fenced(k)) continue;
+        all.epoch = u64_max(all.epoch, k->changed);
+        all.keeps_data |= k->hidden < CORE_RETIRING;
+    }
+    return all;
 }
 
 /* ---- at the start ---- */
@@ -75,6 +96,10 @@ void saved_map_open(struct cluster *c)
         c->saved_map.epoch = core_cluster(c->saved_map.found)->epoch;
         c->saved_map.users_epoch = core_users_epoch(c->saved_map.found);
         c->saved_map.key = get_u32(buf_bytes(&bytes) + AT_KEY);
+        if (fences_in(c, c->saved_map.found).epoch && !MUTANT(fence_not_durable)) {
+            map_adopt(c->map, c->saved_map.found);
+            c->saved_map.found = NULL;
+        }
     } else if (c->saved_map.has_file) {
         env_log(c->env, LOG_WARN, "the file `map` cannot be read and will be rewritten");
     }
@@ -136,31 +161,27 @@ static bool has_metadata_replica(const struct cluster *c)
     return replicas_find(c->replicas, PART_CORE);
 }
 
-static bool needs_file(const struct cluster *c)
+static bool needs_found(const struct cluster *c)
 {
-    const struct core_node *own = core_node(map_newest(c->map), c->self->config.self);
+    const struct core_node *own = core_node(c->saved_map.found, c->self->config.self);
 
     if (own && core_datacentre(own).len) return true;
     if (c->replicas->count && !has_metadata_replica(c)) return true;
     for (u32 i = 0; i < c->replicas->count; i++) {
         const struct replica_row *row = &c->replicas->rows[i];
         if (replica_traits(row->machine)->serves_without_core) return true;
-        if (row->machine == REPLICA_REGISTERS) return true; /* for saved_map_level */
+        if (row->machine == REPLICA_REGISTERS) return true;
         if (row->machine == REPLICA_CORE && c->self->had_users) return true;
     }
     return false;
 }
 
-/* The metadata service is right also if its map is older, as after `--accept-loss`. */
 static void use_found(struct cluster *c)
 {
-    if (!c->readiness.start_epoch) {
+    if (!c->readiness.start_epoch && needs_found(c))
         map_adopt(c->map, c->saved_map.found);
-    } else {
+    else
         core_free(c->saved_map.found);
-        if (c->saved_map.epoch > u64_max(c->readiness.start_epoch, map_epoch(c->map)))
-            c->saved_map.epoch = 0;
-    }
     c->saved_map.found = NULL;
 }
 
@@ -186,29 +207,45 @@ static bool has_old_users(const struct cluster *c)
 }
 
 /* After a restart, the file would admit a dropped user. Without the file, the node waits for a map.
- * A metadata replica keeps the file, because its checkpoint may be older still. */
+ * A metadata replica keeps the file, because its checkpoint may be older still. A fence keeps the
+ * file too, until the full disk has made the cluster delete the dropped keyspace. */
 static void remove_file(struct cluster *c)
 {
     if (has_metadata_replica(c) || MUTANT(saved_map_keeps_old_users)) return;
+    if (fences_in(c, map_newest(c->map)).keeps_data) return;
     err e = c->env->ops->file_unlink(c->env, FILE_NAME);
     if (!e || e == ERR_NOT_FOUND) e = c->env->ops->dir_sync(c->env, "");
     if (self_saved(c->self, e, "the saved cluster map cannot be removed"))
         c->saved_map.has_file = false;
 }
 
+bool saved_map_lacks_fence(struct cluster *c)
+{
+    u64 epoch = map_epoch(c->map);
+
+    if (epoch <= c->saved_map.epoch || MUTANT(fence_confirmed_before_saved)) return false;
+    if (c->saved_map.scanned_epoch != epoch) {
+        c->saved_map.scanned_epoch = epoch;
+        c->saved_map.fence_epoch = fences_in(c, map_newest(c->map)).epoch;
+    }
+    return c->saved_map.fence_epoch > c->saved_map.epoch;
+}
+
 void saved_map_turn(struct cluster *c)
 {
     if (c->saved_map.found && c->now >= c->saved_map.use_at) use_found(c);
-    if (c->saved_map.save.job.run) return;
-    if (c->now < c->saved_map.save_at && !has_old_users(c)) return;
+    u64 epoch = map_epoch(c->map), confirmed = c->readiness.start_epoch;
+    if (!epoch || c->saved_map.save.job.run) return;
+    /* The metadata service is right also if its map is older, as after `--accept-loss`. */
+    if (confirmed && u64_max(epoch, confirmed) < c->saved_map.epoch) c->saved_map.epoch = 0;
     const struct key *key = newest_key(c);
     u32 key_id = key ? key->id : 0;
-    u64 epoch = map_epoch(c->map);
     if (epoch < c->saved_map.epoch || (epoch == c->saved_map.epoch && key_id == c->saved_map.key))
         return;
-    c->saved_map.save_at = c->now + SAVE_EVERY;
-    if (self_is_full(c->self) && has_old_users(c)) remove_file(c);
-    if (!epoch || self_is_full(c->self) || (!c->saved_map.has_file && !needs_file(c))) return;
+    bool is_full = self_is_full(c->self), lacks_fence = saved_map_lacks_fence(c);
+    if (is_full && has_old_users(c)) remove_file(c);
+    bool is_urgent = !is_full && (lacks_fence || has_old_users(c));
+    if ((c->now < c->saved_map.save_at && !is_urgent) || (is_full && !lacks_fence)) return;
     c->saved_map.save = (struct map_save){
         .job = {.run = run_save, .done = on_saved, .owner = c, .stream = STREAM},
         .env = c->env,
@@ -216,6 +253,8 @@ void saved_map_turn(struct cluster *c)
         .epoch = epoch,
         .users_epoch = core_users_epoch(map_newest(c->map)),
         .key = key_id};
+    c->saved_map.save_at = c->now +
+                           u64_max(SAVE_EVERY, c->saved_map.save.bytes.len * NANOS_SEC / SAVE_RATE);
     env_job_submit(c->env, &c->saved_map.save.job);
 }
 

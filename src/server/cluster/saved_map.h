@@ -1,9 +1,12 @@
-/* What a start needs from the node's file `map`, before any replica is open. */
+/* The cluster map in the node's file `map`. */
 #pragma once
 
 #include "base/types.h"
 
+struct cluster;
 struct self;
 
 /* A format level that the cluster has reached. Blocks. */
 u32 saved_map_level(const struct self *self);
+/* Would a restart make a replica of this node forget a fence (fence.h)? */
+bool saved_map_lacks_fence(struct cluster *c);

@@ -26,7 +26,7 @@ static void follow_map(struct gateway *g)
     g->outside.map_epoch = map_epoch(g->map);
     if (!k) return;
     g->outside.is_strict = k->settings[CORE_RESIDENCY] == CORE_RESIDENCY_STRICT;
-    if (!k->hidden || k->hidden == CORE_STAGED) {
+    if (!core_is_fenced(k)) {
         g->outside.hidden_epoch = 0;
     } else if (!g->outside.hidden_epoch || g->outside.hidden_us != k->hidden_us) {
         g->outside.hidden_epoch = k->changed;

@@ -1,5 +1,6 @@
 /* The node: the turn that does all its work. See node.h. */
 #include "replica/part/status.h"
+#include "server/cluster/saved_map.h"
 #include "server/host/alone.h"
 #include "server/node/degraded_scan.h"
 #include "server/node/disk_monitor.h"
@@ -175,6 +176,8 @@ static void tell_status(struct node *n)
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;
     u64 connects = peers_stats(n->peers)->connects;
+    if (UNLIKELY(epoch != n->told_epoch) && saved_map_lacks_fence(n->cluster))
+        s.marks |= STATUS_FENCE_UNSAVED;
     if (epoch != n->told_epoch || connects != n->told_connects)
         n->next_status_at = u64_min(n->next_status_at, n->told_at + NEWS_EVERY);
     if (n->self.now < n->next_status_at) return;
@@ -184,7 +187,7 @@ static void tell_status(struct node *n)
     keep_guard(n);
     if (scrub_reports_damage(n, marks_of_peers(n))) s.marks |= STATUS_DAMAGED;
     n->told_at = n->self.now;
-    n->told_epoch = epoch;
+    if (!(s.marks & STATUS_FENCE_UNSAVED)) n->told_epoch = epoch; /* else the save is news too */
     n->told_connects = connects;
     parts_hold(n->host.parts, n->main);
     if ((p = n->main->part)) {

@@ -132,6 +132,7 @@ struct past hello_take(struct peers *p, struct peer *q, const struct frame *f,
 
     /* Whatever the earlier life promised to answer is gone. */
     if (!same_life) q->reply_path = NULL;
+    if (!same_life) q->map_epoch = 0; /* a restart may bring an older map */
     if (q->boot && !same_life) p->handlers.on_lost(p->handlers.context, q->id, true);
     if (!same_disk) q->secret = (struct secret_name){0};
     if (!same_life) p->handlers.on_met(p->handlers.context, q->id, boot, q->boot && !same_disk);

@@ -262,6 +262,12 @@ double peers_phi(const struct peers *p, node_id of)
     return q ? phi_of(&q->phi, env_mono(p->env)) : 0;
 }
 
+u32 peers_map_epoch(const struct peers *p, node_id of)
+{
+    const struct peer *q = peer_find(p, of);
+    return q && !q->gone ? q->map_epoch : 0;
+}
+
 u64 peers_marks(const struct peers *p, node_id of)
 {
     const struct peer *q = peer_find(p, of);

@@ -84,7 +84,8 @@ double peers_phi(const struct peers *p, node_id of);
 const u8 *peers_incarnation(const struct peers *p, node_id of); /* 16 bytes; NULL: not met yet */
 /* The highest level that the node serves: frames to it may have what it brought. 0: not met. */
 u32 peers_level(const struct peers *p, node_id of);
-u64 peers_marks(const struct peers *p, node_id of); /* of its latest STATUS */
+u64 peers_marks(const struct peers *p, node_id of);     /* of its latest STATUS */
+u32 peers_map_epoch(const struct peers *p, node_id of); /* likewise: the low half; 0: unknown */
 
 bool peers_all_blank(const struct peers *p); /* every other member has said its log is empty */
 struct lives *peers_lives(struct peers *p);  /* what this node remembers of the others */

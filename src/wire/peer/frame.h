@@ -119,6 +119,7 @@ enum status_mark {
     STATUS_INHERITS = BIT(4),    /* it does; a node that does not know yet sends neither */
     STATUS_REFUSES_CHUNKS = BIT(5), /* its disk for fragments is full or fails */
     STATUS_DAMAGED = BIT(6),        /* a file of its store is damaged, or the repair is under way */
+    STATUS_FENCE_UNSAVED = BIT(7),  /* its map fences one of its replicas, and its saved map does not */
 };
 
 struct status { /* what a node tells the others of itself, several times a second */

@@ -173,7 +173,7 @@ bool fence_is_needed(const struct cluster *c, const struct core_command *cmd)
 {
     return (void)c, (void)cmd, false;
 }
-bool fence_is_confirmed(const struct cluster *c, u64 epoch) { return (void)c, (void)epoch, true; }
+bool fence_is_confirmed(struct cluster *c, u64 epoch) { return (void)c, (void)epoch, true; }
 bool cluster_has_settled(const struct cluster *c, u64 epoch, u32 keyspace)
 {
     return (void)c, (void)epoch, (void)keyspace, true;
