@@ -143,6 +143,8 @@ void raft_boot_new_group(struct raft *r, nanos node_started_at, bool campaigns_f
     e->deadline = u64_min(e->deadline, e->first_from);
 }
 
+void raft_boot_first_term(struct raft *r, u64 term) { r->election.first_term = term; }
+
 static bool is_first_candidate(const struct raft *r)
 {
     return !own_term(r) && r->now < r->election.first_until;
@@ -249,7 +251,7 @@ void election_campaign(struct raft *r, bool by_transfer)
     fortify_end_promise(r);
     if (e->role == RAFT_CANDIDATE) e->role = RAFT_PRECANDIDATE; /* only without pre-vote */
     become(r, RAFT_CANDIDATE);
-    new_term(r, own_term(r) + 1, r->options.self);
+    new_term(r, u64_max(own_term(r) + 1, e->first_term), r->options.self);
     e->by_transfer = by_transfer;
     e->hard.accepts = e->by_recovery && e->hard.impaired;
     if (MUTANT(candidacy_before_saved)) e->granted = BIT(r->membership.self);

@@ -229,6 +229,11 @@ static bool may_copy(struct backup *b, const struct verb_call *call)
                      "keyspace %.*s has subjects, which cannot be erased from a plain backup: give "
                      "a master key and --keys FILE, or pass --accept-risk",
                      STR_ARG(json_get_str(j, k, "name")));
+    for (const struct backup_group *g = b->cut.groups; g < b->cut.groups + b->cut.group_count; g++)
+        if (!g->is_missing && json_get_true(&b->cut.map, g->item, "guarded"))
+            (void)snprintf(b->problem, sizeof b->problem,
+                           "the restore of %.*s is incomplete: pass --skip-damaged or --exclude",
+                           STR_ARG(json_get_str(&b->cut.map, g->item, "keyspace")));
     b->cut.is_refused |= b->problem[0] != 0;
     return !b->problem[0];
 }

@@ -82,5 +82,6 @@ void backup_cut_recall_troubles(struct backup_cut *c, struct backup_group *g)
     const struct backup_trouble *t = trouble_of(c, g->id);
 
     g->failed_reads = t->failed_reads;
-    g->is_missing = t->is_missing;
+    g->is_missing = t->is_missing ||
+                    (c->skips_damaged && json_get_true(&c->map, g->item, "guarded"));
 }

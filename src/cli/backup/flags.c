@@ -67,6 +67,8 @@ const struct flag_table restore_flags = FLAG_TABLE(
         "with --accept-risk: ignore the backup's replicas, codes, datacentres and size limits"),
     FLAG_SWITCH("--replace", struct backup_flags, replace,
                 "load hidden copies of existing keyspaces, and then switch clients to them"),
+    FLAG_SWITCH("--no-staging", struct backup_flags, no_staging,
+                "with --replace: delete the old data first, and refuse clients during the load"),
     FLAG_TEXT("--as", "NAME", struct backup_flags, as, "restore the one KEYSPACE under this name"),
     FLAG_TEXT("--key", "KEY", struct backup_flags, key,
               "write only this key into the live KEYSPACE"),

@@ -6,7 +6,7 @@
 
 struct backup_flags {
     const char *as, *key, *object;
-    bool replace;
+    bool replace, no_staging;
     u64 bump_revision;
     const char *master_key_file, *master_key_command, *keys_file;
     const char *endpoint, *base, *datacentre, *only;

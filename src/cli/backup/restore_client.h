@@ -27,6 +27,7 @@ struct restore_client {
     const struct backup_format *format; /* of the restorer; NULL: there is none */
     void *restorer;
     bool is_missing;  /* the node has answered that there is no such keyspace */
+    bool is_guarded;  /* an incomplete restore keeps clients out of the keyspace */
     bool has_scripts; /* an earlier file had the libraries and definitions, which others repeat */
 };
 

@@ -5,6 +5,8 @@
 #include "cli/backup/restore_snapshot.h"
 #include "cli/common/commands.h"
 
+#include <unistd.h>
+
 static void print_result(const struct restore *r, u64 stamp)
 {
     const struct {
@@ -76,6 +78,10 @@ static int restore_run(struct verb_call *call)
     if (backup_flags(call)->one_node && !call->accept_risk)
         return call_fail(call, "USAGE",
                          "--one-node gives up replication and residency: add --accept-risk");
+    if (backup_flags(call)->no_staging && !backup_flags(call)->replace) {
+        call_fail(call, "USAGE", "--no-staging needs --replace");
+        return 2;
+    }
     if (restore_is_snapshot(r.dir)) return restore_snapshot(&r);
     bool is_of_cluster = restore_wants_only(&r, "users") || restore_wants_only(&r, "settings");
     if (is_of_cluster ? call->word_count > 1
@@ -104,7 +110,20 @@ static int restore_run(struct verb_call *call)
     return ok ? 0 : 1;
 }
 
+/* A backup with the name `resume` is restored, as in earlier releases. */
+static int resume_run(struct verb_call *call)
+{
+    if (access("resume/manifest.json", F_OK) != 0 && !restore_is_snapshot("resume"))
+        return restore_resume(call);
+    for (u32 i = call->word_count++; i > 0; i--) call->words[i] = call->words[i - 1];
+    call->words[0] = "resume";
+    return restore_run(call);
+}
+
 static const struct verb verbs[] = {
+    {"resume", "[KEYSPACE...]",
+     "start the retention and background jobs that --replace or --as has paused", 0,
+     VERB_WORDS_MAX - 1, VERB_TELLS, resume_run, &restore_flags},
     {NULL, "DIR [KEYSPACE...]", "", 1, VERB_WORDS_MAX, VERB_TELLS, restore_run, &restore_flags}};
 
 const struct noun restore_noun = {

@@ -194,10 +194,9 @@ static bool is_empty(struct restore *r, struct restore_task *t, u32 there)
                             STR_ARG(t->into.name), can_replace ? "use --replace" : "drop it");
     return !has_keys || restore_fail(r, "keyspace %.*s holds keys already: %s, or use --as NAME",
                                      STR_ARG(t->into.name),
-                                     restore_is_default(t)
-                                         ? "empty it with FLUSHALL, because it cannot be replaced"
-                                     : can_replace ? "empty it (FLUSHALL), use --replace"
-                                                   : "empty it (FLUSHALL), drop it");
+                                     can_replace             ? "empty it (FLUSHALL), use --replace"
+                                     : restore_is_default(t) ? "empty it with FLUSHALL"
+                                                             : "empty it (FLUSHALL), drop it");
 }
 
 bool restore_prepare(struct restore *r, struct restore_task *t)
@@ -213,7 +212,7 @@ bool restore_prepare(struct restore *r, struct restore_task *t)
     bool is_implicit = (restore_is_default(t) && r->is_whole) ||
                        str_equal(json_get_str(here, there, "model"), STR("etcd"));
     t->gets_settings = is_implicit && restore_keyspace_is_untouched(here, there);
-    t->into.replaces = backup_flags(r->call)->replace && !restore_is_default(t);
+    t->into.replaces = backup_flags(r->call)->replace;
     if (!restore_settings_fit(r, t)) return false;
     if (!t->gets_settings && !report_kept_settings(r, t)) return false;
     return t->into.replaces || is_empty(r, t, there);

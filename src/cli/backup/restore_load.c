@@ -158,12 +158,13 @@ static bool load_files(struct restore *r, const struct restore_task *t, const ch
     const char *kind = backup_is_bucket(j, k)     ? "bucket "
                        : backup_is_of_kafka(j, k) ? ""
                                                   : "keyspace ";
-    if (!ok && t->into.replaces)
+    if (!ok && t->into.replaces && !t->into.is_guarded)
         restore_fail(r, "%s; %s%.*s is unchanged", problem, kind, STR_ARG(name));
     else if (!ok)
         restore_fail(r, "%s; %s%.*s is incomplete: %s", problem, kind, STR_ARG(name),
-                     restore_is_default(t) ? "empty it with FLUSHALL, and restore again"
-                                           : "restore again with --replace");
+                     restore_is_default(t) && !t->into.replaces
+                         ? "empty it with FLUSHALL, and restore again"
+                         : "restore again with --replace");
     restore_client_close(&client);
     return ok;
 }

@@ -62,15 +62,18 @@ static bool look_at_target(struct restore *r)
         str name = json_get_str(j, k, "name");
         r->is_whole &= str_equal(name, STR("core")) || is_in_backup(r, name);
     }
-    const struct json *m = &r->manifest;
-    all = json_get(m, r->root, "keyspaces");
-    for (u32 k = json_each(m, all, 0);
-         k && (!backup_flags(call)->only || strcmp(backup_flags(call)->only, "keyspaces") == 0);
-         k = json_each(m, all, k))
-        if (backup_is_topic(m, k) && restore_is_wanted(r, k) && !backup_flags(call)->replace &&
-            !restore_topic_is_absent(call, j, restore_name_of(r, k)))
-            return false;
     return restore_users_look(&r->users);
+}
+
+static bool topics_are_empty(struct restore *r)
+{
+    u32 all = json_get(&r->manifest, r->root, "keyspaces");
+
+    for (u32 k = 0; !backup_flags(r->call)->replace && (k = json_each(&r->manifest, all, k));)
+        if (backup_is_topic(&r->manifest, k) && restore_is_wanted(r, k) &&
+            !restore_topic_is_empty(restore_task_of(r, k).into))
+            return false;
+    return true;
 }
 
 static bool load_settings(struct restore *r)
@@ -118,10 +121,8 @@ static bool restore_topic(struct restore *r, u32 k)
     if (!core_topic_id_parse(json_get_str(&r->manifest, k, "topic-id"), id))
         return !call_fail(r->call, "CORRUPT", "the manifest describes an invalid topic");
     buf_append(&r->topic_ids, id, sizeof id);
-    if (backup_flags(r->call)->replace) {
-        if (!keyspace_get(r->call, t.into.name)) return false;
-        t.into.replaces = keyspace_item(&r->call->answer, 0, t.into.name);
-    }
+    if (!keyspace_get(r->call, t.into.name)) return false;
+    t.into.replaces = keyspace_item(&r->call->answer, 0, t.into.name);
     if (!(t.into.replaces ? restore_topic_alter : restore_topic_create)(&t.into, &r->manifest, k))
         return false;
     restore_topic_warn_if_expired(&t.into, &r->manifest, r->root, k);
@@ -277,5 +278,5 @@ bool restore_parts(struct restore *r)
     if (restore_wants_only(r, "settings")) return load_settings(r);
     if (!count_erased(r) || !read_cluster(r)) return false;
     if (restore_item_name(r->call)) return restore_one_item(r, str_of(r->call->words[1]));
-    return is_complete_enough(r) && restore(r);
+    return is_complete_enough(r) && topics_are_empty(r) && restore(r);
 }

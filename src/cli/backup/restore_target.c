@@ -4,6 +4,7 @@
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
 #include "model/core/hidden.h"
+#include "model/kv/redis/restore_rows.h"
 #include "model/mvcc/backup.h"
 #include "runtime/env/env_real.h"
 
@@ -52,6 +53,7 @@ bool restore_target_check(struct restore_target *t, bool *has_keys)
     bool ok = restore_target_open(t, &client) && client.model->has_keys(&client.sink, has_keys);
     if (ok && *has_keys && client.model->has_live_keys)
         ok = client.model->has_live_keys(&client.sink, &has_live_keys);
+    if (client.is_guarded) *has_keys = has_live_keys = true;
     if (!ok) call_fail(t->call, "FAILED", "%s", client.sink.problem);
     restore_client_close(&client);
     if (!ok || has_live_keys) return ok;
@@ -60,27 +62,36 @@ bool restore_target_check(struct restore_target *t, bool *has_keys)
     return true;
 }
 
-bool restore_target_begin(struct restore_target *t, str topic_id)
+/* Empty: the list has no hidden keyspace with this id. */
+static str hidden_name(const struct json *list, u64 id)
+{
+    u32 all = json_get(list, 0, "hidden");
+
+    for (u32 k = 0; all && (k = json_each(list, all, k));)
+        if (json_get_u64(list, k, "id") == id) return json_get_str(list, k, "name");
+    return STR("");
+}
+
+static bool stage(struct restore_target *t, str topic_id)
 {
     const struct json *j = &t->call->answer;
     struct buf body = {0};
 
-    if (!t->replaces) return true;
     if (topic_id.len) buf_append_text(&body, "topic-id=");
     percent_append(&body, topic_id, "");
     bool ok = keyspace_post(t->call, t->name, "/stage", buf_str(&body));
     buf_done(&body);
     u64 id = ok ? json_get_u64(j, 0, "id") : 0;
     if (!ok || !keyspace_get(t->call, t->name)) return false;
-    u32 all = json_get(j, 0, "hidden"), original = keyspace_item(j, 0, t->name);
-    for (u32 k = 0; all && original && (k = json_each(j, all, k));) {
-        if (json_get_u64(j, k, "id") != id) continue;
-        (void)snprintf(t->loaded, sizeof t->loaded, "%.*s", STR_ARG(json_get_str(j, k, "name")));
-        t->original = json_get_u64(j, original, "id");
-        return true;
-    }
-    return !call_fail(t->call, "FAILED", "this node does not know the copy of %.*s yet; try again",
-                      STR_ARG(t->name));
+    u32 original = keyspace_item(j, 0, t->name);
+    str copy = hidden_name(j, id);
+    if (!original || !copy.len)
+        return !call_fail(t->call, "FAILED",
+                          "this node does not know the copy of %.*s yet; try again",
+                          STR_ARG(t->name));
+    (void)snprintf(t->loaded, sizeof t->loaded, "%.*s", STR_ARG(copy));
+    t->original = json_get_u64(j, original, "id");
+    return true;
 }
 
 /* Clients have used the original during the load. An original without a quorum can be replaced. */
@@ -113,11 +124,10 @@ static bool look_at_original(const struct restore_target *t)
     return ok;
 }
 
-bool restore_target_end(struct restore_target *t, bool is_complete)
+static bool switch_to_copy(struct restore_target *t, bool is_complete)
 {
     char body[32];
 
-    if (!t->original) return is_complete;
     if (!is_complete || !look_at_original(t)) {
         (void)keyspace_post(t->call, str_of(t->loaded), "/drop", STR("erase=1"));
         return false;
@@ -125,6 +135,110 @@ bool restore_target_end(struct restore_target *t, bool is_complete)
     (void)snprintf(body, sizeof body, "replaces=%lu", t->original);
     if (keyspace_post(t->call, str_of(t->loaded), "/switch", str_of(body))) return true;
     const struct json *j = &t->call->answer;
-    t->is_unfenced = j->count && str_equal(json_get_str(j, 0, "error"), STR("UNFENCED"));
-    return t->is_unfenced;
+    bool is_unfenced = j->count && str_equal(json_get_str(j, 0, "error"), STR("UNFENCED"));
+    t->is_unfenced |= is_unfenced;
+    return is_unfenced;
+}
+
+/* ---- Guards and pauses ---- */
+
+static bool set_state(const struct restore_target *t, const char *body)
+{
+    return keyspace_post(t->call, str_of(t->loaded), "/restore-state", str_of(body));
+}
+
+/* On a full disk the cluster may have deleted the original already. */
+static bool delete_original(struct restore_target *t)
+{
+    u64 id = t->original;
+
+    t->original = 0;
+    if (!keyspace_get(t->call, t->name)) return false;
+    str name = hidden_name(&t->call->answer, id);
+    return !name.len || keyspace_post(t->call, name, "/drop", STR("erase=1&keep-key=1"));
+}
+
+static bool install_placeholder(struct restore_target *t, str topic_id)
+{
+    t->is_guarded = stage(t, topic_id) && switch_to_copy(t, set_state(t, "state=guarded"));
+    if (t->is_guarded) return delete_original(t);
+    t->original = 0;
+    return false;
+}
+
+static bool guard_and_flush(struct restore_target *t)
+{
+    const str functions[] = {STR("FUNCTION"), STR("FLUSH")};
+    struct restore_client c;
+
+    t->is_guarded = set_state(t, "state=guarded");
+    if (!t->is_guarded) return false;
+    bool ok = restore_target_open(t, &c) && restore_send_words(&c.sink, 0, &STR("FLUSHALL"), 1) &&
+              restore_send_words(&c.sink, 0, functions, 2) && c.sink.flush(&c.sink, NULL);
+    if (!ok)
+        call_fail(t->call, "FAILED", "%s; default refuses clients: restore again with --replace",
+                  c.sink.problem);
+    restore_client_close(&c);
+    return ok;
+}
+
+/* An etcd keyspace and Kafka's coordinator have nothing to pause. */
+static bool pause_jobs(const struct restore_target *t)
+{
+    const struct json *j = &t->call->answer;
+
+    if (!backup_flags(t->call)->replace && !backup_flags(t->call)->as) return true;
+    if (!keyspace_get(t->call, t->name)) return false;
+    str model = json_get_str(j, keyspace_item(j, 0, t->name), "model");
+    if (!t->cluster->has_hidden || str_equal(model, STR("etcd")) ||
+        str_equal(t->name, STR("kafka:coordinator")))
+        return true;
+    if (!set_state(t, "state=paused&accept-risk=1")) return false;
+    (void)fprintf(stderr, "retention and background jobs of %.*s wait for quorate restore resume\n",
+                  STR_ARG(t->name));
+    return true;
+}
+
+bool restore_target_begin(struct restore_target *t, str topic_id)
+{
+    if (!t->replaces) return pause_jobs(t);
+    if (str_equal(t->name, STR("default"))) return guard_and_flush(t);
+    if (backup_flags(t->call)->no_staging && !install_placeholder(t, topic_id)) return false;
+    return stage(t, topic_id);
+}
+
+bool restore_target_end(struct restore_target *t, bool is_complete)
+{
+    is_complete = is_complete && (!t->replaces || pause_jobs(t));
+    if (!t->original) return is_complete;
+    return switch_to_copy(t, is_complete) && (!t->is_guarded || delete_original(t));
+}
+
+static bool resume(struct verb_call *call, str name)
+{
+    if (!keyspace_post(call, name, "/restore-state",
+                       str_of(call->accept_risk ? "state=none&accept-risk=1" : "state=none")))
+        return false;
+    if (!call->json) printf("%.*s is resumed\n", STR_ARG(name));
+    return true;
+}
+
+int restore_resume(struct verb_call *call)
+{
+    u32 count = 0, resumed = 0;
+
+    for (; count < call->word_count; count++) resumed += resume(call, str_of(call->words[count]));
+    if (!call->word_count) {
+        if (!call_get(call, "/v1/cluster")) return call_status(call);
+        struct json cluster = call->answer;
+        call->answer = (struct json){0};
+        u32 all = json_get(&cluster, 0, "restores");
+        for (u32 k = 0; all && (k = json_each(&cluster, all, k)); count++)
+            resumed += resume(call, json_get_str(&cluster, k, "name"));
+        json_done(&cluster);
+    }
+    if (resumed < count) return 1;
+    if (call->json) printf("{\"resumed\":%u}\n", count);
+    if (!call->json && !count) printf("no keyspace is paused\n");
+    return 0;
 }

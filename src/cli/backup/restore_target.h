@@ -1,5 +1,8 @@
-/* The keyspace that a restore loads: an empty one, or a hidden copy that then replaces the original
- * in one step. A false result means that the failure was reported.
+/* The keyspace that a restore loads: an empty keyspace, or a hidden copy that then replaces the
+ * original in one step. A false result means that the failure was reported.
+ *
+ * With --no-staging, an empty and guarded placeholder first replaces the original, which is deleted.
+ * `default` can be neither copied nor deleted, so that keyspace is guarded, flushed and loaded in place.
  *
  *     restore_target_init(&t, call, &cluster, name);
  *     ok = restore_target_check(&t, &has_keys) && restore_target_begin(&t, topic_id) && load(t.loaded);
@@ -21,6 +24,8 @@ struct restore_target {
     str name;         /* borrowed */
     char loaded[256]; /* the name that takes the data */
     bool replaces;
+    bool
+        is_guarded; /* the old data is gone, and clients are refused until the restore is complete */
     bool is_unfenced; /* reported: the copy is in place, but some nodes may serve the original */
     u64 original;     /* the id of the keyspace that is replaced, once the copy exists */
 };
@@ -38,3 +43,5 @@ bool restore_target_end(struct restore_target *t, bool is_complete);
 
 bool restore_cluster_read(struct verb_call *call, struct restore_cluster *out);
 bool restore_count_nodes_up(struct verb_call *call, u64 *out);
+/* `quorate restore resume`. Returns the exit status. */
+int restore_resume(struct verb_call *call);

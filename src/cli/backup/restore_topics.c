@@ -26,13 +26,18 @@ static bool has_keyspace(const struct json *present, const char *member, str val
     return false;
 }
 
-bool restore_topic_is_absent(struct verb_call *call, const struct json *present, str label)
+bool restore_topic_is_empty(struct restore_target t)
 {
-    if (!has_keyspace(present, "name", label)) return true;
-    return !call_fail(call, "EXISTS",
+    bool has_records = true;
+
+    if (!keyspace_get(t.call, t.name)) return false;
+    if (!keyspace_item(&t.call->answer, 0, t.name)) return true;
+    if (t.cluster->has_hidden && !restore_target_check(&t, &has_records)) return false;
+    if (!has_records) return true;
+    return !call_fail(t.call, "EXISTS",
                       "topic %.*s already exists: use --replace or --as NAME, or name what "
                       "to restore",
-                      STR_ARG(topic_name(label)));
+                      STR_ARG(topic_name(t.name)));
 }
 
 static bool append_parameter(struct buf *body, str name, str value)

@@ -6,9 +6,8 @@
 #include "cli/backup/restore_settings.h"
 #include "cli/backup/restore_target.h"
 
-/* A topic is restored with its id, so it cannot go into one that exists. `present` is the answer to
- * BACKUP_KEYSPACES_PATH. */
-bool restore_topic_is_absent(struct verb_call *call, const struct json *present, str label);
+/* The topic is missing, or has no record and can be replaced. */
+bool restore_topic_is_empty(struct restore_target t);
 /* With the id of the backup, unless --as renames the topic. */
 bool restore_topic_create(const struct restore_target *t, const struct json *manifest, u32 k);
 /* Before --replace: gives the topic in the call's answer enough partitions, and --keep-records. */

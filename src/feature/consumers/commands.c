@@ -8,6 +8,7 @@
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
+#include "model/core/hidden.h"
 #include "security/auth/prefix.h"
 #include "server/access/authorize.h"
 
@@ -187,6 +188,8 @@ static bool check_target(struct catalogue_request *r, const struct consumer_defi
     const struct core *map = job_map(&r->job);
 
     if (!core_keyspace(map, r->keyspace)) return job_fail(&r->job, "ERR the keyspace was dropped");
+    if (core_is_paused(core_keyspace(map, r->keyspace)))
+        return job_fail(&r->job, "ERR a restore has paused this keyspace: quorate restore resume");
     const char *conflict = consumer_conflict(map, r->keyspace, r->name, d);
     if (conflict) return job_fail(&r->job, "ERR %s", conflict);
     return d->type != CONSUMER_VIEW || consumer_check_empty(&r->job, r->keyspace);

@@ -7,6 +7,7 @@
 #include "feature/consumers/status.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
+#include "model/core/hidden.h"
 #include "model/kv/redis/restore_subscriptions.h"
 #include "server/host/parts.h"
 #include "server/self/metric.h"
@@ -169,8 +170,11 @@ static void stop_upkeep(struct task *task)
 static bool selects(struct runners *set, const struct core_definition *d, u64 partition)
 {
     char token[CONSUMER_TOKEN_BYTES];
+    const struct core *map = routes_map(supervisor_of(set)->redis->routes);
 
-    if (!is_consumer_kind(d->kind)) return false;
+    if (!is_consumer_kind(d->kind) ||
+        core_is_paused(core_keyspace(map, core_definition_keyspace(d->id))))
+        return false;
     consumer_put_token(d, token);
     return routes_covers(supervisor_of(set)->redis->routes, partition, str_of(token));
 }

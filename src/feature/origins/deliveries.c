@@ -5,6 +5,7 @@
 #include "feature/catalogue/status.h"
 #include "feature/origins/origins.h"
 #include "frontend/redis/dispatch.h"
+#include "model/core/hidden.h"
 #include "server/host/parts.h"
 #include "server/node/node_calls.h"
 
@@ -262,7 +263,8 @@ static void run_task(struct task *task)
     if (kv->origin && !t->cursor) t->events = kv->origin->events;
     if (has_old_settings(map, d, kv->origin))
         start_job(t, configure);
-    else if (d && d->owner.len && (kv->dbs[ORIGIN_DB_PENDING].keys || kv->origin->hints.len))
+    else if (d && d->owner.len && !core_is_paused(core_keyspace(map, p->keyspace)) &&
+             (kv->dbs[ORIGIN_DB_PENDING].keys || kv->origin->hints.len))
         ask_due(t);
     else
         t->cursor = 0;

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "model/core/core.h"
+#include "model/core/hidden.h"
 #include "model/kv/redis/machine.h"
 #include "model/saga/saga.h"
 #include "server/map/map.h"
@@ -153,7 +154,7 @@ static bool may_have_sagas(void *context, u64 partition, const struct machine *m
     if (!kv || !kv_has_key(kv, STR(SAGA_KEY)) || !kv_count_scripts(m).libraries) return false;
     const struct core *map = map_newest(((const struct conductor *)context)->map);
     const struct core_part *p = map ? core_part(map, partition) : NULL;
-    return !p || !core_keyspace(map, p->keyspace)->hidden;
+    return !map || (p && !core_is_paused(core_keyspace(map, p->keyspace)));
 }
 
 static const struct task_type saga_task_type = {.task_bytes = sizeof(struct saga_task),

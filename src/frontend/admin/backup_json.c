@@ -6,6 +6,7 @@
 #include "base/crc.h"
 #include "base/mem.h"
 #include "frontend/admin/residency.h"
+#include "model/core/hidden.h"
 #include "replica/part/part.h"
 #include "server/node/backup.h"
 
@@ -137,6 +138,18 @@ static bool may_copy(struct admin_request *r, u64 group)
     return false;
 }
 
+/* A backup of incomplete data would count as complete, and let the good backups expire. */
+static bool refuses_guarded(struct admin_request *r, u64 group)
+{
+    const struct core *map = map_newest(node_map(r->door->node));
+    const struct core_part *p = map ? core_part(map, group) : NULL;
+    const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
+
+    if (!core_is_guarded(k)) return false;
+    admin_refuse(r->reply, 409, "REFUSED", "the restore of %.*s is incomplete", STR_ARG(core_str(&k->name)));
+    return true;
+}
+
 void admin_get_rows(struct admin_request *r)
 {
     struct admin_rows *rows;
@@ -149,6 +162,7 @@ void admin_get_rows(struct admin_request *r)
         return;
     }
     if (!take_u64(r, "stamp", &stamp) || !may_copy(r, (u64)group)) return;
+    if (refuses_guarded(r, (u64)group)) return;
     if (admin_is_yes(r, "skip-damaged")) node_backup_skip_damaged(r->door->node, (u64)group, stamp);
     rows = mem_zalloc(sizeof *rows);
     rows->group = (u64)group;

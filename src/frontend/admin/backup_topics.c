@@ -85,6 +85,7 @@ void admin_put_portable_row(struct buf *out, bool *first, const struct core_keys
     portable.id = CORE_KEYSPACE_FIRST;
     portable.name.len = portable.key.len = 0;
     portable.number = 0;
+    portable.first_term = portable.restore_state = 0;
     portable.changed = portable.lineage = portable.topic_since = portable.created_us = 0;
     portable.accepted_risk = false;
     core_keyspace_encode(&portable, &row);

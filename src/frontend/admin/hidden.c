@@ -5,6 +5,8 @@
 #include "model/core/hidden.h"
 #include "model/core/topics.h"
 
+static const char *const restore_states[CORE_RESTORE_STATES] = {"none", "paused", "guarded"};
+
 /* ---- The list ---- */
 
 static void put_key(struct buf *out, bool *first, const struct core_text *key)
@@ -71,6 +73,27 @@ void admin_put_hidden(struct buf *out, bool *first, const struct core *map)
     for (u32 i = 0; i < kept_count; i++)
         if (!core_key_is_erased(kept[i])) put_kept_key(out, kept[i]);
     buf_append_u8(out, ']');
+}
+
+void admin_put_restores(struct buf *out, bool *first, const struct core *map)
+{
+    u32 count, listed = 0;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        if (all[i]->hidden || !all[i]->restore_state) continue;
+        struct core_text label = core_keyspace_label(all[i]);
+        bool first_member = true;
+        if (!listed++) {
+            json_put_name(out, first, "restores");
+            buf_append_u8(out, '[');
+        }
+        json_begin_element(out);
+        json_put_text(out, &first_member, "name", core_str(&label));
+        json_put_text(out, &first_member, "state", str_of(restore_states[all[i]->restore_state]));
+        buf_append_u8(out, '}');
+    }
+    if (listed) buf_append_u8(out, ']');
 }
 
 /* auth=required is looked up by name, so the setting of a dropped keyspace would be missed. */
@@ -144,7 +167,8 @@ bool admin_make_ks_undrop(struct admin_request *r, const struct core *map, struc
 
 bool admin_make_ks_erase(struct admin_request *r, const struct core *map, struct core_command *cmd)
 {
-    return begin(r, map, find_keyspace(r, map), CORE_HIDDEN_ERASE, cmd);
+    return begin(r, map, find_keyspace(r, map),
+                 admin_is_yes(r, "keep-key") ? CORE_HIDDEN_EXPIRE : CORE_HIDDEN_ERASE, cmd);
 }
 
 bool admin_make_ks_stage(struct admin_request *r, const struct core *map, struct core_command *cmd)
@@ -173,6 +197,16 @@ bool admin_make_ks_inherit(struct admin_request *r, const struct core *map,
 
     cmd->number = (u32)number;
     return ok;
+}
+
+bool admin_make_ks_restore_state(struct admin_request *r, const struct core *map,
+                                 struct core_command *cmd)
+{
+    for (cmd->other = 0; cmd->other < CORE_RESTORE_STATES; cmd->other++)
+        if (str_equal(admin_param(r->params, "state"), str_of(restore_states[cmd->other])))
+            return begin(r, map, find_keyspace(r, map), CORE_HIDDEN_RESTORE_STATE, cmd);
+    admin_refuse(r->reply, 400, "INVALID", "state must be none, paused or guarded");
+    return false;
 }
 
 /* The id of the kept key with this label and with the name of `key`; 0: none. */

@@ -447,6 +447,7 @@ static void put_group(struct buf *out, const struct core *map, const struct core
     struct core_text label = k ? core_keyspace_label(k) : (struct core_text){0};
     json_put_text(out, &first, "keyspace", core_str(&label));
     if (k && k->hidden) json_put_bool(out, &first, "hidden", true);
+    if (core_is_guarded(k)) json_put_bool(out, &first, "guarded", true);
     if (p->is_range) {
         json_put_text(out, &first, "from", p->from);
         json_put_text(out, &first, "to", p->to);
@@ -578,6 +579,7 @@ void admin_get_summary(struct admin_request *r)
     json_put_number(out, &first, "led", led);
     json_put_number(out, &first, "operations", under_way);
     if (core_has_backup_key(map, STR(""))) json_put_bool(out, &first, "has-backup-keys", true);
+    admin_put_restores(out, &first, map);
     admin_put_schedules(r->door, out, &first);
     put_settings(out, &first, c);
     buf_append_text(out, "}\n");

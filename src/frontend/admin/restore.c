@@ -72,6 +72,7 @@ void admin_get_restore(struct admin_request *r)
     json_put_number(out, &first, "next-id", core_cluster(admin_map(r))->next_keyspace);
     json_put_bool(out, &first, "authenticated", r->client->principal.is_verified);
     json_put_bool(out, &first, "may-inherit", may_inherit(r->client));
+    json_put_bool(out, &first, "guarded", core_is_guarded(k));
     const struct core_node *inside = core_may_serve(admin_map(r), k, r->door->self->config.self)
                                          ? NULL
                                          : core_node_inside(admin_map(r), k);
@@ -231,6 +232,7 @@ static void post_batch(struct admin_request *r, bool is_of_subject_keys)
                    .map_epoch = core_cluster(admin_map(r))->epoch,
                    .keyspace_epoch = k->changed,
                    .has_subjects = k->settings[CORE_SUBJECTS],
+                   .is_guarded = core_is_guarded(k),
                    .value_bytes_max = d->self->config.value_bytes_max},
         .requests = buf_str(&a->body),
         .finished = on_finished};

@@ -320,6 +320,10 @@ static const struct route {
      .is_of_keyspace = true,
      .make = admin_make_ks_switch,
      .what = "put that copy in the place of the keyspace replaces=ID"},
+    {.path = "/v1/keyspaces/*/restore-state",
+     .is_of_keyspace = true,
+     .make = admin_make_ks_restore_state,
+     .what = "pause, guard or resume a restored keyspace: state=paused, guarded or none"},
     {.path = "/v1/keyspaces/*/inherit", /* numbers, lineages and keys affect other keyspaces */
      .make = admin_make_ks_inherit,
      .what = "take number=N, lineage=N and key=HEX from a backup that is being restored"},

@@ -22,7 +22,8 @@ static bool is_plain_connection(const struct client *c)
 {
     const struct redis_door *d = c->door;
 
-    if (c->queue.count || c->tracking.is_on || c->settings.price) return false;
+    if (c->queue.count || c->tracking.is_on || c->settings.price || c->keyspace->is_guarded)
+        return false;
     if (admission_inherited_deadline(&c->admission)) return false;
     if (UNLIKELY(traces_are_on(d->traces)) &&
         (c->settings.has_trace ? c->settings.trace_is_sampled : traces_sample_is_due(d->traces)))

@@ -5,6 +5,7 @@
 
 #include "base/search.h"
 #include "model/core/buckets.h"
+#include "model/core/hidden.h"
 #include "server/node/node.h"
 #include "wire/s3/lifecycle.h"
 
@@ -127,7 +128,7 @@ static const struct core_part *next_partition(const struct walk *w, u64 after)
     for (; at < count; at++)
         if (core_part_leader_node(parts[at]) == w->frontend->self->config.self &&
             core_is_bucket(core_keyspace(map, parts[at]->keyspace)) &&
-            !core_keyspace(map, parts[at]->keyspace)->hidden)
+            !core_is_paused(core_keyspace(map, parts[at]->keyspace)))
             return parts[at];
     return NULL;
 }

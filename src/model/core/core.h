@@ -315,6 +315,8 @@ struct core_keyspace {
     u8 hidden;                    /* enum core_hidden; 0: clients reach the keyspace */
     u64 hidden_us;                /* since when */
     struct core_text public_name; /* of a hidden keyspace, whose `name` is NAME@ID */
+    u8 restore_state;             /* enum core_restore_state */
+    u32 first_term;               /* of a replaced topic's new partitions; 0: as usual */
 };
 
 struct core_user { /* or a role: users.c */

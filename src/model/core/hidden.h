@@ -25,6 +25,13 @@ enum core_hidden {
     CORE_HIDDEN_STATES
 };
 
+enum core_restore_state {
+    CORE_RESTORE_NONE,
+    CORE_RESTORE_PAUSED,  /* see core_is_paused */
+    CORE_RESTORE_GUARDED, /* the data is incomplete: also clients and backups are refused */
+    CORE_RESTORE_STATES
+};
+
 /* `kind` of the command CORE_HIDDEN. The comments name the fields besides `keyspace`. */
 enum core_hidden_action {
     CORE_HIDDEN_UNDROP = 1, /* flags */
@@ -36,6 +43,7 @@ enum core_hidden_action {
     CORE_HIDDEN_SWITCH,     /* other: the id of the keyspace that is replaced */
     CORE_HIDDEN_INHERIT,    /* from a backup: number, other (lineage), name (key); each optional */
     CORE_HIDDEN_REWRAP, /* other: a kept key, in place of the keyspace; name: under a new master key */
+    CORE_HIDDEN_RESTORE_STATE, /* other: the new state; flags */
     CORE_HIDDEN_ACTIONS_END
 };
 
@@ -61,10 +69,21 @@ static inline u32 core_keyspace_number(const struct core_keyspace *k)
     return k->number ? k->number : k->id;
 }
 
+/* Retention, compaction, lifecycle rules, consumers, deliveries to origins and sagas must not run. */
+static inline bool core_is_paused(const struct core_keyspace *k)
+{
+    return k->hidden || k->restore_state;
+}
+
+static inline bool core_is_guarded(const struct core_keyspace *k)
+{
+    return k && !k->hidden && k->restore_state == CORE_RESTORE_GUARDED;
+}
+
 /* Must nodes with an older map be kept from serving the keyspace (server/cluster/fence.h)? */
 static inline bool core_is_fenced(const struct core_keyspace *k)
 {
-    return k->hidden && k->hidden != CORE_STAGED;
+    return (k->hidden && k->hidden != CORE_STAGED) || core_is_guarded(k);
 }
 
 /* The number of keyspace `id`, or `id` if the map is NULL or lacks the keyspace. */

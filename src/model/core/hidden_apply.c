@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #define NAME_BYTES_SHOWN (CORE_NAME_BYTES_MAX - sizeof "@4294967295")
+#define TERM_MARGIN      1024 /* more elections than a topic has while it is being replaced */
 
 static void hide(struct core_call *call, struct core_keyspace *k, enum core_hidden state)
 {
@@ -158,6 +159,15 @@ static void undrop(struct core_call *call, struct core_keyspace *k)
 
 /* ---- Restore ---- */
 
+/* A Kafka client ignores a leader epoch below the highest that the client has seen. */
+static u32 term_above(const struct core_keyspace *topic)
+{
+    u64 term = topic->first_term;
+
+    for (u32 i = 0; i < topic->part_count; i++) term = u64_max(term, topic->parts[i]->leader_term);
+    return (u32)u64_min(term + TERM_MARGIN, INT32_MAX);
+}
+
 /* The copy has no setting that would refuse, evict or announce the restored keys. */
 static void stage(struct core_call *call, struct core_keyspace *k)
 {
@@ -188,6 +198,7 @@ static void stage(struct core_call *call, struct core_keyspace *k)
     memcpy(copy->settings, settings, sizeof settings);
     copy->accepted_risk = k->accepted_risk;
     copy->lineage = core_keyspace_lineage(c, k);
+    if (core_is_topic(k)) copy->first_term = term_above(k);
     hide(call, copy, CORE_STAGED);
     buf_clear(&call->result);
     buf_append_u32(&call->result, copy->id);
@@ -203,6 +214,11 @@ static bool can_replace(const struct core_keyspace *copy, const struct core_keys
         if (old->settings[same[i]] != copy->settings[same[i]]) return false;
     for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++)
         if (!str_equal(old->texts[s], copy->texts[s])) return false;
+    if (!core_is_topic(old)) return true;
+    for (u32 i = 0; i < old->part_count && i < copy->part_count; i++) {
+        u64 term = copy->parts[i]->leader_term;
+        if ((term ? term : copy->first_term) <= old->parts[i]->leader_term) return false;
+    }
     return true;
 }
 
@@ -273,6 +289,31 @@ static void inherit(struct core_call *call, struct core_keyspace *k)
     if (is_foreign) lock_data_sets(call, k->id);
 }
 
+/* A guard precedes a flush, so whatever would refuse the load must refuse the guard. */
+static void set_restore_state(struct core_call *call, struct core_keyspace *k)
+{
+    u64 state = call->cmd->other;
+    const char *obstacle = k->settings[CORE_FENCE] ? "the keyspace has the setting require-fence"
+                                                   : core_restore_refusal(call->core, k->id);
+
+    if (state >= CORE_RESTORE_STATES || k->id == CORE_KEYSPACE ||
+        (state == CORE_RESTORE_GUARDED && !k->hidden && k->id != CORE_KEYSPACE_DEFAULT)) {
+        core_refuse(call, CORE_INVALID, "%.*s cannot have that state", STR_ARG(core_str(&k->name)));
+    } else if (state == CORE_RESTORE_GUARDED && obstacle) {
+        core_refuse(call, CORE_UNSAFE, "%.*s cannot be loaded in place: %s; remove that first",
+                    STR_ARG(core_str(&k->name)), obstacle);
+    } else if (core_is_guarded(k) && state != CORE_RESTORE_GUARDED &&
+               !(call->cmd->flags & CORE_ACCEPT_RISK)) {
+        core_refuse(call, CORE_UNSAFE,
+                    "the restore of %.*s is incomplete: repeat the restore with --replace, or "
+                    "admit clients to the incomplete data with --accept-risk",
+                    STR_ARG(core_str(&k->name)));
+    } else {
+        k->restore_state = (u8)state;
+        core_save_keyspace(call, k);
+    }
+}
+
 /* ---- The command ---- */
 
 static const struct action {
@@ -286,6 +327,7 @@ static const struct action {
     [CORE_HIDDEN_STAGE] = {stage, BIT(CORE_VISIBLE)},
     [CORE_HIDDEN_SWITCH] = {switch_to, BIT(CORE_STAGED)},
     [CORE_HIDDEN_INHERIT] = {inherit, BIT(CORE_VISIBLE) | BIT(CORE_STAGED)},
+    [CORE_HIDDEN_RESTORE_STATE] = {set_restore_state, BIT(CORE_VISIBLE) | BIT(CORE_STAGED)},
 };
 
 void core_do_hidden(struct core_call *call)

@@ -187,7 +187,7 @@ static bool get_texts(struct reader *r, struct core_keyspace *out)
 
 static bool needs_lineage_prefix(const struct core_keyspace *k)
 {
-    return k->number || k->lineage || k->hidden;
+    return k->number || k->lineage || k->hidden || k->restore_state || k->first_term;
 }
 
 static void put_lineage_prefix(struct buf *out, const struct core_keyspace *k)
@@ -196,6 +196,8 @@ static void put_lineage_prefix(struct buf *out, const struct core_keyspace *k)
     buf_append_u32(out, k->number);
     buf_append_u64(out, k->lineage);
     buf_append_u8(out, k->hidden);
+    buf_append_u8(out, k->restore_state);
+    buf_append_u32(out, k->first_term);
     if (!k->hidden) return;
     buf_append_u64(out, k->hidden_us);
     put_text(out, &k->public_name);
@@ -206,6 +208,9 @@ static void get_lineage_prefix(struct reader *r, struct core_keyspace *out)
     out->number = reader_u32(r);
     out->lineage = reader_u64(r);
     out->hidden = reader_u8(r);
+    out->restore_state = reader_u8(r);
+    out->first_term = reader_u32(r);
+    r->bad |= out->restore_state >= CORE_RESTORE_STATES;
     if (!needs_lineage_prefix(out) || out->hidden >= CORE_HIDDEN_STATES) r->bad = true;
     if (!out->hidden) return;
     out->hidden_us = reader_u64(r);

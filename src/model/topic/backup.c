@@ -51,8 +51,8 @@ u64 topic_batches_end(str batches, u64 from, bool checks_crc)
     return end;
 }
 
-/* The batches get this partition's leader epoch. A Java client ignores metadata that is older than
- * an epoch which it has seen in a batch. */
+/* The batches lose their own leader epochs, because a Java client ignores metadata that is older than
+ * an epoch in a batch. With epoch 0, each epoch of a replaced topic ends where the restored records end. */
 static enum topic_status load_batches(struct topic *t, struct reader *r, u64 term)
 {
     u64 previous_end = reader_u64(r);
@@ -112,6 +112,8 @@ enum topic_status topic_load(struct topic *t, str load, u64 term)
         t->state.is_restoring |= t->state.end == 0 && !kv_txns_hold(t->prepared);
         return t->state.is_restoring ? TOPIC_OK : TOPIC_IN_USE;
     }
+    if (kind == TOPIC_LOAD_OLD_BATCHES)
+        return t->state.is_restoring ? load_batches(t, &r, 0) : TOPIC_IN_USE;
     if (kind != TOPIC_LOAD_BATCHES && kind != TOPIC_LOAD_PRODUCER) return TOPIC_MALFORMED;
     if (!t->state.is_restoring) return TOPIC_IN_USE;
     return kind == TOPIC_LOAD_BATCHES ? load_batches(t, &r, term) : load_producer(t, &r);

@@ -8,7 +8,8 @@
  *           | 2 | previous_end:u64 | batches
  *           | 3 | key_len:u32 | key | value                              a row
  *           | 4 | the value of record 16                                 admit clients
- *           | 5 | group                                                  a queue of an empty partition */
+ *           | 5 | group                                                  a queue of an empty partition
+ *           | 6 | previous_end:u64 | batches                             level 4: with leader epoch 0 */
 #pragma once
 
 #include "replica/machine/backup.h"
@@ -26,6 +27,7 @@ enum topic_load_kind {
     TOPIC_LOAD_PRODUCER = 3,
     TOPIC_LOAD_FINISH = 4,
     TOPIC_LOAD_EMPTY_QUEUE = 5,
+    TOPIC_LOAD_OLD_BATCHES = 6,
 };
 
 extern const struct backup_format topic_backup_format;

@@ -1,7 +1,10 @@
 /* Turns the records of backup.h into loads, and checks those in the node. A restore request is
- * `partition:u32 | load`. */
+ * `partition:u32 | load`, or DESCRIBE_ALL. */
 #include "model/topic/backup.h"
 #include "model/topic/topic_internal.h"
+
+#define DESCRIBE_ALL      "?"
+#define OLD_BATCHES_LEVEL 4
 
 static bool is_head(str value)
 {
@@ -122,6 +125,28 @@ static void restorer_free(void *restorer)
     mem_free(r);
 }
 
+/* Even a topic without records has an id and offsets, so a restore has to replace the topic. */
+static bool has_keys(struct restore_sink *sink, bool *out)
+{
+    (void)sink;
+    *out = true;
+    return true;
+}
+
+static bool has_live_keys(struct restore_sink *sink, bool *out)
+{
+    struct buf replies = {0};
+    struct topic_reply reply;
+    bool ok = sink->send(sink, 0, STR(DESCRIBE_ALL)) && sink->flush(sink, &replies);
+
+    *out = false;
+    for (struct reader r = reader_of(buf_str(&replies)); !r.bad && reader_left(&r);)
+        *out |= topic_reply_decode(reader_str(&r, reader_u32(&r)), &reply) ||
+                reply.offsets.start < reply.offsets.end;
+    buf_done(&replies);
+    return ok;
+}
+
 /* ---- In the node ---- */
 
 /* The machine checks the rest. */
@@ -129,7 +154,8 @@ static bool has_valid_batches(str load)
 {
     struct reader r = reader_of(load);
 
-    if (reader_u8(&r) != TOPIC_LOAD_BATCHES) return true;
+    u8 kind = reader_u8(&r);
+    if (kind != TOPIC_LOAD_BATCHES) return kind != TOPIC_LOAD_OLD_BATCHES;
     u64 previous_end = reader_u64(&r);
     return topic_batches_end(reader_str(&r, reader_left(&r)), previous_end, true);
 }
@@ -139,6 +165,13 @@ static bool decode(u8 db, str request, const struct restore_policy *policy,
 {
     struct reader r = reader_of(request);
 
+    out->op = ENTRY_COMMAND;
+    out->is_write = !str_equal(request, STR(DESCRIBE_ALL));
+    if (!out->is_write) {
+        out->place = RESTORE_AT_ALL;
+        topic_request_encode(&(struct topic_request){.kind = TOPIC_DESCRIBE}, &out->body);
+        return restore_policy_allows_all(policy, reason);
+    }
     out->partition = reader_u32(&r);
     str load = reader_str(&r, reader_left(&r));
     if (db || !load.len || !has_valid_batches(load)) {
@@ -151,10 +184,16 @@ static bool decode(u8 db, str request, const struct restore_policy *policy,
         return false;
     }
     out->place = RESTORE_AT_NUMBER;
-    out->is_write = true;
-    out->op = ENTRY_COMMAND;
     topic_request_encode(&(struct topic_request){.kind = TOPIC_LOAD, .load = load}, &out->body);
+    if (load.at[0] == TOPIC_LOAD_BATCHES && policy->level >= OLD_BATCHES_LEVEL)
+        buf_bytes(&out->body)[out->body.len - load.len] = TOPIC_LOAD_OLD_BATCHES;
     return true;
+}
+
+static void for_span(str body, const struct span *span, struct buf *out)
+{
+    (void)span; /* a topic's partitions never split */
+    buf_append_str(out, body);
 }
 
 static enum restore_verdict judge(str request, str bytes, struct buf *reason)
@@ -168,7 +207,12 @@ static enum restore_verdict judge(str request, str bytes, struct buf *reason)
     return status == TOPIC_OUT_OF_SEQUENCE ? RESTORE_RETRY : RESTORE_REFUSED;
 }
 
-static const struct restore_model model = {.name = "topic", .decode = decode, .judge = judge};
+static const struct restore_model model = {.name = "topic",
+                                           .has_keys = has_keys,
+                                           .has_live_keys = has_live_keys,
+                                           .decode = decode,
+                                           .for_span = for_span,
+                                           .judge = judge};
 
 const struct backup_format topic_backup_format = {
     .types = BIT(TOPIC_RECORD_HEAD) | BIT(TOPIC_RECORD_BATCHES) | BIT(TOPIC_RECORD_PRODUCER),

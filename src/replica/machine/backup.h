@@ -106,6 +106,7 @@ struct restore_policy { /* what a request must obey */
     str rights;
     bool lacks_keys;   /* the user may not read and write all keys of an etcd keyspace */
     bool has_subjects; /* by the keyspace's settings */
+    bool is_guarded;   /* no client reaches the keyspace, so the restore may flush the data */
     /* May the user do this in the keyspace? NULL: the user may do everything. */
     bool (*may)(void *context, struct auth_request *request);
     void *context;
@@ -136,8 +137,8 @@ enum restore_verdict { RESTORE_DONE, RESTORE_RETRY, RESTORE_REFUSED };
 
 struct restore_model {
     const char *name;
-    /* In the command line: asks whether the sink's keyspace holds anything. NULL for the models of
-     * the Kafka API, whose restore creates what it loads. */
+    /* In the command line: asks whether the sink's keyspace holds anything. NULL for Kafka's
+     * coordinator. */
     bool (*has_keys)(struct restore_sink *sink, bool *out);
     /* Likewise, and optional: do clients see any key? If not, but has_keys finds the traces of
      * deleted keys, a restore replaces the keyspace. */

@@ -72,6 +72,10 @@ void outcome_say(const struct outcome *o, struct buf *out)
                    STR_ARG(o->name));
         break;
     case OUTCOME_STALE: say_stale(o, out); break;
+    case OUTCOME_NO_QUORUM:
+        buf_append_text(out, o->bound ? "NOQUORUM the keyspace is being restored; nothing was done"
+                                      : sentences[o->kind]);
+        break;
     case OUTCOME_DISK_FULL:
         buf_append_text(out, o->bound ? "OOM command not allowed when used disk space > "
                                         "'disk-quota'. Nothing was done"

@@ -11,7 +11,7 @@ enum outcome_kind {                    /* numbers are on the wire: docs/formats/
                     OUTCOME_COUNT = 2, /* done; `number` is the answer */
 
                     /* certainly not done */
-                    OUTCOME_NO_QUORUM = 3,
+                    OUTCOME_NO_QUORUM = 3,  /* `bound` 1: a restore guards the keyspace */
                     OUTCOME_MOVED = 4,      /* the keys are in another partition by now */
                     OUTCOME_OVERLOADED = 5, /* `name` is the limit that is reached */
                     OUTCOME_DISK_FULL = 6,  /* `bound` 1: the keyspace's disk-quota is reached */

@@ -40,7 +40,8 @@ bool fence_is_needed(const struct cluster *c, const struct core_command *cmd)
     struct core_topic_change change;
 
     if (cmd->op == CORE_HIDDEN)
-        return cmd->kind == CORE_HIDDEN_SWITCH || cmd->kind == CORE_HIDDEN_UNDROP;
+        return cmd->kind == CORE_HIDDEN_SWITCH || cmd->kind == CORE_HIDDEN_UNDROP ||
+               (cmd->kind == CORE_HIDDEN_RESTORE_STATE && cmd->other == CORE_RESTORE_GUARDED);
     if (!cluster || cluster->settings[CORE_DROP] != CORE_DROP_KEEP) return false;
     if (cmd->op == CORE_TOPIC)
         return !core_topic_change_decode(cmd->key, &change) && change.action == CORE_TOPIC_DELETE;

@@ -75,6 +75,7 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     struct level level; /* READ */
     u8 copies; /* of an eventual keyspace: so many replicas have to agree on a READ, or have a WRITE; 0: as it is set */
     bool wants_cost;
+    bool is_of_restore; /* passes the guard of an incomplete keyspace: model/core/hidden.h */
     bool keeps; /* READ, WRITE: its client may keep what it reads (keeper.h) */
     void (*done)(struct gateway_request *req, const struct gateway_reply *reply); /* `entry` can still be read */
     /* A WRITE whose partition has a log of its own here: it is applied, `done` comes when it is on this disk, and others can have it meanwhile. Optional. */

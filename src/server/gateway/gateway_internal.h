@@ -63,7 +63,7 @@ struct gateway {
         u64 hidden_epoch, hidden_us; /* gateway_hidden_epoch, and the time of that change */
         u64 stale_serial; /* requests up to this serial came before the keyspace was known as hidden */
         u32 keyspace;      /* 0: the map has never named the partition */
-        bool is_strict;
+        bool is_strict, is_guarded;
         struct list refused; /* REQUEST_OUTSIDE */
         nanos refuse_at;
     } outside;

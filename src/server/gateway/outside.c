@@ -1,5 +1,6 @@
 /* residency=strict (model/core/residency.h). Every protocol reaches a partition through its gateway,
- * so a node outside the datacentres refuses here whatever its frontends have let pass. */
+ * so a node outside the datacentres refuses here whatever its frontends have let pass. The guard of
+ * an incomplete restore (model/core/hidden.h) refuses clients in the same place. */
 #include "server/gateway/gateway_internal.h"
 
 #include "model/core/hidden.h"
@@ -26,9 +27,11 @@ static void follow_map(struct gateway *g)
     g->outside.map_epoch = map_epoch(g->map);
     if (!k) return;
     g->outside.is_strict = k->settings[CORE_RESIDENCY] == CORE_RESIDENCY_STRICT;
+    g->outside.is_guarded = core_is_guarded(k);
     if (!core_is_fenced(k)) {
         g->outside.hidden_epoch = 0;
-    } else if (!g->outside.hidden_epoch || g->outside.hidden_us != k->hidden_us) {
+    } else if (!g->outside.hidden_epoch || g->outside.hidden_us != k->hidden_us ||
+               (g->outside.is_guarded && g->outside.hidden_epoch != k->changed)) {
         g->outside.hidden_epoch = k->changed;
         g->outside.hidden_us = k->hidden_us;
         g->outside.stale_serial = g->serial;
@@ -63,10 +66,18 @@ bool gateway_excludes(struct gateway *g, node_id node, str entry)
            !is_member(core_part(map, g->partition->id), node);
 }
 
+/* `default` holds the decisions of other keyspaces' transactions, so txn/members.c guards PREPAREs. */
+static bool meets_guard(const struct gateway *g, const struct gateway_request *r, str entry)
+{
+    return UNLIKELY(g->outside.is_guarded) && !g->only && !r->is_of_restore &&
+           r->kind <= GATEWAY_VERSIONS && entry_op(entry) <= ENTRY_EXEC;
+}
+
 bool gateway_takes_outside(struct gateway *g, struct gateway_request *r)
 {
-    if (LIKELY(
-            !gateway_excludes(g, g->self->config.self, r->entry ? rcbuf_str(r->entry) : STR(""))))
+    str entry = r->entry ? rcbuf_str(r->entry) : STR("");
+
+    if (LIKELY(!gateway_excludes(g, g->self->config.self, entry) && !meets_guard(g, r, entry)))
         return false;
     if (list_is_empty(&g->outside.refused)) g->outside.refuse_at = g->self->now + REFUSAL_DELAY;
     r->state = REQUEST_OUTSIDE;
@@ -88,9 +99,10 @@ void gateway_refuse_outside(struct gateway *g)
         struct gateway_request *r = CONTAINER_OF(l, struct gateway_request, link);
         const struct core_keyspace *k = keyspace_of(g);
         struct rcbuf *entry = r->entry;
-        struct outcome o = {.kind = k ? OUTCOME_ELSEWHERE : OUTCOME_NO_QUORUM};
+        struct outcome o = {.kind = OUTCOME_NO_QUORUM, .bound = core_is_guarded(k)};
 
-        if (k) o.name = k->texts[CORE_DATACENTRES];
+        if (k && !core_may_serve(map_newest(g->map), k, g->self->config.self))
+            o = (struct outcome){.kind = OUTCOME_ELSEWHERE, .name = k->texts[CORE_DATACENTRES]};
         list_remove(l);
         r->state = 0;
         r->done(r, &(struct gateway_reply){.outcome = o, .failed = true});

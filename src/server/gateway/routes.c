@@ -148,6 +148,7 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
     if (k->has_link) k->entry_flags |= ENTRY_KNOWS_VIEW; /* a cache has the guard of a view */
     k->has_residency = row && row->settings[CORE_RESIDENCY];
     k->has_subjects = row && row->settings[CORE_SUBJECTS];
+    k->is_guarded = core_is_guarded(row);
     if (k->has_subjects) k->entry_flags |= ENTRY_HAS_SUBJECTS;
     k->policies = map && r->policies_of ? r->policies_of(map, k) : 0;
     k->checks_commands = k->policies || quota_is_set(k->quota);

@@ -135,6 +135,7 @@ static void submit(struct restore_batch *b, struct partition *to, u64 part, str 
     c->request.entry = entry_make(&e);
     c->request.done = on_reply;
     c->request.moved = has_moved;
+    c->request.is_of_restore = true;
     c->batch = b;
     c->gateway = to->gateway;
     c->index = b->next;

@@ -2,6 +2,7 @@
 #include "server/node/topic_settings.h"
 
 #include "base/assert.h"
+#include "model/core/hidden.h"
 #include "model/core/topic_settings.h"
 #include "model/topic/machine.h"
 
@@ -27,7 +28,7 @@ static u64 segment_bytes_of(const struct core *map, const struct core_keyspace *
 
 void node_configure_topic(struct machine *m, const struct core *map, const struct core_keyspace *k)
 {
-    u64 policy = value_of(map, k, CORE_TOPIC_CLEANUP_POLICY);
+    u64 policy = core_is_paused(k) ? 0 : value_of(map, k, CORE_TOPIC_CLEANUP_POLICY);
     struct topic_settings settings = {
         .deletes = policy & CORE_CLEANUP_DELETE,
         .compacts = policy & CORE_CLEANUP_COMPACT,

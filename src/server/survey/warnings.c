@@ -47,6 +47,19 @@ static void warn_of_unset_drop(const struct json *cluster, struct warnings *w)
         warnings_add(w, WARNING_NOTE, REMEDY_DROP_UNSET);
 }
 
+static void warn_of_restores(const struct json *cluster, struct warnings *w)
+{
+    u32 all = cluster->count ? json_get(cluster, 0, "restores") : 0;
+
+    for (u32 k = 0; all && (k = json_each(cluster, all, k));) {
+        str name = json_get_str(cluster, k, "name");
+        if (str_equal(json_get_str(cluster, k, "state"), STR("guarded")))
+            warnings_add(w, WARNING_OUTAGE, REMEDY_RESTORE_INCOMPLETE, STR_ARG(name));
+        else
+            warnings_add(w, WARNING_NOTE, REMEDY_RESTORE_PAUSED, STR_ARG(name), STR_ARG(name));
+    }
+}
+
 void warnings_take(struct survey *s, struct warnings *w)
 {
     u32 blocked = json_get(&s->plan, 0, "blocked");
@@ -59,6 +72,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     warnings_of_definitions(s, w);
     warnings_of_schedules(s, w);
     warn_of_unset_drop(&s->cluster, w);
+    warn_of_restores(&s->cluster, w);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warnings_add(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));
     if (json_get_true(&s->plan, 0, "paused"))

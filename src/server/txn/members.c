@@ -65,11 +65,14 @@ static struct member *add_member(struct txn *t, const struct partition *h, u32 k
     return m;
 }
 
-static bool is_dropped(const struct txn *t, u32 keyspace)
+/* A guarded `default` still serves as the anchor, which is placed first. */
+static bool is_closed(const struct txn *t, u32 keyspace)
 {
     const struct core *map = routes_map(t->txns->routes);
 
-    return map && core_is_gone_for_clients(map, keyspace);
+    if (!map || (t->has_safe_anchor && !t->member_count && keyspace == CORE_KEYSPACE_DEFAULT))
+        return false;
+    return core_is_gone_for_clients(map, keyspace) || core_is_guarded(core_keyspace(map, keyspace));
 }
 
 enum spread txn_place_everywhere(struct txn *t, u32 keyspace)
@@ -79,7 +82,7 @@ enum spread txn_place_everywhere(struct txn *t, u32 keyspace)
 
     routes_look(r);
     struct keyspace_routes *k = routes_hold(r, keyspace);
-    u32 count = is_dropped(t, keyspace) ? 0 : routes_count(r, k);
+    u32 count = is_closed(t, keyspace) ? 0 : routes_count(r, k);
     for (u32 at = 0; at < count; at++) {
         const struct partition *h = routes_at(r, k, at, &part);
         if (h) (void)add_member(t, h, keyspace);
@@ -92,11 +95,12 @@ static struct member *member_of(struct txn *t, u32 keyspace, u8 db, str key, enu
 {
     u64 part;
     struct partition *h = txn_route(t->txns, keyspace, key, &part);
+    bool is_open = !is_closed(t, keyspace);
 
-    for (u32 i = 0; i < t->member_count; i++)
+    for (u32 i = 0; is_open && i < t->member_count; i++)
         if (t->members[i].part == part && (!t->by_db || t->members[i].db == db))
             return &t->members[i];
-    if (!h || is_dropped(t, keyspace)) {
+    if (!h || !is_open) {
         *how = NOWHERE;
         return NULL;
     }

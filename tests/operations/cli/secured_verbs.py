@@ -244,6 +244,7 @@ def backup_and_restore(q: Shell) -> None:
     q("archivist", "ks", "erase", name, "--yes", says="is deleted from the cluster")
     q.cluster.quorate("ks", "drop", name)
     q("restorer", "restore", copy, name, *sealed, says="restored 1 keys")
+    q("changer", "restore", "resume", name, says="is resumed")
     with q.client(name) as c:
         expect(c.call("GET", "k") == b"kept", "the restored key is there")
 

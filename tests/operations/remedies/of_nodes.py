@@ -198,6 +198,15 @@ def paused_rebalancing(site):
     site.obey(site.warning("REBALANCE_PAUSED"))
 
 
+@follows("RESTORE_INCOMPLETE", "RESTORE_PAUSED")
+def interrupted_restore(site):
+    site.quorate("backup", f"{site.dir}/monday")
+    request(site.node(1), "POST", "/v1/keyspaces/default/restore-state?state=guarded")
+    site.warning("RESTORE_INCOMPLETE")
+    site.quorate("restore", f"{site.dir}/monday", "--replace")
+    site.obey(site.warning("RESTORE_PAUSED"))
+
+
 @follows("DROP_UNSET")
 def encrypted_backups_without_a_choice(site):
     master = Path(site.dir, "backup.master")

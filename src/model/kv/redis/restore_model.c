@@ -59,10 +59,12 @@ static bool has_keys(struct restore_sink *sink, bool *out)
 /* ---- requests ---- */
 
 /* NULL: it is no command of a restore. */
-static const struct redis_command *find_command(const str *argv, u32 argc)
+static const struct redis_command *find_command(const str *argv, u32 argc, bool may_flush)
 {
     const struct redis_command *cmd = argc ? command_of(&kv_commands, argv, argc) : NULL;
 
+    if (cmd && (!strcmp(cmd->name, "flushall") || !strcmp(cmd->name, "function|flush")))
+        return may_flush && command_takes(cmd, argc) ? cmd : NULL;
     for (size_t i = 0; cmd && i < ARRAY_LEN(commands); i++)
         if (strcmp(cmd->name, commands[i]) == 0) return command_takes(cmd, argc) ? cmd : NULL;
     return NULL;
@@ -120,7 +122,7 @@ static void put_audit(const str *argv, u32 argc, struct buf *out)
 static bool decode_command(u8 db, const str *argv, u32 argc, const struct restore_policy *policy,
                            struct restore_entry *out, struct buf *reason)
 {
-    const struct redis_command *cmd = find_command(argv, argc);
+    const struct redis_command *cmd = find_command(argv, argc, policy->is_guarded);
     u32 at;
 
     if (!cmd || db >= KV_DATABASES || (subjects_is_command(cmd) && !policy->has_subjects)) {
@@ -148,9 +150,7 @@ static bool decode_command(u8 db, const str *argv, u32 argc, const struct restor
     entry_encode_command(db, argv, argc, &out->body);
     if (policy->rights.len && cmd->flags & CMD_AS_SCRIPT && command_has_keys(cmd))
         entry_add_rights(&out->body, 0, policy->rights);
-    if (out->is_write && out->place == RESTORE_AT_ALL &&
-        !(cmd->flags & (CMD_AS_SCRIPT | CMD_INTERNAL)))
-        put_audit(argv, argc, &out->audit);
+    if (!strcmp(cmd->name, "function|load")) put_audit(argv, argc, &out->audit);
     return true;
 }
 

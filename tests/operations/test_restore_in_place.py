@@ -1,0 +1,163 @@
+"""Restores without a second copy, the pause after a restore, and the epochs of a replaced topic."""
+
+import json
+
+import pytest
+from lib import kafka_wire
+from lib.report import Failed, wait_until
+from lib.resp import RespError
+from lib.single import request
+from test_undo import Site
+
+LIBRARY = "#!lua name=lib\nredis.register_function('version', function() return {} end)"
+
+
+@pytest.fixture
+def site(tmp_path):
+    with Site(tmp_path) as cluster:
+        cluster.start()
+        cluster.quorate("settings", "chunk-groups=4", "drop=keep")
+        yield cluster
+
+
+def restores(site):
+    return {k["name"]: k["state"] for k in site.ask("/v1/cluster").get("restores", [])}
+
+
+def test_an_interrupted_replacement_of_default_refuses_clients_and_can_be_repeated(tmp_path):
+    with Site(tmp_path, 3, tls=True, users=True) as site:
+        site.start()
+        site.create("orders", "partitions=hash:2")
+        site.redis(0, "MSET", "a", "old", "large", "x" * 4000)
+        site.redis(0, "FUNCTION", "LOAD", LIBRARY.format(1))
+        site.backup("monday")
+        site.redis(0, "FUNCTION", "LOAD", "REPLACE", LIBRARY.format(2))
+        site.redis(3, "SET", "later", 1)
+        site.quorate("ks", "set", "default", "value-bytes-max=2048")
+        with pytest.raises(Failed, match="incomplete"):
+            site.restore("monday", "default", "--replace")
+        for node in site.nodes:
+            with site.connect_to(0, node) as client:
+                for words in ("GET", "a"), ("SET", "a", "new"), ("DBSIZE",):
+                    assert "being restored" in str(client.call(*words))
+        for other, is_refused in ("orders", False), ("default", True):
+            with site.connect_to("orders") as client:
+                for words in ("MULTI",), ("SET", "a", 1), ("SELECT", other), ("SET", "b", 1):
+                    client.must(*words)
+                assert isinstance(client.call("EXEC"), RespError) == is_refused
+        with pytest.raises(Failed, match="incomplete"):
+            site.quorate("restore", "resume")
+        with pytest.raises(Failed, match="incomplete"):
+            site.backup("tuesday")
+        with pytest.raises(Failed, match="slots 0 to"):
+            site.quorate("backup", str(site.dir / "partial"), "--skip-damaged")
+        assert (site.dir / "partial/manifest.json").exists()
+        site.quorate("ks", "set", "default", "value-bytes-max=8192")
+        site.node(3).kill9()
+        wait_until(lambda: site.ask("/v1/cluster")["core-leader"] in (1, 2), "a leader")
+        site.restore("monday", "default", "--replace")
+        assert site.redis(0, "MGET", "a", "b") == [b"old", None]
+        assert (site.redis(3, "DBSIZE"), site.redis(0, "FCALL", "version", 0)) == (0, 1)
+
+
+def install_placeholder(site, name):
+    """The first steps of --no-staging."""
+    listed = site.ask(f"/v1/keyspaces?kafka=1&only={name}")["keyspaces"][0]
+    request(site.node(1), "POST", f"/v1/keyspaces/{name}/stage")
+    copy = next(label for label, state in site.hidden().items() if state == "restoring")
+    request(site.node(1), "POST", f"/v1/keyspaces/{copy}/restore-state?state=guarded")
+    request(site.node(1), "POST", f"/v1/keyspaces/{copy}/switch?replaces={listed['id']}")
+
+
+def test_no_staging_keeps_no_second_copy_and_continues_after_an_interruption(site):
+    names = "orders", "ring", "etcd", "photos", "topic:events"
+    site.fill()
+    site.create("ring", "consistency=eventual")
+    site.backup("monday")
+    revision = site.put("a", "new")
+    site.restore("monday", *names, "--replace", "--no-staging")
+    site.assert_filled()
+    assert site.put("b", "later") > revision
+    assert set(site.hidden().values()) <= {"backup-key"}
+    for name in names:
+        install_placeholder(site, name)
+    site.kill_all()
+    site.start()
+    assert restores(site) == dict.fromkeys(names, "guarded")
+    for name in "orders", "ring":
+        assert "being restored" in str(site.redis(name, "SET", "a", "new"))
+    assert isinstance(site.redis("orders", "MSET", "a", 1, "b", 2), RespError)
+    with pytest.raises(Failed, match="--replace"):
+        site.restore("monday", "orders")
+    site.restore("monday", *names, "--replace", "--no-staging")
+    site.assert_filled()
+
+
+def test_retention_waits_in_dropped_and_restored_topics(site):
+    def await_retention(topic):
+        wait_until(lambda: site.offset_at(topic, 0, -2) == 1, f"retention empties {topic}")
+
+    def set_default(ms):
+        config = {"name": "log.retention.ms", "config_operation": 0, "value": str(ms)}
+        resource = {"resource_type": 4, "resource_name": "", "configs": [config]}
+        assert not site.call("IncrementalAlterConfigs", 1, resources=[resource]).responses[0].error_code
+
+    set_default(-1)
+    for topic in "dropped", "replaced", "control":
+        site.create_topic(topic)
+        site.produce(topic, 0, kafka_wire.batch(["old"], 1000))
+    site.backup("monday")
+    site.restore("monday", "topic:replaced", "--replace")
+    site.restore("monday", "topic:replaced", "--as", "copy")
+    site.call("DeleteTopics", 4, topic_names=["dropped"], timeout_ms=30000)
+    set_default(1)
+    await_retention("control")
+    set_default(-1)
+    site.quorate("ks", "undrop", "topic:dropped")
+    site.restore("monday", "topic:control")  # an emptied topic needs no --replace
+    for topic in "dropped", "replaced", "copy", "control":
+        assert [record.value for record in site.consume(topic)] == [b"old"]
+    assert restores(site) == {"topic:replaced": "paused", "topic:copy": "paused"}
+    set_default(1)
+    assert json.loads(site.quorate("restore", "resume", "--json")) == {"resumed": 2}
+    await_retention("replaced")
+
+
+def test_consumers_wait_for_resume(site):
+    def create(keyspace, name):
+        options = "from=source/k", "keys=$key", "copy=yes"
+        return site.redis(keyspace, "Q.CONSUMER", "CREATE", name, "trigger", *options)
+
+    for name in "source", "paused", "control":
+        site.create(name)
+    assert create("paused", "first") == "OK"
+    site.backup("monday")
+    site.restore("monday", "source", "paused", "--replace")
+    assert site.redis("paused", "Q.CONSUMER", "ADOPT", "first") == "OK"
+    assert "restore resume" in str(create("paused", "second"))
+    assert create("control", "second") == "OK"
+    for key in "k1", "k2":
+        site.redis("source", "HSET", key, "field", 1)
+        wait_until(lambda key=key: site.redis("control", "EXISTS", key), "the trigger runs")
+    assert not site.redis("paused", "EXISTS", "k1")
+    site.quorate("restore", "resume", "paused")
+    wait_until(lambda: site.redis("paused", "EXISTS", "k1"), "the trigger runs")
+
+
+def test_a_consumer_of_a_replaced_topic_finds_where_the_logs_diverge(site):
+    def epoch():
+        return site.topic_metadata("events").partitions[0].leader_epoch
+
+    site.create_topic("events")
+    site.produce("events", 0, ["old"])
+    site.backup("monday")
+    for _ in range(2):
+        site.produce("events", 0, ["lost", "lost"])
+        seen = epoch()
+        site.restore("monday", "topic:events", "--replace")
+        site.produce("events", 0, ["new"] * 5)
+        assert epoch() > seen
+        asked = {"partition": 0, "current_leader_epoch": epoch(), "leader_epoch": seen}
+        topics = [{"topic": "events", "partitions": [asked]}]
+        end = site.call("OffsetForLeaderEpoch", 4, replica_id=-1, topics=topics)
+        assert end.topics[0].partitions[0].end_offset == 1
