@@ -1,6 +1,9 @@
 /* The env of this test has no files: the event loop must leave them to the job. */
 #include "server/cluster/testing/lone_cluster.h"
 
+#include "model/core/hidden.h"
+#include "server/cluster/saved_map.h"
+
 static struct env_job *submitted;
 
 static void submit(struct env *env, struct env_job *job)
@@ -69,5 +72,26 @@ TEST(saved_map, is_removed_if_a_full_disk_would_leave_old_users_in_it)
     lone_close();
 }
 
-TEST_MAIN(RUN(saved_map, is_removed_if_a_full_disk_would_leave_old_users_in_it),
+TEST(saved_map, lacks_a_fence_until_the_write_has_ended_which_a_full_disk_does_not_put_off)
+{
+    static const struct env_ops ops = {.log = lone_log, .job_submit = submit};
+    struct env env = {.ops = &ops};
+    struct cluster *c = lone_open();
+
+    c->env = &env;
+    replicas_add(c->replicas, &(struct replica_row){.part = ORDERS, .machine = REPLICA_REDIS});
+    const struct core *map = map_newest(c->map);
+    const struct core_keyspace *k = core_keyspace(map, core_part(map, ORDERS)->keyspace);
+    ((struct core_keyspace *)(uintptr_t)k)->restore_state = CORE_RESTORE_GUARDED;
+    self_note_full(c->self);
+    turn(c);
+    CHECK(saved_map_lacks_fence(c));
+    end_job();
+    CHECK(!saved_map_lacks_fence(c));
+    lone_close();
+}
+
+TEST_MAIN(RUN(saved_map,
+              lacks_a_fence_until_the_write_has_ended_which_a_full_disk_does_not_put_off),
+          RUN(saved_map, is_removed_if_a_full_disk_would_leave_old_users_in_it),
           RUN(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_map))
