@@ -87,7 +87,7 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
         if (backup_is_of_kafka(j, k) || backup_is_bucket(j, k)) continue;
         const struct backup_group *g = b->cut.groups;
         while (g < end && g->keyspace != json_get_u64(j, k, "id")) g++;
-        if (g == end || g->is_eventual || g->majority) continue;
+        if (g == end || g->is_eventual || g->is_ledger || g->majority) continue;
         snprintf(what, sizeof what, "the functions of %.*s", STR_ARG(json_get_str(j, k, "name")));
         u64 keyspace = g->keyspace;
         for (bool needs_all = false; g < end; g++) {
@@ -279,13 +279,13 @@ static void print_left_out(const struct backup_cut *c)
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
         if (!backup_is_selected(c->selection, j, k))
             continue;
-        else if (backup_uses(j, k, STORED_BACKUP_MISSING))
-            printf("skipped %.*s: ledgers are not backed up; keep their members in several "
-                   "locations\n",
-                   STR_ARG(json_get_str(j, k, "name")));
         else if (backup_is_confined(c, j, k))
             printf("skipped %.*s: its residency allows copies only in %.*s; back it up there\n",
                    STR_ARG(json_get_str(j, k, "name")), STR_ARG(json_get_str(j, k, "datacentres")));
+        else if (backup_is_left_out(c, j, k))
+            printf("skipped %.*s: ledgers are not backed up below format level 4; keep their "
+                   "members in several locations\n",
+                   STR_ARG(json_get_str(j, k, "name")));
 }
 
 static void print_json(const struct backup *b)

@@ -50,8 +50,8 @@ static bool write_missing(const struct worker *w, const struct backup_group *g,
     struct buf span = {0};
 
     backup_describe_span(&w->cut, g, &span);
-    bool ok = backup_writer_open(out, w->blobs.dir, "group", g->id, (u32)g->keyspace, w->cut.stamp,
-                                 w->cut.keys) &&
+    bool ok = backup_writer_open(out, w->blobs.dir, g->may_be_stale ? "gap" : "group", g->id,
+                                 (u32)g->keyspace, w->cut.stamp, w->cut.keys) &&
               backup_writer_put_missing(out, buf_str(&span)) && backup_writer_end(out);
     buf_done(&span);
     return backup_writer_close(out) && ok;
@@ -136,6 +136,7 @@ static bool run_workers(struct pool *p, struct backup_copy *copy)
 static u32 format_of(const struct backup_cut *c, const struct backup_group *g,
                      const struct backup_entry *e)
 {
+    if (g->is_ledger || backup_is_ledger_copy(&c->keyspaces, g->keyspace_item)) return 10;
     if (e->base_bytes || e->missing) return 9;
     /* A program of level 2 would take the TTL records of level 3 for no TTL. */
     if (g->is_eventual) return json_get_u64(&c->cluster, 0, "version") >= 3 ? 5 : 4;

@@ -108,7 +108,9 @@ bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces
 
 bool backup_is_left_out(const struct backup_cut *c, const struct json *keyspaces, u32 k)
 {
-    return backup_uses(keyspaces, k, STORED_BACKUP_MISSING) ||
+    bool takes_ledgers = c->takes_eventual && json_get_u64(&c->cluster, 0, "version") >= 4;
+
+    return (!takes_ledgers && backup_uses(keyspaces, k, STORED_BACKUP_SIGNED)) ||
            backup_is_confined(c, keyspaces, k) ||
            (c->selection && !backup_is_selected(c->selection, keyspaces, k));
 }
@@ -142,7 +144,7 @@ static void list_groups(struct backup_cut *c)
     const struct json *j = &c->map;
     u32 all = json_get(j, 0, "groups"), k = 0;
 
-    c->groups = mem_zalloc_array(json_count(j, all) + 1, sizeof *c->groups);
+    c->groups = mem_zalloc_array(2 * json_count(j, all) + 1, sizeof *c->groups);
     c->others = mem_zalloc_array(json_count(j, all) + 1, sizeof *c->others);
     for (u32 g = json_each(j, all, 0); g; g = json_each(j, all, g)) {
         str keyspace = json_get_str(j, g, "keyspace");
@@ -167,7 +169,12 @@ static void list_groups(struct backup_cut *c)
                                        .item = g,
                                        .keyspace_item = k,
                                        .majority = majority};
+        group->is_ledger = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_SIGNED);
         backup_cut_recall_troubles(c, group);
+        if (group->may_be_stale) { /* a second file names the loss */
+            c->groups[c->group_count++] = *group;
+            group->is_missing = true;
+        }
         if (group->is_missing) c->others[c->other_count++] = group->id;
         c->missing_count += group->is_missing;
     }
@@ -300,6 +307,20 @@ static bool is_cut_at(const struct backup_group *g, u32 node)
     return !g->majority && g->node == node;
 }
 
+/* A faulty member must not spoil every backup, so each attempt draws among the confirmed members.
+ * Without one, the newest checkpoint wins. */
+static void add_ledger_member(struct backup_cut *c, struct backup_group *g, u32 node,
+                              u64 unconfirmed_batch)
+{
+    if (unconfirmed_batch ? !g->may_be_stale || g->at_count ||
+                                (g->held && unconfirmed_batch <= g->unconfirmed_batch)
+                          : tool_random(c->env) % ++g->at_count != 0)
+        return;
+    g->held = true;
+    g->node = node;
+    g->unconfirmed_batch = unconfirmed_batch;
+}
+
 /* The answer to a drain or a hold: the groups that this node can cut. */
 static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
 {
@@ -311,6 +332,11 @@ static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
         if (!is_known(c, id)) return say(c, "group %lu has just been created", id);
         if (!group) continue;
         c->draining += str_equal(json_get_str(j, g, "state"), STR("draining"));
+        if (group->is_ledger) {
+            add_ledger_member(c, group, node, json_get_u64(j, g, "unconfirmed-batch"));
+            c->stamp = u64_max(c->stamp, json_get_u64(j, g, "hlc"));
+            continue;
+        }
         if (group->majority) {
             add_member(group, node);
             group->held = group->at_count >= group->majority;
@@ -346,7 +372,8 @@ static bool ask_drain(struct backup_cut *c, u32 n, int for_ms, struct json *out)
     char path[64];
 
     if (node->is_silent) return false;
-    snprintf(path, sizeof path, "/v1/backup/drain?for-ms=%d", for_ms);
+    snprintf(path, sizeof path, "/v1/backup/drain?for-ms=%d%s", for_ms,
+             c->has_begun ? "" : "&first=1");
     if (!node->is_older && ask_node(c, n, "POST", path, out)) return true;
     /* To a user who may only back up, an unknown route is a forbidden one. */
     if (!node->is_older && c->status != 404 && c->status != 403) return false;
@@ -367,12 +394,15 @@ static bool gather(struct backup_cut *c, int for_ms,
     for (u32 n = 0; n < c->node_count && ok; n++)
         ok = ask_one(c, n, for_ms, &j) ? take_held(c, n, &j) : !c->is_final;
     json_done(&j);
+    c->has_begun |= ok;
     if (ok) backup_cut_note_absent(c);
     for (u32 i = 0; i < c->group_count && ok; i++)
         if (!c->groups[i].held || c->groups[i].node == UINT32_MAX)
             ok = say(
                 c,
                 c->groups[i].is_eventual ? "group %lu has no replica that is fully up to date%s"
+                : c->groups[i].is_ledger
+                    ? "group %lu is a ledger whose members have not signed its latest writes%s"
                 : c->groups[i].majority
                     ? "group %lu has no majority of replicas, or its membership is changing%s"
                     : "group %lu has no leader, has more than one, or is being split or merged%s",

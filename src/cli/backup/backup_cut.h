@@ -27,8 +27,11 @@ struct backup_group { /* one that has to be in it */
     u32 failed_reads;        /* in earlier cuts */
     bool is_missing;         /* --skip-damaged has given the group up */
     bool held, cut;
-    bool is_eventual; /* any replica that may hold does */
-    u32 majority;     /* of registers so many replicas have to, each for itself: `at`. Else 0 */
+    bool is_eventual;      /* any replica that may hold does */
+    bool is_ledger;        /* likewise */
+    bool may_be_stale;     /* --skip-damaged takes a member of a ledger that has no quorum, */
+    u64 unconfirmed_batch; /* which has this checkpoint */
+    u32 majority; /* of registers so many replicas have to, each for itself: `at`. Else 0 */
     u32 at[BACKUP_MEMBERS_MAX], at_count;
 };
 
@@ -52,9 +55,9 @@ struct backup_cut {
     nanos kept_at;                    /* backup_cut_keep */
     void (*keep_more)(void *context); /* optional: is called by backup_cut_keep */
     void *context;
-    bool has_ended;
+    bool has_begun, has_ended;
     const struct backup_keys *keys; /* of the files; NULL: they are plain */
-    bool takes_eventual;            /* their keyspaces, too */
+    bool takes_eventual;            /* their keyspaces too, and from level 4 the ledgers */
     bool takes_topics;              /* and the coordinator */
     const char *datacentre;         /* where the backup is stored; NULL: nobody has said */
     const struct backup_selection *selection; /* NULL: all keyspaces */

@@ -14,7 +14,7 @@ struct backup_trouble {
     u64 group;
     nanos absent_since; /* 0: a node has offered the group in the latest attempt */
     u32 failed_reads;
-    bool is_missing;
+    bool is_missing, may_be_stale;
 };
 
 static struct backup_trouble *trouble_of(struct backup_cut *c, u64 group)
@@ -35,7 +35,10 @@ void backup_describe_span(const struct backup_cut *c, const struct backup_group 
     const struct json *j = &c->map;
     str to = json_get_str(j, g->item, "to");
 
-    if (backup_is_topic(&c->keyspaces, g->keyspace_item)) {
+    if (g->may_be_stale) {
+        buf_append_text(out,
+                        "the writes after the newest signed checkpoint of the reachable members");
+    } else if (backup_is_topic(&c->keyspaces, g->keyspace_item)) {
         buf_append_text(out, "all offsets");
     } else if (json_get(j, g->item, "slot-last")) {
         buf_printf(out, "slots %u to %lu", g->partition, json_get_u64(j, g->item, "slot-last"));
@@ -65,6 +68,8 @@ void backup_cut_note_absent(struct backup_cut *c)
         if (g->held || !t->absent_since) t->absent_since = g->held ? 0 : now;
         if (g->held) continue;
         t->is_missing = c->skips_damaged && now - t->absent_since >= ABSENCE_MAX;
+        t->may_be_stale |= g->is_ledger && c->skips_damaged &&
+                           now - t->absent_since >= ABSENCE_MAX / 2;
         if (!c->advice[0]) advise(c, g);
     }
 }
@@ -84,4 +89,5 @@ void backup_cut_recall_troubles(struct backup_cut *c, struct backup_group *g)
     g->failed_reads = t->failed_reads;
     g->is_missing = t->is_missing ||
                     (c->skips_damaged && json_get_true(&c->map, g->item, "guarded"));
+    g->may_be_stale = t->may_be_stale && !g->is_missing;
 }

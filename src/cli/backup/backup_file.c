@@ -24,7 +24,7 @@
 enum {
     FMT = 1,
     FILE_DELTA = 256, /* a flag in the `fmt` of a file */
-    FMT_MAX = 9,      /* of a manifest */
+    FMT_MAX = 10,     /* of a manifest */
     FIRST_TYPE = 1,   /* the only type of rows under a manifest of format 1 */
     HEADER_BYTES = BACKUP_HEADER_BYTES,
     BLOCK_HEAD = BACKUP_BLOCK_HEAD_BYTES,

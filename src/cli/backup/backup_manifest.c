@@ -89,6 +89,26 @@ static void put_topic(struct buf *out, const struct json *j, u32 k)
     put_texts(out, j, k, "settings");
 }
 
+/* Describes the read-only copy that a restore creates. */
+static void put_ledger(struct buf *out, const struct json *j, u32 k, const struct backup_keys *keys)
+{
+    static const char *const numbers[] = {"id", "number", "lineage"};
+    static const char *const texts[] = {"name",      "description",  "datacentres",
+                                        "residency", "max-requests", "max-connections"};
+    const struct backup_key *key = backup_keys_of(keys, json_get_u64(j, k, "id"));
+    bool first = false;
+
+    buf_append_text(out, "{\"model\":\"ledger-copy\",\"replicas\":3");
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        if (json_get(j, k, numbers[i]))
+            json_put_number(out, &first, numbers[i], json_get_u64(j, k, numbers[i]));
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        if (json_get_str(j, k, texts[i]).len)
+            json_put_text(out, &first, texts[i], json_get_str(j, k, texts[i]));
+    if (key) put_key(out, key);
+    buf_append_u8(out, '}');
+}
+
 static void put_keyspace(struct buf *out, const struct json *j, u32 k,
                          const struct backup_keys *keys)
 {
@@ -138,7 +158,7 @@ u32 backup_manifest_put_head(struct buf *out, const struct backup_cut *c)
         if (str_equal(json_get_str(j, k, "name"), STR("core")) || backup_is_left_out(c, j, k))
             continue;
         if (count++) buf_append_u8(out, ',');
-        put_keyspace(out, j, k, c->keys);
+        (backup_uses(j, k, STORED_BACKUP_SIGNED) ? put_ledger : put_keyspace)(out, j, k, c->keys);
         if (backup_is_of_kafka(j, k) && format < 6) format = 6;
         if (backup_is_bucket(j, k) && format < 7) format = 7;
         if (json_get(j, k, "subjects") || json_get(j, k, "residency")) format = 8;

@@ -29,3 +29,8 @@ bool backup_uses(const struct json *keyspaces, u32 item, enum stored_backup meth
             return true;
     return false;
 }
+
+bool backup_is_ledger_copy(const struct json *keyspaces, u32 item)
+{
+    return keyspace_of(keyspaces, item).settings[CORE_MODEL] == CORE_MODEL_LEDGER_COPY;
+}

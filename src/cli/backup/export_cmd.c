@@ -9,6 +9,7 @@
 #include "cli/common/verb_redis.h"
 
 #include "base/crc.h"
+#include "model/ledger/backup.h"
 #include "model/core/core.h"
 #include "model/kv/origin.h"
 #include "model/kv/redis/backup_format.h"
@@ -191,6 +192,7 @@ static bool put_group(struct export *x, struct backup_cut *c, const struct backu
     while (ok && backup_reader_next(&r, &row)) {
         backup_cut_keep(c);
         if (x->has_origin && row.db >= ORIGIN_DB_ENTRIES) continue;
+        if (row.type == LEDGER_RECORD_ROW && !ledger_record_as_string(&row)) continue;
         ok = put_row(x, &row, r.item == BACKUP_ITEM_KEY);
     }
     if (r.problem[0]) ok = refuse(x, "%s", r.problem);
@@ -282,7 +284,7 @@ static bool may_export(const struct export *x, const struct backup_cut *c, const
         return refuse(
             x, "keyspace %s has model=etcd, which a dump file cannot represent; use quorate backup",
             name);
-    if (backup_uses(j, k, STORED_BACKUP_MISSING))
+    if (backup_uses(j, k, STORED_BACKUP_SIGNED))
         return refuse(x, "keyspace %s is a ledger and cannot be exported", name);
     if (backup_is_confined(c, j, k))
         return refuse(

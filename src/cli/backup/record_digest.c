@@ -6,6 +6,7 @@
 #include "model/coordinator/transaction.h"
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/stream_elements.h"
+#include "model/ledger/backup.h"
 #include "model/mvcc/backup.h"
 #include "model/topic/backup.h"
 #include "model/topic/queues.h"
@@ -289,6 +290,7 @@ static bool add_record(struct record_digest *d, const struct backup_row *row)
     case BACKUP_SCRIPT:
     case BACKUP_DEFINITION:
     case BACKUP_ROLE:
+    case LEDGER_RECORD_ROW:
     case MVCC_RECORD_LEASE:
     case MVCC_RECORD_KEY: break;
     default: return false;

@@ -156,6 +156,29 @@ static int by_rank(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* Only its members may end a ledger, so no restore replaces one. */
+static bool skip_live_ledgers(struct restore *r, struct restore_task *to, u32 *count)
+{
+    const struct json *here = &r->call->answer;
+
+    if (!call_get(r->call, "/v1/keyspaces")) return false;
+    for (u32 i = *count; i--;) {
+        str name = to[i].into.name;
+        u32 there = backup_is_ledger_copy(&r->manifest, to[i].source.k)
+                        ? keyspace_item(here, 0, name)
+                        : 0;
+        if (!there || !backup_uses(here, there, STORED_BACKUP_SIGNED)) continue;
+        if (r->call->word_count > 1)
+            return restore_fail(
+                r, "keyspace %.*s is a ledger: restore a read-only copy with --as NAME",
+                STR_ARG(name));
+        (void)fprintf(stderr, "skipped %.*s: the cluster has a ledger of that name\n",
+                      STR_ARG(name));
+        mem_remove(to, i, count, sizeof *to);
+    }
+    return true;
+}
+
 /* `to` has a place for each keyspace of the manifest. */
 static bool restore_keyspaces(struct restore *r, struct restore_task *to)
 {
@@ -171,6 +194,7 @@ static bool restore_keyspaces(struct restore *r, struct restore_task *to)
         count++;
     }
     qsort(to, count, sizeof *to, by_rank);
+    if (!skip_live_ledgers(r, to, &count)) return false;
     /* All of them first, so that nothing is written if one is refused. */
     for (u32 i = 0; i < count; i++)
         if (!restore_has_subject_keys(r, to[i].source.k) || !restore_prepare(r, &to[i]))

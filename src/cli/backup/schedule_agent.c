@@ -66,14 +66,14 @@ static int expiry_step(const struct backup_agent *a, const struct repository *r)
     return !expire(a->call, r, base);
 }
 
-/* `quorate backup` names a ledger or a keyspace of another jurisdiction, but exits with 0. */
+/* `quorate backup` names a keyspace of another jurisdiction, but exits with 0. */
 static bool skips_selected_keyspace(const struct backup_flags *flags, const struct json *j)
 {
     const struct backup_cut here = {.datacentre = flags->datacentre};
 
     for (u32 all = json_get(j, 0, "keyspaces"), k = 0; (k = json_each(j, all, k));)
         if (json_get_u64(j, k, "id") != CORE_KEYSPACE &&
-            backup_is_selected(&flags->selection, j, k) && backup_is_left_out(&here, j, k))
+            backup_is_selected(&flags->selection, j, k) && backup_is_confined(&here, j, k))
             return true;
     return false;
 }

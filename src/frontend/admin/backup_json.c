@@ -17,6 +17,12 @@ struct list_writer {
     u32 count;
 };
 
+static void end_group(struct buf *out, const struct backup_group *g)
+{
+    if (g->unconfirmed_batch) buf_printf(out, ",\"unconfirmed-batch\":%lu", g->unconfirmed_batch);
+    buf_append_u8(out, '}');
+}
+
 static void put_group(void *context, const struct backup_group *g)
 {
     static const char *const states[] = {"none", "held", "logged", "writing", "ready", "failed"};
@@ -30,15 +36,16 @@ static void put_group(void *context, const struct backup_group *g)
     json_put_number(w->out, &first, "hlc", g->hlc);
     json_put_number(w->out, &first, "stamp", g->stamp);
     json_put_number(w->out, &first, "index", g->index);
-    buf_append_u8(w->out, '}');
+    end_group(w->out, g);
 }
 
 static void put_drained(void *context, const struct backup_group *g)
 {
     struct list_writer *w = context;
 
-    buf_printf(w->out, "%s{\"group\":%lu,\"state\":\"%s\"}", w->count++ ? "," : "", g->group,
+    buf_printf(w->out, "%s{\"group\":%lu,\"state\":\"%s\"", w->count++ ? "," : "", g->group,
                g->is_drained ? "drained" : "draining");
+    end_group(w->out, g);
 }
 
 static struct list_writer begin(struct admin_request *r)
@@ -72,6 +79,7 @@ void admin_post_backup_drain(struct admin_request *r)
 
     if (!take_u64(r, "for-ms", &for_ms)) return;
     struct list_writer w = begin(r);
+    if (admin_is_yes(r, "first")) node_backup_begin(r->door->node);
     node_backup_drain(r->door->node, u64_min(for_ms, 1000000) * NANOS_MS, put_drained, &w);
     buf_append_text(w.out, "]}\n");
 }

@@ -176,7 +176,7 @@ static const struct route {
     {.path = "/v1/backup/drain",
      .right = ADMIN_RIGHT_BACKUP,
      .post = admin_post_backup_drain,
-     .what = "stop preparing transactions in the groups that this node leads: for-ms=N"},
+     .what = "stop preparing transactions in the groups that this node leads: for-ms=N [first=1]"},
     {.path = "/v1/backup/end",
      .right = ADMIN_RIGHT_BACKUP,
      .post = admin_post_backup_end,

@@ -29,7 +29,7 @@ static const char *describe_backup(enum stored_backup backup)
     case STORED_BACKUP_DOCUMENTS: return "As the admin API lists them.";
     case STORED_BACKUP_WITH_MAIN_DATA: return "With the main data.";
     case STORED_BACKUP_LEFT_OUT: return "Left out.";
-    case STORED_BACKUP_MISSING: return STORED_MISSING "a backup skips the keyspace, and says so.";
+    case STORED_BACKUP_SIGNED: return "From one member, with a checkpoint that 2f + 1 have signed.";
     }
     return "";
 }

@@ -130,6 +130,7 @@ enum core_model_index { /* values of CORE_MODEL */
     CORE_MODEL_COORDINATOR,
     CORE_MODEL_BUCKET,
     CORE_MODEL_POOL,
+    CORE_MODEL_LEDGER_COPY, /* level 4 */
 };
 
 enum core_auth {

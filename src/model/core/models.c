@@ -44,6 +44,13 @@ static const struct core_model models[] = {
                            .can_split = true,
                            .is_ordered = true},
     [CORE_MODEL_POOL] = {.name = "pool", .is_internal = true},
+    [CORE_MODEL_LEDGER_COPY] = {.name = "ledger-copy",
+                                .machine = REPLICA_LEDGER_COPY,
+                                .settings = SETTING(CORE_REPLICAS) | QUOTAS |
+                                            SETTING(CORE_RESIDENCY),
+                                .texts = UINT32_MAX,
+                                .is_ordered = true,
+                                .serves_redis = true},
 };
 
 const struct core_model *core_model_at(u64 index)

@@ -203,7 +203,7 @@ static void describe(const struct setting *s, char *out, size_t size)
     } else if (s->words == code_names) {
         snprintf(out, size, "DATA+PARITY fragments, like 4+2: at most 14, with 1 to 3 of parity; 1+2 is three copies");
     } else if (s->words == model_names) {
-        for (u64 i = 0; core_model_at(i); i++)
+        for (u64 i = 0; i < CORE_MODEL_LEDGER_COPY; i++) /* only a restore fills such a copy */
             if (!core_model_at(i)->is_internal) add_word(out, size, " or ", core_model_at(i)->name);
     } else if (s->words) {
         for (u32 i = 0; s->words[i]; i++) add_word(out, size, " or ", s->words[i]);
@@ -325,7 +325,8 @@ static bool take_row(struct core_call *call, const struct setting *table, u32 co
         u64 number;
         if (!str_equal(row->name, str_of(s->name))) continue;
         if (!level_has(call, s->name, s->since)) return false;
-        if (!parse(s, row->value, &number)) {
+        if (!parse(s, row->value, &number) ||
+            (s->words == model_names && number == CORE_MODEL_LEDGER_COPY && call->core->cluster.version < 4)) {
             describe(s, may, sizeof may);
             core_refuse(
                 call, CORE_INVALID,

@@ -92,6 +92,13 @@ struct ledger_question {
 };
 /* A file of merkle/proof.h. ERR_NOT_FOUND: there is no stable state yet, or none that has this batch. */
 MUST_USE err ledger_prove(struct machine *m, const struct ledger_question *q, struct buf *out);
+/* The same without a row. *latest is the proof's last statement, whose signatures are not checked. */
+MUST_USE err ledger_prove_members(struct machine *m, struct ledger_statement *latest,
+                                  struct buf *out);
+/* The words of Q.PROOF, and the reply to them. */
+#define LEDGER_PROOF_SYNTAX "-ERR syntax error: Q.PROOF key [SINCE batch] [AT batch]\r\n"
+bool ledger_read_question(const struct entry_command *words, struct ledger_question *out);
+void ledger_answer_proof(struct machine *m, const struct entry_command *words, struct buf *out);
 /* The first batch of which the members tell what was: the past before it is not kept. */
 u64 ledger_kept_from(struct machine *m);
 u64 ledger_kept_bytes(const struct machine *m); /* of it, and of what is */

@@ -1,14 +1,11 @@
 /* See ledger.h. */
 #include "model/ledger/machine_internal.h"
 
+#include "model/ledger/backup.h"
+
 enum { FMT = 1, FMT_TAKING = 2 }; /* its last field is `taking` */
 
-static struct ledger *ledger_of(const struct machine *m)
-{
-    return CONTAINER_OF(m, struct ledger, base);
-}
-
-static void machine_free(struct machine *m)
+void ledger_free(struct machine *m)
 {
     struct ledger *l = ledger_of(m);
 
@@ -135,6 +132,7 @@ void ledger_change(struct ledger *l, enum ledger_row kind, str name, str value, 
 {
     struct effect one = {.before = before};
 
+    if (l->is_copy) return; /* a read would delete an expired key */
     name_row(l, kind, name);
     digest_of(buf_str(&l->name), &one.row.key);
     past_note(l, kind, name, &one.row.key, value, before); /* the old one is there still */
@@ -271,17 +269,15 @@ static err read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, 
 
 /* ---- */
 
-static u64 clock_hlc(const struct machine *m) { return ledger_of(m)->hlc; }
+u64 ledger_clock_hlc(const struct machine *m) { return ledger_of(m)->hlc; }
 
-static err digest(struct machine *m, u64 *out)
+err ledger_digest(struct machine *m, u64 *out)
 {
     struct ledger *l = ledger_of(m);
     return store_digest_keys(l->store, l->keyspace, out);
 }
 
-static u64 bytes(const struct machine *m) { return ledger_of(m)->bytes; }
-
-u64 ledger_kept_bytes(const struct machine *m) { return bytes(m); }
+u64 ledger_kept_bytes(const struct machine *m) { return ledger_of(m)->bytes; }
 
 /* One that has nothing begins anew, and with a new key: nobody counts on what it was. */
 static void lost(struct machine *m, u64 life)
@@ -298,16 +294,17 @@ static enum machine_growth growth(const struct machine *m, const struct entry *e
 }
 
 static const struct machine_ops ledger_ops = {
-    .free = machine_free,
+    .free = ledger_free,
     .state_encode = state_encode,
     .state_decode = state_decode,
-    .digest = digest,
-    .clock_hlc = clock_hlc,
+    .digest = ledger_digest,
+    .clock_hlc = ledger_clock_hlc,
     .apply = apply,
     .read = read,
     .growth = growth,
     .loss.lost = lost,
-    .bytes = bytes,
+    .backup = &ledger_backup_ops,
+    .bytes = ledger_kept_bytes,
 };
 
 struct machine *ledger_machine_new(struct store *store, const struct ledger_options *options)

@@ -14,6 +14,7 @@ struct ledger {
     struct machine base;
     struct store *store;
     u32 keyspace;
+    bool is_copy; /* copy.h */
     u64 hlc, lacks, rows, bytes;
     struct ledger_position at;
     u64 taking;    /* not 0: the state behind that batch comes from others, and is not whole */
@@ -39,7 +40,16 @@ struct ledger {
     u8 tidied[12]; /* no row of LEDGER_ROW_OLD_PAGES is before it */
 };
 
+static inline struct ledger *ledger_of(const struct machine *m)
+{
+    return CONTAINER_OF(m, struct ledger, base);
+}
+
 /* ---- machine.c ---- */
+
+void ledger_free(struct machine *m);
+u64 ledger_clock_hlc(const struct machine *m);
+err ledger_digest(struct machine *m, u64 *out);
 
 err ledger_get(struct ledger *l, enum ledger_row kind, str name, str *value, bool *found);
 void ledger_put(struct ledger *l, enum ledger_row kind, str name,
@@ -50,12 +60,22 @@ void ledger_change(struct ledger *l, enum ledger_row kind, str name, str value, 
 /* ---- run.c ---- */
 
 MUST_USE err ledger_run(struct ledger *l, const struct entry_command *words, struct buf *out);
+MUST_USE err ledger_run_words(struct ledger *l, const struct entry *e,
+                              const struct entry_command *words,
+                              struct buf *reply); /* a client's */
 
 MUST_USE err text_find(struct ledger *l, str key,
                        struct ledger_text *out); /* borrowed until the next row */
 /* Whatever the text was, this batch writes it now. */
 MUST_USE err text_change(struct ledger *l, str key, const struct ledger_text *was,
                          const struct ledger_text *now);
+
+/* ---- signed_state.c ---- */
+
+MUST_USE err signed_state_find(struct ledger *l, str key, struct ledger_text *out); /* text_find */
+MUST_USE err signed_state_check_libraries(struct ledger *l);
+/* Checks some rows, and replies with the next cursor. The first and the last cursor are empty. */
+MUST_USE err signed_state_check(struct ledger *l, struct reader *cursor, struct buf *out);
 
 /* ---- pages.c ---- */
 

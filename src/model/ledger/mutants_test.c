@@ -1,8 +1,10 @@
 /* Every mutant of this folder makes one of these claims false; without one, all of them hold. Four members, and what one can show another. */
+#include "algorithms/merkle/row.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/testing/test.h"
 #include "model/ledger/frames.h"
+#include "model/ledger/testing/signed_fixture.h"
 
 struct members {
     struct ledger_keys keys[4];
@@ -148,7 +150,7 @@ static bool a_primary_proves_nothing(struct members *m)
     return !is_taken(m, &change);
 }
 
-static void restart(struct members *m, u8 place)
+static void restart_member(struct members *m, u8 place)
 {
     proven_done(m->all[place]);
     CHECK(proven_init(m->all[place], &m->keys[place], &m->config, &ledger, &(struct pbft_mark){0}));
@@ -164,12 +166,12 @@ static bool proves_after_restart(struct members *m, bool stored_first)
     const struct pbft_view_change change = {.view = 1, .count = 1, .claims = &claim};
     struct buf certificate = {0};
 
-    restart(m, 1);
+    restart_member(m, 1);
     if (!stored_first) proven_take_proof(m->all[1], &voted, STR(""));
     CHECK_OK(send(m, 2, 1, (struct pbft_message){.kind = PBFT_PREPARE, .index = 7, .hash = batch}));
     proven_prove_record(m->all[1], &prepared, &certificate);
     if (stored_first) {
-        restart(m, 1);
+        restart_member(m, 1);
         proven_take_proof(m->all[1], &voted, STR(""));
         proven_take_proof(m->all[1], &prepared, buf_str(&certificate));
     }
@@ -184,6 +186,32 @@ static bool logged_vote_is_signed(struct members *m)
     return proves_after_restart(m, false) && proves_after_restart(m, true);
 }
 
+static bool copy_refuses_forged_value(struct members *m)
+{
+    struct signed_ledger l;
+    struct fixture copy;
+    struct buf row = {0};
+    struct digest key;
+    u8 name[LEDGER_PAST_BYTES];
+
+    (void)m;
+    begin(&l);
+    (void)run_words(&l.f, "set k honest");
+    sign(&l);
+    digest_of(STR("\1k"), &key);
+    ledger_past_name(&key, 1, name);
+    ledger_text_put(&(struct ledger_text){.batch = 1, .is_there = true, .text = STR("forged")},
+                    &row);
+    keep_row(&l.f, LEDGER_ROW_PAST, str_from(name, sizeof name), buf_str(&row));
+    copy_setup(&copy);
+    copy_load(&copy, &l);
+    bool is_refused = copy_read(&copy, (str[]){STR("get"), STR("k")}, 2).at[0] == '-';
+    buf_done(&row);
+    teardown(&copy);
+    end(&l);
+    return is_refused;
+}
+
 static const struct claim {
     const char *mutant;
     bool (*holds)(struct members *m);
@@ -193,6 +221,7 @@ static const struct claim {
     {"ledger_few_signed_state", two_names_are_too_few},
     {"ledger_primary_prepares", a_primary_proves_nothing},
     {"ledger_logged_vote_unsigned", logged_vote_is_signed},
+    {"ledger_copy_unverified", copy_refuses_forged_value},
 };
 
 static bool holds(const struct claim *c)

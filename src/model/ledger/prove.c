@@ -4,6 +4,7 @@
 #include "algorithms/merkle/proof.h"
 #include "algorithms/merkle/row.h"
 #include "algorithms/merkle/state.h"
+#include "wire/resp/resp.h"
 
 static err page_get(void *context, const struct digest *hash, struct buf *out)
 {
@@ -212,7 +213,7 @@ static bool is_end_of(str stable, const struct digest *config, u64 begun)
 }
 
 /* All configs up to the one in force, each with the statement that ended its time, and the newest stable one. */
-static err prove_members(struct machine *m, struct ledger_statement *latest, struct buf *out)
+err ledger_prove_members(struct machine *m, struct ledger_statement *latest, struct buf *out)
 {
     struct digest hash;
     u64 stated = 0;
@@ -251,7 +252,7 @@ err ledger_prove(struct machine *m, const struct ledger_question *q, struct buf 
     struct buf name = {0};
     struct row r = {0};
 
-    err e = prove_members(m, &r.behind, out);
+    err e = ledger_prove_members(m, &r.behind, out);
     if (!e && q->since) e = add_extension(m, q->since, r.behind.index, out);
     buf_append_u8(&name, LEDGER_ROW_KEY);
     buf_append_str(&name, q->key);
@@ -262,13 +263,55 @@ err ledger_prove(struct machine *m, const struct ledger_question *q, struct buf 
     return e;
 }
 
+bool ledger_read_question(const struct entry_command *words, struct ledger_question *out)
+{
+    *out = (struct ledger_question){.key = words->argv[1]};
+    for (u32 i = 2; i < words->argc; i += 2) {
+        bool is_since = str_is_word(words->argv[i], "since");
+        i64 batch;
+        if ((!is_since && !str_is_word(words->argv[i], "at")) || i + 1 == words->argc ||
+            !str_to_i64(words->argv[i + 1], &batch) || batch <= 0)
+            return false;
+        *(is_since ? &out->since : &out->at) = (u64)batch;
+    }
+    return true;
+}
+
+void ledger_answer_proof(struct machine *m, const struct entry_command *words, struct buf *out)
+{
+    struct resp_writer w = {out, 2};
+    struct ledger_question q;
+    struct buf proof = {0};
+
+    if (words->argc < 2 || !ledger_read_question(words, &q)) {
+        buf_append_text(out, LEDGER_PROOF_SYNTAX);
+        return;
+    }
+    u64 from = ledger_kept_from(m);
+    if ((q.at && q.at < from) || (q.since && q.since < from)) {
+        resp_errorf(&w,
+                    "NOHISTORY this ledger keeps its history from batch %lu on; earlier batches "
+                    "have no proofs",
+                    from);
+        return;
+    }
+    err e = ledger_prove(m, &q, &proof);
+    if (!e)
+        resp_bulk(&w, buf_str(&proof));
+    else if (e == ERR_NOT_FOUND)
+        resp_error(&w, "ERR the members have not signed such a state yet");
+    else
+        resp_error(&w, "ERR this replica cannot build a proof of its state; ask another member");
+    buf_done(&proof);
+}
+
 void ledger_tell_members(struct machine *m, struct buf *out)
 {
     struct ledger_statement latest;
     size_t from = out->len;
     str row;
 
-    if (prove_members(m, &latest, out) == OK) return;
+    if (ledger_prove_members(m, &latest, out) == OK) return;
     buf_truncate(out, from); /* a young ledger has signed no state yet */
     if (ledger_find_config(m, 0, &row)) buf_append_str(out, row);
 }

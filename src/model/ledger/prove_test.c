@@ -1,44 +1,5 @@
 /* What a ledger says of a key, now or earlier, holds for whoever has its id alone. */
-#include "model/ledger/testing/machine_fixture.h"
-#include "algorithms/merkle/testing/ledger_fixture.h"
-
-struct signed_ledger {
-    struct fixture f;
-    struct signers s;
-};
-
-static void begin(struct signed_ledger *l)
-{
-    struct buf row = {0};
-
-    setup(&l->f);
-    signers_init(&l->s, 1);
-    buf_append_u32(&row, (u32)l->s.bytes.len);
-    buf_append_str(&row, buf_str(&l->s.bytes));
-    signers_sign(&l->s, LEDGER_APPROVE, digest_str(&l->s.hash), 4, false, &row);
-    keep_row(&l->f, LEDGER_ROW_CONFIG, STR("\0\0\0\0"), buf_str(&row));
-    buf_done(&row);
-}
-
-static void end(struct signed_ledger *l)
-{
-    buf_done(&l->s.bytes);
-    teardown(&l->f);
-}
-
-/* 2f + 1 put their names to the state behind the latest batch. */
-static void sign(struct signed_ledger *l)
-{
-    const str all = buf_str(&l->f.reply);
-    struct buf row = {0};
-
-    buf_append(&row, all.at + all.len - LEDGER_STATEMENT_BYTES, LEDGER_STATEMENT_BYTES);
-    signers_sign(&l->s, LEDGER_CHECKPOINT,
-                 str_from(all.at + all.len - LEDGER_STATEMENT_BYTES, LEDGER_STATEMENT_BYTES), 3,
-                 false, &row);
-    keep_row(&l->f, LEDGER_ROW_STABLE, STR(""), buf_str(&row));
-    buf_done(&row);
-}
+#include "model/ledger/testing/signed_fixture.h"
 
 static void prove(struct signed_ledger *l, const char *key, u64 at, struct buf *file,
                   struct proof *out)

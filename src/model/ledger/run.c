@@ -116,8 +116,9 @@ err text_find(struct ledger *l, str key, struct ledger_text *out)
 {
     str row;
     bool found;
-    err e = ledger_get(l, LEDGER_ROW_KEY, key, &row, &found);
 
+    if (l->is_copy) return signed_state_find(l, key, out);
+    err e = ledger_get(l, LEDGER_ROW_KEY, key, &row, &found);
     *out = (struct ledger_text){0};
     if (e || !found) return e;
     return ledger_text_read(row, out) ? OK : ERR_CORRUPT;
@@ -255,6 +256,14 @@ static err run_for_all(struct ledger *l, const struct entry *e, const struct ent
     return failed;
 }
 
+err ledger_run_words(struct ledger *l, const struct entry *e, const struct entry_command *words,
+                     struct buf *reply)
+{
+    if (UNLIKELY(words->argc && str_is_word(words->argv[0], KV_FOR)))
+        return run_for_all(l, e, words, reply);
+    return run_words(l, e, words, reply);
+}
+
 static err run_command(struct ledger *l, str bytes, struct buf *reply)
 {
     struct entry_command words;
@@ -267,10 +276,7 @@ static err run_command(struct ledger *l, str bytes, struct buf *reply)
         buf_append_text(reply, "-" REFUSAL_NO_TRANSACTIONS "\r\n");
         return OK;
     }
-    if (UNLIKELY(words.argc && str_is_word(words.argv[0], KV_FOR)))
-        failed = run_for_all(l, &e, &words, reply);
-    else
-        failed = run_words(l, &e, &words, reply);
+    failed = ledger_run_words(l, &e, &words, reply);
     entry_command_done(&words);
     return failed;
 }

@@ -217,7 +217,7 @@ struct machine_backup {
 
 struct machine_backup_ops {
     /* Appends what `row` needs of the present state, which may outlive the machine, and counts the
-     * rows. */
+     * rows. UINT64_MAX: the machine has no count. */
     void (*begin)(const struct machine *m, struct buf *state, u64 *rows);
     /* Appends the record for a row of the store, or the next piece of a large row.
      *

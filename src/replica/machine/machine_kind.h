@@ -12,5 +12,6 @@ enum replica_machine {
     REPLICA_TOPIC = 7,
     REPLICA_COORDINATOR = 8,
     REPLICA_BUCKET = 9,
+    REPLICA_LEDGER_COPY = 10,
     REPLICA_MACHINES
 };

@@ -398,7 +398,7 @@ err part_rows_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t by
     err e = next_rows(&w, cursor, bytes, last);
     buf_done(&w.done);
     *rows = w.told;
-    if (!e && *last && r->told != r->keys) { /* better none than one that lacks something */
+    if (!e && *last && r->told != r->keys && r->keys != UINT64_MAX) { /* better none than one that lacks something */
         env_log(r->env, LOG_ERROR, "backup: partition %llu had %llu keys at the cut, and %llu were found",
                 (unsigned long long)r->part, (unsigned long long)r->keys, (unsigned long long)r->told);
         return ERR_STALE;

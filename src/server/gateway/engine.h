@@ -44,6 +44,10 @@ struct engine_ops {
     struct machine *(*make_machine)(void *self, struct store *store,
                                     const struct parts_place *place);
     const struct backup_format *backup; /* of the records of its backups; NULL: it has none */
+    /* Of ledgers only. The read-only machine that takes a restore; and the batch of the newest signed
+     * checkpoint, which a backup without a quorum can take from `m`, or 0. */
+    struct machine *(*make_copy)(void *self, struct store *store, const struct parts_place *place);
+    u64 (*backup_batch)(struct machine *m);
     /* False: `m` is not a state machine of this engine. */
     bool (*status)(const struct machine *m, struct engine_status *out);
     /* Visits the values that a replica has of a key. Only engines that merge writes have it. */

@@ -110,8 +110,8 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     if (!level_from_u64(from->settings[CORE_LEVEL], &k->level)) k->level = (struct level){0}; /* strongest */
     const struct engine_traits *traits = core_engine_traits(from);
     k->merges_writes = traits->merges_writes;
-    k->self_governed = traits->self_governed;
-    k->single_key = !traits->multi_key;
+    k->self_governed = traits->self_governed || from->settings[CORE_MODEL] == CORE_MODEL_LEDGER_COPY;
+    k->single_key = !traits->multi_key || k->self_governed;
     u64 conflict = from->settings[CORE_CONFLICT];
     k->entry_flags = conflict < CORE_CONFLICTS ? conflict_flags[conflict] : 0;
     for (u32 i = 0, near = 0; i < k->count; i++) {

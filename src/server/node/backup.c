@@ -6,13 +6,13 @@
 #include "server/gateway/routes.h"
 #include "model/core/definitions.h"
 #include "replica/machine/backup.h"
-#include "server/node/models.h"
+#include "server/node/backup_formats.h"
+#include "server/node/engines.h"
 #include "server/node/node_state.h"
 
-static void tell(const struct partition *h, u64 hlc, backup_each_fn each, void *context)
+static void tell(const struct partition *h, struct backup_group g, backup_each_fn each, void *context)
 {
-    struct backup_group g = {.group = h->id, .hlc = hlc};
-
+    g.group = h->id;
     g.state = (u8)part_cut_state(h->part, &g.stamp, &g.index);
     each(context, &g);
 }
@@ -37,10 +37,23 @@ static bool has_span_of_map(const struct node *n, const struct partition *h)
 }
 
 /* NULL: a backup does not take this replica. */
-static struct partition *source_at(struct node *n, u32 i)
+static struct partition *source_at(struct node *n, u32 i, struct backup_group *out)
 {
     struct partition *h = group_at(n, i);
-    return h && h->gateway && has_span_of_map(n, h) && gateway_may_back_up(h->gateway) ? h : NULL;
+
+    if (!h || !h->gateway || !has_span_of_map(n, h)) return NULL;
+    *out = (struct backup_group){.group = h->id};
+    if (gateway_may_back_up(h->gateway)) return h;
+    out->unconfirmed_batch = engines_at(CORE_ENGINE_LEDGER)->backup_batch(part_machine(h->part));
+    return out->unconfirmed_batch ? h : NULL;
+}
+
+void node_backup_begin(struct node *n)
+{
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        struct partition *h = group_at(n, i);
+        if (h && h->gateway) gateway_note_backup(h->gateway);
+    }
 }
 
 void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context)
@@ -48,8 +61,8 @@ void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void
     nanos until = env_mono(n->self.env) + u64_min(how_long, BACKUP_HOLD_MAX);
 
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
-        struct partition *h = source_at(n, i);
-        struct backup_group g = {.group = h ? h->id : 0};
+        struct backup_group g;
+        struct partition *h = source_at(n, i, &g);
         if (h && part_cut_drain(h->part, until, &g.is_drained)) each(context, &g);
     }
 }
@@ -57,13 +70,13 @@ void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void
 void node_backup_hold(struct node *n, u64 id, nanos how_long, bool is_undrained, backup_each_fn each, void *context)
 {
     nanos until = env_mono(n->self.env) + u64_min(how_long, BACKUP_HOLD_MAX);
-    u64 hlc;
 
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
-        struct partition *h = source_at(n, i);
-        if (!h || !(is_undrained ? part_cut_hold_undrained : part_cut_hold)(h->part, id, until, &hlc)) continue;
+        struct backup_group g;
+        struct partition *h = source_at(n, i, &g);
+        if (!h || !(is_undrained ? part_cut_hold_undrained : part_cut_hold)(h->part, id, until, &g.hlc)) continue;
         parts_touch(n->host.parts, h);
-        tell(h, hlc, each, context);
+        tell(h, g, each, context);
     }
 }
 
@@ -76,7 +89,7 @@ void node_backup_cut(struct node *n, u64 id, u64 stamp, backup_each_fn each, voi
         if (!h || part_cut_state(h->part, &before, &index) != PART_CUT_HELD) continue;
         if (part_cut_make(h->part, id, stamp) && h->gateway) gateway_note_backup(h->gateway);
         parts_touch(n->host.parts, h);
-        tell(h, 0, each, context);
+        tell(h, (struct backup_group){0}, each, context);
     }
 }
 
@@ -87,7 +100,7 @@ void node_backup_state(struct node *n, backup_each_fn each, void *context)
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = group_at(n, i);
         if (h && part_cut_state(h->part, &stamp, &index) != PART_CUT_NONE)
-            tell(h, 0, each, context);
+            tell(h, (struct backup_group){0}, each, context);
     }
 }
 
@@ -151,7 +164,7 @@ static err put_definitions(struct node *n, u64 group, struct buf *out, u32 *rows
 
     if (!p) return map ? ERR_STALE : OK;
     const struct core_definition *const *all = core_definitions(map, p->keyspace, &count);
-    u8 type = node_model_of(core_keyspace(map, p->keyspace))->backup->definition_type;
+    u8 type = backup_format_of_model(core_keyspace(map, p->keyspace))->definition_type;
     for (u8 kind = 1; kind < CORE_DEFINITION_KINDS; kind++) {
         for (u32 i = 0; i < count; i++) {
             if (all[i]->kind != kind) continue;

@@ -8,16 +8,19 @@
 
 struct backup_group {
     u64 group;
-    u64 hlc;          /* held: the greatest stamp it has given */
-    u64 stamp, index; /* of its cut */
-    u8 state;         /* enum part_cut_state */
-    bool is_drained;  /* node_backup_drain: no transaction over partitions is open */
+    u64 hlc;               /* held: the greatest stamp it has given */
+    u64 stamp, index;      /* of its cut */
+    u64 unconfirmed_batch; /* of a ledger's member whose checkpoint may lack earlier writes */
+    u8 state;              /* enum part_cut_state */
+    bool is_drained;       /* node_backup_drain: no transaction over partitions is open */
 };
 typedef void (*backup_each_fn)(void *context, const struct backup_group *g);
 
 #define BACKUP_HOLD_MAX                                                                            \
     (1200 * NANOS_MS) /* shorter than clients wait: a hold that is forgotten costs no error */
 
+/* Leaderless replicas catch up anew, although they may have done so for an aborted backup. */
+void node_backup_begin(struct node *n);
 /* The groups that could be held here prepare no new transaction for so long, and are named. */
 void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context);
 /* Of those led here: they stamp nothing for so long. Who is not named did not hold. */

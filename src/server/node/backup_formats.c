@@ -20,9 +20,16 @@ const struct backup_format *backup_format_of(u8 record_type)
     return NULL;
 }
 
+const struct backup_format *backup_format_of_model(const struct core_keyspace *k)
+{
+    if (k->settings[CORE_MODEL] == CORE_MODEL_LEDGER_COPY)
+        return engines_at(CORE_ENGINE_LEDGER)->backup;
+    return node_model_of(k)->backup;
+}
+
 const struct restore_model *restore_model_of(const struct core_keyspace *k)
 {
-    const struct backup_format *format = node_model_of(k)->backup;
+    const struct backup_format *format = backup_format_of_model(k);
 
     return format && k->id != CORE_KEYSPACE ? format->model : NULL;
 }

@@ -7,5 +7,6 @@ struct core_keyspace;
 
 /* NULL, all: this program knows none. */
 const struct backup_format *backup_format_of(u8 record_type);
+const struct backup_format *backup_format_of_model(const struct core_keyspace *k);
 const struct restore_model *restore_model_of(const struct core_keyspace *k);
 const struct restore_model *restore_model_named(str name);

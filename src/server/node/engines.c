@@ -18,6 +18,7 @@ void engines_register(struct self *self, struct replica_host *host)
     self->engines = engines;
     for (u32 i = 0; i < CORE_ENGINES; i++)
         if (engines[i]) host->machines[engines[i]->machine] = engines[i]->make_machine;
+    host->machines[REPLICA_LEDGER_COPY] = ledgers_engine.make_copy;
 }
 
 const struct engine_ops *engines_at(u32 index) { return engines[index]; }

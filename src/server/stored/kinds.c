@@ -20,8 +20,10 @@ const struct stored_kind stored_kinds[] = {
     {.name = "keys",
      .what =
          "The keys of a linearizable Redis keyspace, with its sagas, its prepared transactions, "
-         "and the encryption keys of its subjects.",
-     IN(REDIS, RAFT),
+         "and the encryption keys of its subjects. Also the rows of a restored ledger.",
+     .models = BIT(CORE_MODEL_REDIS) | BIT(CORE_MODEL_LEDGER_COPY),
+     .engines = BIT(CORE_ENGINE_RAFT),
+     .definitions = STORED_ALWAYS,
      .place = STORED_IN_REPLICAS,
      .measure = measure_replica,
      .bytes = IN_STORE,
@@ -68,8 +70,8 @@ const struct stored_kind stored_kinds[] = {
      .measure = measure_replica,
      .bytes = IN_STORE,
      .freed_by = "Deletes, `ledger keep` for the history, and `ks drop`.",
-     .backup = STORED_BACKUP_MISSING,
-     .restore = STORED_MISSING "no backup has a ledger.",
+     .backup = STORED_BACKUP_SIGNED,
+     .restore = "As a read-only copy, from format level 4.",
      .scrub = STORE_SCRUB,
      .erase = NO_SUBJECTS,
      .flows = "Proofs, and the agents that verify the ledger."},

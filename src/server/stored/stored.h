@@ -30,11 +30,11 @@ enum stored_backup {
     STORED_BACKUP_FROM_LEADER = 1, /* the rows of each partition's leader, at one timestamp */
     STORED_BACKUP_MERGED,          /* the rows of one replica that has caught up with the others */
     STORED_BACKUP_FROM_MAJORITY,   /* the latest state of each key among a majority */
+    STORED_BACKUP_SIGNED,          /* the rows of one member, with a recent signed checkpoint */
     STORED_BACKUP_BLOBS,           /* the blobs that the main data names */
     STORED_BACKUP_DOCUMENTS,       /* what the admin API lists */
     STORED_BACKUP_WITH_MAIN_DATA,
     STORED_BACKUP_LEFT_OUT, /* on purpose; `restore` says what follows */
-    STORED_BACKUP_MISSING,
 };
 
 struct stored_copy { /* what one node has of one group */

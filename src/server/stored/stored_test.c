@@ -2,8 +2,8 @@
 
 #include "base/testing/test.h"
 #include "model/core/definition_kinds.h"
+#include "server/node/backup_formats.h"
 #include "server/node/engines.h"
-#include "server/node/models.h"
 
 TEST(stored, every_column_is_answered)
 {
@@ -37,7 +37,8 @@ static const struct stored_kind *main_data_of(u32 model, u32 engine)
 TEST(stored, every_model_and_engine_has_one_main_row)
 {
     for (u32 model = 0; core_model_at(model); model++) {
-        bool has_format = node_model_at(core_model_at(model)->machine)->backup;
+        bool has_format = backup_format_of_model(
+            &(struct core_keyspace){.settings[CORE_MODEL] = model});
         CHECK_EQ(main_data_of(model, CORE_ENGINE_RAFT)->backup == STORED_BACKUP_FROM_LEADER,
                  has_format);
     }

@@ -66,7 +66,7 @@ def body(suite: Suite) -> None:
     parser.add_argument("--seed", type=int, default=1)
     seed = parser.parse_args().seed
     backup = os.path.join(suite.dir, "backup")
-    chosen = [c for c in CONFIGURATIONS if c.kind != "ledger"]  # a backup has no ledgers
+    chosen = [c for c in CONFIGURATIONS if c.kind != "ledger"]  # see operations/backups
     with Cluster(os.path.join(suite.dir, "source"), 3, FLAGS) as source:
         source.start()
         administer(source, "settings", "clock-bound=0")  # a busy machine exceeds any bound

@@ -9,6 +9,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspa
 import damage
 import erasures
 import incremental
+import ledgers
 import rehearsals
 import scale
 import schedules
@@ -22,5 +23,5 @@ def in_own_directory(case):
 
 if __name__ == "__main__":
     CASES = damage.CASES + incremental.CASES + rehearsals.CASES + scale.CASES
-    CASES += schedules.CASES + erasures.CASES
+    CASES += schedules.CASES + erasures.CASES + ledgers.CASES
     run_cases("backups", [(claim, in_own_directory(case)) for claim, case in CASES])

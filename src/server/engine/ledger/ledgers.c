@@ -1,6 +1,8 @@
 /* See ledgers.h. */
 #include "server/engine/ledger/ledgers_internal.h"
 
+#include "model/ledger/backup.h"
+#include "model/ledger/copy.h"
 #include "server/engine/replica_set/program_order.h"
 
 #ifdef QUORATE_LIAR /* tests/engines/ledger/liar.c: a target of its own */
@@ -373,8 +375,7 @@ static const char *refusal_of(const struct ledgers *l, const struct gateway_requ
         return "-ERR a ledger takes commands of at most 1 MiB, because every member stores them "
                "permanently\r\n";
     if (!r->entry || entry_decode(rcbuf_str(r->entry), &e)) return NULL;
-    if (!ask_is_sound(r->entry))
-        return "-ERR syntax error: Q.PROOF key [SINCE batch] [AT batch]\r\n";
+    if (!ask_is_sound(r->entry)) return LEDGER_PROOF_SYNTAX;
     bool has_session = e.op == ENTRY_SESSION_OPEN || e.op == ENTRY_SESSION_CLOSE ||
                        !mem_equal(e.session.bytes, none.bytes, sizeof none.bytes);
     return has_session ? "-ERR a ledger has no sessions: use quorate agent, which retries each "
@@ -581,6 +582,13 @@ static struct machine *make_machine(void *self, struct store *store,
                               &(struct ledger_options){.keyspace_first = place->keyspace_first});
 }
 
+static struct machine *make_copy(void *self, struct store *store, const struct parts_place *place)
+{
+    (void)self;
+    return ledger_copy_new(store,
+                           &(struct ledger_options){.keyspace_first = place->keyspace_first});
+}
+
 static bool machine_status(const struct machine *m, struct engine_status *out)
 {
     struct ledger_position position;
@@ -598,6 +606,9 @@ static bool machine_status(const struct machine *m, struct engine_status *out)
 const struct engine_ops ledgers_engine = {
     .machine = REPLICA_LEDGER,
     .make_machine = make_machine,
+    .backup = &ledger_backup_format,
+    .make_copy = make_copy,
+    .backup_batch = ledger_backup_batch,
     .status = machine_status,
     .make = ledgers_new,
     .free = ledgers_free,
@@ -613,6 +624,8 @@ const struct engine_ops ledgers_engine = {
     .has_caught_up = ledgers_has_caught_up,
     .on_frame = ledgers_on_frame,
     .may_leave = ledgers_may_leave,
+    .may_back_up = ledgers_may_back_up,
+    .note_backup = ledgers_note_backup,
     .needs_node = ledgers_needs_node,
     .is_excluded = ledgers_is_excluded,
 };

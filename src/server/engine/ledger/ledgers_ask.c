@@ -4,8 +4,6 @@
 #include "model/kv/redis/growth.h"
 #include "wire/resp/resp.h"
 
-#include <stdio.h>
-
 #ifdef QUORATE_LIAR
 void liar_reply(str *replies);
 #else
@@ -242,27 +240,13 @@ static bool is_signed(struct ledgers *l, u64 index)
            s.index >= index;
 }
 
-static bool read_question(const struct entry_command *words, struct ledger_question *out)
-{
-    *out = (struct ledger_question){.key = words->argv[1]};
-    for (u32 i = 2; i < words->argc; i += 2) {
-        bool is_since = str_is_word(words->argv[i], "since");
-        i64 batch;
-        if ((!is_since && !str_is_word(words->argv[i], "at")) || i + 1 == words->argc ||
-            !str_to_i64(words->argv[i + 1], &batch) || batch <= 0)
-            return false;
-        *(is_since ? &out->since : &out->at) = (u64)batch;
-    }
-    return true;
-}
-
 bool ask_is_sound(const struct rcbuf *entry)
 {
     struct entry_command words;
     struct ledger_question question;
 
     if (!open_words(entry, &words)) return true;
-    bool ok = !str_is_word(words.argv[0], "q.proof") || read_question(&words, &question);
+    bool ok = !str_is_word(words.argv[0], "q.proof") || ledger_read_question(&words, &question);
     entry_command_done(&words);
     return ok;
 }
@@ -270,30 +254,13 @@ bool ask_is_sound(const struct rcbuf *entry)
 static bool tell_proof(struct ledgers *l, struct asked *a)
 {
     struct entry_command words;
-    struct ledger_question question;
     struct buf proof = {0};
 
     if (!is_signed(l, a->behind)) return false;
     bool ok = open_words(a->entry, &words);
     assert(ok);
-    ok = read_question(&words, &question);
-    assert(ok);
-    u64 from = ledger_kept_from(ledgers_machine(l));
-    if ((question.at && question.at < from) || (question.since && question.since < from)) {
-        char text[160];
-        snprintf(text, sizeof text,
-                 "NOHISTORY this ledger keeps its history from batch %llu on; earlier batches have "
-                 "no proofs",
-                 (unsigned long long)from);
-        refuse(l, a, text);
-        entry_command_done(&words);
-        return true;
-    }
-    err e = ledger_prove(ledgers_machine(l), &question, &proof);
-    if (!e) reply_bulk(l, a, buf_str(&proof));
-    if (e == ERR_NOT_FOUND) refuse(l, a, "ERR the members have not signed such a state yet");
-    if (e && e != ERR_NOT_FOUND)
-        refuse(l, a, "ERR this replica cannot build a proof of its state; ask another member");
+    ledger_answer_proof(ledgers_machine(l), &words, &proof);
+    reply_text(l, a, &proof);
     entry_command_done(&words);
     buf_done(&proof);
     return true;

@@ -142,6 +142,10 @@ struct ledgers {
     struct ledger_keys writer; /* of requests of this node's clients while it is no member */
     bool has_writer;
     nanos who_at;
+
+    /* ledgers_backup.c */
+    struct gateway_request backup_proof;
+    nanos backup_confirmed_until;
 };
 
 enum ask_kind {
@@ -236,6 +240,10 @@ void agent_on_reply(struct ledgers *l, node_id from, str rest);
 void agent_on_call(struct ledgers *l, node_id from, str request);
 void agent_answer(struct ledgers *l, node_id to, const struct digest *hash, str replies);
 void agent_free_all(struct ledgers *l);
+
+/* ledgers_backup.c */
+bool ledgers_may_back_up(struct engine *e);
+void ledgers_note_backup(struct engine *e);
 
 /* ledgers_disk.c */
 void disk_stage(struct ledgers *l, const struct pbft_actions *out);
