@@ -2,10 +2,13 @@
 
 #include "model/core/definitions.h"
 #include "model/core/hidden.h"
+#include "model/core/topics.h"
 #include "server/cluster/backup_schedule.h"
 #include "server/self/metric.h"
 
 #include <ctype.h>
+
+#define ABSENT_BYTES_MAX (4 * KIB)
 
 struct schedule_walk { /* zero to begin */
     u32 next;
@@ -82,13 +85,38 @@ void admin_put_schedules(const struct admin_door *d, struct buf *out, bool *firs
     buf_append_u8(out, ']');
 }
 
-static void put_age(struct buf *out, const char *metric, str name, u64 then_ms, u64 now_ms)
+static void put_age(struct buf *out, const char *metric, const char *label, str name, u64 then_ms,
+                    u64 now_ms)
 {
-    buf_printf(out, "quorate_%s{schedule=\"%.*s\"} ", metric, STR_ARG(name));
+    buf_printf(out, "quorate_%s{%s=\"%.*s\"} ", metric, label, STR_ARG(name));
     if (then_ms)
         buf_printf(out, "%lu\n", schedule_age_ms(then_ms, now_ms) / 1000);
     else
         buf_append_text(out, "+Inf\n");
+}
+
+static void put_keyspace_ages(const struct admin_door *d, const char *metric, bool is_rehearsed,
+                              struct buf *out)
+{
+    u32 count;
+
+    if (!next_schedule(d, &(struct schedule_walk){0})) return;
+    const struct core_keyspace *const *all = core_keyspaces(map_newest(node_map(d->node)), &count);
+    for (u32 i = 0; i < count; i++) {
+        const struct core_keyspace *k = all[i];
+        const struct core_text label = core_keyspace_label(k);
+        u64 newest_ms = 0;
+        if (k->id == CORE_KEYSPACE || k->hidden ||
+            (core_keyspace_model(k)->is_internal && !core_is_topic(k)))
+            continue;
+        for (struct schedule_walk w = {0}; next_schedule(d, &w);) {
+            const struct backup_schedule *s = &w.schedule;
+            if (schedule_has_keyspace(s, is_rehearsed ? s->absent.rehearsed : s->absent.complete,
+                                      k->id, core_str(&label)))
+                newest_ms = u64_max(newest_ms, is_rehearsed ? s->rehearsed_ms : s->complete_ms);
+        }
+        put_age(out, metric, "keyspace", core_str(&label), newest_ms, wall_ms(d));
+    }
 }
 
 void admin_schedule_metrics(const struct admin_door *d, struct buf *out)
@@ -98,12 +126,21 @@ void admin_schedule_metrics(const struct admin_door *d, struct buf *out)
     metric_head(out, "backup_age_seconds", "gauge",
                 "Age of each schedule's last complete backup; +Inf if there is none.");
     for (struct schedule_walk w = {0}; next_schedule(d, &w);)
-        put_age(out, "backup_age_seconds", w.name, w.schedule.complete_ms, now_ms);
+        put_age(out, "backup_age_seconds", "schedule", w.name, w.schedule.complete_ms, now_ms);
     metric_head(
         out, "backup_rehearsal_age_seconds", "gauge",
         "Age of each schedule's last backup that passed a rehearsal; +Inf if there is none.");
     for (struct schedule_walk w = {0}; next_schedule(d, &w);)
-        put_age(out, "backup_rehearsal_age_seconds", w.name, w.schedule.rehearsed_ms, now_ms);
+        put_age(out, "backup_rehearsal_age_seconds", "schedule", w.name, w.schedule.rehearsed_ms,
+                now_ms);
+    metric_head(
+        out, "keyspace_backup_age_seconds", "gauge",
+        "Age of the last complete scheduled backup that has the keyspace; +Inf if there is none.");
+    put_keyspace_ages(d, "keyspace_backup_age_seconds", false, out);
+    metric_head(
+        out, "keyspace_rehearsal_age_seconds", "gauge",
+        "Age of the last rehearsed scheduled backup that has the keyspace; +Inf if there is none.");
+    put_keyspace_ages(d, "keyspace_rehearsal_age_seconds", true, out);
     metric_head(out, "backup_healthy", "gauge",
                 "0 if the schedule has no agent, or its backup, rehearsal or expiry is failed, "
                 "partial or overdue.");
@@ -201,15 +238,31 @@ bool admin_make_schedule_drop(struct admin_request *r, const struct core *map,
     return begin_change(r, map, cmd, &(struct backup_schedule){0}) || refuse_unknown(r);
 }
 
+/* For struct schedule_absent. A list that is cut short only makes later keyspaces look older. */
+static str list_absent(const struct core *map, u8 ids[ABSENT_BYTES_MAX])
+{
+    u32 count, len = 0;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i <= count && len < ABSENT_BYTES_MAX; i++) {
+        if (i < count && !all[i]->hidden) continue;
+        put_u32(ids + len, i < count ? all[i]->id : core_cluster(map)->next_keyspace);
+        len += 4;
+    }
+    return str_from(ids, len);
+}
+
 bool admin_make_schedule_report(struct admin_request *r, const struct core *map,
                                 struct core_command *cmd)
 {
     str agent = admin_param(r->params, "agent"), event = admin_param(r->params, "event");
     struct problem problem = {0};
     struct backup_schedule s;
+    u8 absent[ABSENT_BYTES_MAX];
 
     if (!begin_change(r, map, cmd, &s)) return refuse_unknown(r);
     if (str_equal(event, STR("begin"))) {
+        s.absent.begun = list_absent(map, absent);
         cmd->if_epoch = core_cluster(map)->epoch;
         if (is_another_running(r->door, r->name))
             (void)problem_set_code(&problem, "INUSE", "another schedule is taking a backup");

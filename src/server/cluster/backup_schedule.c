@@ -1,5 +1,6 @@
 #include "server/cluster/backup_schedule.h"
 
+#include "base/glob.h"
 #include "base/options.h"
 
 enum {
@@ -78,6 +79,9 @@ bool schedule_decode(str text, struct backup_schedule *out)
     out->rehearsed_ms = reader_u64(&r);
     out->agent = reader_str(&r, reader_u8(&r));
     str options = reader_str(&r, reader_u32(&r));
+    out->absent.begun = reader_str(&r, reader_u32(&r));
+    out->absent.complete = reader_str(&r, reader_u32(&r));
+    out->absent.rehearsed = reader_str(&r, reader_u32(&r));
     return format == FORMAT && !reader_end(&r) && read_options(out, options, &(struct problem){0});
 }
 
@@ -91,8 +95,11 @@ void schedule_encode(const struct backup_schedule *s, struct buf *out)
     buf_append_u64(out, s->rehearsed_ms);
     buf_append_u8(out, (u8)s->agent.len);
     buf_append_str(out, s->agent);
-    buf_append_u32(out, (u32)s->options.len);
-    buf_append_str(out, s->options);
+    const str texts[] = {s->options, s->absent.begun, s->absent.complete, s->absent.rehearsed};
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        buf_append_u32(out, (u32)texts[i].len);
+        buf_append_str(out, texts[i]);
+    }
 }
 
 /* ---- Changes ---- */
@@ -115,6 +122,7 @@ bool schedule_set_options(struct backup_schedule *s, str options, struct problem
         str_equal(old.exclude, s->exclude))
         return true;
     s->begun_ms = s->complete_ms = s->rehearsed_ms = 0; /* these backups were of other data */
+    s->absent = (struct schedule_absent){0};
     s->flags = 0;
     return true;
 }
@@ -150,8 +158,14 @@ bool schedule_report(struct backup_schedule *s, str agent, str event, u64 now_ms
     if (e == ACQUIRE) set_agent(s, agent);
     if (e == RELEASE) set_agent(s, STR(""));
     if (e == BEGIN) s->begun_ms = now_ms;
-    if (e == COMPLETE) s->complete_ms = s->begun_ms;
-    if (e == REHEARSED) s->rehearsed_ms = s->begun_ms;
+    if (e == COMPLETE) {
+        s->complete_ms = s->begun_ms;
+        s->absent.complete = s->absent.begun;
+    }
+    if (e == REHEARSED) {
+        s->rehearsed_ms = s->begun_ms;
+        s->absent.rehearsed = s->absent.begun;
+    }
     s->flags = (s->flags & ~events[e].clears) | events[e].sets;
     s->renewed_ms = now_ms;
     return true;
@@ -162,6 +176,23 @@ bool schedule_report(struct backup_schedule *s, str agent, str event, u64 now_ms
 u64 schedule_age_ms(u64 then_ms, u64 now_ms)
 {
     return now_ms > then_ms ? now_ms - then_ms : then_ms - now_ms;
+}
+
+static bool matches(str patterns, str label)
+{
+    while (patterns.len)
+        if (glob_match(str_cut(&patterns, ','), label)) return true;
+    return false;
+}
+
+bool schedule_has_keyspace(const struct backup_schedule *s, str absent, u32 id, str label)
+{
+    u32 next_absent = 0;
+
+    for (struct reader r = reader_of(absent); next_absent < id && reader_left(&r) >= 4;)
+        next_absent = reader_u32(&r);
+    return id < next_absent && !matches(s->exclude, label) &&
+           (!s->include.len || matches(s->include, label));
 }
 
 bool schedule_has_agent(const struct backup_schedule *s, u64 now_ms)

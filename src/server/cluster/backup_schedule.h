@@ -17,6 +17,12 @@ enum schedule_flag { /* stored */
                      SCHEDULE_EXPIRY_FAILED = BIT(5),
 };
 
+/* The keyspaces that a backup could not have: ascending ids as u32 of the hidden keyspaces, and last
+ * the id from which on no keyspace counts as included. Empty: there is no such backup. */
+struct schedule_absent {
+    str begun, complete, rehearsed;
+};
+
 struct backup_schedule { /* borrows its texts */
     str options;         /* a stored list: base/options.h */
     str to, include, exclude;
@@ -25,6 +31,7 @@ struct backup_schedule { /* borrows its texts */
     str agent;
     u64 renewed_ms;
     u64 begun_ms, complete_ms, rehearsed_ms; /* when each of these backups began */
+    struct schedule_absent absent;
     u32 flags;
 };
 
@@ -39,6 +46,8 @@ bool schedule_report(struct backup_schedule *s, str agent, str event, u64 now_ms
 
 /* A time in the future counts as old too, so that a wrong clock hides no missing backup. */
 u64 schedule_age_ms(u64 then_ms, u64 now_ms);
+/* `absent` is a member of s->absent. */
+bool schedule_has_keyspace(const struct backup_schedule *s, str absent, u32 id, str label);
 bool schedule_has_agent(const struct backup_schedule *s, u64 now_ms);
 bool schedule_is_backup_due(const struct backup_schedule *s, u64 now_ms);
 bool schedule_is_rehearsal_due(const struct backup_schedule *s, u64 now_ms);

@@ -220,7 +220,25 @@ def failing_machines(directory):
         equal(list(runs(repository)[-1].glob("base-*")), [])
 
 
+def ages_by_keyspace(directory):
+    with started(directory) as c:
+        command(c, "settings", "drop=keep")
+        for name in "dropped", "excluded", "kept":
+            c.make_keyspace(name, "replicas=1")
+        command(c, "ks", "drop", "dropped", "--yes")
+        schedule(c, directory, "every=1h", "keep=1h", "exclude=ex*")
+        with running_agent(c, "main"):
+            await_metric(c, 1)
+        command(c, "ks", "undrop", "dropped")
+        c.make_keyspace("later", "replicas=1")
+        ages = {line.split('"')[1]: line.split()[1] for line in c.node(1).metrics().splitlines()
+                if line.startswith("quorate_keyspace_backup_age_seconds")}
+        absent = {name for name, age in ages.items() if age == "+Inf"}
+        expect(absent == {"dropped", "excluded", "later"} and "kept" in ages, f"the ages: {ages}")
+
+
 CASES = [
+    ("only a keyspace that a backup has gets an age", ages_by_keyspace),
     ("a schedule survives its agent and a node, and no restored cluster inherits it", takeover),
     ("a schedule's expiry spares foreign files and each last complete backup", expiry),
     ("a schedule backs up, rehearses and expires in S3", on_s3),
