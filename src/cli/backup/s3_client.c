@@ -89,7 +89,7 @@ bool s3_client_claim(const char *path, bool *is_taken)
     struct s3_operation c = {"PUT", without_scheme(path), .body = buf_str(&token),
                              .extra = {STR("If-None-Match"), STR("*")}, .result_field = "ETag"};
     bool ok = s3_operation_run(&c) || c.answer.status == 501;
-    *is_taken = c.answer.status == 412 || c.answer.status == 409;
+    *is_taken = c.answer.status == 412 || s3_http_has_code(&c.answer, "ConditionalRequestConflict");
     if (*is_taken && s3_client_read(path, 0, token.len, &found, &size))
         *is_taken = !(ok = str_equal(buf_str(&found), buf_str(&token)));
     s3_http_response_done(&c.answer);

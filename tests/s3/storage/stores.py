@@ -2,6 +2,7 @@
 second cluster, which checks every signature."""
 import contextlib
 import json
+import re
 from collections import Counter
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
@@ -104,21 +105,35 @@ def transient_errors(directory):
             setup.restore(f"s3://backups/{i}-next")
 
 
-def permanent_errors(directory):
+def documented_errors(client):
+    """The other codes of AWS's API description, which the SDK ships."""
+    text = client.meta.service_model.shape_for("Error").members["Code"].documentation
+    found = re.findall(r"(?<!Status )Code:\s+([A-Z]\w+).*?Code:\s+(\d{3}|N/A)",
+                       re.sub("<[^>]+>", " ", text))
+    expect(len(found) > 70, "the SDK lists the error codes")
+    errors = {(int(status.replace("N/A", "400")), code) for code, status in found}
+    return sorted(errors - {*TRANSIENT, *PERMANENT})
+
+
+def permanent_errors(directory, list_errors=lambda _: PERMANENT):
     kinds = set()
     with Setup(directory, 17 * MIB) as setup:
         setup.front.intercept = lambda request: kinds.add(operation(request))
         setup.run("backup", "s3://backups/good")
         files = names(setup.store.s3(), "backups")
         setup.front.intercept = lambda request: refused.get(operation(request))
-        for status, code in PERMANENT:
+        for status, code in list_errors(setup.store.s3()):
             for kind in sorted(kinds - {("GET", "location"), ("DELETE",)}):  # both are optional
+                if "If-None-Match" in kind and status == 501:  # so is a conditional write
+                    continue
                 refused = {kind: error(status, code)}
-                setup.run("backup", "s3://backups/bad", fails=code)
+                is_taken = "If-None-Match" in kind and status == 412
+                setup.run("backup", "s3://backups/bad", fails="exist" if is_taken else code)
                 same(names(setup.store.s3(), "backups"), files)
                 same(setup.store.s3().list_multipart_uploads(Bucket="backups").get("Uploads"), None)
             refused = {("GET",): error(status, code)}
-            setup.run("restore", "s3://backups/good", "box", fails=code)
+            setup.run("restore", "s3://backups/good", "box",
+                      fails="damaged" if status == 416 else code)
         refused = dict.fromkeys([("PUT",), ("DELETE",)], error(403, "AccessDenied"))
         setup.run("backup", "s3://backups/bad", fails="files may be left")
         setup.restore("s3://backups/good")
@@ -230,6 +245,8 @@ def addresses(directory):
 CASES = [
     ("backups and restores survive each transient S3 error at each request", transient_errors),
     ("a backup names each permanent S3 error, and what is left", permanent_errors),
+    ("a backup names every other error code that AWS documents",
+     lambda directory: permanent_errors(directory, documented_errors)),
     ("a large file has equal parts, and continues in a second object", large_files),
     ("a backup renews credentials from a file, a process and a web identity", credentials),
     ("a backup follows redirects, and uses proxies and virtual hosts", addresses),
