@@ -24,7 +24,7 @@ MODES = {
         "--plain", "--plain --cluster"], 3),
     **dict.fromkeys([
         f"{FOUNDED} consumers", f"{FOUNDED} projections", f"{FOUNDED} origins",
-        f"{FOUNDED} recovery", f"{FOUNDED} budgets,sums",
+        f"{FOUNDED} recovery", f"{FOUNDED} replacement", f"{FOUNDED} budgets,sums",
         "--past --founders 3 --workloads snapshots", "--etcd", "--kafka", "--s3", "--links",
         "--drill --features hash,s3,links --steps crash-node"], 3),
 }

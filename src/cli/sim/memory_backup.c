@@ -4,19 +4,10 @@
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/restore_client.h"
 #include "cli/backup/target.h"
-#include "model/core/core.h"
+#include "model/core/hidden.h"
 #include "verify/sim/churn.h"
 
 #include <stdio.h>
-
-static struct http_place any_admin_port(struct tool *t)
-{
-    const struct node_config *node = tool_any_node(t);
-    struct http_place place = {.port = node->admin_port};
-
-    (void)snprintf(place.host, sizeof place.host, "%s", node->host);
-    return place;
-}
 
 void memory_backup_done(struct memory_backup *b)
 {
@@ -80,7 +71,7 @@ static bool take_keyspace(struct memory_backup *b, const struct backup_cut *c, u
 
 bool memory_backup_take(struct memory_backup *b, struct tool *t, const u32 *ids, u32 count)
 {
-    struct backup_cut cut = {.env = &t->env, .place = any_admin_port(t)};
+    struct backup_cut cut = {.env = &t->env, .place = tool_any_admin_port(t)};
     bool is_cut = backup_cut_try(&cut), ok = is_cut;
 
     memory_backup_done(b);
@@ -96,11 +87,11 @@ bool memory_backup_take(struct memory_backup *b, struct tool *t, const u32 *ids,
 /* ---- Restore ---- */
 
 /* A node with an old map would take the name for that of the keyspace that was dropped. */
-static bool open_client(struct restore_client *c, struct tool *t, u32 id)
+bool memory_backup_open_client(struct restore_client *c, struct tool *t, u32 id)
 {
     const struct core *map = t->program.is_cancelled ? NULL : churn_map(t->program.world);
     const struct core_keyspace *k = map ? core_keyspace(map, id) : NULL;
-    struct http_place place = any_admin_port(t);
+    struct http_place place = tool_any_admin_port(t);
 
     *c = (struct restore_client){0};
     return k && restore_client_open_in(c, &t->env, &place, core_str(&k->name)) && c->id == id;
@@ -111,9 +102,11 @@ bool memory_backup_restore(const struct memory_backup *b, struct tool *t, u32 ke
     struct restore_counts counts = {0};
     struct restore_client client;
 
-    while (!open_client(&client, t, id)) {
+    while (!memory_backup_open_client(&client, t, id)) {
         restore_client_close(&client);
         if (!tool_back_off(t)) return false;
+        const struct core *map = churn_map(t->program.world);
+        if (map && core_is_gone_for_clients(map, id)) return false;
     }
     bool ok = true;
     for (const struct memory_file *f = b->files; ok && f < b->files + b->file_count; f++) {

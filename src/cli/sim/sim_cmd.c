@@ -5,8 +5,8 @@
 
 int sim_main(int argc, char **argv)
 {
-    static const struct workload_programs *const programs[] = {&statement_programs,
-                                                               &recovery_programs, NULL};
+    static const struct workload_programs *const programs[] = {
+        &statement_programs, &recovery_programs, &replacement_programs, NULL};
 
     return sim_run_command(argc, argv, programs);
 }

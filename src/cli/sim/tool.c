@@ -24,6 +24,15 @@ const struct node_config *tool_any_node(struct tool *t)
     return &w->hosts[at]->config;
 }
 
+struct http_place tool_any_admin_port(struct tool *t)
+{
+    const struct node_config *node = tool_any_node(t);
+    struct http_place place = {.port = node->admin_port};
+
+    (void)snprintf(place.host, sizeof place.host, "%s", node->host);
+    return place;
+}
+
 bool tool_back_off(struct tool *t) { return program_pause(&t->program, BACK_OFF_MEAN); }
 
 /* ---- RESP ---- */

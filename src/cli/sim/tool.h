@@ -1,6 +1,7 @@
 /* A simulated program with a tool_env, and a connection that is in one keyspace at a time. */
 #pragma once
 
+#include "cli/client/http.h"
 #include "cli/client/tool_env.h"
 #include "verify/sim/program.h"
 #include "verify/sim/reserved_keyspaces.h"
@@ -22,6 +23,7 @@ static inline struct tool *tool_of(struct program *p)
 }
 
 const struct node_config *tool_any_node(struct tool *t);
+struct http_place tool_any_admin_port(struct tool *t);
 /* Sends one inline command. False: the reply is missing or an error, and the next command goes to
  * another node. */
 bool tool_ask(struct tool *t, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -1,4 +1,5 @@
 /* Drops, and the command HIDDEN: see hidden.h. */
+#include "base/mutant.h"
 #include "model/core/core_internal.h"
 #include "model/core/topics_internal.h"
 
@@ -233,7 +234,8 @@ static void switch_to(struct core_call *call, struct core_keyspace *copy)
         return;
     }
     if (!may_drop(call, old) || !check_topic_id(call, copy, old)) return;
-    memcpy(copy->settings, old->settings, sizeof copy->settings);
+    if (!MUTANT(replacement_loses_settings))
+        memcpy(copy->settings, old->settings, sizeof copy->settings);
     copy->topic_config = old->topic_config;
     copy->created_us = old->created_us;
     copy->number = core_keyspace_number(old);

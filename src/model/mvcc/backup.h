@@ -13,6 +13,9 @@ enum mvcc_record_type {                         /* stored numbers; a file has th
 
 extern const struct backup_format mvcc_backup_format; /* restore.c */
 
+struct mvcc_summary;
+/* Only the numbers in `out` are valid. `revision` may be NULL. */
+bool mvcc_restore_read_summary(struct restore_sink *sink, struct mvcc_summary *out, u64 *revision);
 /* Raises the revision of a loaded copy above that of the keyspace that the copy will replace. */
 bool mvcc_restore_overtake(struct restore_sink *copy, struct restore_sink *original);
 /* Writes a record of MVCC_RECORD_KEY as a client would: at a new revision, and without a lease. */

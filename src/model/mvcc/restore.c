@@ -1,4 +1,5 @@
 /* Turns the records of backup.h into loads, and checks those in the node. */
+#include "base/mutant.h"
 #include "model/mvcc/backup.h"
 #include "model/mvcc/codec.h"
 #include "model/mvcc/reply.h"
@@ -101,8 +102,7 @@ static void restorer_free(void *restorer)
     mem_free(r);
 }
 
-/* Only the numbers in `out` are valid. */
-static bool read_summary(struct restore_sink *sink, struct mvcc_summary *out, u64 *revision)
+bool mvcc_restore_read_summary(struct restore_sink *sink, struct mvcc_summary *out, u64 *revision)
 {
     struct buf request = {0}, replies = {0};
     struct mvcc_reply reply;
@@ -123,7 +123,7 @@ static bool has_keys(struct restore_sink *sink, bool *out)
 {
     struct mvcc_summary summary;
 
-    if (!read_summary(sink, &summary, NULL)) return false;
+    if (!mvcc_restore_read_summary(sink, &summary, NULL)) return false;
     *out = summary.in_use || summary.keys || summary.leases;
     return true;
 }
@@ -132,7 +132,7 @@ static bool has_live_keys(struct restore_sink *sink, bool *out)
 {
     struct mvcc_summary summary;
 
-    if (!read_summary(sink, &summary, NULL)) return false;
+    if (!mvcc_restore_read_summary(sink, &summary, NULL)) return false;
     *out = summary.keys;
     return true;
 }
@@ -143,7 +143,8 @@ bool mvcc_restore_overtake(struct restore_sink *copy, struct restore_sink *origi
     struct restorer r = {.sink = copy};
     u64 revision;
 
-    if (!read_summary(original, &summary, &revision)) return false;
+    if (MUTANT(replacement_repeats_revisions)) return true;
+    if (!mvcc_restore_read_summary(original, &summary, &revision)) return false;
     mvcc_encode_load(&r.load);
     mvcc_encode_load_record(MVCC_LOAD_REVISION,
                             &(struct mvcc_row){.mod_revision = revision + REVISION_MARGIN},

@@ -18,7 +18,7 @@ enum { NODES_MIN = 3, RESHAPE_ONE_IN = 3 };
 static const struct reserved {
     const struct workload *workload;
     const char *name;
-    enum { SOURCE, TARGET, CACHE, SNAPSHOTS, TOPIC, PEOPLE } role;
+    enum { SOURCE, TARGET, CACHE, SNAPSHOTS, TOPIC, PEOPLE, ETCD } role;
     const char *key_prefix; /* a range is split at this prefix and a digit */
 } reserved[RESERVED_KEYSPACES] = {
     [CONSUMERS_SOURCE] = {&workload_consumers, CONSUMERS_SOURCE_NAME, SOURCE, "order:"},
@@ -40,6 +40,8 @@ static const struct reserved {
     [SUMS_PARTY] = {&workload_sums, "sums-party", SOURCE, "key:"},
     [SUBJECTS_PEOPLE] = {&workload_subjects, SUBJECTS_PEOPLE_NAME, PEOPLE, NULL},
     [DISK_QUOTA_TENANT] = {&workload_disk_quota, "disk-quota-tenant", SOURCE, "key:"},
+    [REPLACEMENT_KEYS] = {&workload_replacement, "replacement-keys", SOURCE, "key:"},
+    [REPLACEMENT_ETCD] = {&workload_replacement, "replacement-etcd", ETCD, NULL},
 };
 
 static const struct core_keyspace *find(const struct core *map, const struct reserved *r)
@@ -64,7 +66,8 @@ bool reserved_keyspaces_are_needed(const struct world *w)
 bool reserved_keyspaces_include(const struct core_keyspace *k)
 {
     for (u32 i = 0; i < RESERVED_KEYSPACES; i++)
-        if (str_equal(core_str(&k->name), str_of(reserved[i].name))) return true;
+        if (str_equal(core_str(k->hidden ? &k->public_name : &k->name), str_of(reserved[i].name)))
+            return true;
     return str_equal(core_str(&k->name), STR(PAIR_KEYSPACE)) ||
            str_equal(core_str(&k->name), STR(SERVICES_KEYSPACE));
 }
@@ -135,6 +138,12 @@ static void create_keyspace(struct churn *c, struct prng *p, const struct core *
                               : r->role == PEOPLE ? 2
                                                   : 3);
 
+    if (r->role == ETCD) {
+        add_setting(&cmd, "model", "etcd");
+        churn_ask(c, &cmd, r->name, 1);
+        return;
+    }
+    if (r->workload == &workload_replacement) add_setting(&cmd, "value-bytes-max", "4096");
     add_setting(&cmd, "partitions", layouts[layout]);
     str quota = PRINT("%u", DISK_QUOTA_BYTES);
     if (r->workload == &workload_disk_quota)
@@ -228,7 +237,7 @@ bool reserved_keyspaces_reshape(struct churn *c, const struct core *map)
     u32 count = 0;
 
     for (const struct reserved *r = reserved; r < reserved + RESERVED_KEYSPACES; r++)
-        if (r->role != TOPIC && find(map, r)) existing[count++] = r;
+        if (r->role != TOPIC && r->role != ETCD && find(map, r)) existing[count++] = r;
     return count && chance_one_in(p, RESHAPE_ONE_IN) &&
            reshape(c, p, map, existing[prng_below(p, count)]);
 }

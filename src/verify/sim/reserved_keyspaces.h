@@ -29,6 +29,8 @@ enum reserved_keyspace {
     SUMS_PARTY,
     SUBJECTS_PEOPLE,
     DISK_QUOTA_TENANT,
+    REPLACEMENT_KEYS,
+    REPLACEMENT_ETCD,
     RESERVED_KEYSPACES,
 };
 

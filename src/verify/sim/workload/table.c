@@ -5,6 +5,7 @@
 #define HISTORY FEATURE_BIT(FEATURE_HISTORY)
 
 const struct workload workload_recovery = {.name = "recovery"};
+const struct workload workload_replacement = {.name = "replacement"};
 
 static const struct {
     const struct workload *workload;
@@ -53,6 +54,7 @@ static const struct {
     {&workload_sums, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_subjects, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_disk_quota, {KINDS_RAFT & ~MEMORY, 4}, true},
+    {&workload_replacement, {KINDS_RAFT & ~MEMORY, 4}, true},
 };
 
 const struct workload *workload_at(u32 row) { return row < ARRAY_LEN(rows) ? rows[row].workload : NULL; }

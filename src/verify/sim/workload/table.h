@@ -34,6 +34,7 @@ extern const struct workload workload_budgets;     /* Q.DP, until each budget is
 extern const struct workload workload_sums;        /* Q.SUM, as one party */
 extern const struct workload workload_subjects;    /* erasures and purges, with residency=strict */
 extern const struct workload workload_disk_quota;  /* writes and deletes around a disk quota */
+extern const struct workload workload_replacement; /* --replace and undrop: cli/sim/replacement.c */
 extern const struct workload workload_sagas; /* of two steps, with workers that refuse and are slow */
 extern const struct workload workload_bank; /* MULTI/EXEC over partitions: sums stay */
 extern const struct workload workload_appends; /* likewise: lists and registers that tell the order of all transactions */
