@@ -100,7 +100,8 @@ def test_retention_waits_in_dropped_and_restored_topics(site):
     def set_default(ms):
         config = {"name": "log.retention.ms", "config_operation": 0, "value": str(ms)}
         resource = {"resource_type": 4, "resource_name": "", "configs": [config]}
-        assert not site.call("IncrementalAlterConfigs", 1, resources=[resource]).responses[0].error_code
+        reply = site.call("IncrementalAlterConfigs", 1, resources=[resource])
+        assert not reply.responses[0].error_code
 
     set_default(-1)
     for topic in "dropped", "replaced", "control":
