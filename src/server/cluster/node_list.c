@@ -2,6 +2,7 @@
 #include "server/cluster/cluster_internal.h"
 
 #include "server/peers/lives.h"
+#include "server/peers/timelines.h"
 #include "server/self/address.h"
 #include "wire/remedy/remedy.h"
 
@@ -36,9 +37,12 @@ err node_list_carry_out(struct cluster *c, const struct core *map)
     for (u32 i = 0; i < count && kept < NODE_MEMBERS_MAX; i++) {
         const struct core_node *n = nodes[i];
         struct node_member *m = &members[kept];
-        if (n->state == CORE_REMOVED && !gateways_need_node(c->parts, n->id)) continue;
         *m = (struct node_member){.id = n->id};
-        if (address_parse(core_str(&n->peer), m->host, &m->peer_port)) kept++;
+        if (!address_parse(core_str(&n->peer), m->host, &m->peer_port)) continue;
+        if (n->state != CORE_REMOVED || gateways_need_node(c->parts, n->id))
+            kept++;
+        else if (c->self->identity.timeline.number)
+            peers_dial_removed(c->peers, m);
     }
     identity_use_named(&c->self->config, members, kept);
     return set_members(c, members, kept);

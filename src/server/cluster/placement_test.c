@@ -1,6 +1,7 @@
 /* What a node starts and stops for the map it follows. Node 1 is the test's. */
 #include "replica/part/reshape.h"
 #include "replica/part/status.h"
+#include "server/peers/timelines.h"
 #include "server/cluster/testing/lone_cluster.h"
 #include "server/gateway/engine.h"
 #include "server/gateway/standins.h"
@@ -23,6 +24,7 @@ u32 standins_of(const struct self *self, const struct peers *peers, const struct
 {
     return (void)self, (void)peers, (void)map, (void)p, (void)out, 0;
 }
+void peers_dial_removed(struct peers *p, const struct node_member *m) { (void)p, (void)m; }
 void peers_set(struct peers *p, const struct node_member *members, u32 count) { (void)p, (void)members, (void)count; }
 struct lives *peers_lives(struct peers *p)
 {

@@ -37,6 +37,14 @@ static const struct secret *secret_for(struct gossip *g, node_id to)
     return s->newest.generation && peers_has_secret(g->peers, to) ? &s->newest : NULL;
 }
 
+/* Packets of another timeline fail authentication, as those of another cluster do. */
+static const u8 *packet_scope(const struct gossip *g, u8 out[16])
+{
+    mem_copy(out, g->self->config.cluster_id, 16);
+    put_u32(out, get_u32(out) ^ g->self->identity.timeline.id);
+    return out;
+}
+
 static void send_packet(struct gossip *g, const struct peer *q, str body)
 {
     const struct packet p = {
@@ -44,7 +52,7 @@ static void send_packet(struct gossip *g, const struct peer *q, str body)
     struct buf packet = {0};
 
     if (!q->address[0] || !g->datagrams.impl) return;
-    packet_seal(&p, g->self->config.cluster_id, secret_for(g, q->id), &packet);
+    packet_seal(&p, packet_scope(g, (u8[16]){0}), secret_for(g, q->id), &packet);
     g->self->env->ops->datagram_send(g->self->env, &g->datagrams, q->address, q->port,
                                      buf_str(&packet));
     buf_done(&packet);
@@ -116,7 +124,7 @@ void gossip_on_event(struct gossip *g)
 
     while (env_datagram_next(&g->datagrams, &at, &from, &bytes)) {
         struct packet p;
-        if (!packet_open(bytes, g->self->config.cluster_id, &g->self->secrets, &p)) continue;
+        if (!packet_open(bytes, packet_scope(g, (u8[16]){0}), &g->self->secrets, &p)) continue;
         if (!is_let_in(g, &p, from) || swim_decode(p.body, &g->heard)) continue;
         events_hear(&g->self->events, p.clock);
         hear(g, p.from, p.to, SWIM_DATAGRAM);

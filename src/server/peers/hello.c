@@ -1,6 +1,7 @@
 /* Who may speak. A HELLO names cluster, node, the life of its sender and what that one can do; both
  * sides read the other's before anything else. docs/formats/peer.md. */
 #include "server/peers/peers_internal.h"
+#include "server/peers/timelines.h"
 #include "server/self/address.h"
 
 #include <inttypes.h>
@@ -40,6 +41,7 @@ void hello_put(struct peers *p, struct buf *out, node_id to, u8 channel, u32 the
     mem_copy(h.cluster_id, q && q->tries_other ? q->other_cluster : c->cluster_id, 16);
     mem_copy(h.incarnation, p->self->identity.incarnation, 16);
     if (their_level >= 3 && h.version_max >= 3) add_listeners(c, &h);
+    timelines_put(p->self, &f);
     size_t place = frame_begin(out, &f);
     hello_encode(&h, out);
     frame_end(out, place);
@@ -109,6 +111,9 @@ bool hello_fits(struct peers *p, struct stream *from, const struct frame *f, con
 
     if (!why && certified && certified != f->src_node)
         why = "its certificate belongs to another node";
+    if (mem_equal(h->cluster_id, p->self->config.cluster_id, 16) &&
+        (!certified || certified == f->src_node) && !timelines_meet(p, f))
+        why = PEER_OTHER_TIMELINE;
     bool is_news = why && (q ? q->refused != why : strangers_are_news(p));
 
     if (q) {

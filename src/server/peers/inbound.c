@@ -9,6 +9,7 @@
  * A bad frame ends it too. Once closing, it is read no more; ENV_CLOSED frees it. */
 #include "server/peers/peers_internal.h"
 
+#include "server/peers/timelines.h"
 #include "server/self/guard.h"
 #include "wire/peer/join.h"
 #include "wire/remedy/remedy.h"
@@ -81,6 +82,7 @@ static void put_join_reply(struct peers *p, struct inbound *in, node_id to,
                       .src_boot = p->self->identity.boot,
                       .dst_node = to};
 
+    timelines_put(p->self, &f);
     size_t place = frame_begin(&in->stream.out, &f);
     join_reply_encode(r, &in->stream.out);
     frame_end(&in->stream.out, place);
@@ -90,6 +92,9 @@ static void put_join_reply(struct peers *p, struct inbound *in, node_id to,
 /* A node of this cluster that was removed may not have heard of it. */
 static bool was_removed(struct peers *p, const struct inbound *in)
 {
+    /* A program that knows no timelines stops only for this answer. */
+    if (!in->said.hello.blank && timelines_is_superseded(p->self, &in->said.frame, &in->said.hello))
+        return true;
     return mem_equal(in->said.hello.cluster_id, p->self->config.cluster_id, 16) &&
            p->handlers.is_removed(p->handlers.context, in->said.frame.src_node) &&
            !MUTANT(removed_node_not_told);

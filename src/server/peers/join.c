@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "server/peers/proof.h"
+#include "server/peers/timelines.h"
 #include "server/self/address.h"
 #include "wire/peer/frame.h"
 #include "wire/peer/join.h"
@@ -157,9 +158,9 @@ static bool take_secret(struct joiner *j, str body)
 
 /* ---- the answer ---- */
 
-static void take_reply(struct joiner *j, const struct join_reply *r)
+static void take_reply(struct joiner *j, const struct frame *f, const struct join_reply *r)
 {
-    struct join_outcome o = {.secrets = j->given};
+    struct join_outcome o = {.timeline = timelines_of(f), .secrets = j->given};
     int reason_bytes = (int)size_min(r->reason.len, sizeof o.refusal - 1);
 
     if (r->status == JOIN_NOT_NOW) j->why = "it cannot reach the leader of the metadata service";
@@ -185,7 +186,7 @@ static bool take_frame(struct joiner *j, const struct frame *f, str body)
     if (f->type == FRAME_CHALLENGE) return take_challenge(j, body);
     if (f->type == FRAME_PROVED) return take_proved(j, body);
     if (f->type == FRAME_SECRET_GIVE) return take_secret(j, body);
-    if (f->type == FRAME_JOIN_REPLY && join_reply_decode(body, &r) == OK) take_reply(j, &r);
+    if (f->type == FRAME_JOIN_REPLY && join_reply_decode(body, &r) == OK) take_reply(j, f, &r);
     return false;
 }
 

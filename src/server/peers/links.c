@@ -12,11 +12,13 @@
 #include "server/peers/peers_internal.h"
 
 #include "base/assert.h"
+#include "server/peers/timelines.h"
 #include "server/self/address.h"
 #include "server/self/guard.h"
 
 #define RETRY_MIN           (50 * NANOS_MS)
 #define RETRY_MAX           (400 * NANOS_MS)
+#define RETRY_REMOVED       (2 * NANOS_SEC)
 #define SUPPORT_SILENCE_MAX (600 * NANOS_MS) /* a STATUS comes every 200 ms */
 #define OVERTAKE_BYTES      (64 * KIB) /* before a small frame: it takes the other channel */
 
@@ -52,7 +54,7 @@ static void dial(struct peers *p, struct link *l)
     l->greeting = (struct greeting){0};
     buf_clear(&l->stream.in);
     buf_clear(&l->stream.out);
-    l->address = discovery_next_address(p, l);
+    l->address = l->peer->gone ? l->peer->member : discovery_next_address(p, l);
     p->env->ops->dial(p->env, l->address.host, l->address.peer_port, &l->stream);
 }
 
@@ -83,7 +85,7 @@ static void on_closed(struct peers *p, struct link *l)
     bool loses_way = leave_state(l, LINK_DOWN);
 
     l->retry_at = p->self->now + prng_between(&p->prng, l->backoff / 2, l->backoff);
-    l->backoff = u64_min(l->backoff * 2, RETRY_MAX);
+    l->backoff = u64_min(l->backoff * 2, l->peer->gone ? RETRY_REMOVED : RETRY_MAX);
     buf_done(&l->stream.in);
     buf_done(&l->stream.out);
     if (loses_way) p->handlers.on_lost(p->handlers.context, l->peer->id, false);
@@ -110,6 +112,7 @@ static bool believe(struct peers *p, struct link *l, const struct past *past)
     const struct hello *h = &l->said.hello;
     struct peer *q = l->peer;
 
+    if (q->gone) return false; /* the removed node has learned of this timeline */
     if (f->src_node == q->id) hello_learn_cluster(p, q, h);
     if (mem_equal(h->cluster_id, p->self->config.cluster_id, 16)) discovery_note(p, f->src_node, &l->address);
     if (!hello_fits(p, &l->stream, f, h, "dialled") || f->src_node != q->id) return false;
@@ -140,6 +143,7 @@ static bool refuse(struct peers *p, struct link *l, const char *why)
 static bool take_hello(struct peers *p, struct link *l, const struct frame *f, str body, str bytes)
 {
     if (f->type != FRAME_HELLO || hello_decode(body, &l->said.hello)) return false;
+    if (l->peer->gone && !timelines_is_superseded(p->self, f, &l->said.hello)) return false;
     if (is_to_candidate(l)) { /* a wrong guess is not logged as a refusal, on either side */
         if (!mem_equal(l->said.hello.cluster_id, p->self->config.cluster_id, 16)) return false;
         if (f->src_node != l->peer->id) return false;
@@ -182,6 +186,7 @@ static bool take_removal(struct peers *p, struct link *l, const struct frame *f)
 {
     bool is_known = l->greeting.is_proven || !self_wants_proofs(p->self);
 
+    if (l->peer->gone) return false;
     if (is_known && f->dst_node == p->self->config.self && f->src_node == l->peer->id) p->handlers.on_removed(p->handlers.context);
     return false;
 }
@@ -238,7 +243,7 @@ void link_on_event(struct peers *p, struct link *l, const struct env_event *ev)
 static nanos state_until(const struct link *l)
 {
     switch (l->state) {
-    case LINK_DOWN: return l->peer->gone ? NANOS_NEVER : l->retry_at;
+    case LINK_DOWN: return l->peer->gone && (!l->peer->is_dialled || l->channel) ? NANOS_NEVER : l->retry_at;
     case LINK_DIALLING:
     case LINK_HELLO: return l->since + HELLO_TIMEOUT;
     /* Silence: half open, perhaps. To begin again is faster than to wait for TCP. */

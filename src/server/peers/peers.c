@@ -3,6 +3,7 @@
 #include "server/peers/peers_internal.h"
 
 #include "base/hash.h"
+#include "server/peers/timelines.h"
 #include "server/self/address.h"
 
 #include <stdio.h>
@@ -46,6 +47,7 @@ static void free_gone(struct peers *p)
 {
     for (u32 i = 0; i < p->count; i++) {
         struct peer *q = p->peer[i];
+        if (q->is_dialled) continue;
         if (!q->gone || q->links[0].state != LINK_DOWN || q->links[1].state != LINK_DOWN) continue;
         p->removed_heard_at = u64_max(p->removed_heard_at, q->heard_at);
         p->peer[i--] = p->peer[--p->count];
@@ -81,6 +83,14 @@ void peers_set(struct peers *p, const struct node_member *members, u32 count)
     for (u32 i = 0; i < count; i++)
         if (members[i].id != p->self->config.self && !peer_find(p, members[i].id))
             add_peer(p, &members[i]);
+}
+
+void peers_dial_removed(struct peers *p, const struct node_member *m)
+{
+    for (u32 i = 0; i < p->count; i++)
+        if (p->peer[i]->id == m->id) return;
+    add_peer(p, m);
+    p->peer[p->count - 1]->gone = p->peer[p->count - 1]->is_dialled = true;
 }
 
 /* ---- start, turn, end ---- */

@@ -64,6 +64,7 @@ struct peer { /* another member */
     struct node_member member;
     struct node_member candidate; /* another address to try: discovery.c. Port 0: none */
     bool gone;                    /* no member any more: freed when its links are down */
+    bool is_dialled;              /* although it is gone: timelines.h */
     struct link links[CHANNELS];
 
     /* Its latest HELLO: hello.c. */

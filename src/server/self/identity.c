@@ -22,6 +22,9 @@
 #define INCARNATION_AT 32
 #define FLAGS_AT       48
 #define FLAG_ENCRYPTED 1
+#define FLAG_RECOVERING 2
+#define TIMELINE_AT 52
+#define RECOVERED_BYTES 68 /* flags 4 and timeline 12 before the crc */
 
 static const char identity_magic[8] = {'Q', 'R', 'T', 'I', 'D', 'E', 'N', 'T'};
 static const char boot_magic[8] = {'Q', 'R', 'T', 'B', 'O', 'O', 'T', ' '};
@@ -53,17 +56,25 @@ static void derived_id(const struct node_config *c, u8 out[16])
     buf_done(&names);
 }
 
-static err write_identity(struct env *env, const struct identity *id)
+static size_t bytes_of_format(u32 format)
 {
-    u8 bytes[SEALED_BYTES] = {0};
-    size_t len = id->is_encrypted ? SEALED_BYTES : IDENTITY_BYTES;
+    return format == 3 ? RECOVERED_BYTES : format == 2 ? SEALED_BYTES : IDENTITY_BYTES;
+}
+
+err identity_write(struct env *env, const struct identity *id)
+{
+    u8 bytes[RECOVERED_BYTES] = {0};
+    u32 format = id->timeline.number || id->is_recovering ? 3 : id->is_encrypted ? 2 : 1;
+    size_t len = bytes_of_format(format);
 
     mem_copy(bytes, identity_magic, 8);
-    put_u32(bytes + 8, id->is_encrypted ? 2 : 1);
+    put_u32(bytes + 8, format);
     mem_copy(bytes + CLUSTER_AT, id->cluster_id, 16);
     put_u32(bytes + NODE_AT, id->node);
     mem_copy(bytes + INCARNATION_AT, id->incarnation, 16);
-    if (id->is_encrypted) put_u32(bytes + FLAGS_AT, FLAG_ENCRYPTED);
+    put_u32(bytes + FLAGS_AT,
+            (id->is_encrypted ? FLAG_ENCRYPTED : 0U) | (id->is_recovering ? FLAG_RECOVERING : 0U));
+    mem_copy(bytes + TIMELINE_AT, &id->timeline, sizeof id->timeline);
     put_u32(bytes + len - 4, crc32c(bytes, len - 4));
     return env_file_replace(env, "identity", str_from(bytes, len));
 }
@@ -81,14 +92,18 @@ err identity_read(struct env *env, struct identity *out)
     buf_init(&b, 0);
     err e = env_file_read(env, "identity", 4096, &b);
     u32 format = b.len >= IDENTITY_BYTES ? get_u32(buf_bytes(&b) + 8) : 0;
-    if (!e && !sealed(buf_str(&b), format == 2 ? SEALED_BYTES : IDENTITY_BYTES, identity_magic)) e = ERR_CORRUPT;
-    if (!e && (format > 2 || (format == 2 && get_u32(buf_bytes(&b) + FLAGS_AT) != FLAG_ENCRYPTED))) e = ERR_UNSUPPORTED;
+    if (!e && !sealed(buf_str(&b), bytes_of_format(format), identity_magic)) e = ERR_CORRUPT;
+    u32 flags = !e && format > 1 ? get_u32(buf_bytes(&b) + FLAGS_AT) : 0;
+    bool is_known = format == 2 ? flags == FLAG_ENCRYPTED : flags <= (FLAG_ENCRYPTED | FLAG_RECOVERING);
+    if (!e && (format > 3 || !is_known)) e = ERR_UNSUPPORTED;
     if (!e) {
         const u8 *at = buf_bytes(&b);
         mem_copy(out->cluster_id, at + CLUSTER_AT, 16);
         out->node = get_u32(at + NODE_AT);
         mem_copy(out->incarnation, at + INCARNATION_AT, 16);
-        out->is_encrypted = format == 2;
+        out->is_encrypted = flags & FLAG_ENCRYPTED;
+        out->is_recovering = flags & FLAG_RECOVERING;
+        if (format == 3) mem_copy(&out->timeline, at + TIMELINE_AT, sizeof out->timeline);
     }
     buf_done(&b);
     return e;
@@ -104,16 +119,23 @@ static err write_boot(struct env *env, u32 epoch)
     return env_file_replace(env, "boot", str_from(bytes, sizeof bytes));
 }
 
-static err raise_boot(struct env *env, u32 *out)
+static err read_boot(struct env *env, u32 *out)
 {
     struct buf b;
-    u32 epoch = 0;
 
     buf_init(&b, 0);
     err e = env_file_read(env, "boot", 4096, &b);
     if (!e && !sealed(buf_str(&b), BOOT_BYTES, boot_magic)) e = ERR_CORRUPT;
-    if (!e) epoch = get_u32(buf_bytes(&b) + 8);
+    if (!e) *out = get_u32(buf_bytes(&b) + 8);
     buf_done(&b);
+    return e;
+}
+
+static err raise_boot(struct env *env, u32 *out)
+{
+    u32 epoch = 0;
+    err e = read_boot(env, &epoch);
+
     if (e == ERR_NOT_FOUND || e == ERR_CORRUPT) { /* a damaged one says as little */
         epoch = directory_boot_before(env);
         e = OK;
@@ -132,11 +154,15 @@ err identity_skip_boots(struct env *env, u32 upto)
 }
 
 /* --peers say where the others are now, not whose the directory is: members come and go. */
-static err check_identity(const struct node_config *c, const struct identity *id, char *problem,
+static err check_identity(struct env *env, const struct node_config *c, const struct identity *id, char *problem,
                           size_t size)
 {
     char has[33], asked[33];
 
+    if (id->is_recovering || directory_has(env, TIMELINE_FENCE_FILE)) {
+        snprintf(problem, size, "%s", id->is_recovering ? REMEDY_RECOVERY_UNFINISHED : REMEDY_NODE_FENCED);
+        return ERR_WRONG_IDENTITY;
+    }
     if (c->self && id->node && c->self != id->node) {
         snprintf(problem, size,
                  REMEDY_DIRECTORY_OF_OTHER_NODE,
@@ -157,7 +183,7 @@ static err pending_identity(struct env *env, struct identity *id)
 {
     id->blank = true;
     random_id(env, id->incarnation);
-    return write_identity(env, id);
+    return identity_write(env, id);
 }
 
 /* From here on the directory has files that need its keys, and programs that know of none refuse it. */
@@ -168,7 +194,7 @@ static err begin_encryption(struct env *env, const struct node_config *c, struct
     if (e) return e;
     id->is_encrypted = true;
     env_log(env, LOG_INFO, "new data is now encrypted");
-    return write_identity(env, id);
+    return identity_write(env, id);
 }
 
 /* The members as last heard of, for the next start: `members`, a line `id host:port` each. */
@@ -229,13 +255,14 @@ err identity_settle(struct env *env, struct node_config *c, const struct join_ou
 {
     mem_copy(id->cluster_id, o->cluster_id, 16);
     id->node = o->node;
+    id->timeline = o->timeline;
     c->self = o->node;
     mem_copy(c->cluster_id, o->cluster_id, 16);
     c->has_cluster_id = true;
     c->member_count = o->member_count;
     for (u32 i = 0; i < o->member_count; i++) c->members[i] = o->members[i];
     err e = identity_write_members(env, o->members, o->member_count);
-    return e ? e : write_identity(env, id); /* last: with it the node is a member */
+    return e ? e : identity_write(env, id); /* last: with it the node is a member */
 }
 
 static err found_identity(struct env *env, const struct node_config *c, struct identity *id)
@@ -249,7 +276,7 @@ static err found_identity(struct env *env, const struct node_config *c, struct i
     else
         random_id(env, id->cluster_id);
     random_id(env, id->incarnation);
-    return write_identity(env, id);
+    return identity_write(env, id);
 }
 
 err identity_learn(struct env *env, struct identity *id, const u8 cluster_id[16])
@@ -257,7 +284,7 @@ err identity_learn(struct env *env, struct identity *id, const u8 cluster_id[16]
     struct identity other = *id;
 
     mem_copy(other.cluster_id, cluster_id, 16);
-    err e = write_identity(env, &other);
+    err e = identity_write(env, &other);
     if (!e) *id = other;
     return e;
 }
@@ -279,7 +306,7 @@ err identity_open(struct env *env, struct node_config *c, char *problem, size_t 
     e = identity_read(env, out);
     out->is_found = e == OK;
     if (!e)
-        e = check_identity(c, out, problem, size);
+        e = check_identity(env, c, out, problem, size);
     else if (e == ERR_NOT_FOUND)
         e = directory_may_be_named(env, c, problem, size);
     else if (e == ERR_CORRUPT)
@@ -311,4 +338,25 @@ err identity_open(struct env *env, struct node_config *c, char *problem, size_t 
     mem_copy(c->cluster_id, out->cluster_id, 16);
     c->has_cluster_id = true;
     return OK;
+}
+
+err identity_open_stopped(struct env *env, struct node_config *c, char *problem, size_t size,
+                          struct identity *out)
+{
+    u64 holder = 0;
+
+    *out = (struct identity){.has_joined = true};
+    err e = directory_has(env, "identity") ? env->ops->dir_lock(env, "lock", &holder) : ERR_NOT_FOUND;
+    if (!e) e = identity_read(env, out);
+    if (!e && !out->node) e = ERR_NOT_FOUND;
+    if (e == ERR_LOCKED)
+        snprintf(problem, size, "process %" PRIu64 " uses the directory: stop the node first", holder);
+    else if (e)
+        snprintf(problem, size, "the directory has no readable identity of a member: %s", err_text(e));
+    if (e) return e;
+    c->self = out->node;
+    mem_copy(c->cluster_id, out->cluster_id, 16);
+    if (read_members(env, c)) c->member_count = 0;
+    if (read_boot(env, &out->boot)) out->boot = 0;
+    return disk_keys_open(&out->disk_keys, env, c, out->is_encrypted, problem, size);
 }
