@@ -2,6 +2,7 @@
 #include "cli/client/dial.h"
 #include "cli/common/commands.h"
 #include "cli/common/output.h"
+#include "cli/recover/recover_cmd.h"
 #include "cli/spec/spec_cmd.h"
 #include "feature/features.h"
 
@@ -38,6 +39,7 @@ const struct command commands_table[] = {
     {"backup", "write a consistent backup of all keyspaces to a directory or to S3", NULL, &backup_noun},
     {"schedule", "take, rehearse and expire backups at intervals", NULL, &schedule_noun},
     {"restore", "restore a backup into a cluster", NULL, &restore_noun},
+    {"recover", "continue from the surviving nodes after the loss of a majority", NULL, &recover_noun},
     {"import", "import keys from a running Redis, Valkey or etcd, or from Redis files", import_main, NULL},
     {"feed", "print the change feed of a keyspace", NULL, &feed_noun},
     {"trigger", "run a function once for each change or record", NULL, &trigger_noun},

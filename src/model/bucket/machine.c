@@ -379,6 +379,11 @@ struct machine *bucket_machine_new(struct store *store, u32 keyspace_first, u32 
     return &m->base;
 }
 
+struct kv *bucket_machine_kv(const struct machine *m)
+{
+    return m->ops == &bucket_ops ? mine(m)->kv : NULL;
+}
+
 bool bucket_machine_counts(const struct machine *m, struct bucket_counts *out)
 {
     if (m->ops != &bucket_ops) return false;

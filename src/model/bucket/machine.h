@@ -16,3 +16,4 @@ struct bucket_counts {
 };
 /* False: the machine is of another kind. */
 bool bucket_machine_counts(const struct machine *m, struct bucket_counts *out);
+struct kv *bucket_machine_kv(const struct machine *m); /* NULL: `m` is of another kind */

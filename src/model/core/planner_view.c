@@ -215,12 +215,17 @@ bool part_caught_up(const struct seen_part *s, u32 replica)
 static bool can_rebuild_chunks(const struct planner *p, const struct seen_part *s)
 {
     struct erasure_code code = core_code_of(core_find_keyspace(p->core, s->part->keyspace));
-    u32 remaining = 0;
+    u32 remaining = 0, removed = 0;
 
-    for (u32 i = 0; i < s->part->member_count; i++)
-        remaining += s->part->members[i].role == CORE_VOTER &&
-                     !core_member_is_given_up(p->core, &s->part->members[i]);
-    return s->live >= code.data &&
+    for (u32 i = 0; i < s->part->member_count; i++) {
+        const struct core_member *m = &s->part->members[i];
+        if (m->role != CORE_VOTER) continue;
+        remaining += !core_member_is_given_up(p->core, m);
+        removed += core_find_node(p->core, m->node)->state == CORE_REMOVED;
+    }
+    /* Only a forced recovery removes so many. The group's chunks are lost, but new chunks will come. */
+    bool is_loss_accepted = s->voters < removed + code.data;
+    return (s->live >= code.data || is_loss_accepted) &&
            s->live >= u64_min(core_chunk_list_quorum(code, s->voters), remaining);
 }
 

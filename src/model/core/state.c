@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/search.h"
+#include "model/core/rewrite.h"
 #include "model/core/topics.h"
 
 struct core *core_new(struct store *store)
@@ -202,6 +203,20 @@ static void write_row(struct core *c, enum core_object_kind kind, u64 id)
     if (c->store) /* a copy has none */
         store_put(c->store, CORE_STORE_KEYSPACE, row_key(key, kind, id), buf_str(&c->row), (str){0});
     if (c->row.cap > MIB) buf_done(&c->row);
+}
+
+void core_write_rows(const struct core *c, struct store *store)
+{
+    struct buf page = {0};
+    struct core_map map;
+    u8 key[9];
+
+    core_page(c, 0, 0, 0, SIZE_MAX, &page);
+    err e = core_map_decode(buf_str(&page), &map);
+    assert(!e);
+    for (struct core_object o; core_map_next(&map, &o);)
+        store_put(store, CORE_STORE_KEYSPACE, row_key(key, o.kind, o.id), o.row, (str){0});
+    buf_done(&page);
 }
 
 static void delete_row(struct core *c, enum core_object_kind kind, u64 id)

@@ -3,6 +3,7 @@
 #include "model/kv/redis/backup_format.h"
 #include "model/ledger/copy.h"
 #include "model/ledger/machine_internal.h"
+#include "replica/machine/salvage.h"
 #include "wire/resp/resp.h"
 
 #define LOAD_BYTES (256 * KIB)
@@ -69,7 +70,8 @@ u64 ledger_backup_batch(struct machine *m)
     struct ledger_statement latest = {0};
     struct buf proof = {0};
 
-    if (!ledger_is_machine(m) || ledger_lacks(m)) return 0;
+    if (!ledger_is_machine(m)) return 0;
+    if (ledger_lacks(m) && ledger_of(m)->lacks != SALVAGE_RETIRED) return 0;
     err e = ledger_prove_members(m, &latest, &proof);
     buf_done(&proof);
     return !e && latest.index <= ledger_of(m)->at.executed ? latest.index : 0;

@@ -2,6 +2,7 @@
  * same ones on every replica. The keyspace's retention settings compact automatically. */
 #include "base/mutant.h"
 #include "model/mvcc/mvcc_internal.h"
+#include "model/mvcc/recovery.h"
 
 #define RECLAIM_BYTES_MIN (16 * MIB)
 #define STEPS             10 /* automatic compaction moves in tenths of what it keeps */
@@ -98,6 +99,14 @@ void mvcc_revision_jump(struct mvcc *m, u64 loss_term)
     m->state.loss_term = loss_term;
     m->state.revision += MVCC_REVISION_JUMP;
     m->state.compacted = m->state.revision;
+}
+
+void mvcc_recover(struct machine *m, u64 term, u64 time_us)
+{
+    struct mvcc *mvcc = CONTAINER_OF(m, struct mvcc, base);
+
+    mvcc_revision_jump(mvcc, term);
+    mvcc->state.compacted = mvcc->state.revision = u64_max(mvcc->state.revision, time_us);
 }
 
 /* ---- Retention ---- */

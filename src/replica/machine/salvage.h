@@ -11,6 +11,9 @@
 /* The body of a TICK: an operator lets the replica continue with the rows that it has. */
 #define SALVAGE_ACCEPTED STR("\0\0\0\0accept-loss")
 
+/* `lacks` of a ledger's replica after a forced recovery: its rows are whole, but may be old. */
+#define SALVAGE_RETIRED 2
+
 /* An odd word means that anything may be lost. */
 static inline bool salvage_has_range(u64 lacks) { return lacks && !(lacks & 1); }
 

@@ -160,6 +160,8 @@ void evict_turn(struct part *p);
 void evict_rest(struct part *p); /* not now */
 
 /* split.c */
+err split_make_child(struct part *p, const struct part_split *s, struct log_pos at,
+                     const struct raft_config *members);
 bool split_is_ready(const struct part *p);
 err split_apply(struct part *p, const struct entry *e, struct log_pos at, struct buf *reply,
                 enum part_status *status);

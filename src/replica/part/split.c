@@ -93,8 +93,8 @@ static bool is_made_here(struct part *p, u64 child, const struct raft_config *me
     return !p->host.replica || !p->host.replica(p->host.context, child);
 }
 
-static err make_child(struct part *p, const struct part_split *s, struct log_pos at,
-                      const struct raft_config *members)
+err split_make_child(struct part *p, const struct part_split *s, struct log_pos at,
+                     const struct raft_config *members)
 {
     struct buf marker = {0}, config = {0}, extents = {0}, state = {0};
     struct store_extents x = {0};
@@ -157,7 +157,7 @@ err split_apply(struct part *p, const struct entry *e, struct log_pos at, struct
         return OK;
     }
     p->merge.split_done = s.child;
-    return make_child(p, &s, at, &members);
+    return split_make_child(p, &s, at, &members);
 }
 
 /* ---- until it is durable, and behind that ---- */

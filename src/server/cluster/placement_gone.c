@@ -135,6 +135,7 @@ static bool is_kept(struct cluster *c, struct partition *h)
 {
     const struct replica_row *row = replicas_find(c->replicas, h->id);
 
+    if (row && row->is_quarantined && !row->deleting) return true;
     if (!row || !replica_traits(row->machine)->self_governed || row->deleting) return false;
     if (!h->gone_at)
         self_event(
@@ -151,7 +152,8 @@ err cluster_forget_replica(struct cluster *c, u64 part)
     const struct replica_row *row = replicas_find(c->replicas, part);
     struct partition *h = parts_find(c->parts, part);
 
-    if (!h || !h->part || !row || !replica_traits(row->machine)->self_governed)
+    if (!h || !h->part || !row ||
+        !(row->is_quarantined || replica_traits(row->machine)->self_governed))
         return ERR_NOT_FOUND;
     /* After a start the map may be older than the ledger, and lack it for that reason. */
     const struct core *map = map_newest(c->map);

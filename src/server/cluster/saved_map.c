@@ -106,48 +106,63 @@ void saved_map_open(struct cluster *c)
     buf_done(&bytes);
 }
 
-u32 saved_map_level(const struct self *self)
+struct core *saved_map_read(const struct self *self)
 {
     struct buf bytes = {0};
 
     err e = env_file_read(self->env, FILE_NAME, BYTES_MAX, &bytes);
     struct core *map = e ? NULL : decode(self, &bytes);
+    buf_done(&bytes);
+    return map;
+}
+
+u32 saved_map_level(const struct self *self)
+{
+    struct core *map = saved_map_read(self);
     u32 level = map ? core_cluster(map)->version : QUORATE_LEVEL_MIN;
     if (map) core_free(map);
-    buf_done(&bytes);
     return level;
 }
 
 /* ---- saving ---- */
 
-static const struct key *newest_key(const struct cluster *c)
+static const struct key *newest_key(const struct self *self)
 {
-    const struct keys *keys = c->self->identity.disk_keys.keys;
+    const struct keys *keys = self->identity.disk_keys.keys;
     return keys ? keys_newest(keys) : NULL;
 }
 
-static struct buf encode(struct cluster *c, const struct key *key)
+static struct buf encode(const struct self *self, const struct core *map, const struct key *key)
 {
     u8 header[AT_PAGE] = {0}, secret[CIPHER_KEY_BYTES];
     struct buf bytes = {0};
 
     mem_copy(header, magic, AT_FORMAT);
     put_u32(header + AT_FORMAT, FORMAT);
-    mem_copy(header + AT_CLUSTER, c->self->identity.cluster_id, AT_KEY - AT_CLUSTER);
+    mem_copy(header + AT_CLUSTER, self->identity.cluster_id, AT_KEY - AT_CLUSTER);
     buf_append(&bytes, header, sizeof header);
-    core_page(map_newest(c->map), 0, 0, 0, SIZE_MAX, &bytes);
+    core_page(map, 0, 0, 0, SIZE_MAX, &bytes);
     if (key) {
         u8 *file = buf_bytes(&bytes);
         put_u32(file + AT_KEY, key->id);
-        put_u64(file + AT_NONCE, env_random(c->env));
-        put_u32(file + AT_NONCE + 8, (u32)env_random(c->env));
+        put_u64(file + AT_NONCE, env_random(self->env));
+        put_u32(file + AT_NONCE + 8, (u32)env_random(self->env));
         derive(key, secret);
-        cipher_seal(keys_cipher(c->self->identity.disk_keys.keys), secret, file + AT_NONCE,
+        cipher_seal(keys_cipher(self->identity.disk_keys.keys), secret, file + AT_NONCE,
                     file + AT_PAGE, bytes.len - AT_PAGE, file + AT_TAG);
         cipher_forget(secret, sizeof secret);
     }
     buf_append_u32(&bytes, crc32c(buf_bytes(&bytes), bytes.len));
     return bytes;
+}
+
+err saved_map_write(const struct self *self, const struct core *map)
+{
+    struct buf bytes = encode(self, map, newest_key(self));
+    err e = env_file_replace_private(self->env, FILE_NAME, buf_str(&bytes));
+
+    buf_done(&bytes);
+    return e;
 }
 
 static void run_save(struct env_job *job)
@@ -238,7 +253,7 @@ void saved_map_turn(struct cluster *c)
     if (!epoch || c->saved_map.save.job.run) return;
     /* The metadata service is right also if its map is older, as after `--accept-loss`. */
     if (confirmed && u64_max(epoch, confirmed) < c->saved_map.epoch) c->saved_map.epoch = 0;
-    const struct key *key = newest_key(c);
+    const struct key *key = newest_key(c->self);
     u32 key_id = key ? key->id : 0;
     if (epoch < c->saved_map.epoch || (epoch == c->saved_map.epoch && key_id == c->saved_map.key))
         return;
@@ -249,7 +264,7 @@ void saved_map_turn(struct cluster *c)
     c->saved_map.save = (struct map_save){
         .job = {.run = run_save, .done = on_saved, .owner = c, .stream = STREAM},
         .env = c->env,
-        .bytes = encode(c, key),
+        .bytes = encode(c->self, map_newest(c->map), key),
         .epoch = epoch,
         .users_epoch = core_users_epoch(map_newest(c->map)),
         .key = key_id};

@@ -154,7 +154,7 @@ err host_open_store(struct replica_host *host, const struct part_host *calls,
     }
     u32 level = calls->level(calls->context);
     e = c->fixed_members ? add_fixed(host, level, problem, size) : add_replicas(host, level, problem, size);
-    if (!e) e = mending_end(host);
+    if (!e && !host->is_offline) e = mending_end(host);
     if (e && !problem[0]) snprintf(problem, size, "cannot read the state store: %s", err_text(e));
     return e;
 }
@@ -175,7 +175,7 @@ static void on_damage(void *context, const struct wal_damage *d)
     parts_on_damage(host->parts, d);
 }
 
-err host_open_log(struct replica_host *host, char *problem, size_t size)
+struct wal_config host_log_config(const struct replica_host *host)
 {
     const struct node_config *c = &host->self->config;
     struct wal_config w = {.dir = "wal/r0",
@@ -187,9 +187,17 @@ err host_open_log(struct replica_host *host, char *problem, size_t size)
                            .frame_bytes_max = node_frame_bytes_max(c),
                            .backlog_bytes_max = size_max(16 * MIB, 4 * c->value_bytes_max),
                            .salt = env_random(host->self->env),
-                           .keys = host->self->identity.disk_keys.keys,
-                           .alone = alone_is_node(host) && !host->accepts_loss};
+                           .keys = host->self->identity.disk_keys.keys};
 
+    return w;
+}
+
+err host_open_log(struct replica_host *host, char *problem, size_t size)
+{
+    const struct node_config *c = &host->self->config;
+    struct wal_config w = host_log_config(host);
+
+    w.alone = alone_is_node(host) && !host->accepts_loss;
     err e = host->self->env->ops->dir_make(host->self->env, "wal");
     if (!e) e = host->self->env->ops->dir_make(host->self->env, "wal/r0");
     if (!e) e = wal_open(host->self->env, &w, on_replay, on_damage, host, &host->wal);

@@ -50,7 +50,7 @@ static struct part_options options_of(struct replica_host *host)
                  .election_timeout_max = c->election_timeout_max,
                  .heartbeat_every = c->heartbeat_every,
                  .lease = c->lease,
-                 .promised = support_promised(host->support),
+                 .promised = host->is_offline ? 0 : support_promised(host->support),
                  .drift_ppm = c->drift_ppm,
                  .inflight_messages_max = 256,
                  .inflight_bytes_max = 4 * MIB,

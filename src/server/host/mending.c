@@ -58,6 +58,7 @@ static bool has_others(const struct replica_host *host, const struct owner *o)
     const struct replica_row *row = replicas_find(&host->replicas, o->part);
 
     if (row && replicas_has_siblings(row)) return true;
+    if (host->is_offline) return false; /* the plan of the recovery chooses among the copies */
     if (!part_stored_members(o->store, &members)) return host->self->config.member_count > 1;
     for (u32 i = 0; i < members.count; i++)
         if (members.members[i].node != host->self->config.self &&
@@ -262,11 +263,11 @@ err mending_boot(struct replica_host *host, u32 level, char *problem, size_t siz
     name_file(host, k->ops->loss(k)->what);
     find_owners(&m);
     u32 alone = judge(&m);
-    if (alone && !(host->accepts_loss && may_go_on(&m))) {
+    if (alone && !host->is_offline && !(host->accepts_loss && may_go_on(&m))) {
         refuse(&m, problem, size);
         e = ERR_NOT_FOUND;
     }
-    if (alone && !e) say_accepted(&m);
+    if (alone && !e && !host->is_offline) say_accepted(&m);
     if (!e) e = k->ops->mend(k);
     if (!e) e = erase_lost(&m);
     for (u32 i = 0; i < m.count; i++) store_free(m.owners[i].store);

@@ -3,7 +3,7 @@
 #include "base/crc.h"
 #include "base/hex.h"
 #include "base/mutant.h"
-#include "storage/chunks/root.h"
+#include "storage/chunks/quarantine.h"
 
 #include <stdio.h>
 
@@ -318,4 +318,46 @@ void fragment_writer_done(struct fragment_writer *w)
 {
     if (w->file) w->dir.env->ops->file_close(w->dir.env, w->file);
     w->file = NULL;
+}
+
+/* ---- Quarantine ---- */
+
+static err quarantine_in(const struct chunk_dir *d, chunk_filter_fn is_unknown, const void *context)
+{
+    const struct env_ops *ops = d->env->ops;
+    char folder[CHUNK_ROOT_BYTES + 16];
+    struct buf names = {0};
+    struct chunk_id id;
+    struct path to;
+    u32 moved = 0;
+    str name;
+
+    (void)snprintf(folder, sizeof folder, "%s/quarantine", d->root);
+    err e = ops->dir_list(d->env, path_in(d, "").text, &names);
+    for (size_t at = 0; !e && next_name(&names, &at, &name);) {
+        if (!parse_name(name, &id) || !is_unknown(context, d, &id)) continue;
+        if (!moved) e = ops->dir_make(d->env, folder);
+        if (!moved++ && !e) e = ops->dir_sync(d->env, d->root);
+        (void)snprintf(to.text, sizeof to.text, "%s/%llu.%u-%.*s", folder,
+                       (unsigned long long)d->group, d->replica, STR_ARG(name));
+        if (!e) e = ops->file_rename(d->env, path_of(d, &id).text, to.text);
+    }
+    buf_done(&names);
+    if (!e && moved) e = ops->dir_sync(d->env, folder);
+    return e || !moved ? e : ops->dir_sync(d->env, path_in(d, "").text);
+}
+
+err chunk_quarantine(struct env *env, chunk_filter_fn is_unknown, const void *context)
+{
+    struct chunk_roots roots = {0};
+    struct buf dirs = {0};
+
+    err e = chunk_roots_recorded(env, &roots);
+    for (u32 i = 0; i < roots.count && !e; i++) e = chunk_root_list(env, roots.paths[i], &dirs);
+    for (struct chunk_dir d; dirs.len && !e; buf_consume(&dirs, sizeof d)) {
+        mem_copy(&d, buf_bytes(&dirs), sizeof d);
+        e = quarantine_in(&d, is_unknown, context);
+    }
+    buf_done(&dirs);
+    return e;
 }

@@ -168,3 +168,15 @@ err chunk_root_check(struct env *env, const char *list, const u8 incarnation[16]
     buf_done(&marker);
     return why || is_left_out ? ERR_WRONG_IDENTITY : OK;
 }
+
+err chunk_roots_recorded(struct env *env, struct chunk_roots *out)
+{
+    struct buf list = {0};
+    err e = env_file_read(env, MARKER, 4096, &list);
+
+    buf_append_u8(&list, 0);
+    *out = (struct chunk_roots){1, {CHUNK_ROOT_DEFAULT}};
+    if (!e && !chunk_roots_parse((const char *)buf_bytes(&list), out)) e = ERR_CORRUPT;
+    buf_done(&list);
+    return e == ERR_NOT_FOUND ? OK : e;
+}

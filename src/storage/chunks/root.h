@@ -13,6 +13,8 @@ struct chunk_roots {
 };
 /* `list` has different absolute paths, or is empty. Only a comma before a slash separates two. */
 bool chunk_roots_parse(const char *list, struct chunk_roots *out);
+MUST_USE err chunk_roots_recorded(struct env *env,
+                                  struct chunk_roots *out); /* at the latest start */
 
 /* At a start. Each listed disk has a file `identity` with the node's incarnation, so a disk that is not
  * mounted is not taken for an empty one. One such disk is enough to start. After an error `problem`

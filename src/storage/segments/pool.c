@@ -27,6 +27,11 @@ err segment_pool_open(struct env *env, const struct segment_pool_options *option
     return e;
 }
 
+void segment_pool_keep_in_memory(struct segment_pool *pool)
+{
+    pool->options.dirty_bytes_max = UINT64_MAX;
+}
+
 static struct segment_task *task_at(struct list *l)
 {
     return CONTAINER_OF(l, struct segment_task, link);

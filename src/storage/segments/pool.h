@@ -30,6 +30,8 @@ MUST_USE err segment_pool_open(struct env *env, const struct segment_pool_option
 /* All replicas are loaded. Files that none of them lists are deleted in the background, except the
  * staged files of those replicas. */
 void segment_pool_start(struct segment_pool *pool);
+/* Lifts dirty_bytes_max, for a replay that writes no file. */
+void segment_pool_keep_in_memory(struct segment_pool *pool);
 /* The start found a staged file of this partition. */
 bool segment_pool_has_staged(const struct segment_pool *pool, u64 part);
 /* The node's jobs have stopped for good: every task ends with ERR_CANCELLED. Accepts NULL. */

@@ -8,7 +8,8 @@ from pathlib import Path
 from urllib.parse import quote
 
 from lib.cluster import DIE_WITH_PARENT, EXTRA_PORT, free_offset, run_limited
-from lib.etcd import cluster_under_test, conda
+from lib.etcd import EtcdApiCluster, cluster_under_test, conda
+from lib.recover import recover
 from lib.report import expect, wait_until
 
 VERSION = "1.34.3"
@@ -124,3 +125,28 @@ def control_plane(directory):
                    "the namespace is deleted", 1, CONVERGENCE)
         left = cluster.etcdctl("get", "--prefix", "/registry/pods/", "--keys-only")
         expect(not left, f"pods remain in the store: {left}")
+
+
+def forced_recovery(directory):
+    """The API server keeps running, and its cache has an object that the survivor lacks."""
+    with EtcdApiCluster(f"{directory}/recovery") as cluster, ControlPlane(cluster.dir) as plane:
+        def cached():
+            path = "/api/v1/namespaces/shop/configmaps?resourceVersion=0"
+            return plane.kubectl("get", "--raw", path).stdout
+
+        def create_lost():
+            plane.kubectl("create", "configmap", "unreplicated", "-n", "shop")
+            return "unreplicated" in cached()
+
+        cluster.start()
+        plane.start(cluster.endpoints())
+        plane.must("create", "namespace", "shop")
+        plane.must("create", "deployment", "web", "-n", "shop", "--image=web", "--replicas=2")
+        wait_until(lambda: len(plane.pods()) == 2, "two pods", 1, CONVERGENCE)
+        survivor = cluster.etcd_leader()
+        survivor.kill9()
+        wait_until(create_lost, "a write without the survivor", 1)
+        recover([survivor])
+        wait_until(lambda: '"items":[]' in cached(), "the cache is rebuilt", 1, CONVERGENCE)
+        plane.must("scale", "deployment", "web", "-n", "shop", "--replicas=5")
+        wait_until(lambda: len(plane.pods()) == 5, "five pods", 1, CONVERGENCE)

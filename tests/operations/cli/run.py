@@ -25,7 +25,7 @@ from lib.namespaces import in_namespaces, must
 from lib.report import WATCHDOG, Skip, aim, expect, run_cases, wait_until
 from lib.resp import Client
 
-COMMANDS = ["start", "demo", "status", "top", "price", "why-unavailable", "explain", "ks", "node", "group", "rebalance", "backup", "schedule", "restore", "settings", "config", "encryption", "limits", "secret", "audit", "verify", "sim", "check",
+COMMANDS = ["start", "demo", "status", "top", "price", "why-unavailable", "explain", "ks", "node", "group", "rebalance", "backup", "schedule", "restore", "recover", "settings", "config", "encryption", "limits", "secret", "audit", "verify", "sim", "check",
             "bench", "wal", "version", "help", "metrics", "forecast", "logs", "bundle"]
 
 

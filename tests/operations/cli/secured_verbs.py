@@ -465,6 +465,10 @@ def stopped_node(q: Shell) -> None:
     node = q.cluster.nodes[3]
     node.terminate()
     q(None, "wal", "verify", node.dir, "--master-key-file", "master.key", says="0 damaged")
+    directory = "--dir", node.dir, "--master-key-file", "master.key"
+    q(None, "recover", "report", "node.report", *directory, says="wrote the report")
+    q(None, "recover", "plan", "node.report", *directory, says="What may be lost")
+    q(None, "recover", "apply", "node.report", *directory, "--accept-loss", says="timeline")
 
 
 STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,

@@ -10,6 +10,7 @@ from lib.background import in_threads
 from lib.namespaces import must
 from lib.patience import administer
 from lib.proxy import Proxies, isolate
+from lib.recover import command, recover
 from lib.remedies import follows, start_with
 from lib.report import expect, wait_until
 from lib.single import request
@@ -78,6 +79,26 @@ def majority_of_disks_lost(site):
         node.wipe()
     site.start()
     site.quorate("restore", f"{site.dir}/backup")
+
+
+@follows("MAJORITY_SILENT", "RECOVERY_UNFINISHED", "NODE_FENCED", nodes=3)
+def continuing_from_a_survivor(site):
+    survivor, returning, other = site.nodes
+    site.wait_caught_up(survivor)
+    returning.kill9()
+    other.kill9()
+    site.consult(site.warning("MAJORITY_SILENT"), "quorate recover apply")
+    survivor.kill9()
+    obstacle = Path(survivor.dir, "wal/r0/obstacle")
+    obstacle.mkdir()
+    command(survivor, "apply", "--accept-loss", status=1)
+    obstacle.rmdir()
+    site.refusal("RECOVERY_UNFINISHED", survivor)
+    recover([survivor])
+    site.refusal("NODE_FENCED", returning)
+    Path(returning.dir).rename(f"{returning.dir}.old")
+    returning.joins = True
+    returning.start()
 
 
 @follows("NODE_RESYNCING", "WHY_NODE_BEHIND", nodes=3, extra_ports=6, is_started=False)

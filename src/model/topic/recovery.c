@@ -1,0 +1,33 @@
+/* See recovery.h. */
+#include "model/topic/recovery.h"
+
+#include "model/topic/topic_internal.h"
+
+static struct topic *topic_of(const struct machine *m)
+{
+    return CONTAINER_OF(m, struct topic, base);
+}
+
+u64 topic_recovery_end(const struct machine *m) { return topic_of(m)->state.end; }
+
+u32 topic_recovery_open_transactions(const struct machine *m)
+{
+    return topic_of(m)->producers.open_count;
+}
+
+void topic_recover(struct machine *m, u64 term,
+                   bool (*has_committed)(const void *context, u64 producer, u64 serial),
+                   const void *context)
+{
+    struct topic *t = topic_of(m);
+
+    if (t->state.is_restoring) return;
+    t->producers.expired_end = UINT64_MAX;
+    for (u32 i = 0; i < t->producers.count; i++) {
+        const struct topic_producer *p = &t->producers.items[i];
+        if (p->is_expired || p->open_from == PRODUCER_NOT_OPEN) continue;
+        struct topic_marker marker = {p->id, p->serial, p->epoch,
+                                      .commits = has_committed(context, p->id, p->serial)};
+        (void)topic_end_transaction(t, &marker, term);
+    }
+}

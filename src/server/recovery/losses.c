@@ -1,0 +1,152 @@
+/* What a plan loses or may lose, in sentences for the operator. */
+#include "base/escape.h"
+#include "model/coordinator/transaction.h"
+#include "model/core/buckets.h"
+#include "server/recovery/plan.h"
+
+#include <inttypes.h>
+
+struct losses {
+    const struct recovery_plan *plan;
+    plan_loss_fn tell;
+    void *context;
+    struct buf text;
+};
+
+/* Ends the sentence in l->text. */
+#define TELL(l, kind, ...) (buf_printf(&(l)->text, __VA_ARGS__), end_sentence(l, kind))
+
+static void end_sentence(struct losses *l, const char *kind)
+{
+    l->tell(l->context, kind, buf_str(&l->text));
+    buf_clear(&l->text);
+}
+
+static void name_keyspace(struct losses *l, const struct core_keyspace *k)
+{
+    struct core_text label = core_keyspace_label(k);
+
+    buf_append_str(&l->text, core_str(&label));
+}
+
+static void name_part(struct losses *l, const struct core_part *p)
+{
+    const struct core_keyspace *k = core_keyspace(l->plan->map, p->keyspace);
+
+    name_keyspace(l, k);
+    if (k->part_count == 1) return;
+    if (k->settings[CORE_MODEL] == CORE_MODEL_TOPIC) {
+        buf_printf(&l->text, ", partition %u", p->slot_first);
+    } else if (p->is_range) {
+        buf_append_text(&l->text, p->from.len ? ", keys from " : ", keys");
+        if (p->from.len) escape_word(&l->text, p->from);
+        if (p->to.len) buf_append_text(&l->text, " below ");
+        if (p->to.len) escape_word(&l->text, p->to);
+    } else {
+        buf_printf(&l->text, ", slots %u-%u", p->slot_first, p->slot_last);
+    }
+}
+
+static void tell_transactions(struct losses *l, const struct planned_part *p)
+{
+    struct reader in = reader_of(p->source->transactions);
+
+    if (p->source->open_transactions) {
+        name_part(l, &p->row);
+        TELL(l, "transaction", ": %u open transactions may take effect in only some partitions",
+             p->source->open_transactions);
+    }
+    for (struct transaction t; transaction_next(&in, &t);) {
+        if (!transaction_is_unfinished(&t)) continue;
+        buf_append_text(&l->text, "Kafka transaction ");
+        escape_word(&l->text, t.id);
+        TELL(l, "transaction", " %s",
+             t.state == TRANSACTION_COMMITTING ? "commits, and may lack records" : "is aborted");
+    }
+}
+
+static void tell_part(struct losses *l, const struct planned_part *p)
+{
+    if (p->state != PLANNED_KEPT) {
+        name_part(l, &p->row);
+        TELL(l, "uncovered", ": no survivor has this data; %s",
+             p->state == PLANNED_EMPTY ? "the partition continues empty"
+             : l->plan->options & RECOVERY_EMPTY_LOST
+                 ? "the partition stays unavailable, because no survivor is in its datacentres"
+                 : "the partition stays unavailable, or continues empty with --empty-lost");
+    }
+    if (p->rejected) {
+        name_part(l, &p->row);
+        TELL(l, "damaged",
+             ": node %u has newer writes but has lost rows; --use-damaged continues from that "
+             "replica",
+             p->rejected->report->node);
+    }
+    if (p->accepts_damage || (p->source && p->source->is_damaged)) {
+        name_part(l, &p->row);
+        TELL(l, "damaged", ": the partition continues without its unreadable rows");
+    }
+    if (p->source) tell_transactions(l, p);
+}
+
+static void tell_bucket(struct losses *l, const struct core_keyspace *bucket)
+{
+    const struct core_keyspace *pool = core_pool_of(l->plan->map, bucket);
+    u32 lost = 0;
+
+    if (!pool) return;
+    for (const struct planned_part *p = l->plan->parts; p < l->plan->parts + l->plan->part_count;
+         p++)
+        lost += p->row.keyspace == pool->id && p->state == PLANNED_UNAVAILABLE;
+    name_keyspace(l, bucket);
+    if (lost)
+        buf_printf(&l->text,
+                   ": the large objects in %u of %u chunk groups have fewer than %u fragments",
+                   lost, pool->part_count, core_code_of(pool).data);
+    else
+        buf_append_text(&l->text, ": recent large objects may lack fragments");
+    TELL(l, "objects", "; after the start, quorate bucket check names the lost objects");
+}
+
+static void tell_keyspace(struct losses *l, const struct core_keyspace *k)
+{
+    if (k->settings[CORE_MODEL] == CORE_MODEL_BUCKET) tell_bucket(l, k);
+    if (core_engine_traits(k)->agrees_per_key) {
+        name_keyspace(l, k);
+        TELL(l, "registers", ": any key may return to an earlier value");
+    }
+    if (core_engine_traits(k)->self_governed) {
+        name_keyspace(l, k);
+        TELL(l, "ledger",
+             ": the ledger stops, because a write could fork it; quorate backup --skip-damaged and "
+             "quorate restore --as make a read-only copy");
+    }
+}
+
+void plan_each_loss(const struct recovery_plan *plan, plan_loss_fn tell, void *context)
+{
+    struct losses l = {plan, tell, context, {0}};
+    u32 count;
+    const struct core_keyspace *const *keyspaces = core_keyspaces(plan->map, &count);
+
+    TELL(&l, "writes",
+         "writes that reached no survivor are lost, and a transaction across partitions may be "
+         "left incomplete");
+    if (core_has_users(plan->map))
+        TELL(&l, "users", "users and rights that were revoked after map epoch %" PRIu64 " return",
+             core_cluster(plan->old_map)->epoch);
+    for (u32 i = 0; i < plan->report_count; i++)
+        if (plan->reports[i].has_damaged_log)
+            TELL(&l, "damaged",
+                 "the log of node %u is damaged: the entries after the damage are not applied",
+                 plan->reports[i].node);
+    for (u32 i = 0; i < plan->part_count; i++)
+        if (!plan->parts[i].row.is_chunk_group) tell_part(&l, &plan->parts[i]);
+    for (u32 i = 0; i < count; i++) tell_keyspace(&l, keyspaces[i]);
+    for (u32 i = 0; i < plan->replica_count; i++)
+        if (plan_quarantines(plan, plan->replicas[i]))
+            TELL(&l, "quarantine",
+                 "no map names partition %" PRIu64 ": node %u keeps its rows, but serves none",
+                 plan->replicas[i]->part, plan->replicas[i]->report->node);
+    buf_done(&l.text);
+}

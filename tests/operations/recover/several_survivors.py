@@ -1,0 +1,152 @@
+"""Recovery from nodes whose replicas differ."""
+
+import os
+import shutil
+from pathlib import Path
+
+from recovery_site import KEYS, RecoverySite
+
+from lib.kafka_txn import Producer, committed_values
+from lib.patience import administer
+from lib.recover import command, losses, recover, reports
+from lib.report import expect, wait_until
+from lib.topics import equal
+
+
+def two_of_five(directory):
+    with RecoverySite(directory, 5, is_encrypted=True, tls=True, users=True) as site:
+        site.begin()
+        site.make_keyspace("shop", "replicas=5", "partitions=hash:4")
+        site.fill("shop", "old")
+        survivors = [site.node(2), site.node(5)]
+        survivors[0].kill9()
+        site.fill("shop", "new")
+        site.await_logs()
+        site.kill_all()
+        files = reports(survivors)
+        expect(b"shop" not in Path(files[1]).read_bytes(), "a report is not encrypted")
+        for given, text in (files[1:], "no report is of"), (files * 2, "two reports"):
+            expect(text in command(survivors[0], "plan", *given, status=1), text)
+        survivors[0].start()
+        wait_until(lambda: "node starts" in survivors[0].log_since_start(), "the node starts")
+        survivors[0].kill9()
+        expect("new reports" in command(survivors[0], "plan", *files, status=1), "a stale report")
+        recover(survivors, "--empty-lost")
+        site.wait_ready()
+        equal(set(site.values("shop")), {b"new"})
+        site.await_replicas(2)
+
+
+def snapshots(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        first, second, third = site.nodes
+        administer(site, "rebalance", "pause")
+        site.make_keyspace("moved", "partitions=range", "replicas=1")
+        site.make_keyspace("ring", "consistency=eventual", "partitions=hash:1")
+        site.move("moved", 0, first)
+        site.reshape("default", "split", 0)
+        for name in "default", "moved", "ring":
+            site.fill(name, "1")
+        site.snapshot(first)
+        site.must("FLUSHDB", keyspace="moved")
+        site.reshape("moved", "split", 0, "at=g")
+        site.reshape("moved", "split", 1, "at=s")
+        site.move("moved", 1, second)
+        site.reshape("default", "merge", 0)
+        site.fill("moved", "2")
+        site.snapshot(second)
+        site.reshape("default", "split", 0, "at=100")
+        first.kill9()
+        for name in "default", "ring":
+            site.fill(name, "3")
+        site.kill_all()
+        shutil.copytree(first.dir, f"{first.dir}.lost")
+        site.roll_back(first)
+        site.roll_back(second)
+        equal(losses(recover(site.nodes), "uncovered"), [])
+        site.wait_ready()
+        mixed = [b"2" if "g" <= key < "s" else b"1" for key in KEYS]
+        equal(site.values("moved"), mixed)
+        equal(site.scan("moved"), KEYS)
+        equal(set(site.values("default")), {b"3"})
+        wait_until(lambda: set(site.values("ring")) == {b"3"}, "the replicas converge", 0.25)
+        administer(site, "ks", "set", "moved", "replicas=3")
+        administer(site, "rebalance", "resume")
+        site.await_replicas(3)
+        administer(site, "rebalance", "pause")
+        while len(site.groups("moved")) > 1:
+            site.reshape("moved", "merge", 0)
+        equal(site.values("moved"), mixed)
+        first.kill9()
+        first.wipe()
+        os.rename(f"{first.dir}.lost", first.dir)
+        site.refusal("NODE_FENCED", first)
+        first.wipe()  # a new disk adopts the timeline
+        administer(site, "rebalance", "resume")
+        site.start()
+        third.kill9()
+        site.await_service()
+
+
+def kafka_state(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "rebalance", "pause")
+        site.create_topic("events", 1, 1)
+        producers = {name: Producer(site, name) for name in ("committed", "orphan", "open")}
+        for name, producer in producers.items():
+            producer.write("events", [name])
+        holder = site.partition_leader("events")
+        site.snapshot(holder)
+        producers["committed"].commit()
+        producers["orphan"].abort()
+        producers["orphan"].write("events", ["lost"] * 20)
+        producers["open"].write_offset("staged", "events", 1)
+        site.commit("readers", "events", {0: 20})
+        site.kill_all()
+        site.roll_back(holder)
+        expect(
+            "Kafka transaction open is aborted" in losses(recover(site.nodes), "transaction"), ""
+        )
+        site.wait_ready()
+        equal(wait_until(lambda: site.committed_offsets("readers", "events"), "offsets"), {0: 3})
+        expect(producers["open"].try_end(True), "an aborted transaction commits")
+        successor = Producer(site, "orphan")
+        successor.write("events", ["new"])
+        successor.commit()
+        equal(committed_values(site, "events"), ["committed", "new"])
+        equal(site.committed_offsets("staged", "events"), {})
+
+
+def corrupt_replicas(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        site.await_logs()
+        site.node(3).terminate()
+        with site.node(1).client() as client:
+            for i in range(100):
+                client.must("SET", f"key{i}", os.urandom(20_000))
+        site.stop_all()
+        for node in site.nodes[:2]:
+            shutil.rmtree(f"{node.dir}/wal")  # or the short log would rebuild the rows
+            table = max(Path(node.dir, "store").glob("*.sst"), key=lambda p: p.stat().st_size)
+            with table.open("r+b") as f:
+                f.seek(table.stat().st_size // 2)
+                f.write(bytes(64))
+        text = command(site.node(3), "plan", *reports(site.nodes))
+        expect("--use-damaged" in text, text)
+        plan = recover(site.nodes, "--use-damaged")
+        expect("without its unreadable rows" in str(losses(plan, "damaged")), plan)
+        site.wait_ready()
+        site.await_replicas(3)
+        kept = sum(site.must("EXISTS", f"key{i}") for i in range(100))
+        expect(90 <= kept < 100, f"{kept} of 100 keys are left")
+
+
+CASES = [
+    ("two survivors of five continue from the newer replicas", two_of_five),
+    ("snapshots from between splits, merges and moves give each key its newest value", snapshots),
+    ("committed offsets are clamped, and Kafka transactions end", kafka_state),
+    ("two corrupt replicas keep their readable rows beside a lagging third", corrupt_replicas),
+]
