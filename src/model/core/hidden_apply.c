@@ -295,8 +295,7 @@ static void inherit(struct core_call *call, struct core_keyspace *k)
 static void set_restore_state(struct core_call *call, struct core_keyspace *k)
 {
     u64 state = call->cmd->other;
-    const char *obstacle = k->settings[CORE_FENCE] ? "the keyspace has the setting require-fence"
-                                                   : core_restore_refusal(call->core, k->id);
+    const char *obstacle = core_restore_refusal(call->core, k->id);
 
     if (state >= CORE_RESTORE_STATES || k->id == CORE_KEYSPACE ||
         (state == CORE_RESTORE_GUARDED && !k->hidden && k->id != CORE_KEYSPACE_DEFAULT)) {

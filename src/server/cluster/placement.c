@@ -6,6 +6,7 @@
  * is not there any more is gone for ever. Nor is anything started because an old map still knows
  * it: a map older than the one before is not carried out, also after a restart, as the catalog
  * keeps its epoch. */
+#include "model/core/hidden.h"
 #include "replica/machine/notices.h"
 #include "model/core/definitions.h"
 #include "replica/part/reshape.h"
@@ -382,7 +383,7 @@ static struct cache cache_of(const struct core *map, const struct core_keyspace 
                              const struct core_part *p)
 {
     u64 policy = core_may_evict(map, k->id) ? k->settings[CORE_POLICY] : CACHE_NOEVICTION;
-    struct cache c = {.bytes_max = k->settings[CORE_MAXMEMORY],
+    struct cache c = {.bytes_max = core_is_guarded(k) ? 0 : k->settings[CORE_MAXMEMORY],
                       .policy = (u8)policy,
                       .samples = (u32)k->settings[CORE_SAMPLES]};
     u64 slots = p->is_range ? SLOTS / k->part_count : (u64)(p->slot_last - p->slot_first) + 1;

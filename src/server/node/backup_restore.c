@@ -231,7 +231,9 @@ static bool decode_next(struct restore_batch *b)
     b->request = reader_str(&b->unsent, reader_u32(&b->unsent));
     buf_clear(&b->entry.body);
     buf_clear(&b->entry.audit);
-    b->policy.keyspace_value_bytes_max = routes_value_bytes_max(b->routes, b->table);
+    b->policy.keyspace_value_bytes_max = b->policy.is_guarded
+                                             ? 0
+                                             : routes_value_bytes_max(b->routes, b->table);
     if (b->unsent.bad)
         fail(b, b->next, RESTORE_REFUSED, STR("ERR the batch ends inside a request"));
     else if (!routes_count(b->routes, b->table))
@@ -240,7 +242,7 @@ static bool decode_next(struct restore_batch *b)
         fail(b, b->next, RESTORE_REFUSED, buf_str(&reason));
     else if (b->is_of_subject_keys)
         return true;
-    else if (b->entry.is_write && routes_fence(b->routes, b->table))
+    else if (b->entry.is_write && !b->policy.is_guarded && routes_fence(b->routes, b->table))
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
     else if (b->entry.is_write)
         check_definitions(b);

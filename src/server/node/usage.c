@@ -2,6 +2,7 @@
 #include "server/node/usage.h"
 
 #include "base/search.h"
+#include "model/core/hidden.h"
 #include "replica/part/space.h"
 #include "replica/part/status.h"
 #include "server/node/node_state.h"
@@ -141,7 +142,7 @@ static bool update_keyspace(struct node *n, const struct core_keyspace *k)
 
     for (u32 i = 0; i < k->part_count; i++)
         if (quota || has_full_member(n, k->parts[i])) report(n, k->parts[i]);
-    bool is_over = quota && usage_of_keyspace(n, k) >= quota;
+    bool is_over = quota && !core_is_guarded(k) && usage_of_keyspace(n, k) >= quota;
     for (u32 i = 0; i < k->part_count; i++) {
         struct partition *h = parts_way(n->host.parts, k->parts[i]->id);
         if (!h) continue;
