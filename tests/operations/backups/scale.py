@@ -1,14 +1,13 @@
 """How the cost of backup and restore grows. The ratios are recorded as aims."""
 
 import os
-import subprocess
 import time
 from functools import partial
-from pathlib import Path
 
 from common import redis, started
 
-from lib.report import aim, expect
+from lib.cluster import run_limited
+from lib.report import WATCHDOG, aim, expect
 
 SCALE = 10 if os.environ.get("LONG") else 1
 
@@ -34,15 +33,11 @@ def add_keyspaces(c, numbers):
 
 def measure(c, *words):
     """Seconds and peak KB. The peak of wait4 would include this process, from before the exec."""
-    began, peak = time.monotonic(), 0
+    began = time.monotonic()
     words = [c.binary, *words, "--accept-risk", "--node", f"127.0.0.1:{c.node(1).admin_port}"]
-    with subprocess.Popen(words, stdout=subprocess.DEVNULL) as p:
-        while p.poll() is None:
-            status = Path(f"/proc/{p.pid}/status").read_text(encoding="ascii")
-            peak = int((status.partition("VmHWM:")[2].split() or [peak])[0])
-            time.sleep(0.005)
-    expect(not p.returncode, f"{words} has failed")
-    return time.monotonic() - began, peak
+    done = run_limited(["time", "--format=%M", *words], 5 * SCALE * WATCHDOG)
+    expect(not done.returncode, f"{words} has failed: {done.stderr}")
+    return time.monotonic() - began, int(done.stderr.split()[-1])
 
 
 def grow(add, count, directory):
