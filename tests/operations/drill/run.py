@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """An operator who trusts the product fills, breaks and wipes disks, nodes and racks as soon as any
 signal allows that, and mends only what `quorate status` names. Nothing may be lost.
-The seed chooses the order of the steps, their nodes and the sizes of the disks. LONG=1 runs ten."""
+The seed chooses the order of the steps, their nodes and the sizes of the disks. LONG=1 runs ten.
+The drills of restores.py make mistakes instead, and restore from scheduled backups."""
 import os
 import random
 import sys
@@ -10,11 +11,15 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspa
 from lib.namespaces import in_namespaces, must
 from lib.report import SCRIPT_WATCHDOG, Skip, run
 from machines import Site
+from restores import ALL_ROUNDS, run_restores
 from steps import STEPS, Drill, wipe_node
 
 SEEDS = range(1, 11 if os.environ.get("LONG") else 2)
 CASES = [("a short drill loses nothing", 0, [wipe_node, wipe_node]),
          *((f"the drill of seed {seed} loses nothing", seed, STEPS) for seed in SEEDS)]
+RESTORES = [("restores on one node equal their source", 0, 1, 1),
+            *((f"the restores of seed {seed} equal their source", seed, 3, ALL_ROUNDS)
+              for seed in SEEDS)]
 
 
 def body(suite):
@@ -29,8 +34,12 @@ def body(suite):
             for step in rng.sample(steps, len(steps)):
                 step(drill)
             drill.finish()
+    for claim, seed, nodes, rounds in suite.selected(RESTORES):
+        with suite.case(claim):
+            directory = os.path.join(suite.dir, f"restores{seed}")
+            run_restores(directory, random.Random(seed), suite.say, nodes, rounds)
 
 
 if __name__ == "__main__":
     REFUSAL = in_namespaces("mount", "net")
-    run("drill", body, len(SEEDS) * SCRIPT_WATCHDOG)
+    run("drill", body, 2 * len(SEEDS) * SCRIPT_WATCHDOG)
