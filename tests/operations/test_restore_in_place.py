@@ -1,15 +1,22 @@
 """Restores without a second copy, the pause after a restore, and the epochs of a replaced topic."""
 
 import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from lib import kafka_wire
+from lib.cluster import LONG_REQUEST_TIMEOUT
 from lib.report import Failed, wait_until
 from lib.resp import RespError
 from lib.single import request
 from test_undo import Site
 
 LIBRARY = "#!lua name=lib\nredis.register_function('version', function() return {} end)"
+EXPIRE_ALL = (
+    b"<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status><Expiration>"
+    b"<Date>2020-01-01T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>"
+)
 
 
 @pytest.fixture
@@ -143,6 +150,58 @@ def test_consumers_wait_for_resume(site):
     assert not site.redis("paused", "EXISTS", "k1")
     site.quorate("restore", "resume", "paused")
     wait_until(lambda: site.redis("paused", "EXISTS", "k1"), "the trigger runs")
+
+
+class Recorder(BaseHTTPRequestHandler):
+    def do_PUT(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.paths.add(self.path)
+        self.send_response(204)
+        self.end_headers()
+
+    def do_POST(self):
+        self.do_PUT()
+
+
+def start_jobs(site, name, address):
+    saga = site.dir / "saga.json"
+    saga.write_text(json.dumps({"steps": [{"name": "a", "do": f"http://{address}/{name}/saga"}]}))
+    site.quorate("saga", "define", "s", str(saga), f"keyspace={name}-sagas")
+    with site.connect_to(f"{name}-sagas") as client:
+        client.must("FCALL", "saga_start", 1, "{saga}", "s", "s", "{}")
+    with site.connect_to(f"{name}-cache") as client:
+        url = f"url=http://{address}/{name}/$key"
+        client.must("Q.ORIGIN", "SET", url, "write=behind", "conditional=no")
+        client.must("SET", "key", 1)
+    site.must_s3("PUT", f"/{name}/object", b"1")
+    site.must_s3("PUT", f"/{name}?lifecycle", EXPIRE_ALL)
+
+
+def test_sagas_origins_and_lifecycle_rules_wait_for_resume(tmp_path):
+    def have_run(name):
+        has_expired = b"<Key>" not in site.must_s3("GET", f"/{name}").body
+        return f"/{name}/saga" in server.paths, f"/{name}/key" in server.paths, has_expired
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Recorder) as server:
+        server.paths, address = set(), f"127.0.0.1:{server.server_port}"
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        flags = [*LONG_REQUEST_TIMEOUT, "--saga-http", address, "--origin-http", address]
+        with Site(tmp_path, flags=flags) as site:
+            site.start()
+            site.quorate("settings", "chunk-groups=4", "garbage-delay=5")
+            site.create("control-sagas")
+            site.create("control-cache")
+            site.must_s3("PUT", "/control")
+            site.backup("monday")
+            for suffix in "-sagas", "-cache", "":
+                site.restore("monday", f"control{suffix}", "--as", f"paused{suffix}")
+            for name in "paused", "control":
+                start_jobs(site, name, address)
+            wait_until(lambda: all(have_run("control")), lambda: have_run("control"), every=0.1)
+            assert not any(have_run("paused"))
+            site.quorate("restore", "resume")
+            wait_until(lambda: all(have_run("paused")), lambda: have_run("paused"), every=0.1)
+        server.shutdown()
 
 
 def test_a_consumer_of_a_replaced_topic_finds_where_the_logs_diverge(site):

@@ -1,7 +1,10 @@
-/* The fence of server/cluster/fence.h through a power cut. Node 3 never hears of the drop. */
+/* The fence of server/cluster/fence.h through a power cut. The keyspace has replicas on five nodes.
+ * Two nodes never hear of its drop, and later form a majority with a node that has restarted. That
+ * majority has only one metadata replica, so nobody can tell it of the drop. */
 #include "base/testing/test.h"
 #include "model/core/hidden.h"
 #include "server/node/node_state.h"
+#include "verify/sim/churn.h"
 #include "verify/sim/cluster.h"
 #include "verify/sim/net.h"
 #include "verify/sim/program.h"
@@ -10,19 +13,39 @@
 
 #define TIMEOUT (10 * NANOS_SEC)
 
+enum { NODES = 5 };
+
+/* The first three have a metadata replica. */
+static struct host *asked, *informed, *stale_with_metadata, *stale, *restarted;
+
+static void assign_roles(struct world *w)
+{
+    struct host **roles[NODES] = {&asked, &informed, &stale_with_metadata, &stale, &restarted};
+    const struct core_part *metadata = core_part(churn_map(w), CORE_GROUP);
+    u32 taken = 0, count = 0;
+
+    CHECK_EQ(metadata->member_count, 3);
+    for (; count < 3; count++) {
+        *roles[count] = w->hosts[metadata->members[count].node - 1];
+        taken |= 1U << metadata->members[count].node;
+    }
+    for (u32 node = 1; node <= NODES; node++)
+        if (!(taken >> node & 1)) *roles[count++] = w->hosts[node - 1];
+}
+
 static u32 post(struct program *p, const char *target)
 {
-    const struct node_config *node = &p->world->hosts[0]->config;
+    const struct node_config *node = &asked->config;
     const struct http_client_request request = {
         .method = STR("POST"), .target = str_of(target), .deadline = program_now(p) + TIMEOUT};
 
     return program_ask_http(p, node->host, node->admin_port, &request);
 }
 
-static bool is_acknowledged(struct program *p, u32 node)
+static bool is_acknowledged(struct program *p)
 {
     program_hang_up(p, 0);
-    return program_dial(p, 0, &p->world->hosts[node - 1]->config) &&
+    return program_dial(p, 0, &stale->config) &&
            program_exchange(p, 0, STR("SELECT orders\nSET a 1\n"), 2, TIMEOUT) &&
            str_equal(p->replies, STR("+OK\r\n+OK\r\n"));
 }
@@ -30,7 +53,8 @@ static bool is_acknowledged(struct program *p, u32 node)
 static void prepare(struct program *p)
 {
     if (post(p, "/v1/settings?drop=keep") != 200 ||
-        post(p, "/v1/keyspaces?name=orders&partitions=hash:1") != 200 || !is_acknowledged(p, 3))
+        post(p, "/v1/keyspaces?name=orders&partitions=hash:1&replicas=5") != 200 ||
+        !is_acknowledged(p))
         world_violation(p->world, "no keyspace: %.*s", STR_ARG(p->reply));
 }
 
@@ -42,7 +66,8 @@ static void drop(struct program *p)
 
 static void write_at_stale_node(struct program *p)
 {
-    if (is_acknowledged(p, 3)) world_violation(p->world, "a dropped keyspace took a write");
+    for (u32 attempt = 0; attempt < 3; attempt++)
+        if (is_acknowledged(p)) world_violation(p->world, "a dropped keyspace took a write");
 }
 
 static void run(struct world *w, struct program *p, void (*script)(struct program *p))
@@ -52,13 +77,12 @@ static void run(struct world *w, struct program *p, void (*script)(struct progra
     CHECK(!w->stopped);
 }
 
-static void isolate(struct world *w, u32 node)
+static void isolate(struct world *w, const struct host *a, const struct host *b)
 {
-    net_heal(w->net);
-    for (u32 other = 1; other <= w->nodes; other++) {
-        net_cut(w->net, node, other, other != node);
-        net_cut(w->net, other, node, other != node);
-    }
+    for (u32 from = 1; from <= NODES; from++)
+        for (u32 to = 1; to <= NODES; to++)
+            net_cut(w->net, from, to,
+                    (from == a->id || from == b->id) != (to == a->id || to == b->id));
 }
 
 enum { PROGRAMS = 3 };
@@ -86,14 +110,14 @@ TEST(fence, holds_when_a_replica_restarts_beside_a_stale_node)
     options.faults = "none";
     options.workloads = "registers";
     options.programs = rows;
-    options.nodes = options.founders = 3;
+    options.nodes = options.founders = NODES;
     struct world *w = run_begin(&options, 1);
-    struct host *restarted = w->hosts[1];
     cluster_start(w);
     struct program *programs = w->programs[0];
-    world_run(w, 3 * NANOS_SEC);
+    world_run(w, 8 * NANOS_SEC);
+    assign_roles(w);
     run(w, &programs[0], prepare);
-    isolate(w, 3);
+    isolate(w, stale, stale_with_metadata);
     world_run(w, w->now + 4 * NANOS_SEC);
     run(w, &programs[1], drop);
 
@@ -101,7 +125,7 @@ TEST(fence, holds_when_a_replica_restarts_beside_a_stale_node)
     host_start_at(restarted, w->now);
     world_run(w, w->now + 1);
     CHECK(core_is_gone_for_clients(map_newest(node_map(restarted->node)), CORE_KEYSPACE_FIRST));
-    isolate(w, 1);
+    isolate(w, asked, informed);
     run(w, &programs[2], write_at_stale_node);
     run_end(w);
 }
