@@ -135,6 +135,8 @@ static void raise_counters(struct recovery_plan *plan)
 
     for (u32 i = 0; i < count; i++) {
         plan->term = u64_max(plan->term, parts[i]->leader_term);
+        plan->term = u64_max(plan->term,
+                             core_keyspace(plan->old_map, parts[i]->keyspace)->first_term);
         plan->fresh_replica = (u32)u64_max(plan->fresh_replica, parts[i]->next_replica);
     }
     for (u32 i = 0; i < plan->report_count; i++) {
@@ -207,15 +209,20 @@ u64 plan_end_offset(const void *context, const struct coordinator_partition *p)
 
 /* ---- The new map ---- */
 
+/* An earlier recovery has skipped ids without seeing the nodes that it left behind. */
+bool plan_is_dropped(const struct recovery_plan *plan, u32 keyspace)
+{
+    for (u32 i = 0; i < plan->report_count; i++)
+        if (plan->reports[i].timeline.id != plan->timeline.parent) return false;
+    return keyspace < core_cluster(plan->old_map)->next_keyspace;
+}
+
 bool plan_quarantines(const struct recovery_plan *plan, const struct reported_replica *r)
 {
-    const struct core_cluster *old = core_cluster(plan->old_map);
     const struct core_keyspace *k = core_keyspace(plan->old_map, r->keyspace);
-    /* An earlier recovery has skipped ids without seeing this node. */
-    bool is_late = !timeline_equal(r->report->timeline, plan->map_source->timeline);
 
     if (r->is_quarantined) return true;
-    if (!k) return is_late || r->keyspace >= old->next_keyspace;
+    if (!k) return !plan_is_dropped(plan, r->keyspace);
     return !core_keyspace_can_split(k) && !core_part(plan->old_map, r->part);
 }
 

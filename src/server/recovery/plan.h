@@ -56,6 +56,8 @@ void recovery_plan_done(struct recovery_plan *plan);
 
 const struct recovery_report *plan_report_of(const struct recovery_plan *plan,
                                              u32 node); /* or NULL */
+/* Of a keyspace that the map lacks. False: the keyspace may be newer than the map. */
+bool plan_is_dropped(const struct recovery_plan *plan, u32 keyspace);
 /* The newest map is older than the replica's partition. */
 bool plan_quarantines(const struct recovery_plan *plan, const struct reported_replica *r);
 /* For the models' recovery.h. The context is the plan. */

@@ -128,8 +128,7 @@ static bool is_unknown_fragment(const void *context, const struct chunk_dir *dir
     const struct recovery_plan *plan = context;
     const struct core_part *group = core_part(plan->map, dir->group);
 
-    if (!core_keyspace(plan->map, id->bucket))
-        return id->bucket >= core_cluster(plan->old_map)->next_keyspace;
+    if (!core_keyspace(plan->map, id->bucket)) return !plan_is_dropped(plan, id->bucket);
     return !group || !core_replica_node(group, dir->replica);
 }
 

@@ -169,6 +169,31 @@ def without_metadata(directory):
         expect(site.etcdctl_json("put", "a", "2")["header"]["revision"] > revision, "the revision")
 
 
+def under_load(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        survivor = site.node(1)
+        site.make_keyspace("bank", "partitions=hash:4")
+        site.create_topic("wide", 40, configs={"min.insync.replicas": 2})
+        site.node(3).kill9()  # so that each write needs the survivor
+        site.fill("bank", 0)
+        site.kcat("-P", "-t", "wide", text=f"{'x' * 9999}\n" * 3000)
+        with survivor.client() as looping, survivor.client() as paying:
+            looping.send("EVAL", "redis.call('SET', KEYS[1], 1) while true do end", 1, "canary")
+            paying.must("SELECT", "bank")
+            for value in range(1, 200):
+                paying.send("MSET", *(word for key in KEYS for word in (key, value)))
+            for _ in range(20):
+                equal(paying.receive(), "OK")
+            recover([survivor])
+        site.wait_ready()
+        site.await_service()
+        values = set(site.values("bank"))
+        expect(len(values) == 1 and int(min(values)) >= 20, f"the balances are {values}")
+        site.kcat("-P", "-t", "wide", "-X", "message.timeout.ms=20000", text="new\n")
+        equal(len(site.kcat("-C", "-t", "wide", "-e", "-f", "%o\n").split()), 3001)
+
+
 def old_majority(directory):
     with RecoverySite(directory) as site:
         site.begin()
@@ -234,6 +259,7 @@ CASES = [
         "a survivor without metadata serves its spans, and lost spans can be emptied",
         without_metadata,
     ),
+    ("transactions, an endless script and a wide topic recover from the log", under_load),
     ("a survivor at a new address stops the old majority", old_majority),
     ("replicas and fragments that no map names are kept", unknown_data),
     ("a ledger does not fork, and gives a read-only copy", ledger_does_not_fork),

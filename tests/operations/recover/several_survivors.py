@@ -89,6 +89,25 @@ def snapshots(directory):
         site.await_service()
 
 
+def late_survivor(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        first, late, _ = site.nodes
+        administer(site, "rebalance", "pause")
+        site.make_keyspace("single", "partitions=hash:1", "replicas=1")
+        site.move("single", 0, late)
+        site.fill("single", "kept")
+        site.await_logs()
+        wait_until(lambda: len(first.ask("/v1/local")["groups"]) == 2, "the old replica is gone")
+        equal(len(losses(recover([first]), "uncovered")), 1)
+        site.await_reply("OK", "SET", "canary", "newer")
+        site.refusal("NODE_FENCED", late)
+        equal(losses(recover([first, late]), "uncovered"), [])
+        site.wait_ready()
+        equal(set(site.values("single")), {b"kept"})
+        equal(site.must("GET", "canary", at=late), b"newer")
+
+
 def kafka_state(directory):
     with RecoverySite(directory) as site:
         site.begin()
@@ -147,6 +166,7 @@ def corrupt_replicas(directory):
 CASES = [
     ("two survivors of five continue from the newer replicas", two_of_five),
     ("snapshots from between splits, merges and moves give each key its newest value", snapshots),
+    ("a node that is found later supplies the uncovered partitions", late_survivor),
     ("committed offsets are clamped, and Kafka transactions end", kafka_state),
     ("two corrupt replicas keep their readable rows beside a lagging third", corrupt_replicas),
 ]
