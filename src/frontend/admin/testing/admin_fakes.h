@@ -163,6 +163,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .peers = {{.replica = 2, .node = 2, .behind = 7}}};
     return i == 0;
 }
+void node_backup_begin(struct node *n) { (void)n; }
 void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context)
 {
     fixture_of(n)->held_for = how_long;
