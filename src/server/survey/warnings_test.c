@@ -83,9 +83,11 @@ TEST(warnings, groups_of_a_keyspace_that_fail_alike_are_one)
               "will be rebuilt on other nodes, if there are spare nodes");
     CHECK_STR(
         str_of(w->rows[2].text),
-        "group 4 and 2 more (a) have no leader: 2 of 3 replicas do not answer; start their nodes");
+        "group 4 and 2 more (a) have no leader: 2 of 3 replicas do not answer; start their nodes"
+        ", or if those are lost for ever, see quorate recover --help");
     CHECK_STR(str_of(w->rows[3].text),
-              "group 6 (b) has no leader: 2 of 3 replicas do not answer; start their nodes");
+              "group 6 (b) has no leader: 2 of 3 replicas do not answer; start their nodes"
+              ", or if those are lost for ever, see quorate recover --help");
     CHECK_EQ(w->rows[2].kind, WARNING_OUTAGE);
     CHECK_EQ(w->rows[0].kind, WARNING_TROUBLE);
     look_done(l);
