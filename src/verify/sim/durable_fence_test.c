@@ -29,7 +29,7 @@ static void assign_roles(struct world *w)
         *roles[count] = w->hosts[metadata->members[count].node - 1];
         taken |= 1U << metadata->members[count].node;
     }
-    for (u32 node = 1; node <= NODES; node++)
+    for (u32 node = 1; count < NODES; node++)
         if (!(taken >> node & 1)) *roles[count++] = w->hosts[node - 1];
 }
 
