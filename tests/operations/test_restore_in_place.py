@@ -40,9 +40,10 @@ def test_an_interrupted_replacement_of_default_refuses_clients_and_can_be_repeat
         site.backup("monday")
         site.redis(0, "FUNCTION", "LOAD", "REPLACE", LIBRARY.format(2))
         site.redis(3, "SET", "later", 1)
-        site.quorate("ks", "set", "default", "value-bytes-max=2048")
+        site.quorate("ks", "set", "default", "value-bytes-max=2048")  # which does not stop a load
+        site.quorate("user", "set", "limited", "on", ">password", "~*", "+@all", "-set")
         with pytest.raises(Failed, match="incomplete"):
-            site.restore("monday", "default", "--replace")
+            site.restore("monday", "default", "--replace", "--user", "limited")
         for node in site.nodes:
             with site.connect_to(0, node) as client:
                 for words in ("GET", "a"), ("SET", "a", "new"), ("DBSIZE",):
@@ -59,7 +60,6 @@ def test_an_interrupted_replacement_of_default_refuses_clients_and_can_be_repeat
         with pytest.raises(Failed, match="slots 0 to"):
             site.quorate("backup", str(site.dir / "partial"), "--skip-damaged")
         assert (site.dir / "partial/manifest.json").exists()
-        site.quorate("ks", "set", "default", "value-bytes-max=8192")
         site.node(3).kill9()
         wait_until(lambda: site.ask("/v1/cluster")["core-leader"] in (1, 2), "a leader")
         site.restore("monday", "default", "--replace")
