@@ -21,6 +21,10 @@ class RecoverySite(Site):
             key.write_text(os.urandom(32).hex(), encoding="ascii")
             self.flags += ["--master-key-file", str(key)]
 
+    def bootstrap(self, at=None):
+        """kcat exits if its first address refuses before kcat has added the others."""
+        return super().bootstrap(at or next(n for n in self.nodes if n.serving()))
+
     def groups(self, keyspace=""):
         path = f"/v1/groups?keyspace={keyspace}" if keyspace else "/v1/groups"
         return wait_until(lambda: self.ask(path), path)["groups"]
