@@ -174,17 +174,6 @@ def test_emptied_keyspaces_and_other_names_take_a_restore(site):
     assert site.must_s3("GET", "/album/a").body == LARGE
 
 
-def test_a_topic_over_its_quota_is_restored_with_that_quota(site):
-    site.create_topic("events")
-    for _ in range(60):
-        site.produce("events", 0, [LARGE])
-    site.quorate("topic", "alter", "events", "disk-quota=1")
-    site.backup("monday")
-    site.restore("monday", "topic:events", "--as", "copy")
-    assert site.offset_at("copy") == 60
-    assert site.ask("/v1/topics/copy")["topic"]["effective"]["quorate.disk.quota.bytes"] == "1"
-
-
 def test_one_key_or_object_is_restored_beside_newer_data(site):
     site.fill()
     site.create("flags", "leader=none")

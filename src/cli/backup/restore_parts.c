@@ -126,8 +126,7 @@ static bool restore_topic(struct restore *r, u32 k)
     if (!(t.into.replaces ? restore_topic_alter : restore_topic_create)(&t.into, &r->manifest, k))
         return false;
     restore_topic_warn_if_expired(&t.into, &r->manifest, r->root, k);
-    return restore_load(r, &t) &&
-           (t.into.replaces || restore_topic_set_quota(&t.into, &r->manifest, k));
+    return restore_load(r, &t);
 }
 
 /* The committed offsets come last, and only those of the restored topics. */

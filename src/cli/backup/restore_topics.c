@@ -178,9 +178,7 @@ static void append_plan(struct buf *body, const struct topic_plan *plan)
     if (plan->is_import) buf_append_text(body, "&import=1");
     if (plan->replicas) buf_printf(body, "&replicas=%lu", plan->replicas);
     for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
-        if (!core_topic_config_has(&plan->config, s) ||
-            (s == CORE_TOPIC_DISK_QUOTA && plan->config.values[s]))
-            continue;
+        if (!core_topic_config_has(&plan->config, s)) continue;
         buf_printf(body, "&%s=", core_topic_setting_info(s)->names[CORE_OF_TOPIC]);
         core_topic_setting_print(s, plan->config.values[s], body);
     }
@@ -207,16 +205,6 @@ bool restore_topic_create(const struct restore_target *t, const struct json *man
     ok = ok && call_post_plain(call, "/v1/topics", buf_str(&body));
     buf_done(&body);
     return ok;
-}
-
-bool restore_topic_set_quota(const struct restore_target *t, const struct json *manifest, u32 k)
-{
-    i64 quota = setting_in_backup(manifest, k, CORE_TOPIC_DISK_QUOTA);
-    char path[CORE_NAME_BYTES_MAX + 16], body[40];
-
-    (void)snprintf(path, sizeof path, "/v1/topics/%.*s", STR_ARG(topic_name(t->name)));
-    (void)snprintf(body, sizeof body, "disk-quota=%ld", quota);
-    return !quota || call_post_plain(t->call, path, str_of(body));
 }
 
 bool restore_topic_alter(const struct restore_target *t, const struct json *manifest, u32 k)

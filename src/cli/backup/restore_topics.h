@@ -10,8 +10,6 @@
 bool restore_topic_is_empty(struct restore_target t);
 /* With the id of the backup, unless --as renames the topic. */
 bool restore_topic_create(const struct restore_target *t, const struct json *manifest, u32 k);
-/* After the load of a topic that was created, whose records may exceed the quota. */
-bool restore_topic_set_quota(const struct restore_target *t, const struct json *manifest, u32 k);
 /* Before --replace: gives the topic in the call's answer enough partitions, and --keep-records. */
 bool restore_topic_alter(const struct restore_target *t, const struct json *manifest, u32 k);
 void restore_topic_warn_if_expired(const struct restore_target *t, const struct json *manifest,

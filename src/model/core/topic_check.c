@@ -255,10 +255,7 @@ static bool take_topic_settings(struct check *k)
          new_value(k, CORE_TOPIC_FLUSH_MS, CORE_OF_TOPIC) != INT64_MAX))
         return refuse(k, CORE_TOPIC_BAD_SETTING,
                       "flush.messages and flush.ms need quorate.durability=disk");
-    /* A restore sets the quota after the load. That setting needs level 4, like an import. */
-    bool sets_only_quota = !k->change->unset &&
-                           k->change->set.is_set == CORE_TOPIC_BIT(CORE_TOPIC_DISK_QUOTA);
-    return (is_import(k) || sets_only_quota || check_compaction_lags(k, CORE_OF_TOPIC)) &&
+    return (is_import(k) || check_compaction_lags(k, CORE_OF_TOPIC)) &&
            check_min_insync(k, fewest_replicas(k));
 }
 
