@@ -148,6 +148,9 @@ def snapshot_at_survivor(directory):
         target.node(1).start()
         target.wait_ready()
         target.quorate("restore", str(path))
+        listed = {k["name"]: k for k in target.ask("/v1/keyspaces")["keyspaces"]}
+        expect(listed["etcd"]["auth"] == "required", "the restore has dropped auth=required")
+        target.quorate("ks", "set", "etcd", "auth=optional")
         expect_restored(target, wanted, old_revision)
 
 
