@@ -123,17 +123,18 @@ def permanent_errors(directory, list_errors=lambda _: PERMANENT):
         files = names(setup.store.s3(), "backups")
         setup.front.intercept = lambda request: refused.get(operation(request))
         for status, code in list_errors(setup.store.s3()):
+            of_read = "damaged" if status == 416 else code  # the file seems to be empty
             for kind in sorted(kinds - {("GET", "location"), ("DELETE",)}):  # both are optional
                 if "If-None-Match" in kind and status == 501:  # so is a conditional write
                     continue
                 refused = {kind: error(status, code)}
                 is_taken = "If-None-Match" in kind and status == 412
-                setup.run("backup", "s3://backups/bad", fails="exist" if is_taken else code)
+                setup.run("backup", "s3://backups/bad",
+                          fails="exist" if is_taken else of_read if kind == ("GET",) else code)
                 same(names(setup.store.s3(), "backups"), files)
                 same(setup.store.s3().list_multipart_uploads(Bucket="backups").get("Uploads"), None)
             refused = {("GET",): error(status, code)}
-            setup.run("restore", "s3://backups/good", "box",
-                      fails="damaged" if status == 416 else code)
+            setup.run("restore", "s3://backups/good", "box", fails=of_read)
         refused = dict.fromkeys([("PUT",), ("DELETE",)], error(403, "AccessDenied"))
         setup.run("backup", "s3://backups/bad", fails="files may be left")
         setup.restore("s3://backups/good")
