@@ -5,6 +5,7 @@
 #include "model/core/rewrite.h"
 #include "model/kv/recovery.h"
 #include "model/kv/redis/machine.h"
+#include "model/kv/redis/subscriptions.h"
 #include "model/mvcc/recovery.h"
 #include "model/topic/recovery.h"
 #include "replica/machine/salvage.h"
@@ -43,6 +44,7 @@ static void recover_state(const struct recovery_plan *plan, struct part *p, u8 m
 
     switch (machine) {
     case REPLICA_CORE: core_write_rows(plan->map, part_store(p)); break;
+    case REPLICA_REDIS: kv_end_view_subscriptions(m); break;
     case REPLICA_MVCC: mvcc_recover(m, plan->term, plan->time_us); break;
     case REPLICA_TOPIC: topic_recover(m, plan->term, plan_has_committed, plan); break;
     case REPLICA_COORDINATOR:

@@ -10,6 +10,7 @@
 #include "base/search.h"
 #include "model/kv/effects.h"
 #include "model/kv/redis/call.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/changes_rows.h"
 #include "model/kv/state.h"
 #include "model/kv/waiting.h"
@@ -233,6 +234,19 @@ void subscription_end(struct kv_machine *m, struct feed_subscription *s)
     changes_log_clear(&s->log);
     subscription_forget_settings(s);
     renew_watches(m);
+}
+
+/* Of all consumers, only views let their backlog drop changes. */
+void kv_end_view_subscriptions(struct machine *m)
+{
+    struct kv_machine *source = kv_machine_of(m);
+
+    for (u32 i = 0; source->subscriptions && i < source->subscriptions->count; i++) {
+        struct feed_subscription *s = source->subscriptions->all[i];
+        if (s->is_active && !s->refuses_writes &&
+            str_begins(s->name, STR(SUBSCRIPTION_CONSUMER_PREFIX)))
+            subscription_end(source, s);
+    }
 }
 
 void subscription_acknowledge(struct feed_subscription *s, struct change_place place)

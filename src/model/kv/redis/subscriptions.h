@@ -76,3 +76,6 @@ void subscriptions_unite(struct kv_machine *left, struct kv_machine *right);
 void kv_each_subscription(const struct machine *m, machine_key_fn fn, void *context);
 /* The same of those that refuse writes now. */
 void kv_each_full_subscription(const struct machine *m, machine_key_fn fn, void *context);
+/* For a forced recovery. A view may contain changes that its source has lost, and a view without its
+ * subscription is rebuilt before the next read. */
+void kv_end_view_subscriptions(struct machine *m);
