@@ -56,6 +56,10 @@ static bool is_fenced(struct cluster *c, const struct core_part *p, u64 epoch)
     u32 voters = 0, stale = 0;
     node_id leader = 0;
 
+    /* No survivor of a forced recovery had the partition. */
+    if (c->self->identity.timeline.number && p->member_count == 1 &&
+        core_member_is_given_up(map_newest(c->map), p->members))
+        return true;
     for (const struct core_member *m = p->members; m < p->members + p->member_count; m++) {
         voters += m->role == CORE_VOTER;
         stale += m->role != CORE_OBSERVER && is_stale_after_restart(c, m->node, epoch);
