@@ -371,8 +371,9 @@ static const struct verb verbs[] = {
      VERB_ROWS | VERB_TELLS, keep_run, &flags_yes},
     {"approve", "KEYSPACE HASH key=FILE", "approve another member's proposal", 2, 2,
      VERB_ROWS | VERB_TELLS, approve_run, &flags_yes},
-    {"forget", "PARTITION", "delete the rows of a dropped ledger from the node at --node", 1, 1, 0,
-     forget_run, NULL},
+    {"forget", "PARTITION",
+     "delete the rows of a dropped ledger or a quarantined partition from the node at --node", 1, 1,
+     0, forget_run, NULL},
 };
 
 const struct noun ledger_noun = {

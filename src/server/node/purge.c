@@ -122,6 +122,29 @@ static void fail(struct node *n, const char *why)
     go_to(n, PURGE_IDLE);
 }
 
+/* The first partition that a forced recovery has quarantined, or 0. */
+static u64 find_quarantined(const struct node *n)
+{
+    const struct replicas *catalog = &n->host.replicas;
+
+    for (u32 i = 0; i < catalog->count; i++)
+        if (catalog->rows[i].is_quarantined && !catalog->rows[i].deleting)
+            return catalog->rows[i].part;
+    return 0;
+}
+
+/* Such files may be older than the node's encryption, so destroying keys is not enough. */
+static bool has_quarantined_log(struct env *env)
+{
+    const str prefix = STR("quarantine-");
+    struct buf names = {0};
+    bool is_found = !env->ops->dir_list(env, "wal", &names) && names.len &&
+                    memmem(buf_bytes(&names), names.len, prefix.at, prefix.len);
+
+    buf_done(&names);
+    return is_found;
+}
+
 static const char *obstacle_of(const struct node *n)
 {
     if (!n->self.identity.disk_keys.keys)
@@ -130,6 +153,9 @@ static const char *obstacle_of(const struct node *n)
     if (n->encryption.keeps_keys || encryption_misses_files(n))
         return "the node has missed files that may need its old keys; restart it when it has "
                "resynced";
+    if (find_quarantined(n))
+        return "a quarantined partition may hold the subjects; quorate status tells how to delete "
+               "it";
     if (self_is_full(&n->self) || wal_stats(n->host.wal)->full) return "the disk is full";
     return n->stop_asked_at ? "the node is stopping" : NULL;
 }
@@ -313,6 +339,8 @@ enum purge_answer purge_begin(struct node *n, const struct purge_request *reques
     struct purge *p = &n->purge;
 
     if ((*why = obstacle_of(n))) return PURGE_REFUSED;
+    *why = "the files wal/quarantine-* in the node's directory may hold the subjects; delete them";
+    if (n->self.identity.timeline.number && has_quarantined_log(n->self.env)) return PURGE_REFUSED;
     *why = "another purge is in progress on this node";
     if (is_at_work(p)) return PURGE_BUSY;
     p->request = *request;
@@ -377,7 +405,13 @@ static u32 list_unpurged(const struct node *n, struct buf *out)
     return listed;
 }
 
-void purge_put_unpurged(const struct node *n, struct buf *out) { (void)list_unpurged(n, out); }
+void purge_put_unpurged(const struct node *n, struct buf *out)
+{
+    u64 quarantined = find_quarantined(n);
+
+    (void)list_unpurged(n, out);
+    if (quarantined) json_put_number(out, &(bool){false}, "quarantined-partition", quarantined);
+}
 
 void purge_metrics(const struct node *n, struct buf *out)
 {

@@ -54,7 +54,8 @@ enum purge_answer purge_begin(struct node *n, const struct purge_request *reques
                               const char **why);
 /* A JSON object: how far the keyspace is purged here, and the step of a purge in progress. */
 void purge_put_status(const struct node *n, u32 keyspace, struct buf *out);
-/* The member "unpurged" of the node's status, if a replica has erasures that no purge has covered. */
+/* The member "unpurged" of the node's status, if a replica has erasures that no purge has covered,
+ * and "quarantined-partition", if a replica is out of any purge's reach. */
 void purge_put_unpurged(const struct node *n, struct buf *out);
 
 void purge_load(struct node *n);             /* at the start; blocks */
