@@ -97,7 +97,7 @@ static void tell_bucket(struct losses *l, const struct core_keyspace *bucket)
     if (!pool) return;
     for (const struct planned_part *p = l->plan->parts; p < l->plan->parts + l->plan->part_count;
          p++)
-        lost += p->row.keyspace == pool->id && p->state == PLANNED_UNAVAILABLE;
+        lost += p->row.keyspace == pool->id && p->state != PLANNED_KEPT;
     name_keyspace(l, bucket);
     if (lost)
         buf_printf(&l->text,
@@ -108,8 +108,22 @@ static void tell_bucket(struct losses *l, const struct core_keyspace *bucket)
     TELL(l, "objects", "; after the start, quorate bucket check names the lost objects");
 }
 
+static void tell_quorums(struct losses *l, const struct core_keyspace *k)
+{
+    u64 needed = u64_max(k->settings[CORE_READ], k->settings[CORE_WRITE]), fewest = needed;
+
+    for (u32 i = 0; i < k->part_count; i++) fewest = u64_min(fewest, k->parts[i]->member_count);
+    if (fewest == needed) return;
+    name_keyspace(l, k);
+    TELL(l, "quorum",
+         ": requests need %" PRIu64 " replicas, and fail until the replicas are rebuilt or "
+         "quorate ks set lowers read= and write=",
+         needed);
+}
+
 static void tell_keyspace(struct losses *l, const struct core_keyspace *k)
 {
+    tell_quorums(l, k);
     if (k->settings[CORE_MODEL] == CORE_MODEL_BUCKET) tell_bucket(l, k);
     if (core_engine_traits(k)->agrees_per_key) {
         name_keyspace(l, k);

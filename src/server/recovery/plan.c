@@ -90,11 +90,12 @@ static bool choose_map(struct recovery_plan *plan, struct problem *problem)
     for (struct recovery_report *r = plan->reports; r < plan->reports + plan->report_count; r++) {
         struct core *map = core_new(NULL);
         bool is_valid = !core_copy_take(map, r->map) && !core_copy_done(map) && core_cluster(map);
-        if (!is_valid || core_cluster(map)->epoch <= plan->cluster.epoch) {
+        if (!is_valid) {
             core_free(map);
             continue;
         }
-        core_free(plan->old_map);
+        plan->own_maps[r - plan->reports] = map;
+        if (core_cluster(map)->epoch <= plan->cluster.epoch) continue;
         plan->old_map = map;
         plan->cluster = *core_cluster(map);
         plan->map_source = r;
@@ -264,10 +265,10 @@ void recovery_plan_done(struct recovery_plan *plan)
     for (u32 i = 0; i < plan->report_count; i++) {
         mem_free(plan->reports[i].replicas);
         buf_done(&plan->report_bytes[i]);
+        core_free(plan->own_maps[i]);
     }
     mem_free((void *)plan->replicas);
     mem_free(plan->parts);
     mem_free(plan->committed);
-    core_free(plan->old_map);
     core_free(plan->map);
 }

@@ -32,6 +32,7 @@ struct recovery_plan {
     u8 options;
     struct recovery_report reports[NODE_MEMBERS_MAX]; /* by node */
     struct buf report_bytes[NODE_MEMBERS_MAX];
+    struct core *own_maps[NODE_MEMBERS_MAX]; /* of each report, or NULL; one is `old_map` */
     u32 report_count;
     const struct reported_replica **replicas; /* of all reports, by keyspace and partition */
     u32 replica_count;

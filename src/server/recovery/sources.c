@@ -285,20 +285,55 @@ static void plan_leaderless(struct recovery_plan *plan, const struct core_part *
     if (!p->row.member_count) plan_lost(plan, p, old);
 }
 
-/* Without its lost members, a group takes writes at once. A group with fewer members than data
+/* Adds the survivor's voter of the group in `map`, unless the node or the position has a member. */
+static void add_chunk_member(struct planned_part *p, const struct core *map,
+                             const struct recovery_report *node)
+{
+    const struct core_part *group = map ? core_part(map, p->row.id) : NULL;
+
+    for (u32 i = 0; group && group->keyspace == p->row.keyspace && i < group->member_count; i++) {
+        const struct core_member *m = &group->members[i];
+        bool is_wanted = m->role == CORE_VOTER && m->node == node->node &&
+                         p->row.member_count < ARRAY_LEN(p->row.members) &&
+                         mem_equal(&node->incarnation, &m->incarnation, sizeof m->incarnation);
+        for (u32 j = 0; j < p->row.member_count; j++)
+            is_wanted &= p->row.members[j].node != m->node &&
+                         p->row.members[j].position != m->position;
+        if (is_wanted) p->row.members[p->row.member_count++] = *m;
+    }
+}
+
+/* False: the survivor's directory is older than its membership, and so has no fragments. */
+static bool knows_membership(const struct core *own_map, const struct core_part *group, u32 node)
+{
+    const struct core_part *own = own_map ? core_part(own_map, group->id) : NULL;
+
+    for (u32 i = 0; own && i < own->member_count; i++)
+        if (core_replica_node(group, own->members[i].replica) == node) return true;
+    return !own;
+}
+
+/* A position that has moved to a lost node, or after its new node's snapshot, returns to the survivor
+ * that had the position before.
+ *
+ * Without its lost members, a group takes writes at once. A group with fewer members than data
  * fragments keeps the lost members, which the planner replaces. */
 static void plan_chunk_group(struct recovery_plan *plan, const struct core_keyspace *pool,
                              const struct core_part *old)
 {
     struct planned_part *p = add_part(plan, old);
 
-    for (const struct core_member *m = old->members; m < old->members + old->member_count; m++) {
-        const struct recovery_report *node = plan_report_of(plan, m->node);
-        if (m->role == CORE_VOTER && node &&
-            mem_equal(&node->incarnation, &m->incarnation, sizeof m->incarnation))
-            p->row.members[p->row.member_count++] = *m;
-    }
+    for (u32 i = 0; i < plan->report_count; i++)
+        if (knows_membership(plan->own_maps[i], old, plan->reports[i].node))
+            add_chunk_member(p, plan->old_map, &plan->reports[i]);
+    for (u32 i = 0; i < plan->report_count; i++)
+        add_chunk_member(p, plan->own_maps[i], &plan->reports[i]);
+    for (u32 i = 0; i < plan->report_count; i++)
+        add_chunk_member(p, plan->old_map, &plan->reports[i]);
+    qsort(p->row.members, p->row.member_count, sizeof *p->row.members, compare_members);
     if (p->row.member_count >= core_code_of(pool).data) return;
+    if (core_code_of(pool).data == 1) plan_lost(plan, p, old);
+    if (p->state == PLANNED_EMPTY) return;
     p->state = PLANNED_UNAVAILABLE;
     keep_voters(p, old);
 }
