@@ -4,8 +4,9 @@
 #include "cli/common/master_key.h"
 #include "cli/common/read_file.h"
 #include "cli/recover/plan_print.h"
-#include "cli/recover/store_copy.h"
+#include "cli/common/store_copy.h"
 #include "cli/start/node_settings.h"
+#include "cli/start/recorded_sizes.h"
 #include "runtime/env/env_real.h"
 #include "server/recovery/recovery.h"
 #include "wire/remedy/remedy.h"
@@ -135,6 +136,27 @@ static bool check_owner(struct session *s)
                        identity.st_uid);
 }
 
+/* With another --value-max, the replay would refuse acknowledged writes, or apply refused writes. */
+static bool use_recorded_sizes(struct session *s)
+{
+    const struct recover_flags *f = s->call->flags;
+    struct recovery *r = &s->recovery;
+    bool is_given = settings_is_set(&s->settings, SET_VALUE_MAX);
+    size_t given = r->self.config.value_bytes_max;
+
+    if (!recorded_sizes_read(r->self.env, &r->self.config))
+        return is_given || f->config ||
+               problem_set(&r->problem,
+                           "the directory does not record the node's --value-max: give the node's "
+                           "--config or --value-max, which is %zuMB by default",
+                           (size_t)(given / MIB));
+    return !is_given || given == r->self.config.value_bytes_max ||
+           problem_set(&r->problem,
+                       "the node last ran with --value-max %zu: give that value, or delete the "
+                       "file `" RECORDED_SIZES_FILE "` if the cluster had another value",
+                       r->self.config.value_bytes_max);
+}
+
 static bool open_directory(struct session *s)
 {
     struct recovery *r = &s->recovery;
@@ -160,14 +182,17 @@ static bool open_directory(struct session *s)
         return false;
     (void)signal(SIGINT, SIG_DFL); /* no event loop runs, and each step survives a crash */
     (void)signal(SIGTERM, SIG_DFL);
-    return recovery_open(r);
+    return recovery_open(r) && use_recorded_sizes(s);
 }
 
 static int run_in_directory(struct verb_call *call, bool (*run)(struct session *s))
 {
+    const struct recover_flags *f = call->flags;
     struct session *s = mem_zalloc(sizeof *s);
 
     s->call = call;
+    s->recovery.options = (u8)((f->empty_lost ? RECOVERY_EMPTY_LOST : 0) |
+                               (f->use_damaged ? RECOVERY_USE_DAMAGED : 0));
     int status = !read_settings(s) ? 2 : open_directory(s) && run(s) ? 0 : 1;
     if (status) call_fail(call, "INVALID", "%s", s->recovery.problem.text);
     recovery_plan_done(&s->plan);
@@ -219,11 +244,9 @@ static bool write_report(struct session *s)
 /* Without files, this node is the only survivor. */
 static bool make_request(struct session *s)
 {
-    const struct recover_flags *f = s->call->flags;
     bool is_read = true;
 
-    buf_append_u8(&s->request, (u8)((f->empty_lost ? RECOVERY_EMPTY_LOST : 0) |
-                                    (f->use_damaged ? RECOVERY_USE_DAMAGED : 0)));
+    buf_append_u8(&s->request, s->recovery.options);
     for (u32 i = 0; i < u64_max(s->call->word_count, 1) && is_read; i++) {
         struct buf file = {0};
         if (!s->call->word_count)
@@ -267,9 +290,23 @@ static bool show_plan(struct session *s)
     return true;
 }
 
+/* Survivors with different options would be on different timelines, and might each delete the
+ * replica that the other has chosen. */
+static bool check_options(struct session *s)
+{
+    for (u32 i = 0; s->plan.report_count > 1 && i < s->plan.report_count; i++)
+        if (s->plan.reports[i].options != s->plan.options)
+            return problem_set(
+                &s->recovery.problem,
+                "the report of node %u has other options: give the same --empty-lost and "
+                "--use-damaged to each quorate recover report and apply",
+                s->plan.reports[i].node);
+    return true;
+}
+
 static bool apply_plan(struct session *s)
 {
-    if (!make_plan(s)) return false;
+    if (!make_plan(s) || !check_options(s)) return false;
     if (!call_confirm(s->call, "Are the removed nodes shut down, and do you accept these losses?"))
         return problem_set(&s->recovery.problem, "nothing was changed");
     if (!recovery_apply(&s->recovery, &s->plan, buf_str(&s->request))) return false;
@@ -309,7 +346,6 @@ static int apply_run(struct verb_call *call)
     FLAG_SWITCH("--use-damaged", struct recover_flags, use_damaged, "prefer a newer replica with lost rows to an older intact replica")
 /* clang-format on */
 
-static const struct flag_table report_flags = FLAG_TABLE(struct recover_flags, NODE_FLAGS);
 static const struct flag_table plan_flags = FLAG_TABLE(struct recover_flags, NODE_FLAGS,
                                                        PLAN_FLAGS);
 static const struct flag_table apply_flags = FLAG_TABLE(
@@ -320,7 +356,7 @@ static const struct flag_table apply_flags = FLAG_TABLE(
 static const struct verb verbs[] = {
     {"report", "FILE",
      "describe this survivor's replicas in a file, if there are several survivors", 1, 1,
-     VERB_TELLS, report_run, &report_flags},
+     VERB_TELLS, report_run, &plan_flags},
     {"plan", "[FILE...]",
      "show each partition's source and what may be lost; the files are the reports of all "
      "survivors",

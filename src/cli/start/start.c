@@ -13,7 +13,9 @@
 #include "cli/common/notify.h"
 #include "cli/common/ports.h"
 #include "cli/start/processors.h"
+#include "cli/start/recorded_sizes.h"
 #include "cli/start/scratch.h"
+#include "cli/common/store_copy.h"
 #include "cli/start/tls_settings.h"
 #include "cli/common/values.h"
 #include "runtime/env/env_real.h"
@@ -357,6 +359,8 @@ static err open_once(struct running *r, const struct settings *s, const struct e
     bool is_scratch = settings_switch(s, SET_SCRATCH);
     e = node_new(r->env, config, is_scratch ? scratch_services_init(&r->scratch) : features_register(), problem, size, &r->node);
     if (!e) node_pause_sweep(r->node, is_scratch);
+    if (!e) recorded_sizes_write(r->env, config);
+    if (!e) store_copy_remove(options->dir); /* an interrupted plan's copy would keep deleted rows */
     if (e) reactors_stop(r->reactors);
     return e;
 }

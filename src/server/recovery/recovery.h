@@ -13,6 +13,7 @@ struct recovery { /* the caller sets self.env, self.config and the functions; th
     node_open_kvs_fn open_kvs_copy; /* as config.open_kvs, but of a copy that is thrown away */
     void (*on_progress)(void *context, const char *step, u32 done, u32 all); /* may be NULL */
     void *context;
+    u8 options; /* for the report: enum recovery_option */
     struct master_keys master_keys;
     struct buf interrupted; /* the request of an unfinished recovery_apply; else empty */
     struct problem problem;

@@ -22,6 +22,7 @@ static void head_fields(struct codec c, struct recovery_report *r)
     CODEC_FIXED(c, r->time_us);
     CODEC_FIXED(c, r->term);
     codec_bool(c, &r->has_damaged_log);
+    CODEC_FIXED(c, r->options);
     codec_str(c, &r->peer);
     codec_str(c, &r->map);
     codec_require(c, r->node && r->node < INT32_MAX && r->term < INT32_MAX);

@@ -30,6 +30,7 @@ struct recovery_report {
     u64 nonce, time_us;
     u64 term; /* the highest of any replica */
     bool has_damaged_log;
+    u8 options; /* with which the survivor will apply the plan */
     str peer;
     str map; /* one page; empty: the node has none */
     struct reported_replica *replicas;

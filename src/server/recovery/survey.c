@@ -61,6 +61,7 @@ static void append_report(struct offline_node *o, const struct core *map, struct
                                    .timeline = self->identity.timeline,
                                    .nonce = env_random(self->env),
                                    .time_us = env_wall_us(self->env),
+                                   .options = o->recovery->options,
                                    .has_damaged_log = o->has_damaged_log};
 
     mem_copy(&head.cluster, self->identity.cluster_id, sizeof head.cluster);

@@ -1,5 +1,5 @@
 /* See store_copy.h. */
-#include "cli/recover/store_copy.h"
+#include "cli/common/store_copy.h"
 
 #include "base/types.h"
 
