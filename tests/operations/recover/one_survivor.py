@@ -211,7 +211,7 @@ def old_majority(directory):
 
 
 def unknown_data(directory):
-    with RecoverySite(directory, 1) as site:
+    with RecoverySite(directory, 1, is_encrypted=True) as site:
         site.begin()
         administer(site, "rebalance", "pause")
         survivor = site.join()
@@ -229,7 +229,17 @@ def unknown_data(directory):
         site.wait_ready()
         site.restart(survivor)
         equal(len(list(Path(survivor.dir, "chunks/quarantine").iterdir())), 1)
+        site.make_keyspace("people", "subjects=hashtag", "replicas=1", "--accept-risk")
+        site.await_reply("OK", "SET", "name:{1}", "Ann", keyspace="people")
+        site.quorate("subject", "erase", "people", "1", "--yes")
+        expect("quarantined" in site.output("subject", "purge", "people"), "a purge is refused")
+        expect(f"ledger forget {group} " in site.output("status"), "status names the partition")
         site.quorate("ledger", "forget", str(group))
+        old_log = Path(survivor.dir, "wal/quarantine-1-log")
+        old_log.touch()
+        expect("wal/quarantine" in site.output("subject", "purge", "people"), "a purge is refused")
+        old_log.unlink()
+        site.quorate("subject", "purge", "people")
 
 
 def ledger_does_not_fork(directory):

@@ -25,6 +25,15 @@ class RecoverySite(Site):
         """kcat exits if its first address refuses before kcat has added the others."""
         return super().bootstrap(at or next(n for n in self.nodes if n.serving()))
 
+    def leader_now(self):
+        """A node that joins after a recovery has another id than its number in the test."""
+        for node in self.nodes:
+            own = (node.ask("/v1/local") or {}).get("node")
+            rows = (node.view() or {}).get("nodes", [])
+            if any(row["id"] == own and row["role"] == "leader" for row in rows):
+                return node
+        return None
+
     def groups(self, keyspace=""):
         path = f"/v1/groups?keyspace={keyspace}" if keyspace else "/v1/groups"
         return wait_until(lambda: self.ask(path), path)["groups"]

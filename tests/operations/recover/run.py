@@ -6,6 +6,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import aftermath
 import one_survivor
 import several_survivors
 
@@ -22,5 +23,5 @@ def in_own_directory(case):
 
 
 if __name__ == "__main__":
-    CASES = one_survivor.CASES + several_survivors.CASES
+    CASES = one_survivor.CASES + several_survivors.CASES + aftermath.CASES
     run_cases("recover", [(claim, in_own_directory(case)) for claim, case in CASES])

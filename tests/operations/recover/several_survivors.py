@@ -27,6 +27,8 @@ def two_of_five(directory):
         expect(b"shop" not in Path(files[1]).read_bytes(), "a report is not encrypted")
         for given, text in (files[1:], "no report is of"), (files * 2, "two reports"):
             expect(text in command(survivors[0], "plan", *given, status=1), text)
+        text = command(survivors[0], "apply", *files, "--empty-lost", "--accept-loss", status=1)
+        expect("other options" in text, text)
         survivors[0].start()
         wait_until(lambda: "node starts" in survivors[0].log_since_start(), "the node starts")
         survivors[0].kill9()

@@ -1,0 +1,155 @@
+"""An operator's mistakes, and the features that depend on recovered data."""
+
+from pathlib import Path
+
+from one_survivor import LARGE
+from recovery_site import KEYS, RecoverySite
+
+from lib.patience import administer
+from lib.recover import command, losses, recover
+from lib.remedies import POLL
+from lib.report import expect, wait_until
+from lib.resp import RespError
+from lib.topics import equal
+
+
+def join_without_replicas(site):
+    administer(site, "rebalance", "pause")
+    node = site.join()
+    wait_until(lambda: "joining" not in site.output("node", "list"), "the node is up", POLL)
+    return node
+
+
+def forgotten_flags(directory):
+    with RecoverySite(directory, 1) as site:
+        site.begin()
+        node = site.node(1)
+        expect(isinstance(site.redis("SETRANGE", "big", 3 << 20, "x"), RespError), "no limit")
+        node.kill9()
+        text = command(node, "plan", "--value-max", "1MB", status=1, takes=())
+        expect("last ran with" in text, text)
+        command(node, "apply", "--accept-loss", takes=())
+        Path(node.dir, "sizes").unlink()
+        expect("--value-max" in command(node, "plan", status=1, takes=()), "the limit is guessed")
+        leftover = Path(node.dir, "recovery.tmp/store")
+        leftover.mkdir(parents=True)
+        site.start()
+        equal(site.must("EXISTS", "big"), 0)
+        expect(not leftover.exists(), "the copy of an interrupted plan stays")
+
+
+def view_ahead_of_source(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "rebalance", "pause")
+        site.make_keyspace("ring", "consistency=eventual", "partitions=hash:1", "write=3")
+        for name, node in ("orders", site.node(1)), ("reports", site.node(2)):
+            site.make_keyspace(name, "partitions=hash:1", "replicas=1")
+            site.move(name, 0, node)
+        site.quorate("view", "create", "v", "from=orders/o:", "into=reports", "keys=$by", "sum=n")
+
+        def order(number, total):
+            site.await_reply(2, "HSET", f"o:{number}", "by", "ann", "n", number, keyspace="orders")
+            equal(site.must("HGET", "ann", "n", keyspace="reports"), total)
+
+        order(1, b"1")
+        site.snapshot(site.node(1))
+        order(2, b"3")
+        site.kill_all()
+        site.roll_back(site.node(1))
+        equal(len(losses(recover(site.nodes[:2]), "quorum")), 1)
+        site.wait_ready()
+        order(4, b"5")
+        administer(site, "ks", "set", "ring", "write=2")
+        site.await_reply("OK", "SET", "a", 1, keyspace="ring")
+
+
+def mirror_of_emptied_source(directory):
+    with RecoverySite(directory, 1) as site, RecoverySite(f"{directory}/far", 1) as far:
+        site.begin()
+        survivor = join_without_replicas(site)
+        source = f"{survivor.host}:{survivor.redis_port}"
+        far.flags += ["--link-to", source]
+        far.start()
+        far.quorate("link", "create", "default", "mode=mirror", f"from=redis://{source}/default")
+        far.await_reply(b"alive", "GET", "canary")
+        wait_until(Path(survivor.dir, "map").exists, "a saved map")
+        recover([survivor], "--empty-lost")
+        wait_until(
+            lambda: "quorate recover" in far.output("link", "status"), "the link stops", POLL
+        )
+        far.quorate("link", "promote", "default", "--force")
+        far.await_reply(b"alive", "GET", "canary")
+
+
+def restore_uncovered(directory, name, *flags):
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "settings", "chunk-groups=4")
+        site.make_keyspace("shop", "partitions=hash:1")
+        site.make_keyspace("photos", "model=bucket")
+        site.fill("shop", "saved")
+        site.must_s3("PUT", "/photos/a", LARGE)
+        site.quorate("backup", f"{directory}/backup")
+        survivor = join_without_replicas(site)
+        site.move("default", 0, survivor)
+        recover([survivor], *flags)
+        site.await_service()
+        administer(site, "rebalance", "resume")
+        site.quorate("restore", f"{directory}/backup", name, "--replace", "--accept-risk")
+        if name == "shop":
+            equal(site.values("shop"), [b"saved"] * len(KEYS))
+        else:
+            expect(site.must_s3("GET", "/photos/a").body == LARGE, "the object differs")
+
+
+def moved_fragments(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "settings", "chunk-groups=4")
+        site.make_keyspace("coded", "model=bucket", "code=2+1")
+        site.must_s3("PUT", "/coded/a", LARGE)
+        site.snapshot(site.node(1))
+        site.join()
+        site.drain(1)
+        wait_until(lambda: not any(Path(site.node(1).dir).glob("chunks/*/*-*")), "a move", POLL)
+        site.node(1).kill9()
+        site.make_keyspace("later", "partitions=hash:1")
+        site.await_reply(0, "DBSIZE", keyspace="later", at=site.node(2))
+        site.kill_all()
+        site.roll_back(site.node(1))
+        plan = recover(site.nodes[:2])
+        expect("fewer than" not in str(losses(plan, "objects")), plan)
+        site.wait_ready()
+        expect(site.must_s3("GET", "/coded/a").body == LARGE, "the object differs")
+
+
+def other_secret(directory):
+    with RecoverySite(directory) as site:
+        secret = Path(directory, "secret")
+        secret.touch(0o600)
+        secret.write_text(f"quorate-secret 1 {'ab' * 32}\n", encoding="ascii")
+        site.flags += ["--cluster-secret-file", str(secret)]
+        site.begin()
+        site.await_logs()
+        stranger, *members = site.nodes
+        stranger.kill9()
+        command(stranger, "apply", "--accept-loss")
+        for path in secret, Path(stranger.dir, "secret"):
+            path.write_text(f"quorate-secret 1 {'cd' * 32}\n", encoding="ascii")
+        stranger.start()
+        for node in members:
+            wait_until(lambda n=node: "peer refused" in n.log_since_start(), "a refusal")
+        site.await_service()
+        expect(not any(Path(n.dir, "fenced").exists() for n in members), "a member is fenced")
+
+
+CASES = [
+    ("the replay uses the recorded --value-max", forgotten_flags),
+    ("a view forgets the writes that its source has lost", view_ahead_of_source),
+    ("a mirror keeps its keys when its source continues empty", mirror_of_emptied_source),
+    ("a restore replaces an uncovered keyspace", lambda d: restore_uncovered(d, "shop")),
+    ("a restore fills an emptied bucket", lambda d: restore_uncovered(d, "photos", "--empty-lost")),
+    ("fragments that moved after a snapshot are read from the snapshot", moved_fragments),
+    ("a recovered node with another secret fences no node", other_secret),
+]
