@@ -19,7 +19,8 @@
 /* Errors with a status 4xx that do not blame the request as it was sent. */
 #define TRANSIENT_CODES                                                                            \
     "RequestTimeout IncompleteBody BadDigest XAmzContentSHA256Mismatch OperationAborted "          \
-    "ConditionalRequestConflict Throttling IDPCommunicationError"
+    "ConditionalRequestConflict Throttling IDPCommunicationError ClientDisconnect "                \
+    "ClientDisconnected"
 
 static _Thread_local char s3_problem[600];
 static pthread_key_t curl_handle_key;

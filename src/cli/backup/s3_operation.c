@@ -16,7 +16,8 @@
 enum { REDIRECTS_MAX = 5, NAME_BYTES = 264, REGION_BYTES = 64 };
 
 #define EXPIRED_CODES "ExpiredToken TokenRefreshRequired"
-#define REVOKED_CODES "InvalidToken InvalidTokenId InvalidAccessKeyId SignatureDoesNotMatch"
+#define REVOKED_CODES                                                                              \
+    "InvalidToken InvalidTokenId InvalidAccessKeyId SignatureDoesNotMatch Unauthorized"
 
 struct route { /* how to reach a bucket */
     str scheme;

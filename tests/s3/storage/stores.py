@@ -19,7 +19,7 @@ TRANSIENT = [(500, "InternalError"), (503, "SlowDown"), (503, "ServiceUnavailabl
              (400, "BadDigest"), (400, "XAmzContentSHA256Mismatch"), (409, "OperationAborted"),
              (409, "ConditionalRequestConflict"), (400, "ExpiredToken"),
              (400, "TokenRefreshRequired"), (200, "InternalError"), (307, "TemporaryRedirect"),
-             (0, "the answer is lost")]
+             (0, "the answer is lost"), (400, "ClientDisconnect"), (499, "ClientDisconnected")]
 PERMANENT = [(403, "AccessDenied"), (403, "InvalidAccessKeyId"), (403, "SignatureDoesNotMatch"),
              (403, "RequestTimeTooSkewed"), (404, "NoSuchBucket"), (404, "NoSuchUpload"),
              (400, "InvalidPart"), (400, "EntityTooLarge"), (301, "PermanentRedirect")]
