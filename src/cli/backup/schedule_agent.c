@@ -78,6 +78,20 @@ static bool skips_selected_keyspace(const struct backup_flags *flags, const stru
     return false;
 }
 
+/* One dropped keyspace must not stop the backups of the others. Returns whether a name was removed. */
+static bool remove_unmatched(struct backup_patterns *include, const struct json *keyspaces)
+{
+    u32 before = include->count;
+
+    for (u32 i = before; i-- > 0 && include->count > 1;) {
+        const struct backup_selection one = {.include = {.at = {include->at[i]}, .count = 1}};
+        if (!backup_unmatched_pattern(&one, keyspaces).len) continue;
+        (void)fprintf(stderr, "include=%.*s matches no keyspace\n", SHOWN(include->at[i]));
+        include->at[i] = include->at[--include->count];
+    }
+    return include->count < before;
+}
+
 static int backup_step(const struct backup_agent *a, const struct repository *r)
 {
     struct backup_flags *flags = backup_flags(a->call);
@@ -92,6 +106,7 @@ static int backup_step(const struct backup_agent *a, const struct repository *r)
     /* A full repository gets its space back first. A failed expiry prevents no backup. */
     if (!expire(a->call, r, base) && call_status(a->call)) return 1;
     bool skips = skips_selected_keyspace(flags, &a->call->answer);
+    skips |= remove_unmatched(&flags->selection.include, &a->call->answer);
     /* Damage in the base may be why the rehearsal has failed. */
     if (base[0] && !json_get_true(&a->cluster, a->schedule, "rehearsal-failed")) flags->base = base;
     flags->skip_damaged = true;

@@ -237,7 +237,16 @@ def ages_by_keyspace(directory):
         expect(absent == {"dropped", "excluded", "later"} and "kept" in ages, f"the ages: {ages}")
 
 
+def dropped_selection(directory):
+    with started(directory) as c:
+        command(c, "settings", "drop=keep")
+        schedule(c, directory, "every=1h", "keep=1h", "include=gone,default")
+        with running_agent(c, "main"):
+            await_problem(c, "the last backup is partial")
+
+
 CASES = [
+    ("a schedule goes on without an included keyspace that is gone", dropped_selection),
     ("only a keyspace that a backup has gets an age", ages_by_keyspace),
     ("a schedule survives its agent and a node, and no restored cluster inherits it", takeover),
     ("a schedule's expiry spares foreign files and each last complete backup", expiry),
