@@ -263,9 +263,13 @@ static int ks_erase(struct verb_call *call)
     if (!path_of(call, path, sizeof path, "/key")) return 2;
     snprintf(question, sizeof question, "Make every encrypted backup of keyspace %s permanently unreadable?", call->words[0]);
     if (!call->dry_run && !call_confirm(call, question)) return 1;
-    return call_command(call, path, "",
+    int status = call_command(call, path, "",
                         "the backup key of %s is deleted from the cluster; rewrite each key file with quorate backup keys FILE\n",
                         call->words[0]);
+    if (!status && !call->dry_run && !call->json)
+        (void)fprintf(stderr, "the nodes' files may still have an encrypted copy of the key; to make "
+                              "every copy useless, change the master key and destroy the old one\n");
+    return status;
 }
 
 static int ks_pin(struct verb_call *call)

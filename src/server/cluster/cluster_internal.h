@@ -69,7 +69,7 @@ struct map_save { /* a job that writes the file `map`; job.run NULL: none is und
     struct env *env;
     struct buf bytes;
     u64 epoch, users_epoch;
-    u32 key;
+    u32 key, backup_keys;
 };
 
 struct cluster {
@@ -136,6 +136,7 @@ struct cluster {
         u64 epoch, users_epoch;         /* of the file */
         u64 fence_epoch, scanned_epoch; /* the newest fence of a replica here, as of that map */
         u32 key;                        /* that encrypts it; 0: none */
+        u32 backup_keys;                /* a checksum of those in the file */
         struct map_save save;
     } saved_map;
 

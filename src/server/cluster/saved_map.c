@@ -50,6 +50,17 @@ static struct fences fences_in(const struct cluster *c, const struct core *map)
     return all;
 }
 
+static u32 sum_backup_keys(const struct core *map)
+{
+    u32 count, sum = 0;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i < count; i++) sum += crc32c(all[i]->key.bytes, all[i]->key.len);
+    const struct core_kept_key *const *kept = core_kept_keys(map, &count);
+    for (u32 i = 0; i < count; i++) sum += crc32c(kept[i]->key.bytes, kept[i]->key.len);
+    return sum;
+}
+
 /* ---- at the start ---- */
 
 static bool unseal(const struct keys *keys, u8 *file, size_t page_bytes)
@@ -95,6 +106,7 @@ void saved_map_open(struct cluster *c)
     if (c->saved_map.found) {
         c->saved_map.epoch = core_cluster(c->saved_map.found)->epoch;
         c->saved_map.users_epoch = core_users_epoch(c->saved_map.found);
+        c->saved_map.backup_keys = sum_backup_keys(c->saved_map.found);
         c->saved_map.key = get_u32(buf_bytes(&bytes) + AT_KEY);
         if (fences_in(c, c->saved_map.found).epoch && !MUTANT(fence_not_durable)) {
             map_adopt(c->map, c->saved_map.found);
@@ -210,6 +222,7 @@ static void on_saved(struct env_job *job)
         c->saved_map.epoch = save->epoch;
         c->saved_map.users_epoch = save->users_epoch;
         c->saved_map.key = save->key;
+        c->saved_map.backup_keys = save->backup_keys;
     }
     buf_done(&save->bytes);
     *save = (struct map_save){0};
@@ -260,14 +273,19 @@ void saved_map_turn(struct cluster *c)
     bool is_full = self_is_full(c->self), lacks_fence = saved_map_lacks_fence(c);
     if (is_full && has_old_users(c)) remove_file(c);
     bool is_urgent = !is_full && (lacks_fence || has_old_users(c));
-    if ((c->now < c->saved_map.save_at && !is_urgent) || (is_full && !lacks_fence)) return;
+    if (c->now < c->saved_map.save_at && !is_urgent) return;
+    u32 backup_keys = sum_backup_keys(map_newest(c->map));
+    c->saved_map.save_at = c->now + SAVE_EVERY;
+    /* A full disk is no reason to keep an erased key. */
+    if (is_full && !lacks_fence && backup_keys == c->saved_map.backup_keys) return;
     c->saved_map.save = (struct map_save){
         .job = {.run = run_save, .done = on_saved, .owner = c, .stream = STREAM},
         .env = c->env,
         .bytes = encode(c->self, map_newest(c->map), key),
         .epoch = epoch,
         .users_epoch = core_users_epoch(map_newest(c->map)),
-        .key = key_id};
+        .key = key_id,
+        .backup_keys = backup_keys};
     c->saved_map.save_at = c->now +
                            u64_max(SAVE_EVERY, c->saved_map.save.bytes.len * NANOS_SEC / SAVE_RATE);
     env_job_submit(c->env, &c->saved_map.save.job);

@@ -91,7 +91,31 @@ TEST(saved_map, lacks_a_fence_until_the_write_has_ended_which_a_full_disk_does_n
     lone_close();
 }
 
-TEST_MAIN(RUN(saved_map,
+TEST(saved_map, loses_an_erased_backup_key_on_a_full_disk)
+{
+    static const struct env_ops ops = {.log = lone_log, .job_submit = submit};
+    struct env env = {.ops = &ops};
+    struct cluster *c = lone_open();
+    const struct core_keyspace *k = core_keyspace(map_newest(c->map), CORE_KEYSPACE_DEFAULT);
+    struct core_text *key = (struct core_text *)(uintptr_t)&k->key;
+
+    c->env = &env;
+    key->len = 20;
+    turn(c);
+    end_job();
+    self_note_full(c->self);
+    lone_join_node_4();
+    turn(c);
+    CHECK(!submitted);
+    key->len = 0;
+    turn(c);
+    CHECK(submitted);
+    end_job();
+    lone_close();
+}
+
+TEST_MAIN(RUN(saved_map, loses_an_erased_backup_key_on_a_full_disk),
+          RUN(saved_map,
               lacks_a_fence_until_the_write_has_ended_which_a_full_disk_does_not_put_off),
           RUN(saved_map, is_removed_if_a_full_disk_would_leave_old_users_in_it),
           RUN(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_map))
