@@ -143,7 +143,7 @@ void raft_boot_new_group(struct raft *r, nanos node_started_at, bool campaigns_f
     e->deadline = u64_min(e->deadline, e->first_from);
 }
 
-void raft_boot_first_term(struct raft *r, u64 term) { r->election.first_term = term; }
+void raft_set_first_term(struct raft *r, u64 term) { r->election.first_term = term; }
 
 static bool is_first_candidate(const struct raft *r)
 {
@@ -287,6 +287,8 @@ void election_give_up(struct raft *r)
 void election_on_tick(struct raft *r)
 {
     struct election *e = &r->election;
+    if (e->role == RAFT_LEADER && own_term(r) < e->first_term)
+        election_step_down(r, "the host asks for a higher term");
     if (e->role == RAFT_LEADER || r->now < e->deadline) return;
     bool promised = fortify_holds(r);
     if (MUTANT(campaigns_against_supported_leader)) promised = false;

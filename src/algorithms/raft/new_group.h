@@ -11,5 +11,5 @@ struct raft;
  * The host chooses one member that `campaigns_first`. The others keep their timeouts, in case that
  * member is down. No effect on a replica that is impaired, or has a term. */
 void raft_boot_new_group(struct raft *r, nanos node_started_at, bool campaigns_first);
-/* Until its next boot, the replica campaigns for no lower term. */
-void raft_boot_first_term(struct raft *r, u64 term);
+/* Until its next boot, the replica campaigns for no lower term, and leads in no lower term. */
+void raft_set_first_term(struct raft *r, u64 term);

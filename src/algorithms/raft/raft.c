@@ -280,6 +280,7 @@ nanos raft_deadline(const struct raft *r)
     if (r->more) return r->now;
     nanos due = fortify_deadline(r);
     if (r->election.role != RAFT_LEADER) return u64_min(due, r->election.deadline);
+    if (own_term(r) < r->election.first_term) return r->now;
     due = u64_min(due, u64_min(r->leading.heartbeat_due, read_deadline(r)));
     return r->transfer.target ? u64_min(due, r->transfer.deadline) : due;
 }

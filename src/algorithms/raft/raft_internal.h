@@ -41,7 +41,7 @@ struct election { /* election.c: role, term, vote, timers */
     nanos deadline;       /* campaign then */
     nanos votes_from;     /* before it, votes are refused: a live leader, or one from before boot */
     nanos first_from, first_until; /* in term 0: it campaigns first, and repeats its pre-vote meanwhile */
-    u64 first_term;                /* raft_boot_first_term */
+    u64 first_term;                /* raft_set_first_term */
     u32 unanswered;       /* candidacies in a row that nobody answered in time */
     bool disk_full;
     bool holds_back; /* another replica should lead */

@@ -135,6 +135,24 @@ static const char *risk_of_going_back(const struct core_keyspace *k)
     return k->settings[CORE_MODEL] == CORE_MODEL_ETCD ? "revisions would go back" : NULL;
 }
 
+/* A Kafka client ignores a leader epoch below the highest that the client has seen. */
+static u32 term_above(const struct core_keyspace *topic)
+{
+    u64 term = topic->first_term;
+
+    for (u32 i = 0; i < topic->part_count; i++) term = u64_max(term, topic->parts[i]->leader_term);
+    return (u32)u64_min(term + TERM_MARGIN, INT32_MAX);
+}
+
+static void raise_first_term(const struct core *c, struct core_keyspace *topic)
+{
+    for (u32 i = 0; i < c->keyspace_count; i++) {
+        const struct core_keyspace *other = c->keyspaces[i];
+        if (other != topic && mem_equal(&other->topic_id, &topic->topic_id, sizeof topic->topic_id))
+            topic->first_term = (u32)u64_max(topic->first_term, term_above(other));
+    }
+}
+
 static void undrop(struct core_call *call, struct core_keyspace *k)
 {
     const struct core *c = call->core;
@@ -154,20 +172,12 @@ static void undrop(struct core_call *call, struct core_keyspace *k)
                     risk_of_going_back(k));
     } else if (!rival || (may_drop(call, rival) && check_topic_id(call, k, rival))) {
         if (rival) hide(call, core_find_keyspace(c, rival->id), CORE_DROPPED);
+        if (core_is_topic(k)) raise_first_term(c, k);
         reveal(call, k);
     }
 }
 
 /* ---- Restore ---- */
-
-/* A Kafka client ignores a leader epoch below the highest that the client has seen. */
-static u32 term_above(const struct core_keyspace *topic)
-{
-    u64 term = topic->first_term;
-
-    for (u32 i = 0; i < topic->part_count; i++) term = u64_max(term, topic->parts[i]->leader_term);
-    return (u32)u64_min(term + TERM_MARGIN, INT32_MAX);
-}
 
 /* The copy has no setting that would refuse, evict or announce the restored keys. */
 static void stage(struct core_call *call, struct core_keyspace *k)

@@ -21,6 +21,6 @@ void first_election_begin(struct cluster *c, const struct replica_row *row)
     struct partition *h = parts_find(c->parts, row->part);
 
     if (!p || p->leader_term || !h || !h->part || !core_part_traits(map, p)->has_leader) return;
-    part_boot_new_group(h->part, c->started_at, row->replica == first_candidate(map, p),
-                        core_keyspace(map, p->keyspace)->first_term);
+    part_boot_new_group(h->part, c->started_at, row->replica == first_candidate(map, p));
+    part_set_first_term(h->part, core_keyspace(map, p->keyspace)->first_term);
 }

@@ -11,6 +11,7 @@
 #include "model/core/definitions.h"
 #include "replica/part/reshape.h"
 #include "replica/part/status.h"
+#include "replica/part/new_group.h"
 #include "server/cluster/cluster_internal.h"
 
 #include "base/search.h"
@@ -400,6 +401,7 @@ static void carry_out_settings(struct cluster *c, const struct core *map, struct
     const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
 
     if (!k) return;
+    part_set_first_term(h->part, k->first_term);
     part_set_memory(h->part, k->settings[CORE_DURABILITY] != 0);
     struct cache cache = cache_of(map, k, p);
     part_set_cache(h->part, &cache);
