@@ -257,15 +257,31 @@ static bool download(struct backup_blobs *b, struct blob *blob, struct target_fi
     return ok;
 }
 
+static bool read_back(struct backup_blobs *b, struct blob *blob);
+
+/* A link to a damaged file would spoil every later backup. An object store checks its own copies. */
+static bool share(struct backup_blobs *b, const struct blob *blob)
+{
+    struct blob earlier = *blob;
+
+    earlier.bucket = STR("");
+    name_file(b->base, &blob->id, earlier.path);
+    if (!target_share(earlier.path, blob->path, blob->record.size + TAG_BYTES)) return false;
+    if (target_is_remote(b->base)) return progress_add(b->progress, blob->record.size);
+    if (read_back(b, &earlier)) return true;
+    (void)fprintf(stderr, "%s\n", b->problem);
+    b->problem[0] = 0;
+    target_remove(blob->path);
+    return false;
+}
+
 static bool take(struct backup_blobs *b, struct blob *blob)
 {
-    char earlier[BACKUP_PATH_MAX];
     u8 tag[TAG_BYTES];
 
-    if (b->base) name_file(b->base, &blob->id, earlier);
-    if (b->base && target_share(earlier, blob->path, blob->record.size + TAG_BYTES)) {
+    if (b->base && share(b, blob)) {
         b->shared_bytes += blob->record.size;
-        return progress_add(b->progress, blob->record.size) || fail(b, "stopped");
+        return true;
     }
     struct target_file *f = target_create(blob->path);
     if (!f) return fail(b, "cannot create %s: %s", blob->path, target_problem());
