@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import re
+import shutil
 import struct
 import urllib.request
 
@@ -14,6 +15,7 @@ from lib.cluster import LONG_REQUEST_TIMEOUT, http_get
 from lib.etcd import b64
 from lib.kafka_txn import Producer, committed_values, wait_for_state
 from lib.protocols import FourProtocols
+from lib.recover import recover
 from lib.report import Failed, wait_until
 from lib.resp import Closed, encode
 
@@ -414,6 +416,7 @@ def test_the_administrator_of_one_keyspace_restores_but_inherits_nothing(site, m
         patch.setenv("QUORATE_USER", "tenant")
         patch.setenv("QUORATE_PASSWORD", "secret")
         site.restore("monday", "mine", "--replace")
+        site.restore("monday", "mine", "--replace", "--no-staging")
     assert site.redis(16, "GET", "a") == b"old"
 
 
@@ -438,3 +441,37 @@ def test_a_secured_cluster_undoes_and_replaces_without_its_leader(tmp_path):
                 listener.must("SUBSCRIBE", f"__keyevent@{db}__:set")
                 site.redis(number, "SET", "b", 1)
                 assert listener.receive()[2] == b"b"
+
+
+def test_the_keys_file_loses_no_key_to_an_older_map(site):
+    node, keys = site.node(1), site.dir / "backup.keys"
+    site.stop_all()
+    shutil.copytree(node.dir, site.dir / "snapshot")
+    site.start()
+    for name in "orders", "carts", "prices":
+        site.create(name)
+    site.backup("monday")
+    site.kill_all()
+    shutil.rmtree(node.dir)
+    (site.dir / "snapshot").rename(node.dir)
+    for start in node.start, lambda: recover([node]):
+        start()
+        site.wait_ready()
+        with pytest.raises(Failed, match="another file"):
+            site.backup("tuesday")
+        assert "orders" in keys.read_text()
+
+
+def test_no_keys_file_overwrites_the_master_key(site):
+    with pytest.raises(Failed, match="master key"):
+        site.quorate("backup", "keys", site.keys[1], *site.keys[:2])
+
+
+def test_a_backup_links_no_damaged_object(site):
+    site.must_s3("PUT", "/photos")
+    site.must_s3("PUT", "/photos/a", LARGE)
+    site.backup("monday")
+    (blob,) = site.dir.glob("monday/blob-*")
+    blob.write_bytes(blob.read_bytes()[::-1])
+    site.quorate("backup", str(site.dir / "tuesday"), "--base", str(blob.parent), *site.keys)
+    site.quorate("backup", "verify", str(site.dir / "tuesday"), *site.keys)

@@ -175,6 +175,13 @@ static bool is_of_cluster(struct verb_call *call, const char *file, str cluster,
         buf_done(&text);
         return false;
     }
+    str rest = without_blanks(buf_str(&text));
+    u8 master[CIPHER_KEY_BYTES];
+    if (hex_read(without_blanks(str_cut(&rest, '\n')), master, sizeof master)) {
+        cipher_forget(master, sizeof master);
+        buf_done(&text);
+        return !call_fail(call, "EXISTS", "%s holds a master key: name another file", file);
+    }
     bool is_there = is_read && json_parse(old, buf_str(&text)) == OK;
     str has = is_there ? json_get_str(old, 0, "cluster") : (str){0};
     bool ok = !has.len || str_equal(has, cluster);
@@ -316,14 +323,26 @@ static bool put_keys(const struct file_writer *w, const char *list, struct buf *
     return true;
 }
 
-static void report_removed(const char *file, const struct json *old, str names)
+/* A key that the map lacks was erased only if that map descends from the map of the old file. */
+static bool check_removals(const struct file_writer *w, const char *file, str names)
 {
+    const struct json *old = &w->old, *map = &w->call->answer;
     u32 all = old->count ? json_get(old, 0, "backup-keys") : 0;
 
-    for (u32 at = 0; all && (at = json_each(old, all, at));)
-        if (!is_listed(names, json_get_str(old, at, "key")))
-            fprintf(stderr, "removing the erased backup key of %.*s from %s\n",
-                    STR_ARG(json_get_str(old, at, "keyspace")), file);
+    for (u32 at = 0; all && (at = json_each(old, all, at));) {
+        str keyspace = json_get_str(old, at, "keyspace");
+        if (is_listed(names, json_get_str(old, at, "key"))) continue;
+        if (json_get_u64(map, 0, "epoch") < json_get_u64(old, 0, "epoch") ||
+            json_get_u64(map, 0, "timeline") != json_get_u64(old, 0, "timeline"))
+            return !call_fail(w->call, "STALE",
+                              "%s has a backup key of %.*s that the node may never have known, "
+                              "because the node is behind or was recovered: keep that file for its "
+                              "backups, and name another file",
+                              file, STR_ARG(keyspace));
+        fprintf(stderr, "removing the erased backup key of %.*s from %s\n", STR_ARG(keyspace),
+                file);
+    }
+    return true;
 }
 
 static bool write_whole(int fd, str bytes)
@@ -350,10 +369,12 @@ static bool write_file(struct file_writer *w, const char *file)
     w->listed_us = u64_max(env_real_wall_us(), listed_at(&w->old, STR("")) + 1);
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));
+    json_put_number(&out, &first, "epoch", json_get_u64(j, 0, "epoch"));
+    json_put_number(&out, &first, "timeline", json_get_u64(j, 0, "timeline"));
     buf_append_text(&out, ",\"backup-keys\":[");
     struct buf names = {0};
     bool ok = put_keys(w, "keyspaces", &names, &out) && put_keys(w, "hidden", &names, &out);
-    if (ok) report_removed(file, &w->old, buf_str(&names));
+    ok = ok && check_removals(w, file, buf_str(&names));
     buf_done(&names);
     if (!ok) {
         buf_done(&out);
