@@ -5,10 +5,12 @@
 #include "model/kv/redis/restore_rows.h"
 #include "model/mvcc/backup.h"
 #include "model/ring/restore.h"
+#include "runtime/env/env_real.h"
 
 struct item {
     str name;
-    bool overwrites;
+    bool overwrites, has_expired, is_touched;
+    u64 now_us;
     struct restore_client client;
     struct backup_blobs *blobs;
     const struct backup_format *format; /* of the rows */
@@ -37,11 +39,25 @@ static bool read_reply(struct item *it, struct buf *replies, str *out)
     return ok;
 }
 
+static bool has_expired(const struct backup_row *row, u64 now_us)
+{
+    struct backup_elements fields;
+    str texts[BACKUP_TEXTS_MAX];
+    u32 count;
+
+    if (row->expire_us && row->expire_us <= now_us) return true;
+    if (row->type != BACKUP_HASH || !backup_elements_open(&fields, row)) return false;
+    while (backup_elements_next(&fields, texts, &count))
+        if (count < 3 || texts[2].len != 8 || get_u64(texts[2].at) > now_us) return false;
+    return true;
+}
+
 static bool collect_rows(struct item *it, str file)
 {
     struct backup_reader r;
     struct backup_row row;
     struct object_id id;
+    int db = -1; /* the first piece of a hash may have expired */
     bool ok = backup_reader_open(&r, it->blobs->dir, file, it->blobs->keys);
 
     while (ok && backup_reader_next(&r, &row)) {
@@ -50,9 +66,14 @@ static bool collect_rows(struct item *it, str file)
                                                          : str_equal(name, it->name);
         if (!is_wanted || !r.format || r.format->model != it->client.model) continue;
         if (r.format == &mvcc_backup_format && row.type != MVCC_RECORD_KEY) continue;
+        if (has_expired(&row, it->now_us)) { /* the write would only delete the live key */
+            it->has_expired = true;
+            continue;
+        }
         it->format = r.format;
         backup_row_encode(&row, &it->rows);
-        it->keys += r.item == BACKUP_ITEM_KEY;
+        it->keys += row.type == BACKUP_HASH ? row.db != db : r.item == BACKUP_ITEM_KEY;
+        db = row.db;
     }
     ok = r.problem[0] ? fail(it, r.problem)
                       : progress_add(it->blobs->progress, r.bytes) || fail(it, "stopped");
@@ -74,6 +95,7 @@ static bool make_room(struct item *it, const struct backup_row *row)
               read_reply(it, &replies, &reply) &&
               (it->overwrites || str_equal(reply, STR(":0\r\n")) ||
                fail(it, "the key exists: --replace overwrites it"));
+    it->is_touched |= ok && row->type != BACKUP_STRING;
     buf_done(&replies);
     return ok;
 }
@@ -111,7 +133,7 @@ static bool note_value(void *has_value, str key, str rows)
 }
 
 /* A deleted key of an eventual keyspace keeps rows until all replicas know of the deletion. */
-static bool has_eventual_value(const struct item *it)
+static bool has_eventual_value(struct item *it)
 {
     bool has_value = false;
     struct ring_restore *dry_run = ring_restore_new(0, note_value, &has_value);
@@ -121,8 +143,9 @@ static bool has_eventual_value(const struct item *it)
     for (struct reader r = reader_of(buf_str(&it->rows)); !e && next_row(&r, &row);)
         e = ring_restore_row(dry_run, row.key, row.value);
     if (!e) e = ring_restore_end(dry_run);
+    it->has_expired = ring_restore_has_expired(dry_run, it->now_us);
     ring_restore_free(dry_run);
-    return !e && has_value;
+    return !e && has_value && !it->has_expired;
 }
 
 /* ---- An object. Its blobs get new ids, because the bucket may still have the old ones ---- */
@@ -225,7 +248,9 @@ static bool write_item(struct item *it)
     struct backup_row first;
 
     if (it->format == &ring_backup_format && !has_eventual_value(it)) it->keys = 0;
-    if (!it->keys || !next_row(&rows, &first)) return fail(it, "the backup does not have it");
+    if (!it->keys || !next_row(&rows, &first))
+        return fail(it, it->has_expired ? "the backup's value has expired"
+                                        : "the backup does not have it");
     if (first.type == MVCC_RECORD_KEY)
         return mvcc_restore_key(&it->client.sink, &first, it->overwrites);
     return first.type == BUCKET_RECORD_ROW ? write_object(it) : write_redis_key(it);
@@ -235,7 +260,10 @@ bool restore_item(const struct restore_target *t, const struct restore_source *s
                   struct backup_blobs *blobs, struct restore_counts *counts)
 {
     const struct json *j = s->manifest;
-    struct item it = {.name = name, .overwrites = backup_flags(t->call)->replace, .blobs = blobs};
+    struct item it = {.name = name,
+                      .overwrites = backup_flags(t->call)->replace,
+                      .now_us = env_real_wall_us(),
+                      .blobs = blobs};
     u32 files = json_get(j, s->root, "groups");
     bool ok = restore_target_open(t, &it.client);
 
@@ -245,8 +273,11 @@ bool restore_item(const struct restore_target *t, const struct restore_source *s
             ok = collect_rows(&it, json_get_str(j, f, "file"));
     ok = ok && write_item(&it);
     if (!ok)
-        call_fail(t->call, "FAILED", "cannot restore '%.*s' of %.*s: %s", STR_ARG(name),
-                  STR_ARG(t->name), it.client.sink.problem);
+        call_fail(t->call, "FAILED", "cannot restore '%.*s' of %.*s: %s%s", STR_ARG(name),
+                  STR_ARG(t->name), it.client.sink.problem,
+                  it.is_touched
+                      ? "; the key is now absent or incomplete: restore again with --replace"
+                      : "");
     counts->keys = it.keys;
     restore_client_close(&it.client);
     buf_done(&it.rows);

@@ -20,6 +20,8 @@ struct ring_restore {
     struct leaf leaf;
     u64 limits[TTL_LIMITS_MAX]; /* of that key's TTL records */
     u32 limit_count;
+    struct buf about; /* the row with those records */
+    u64 string_hlc;
 };
 
 struct ring_restore *ring_restore_new(u64 chance, ring_restore_fn fn, void *context)
@@ -38,6 +40,7 @@ void ring_restore_free(struct ring_restore *r)
     buf_done(&r->prefix);
     buf_done(&r->items);
     buf_done(&r->key);
+    buf_done(&r->about);
     list_rows_free(r->list);
     leaf_done(&r->leaf);
     mem_free(r);
@@ -57,6 +60,18 @@ bool ring_row_is_of_key(str row, str key)
     bool is = str_begins(row, buf_str(&prefix));
     buf_done(&prefix);
     return is;
+}
+
+bool ring_restore_has_expired(const struct ring_restore *r, u64 now_us)
+{
+    struct reader in = reader_of(buf_str(&r->about));
+    struct ttl_view view = {0};
+    struct leaf about = {0};
+
+    if (r->about.len && !leaf_decode(&in, &about))
+        view = ttl_view_of(&about, r->string_hlc, now_us);
+    leaf_done(&about);
+    return view.horizon && !view.is_running;
 }
 
 /* ---- who restores ---- */
@@ -228,10 +243,14 @@ err ring_restore_row(struct ring_restore *r, str row, str value)
         buf_clear(&r->prefix);
         buf_append(&r->prefix, row.at, prefix);
         r->limit_count = 0;
+        r->string_hlc = 0;
+        buf_clear(&r->about);
     }
     u8 shape = row.at[prefix];
     if (ring_is_gone_row(row)) return OK;
     if (shape == RING_ABOUT) r->limit_count = ttl_limits_of(&r->leaf, r->limits);
+    if (shape == RING_ABOUT) buf_append_str(&r->about, value);
+    if (shape == RING_STRING) r->string_hlc = ring_written_at(&r->leaf);
     if (shape == RING_FUNCTION) return put_library(r);
     if (shape == RING_LIST) {
         if (!r->list) r->list = list_rows_new();

@@ -18,7 +18,8 @@ typedef bool (*ring_restore_fn)(void *context, str key, str rows);
 struct ring_restore *ring_restore_new(u64 chance, ring_restore_fn fn, void *context);
 /* In the order of the backup. ERR_MALFORMED: it is no such row. ERR_IO: `fn` gave up. */
 MUST_USE err ring_restore_row(struct ring_restore *r, str row, str value);
-MUST_USE err ring_restore_end(struct ring_restore *r); /* there are no more */
+MUST_USE err ring_restore_end(struct ring_restore *r);                   /* there are no more */
+bool ring_restore_has_expired(const struct ring_restore *r, u64 now_us); /* the latest key */
 void ring_restore_free(struct ring_restore *r);
 
 /* Do both lie in the same key? */
