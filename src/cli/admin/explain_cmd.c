@@ -210,6 +210,12 @@ static int explain_run(struct verb_call *call)
         print_bucket(&call->answer, keyspace);
         return 0;
     }
+    if (str_equal(json_get_str(&call->answer, keyspace, "model"), STR("ledger-copy"))) {
+        printf("keyspace %s\n\nmodel ledger-copy\n"
+               "  A restored ledger. The copy refuses writes, and serves reads and Q.PROOF as of one signed checkpoint.\n",
+               name);
+        return 0;
+    }
     if (str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("byzantine"))) {
         print_ledger(&call->answer, keyspace);
         return 0;
