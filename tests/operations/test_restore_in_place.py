@@ -1,14 +1,19 @@
 """Restores without a second copy, the pause after a restore, and the epochs of a replaced topic."""
 
+import contextlib
 import json
+import struct
 import threading
+import urllib.request
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from lib import kafka_wire
-from lib.cluster import LONG_REQUEST_TIMEOUT
-from lib.report import Failed, wait_until
-from lib.resp import RespError
+from lib.cluster import LONG_REQUEST_TIMEOUT, run_limited
+from lib.interceptor import Interceptor
+from lib.report import WATCHDOG, Failed, wait_until
+from lib.resp import RespError, encode
 from lib.single import request
 from test_undo import Site
 
@@ -67,6 +72,96 @@ def test_an_interrupted_replacement_of_default_refuses_clients_and_can_be_repeat
         assert (site.redis(3, "DBSIZE"), site.redis(0, "FCALL", "version", 0)) == (0, 1)
 
 
+def replace_default_through(site, intercept):
+    with Interceptor(site.node(1).admin_port, intercept) as proxy:
+        words = ["restore", str(site.dir / "monday"), "default", "--replace", *site.keys]
+        return run_limited([site.binary, *words, "--node", proxy.address])
+
+
+def test_no_other_flush_reaches_a_load_in_place(site):
+    flushes = []
+
+    def repeat_flushes(sent):
+        if b"FLUSH" in sent.body:
+            flushes.append(sent)
+        for flush in flushes if b"state=paused" in sent.body else ():
+            flush.forward(flush.body)
+
+    def refuse_load(sent):
+        return (409, b"") if b"SET" in sent.body else None
+
+    def begin_second_restore(sent):
+        if b"state=paused" in sent.body:
+            replace_default_through(site, refuse_load)
+
+    site.redis(0, "SET", "a", "old")
+    site.backup("monday")
+    assert not replace_default_through(site, repeat_flushes).returncode
+    assert flushes
+    assert site.redis(0, "GET", "a") == b"old"
+    assert replace_default_through(site, begin_second_restore).returncode
+    assert restores(site) == {"default": "guarded"}
+
+
+def test_a_paused_node_delivers_no_flush_after_the_restore(tmp_path):
+    flush, path = encode("FLUSHALL"), "/v1/keyspaces/default/restore"
+    with Site(tmp_path, 3) as site:
+        site.start()
+        site.redis(0, "SET", "a", "old")
+        site.backup("monday")
+        for _ in range(3):
+            leaders = [group["leader-node"] for group in site.ask("/v1/groups")["groups"]]
+            node = next(n for n in site.nodes if n.id not in leaders)
+            url = f"http://127.0.0.1:{site.node(leaders[0]).admin_port}{path}-state"
+            with urllib.request.urlopen(url, b"state=guarded") as reply:
+                guarded = f"{path}?guard={json.load(reply)['epoch']}"
+            with contextlib.closing(HTTPConnection(node.host, node.admin_port, WATCHDOG)) as admin:
+                admin.request("GET", path)
+                admin.getresponse().read()
+                node.pause()
+                admin.request("POST", guarded, struct.pack("<BI", 0, len(flush)) + flush)
+                site.restore("monday", "default", "--replace")
+                node.resume()
+                with contextlib.suppress(ConnectionError):
+                    admin.getresponse()
+            with site.connect_to(0, site.node(leaders[0])) as client:
+                assert client.call("GET", "a") == b"old"
+
+
+def test_default_is_flushed_only_on_request(site):
+    site.create("orders")
+    site.backup("monday")
+    site.redis(0, "FUNCTION", "LOAD", LIBRARY.format(2))
+    site.restore("monday", "--replace")
+    assert site.redis(0, "FCALL", "version", 0) == 2
+    site.redis(3, "SET", "later", 1)
+    site.quorate("ks", "drop", "orders")
+    with pytest.raises(Failed, match="cannot be undone"):
+        site.restore("monday", "--replace")
+    assert "orders" not in site.quorate("ks", "list")
+    assert site.redis(3, "DBSIZE")
+    site.restore("monday", "--replace", "--no-staging")
+    assert not site.redis(3, "DBSIZE")
+
+
+def test_an_expired_value_does_not_replace_a_live_key(site):
+    site.create("ring", "consistency=eventual")
+    keys = [("default", "string"), ("default", "hash"), ("ring", "string")]
+    for keyspace in "default", "ring":
+        site.redis(keyspace, "SET", "lasting", "old", "EX", 3600)
+        site.redis(keyspace, "SET", "string", "old", "EX", 2)
+    site.redis(0, "HSET", "hash", "field", "old")
+    site.redis(0, "HEXPIRE", "hash", 2, "FIELDS", 1, "field")
+    site.backup("monday")
+    wait_until(lambda: not any(site.redis(k, "EXISTS", key) for k, key in keys), "the keys expire")
+    for keyspace, key in keys:
+        site.redis(keyspace, "SET", key, "new")
+        with pytest.raises(Failed, match="expired|does not have"):
+            site.restore("monday", keyspace, "--key", key, "--replace")
+        assert site.redis(keyspace, "GET", key) == b"new"
+        site.restore("monday", keyspace, "--key", "lasting", "--replace")
+
+
 def install_placeholder(site, name):
     """The first steps of --no-staging."""
     listed = site.ask(f"/v1/keyspaces?kafka=1&only={name}")["keyspaces"][0]
@@ -94,10 +189,24 @@ def test_no_staging_keeps_no_second_copy_and_continues_after_an_interruption(sit
     for name in "orders", "ring":
         assert "being restored" in str(site.redis(name, "SET", "a", "new"))
     assert isinstance(site.redis("orders", "MSET", "a", 1, "b", 2), RespError)
+    assert "no leader" in site.post("/v3/kv/put", {"key": "YQ=="})[1]["message"]
+    with pytest.raises(Failed, match="ServiceUnavailable"):
+        site.must_s3("GET", "/photos/a")
     with pytest.raises(Failed, match="--replace"):
         site.restore("monday", "orders")
     site.restore("monday", *names, "--replace", "--no-staging")
     site.assert_filled()
+
+
+def test_no_staging_deletes_nothing_that_the_user_could_not_load(site):
+    site.fill()
+    site.backup("monday")
+    site.add_admin("password")
+    site.quorate("user", "set", "operator", "on", ">password", "+admin.read", "+admin.write")
+    for name in "default", "orders", "etcd", "photos", "topic:events":
+        with pytest.raises(Failed, match="unchanged"):
+            site.restore("monday", name, "--replace", "--no-staging", "--user", "operator")
+    assert not restores(site)
 
 
 def test_retention_waits_in_dropped_and_restored_topics(site):
@@ -221,3 +330,7 @@ def test_a_consumer_of_a_replaced_topic_finds_where_the_logs_diverge(site):
         topics = [{"topic": "events", "partitions": [asked]}]
         end = site.call("OffsetForLeaderEpoch", 4, replica_id=-1, topics=topics)
         assert end.topics[0].partitions[0].end_offset == 1
+    seen = epoch()
+    site.quorate("ks", "undrop", "topic:events", "--replace", "--accept-risk")
+    wait_until(lambda: epoch() > seen, "the original continues above the epoch of its copy")
+    site.produce("events", 0, ["back"])

@@ -177,6 +177,7 @@ static bool open_route(struct restore_client *c, struct tool_env *env,
         c->model = restore_model_named(json_get_str(&j, 0, "model"));
         c->sink.value_bytes_max = json_get_u64(&j, 0, "value-bytes-max");
         c->id = json_get_u64(&j, 0, "id");
+        c->lacks_keys = json_get_true(&j, 0, "lacks-keys");
         c->is_guarded = json_get_true(&j, 0, "guarded");
         struct http_place inside; /* of residency=strict, if the asked node is outside */
         if (json_get(&j, 0, "admin") && cli_admin_place(&j, 0, "admin", &inside)) c->place = inside;

@@ -28,6 +28,7 @@ struct restore_client {
     void *restorer;
     bool is_missing;  /* the node has answered that there is no such keyspace */
     bool is_guarded;  /* an incomplete restore keeps clients out of the keyspace */
+    bool lacks_keys;  /* the user may not read and write all keys of the keyspace */
     bool has_scripts; /* an earlier file had the libraries and definitions, which others repeat */
 };
 

@@ -199,6 +199,25 @@ static bool is_empty(struct restore *r, struct restore_task *t, u32 there)
                                                              : "empty it (FLUSHALL), drop it");
 }
 
+/* A flush cannot be undone, so the command line must ask for it. A guarded `default` is flushed already. */
+static bool spare_default(struct restore *r, struct restore_task *t)
+{
+    struct restore_client c;
+    bool has_keys = false;
+
+    if (r->call->word_count > 1 || backup_flags(r->call)->no_staging) return true;
+    bool ok = restore_target_open(&t->into, &c) &&
+              (c.is_guarded || c.model->has_keys(&c.sink, &has_keys));
+    t->into.replaces = c.is_guarded;
+    restore_client_close(&c);
+    if (!ok) return restore_fail(r, "%s", c.sink.problem);
+    return !has_keys ||
+           restore_fail(r,
+                        "keyspace default holds keys, and its replacement cannot be undone: name "
+                        "the keyspaces to replace, empty default with FLUSHALL, or add "
+                        "--no-staging to keep no original");
+}
+
 bool restore_prepare(struct restore *r, struct restore_task *t)
 {
     const struct json *here = &r->call->answer;
@@ -215,6 +234,7 @@ bool restore_prepare(struct restore *r, struct restore_task *t)
     t->into.replaces = backup_flags(r->call)->replace;
     if (!restore_settings_fit(r, t)) return false;
     if (!t->gets_settings && !report_kept_settings(r, t)) return false;
+    if (t->into.replaces && restore_is_default(t)) return spare_default(r, t);
     return t->into.replaces || is_empty(r, t, there);
 }
 

@@ -188,9 +188,10 @@ static bool restore_keyspaces(struct restore *r, struct restore_task *to)
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         if (!restore_is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
         to[count] = restore_task_of(r, k);
-        to[count].rank = r->cluster.has_hidden
-                             ? restore_creation_rank(&to[count].source, r->cluster.next_id)
-                             : k;
+        if (!restore_is_default(&to[count])) /* whose refusal precedes all creations */
+            to[count].rank = r->cluster.has_hidden
+                                 ? 1 + restore_creation_rank(&to[count].source, r->cluster.next_id)
+                                 : k;
         count++;
     }
     qsort(to, count, sizeof *to, by_rank);
@@ -231,6 +232,8 @@ bool restore_one_item(struct restore *r, str keyspace)
 
     if (backup_is_of_kafka(&r->manifest, k))
         return restore_fail(r, "topics are restored only whole: use --as NAME");
+    if (backup_is_ledger_copy(&r->manifest, k))
+        return restore_fail(r, "ledgers are restored only whole: use --as NAME");
     if (!keyspace_get(r->call, t.into.name)) return false;
     if (!r->cluster.has_hidden)
         return restore_fail(r, "--key and --object need format level 4: run quorate version raise");

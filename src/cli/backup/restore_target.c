@@ -41,6 +41,8 @@ bool restore_target_open(const struct restore_target *t, struct restore_client *
 {
     bool ok = restore_client_open(out, &t->call->place, str_of(t->loaded));
 
+    size_t len = strlen(out->path);
+    if (t->guard) (void)snprintf(out->path + len, sizeof out->path - len, "&guard=%lu", t->guard);
     out->sink.revision_min = env_real_wall_us() + backup_flags(t->call)->bump_revision;
     return ok;
 }
@@ -142,8 +144,11 @@ static bool switch_to_copy(struct restore_target *t, bool is_complete)
 
 /* ---- Guards and pauses ---- */
 
-static bool set_state(const struct restore_target *t, const char *body)
+static bool set_state(const struct restore_target *t, const char *state)
 {
+    char body[80];
+
+    (void)snprintf(body, sizeof body, "%s&guard=%lu", state, t->guard);
     return keyspace_post(t->call, str_of(t->loaded), "/restore-state", str_of(body));
 }
 
@@ -166,15 +171,26 @@ static bool install_placeholder(struct restore_target *t, str topic_id)
     return false;
 }
 
+static bool set_guard(struct restore_target *t)
+{
+    t->guard = 0;
+    if (set_state(t, "state=guarded")) t->guard = json_get_u64(&t->call->answer, 0, "epoch");
+    return t->guard;
+}
+
+bool restore_target_renew_guard(struct restore_target *t) { return !t->guard || set_guard(t); }
+
+/* The node checks the guard when a batch arrives, so each flush is a batch. */
 static bool guard_and_flush(struct restore_target *t)
 {
     const str functions[] = {STR("FUNCTION"), STR("FLUSH")};
     struct restore_client c;
 
-    t->is_guarded = set_state(t, "state=guarded");
+    t->is_guarded = set_guard(t);
     if (!t->is_guarded) return false;
     bool ok = restore_target_open(t, &c) && restore_send_words(&c.sink, 0, &STR("FLUSHALL"), 1) &&
-              restore_send_words(&c.sink, 0, functions, 2) && c.sink.flush(&c.sink, NULL);
+              c.sink.flush(&c.sink, NULL) && restore_send_words(&c.sink, 0, functions, 2) &&
+              c.sink.flush(&c.sink, NULL);
     if (!ok)
         call_fail(t->call, "FAILED", "%s; default refuses clients: restore again with --replace",
                   c.sink.problem);
@@ -199,11 +215,28 @@ static bool pause_jobs(const struct restore_target *t)
     return true;
 }
 
+/* A load would notice the missing right only after the old data is gone. */
+static bool may_write_all_keys(const struct restore_target *t)
+{
+    struct restore_client c;
+    bool ok = restore_target_open(t, &c);
+
+    restore_client_close(&c);
+    if (!ok) return !call_fail(t->call, "FAILED", "%s", c.sink.problem);
+    return !c.lacks_keys ||
+           !call_fail(t->call, "NOPERM",
+                      "%.*s is unchanged: a restore without a second copy needs a user "
+                      "who may read and write all of its data",
+                      STR_ARG(t->name));
+}
+
 bool restore_target_begin(struct restore_target *t, str topic_id)
 {
     if (!t->replaces) return pause_jobs(t);
-    if (str_equal(t->name, STR("default"))) return guard_and_flush(t);
-    if (backup_flags(t->call)->no_staging && !install_placeholder(t, topic_id)) return false;
+    if (str_equal(t->name, STR("default"))) return may_write_all_keys(t) && guard_and_flush(t);
+    if (backup_flags(t->call)->no_staging &&
+        !(may_write_all_keys(t) && install_placeholder(t, topic_id)))
+        return false;
     return stage(t, topic_id);
 }
 

@@ -28,6 +28,7 @@ struct restore_target {
         is_guarded; /* the old data is gone, and clients are refused until the restore is complete */
     bool is_unfenced; /* reported: the copy is in place, but some nodes may serve the original */
     u64 original;     /* the id of the keyspace that is replaced, once the copy exists */
+    u64 guard;        /* of a load in place: the map epoch at which its requests are valid */
 };
 
 void restore_target_init(struct restore_target *t, struct verb_call *call,
@@ -36,6 +37,8 @@ void restore_target_init(struct restore_target *t, struct verb_call *call,
  * that has only the traces of deleted keys will be replaced. */
 bool restore_target_check(struct restore_target *t, bool *has_keys);
 bool restore_target_begin(struct restore_target *t, str topic_id);
+/* Call this after the last change of the keyspace's row. No earlier request takes effect afterwards. */
+bool restore_target_renew_guard(struct restore_target *t);
 /* Opens a client for `loaded`. The client has the reason of a failure, and must be closed. */
 bool restore_target_open(const struct restore_target *t, struct restore_client *out);
 /* Puts a complete copy in the original's place, and deletes an incomplete copy. */

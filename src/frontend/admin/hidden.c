@@ -204,7 +204,8 @@ bool admin_make_ks_restore_state(struct admin_request *r, const struct core *map
 {
     for (cmd->other = 0; cmd->other < CORE_RESTORE_STATES; cmd->other++)
         if (str_equal(admin_param(r->params, "state"), str_of(restore_states[cmd->other])))
-            return begin(r, map, find_keyspace(r, map), CORE_HIDDEN_RESTORE_STATE, cmd);
+            return begin(r, map, find_keyspace(r, map), CORE_HIDDEN_RESTORE_STATE, cmd) &&
+                   admin_take_number(r, "guard", INT64_MAX, 0, &cmd->epoch);
     admin_refuse(r->reply, 400, "INVALID", "state must be none, paused or guarded");
     return false;
 }

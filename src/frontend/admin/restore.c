@@ -56,6 +56,8 @@ static bool may_inherit(struct admin_client *c)
     return access_is_open(access) || access_would_allow(access, &c->principal, &request);
 }
 
+static bool lacks_keys(struct admin_request *r, const struct core_keyspace *k);
+
 void admin_get_restore(struct admin_request *r)
 {
     const struct core_keyspace *k = find_keyspace(r);
@@ -72,6 +74,7 @@ void admin_get_restore(struct admin_request *r)
     json_put_number(out, &first, "next-id", core_cluster(admin_map(r))->next_keyspace);
     json_put_bool(out, &first, "authenticated", r->client->principal.is_verified);
     json_put_bool(out, &first, "may-inherit", may_inherit(r->client));
+    json_put_bool(out, &first, "lacks-keys", lacks_keys(r, k));
     json_put_bool(out, &first, "guarded", core_is_guarded(k));
     const struct core_node *inside = core_may_serve(admin_map(r), k, r->door->self->config.self)
                                          ? NULL
@@ -112,7 +115,7 @@ bool admin_may_restore_topics(struct admin_client *c)
 }
 
 /* The right to use this route is no right to write keys. */
-static void take_rights(struct admin_restore *a)
+static void take_key_rights(struct admin_restore *a)
 {
     struct access *access = node_access(a->client->door->node);
     struct principal *principal = &a->client->principal;
@@ -127,6 +130,26 @@ static void take_rights(struct admin_restore *a)
     auth_print_here(user, core_str(&a->keyspace), &place, &a->rights);
     a->batch.policy.rights = buf_str(&a->rights);
     a->batch.policy.lacks_keys = !has_all_keys(user, core_str(&a->keyspace), &place);
+}
+
+static void take_rights(struct admin_request *r, const struct core_keyspace *k,
+                        struct admin_restore *a)
+{
+    if (core_is_topic(k) || k == core_coordinator(admin_map(r)))
+        a->batch.policy.lacks_keys = !admin_may_restore_topics(r->client);
+    else if (core_is_bucket(k))
+        a->batch.policy.lacks_keys = !admin_may_restore_bucket(r->client, core_str(&a->keyspace));
+    else
+        take_key_rights(a);
+}
+
+static bool lacks_keys(struct admin_request *r, const struct core_keyspace *k)
+{
+    struct admin_restore a = {.client = r->client, .keyspace = core_public_label(k)};
+
+    take_rights(r, k, &a);
+    buf_done(&a.rights);
+    return a.batch.policy.lacks_keys;
 }
 
 /* The client has the user and the address for as long as the POST's own line is not written. */
@@ -200,12 +223,27 @@ static bool was_replaced(struct admin_request *r, const struct core_keyspace *k)
     return true;
 }
 
+/* A delayed flush, or a second restore, must not reach a load in place. */
+static bool has_other_guard(struct admin_request *r, const struct core_keyspace *k)
+{
+    u64 guard;
+
+    if (!admin_take_number(r, "guard", INT64_MAX, 0, &guard)) return true;
+    if (!guard || guard == k->changed) return false;
+    if (guard > k->changed)
+        admin_refuse(r->reply, 503, "NOTREADY", "this node does not know the guard yet");
+    else
+        admin_refuse(r->reply, 409, "STALE", "another command has changed %.*s during the restore",
+                     STR_ARG(r->name));
+    return true;
+}
+
 static void post_batch(struct admin_request *r, bool is_of_subject_keys)
 {
     const struct core_keyspace *k = find_keyspace(r);
     struct admin_door *d = r->door;
 
-    if (!k || was_replaced(r, k)) return;
+    if (!k || was_replaced(r, k) || has_other_guard(r, k)) return;
     if (is_of_subject_keys && !k->settings[CORE_SUBJECTS]) {
         admin_refuse(r->reply, 409, "REFUSED", "keyspace %.*s has no subjects", STR_ARG(r->name));
         return;
@@ -236,12 +274,7 @@ static void post_batch(struct admin_request *r, bool is_of_subject_keys)
                    .value_bytes_max = d->self->config.value_bytes_max},
         .requests = buf_str(&a->body),
         .finished = on_finished};
-    if (core_is_topic(k) || k == core_coordinator(admin_map(r)))
-        a->batch.policy.lacks_keys = !admin_may_restore_topics(r->client);
-    else if (core_is_bucket(k))
-        a->batch.policy.lacks_keys = !admin_may_restore_bucket(r->client, core_str(&a->keyspace));
-    else
-        take_rights(a);
+    take_rights(r, k, a);
     if (restore_batch_start(&a->batch)) {
         const struct core_command define = {.op = CORE_DEFINE, .kind = a->batch.entry.op};
         if (a->batch.needs_other_node && !a->batch.acknowledged &&

@@ -110,7 +110,7 @@ static bool is_outdated(const struct gateway_request *r, const struct gateway_re
 }
 
 /* The request may have come after the drop was acknowledged: server/cluster/fence.h. */
-static bool used_stale_map(struct gateway *g, const struct gateway_request *r)
+bool gateway_used_stale_map(struct gateway *g, const struct gateway_request *r)
 {
     return UNLIKELY(gateway_hidden_epoch(g)) && !g->only && r->kind <= GATEWAY_VERSIONS &&
            r->serial <= g->outside.stale_serial;
@@ -126,7 +126,7 @@ static enum move move_of(struct gateway *g, struct gateway_request *r, const str
     switch (a->status) {
     case PART_DONE:
     case PART_TOLD:
-        if (used_stale_map(g, r)) return REFUSE_HIDDEN;
+        if (gateway_used_stale_map(g, r)) return REFUSE_HIDDEN;
         if (is_outdated(r, reply)) return ASK_AGAIN;
         if (gateway_order_is_ahead(r, a->hlc, from == g->target)) return REFUSE_TOKEN;
         return wait_is_over(g, r, reply->outcome.number) ? ANSWER : ASK_AGAIN;

@@ -169,6 +169,7 @@ void gateway_take_back_near(struct gateway *g, node_id peer, nanos sent_before);
 /* --- answers.c: its partition has it no more: the entry goes back to the door --- */
 
 bool gateway_is_moved(const struct gateway_request *r);
+bool gateway_used_stale_map(struct gateway *g, const struct gateway_request *r);
 void gateway_give_back(struct gateway *g, struct gateway_request *r);
 
 /* --- patience.c --- */

@@ -27,9 +27,12 @@ static void follow_map(struct gateway *g)
     g->outside.map_epoch = map_epoch(g->map);
     if (!k) return;
     g->outside.is_strict = k->settings[CORE_RESIDENCY] == CORE_RESIDENCY_STRICT;
+    if (g->outside.is_guarded && !core_is_guarded(k)) g->outside.stale_serial = g->serial;
     g->outside.is_guarded = core_is_guarded(k);
     if (!core_is_fenced(k)) {
-        g->outside.hidden_epoch = 0;
+        /* `default` keeps its last fence, because a stale node may still hold a restore's flush. */
+        if (k->id != CORE_KEYSPACE_DEFAULT || k->changed < g->outside.hidden_epoch)
+            g->outside.hidden_epoch = 0;
     } else if (!g->outside.hidden_epoch || g->outside.hidden_us != k->hidden_us ||
                (g->outside.is_guarded && g->outside.hidden_epoch != k->changed)) {
         g->outside.hidden_epoch = k->changed;

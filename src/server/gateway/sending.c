@@ -252,8 +252,10 @@ static void refuse_unnumbered(struct gateway *g, struct gateway_request *r)
 static bool refuse_at_once(struct gateway *g, struct gateway_request *r)
 {
     bool has_number = r->number != 0;
+    bool has_old_guard = UNLIKELY(r->is_of_restore) && gateway_used_stale_map(g, r);
 
-    if (has_number && !gateway_order_is_broken(r) && !gateway_is_late(g, r)) return false;
+    if (has_number && !has_old_guard && !gateway_order_is_broken(r) && !gateway_is_late(g, r))
+        return false;
     if (has_number)
         gateway_time_out(g, r, true);
     else

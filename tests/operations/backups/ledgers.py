@@ -37,6 +37,8 @@ def read_only_with_proofs(directory):
         for words, value in ((), "new"), (("AT", batch), "old"), (("SINCE", batch), "new"):
             said = ledger.verify(directory, ledger_id, *redis(c, "ledger", ("Q.PROOF", 0, *words)))
             expect(value in said and "refused" not in said, f"the proof {words}: {said}")
+        command(c, "explain", "ledger", says=["restored ledger"])
+        command(c, "restore", backup, "ledger", "--key", 0, *keys, status=1, says=["only whole"])
         command(c, "export", f"{directory}/dump.rdb", "ledger", says=["204 keys"])
 
 

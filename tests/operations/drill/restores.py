@@ -1,6 +1,7 @@
 """After random administration, each mistake is undone and each restore equals the source."""
 
 import contextlib
+import json
 from pathlib import Path
 
 from administration import GROUPS, Administrator
@@ -119,7 +120,8 @@ class RestoreDrill:
         self.highest = revision, token
 
     def replace(self, backup, what):
-        self.site.restore(*backup, "--replace")
+        manifest = json.loads((backup[0] / "manifest.json").read_text())["manifest"]
+        self.site.restore(*backup, *(k["name"] for k in manifest["keyspaces"]), "--replace")
         self.site.restore("resume")
         self.check_restored(what)
 
