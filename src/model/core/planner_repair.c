@@ -162,7 +162,10 @@ static void repair(struct planner *p, struct seen_part *s)
     if (!lost && s->voters >= s->wanted) return;
     if (lost && s->voters > s->wanted) return; /* the surplus pass takes it away */
     if (!planner_may_repair(p, s)) {
-        plan_block(p, REMEDY_PLAN_REPAIR_NEEDS_QUORUM, id_of(s), s->live, s->voters);
+        if (lost && s->voters == 1 && core_member_is_lost(p->core, lost))
+            plan_block(p, "partition %llu has no replica left to copy", id_of(s));
+        else
+            plan_block(p, REMEDY_PLAN_REPAIR_NEEDS_QUORUM, id_of(s), s->live, s->voters);
         return;
     }
     u32 out = lost ? lost->replica : 0;

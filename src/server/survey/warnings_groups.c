@@ -206,14 +206,21 @@ static bool is_removed(const struct survey *s, u64 node)
     return true;
 }
 
-static bool has_removed_voter(const struct survey *s, u32 g)
+static u32 count_removed_voters(const struct survey *s, u32 g)
 {
     const struct json *j = &s->groups;
-    u32 members = json_get(j, g, "members");
+    u32 members = json_get(j, g, "members"), count = 0;
 
     for (u32 m = members ? json_each(j, members, 0) : 0; m; m = json_each(j, members, m))
-        if (survey_is_voter(j, m) && is_removed(s, json_get_u64(j, m, "node"))) return true;
-    return false;
+        count += survey_is_voter(j, m) && is_removed(s, json_get_u64(j, m, "node"));
+    return count;
+}
+
+static bool is_uncovered(struct survey *s, u32 g)
+{
+    u32 removed = count_removed_voters(s, g);
+
+    return removed && removed == survey_voters_of(s, g).all;
 }
 
 /* The leader counts an observer among its learners, whose lag is otherwise that of a move. */
@@ -242,6 +249,11 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
     bool has_leader = !str_equal(json_get_str(j, g, "leader"), STR("none"));
     u32 led = survey_led(s, id, &l);
 
+    if (is_uncovered(s, g)) {
+        warn_of_leaderless(w, WARNING_OUTAGE, id, json_get_str(j, g, "keyspace"),
+                           REMEDY_GROUP_UNCOVERED);
+        return true;
+    }
     bool has_outsiders = !has_leader && warn_of_outsiders(s, g, w);
     if ((!has_leader && warn_of_few(s, g, w)) || has_outsiders) return true;
     if (!has_leader && warn_of_slow_repair(s, g, w)) return true;
@@ -270,7 +282,7 @@ static bool has_damaged_files(struct survey *s, u32 g)
 
 bool warnings_concern(struct survey *s, u32 group)
 {
-    return warn_of_group(s, group, NULL) || has_removed_voter(s, group) ||
+    return warn_of_group(s, group, NULL) || count_removed_voters(s, group) ||
            has_damaged_files(s, group);
 }
 
@@ -280,7 +292,7 @@ void warnings_of_groups(struct survey *s, struct warnings *w)
 
     for (u32 g = json_each(&s->groups, groups, 0); g; g = json_each(&s->groups, groups, g)) {
         warn_of_group(s, g, w);
-        short_groups += has_removed_voter(s, g);
+        short_groups += count_removed_voters(s, g) && !is_uncovered(s, g);
     }
     if (short_groups)
         warnings_add(w, WARNING_TROUBLE, REMEDY_REPLICA_ON_REMOVED_NODE, short_groups,

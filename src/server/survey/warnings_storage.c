@@ -27,10 +27,7 @@ static void warn_of_disk(const struct json *j, u32 n, const struct json *l, stru
                      units_bytes(json_get_u64(l, 0, "standins-bytes")).at);
     u64 quarantined = json_get_u64(l, 0, "quarantined-partition");
     if (quarantined)
-        warnings_add(w, WARNING_NOTE,
-                     "node %lu keeps the quarantined partition %lu, and serves none of its rows; "
-                     "quorate ledger forget %lu on that node deletes the rows",
-                     id, quarantined, quarantined);
+        warnings_add(w, WARNING_NOTE, REMEDY_PARTITION_QUARANTINED, id, quarantined, quarantined);
     str file = json_get_str(l, 0, "damaged-file");
     if (file.len) warnings_add(w, WARNING_TROUBLE, REMEDY_STORE_DAMAGED, id, STR_ARG(file));
     file = json_get_str(l, 0, "unrepaired-file");

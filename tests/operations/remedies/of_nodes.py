@@ -101,6 +101,30 @@ def continuing_from_a_survivor(site):
     returning.start()
 
 
+@follows("GROUP_UNCOVERED", "PARTITION_QUARANTINED", "NODE_FENCED")
+def survivor_with_an_old_map(site):
+    administer(site, "rebalance", "pause")
+    survivor = site.join()
+    wait_until(lambda: "joining" not in site.output("node", "list"), "the node is up")
+    saved = Path(survivor.dir, "map")
+    old_map = wait_until(lambda: saved.exists() and saved.read_bytes(), "a saved map")
+    site.make_keyspace("late", "partitions=hash:1", "replicas=2", "--accept-risk")
+    site.await_reply("OK", "SET", "a", 1, keyspace="late")
+    site.kill_all()
+    saved.write_bytes(old_map)
+    recover([survivor])
+    site.consult(site.warning("GROUP_UNCOVERED"), "--empty-lost")
+    status = site.output("status")
+    for advice in "start their nodes", "bring a node back", "until the rebuild":
+        expect(advice not in status, status)
+    site.obey(site.warning("PARTITION_QUARANTINED"))
+    site.cured("PARTITION_QUARANTINED")
+    site.refusal("NODE_FENCED", site.node(1))
+    recover(site.nodes)
+    site.wait_ready()
+    site.obey(site.warning("PARTITION_QUARANTINED"))
+
+
 @follows("NODE_RESYNCING", "WHY_NODE_BEHIND", nodes=3, extra_ports=6, is_started=False)
 def resyncing_node(site):
     with contextlib.closing(proxies_for(site)) as network:
