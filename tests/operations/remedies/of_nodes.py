@@ -119,7 +119,7 @@ def survivor_with_an_old_map(site):
         expect(advice not in status, status)
     site.obey(site.warning("PARTITION_QUARANTINED"))
     site.cured("PARTITION_QUARANTINED")
-    site.refusal("NODE_FENCED", site.node(1))
+    site.refusal("NODE_FENCED", start_with(site.node(1)))
     recover(site.nodes)
     site.wait_ready()
     site.obey(site.warning("PARTITION_QUARANTINED"))
