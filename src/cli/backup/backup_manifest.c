@@ -147,6 +147,8 @@ u32 backup_manifest_put_head(struct buf *out, const struct backup_cut *c)
     json_put_text(out, &first, "program", STR(QUORATE_VERSION));
     json_put_text(out, &first, "cluster", json_get_str(&c->cluster, 0, "cluster"));
     json_put_number(out, &first, "version", json_get_u64(&c->cluster, 0, "version"));
+    if (json_get_u64(j, 0, "timeline"))
+        json_put_number(out, &first, "timeline", json_get_u64(j, 0, "timeline"));
     json_put_number(out, &first, "stamp", c->stamp);
     json_put_number(out, &first, "unix-us", c->stamp >> 12);
     json_put_name(out, &first, "settings");

@@ -189,6 +189,8 @@ static bool delete_run(const char *run)
 struct expiry_needs {
     struct name_set names, ids;
     bool has_rehearsed;
+    u64 timeline;        /* of the previous run, */
+    bool is_within_keep; /* which is younger than `keep` */
 };
 
 static void find_live(const struct json *j, struct expiry_needs *out)
@@ -224,6 +226,18 @@ static bool cover_keyspaces(struct expiry_needs *needs, const struct json *j, u3
     return covers;
 }
 
+/* A forced recovery may have lost data. So the backups of a timeline replace no earlier backup until
+ * the first of them is older than `keep`. */
+static void note_timeline(struct expiry_needs *needs, u64 timeline, bool is_within_keep)
+{
+    if (timeline != needs->timeline && needs->is_within_keep) {
+        for (u32 i = 0; i < needs->names.count; i++) needs->names.at[i].is_covered = false;
+        for (u32 i = 0; i < needs->ids.count; i++) needs->ids.at[i].is_covered = false;
+    }
+    needs->timeline = timeline;
+    needs->is_within_keep = is_within_keep;
+}
+
 /* Only a listing proves that a manifest is absent. A run with an unreadable manifest stays. */
 static bool expire_run(const struct repository *r, const char *run, struct expiry_needs *needs,
                        char base[BACKUP_DIR_MAX])
@@ -240,6 +254,8 @@ static bool expire_run(const struct repository *r, const char *run, struct expir
         (void)fprintf(stderr, "%s\n", problem);
         ok = false;
     } else {
+        note_timeline(needs, json_get_u64(&manifest, root, "timeline"),
+                      strcmp(run, r->oldest_kept) >= 0);
         bool is_needed = cover_keyspaces(needs, &manifest, root, &files.names);
         if (!needs->has_rehearsed && strcmp(run, r->rehearsed) <= 0)
             is_needed = needs->has_rehearsed = true;
