@@ -75,6 +75,13 @@ static void tell_part(struct losses *l, const struct planned_part *p)
                  ? "the partition stays unavailable, because no survivor is in its datacentres"
                  : "the partition stays unavailable, or continues empty with --empty-lost");
     }
+    if (p->has_diverged) {
+        name_part(l, &p->row);
+        TELL(l, "diverged",
+             ": the replicas of other timelines are deleted, with any writes that node %u lacks; "
+             "copy the other survivors' directories first",
+             p->row.members[0].node);
+    }
     if (p->rejected) {
         name_part(l, &p->row);
         TELL(l, "damaged",

@@ -107,6 +107,37 @@ static bool choose_map(struct recovery_plan *plan, struct problem *problem)
                                 "users: add the report of another node, or restore a backup");
 }
 
+/* Timelines with a common parent allocate the same ids. */
+static bool have_conflicting_ids(const struct core *a, const struct core *b)
+{
+    u32 count;
+    const struct core_part *const *parts = core_parts(a, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        const struct core_part *p = parts[i], *q = core_part(b, p->id);
+        const struct core_keyspace *k = core_keyspace(a, p->keyspace);
+        const struct core_keyspace *l = core_keyspace(b, p->keyspace);
+        if (q && (p->keyspace != q->keyspace || p->is_range != q->is_range ||
+                  (p->is_range ? !str_equal(p->from, q->from) : p->slot_first != q->slot_first)))
+            return true;
+        if (l && (!str_equal(core_str(&k->name), core_str(&l->name)) ||
+                  core_keyspace_model(k) != core_keyspace_model(l) ||
+                  core_engine_traits(k) != core_engine_traits(l) ||
+                  !mem_equal(&k->topic_id, &l->topic_id, sizeof k->topic_id)))
+            return true;
+    }
+    return false;
+}
+
+static bool can_unite(const struct recovery_plan *plan, u32 a, u32 b)
+{
+    struct timeline x = plan->reports[a].timeline, y = plan->reports[b].timeline;
+
+    if (timeline_equal(x, y) || timeline_succeeds(x, y) || timeline_succeeds(y, x)) return true;
+    return plan->own_maps[a] && plan->own_maps[b] &&
+           !have_conflicting_ids(plan->own_maps[a], plan->own_maps[b]);
+}
+
 static bool choose_timeline(struct recovery_plan *plan, struct problem *problem)
 {
     const struct recovery_report *newest = plan->map_source;
@@ -117,10 +148,16 @@ static bool choose_timeline(struct recovery_plan *plan, struct problem *problem)
             return problem_set(problem, "the reports are of different clusters");
         if (r > plan->reports && r[-1].node == r->node)
             return problem_set(problem, "there are two reports of node %u", r->node);
-        if (!timeline_equal(newest->timeline, r->timeline) &&
-            !timeline_succeeds(newest->timeline, r->timeline))
-            return problem_set(problem, "nodes %u and %u were recovered separately: leave one out",
-                               newest->node, r->node);
+        if (r->timeline.number > newest->timeline.number)
+            return problem_set(problem, "node %u lacks the map of its timeline: leave the node out",
+                               r->node);
+        for (u32 other = 0, own = (u32)(r - plan->reports); other < own; other++)
+            if (!can_unite(plan, other, own))
+                return problem_set(
+                    problem,
+                    "nodes %u and %u were recovered separately, and their maps conflict: leave one "
+                    "out, and copy its keyspaces with quorate backup",
+                    plan->reports[other].node, r->node);
         id = hash_mix(id, r->nonce);
     }
     plan->timeline = (struct timeline){newest->timeline.number + 1, (u32)id | 1,
@@ -198,9 +235,15 @@ u64 plan_end_offset(const void *context, const struct coordinator_partition *p)
 {
     const struct recovery_plan *plan = context;
     const struct core_keyspace *k = core_kept_topic_with_id(plan->map, p->topic);
-    u32 first, index = get_u32be(p->index);
 
-    if (!k) return UINT64_MAX;
+    return k ? plan_topic_end(plan, k, get_u32be(p->index)) : UINT64_MAX;
+}
+
+u64 plan_topic_end(const void *context, const struct core_keyspace *k, u32 index)
+{
+    const struct recovery_plan *plan = context;
+    u32 first;
+
     if (index >= k->part_count) return 0; /* the partition may be added again */
     LOWER_BOUND(first, plan->part_count, plan->parts[first].row.keyspace < k->id);
     const struct planned_part *part = &plan->parts[first + index];

@@ -19,6 +19,7 @@ struct planned_part {
     enum planned_state state;
     const struct reported_replica *source;   /* of a kept Raft group; may have a wider span */
     const struct reported_replica *rejected; /* newer than the source, but damaged; or NULL */
+    bool has_diverged;                       /* a replica of another timeline is deleted */
     u32 store_id_min; /* other partitions use the ids of this partition's block below this id */
     bool
         accepts_damage; /* without a leader: too few intact replicas are left to repair the others */
@@ -64,6 +65,7 @@ bool plan_quarantines(const struct recovery_plan *plan, const struct reported_re
 /* For the models' recovery.h. The context is the plan. */
 struct coordinator_partition;
 bool plan_has_committed(const void *context, u64 producer, u64 serial);
+u64 plan_topic_end(const void *context, const struct core_keyspace *k, u32 index);
 u64 plan_end_offset(const void *context, const struct coordinator_partition *p);
 
 /* sources.c: adds the partitions of a keyspace. */

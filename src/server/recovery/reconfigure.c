@@ -1,6 +1,7 @@
 /* Turns a survivor's replicas into those of the plan. Each step is one checkpoint, and a replica's
  * term and span show which steps it has taken, so an interrupted run continues. */
 #include "model/bucket/machine.h"
+#include "model/consumer/recovery.h"
 #include "model/coordinator/recovery.h"
 #include "model/core/rewrite.h"
 #include "model/kv/recovery.h"
@@ -38,13 +39,18 @@ static err make_sole_voter(struct offline_node *o, const struct recovery_plan *p
 /* ---- Raft groups ---- */
 
 /* No log is replayed across these changes: the other replicas will begin with a snapshot. */
-static void recover_state(const struct recovery_plan *plan, struct part *p, u8 machine)
+static void recover_state(const struct recovery_plan *plan, struct part *p, u32 keyspace,
+                          u8 machine)
 {
     struct machine *m = part_machine(p);
 
     switch (machine) {
     case REPLICA_CORE: core_write_rows(plan->map, part_store(p)); break;
-    case REPLICA_REDIS: kv_end_view_subscriptions(m); break;
+    case REPLICA_REDIS:
+        kv_end_view_subscriptions(m);
+        consumers_clamp_offsets(m, keyspace,
+                                &(struct consumer_recovery){plan->map, plan, plan_topic_end});
+        break;
     case REPLICA_MVCC: mvcc_recover(m, plan->term, plan->time_us); break;
     case REPLICA_TOPIC: topic_recover(m, plan->term, plan_has_committed, plan); break;
     case REPLICA_COORDINATOR:
@@ -93,7 +99,7 @@ static err take_source(struct offline_node *o, const struct recovery_plan *plan,
     if (is_split_off) return OK;
     if (!p) return ERR_NOT_FOUND;
     if (!is_reconfigured(plan, p)) {
-        recover_state(plan, p, planned->source->machine);
+        recover_state(plan, p, planned->row.keyspace, planned->source->machine);
         err e = make_sole_voter(o, plan, p);
         if (e) return e;
     }
@@ -111,7 +117,7 @@ static err create_group(struct offline_node *o, const struct recovery_plan *plan
     struct part *p = offline_find(o, row->id);
     struct span span = routes_span(row);
     if (kv_of(p)) kv_recovery_set_span(kv_of(p), &span);
-    recover_state(plan, p, replicas_find(&o->host->replicas, row->id)->machine);
+    recover_state(plan, p, row->keyspace, replicas_find(&o->host->replicas, row->id)->machine);
     return make_sole_voter(o, plan, p);
 }
 

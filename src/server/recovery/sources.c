@@ -95,26 +95,37 @@ static void plan_lost(struct recovery_plan *plan, struct planned_part *p,
 
 /* ---- Raft groups ---- */
 
-/* Splits and merges pass the clock on, so the clock orders the partitions that have had one key. */
+static bool share_timeline(const struct reported_replica *a, const struct reported_replica *b)
+{
+    return timeline_equal(a->report->timeline, b->report->timeline);
+}
+
+/* Splits and merges pass the clock on, so the clock orders the partitions that have had one key.
+ * The terms of separate recoveries are unrelated, so there the longer log wins. */
 static bool is_newer(const struct reported_replica *a, const struct reported_replica *b)
 {
     if (!b) return true;
     if (a->report->timeline.number != b->report->timeline.number)
         return a->report->timeline.number > b->report->timeline.number;
     if (a->part != b->part) return a->hlc != b->hlc ? a->hlc > b->hlc : a->part > b->part;
-    if (a->position.term != b->position.term) return a->position.term > b->position.term;
+    if (share_timeline(a, b) && a->position.term != b->position.term)
+        return a->position.term > b->position.term;
     return a->position.index > b->position.index;
 }
 
 struct choice { /* the newest of each kind */
     const struct reported_replica *intact, *damaged;
+    bool has_diverged; /* the replicas are of several timelines */
 };
 
 static void consider(struct choice *c, const struct reported_replica *r)
 {
     const struct reported_replica **best = r->is_damaged ? &c->damaged : &c->intact;
+    const struct reported_replica *earlier = c->intact ? c->intact : c->damaged;
 
-    if (!r->is_quarantined && is_newer(r, *best)) *best = r;
+    if (r->is_quarantined) return;
+    c->has_diverged |= earlier && !share_timeline(earlier, r);
+    if (is_newer(r, *best)) *best = r;
 }
 
 static const struct reported_replica *newest_of(struct choice c)
@@ -133,6 +144,7 @@ static struct planned_part *add_group(struct recovery_plan *plan, const struct c
     struct planned_part *p = add_part(plan, old);
 
     p->source = source_of(plan, c);
+    p->has_diverged = c.has_diverged;
     if (p->source != newest_of(c)) p->rejected = c.damaged;
     if (p->source)
         add_member(p, p->source->report, p->source->replica);
@@ -232,6 +244,7 @@ static void plan_interval(struct recovery_plan *plan, const struct core_keyspace
                      plan->parts[plan->part_count - 1].source == source &&
                      (source || is_below(start_of_row(old), from));
     if (!continues) begin_piece(plan, old, c, from);
+    plan->parts[plan->part_count - 1].has_diverged |= c.has_diverged;
     plan->parts[plan->part_count - 1].row.slot_last = (u16)(to.slot - 1);
     plan->parts[plan->part_count - 1].row.to = to.key;
 }
@@ -271,12 +284,19 @@ static void plan_leaderless(struct recovery_plan *plan, const struct core_part *
 {
     struct candidates all = candidates_of(plan, old->keyspace, old->id, old->id);
     struct planned_part *p = add_part(plan, old);
-    u32 intact = 0, timeline = 0;
+    const struct reported_replica *newest = NULL;
+    u32 intact = 0;
 
     for (u32 i = 0; i < all.count; i++)
-        timeline = (u32)u64_max(timeline, all.at[i]->report->timeline.number);
+        if (is_newer(all.at[i], newest)) newest = all.at[i];
     for (u32 i = 0; i < all.count && p->row.member_count < CORE_VOTERS_MAX; i++) {
-        if (all.at[i]->report->timeline.number != timeline) continue;
+        /* A survivor that skipped `apply` is still a member. */
+        bool is_member = timeline_succeeds(newest->report->timeline, all.at[i]->report->timeline) &&
+                         core_replica_node(old, all.at[i]->replica) == all.at[i]->report->node;
+        if (!is_member && !share_timeline(all.at[i], newest)) {
+            p->has_diverged = true;
+            continue;
+        }
         add_member(p, all.at[i]->report, all.at[i]->replica);
         intact += !all.at[i]->is_damaged;
     }

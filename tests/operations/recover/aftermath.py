@@ -5,6 +5,7 @@ from pathlib import Path
 from one_survivor import LARGE
 from recovery_site import KEYS, RecoverySite
 
+from lib.backup_agent import running_agent
 from lib.patience import administer
 from lib.recover import command, losses, recover
 from lib.remedies import POLL
@@ -62,6 +63,75 @@ def view_ahead_of_source(directory):
         order(4, b"5")
         administer(site, "ks", "set", "ring", "write=2")
         site.await_reply("OK", "SET", "a", 1, keyspace="ring")
+
+
+def processor_ahead_of_topic(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "rebalance", "pause")
+        site.create_topic("events", 1, 1)
+        holder = site.partition_leader("events")
+        options = "from=topic:events", "into=default", "keys=total", "sum=n"
+        site.quorate("processor", "create", "p", *options)
+        site.produce("events", 0, ['{"n":1}'])
+        site.snapshot(holder)
+        site.produce("events", 0, ['{"n":10}'] * 2)
+        site.await_reply(b"21", "HGET", "total", "n")
+        site.must("Q.CONSUMER", "PAUSE", "p")
+        site.kill_all()
+        site.roll_back(holder)
+        recover(site.nodes)
+        site.wait_ready()
+        site.quorate("backup", f"{directory}/backup")
+        site.produce("events", 0, ['{"n":100}'] * 3)
+        site.must("Q.CONSUMER", "RESUME", "p")
+        wait_until(lambda: site.must("HGET", "total", "n") != b"21", "the next batch")
+        equal(site.must("HGET", "total", "n"), b"321")
+        site.quorate("restore", f"{directory}/backup", "topic:events", "--replace")
+        wait_until(lambda: "TOOLATE" in site.output("status"), "the processor stops", POLL)
+
+
+def schedule_after_outage(directory):
+    repository = Path(directory, "repository")
+    repository.mkdir()
+
+    def runs():
+        return sorted(path.parent for path in repository.glob("*/manifest.json"))
+
+    def back_up(node):
+        """An expiry precedes the second run."""
+        before = set(runs())
+        with running_agent(site, "main", node=node):
+            wait_until(lambda: len(set(runs()) - before) >= 2, "two runs", POLL)
+
+    def age_runs():
+        for run in runs():
+            run.rename(f"{str(run)[:-22]}2001{str(run)[-18:]}")
+
+    with RecoverySite(directory, 1) as site:
+        site.begin()
+        site.quorate("settings", "drop=keep")
+        site.quorate(
+            "schedule", "set", "main", f"to={repository}", "every=1s", "keep=1d", "lease=6s"
+        )
+        back_up(site.node(1))
+        survivor = join_without_replicas(site)
+        site.make_keyspace("kept", "partitions=hash:1", "replicas=2", "--accept-risk")
+        site.fill("kept", 1)
+        saved = Path(survivor.dir, "map")
+        wait_until(lambda: saved.exists() and b"kept" in saved.read_bytes(), "a saved map")
+        age_runs()
+        complete = runs()[-1]
+        for flags in (), ("--empty-lost",):
+            age_runs()
+            recover([survivor], *flags)
+            back_up(survivor)
+            expect(complete in runs(), f"the last backup with the data has expired: {flags}")
+        site.quorate("restore", str(complete), "default", "--replace", "--accept-risk")
+        site.await_service()
+        age_runs()
+        back_up(survivor)
+        expect(complete not in runs(), "the backup never expires")
 
 
 def mirror_of_emptied_source(directory):
@@ -147,6 +217,8 @@ def other_secret(directory):
 CASES = [
     ("the replay uses the recorded --value-max", forgotten_flags),
     ("a view forgets the writes that its source has lost", view_ahead_of_source),
+    ("a processor reads the records that reuse lost offsets", processor_ahead_of_topic),
+    ("a schedule spares the last backup from before a recovery", schedule_after_outage),
     ("a mirror keeps its keys when its source continues empty", mirror_of_emptied_source),
     ("a restore replaces an uncovered keyspace", lambda d: restore_uncovered(d, "shop")),
     ("a restore fills an emptied bucket", lambda d: restore_uncovered(d, "photos", "--empty-lost")),

@@ -1,12 +1,15 @@
 """Recovery from a single node."""
 
+import contextlib
 import json
 from pathlib import Path
 
 from recovery_site import KEYS, RecoverySite
 
 from lib import ledger
+from lib.background import in_threads
 from lib.cluster import binary
+from lib.etcd import b64
 from lib.patience import administer
 from lib.recover import command, losses, recover
 from lib.released import released_binary
@@ -194,6 +197,43 @@ def under_load(directory):
         equal(len(site.kcat("-C", "-t", "wide", "-e", "-f", "%o\n").split()), 3001)
 
 
+def writers_at_crash(directory):
+    with RecoverySite(directory) as site:
+        begin_all(site)
+        survivor = site.node(1)
+        site.node(3).kill9()  # so that each write needs the survivor
+        write_all(site, "two")
+        writers = {
+            "redis": lambda key: site.must("SET", key, key, at=survivor),
+            "etcd": lambda key: site.etcd("kv/put", survivor, key=b64(key), value=b64(key)),
+            "kafka": lambda key: site.produce("events", 0, [key]),
+            "s3": lambda key: site.must_s3("PUT", f"/photos/{key}", LARGE, at=survivor),
+        }
+        acknowledged = {name: [] for name in writers}
+
+        def write(stop):
+            name, put = writers.popitem()
+            with contextlib.suppress(Exception):  # the crash
+                while not stop.is_set():
+                    key = f"key{len(acknowledged[name])}"
+                    put(key)
+                    acknowledged[name].append(key)
+
+        with in_threads(len(writers), write):
+            wait_until(lambda: min(map(len, acknowledged.values())) >= 30, "writes")
+            recover([survivor])
+            site.wait_ready()
+        for key in acknowledged["redis"]:
+            equal(site.must("GET", key), key.encode())
+        for key in acknowledged["etcd"]:
+            equal(site.etcd_value(key), key.encode())
+        for key in acknowledged["s3"]:
+            expect(site.must_s3("GET", f"/photos/{key}").body == LARGE, f"object {key} differs")
+        equal(
+            set(acknowledged["kafka"]) - {r.value.decode() for r in site.consume("events")}, set()
+        )
+
+
 def old_majority(directory):
     with RecoverySite(directory) as site:
         site.begin()
@@ -270,6 +310,7 @@ CASES = [
         without_metadata,
     ),
     ("transactions, an endless script and a wide topic recover from the log", under_load),
+    ("writers of four protocols lose no write that the survivor acknowledged", writers_at_crash),
     ("a survivor at a new address stops the old majority", old_majority),
     ("replicas and fragments that no map names are kept", unknown_data),
     ("a ledger does not fork, and gives a read-only copy", ledger_does_not_fork),

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from functools import partial
 from pathlib import Path
 
 from recovery_site import KEYS, RecoverySite
@@ -10,6 +11,7 @@ from lib.kafka_txn import Producer, committed_values
 from lib.patience import administer
 from lib.recover import command, losses, recover, reports
 from lib.report import expect, wait_until
+from lib.tables import load_beyond_log, restart_with_damage
 from lib.topics import equal
 
 
@@ -104,10 +106,63 @@ def late_survivor(directory):
         equal(len(losses(recover([first]), "uncovered")), 1)
         site.await_reply("OK", "SET", "canary", "newer")
         site.refusal("NODE_FENCED", late)
-        equal(losses(recover([first, late]), "uncovered"), [])
+        plan = recover([first, late])
+        equal(losses(plan, "uncovered"), [])
+        equal([text.split(":")[0] for text in losses(plan, "diverged")], ["default"])
         site.wait_ready()
         equal(set(site.values("single")), {b"kept"})
         equal(site.must("GET", "canary", at=late), b"newer")
+
+
+def different_reports(directory, mistake):
+    with RecoverySite(directory) as site:
+        site.begin()
+        survivors = site.nodes[:2]
+        administer(site, "rebalance", "pause")
+        site.make_keyspace("ring", "consistency=eventual", "partitions=hash:1")
+        for node in survivors:
+            site.make_keyspace(f"only{node.id}", "partitions=hash:1", "replicas=1")
+            site.move(f"only{node.id}", 0, node)
+            site.fill(f"only{node.id}", "kept")
+        site.await_logs()
+        site.node(1).kill9()
+        for name in "default", "ring":
+            site.fill(name, "kept")
+        site.kill_all()
+        mistake(site, survivors)
+        equal(losses(recover(survivors), "uncovered"), [])
+        site.wait_ready()
+        for name in "default", "only1", "only2", "ring":
+            equal(set(site.values(name)), {b"kept"}, name)
+            site.fill(name, "new")
+
+
+def apply_on_first(_site, survivors):
+    command(survivors[0], "apply", *reports(survivors), "--accept-loss")
+
+
+def apply_other_sets(site, survivors):
+    apply_on_first(site, survivors)
+    command(survivors[1], "apply", "--accept-loss")
+
+
+def run_separately(site, survivors):
+    for node in reversed(survivors):
+        recover([node], "--empty-lost")
+        site.await_reply(b"alive", "GET", "canary", at=node)
+
+
+def conflicting_ids(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        site.await_logs()
+        for node in site.nodes[:2]:
+            recover([node])
+            site.wait_ready()
+            site.make_keyspace(f"new{node.id}", "replicas=1", "--accept-risk")
+        site.kill_all()
+        text = command(site.node(1), "plan", *reports(site.nodes[:2]), status=1)
+        expect("recovered separately" in text, text)
 
 
 def kafka_state(directory):
@@ -138,6 +193,22 @@ def kafka_state(directory):
         successor.commit()
         equal(committed_values(site, "events"), ["committed", "new"])
         equal(site.committed_offsets("staged", "events"), {})
+
+
+def started_corrupt_replicas(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        rows = load_beyond_log(site)
+        restart_with_damage(site, {1: 0.3, 2: 0.7})
+        site.warning("GROUP_LOST_ROWS")
+        site.kill_all()
+        text = command(site.node(1), "plan", *reports(site.nodes[:2]))
+        expect("data: no survivor" in text, text)
+        plan = recover(site.nodes, "--use-damaged")
+        equal([g["sources"] for g in plan["groups"] if g["keyspace"] == "data"], [[3]])
+        site.wait_ready()
+        site.await_replicas(3)
+        expect(site.values("data", rows) == list(rows.values()), "rows are lost")
 
 
 def corrupt_replicas(directory):
@@ -171,4 +242,9 @@ CASES = [
     ("a node that is found later supplies the uncovered partitions", late_survivor),
     ("committed offsets are clamped, and Kafka transactions end", kafka_state),
     ("two corrupt replicas keep their readable rows beside a lagging third", corrupt_replicas),
+    ("an intact third is chosen after two corrupt nodes have started", started_corrupt_replicas),
+    ("survivors unite after a skipped apply", partial(different_reports, mistake=apply_on_first)),
+    ("survivors unite after different plans", partial(different_reports, mistake=apply_other_sets)),
+    ("survivors unite after separate runs", partial(different_reports, mistake=run_separately)),
+    ("timelines that gave one id to different keyspaces are refused", conflicting_ids),
 ]

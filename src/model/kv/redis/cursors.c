@@ -39,6 +39,28 @@ static struct cursor_row find_cursor(const struct kv_machine *m, str name)
     return row;
 }
 
+static void put_cursor(struct kv_machine *m, str name, u64 version, str state)
+{
+    struct buf key = {0}, value = {0};
+
+    buf_append_u8(&value, FMT);
+    buf_append_u64(&value, version);
+    buf_append_str(&value, state);
+    kept_put(&m->cursors, row_key(name, &key), buf_str(&value));
+    buf_done(&key);
+    buf_done(&value);
+}
+
+str kv_cursor_state(const struct machine *m, str name)
+{
+    return find_cursor(kv_machine_of(m), name).state;
+}
+
+void kv_cursor_rewrite(struct machine *m, str name, str state)
+{
+    put_cursor(kv_machine_of(m), name, (u64)find_cursor(kv_machine_of(m), name).version, state);
+}
+
 err cursors_restore(struct kv_machine *m, str key, str value)
 {
     if (value.len < HEAD_BYTES_OF_ROW) return ERR_CORRUPT;
@@ -100,15 +122,9 @@ static bool may_advance(struct kv_call *c)
  * the last command. */
 static void advance(struct kv_call *c)
 {
-    struct buf key = {0}, value = {0};
-
     if (c->rehearsal) return;
-    buf_append_u8(&value, FMT);
-    buf_append_u64(&value, (u64)find_cursor(c->machine, c->argv[2]).version + 1);
-    buf_append_str(&value, c->argv[4]);
-    kept_put(&c->machine->cursors, row_key(c->argv[2], &key), buf_str(&value));
-    buf_done(&key);
-    buf_done(&value);
+    put_cursor(c->machine, c->argv[2], (u64)find_cursor(c->machine, c->argv[2]).version + 1,
+               c->argv[4]);
 }
 
 /* Copies of keys have no cursors. There the coordinator sends this command along with the changes. */

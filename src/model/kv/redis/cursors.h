@@ -19,3 +19,7 @@ MUST_USE err cursors_restore(struct kv_machine *m, str key, str value);
 /* A row of a backup. False: it is damaged. */
 bool cursor_take_from_backup(struct kv_machine *m, str key, str value);
 void cursors_unite(struct kv_machine *left, const struct kv_machine *right);
+
+/* For a forced recovery. The state is empty if there is no cursor. A rewrite keeps the version. */
+str kv_cursor_state(const struct machine *m, str name);
+void kv_cursor_rewrite(struct machine *m, str name, str state);
