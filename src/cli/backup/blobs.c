@@ -259,7 +259,7 @@ static bool download(struct backup_blobs *b, struct blob *blob, struct target_fi
 
 static bool read_back(struct backup_blobs *b, struct blob *blob);
 
-/* A link to a damaged file would spoil every later backup. An object store checks its own copies. */
+/* A link to a damaged file would spoil every later backup. */
 static bool share(struct backup_blobs *b, const struct blob *blob)
 {
     struct blob earlier = *blob;
@@ -267,7 +267,6 @@ static bool share(struct backup_blobs *b, const struct blob *blob)
     earlier.bucket = STR("");
     name_file(b->base, &blob->id, earlier.path);
     if (!target_share(earlier.path, blob->path, blob->record.size + TAG_BYTES)) return false;
-    if (target_is_remote(b->base)) return progress_add(b->progress, blob->record.size);
     if (read_back(b, &earlier)) return true;
     (void)fprintf(stderr, "%s\n", b->problem);
     b->problem[0] = 0;

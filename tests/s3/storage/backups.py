@@ -150,6 +150,22 @@ def to_quorate(directory):
         verify(cluster.s3(), "box", bodies)
 
 
+def damaged_base(directory):
+    with S3Cluster(directory, 1) as cluster, S3Cluster(f"{directory}/store", 1) as store:
+        cluster.start()
+        store.start()
+        fill(cluster.s3(), cluster.bucket("box", "replicas=1"), [2000, MIB])
+        s3, path = store.s3(), f"s3://{store.bucket('backups', 'replicas=1')}"
+        command(cluster, "backup", f"{path}/1", store=store)
+        for key in names(s3, "backups"):
+            if key.startswith(("1/blob-", "1/group-")):
+                body = bytearray(s3.get_object(Bucket="backups", Key=key)["Body"].read())
+                body[len(body) // 2] ^= 1
+                s3.put_object(Bucket="backups", Key=key, Body=body)
+        command(cluster, "backup", f"{path}/2", "--base", f"{path}/1", store=store)
+        command(cluster, "backup", "verify", f"{path}/2", store=store)
+
+
 def unconfirmed_writes(directory):
     """The first attempt of each write gets the answer of an operation that S3 has aborted."""
     dropped = set()
@@ -184,5 +200,6 @@ CASES = [
     ("a backup to MinIO with Object Lock restores with equal digests", to_minio),
     ("of eight backups to one prefix at once, one is made", same_prefix),
     ("a backup to another cluster works over TLS", to_quorate),
+    ("a backup copies no damaged file of a base in S3", damaged_base),
     ("a backup repeats each write that S3 answers with 200 and no result", unconfirmed_writes),
 ]
