@@ -11,8 +11,9 @@ import struct
 import urllib.request
 
 import pytest
-from lib.cluster import LONG_REQUEST_TIMEOUT, http_get
+from lib.cluster import LONG_REQUEST_TIMEOUT, http_get, run_limited
 from lib.etcd import b64
+from lib.interceptor import Interceptor
 from lib.kafka_txn import Producer, committed_values, wait_for_state
 from lib.protocols import FourProtocols
 from lib.recover import recover
@@ -457,9 +458,33 @@ def test_the_keys_file_loses_no_key_to_an_older_map(site):
     for start in node.start, lambda: recover([node]):
         start()
         site.wait_ready()
+        while (epoch := site.ask("/v1/keyspaces")["epoch"]) <= json.loads(keys.read_text())[
+            "epoch"
+        ]:
+            site.create(f"later-{epoch}")
         with pytest.raises(Failed, match="another file"):
             site.backup("tuesday")
         assert "orders" in keys.read_text()
+
+
+def test_the_keys_file_waits_for_a_lagging_node_and_follows_drops_after_a_recovery(site):
+    def lag(sent):
+        return (200, json.dumps(stale.pop()).encode()) if stale and path in sent.path else None
+
+    path, keys = "/v1/keyspaces?kafka=1", site.dir / "backup.keys"
+    stale = [site.ask(path)] * 2
+    site.create("orders")
+    site.backup("monday")
+    with Interceptor(site.node(1).admin_port, lag) as proxy:
+        words = [site.binary, "backup", "keys", keys, "--node", proxy.address]
+        assert not run_limited(words).returncode
+    assert not stale
+    assert "orders" in keys.read_text()
+    site.quorate("ks", "drop", "orders")
+    recover([site.node(1)])
+    site.wait_ready()
+    site.backup("tuesday")
+    assert "orders" not in keys.read_text()
 
 
 def test_no_keys_file_overwrites_the_master_key(site):

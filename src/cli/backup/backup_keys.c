@@ -8,6 +8,7 @@
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
 #include "cli/backup/subject_keys.h"
+#include "cli/client/backoff.h"
 #include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
 #include "cli/common/verbs.h"
@@ -323,17 +324,44 @@ static bool put_keys(const struct file_writer *w, const char *list, struct buf *
     return true;
 }
 
-/* A key that the map lacks was erased only if that map descends from the map of the old file. */
-static bool check_removals(const struct file_writer *w, const char *file, str names)
+static bool is_behind(const struct file_writer *w)
 {
     const struct json *old = &w->old, *map = &w->call->answer;
+
+    return old->count && json_get_u64(map, 0, "timeline") == json_get_u64(old, 0, "timeline") &&
+           json_get_u64(map, 0, "epoch") < json_get_u64(old, 0, "epoch");
+}
+
+/* A node that only lags gets time to catch up with the old file. */
+static bool read_map(const struct file_writer *w)
+{
+    struct backoff retry = {.pause_ms = 100, .timeout = 5 * NANOS_SEC};
+
+    while (call_get(w->call, BACKUP_KEYSPACES_PATH))
+        if (!is_behind(w) || !backoff_wait(&retry)) return true;
+    return false;
+}
+
+/* Of a key that the map lacks. Below level 4 a deletion leaves no record. */
+static bool was_deleted(const struct file_writer *w, str key)
+{
+    const struct json *old = &w->old, *map = &w->call->answer;
+
+    if (is_behind(w)) return false;
+    if (json_get_u64(old, 0, "level") >= 4)
+        return is_listed(json_get_str(map, 0, "deleted-keys"), key);
+    return json_get_u64(map, 0, "timeline") == json_get_u64(old, 0, "timeline");
+}
+
+static bool check_removals(const struct file_writer *w, const char *file, str names)
+{
+    const struct json *old = &w->old;
     u32 all = old->count ? json_get(old, 0, "backup-keys") : 0;
 
     for (u32 at = 0; all && (at = json_each(old, all, at));) {
         str keyspace = json_get_str(old, at, "keyspace");
         if (is_listed(names, json_get_str(old, at, "key"))) continue;
-        if (json_get_u64(map, 0, "epoch") < json_get_u64(old, 0, "epoch") ||
-            json_get_u64(map, 0, "timeline") != json_get_u64(old, 0, "timeline"))
+        if (!was_deleted(w, json_get_str(old, at, "key")))
             return !call_fail(w->call, "STALE",
                               "%s has a backup key of %.*s that the node may never have known, "
                               "because the node is behind or was recovered: keep that file for its "
@@ -362,13 +390,13 @@ static bool write_file(struct file_writer *w, const char *file)
 
     if (!call_get(call, "/v1/cluster")) return false;
     snprintf(cluster, sizeof cluster, "%.*s", STR_ARG(json_get_str(j, 0, "cluster")));
-    w->lists_erasures = json_get_u64(j, 0, "version") >= 4;
-    if (!is_of_cluster(call, file, str_of(cluster), &w->old) ||
-        !call_get(call, BACKUP_KEYSPACES_PATH))
-        return false;
+    u64 level = json_get_u64(j, 0, "version");
+    w->lists_erasures = level >= 4;
+    if (!is_of_cluster(call, file, str_of(cluster), &w->old) || !read_map(w)) return false;
     w->listed_us = u64_max(env_real_wall_us(), listed_at(&w->old, STR("")) + 1);
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));
+    json_put_number(&out, &first, "level", level);
     json_put_number(&out, &first, "epoch", json_get_u64(j, 0, "epoch"));
     json_put_number(&out, &first, "timeline", json_get_u64(j, 0, "timeline"));
     buf_append_text(&out, ",\"backup-keys\":[");

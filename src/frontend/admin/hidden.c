@@ -75,6 +75,18 @@ void admin_put_hidden(struct buf *out, bool *first, const struct core *map)
     buf_append_u8(out, ']');
 }
 
+void admin_put_deleted_keys(struct buf *out, bool *first, const struct core *map)
+{
+    u32 count;
+    const struct core_kept_key *const *kept = core_kept_keys(map, &count);
+
+    json_put_name(out, first, "deleted-keys");
+    buf_append_u8(out, '"');
+    for (u32 i = 0; i < count; i++)
+        if (core_key_is_erased(kept[i])) hex_append(out, kept[i]->key.bytes, kept[i]->key.len);
+    buf_append_u8(out, '"');
+}
+
 void admin_put_restores(struct buf *out, bool *first, const struct core *map)
 {
     u32 count, listed = 0;

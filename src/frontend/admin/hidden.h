@@ -21,3 +21,5 @@ bool admin_make_ks_erase(struct admin_request *r, const struct core *map, struct
 bool admin_make_ks_key(struct admin_request *r, const struct core *map, struct core_command *cmd);
 bool admin_make_ks_restore_state(struct admin_request *r, const struct core *map,
                                  struct core_command *cmd);
+/* The member "deleted-keys": the names of the deleted backup keys, in hex. */
+void admin_put_deleted_keys(struct buf *out, bool *first, const struct core *map);

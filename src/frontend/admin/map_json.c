@@ -132,6 +132,7 @@ void admin_get_keyspaces(struct admin_request *r)
     if (with_kafka) admin_put_kafka_defaults(out, &first, map);
     put_hex(out, &first, "cluster", &core_cluster(map)->uuid);
     if (with_kafka) json_put_number(out, &first, "timeline", r->door->self->identity.timeline.number);
+    if (with_kafka && !only.len) admin_put_deleted_keys(out, &first, map);
     admin_put_hidden(out, &first, map);
     json_put_name(out, &first, "keyspaces");
     buf_append_u8(out, '[');

@@ -145,6 +145,7 @@ void core_keep_key(struct core_call *call, const struct core_keyspace *k, str ke
 void core_inherit_key(struct core_call *call, struct core_keyspace *k, str key);
 void core_erase_key_of(struct core_call *call, struct core_keyspace *k); /* the caller saves `k` */
 void core_erase_keys(struct core_call *call, str label, u64 lineage);    /* 0: of every lineage */
+void core_note_deleted_key(struct core_call *call, str key);
 void core_rewrap_kept_key(struct core_call *call);
 struct core_kept_key *core_find_kept_key(const struct core *c, u64 id);
 void core_save_kept_key(struct core_call *call, struct core_kept_key *kept);

@@ -25,6 +25,7 @@ void core_do_ks_key(struct core_call *call)
                                  "keyspace %.*s already has a different key: use the existing key"),
                     STR_ARG(core_str(&k->name)));
     } else if (!str_equal(core_str(&k->key), key)) {
+        if (!key.len) core_note_deleted_key(call, core_str(&k->key));
         k->key.len = (u8)key.len;
         mem_copy(k->key.bytes, key.at, key.len);
         core_save_keyspace(call, k);
@@ -59,23 +60,37 @@ static u64 kept_key_id(const struct core_keyspace *k, str key)
     return hash_mix(hash64(label.bytes, label.len), hash64(key.at, CORE_KEY_NAME_BYTES)) | 1;
 }
 
-void core_keep_key(struct core_call *call, const struct core_keyspace *k, str key)
+static void add_kept_key(struct core_call *call, struct core_kept_key kept, str key)
 {
     struct core *c = call->core;
-    struct core_kept_key kept = {.lineage = core_keyspace_lineage(c, k),
-                                 .label = core_public_label(k),
-                                 .key.len = (u8)key.len};
     u32 at;
 
-    if (!key.len) return;
+    kept.key.len = (u8)key.len;
     mem_copy(kept.key.bytes, key.at, key.len);
-    kept.id = kept_key_id(k, key);
     if (core_find_kept_key(c, kept.id)) return;
     LOWER_BOUND(at, c->kept_key_count, c->kept_keys[at]->id < kept.id);
     c->kept_keys = mem_insert((void *)c->kept_keys, at, &c->kept_key_count, &c->kept_key_cap,
                               sizeof *c->kept_keys);
     c->kept_keys[at] = mem_copy_of(&kept, sizeof kept);
     core_save_kept_key(call, c->kept_keys[at]);
+}
+
+void core_keep_key(struct core_call *call, const struct core_keyspace *k, str key)
+{
+    if (!key.len) return;
+    struct core_kept_key kept = {.id = kept_key_id(k, key),
+                                 .lineage = core_keyspace_lineage(call->core, k),
+                                 .label = core_public_label(k)};
+    add_kept_key(call, kept, key);
+}
+
+/* The name proves to a keys file that this map has known the key. The row has no label, so a
+ * restore may still bring the key back. */
+void core_note_deleted_key(struct core_call *call, str key)
+{
+    if (key.len < CORE_KEY_NAME_BYTES || call->core->cluster.version < CORE_HIDDEN_LEVEL) return;
+    struct core_kept_key kept = {.id = hash64(key.at, CORE_KEY_NAME_BYTES) | 1};
+    add_kept_key(call, kept, name_of(key));
 }
 
 void core_inherit_key(struct core_call *call, struct core_keyspace *k, str key)
@@ -101,6 +116,7 @@ void core_erase_key_of(struct core_call *call, struct core_keyspace *k)
     str name = name_of(core_str(&k->key));
     bool leaves_name = k->key.len && k->hidden != CORE_STAGED && is_final(call);
 
+    if (!leaves_name) core_note_deleted_key(call, core_str(&k->key));
     k->key.len = 0;
     for (u32 i = 0; leaves_name && i < c->keyspace_count; i++) /* unless the key is still in use */
         leaves_name = !str_begins(core_str(&c->keyspaces[i]->key), name);
@@ -115,7 +131,10 @@ void core_erase_keys(struct core_call *call, str label, u64 lineage)
         struct core_keyspace *k = c->keyspaces[i];
         if (!k->key.len || (lineage && lineage != core_keyspace_lineage(c, k))) continue;
         if (!core_has_public_label(k, label)) continue;
-        if (is_final(call)) core_keep_key(call, k, name_of(core_str(&k->key)));
+        if (is_final(call))
+            core_keep_key(call, k, name_of(core_str(&k->key)));
+        else
+            core_note_deleted_key(call, core_str(&k->key));
         k->key.len = 0;
         if (k->hidden == CORE_RETIRED) k->hidden = CORE_RETIRING; /* the subjects' keys go too */
         core_save_keyspace(call, k);
@@ -130,8 +149,10 @@ void core_erase_keys(struct core_call *call, str label, u64 lineage)
             kept->key.len = CORE_KEY_NAME_BYTES;
             core_save_kept_key(call, kept);
         } else {
+            core_note_deleted_key(call, core_str(&kept->key));
             core_note_gone(call, CORE_KEPT_KEY, kept->id);
             core_drop_kept_key(c, kept);
+            i = c->kept_key_count; /* the new row has moved the other rows */
         }
     }
 }

@@ -397,6 +397,7 @@ void core_delete_keyspace(struct core_call *call, struct core_keyspace *k)
 
     for (u32 i = 0; i < k->part_count; i++) core_note_gone(call, CORE_PART, k->parts[i]->id);
     core_drop_definitions_of(call, k->id);
+    core_note_deleted_key(call, core_str(&k->key));
     core_note_gone(call, CORE_KS, k->id);
     core_drop_keyspace(c, k);
     for (u32 i = 0; i < c->node_count; i++) core_note_drained(call, c->nodes[i]->id);
