@@ -1,8 +1,10 @@
 """Restores without a second copy, the pause after a restore, and the epochs of a replaced topic."""
 
 import contextlib
+import itertools
 import json
 import struct
+import subprocess
 import threading
 import urllib.request
 from http.client import HTTPConnection
@@ -11,6 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from lib import kafka_wire
 from lib.cluster import LONG_REQUEST_TIMEOUT, run_limited
+from lib.etcd import b64
 from lib.interceptor import Interceptor
 from lib.report import WATCHDOG, Failed, wait_until
 from lib.resp import RespError, encode
@@ -46,9 +49,10 @@ def test_an_interrupted_replacement_of_default_refuses_clients_and_can_be_repeat
         site.redis(0, "FUNCTION", "LOAD", "REPLACE", LIBRARY.format(2))
         site.redis(3, "SET", "later", 1)
         site.quorate("ks", "set", "default", "value-bytes-max=2048")  # which does not stop a load
-        site.quorate("user", "set", "limited", "on", ">password", "~*", "+@all", "-set")
-        with pytest.raises(Failed, match="incomplete"):
-            site.restore("monday", "default", "--replace", "--user", "limited")
+        url = f"https://127.0.0.1:{site.node(1).admin_port}/v1/keyspaces/default/restore-state"
+        login = {"Authorization": f"Basic {b64(':'.join(site.login))}"}
+        first_step = urllib.request.Request(url, b"state=guarded", login)
+        urllib.request.urlopen(first_step, context=site.tls).close()
         for node in site.nodes:
             with site.connect_to(0, node) as client:
                 for words in ("GET", "a"), ("SET", "a", "new"), ("DBSIZE",):
@@ -72,23 +76,23 @@ def test_an_interrupted_replacement_of_default_refuses_clients_and_can_be_repeat
         assert (site.redis(3, "DBSIZE"), site.redis(0, "FCALL", "version", 0)) == (0, 1)
 
 
-def replace_default_through(site, intercept):
+def replace_default_through(site, intercept, *flags):
     with Interceptor(site.node(1).admin_port, intercept) as proxy:
         words = ["restore", str(site.dir / "monday"), "default", "--replace", *site.keys]
-        return run_limited([site.binary, *words, "--node", proxy.address])
+        return run_limited([site.binary, *words, *flags, "--node", proxy.address])
 
 
 def test_no_other_flush_reaches_a_load_in_place(site):
     flushes = []
 
     def repeat_flushes(sent):
-        if b"FLUSH" in sent.body:
+        if b"FLUSH" in sent.body and "check=" not in sent.path:
             flushes.append(sent)
         for flush in flushes if b"state=paused" in sent.body else ():
             flush.forward(flush.body)
 
     def refuse_load(sent):
-        return (409, b"") if b"SET" in sent.body else None
+        return (409, b"") if b"SET" in sent.body and "check=" not in sent.path else None
 
     def begin_second_restore(sent):
         if b"state=paused" in sent.body:
@@ -207,6 +211,111 @@ def test_no_staging_deletes_nothing_that_the_user_could_not_load(site):
         with pytest.raises(Failed, match="unchanged"):
             site.restore("monday", name, "--replace", "--no-staging", "--user", "operator")
     assert not restores(site)
+
+
+def test_a_missing_command_right_or_a_size_limit_deletes_nothing(site):
+    def assert_refused(rule, keyspace, *flags):
+        site.quorate("user", "set", "limited", "on", ">password", "~*", "+@all", rule)
+        with pytest.raises(Failed, match="NOPERM"):
+            site.restore("monday", keyspace, "--replace", *flags, "--user", "limited")
+        assert site.redis(keyspace, "EXISTS", "string", "list", "stream", "later") == 4
+
+    site.create("orders")
+    for name in "default", "orders":
+        site.redis(name, "SET", "string", 1)
+        site.redis(name, "RPUSH", "list", "x" * 4000)
+        site.redis(name, "XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM")
+        site.redis(name, "FUNCTION", "LOAD", LIBRARY.format(1))
+    site.backup("monday")
+    site.add_admin("password")
+    for name in "default", "orders":
+        site.redis(name, "SET", "later", 1)
+        for rule in "-set", "-rpush", "-xgroup|setid", "-function|load":
+            assert_refused(rule, name, "--no-staging")
+    assert_refused("-function|flush", "default")
+    assert_refused("-rpush", "orders", "--key", "list")
+    site.restore("monday", "orders", "--key", "stream", "--replace", "--user", "limited")
+    site.quorate("ks", "set", "orders", "value-bytes-max=2048")
+    with pytest.raises(Failed, match="TOOBIG"):
+        site.restore("monday", "orders", "--key", "list", "--replace")
+    site.quorate("ks", "set", "default", "maxmemory=1MB")
+    with pytest.raises(Failed, match="--accept-risk"):
+        site.restore("monday", "default", "--key", "list", "--replace")
+    site.restore("monday", "default", "--key", "list", "--replace", "--accept-risk")
+    assert site.redis("orders", "LLEN", "list") == 1
+    assert "restored 3 keys" in site.restore("monday", "orders", "--replace", "--no-staging")
+
+
+def test_no_staging_keeps_an_etcd_keyspace_whose_backup_is_over_the_value_limit(site):
+    site.put("a", "x" * 1_400_000)
+    site.backup("monday")
+    site.put("a", "new")
+    site.stop_all()
+    site.flags = [*site.flags, "--value-max", "64KB"]
+    site.start()
+    with pytest.raises(Failed, match=r"TOOBIG.*unchanged"):
+        site.restore("monday", "etcd", "--replace", "--no-staging")
+    assert site.etcd_value("a") == b"new"
+
+
+def test_nothing_is_deleted_for_values_that_another_engine_may_refuse(site):
+    site.create("orders")
+    site.redis("orders", "HSET", "a", "field", "old")
+    site.backup("monday")
+    site.quorate("ks", "drop", "orders")
+    site.create("orders", "leader=none")
+    wait_until(lambda: site.redis("orders", "SET", "a", "new") == "OK", "a write")
+    for flags in ["--key", "a"], ["--no-staging"]:
+        with pytest.raises(Failed):
+            site.restore("monday", "orders", "--replace", *flags)
+        assert site.redis("orders", "GET", "a") == b"new"
+
+
+def test_a_key_whose_deletion_is_still_under_way_is_reported_as_unknown(site):
+    delayed = []
+
+    def delay_first_delete(sent):
+        if b"DEL" in sent.body and not delayed:
+            delayed.append(sent)
+            raise ConnectionError
+
+    site.redis(0, "HSET", "a", "field", "old")
+    site.backup("monday")
+    done = replace_default_through(site, delay_first_delete, "--key", "a")
+    assert done.returncode == 1
+    assert "may still take effect" in done.stderr
+    assert site.redis(0, "HGET", "a", "field") == b"old"
+
+
+def test_a_parallel_restore_can_be_repeated_after_a_kill(tmp_path):
+    def kill_at_third_batch(sent):
+        if b"RPUSH" in sent.body and "check=" not in sent.path and next(batches) == 3:
+            command.kill()
+            site.kill_all()
+            is_killed.set()
+
+    items = [b"%d" % i for i in range(600)]
+    with Site(tmp_path, 3) as site:
+        site.start()
+        site.create("orders", "partitions=hash:6")
+        for key in range(30):
+            site.redis("orders", "RPUSH", key, *items)
+        site.backup("monday")
+        for flags in ["--replace"], ["--replace", "--no-staging"]:
+            site.redis("orders", "SET", "later", 1)
+            batches, is_killed = itertools.count(1), threading.Event()
+            words = [site.binary, "restore", site.dir / "monday", "orders", *flags, *site.keys]
+            with Interceptor(site.node(1).admin_port, kill_at_third_batch) as proxy:
+                command = subprocess.Popen([*words, "--node", proxy.address])
+                assert command.wait(WATCHDOG) < 0
+                assert is_killed.wait(WATCHDOG)
+            site.start()
+            expected = "being restored" if "--no-staging" in flags else "31"
+            assert expected in str(site.redis("orders", "DBSIZE"))
+            site.restore("monday", "orders", *flags)
+            assert site.redis("orders", "DBSIZE") == 30
+            assert all(site.redis("orders", "LRANGE", key, 0, -1) == items for key in range(30))
+            assert "restoring" not in site.hidden().values()
 
 
 def test_retention_waits_in_dropped_and_restored_topics(site):

@@ -35,6 +35,15 @@ static bool is_transient(const struct http_answer *a)
     return a->status == 429 || a->status == 503 || a->status == 504;
 }
 
+static bool is_unknown(const struct http_answer *a)
+{
+    const str undone = STR("nothing was done");
+
+    if (!a->whole) return a->reached;
+    return a->status == 504 &&
+           !(a->body.len && memmem(buf_bytes(&a->body), a->body.len, undone.at, undone.len));
+}
+
 static bool explain(struct restore_client *c, const struct http_answer *a)
 {
     struct json j = {0};
@@ -76,6 +85,7 @@ static bool ask(struct restore_client *c, const char *method, str body, struct h
         http_ask(&q, a);
         if (a->whole && a->status == 200) return true;
         if (!is_transient(a)) return explain(c, a);
+        c->has_unknown |= is_unknown(a);
         if (c->progress && !c->progress(c->context, 0)) return fail(c, "stopped");
         if (!backoff_wait(&retry)) return explain(c, a);
         http_answer_done(a);
@@ -203,6 +213,15 @@ bool restore_client_open_subject_keys(struct restore_client *c, const struct htt
     return open_route(c, NULL, node, keyspace, "subject-keys");
 }
 
+void restore_client_begin_dry_run(struct restore_client *c, bool as_guarded)
+{
+    size_t len = strlen(c->path);
+
+    (void)snprintf(c->path + len, sizeof c->path - len, "%ccheck=%s", c->id ? '&' : '?',
+                   as_guarded ? "guarded" : "1");
+    c->is_dry_run = true;
+}
+
 static void free_restorer(struct restore_client *c)
 {
     if (c->format) c->format->restorer_free(c->restorer);
@@ -270,7 +289,7 @@ static bool load_row(struct load *l, const struct backup_row *row)
                               restore_sink_has_topic(&c->sink, row->key);
         return true;
     }
-    if (!c->sink.is_refused || !is_optional) return false;
+    if (!c->sink.is_refused || !is_optional || c->is_dry_run) return false;
     (void)fprintf(stderr, "%s %.*s of keyspace %s is not restored: %s\n",
                   item == BACKUP_ITEM_LIBRARY  ? "library"
                   : item == BACKUP_ITEM_SCRIPT ? "script"

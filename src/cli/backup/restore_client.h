@@ -26,9 +26,11 @@ struct restore_client {
     struct buf batch, replies;
     const struct backup_format *format; /* of the restorer; NULL: there is none */
     void *restorer;
-    bool is_missing;  /* the node has answered that there is no such keyspace */
-    bool is_guarded;  /* an incomplete restore keeps clients out of the keyspace */
-    bool lacks_keys;  /* the user may not read and write all keys of the keyspace */
+    bool is_missing; /* the node has answered that there is no such keyspace */
+    bool is_guarded; /* an incomplete restore keeps clients out of the keyspace */
+    bool lacks_keys; /* the user may not read and write all keys of the keyspace */
+    bool is_dry_run;
+    bool has_unknown; /* an attempt had no known outcome, and may still take effect */
     bool has_scripts; /* an earlier file had the libraries and definitions, which others repeat */
 };
 
@@ -41,6 +43,9 @@ bool restore_client_open_in(struct restore_client *c, struct tool_env *env,
 /* The same for the route by which a backup reads and creates the keys of subjects. */
 bool restore_client_open_subject_keys(struct restore_client *c, const struct http_place *node,
                                       str keyspace);
+/* From now on the node only checks the requests, and reads get no reply. Needs format level 4,
+ * because an older node would run the requests. `as_guarded`: as in a keyspace that is replaced. */
+void restore_client_begin_dry_run(struct restore_client *c, bool as_guarded);
 /* True: all records of the file are acknowledged, except for libraries and scripts that were
  * refused, which are named on standard error, and for a format that spans files. */
 bool restore_client_load(struct restore_client *c, const char *dir, str file,

@@ -1,6 +1,8 @@
 #include "cli/backup/restore_item.h"
 
 #include "cli/backup/flags.h"
+#include "cli/backup/keyspace_calls.h"
+#include "cli/backup/keyspace_row.h"
 #include "model/bucket/backup.h"
 #include "model/kv/redis/restore_rows.h"
 #include "model/mvcc/backup.h"
@@ -10,6 +12,8 @@
 struct item {
     str name;
     bool overwrites, has_expired, is_touched;
+    bool may_be_refused;
+    bool has_pending_delete;
     u64 now_us;
     struct restore_client client;
     struct backup_blobs *blobs;
@@ -91,11 +95,18 @@ static bool make_room(struct item *it, const struct backup_row *row)
     str reply;
 
     if (it->overwrites && row->type == BACKUP_STRING) return true;
+    if (it->overwrites && it->may_be_refused)
+        return fail(
+            it,
+            "the keyspace has maxmemory, disk-quota, or another consistency or leader setting than "
+            "in the backup, and may refuse the value after the key is deleted: pass --accept-risk");
+    it->client.has_unknown = false;
     bool ok = restore_send_words(&it->client.sink, row->db, words, 2) &&
               read_reply(it, &replies, &reply) &&
               (it->overwrites || str_equal(reply, STR(":0\r\n")) ||
                fail(it, "the key exists: --replace overwrites it"));
-    it->is_touched |= ok && row->type != BACKUP_STRING;
+    it->has_pending_delete |= it->overwrites && it->client.has_unknown;
+    it->is_touched |= it->has_pending_delete || (ok && row->type != BACKUP_STRING);
     buf_done(&replies);
     return ok;
 }
@@ -114,10 +125,21 @@ static bool restore_rows_into(const struct item *it, struct restore_sink *sink)
     return ok;
 }
 
+/* The client is unused so far, so its copy is another client. */
+static bool check_writes(struct item *it)
+{
+    struct restore_client trial = it->client;
+
+    restore_client_begin_dry_run(&trial, false);
+    bool ok = restore_rows_into(it, &trial.sink) || fail(it, trial.sink.problem);
+    restore_client_close(&trial);
+    return ok;
+}
+
 static bool write_redis_key(struct item *it)
 {
     struct backup_row row;
-    bool ok = true;
+    bool ok = check_writes(it);
     int db = -1;
 
     for (struct reader r = reader_of(buf_str(&it->rows)); ok && next_row(&r, &row); db = row.db)
@@ -256,12 +278,26 @@ static bool write_item(struct item *it)
     return first.type == BUCKET_RECORD_ROW ? write_object(it) : write_redis_key(it);
 }
 
+/* For a reason that no dry run finds. */
+static bool may_refuse_value(const struct restore_target *t, const struct restore_source *s)
+{
+    const struct json *here = &t->call->answer;
+    struct core_keyspace now, then;
+
+    return !keyspace_row_read(here, keyspace_item(here, 0, t->name), &now) ||
+           !keyspace_row_read(s->manifest, s->k, &then) || now.settings[CORE_MAXMEMORY] ||
+           now.settings[CORE_DISK_QUOTA] ||
+           now.settings[CORE_LEADER] != then.settings[CORE_LEADER] ||
+           now.settings[CORE_CONSISTENCY] != then.settings[CORE_CONSISTENCY];
+}
+
 bool restore_item(const struct restore_target *t, const struct restore_source *s, str name,
                   struct backup_blobs *blobs, struct restore_counts *counts)
 {
     const struct json *j = s->manifest;
     struct item it = {.name = name,
                       .overwrites = backup_flags(t->call)->replace,
+                      .may_be_refused = !t->call->accept_risk && may_refuse_value(t, s),
                       .now_us = env_real_wall_us(),
                       .blobs = blobs};
     u32 files = json_get(j, s->root, "groups");
@@ -278,6 +314,11 @@ bool restore_item(const struct restore_target *t, const struct restore_source *s
                   it.is_touched
                       ? "; the key is now absent or incomplete: restore again with --replace"
                       : "");
+    if (ok && it.has_pending_delete)
+        ok = !call_fail(t->call, "UNKNOWN",
+                        "'%.*s' is restored, but an unanswered attempt to delete the old value may "
+                        "still take effect: check the key when all nodes answer",
+                        STR_ARG(name));
     counts->keys = it.keys;
     restore_client_close(&it.client);
     buf_done(&it.rows);

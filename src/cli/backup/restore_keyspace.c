@@ -172,6 +172,12 @@ bool restore_settings_fit(struct restore *r, const struct restore_task *t)
     if (t->into.replaces && differences(&rows) & SETTING(CORE_MODEL))
         return restore_fail(r, "keyspace %.*s has another model than in the backup: use --as NAME",
                             STR_ARG(name));
+    if (restore_target_deletes_first(&t->into) &&
+        differences(&rows) & (SETTING(CORE_CONSISTENCY) | SETTING(CORE_LEADER)))
+        return restore_fail(r,
+                            "keyspace %.*s is unchanged: its consistency or leader setting differs "
+                            "from the backup's, so the load may fail; restore without --no-staging",
+                            STR_ARG(name));
     return (t->gets_settings || keeps_protection(r, t, &rows, CORE_RESIDENCY)) &&
            keeps_protection(r, t, &rows, CORE_SUBJECTS);
 }

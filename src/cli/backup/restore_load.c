@@ -71,7 +71,7 @@ static bool add_progress(void *pool, u64 bytes)
 {
     struct pool *p = pool;
 
-    return progress_add(&p->restore->progress, bytes) && !p->problem;
+    return progress_add(&p->restore->progress, p->task->into.is_dry_run ? 0 : bytes) && !p->problem;
 }
 
 static void *work(void *worker)
@@ -169,11 +169,29 @@ static bool load_files(struct restore *r, const struct restore_task *t, const ch
     return ok;
 }
 
+/* Finds a missing right or an oversized value before any data is deleted. A bucket takes objects in
+ * pieces, and a ledger's restorer needs replies. restore_target_begin checks the rights to both. */
+static bool dry_run(struct restore *r, struct restore_task t)
+{
+    struct restore_counts counts = r->counts;
+    u32 erased;
+
+    if (backup_is_bucket(&r->manifest, t.source.k) ||
+        backup_is_ledger_copy(&r->manifest, t.source.k))
+        return true;
+    t.into.is_dry_run = true;
+    bool ok = restore_find_erasures(&t.into, &t.source, &erased) && load_subject_keys(r, &t) &&
+              load_files(r, &t, "groups") && load_files(r, &t, "scripts");
+    r->counts = counts;
+    return ok;
+}
+
 /* Scripts come last, because nodes begin to drive sagas as soon as their functions are there. */
 bool restore_load(struct restore *r, struct restore_task *t)
 {
     u32 erased, erased_later;
 
+    if (restore_target_deletes_first(&t->into) && !dry_run(r, *t)) return false;
     str topic_id = backup_flags(r->call)->as ? STR("")
                                              : json_get_str(&r->manifest, t->source.k, "topic-id");
     bool ok = restore_target_begin(&t->into, topic_id) &&

@@ -43,6 +43,7 @@ bool restore_target_open(const struct restore_target *t, struct restore_client *
 
     size_t len = strlen(out->path);
     if (t->guard) (void)snprintf(out->path + len, sizeof out->path - len, "&guard=%lu", t->guard);
+    if (t->is_dry_run) restore_client_begin_dry_run(out, true);
     out->sink.revision_min = env_real_wall_us() + backup_flags(t->call)->bump_revision;
     return ok;
 }
@@ -181,21 +182,29 @@ static bool set_guard(struct restore_target *t)
 bool restore_target_renew_guard(struct restore_target *t) { return !t->guard || set_guard(t); }
 
 /* The node checks the guard when a batch arrives, so each flush is a batch. */
-static bool guard_and_flush(struct restore_target *t)
+static bool flush_default(const struct restore_target *t)
 {
     const str functions[] = {STR("FUNCTION"), STR("FLUSH")};
     struct restore_client c;
 
-    t->is_guarded = set_guard(t);
-    if (!t->is_guarded) return false;
     bool ok = restore_target_open(t, &c) && restore_send_words(&c.sink, 0, &STR("FLUSHALL"), 1) &&
               c.sink.flush(&c.sink, NULL) && restore_send_words(&c.sink, 0, functions, 2) &&
               c.sink.flush(&c.sink, NULL);
     if (!ok)
-        call_fail(t->call, "FAILED", "%s; default refuses clients: restore again with --replace",
-                  c.sink.problem);
+        call_fail(t->call, "FAILED", "%s; default %s", c.sink.problem,
+                  t->is_dry_run ? "is unchanged" : "refuses clients: restore again with --replace");
     restore_client_close(&c);
     return ok;
+}
+
+/* Below level 4 there is no dry run, and the guard is refused. */
+static bool guard_and_flush(struct restore_target *t)
+{
+    struct restore_target trial = *t;
+
+    trial.is_dry_run = true;
+    t->is_guarded = (!t->cluster->has_hidden || flush_default(&trial)) && set_guard(t);
+    return t->is_guarded && flush_default(t);
 }
 
 /* An etcd keyspace and Kafka's coordinator have nothing to pause. */
@@ -228,6 +237,12 @@ static bool may_write_all_keys(const struct restore_target *t)
                       "%.*s is unchanged: a restore without a second copy needs a user "
                       "who may read and write all of its data",
                       STR_ARG(t->name));
+}
+
+bool restore_target_deletes_first(const struct restore_target *t)
+{
+    return t->replaces && t->cluster->has_hidden &&
+           (backup_flags(t->call)->no_staging || str_equal(t->name, STR("default")));
 }
 
 bool restore_target_begin(struct restore_target *t, str topic_id)

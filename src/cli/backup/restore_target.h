@@ -27,6 +27,7 @@ struct restore_target {
     bool
         is_guarded; /* the old data is gone, and clients are refused until the restore is complete */
     bool is_unfenced; /* reported: the copy is in place, but some nodes may serve the original */
+    bool is_dry_run;  /* for the clients that are opened */
     u64 original;     /* the id of the keyspace that is replaced, once the copy exists */
     u64 guard;        /* of a load in place: the map epoch at which its requests are valid */
 };
@@ -36,6 +37,8 @@ void restore_target_init(struct restore_target *t, struct verb_call *call,
 /* For a keyspace that exists, without --replace. *has_keys: the restore must be refused. A keyspace
  * that has only the traces of deleted keys will be replaced. */
 bool restore_target_check(struct restore_target *t, bool *has_keys);
+/* Will restore_target_begin delete the old data? */
+bool restore_target_deletes_first(const struct restore_target *t);
 bool restore_target_begin(struct restore_target *t, str topic_id);
 /* Call this after the last change of the keyspace's row. No earlier request takes effect afterwards. */
 bool restore_target_renew_guard(struct restore_target *t);

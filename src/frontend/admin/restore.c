@@ -242,6 +242,7 @@ static void post_batch(struct admin_request *r, bool is_of_subject_keys)
 {
     const struct core_keyspace *k = find_keyspace(r);
     struct admin_door *d = r->door;
+    str dry_run = admin_param(r->params, "check");
 
     if (!k || was_replaced(r, k) || has_other_guard(r, k)) return;
     if (is_of_subject_keys && !k->settings[CORE_SUBJECTS]) {
@@ -270,7 +271,8 @@ static void post_batch(struct admin_request *r, bool is_of_subject_keys)
                    .map_epoch = core_cluster(admin_map(r))->epoch,
                    .keyspace_epoch = k->changed,
                    .has_subjects = k->settings[CORE_SUBJECTS],
-                   .is_guarded = core_is_guarded(k),
+                   .is_guarded = core_is_guarded(k) || str_equal(dry_run, STR("guarded")),
+                   .is_dry_run = dry_run.len,
                    .value_bytes_max = d->self->config.value_bytes_max},
         .requests = buf_str(&a->body),
         .finished = on_finished};

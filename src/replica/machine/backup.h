@@ -107,6 +107,7 @@ struct restore_policy { /* what a request must obey */
     bool lacks_keys;   /* the user may not read and write all keys of an etcd keyspace */
     bool has_subjects; /* by the keyspace's settings */
     bool is_guarded;   /* no client reaches the keyspace, so the restore may flush the data */
+    bool is_dry_run;   /* the request is checked, and not run */
     /* May the user do this in the keyspace? NULL: the user may do everything. */
     bool (*may)(void *context, struct auth_request *request);
     void *context;

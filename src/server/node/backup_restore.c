@@ -9,7 +9,7 @@
 #include "server/gateway/routes.h"
 #include "server/self/self.h"
 
-enum { CALLS_MAX = 4096, REPLIES_BYTES_MAX = 32 * MIB };
+enum { CALLS_MAX = 4096, DRY_RUN_REQUESTS_MAX = 16384, REPLIES_BYTES_MAX = 32 * MIB };
 
 struct restore_call { /* one entry for one partition, or a definition for the metadata service */
     struct gateway_request request;
@@ -240,7 +240,7 @@ static bool decode_next(struct restore_batch *b)
         fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace was dropped"));
     else if (!b->model->decode(db, b->request, &b->policy, &b->entry, &reason))
         fail(b, b->next, RESTORE_REFUSED, buf_str(&reason));
-    else if (b->is_of_subject_keys)
+    else if (b->is_of_subject_keys || b->policy.is_dry_run)
         return true;
     else if (b->entry.is_write && !b->policy.is_guarded && routes_fence(b->routes, b->table))
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
@@ -263,6 +263,10 @@ static void submit_more(struct restore_batch *b)
 
     routes_look(b->routes);
     while (has_room && may_submit(b) && decode_next(b)) {
+        if (b->policy.is_dry_run) {
+            has_room = ++b->next < DRY_RUN_REQUESTS_MAX; /* all are checked in one turn */
+            continue;
+        }
         if (b->entry.audit.len && b->next) {
             b->submit_until = 0; /* it begins the client's next batch */
             break;

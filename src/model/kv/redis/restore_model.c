@@ -70,19 +70,34 @@ static const struct redis_command *find_command(const str *argv, u32 argc, bool 
     return NULL;
 }
 
-static bool is_permitted(const struct redis_command *cmd, const str *argv, u32 argc,
+static bool is_permitted(const struct redis_command *cmd, const str *argv, u32 argc, bool with_keys,
                          const struct restore_policy *policy, struct buf *reason)
 {
     struct rights_question q;
 
     if (!policy->may) return true;
-    rights_question_init(&q, cmd, argv, argc, true);
+    rights_question_init(&q, cmd, argv, argc, with_keys);
     bool may = policy->may(policy->context, &q.request);
     rights_question_done(&q);
     if (!may)
         buf_printf(reason, "NOPERM this user may not run '%s' on the keys of the backup",
                    cmd->name);
     return may;
+}
+
+/* A restorer's script spells each command as call('NAME' or {'NAME', and a subcommand follows in quotes. */
+static bool are_calls_permitted(str script, const struct restore_policy *policy, struct buf *reason)
+{
+    while (script.len) {
+        str before = str_cut(&script, '\''), name = str_cut(&script, '\''), rest = script;
+        u8 opener = before.len ? before.at[before.len - 1] : 0;
+        if (!name.len || (opener != '(' && opener != '{')) continue;
+        (void)str_cut(&rest, '\'');
+        const str argv[] = {name, str_cut(&rest, '\'')};
+        const struct redis_command *cmd = command_of(&kv_commands, argv, 2);
+        if (cmd && !is_permitted(cmd, argv, 2, false, policy, reason)) return false;
+    }
+    return true;
 }
 
 static bool is_within_limits(const struct redis_command *cmd, const str *argv, u32 argc,
@@ -133,7 +148,10 @@ static bool decode_command(u8 db, const str *argv, u32 argc, const struct restor
         buf_append_text(reason, KV_SUBJECT_DB_IS_RESERVED);
         return false;
     }
-    if (!is_permitted(cmd, argv, argc, policy, reason)) return false;
+    if (!is_permitted(cmd, argv, argc, true, policy, reason)) return false;
+    if (policy->is_dry_run && !strcmp(cmd->name, "eval") &&
+        !are_calls_permitted(argv[1], policy, reason))
+        return false;
     if (!is_within_limits(cmd, argv, argc, policy, reason)) return false;
     struct key_walk keys = command_keys(cmd, argv, argc);
     if (!command_has_keys(cmd)) {
