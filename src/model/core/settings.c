@@ -203,8 +203,8 @@ static void describe(const struct setting *s, char *out, size_t size)
     } else if (s->words == code_names) {
         snprintf(out, size, "DATA+PARITY fragments, like 4+2: at most 14, with 1 to 3 of parity; 1+2 is three copies");
     } else if (s->words == model_names) {
-        for (u64 i = 0; i < CORE_MODEL_LEDGER_COPY; i++) /* only a restore fills such a copy */
-            if (!core_model_at(i)->is_internal) add_word(out, size, " or ", core_model_at(i)->name);
+        for (u64 i = 0; core_model_at(i); i++) /* only a restore fills a ledger's copy */
+            if (!core_model_at(i)->is_internal && i != CORE_MODEL_LEDGER_COPY) add_word(out, size, " or ", core_model_at(i)->name);
     } else if (s->words) {
         for (u32 i = 0; s->words[i]; i++) add_word(out, size, " or ", s->words[i]);
         if (s->words == conflict_words) add_word(out, size, " or ", "function:NAME, of up to 10 letters, digits and '_'");
