@@ -216,8 +216,9 @@ TEST(tasks, a_task_stops_when_it_is_not_needed_and_starts_again_with_a_new_state
     struct sim_options o;
     struct world *w = start_cluster(&o);
     struct heartbeats *leader = leader_of(w, PART_DEFAULT);
-    u32 before = heartbeat_on(leader, PART_DEFAULT)->successes;
 
+    run_for(w, 2 * TASKS_SCAN_INTERVAL); /* so the first task has run for longer than the second */
+    u32 before = heartbeat_on(leader, PART_DEFAULT)->successes;
     leader->first_partition = UINT64_MAX;
     run_for(w, 2 * TASKS_SCAN_INTERVAL);
     CHECK_EQ(count_tasks(), 0);

@@ -7,6 +7,7 @@ import json
 import os
 import sys
 import threading
+from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib.cluster import Cluster, http_get
@@ -114,6 +115,7 @@ def node_serves_alone_after_a_restart(directory):
     key = os.path.join(directory, "master-key")
     with open(os.open(key, os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
         file.write(os.urandom(32).hex())
+    sizes = []
     for name, flags in (("plain", []), ("encrypted", ["--master-key-file", key])):
         with Cluster(os.path.join(directory, name), flags=FLAGS + flags) as cluster:
             cluster.start()
@@ -122,10 +124,14 @@ def node_serves_alone_after_a_restart(directory):
             make_keyspace(cluster, "shopping", *EVENTUAL, "read=1", "write=1", "replicas=4")
             alone = (cluster.node(1), joined)
             for node in alone:
-                path = os.path.join(node.dir, "map")
-                wait_until(lambda p=path: os.path.exists(p), "the map is saved")
-                with open(path, "rb") as file:
-                    expect((b"shopping" in file.read()) != bool(flags), f"the {name} map")
+                path = Path(node.dir, "map")
+                wait_until(path.exists, "the map is saved")
+                if flags:  # the addresses may be shorter, but by less than the keyspace's rows
+                    wait_until(lambda p=path: p.stat().st_size > min(sizes) - 50, "the map grows")
+                    expect(b"shopping" not in path.read_bytes(), "the map is encrypted")
+                else:
+                    wait_until(lambda p=path: b"shopping" in p.read_bytes(), "the map is current")
+                    sizes.append(path.stat().st_size)
             cluster.kill_all()
             for node in alone:
                 node.start()
