@@ -7,19 +7,19 @@
 #include "cli/backup/restore_settings.h"
 #include "replica/machine/cache.h"
 
-/* A set of settings has a bit for each. The text settings follow the others. */
+/* A set of settings is a bit mask. The text settings follow the numeric settings. */
 #define SETTING(s) ((u64)1 << (s))
 #define TEXT(s)    SETTING(CORE_KEYSPACE_SETTINGS + (s))
 enum { SETTING_COUNT = CORE_KEYSPACE_SETTINGS + CORE_TEXT_SETTINGS };
 _Static_assert(SETTING_COUNT <= 64, "a set has a bit for each setting");
 
-/* An existing keyspace keeps these. */
+/* The settings that an existing keyspace keeps. */
 #define SHAPE                                                                                      \
     (SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS) | SETTING(CORE_CONSISTENCY) |               \
      SETTING(CORE_LEADER) | SETTING(CORE_F) | SETTING(CORE_MODEL) | SETTING(CORE_CODE) |           \
      SETTING(CORE_SUBJECTS))
 #define REGIONS (TEXT(CORE_DATACENTRES) | TEXT(CORE_LEADERS) | TEXT(CORE_OBSERVERS))
-/* These come before the keys. All others follow, because they may refuse, evict or announce keys. */
+/* The settings that precede the load. The remaining settings may refuse, evict or announce keys. */
 #define EARLY                                                                                      \
     (SETTING(CORE_LEVEL) | SETTING(CORE_DURABILITY) | SETTING(CORE_RESIDENCY) |                    \
      SETTING(CORE_READ) | SETTING(CORE_WRITE) | SETTING(CORE_CONFLICT))
@@ -259,7 +259,7 @@ static bool check_description(struct restore *r, const struct restore_task *t, u
 }
 
 /* The restored keys never lose auth=required. `default`, and a keyspace that an etcd client has
- * created, start with a replica count that nobody has chosen. */
+ * created, start with the default replica count. */
 static u64 settings_to_change(const struct restore_task *t, const struct rows *rows)
 {
     const u64 *wanted = rows->wanted.settings;

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Some may have been erased since. All of them: more likely the keys are elsewhere. */
+/* Some backup keys may have been erased. If every key is missing, the keys file is probably wrong. */
 static bool count_erased(struct restore *r)
 {
     const struct json *j = &r->manifest;
@@ -156,7 +156,7 @@ static int by_rank(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Only its members may end a ledger, so no restore replaces one. */
+/* Only the members may end a ledger, so no restore replaces a ledger. */
 static bool skip_live_ledgers(struct restore *r, struct restore_task *to, u32 *count)
 {
     const struct json *here = &r->call->answer;
@@ -196,7 +196,7 @@ static bool restore_keyspaces(struct restore *r, struct restore_task *to)
     }
     qsort(to, count, sizeof *to, by_rank);
     if (!skip_live_ledgers(r, to, &count)) return false;
-    /* All of them first, so that nothing is written if one is refused. */
+    /* All keyspaces are prepared first, so that a refusal precedes every write. */
     for (u32 i = 0; i < count; i++)
         if (!restore_has_subject_keys(r, to[i].source.k) || !restore_prepare(r, &to[i]))
             return false;

@@ -24,8 +24,7 @@ struct restore_target {
     str name;         /* borrowed */
     char loaded[256]; /* the name that takes the data */
     bool replaces;
-    bool
-        is_guarded; /* the old data is gone, and clients are refused until the restore is complete */
+    bool is_guarded;  /* the old data is gone, and clients are refused during the load */
     bool is_unfenced; /* reported: the copy is in place, but some nodes may serve the original */
     bool is_dry_run;  /* for the clients that are opened */
     u64 original;     /* the id of the keyspace that is replaced, once the copy exists */

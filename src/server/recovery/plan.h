@@ -7,9 +7,8 @@
 #include "server/self/config.h"
 
 enum recovery_option {
-    RECOVERY_EMPTY_LOST = BIT(0), /* what no survivor has continues empty, not unavailable */
-    RECOVERY_USE_DAMAGED = BIT(
-        1), /* a newer replica with lost rows beats an older intact replica */
+    RECOVERY_EMPTY_LOST = BIT(0),  /* what no survivor has continues empty, not unavailable */
+    RECOVERY_USE_DAMAGED = BIT(1), /* a newer replica wins although rows are lost */
 };
 
 enum planned_state { PLANNED_KEPT, PLANNED_EMPTY, PLANNED_UNAVAILABLE };
@@ -20,9 +19,8 @@ struct planned_part {
     const struct reported_replica *source;   /* of a kept Raft group; may have a wider span */
     const struct reported_replica *rejected; /* newer than the source, but damaged; or NULL */
     bool has_diverged;                       /* a replica of another timeline is deleted */
-    u32 store_id_min; /* other partitions use the ids of this partition's block below this id */
-    bool
-        accepts_damage; /* without a leader: too few intact replicas are left to repair the others */
+    u32 store_id_min;    /* other partitions use the ids of this partition's block below this id */
+    bool accepts_damage; /* without a leader: too few replicas are intact for a repair */
 };
 
 struct committed_transaction {

@@ -1,6 +1,6 @@
 /* The fence of server/cluster/fence.h through a power cut. The keyspace has replicas on five nodes.
  * Two nodes never hear of its drop, and later form a majority with a node that has restarted. That
- * majority has only one metadata replica, so nobody can tell it of the drop. */
+ * majority has only one metadata replica, and so cannot learn of the drop. */
 #include "base/testing/test.h"
 #include "model/core/hidden.h"
 #include "server/node/node_state.h"
