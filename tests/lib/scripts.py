@@ -21,6 +21,7 @@ COMPUTING = ["unit", "sim", "tooling/instructions", "tooling/tidy", "tooling/fuz
              "release/portable"]
 # These start early, or they would be left to run alone at the end.
 LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "operations/ops",
+           "operations/backups", "operations/drill",
            "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
            "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
 # Outside programs with a short time limit of their own. They run last, on an idle machine.
