@@ -17,29 +17,47 @@ static void clamp_lanes(struct cursor *c, const struct core_keyspace *topic,
                                               r->end_of(r->context, topic, i));
 }
 
+struct clamp {
+    const struct consumer_recovery *recovery;
+    struct consumer_definition definition;
+    bool has_owner;
+};
+
+static void clamp_state(void *context, u8 *state, size_t len)
+{
+    const struct clamp *clamp = context;
+    const struct consumer_definition *d = &clamp->definition;
+    const struct core *map = clamp->recovery->map;
+    struct buf clamped = {0};
+    struct cursor c;
+
+    cursor_init(&c);
+    if (cursor_decode(str_from(state, len), &c)) {
+        /* A restored cursor has the id that the topic had in the backup. */
+        bool is_restored = !clamp->has_owner ||
+                           c.served.adoptions != d->controls.requests.adoptions;
+        clamp_lanes(&c,
+                    is_restored ? core_topic_named(map, d->source) : core_keyspace(map, c.source),
+                    clamp->recovery);
+        cursor_encode(&c, &clamped);
+        if (clamped.len == len) mem_copy(state, buf_bytes(&clamped), len);
+    }
+    cursor_done(&c);
+    buf_done(&clamped);
+}
+
 static void clamp_consumer(struct machine *m, const struct core_definition *entry,
                            const struct consumer_recovery *r)
 {
-    struct consumer_definition d;
+    struct clamp clamp = {.recovery = r, .has_owner = entry->owner.len};
+    struct consumer_definition *d = &clamp.definition;
     struct problem problem = {0};
-    struct buf token = {0}, state = {0};
-    struct cursor c;
+    struct buf token = {0};
 
-    if (!consumer_parse(entry->text, &d, &problem) || !d.is_from_topic) return;
-    buf_printf(&token, "%016" PRIx64, d.controls.token);
-    cursor_init(&c);
-    if (cursor_decode(kv_cursor_state(m, buf_str(&token)), &c)) {
-        /* A restored cursor has the id that the topic had in the backup. */
-        bool is_restored = !entry->owner.len || c.served.adoptions != d.controls.requests.adoptions;
-        clamp_lanes(
-            &c, is_restored ? core_topic_named(r->map, d.source) : core_keyspace(r->map, c.source),
-            r);
-        cursor_encode(&c, &state);
-        kv_cursor_rewrite(m, buf_str(&token), buf_str(&state));
-    }
-    cursor_done(&c);
+    if (!consumer_parse(entry->text, d, &problem) || !d->is_from_topic) return;
+    buf_printf(&token, "%016" PRIx64, d->controls.token);
+    kv_cursor_edit(m, buf_str(&token), clamp_state, &clamp);
     buf_done(&token);
-    buf_done(&state);
 }
 
 void consumers_clamp_offsets(struct machine *m, u32 keyspace, const struct consumer_recovery *r)

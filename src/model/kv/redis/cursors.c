@@ -11,6 +11,7 @@
 #include "model/kv/redis/value_digest.h"
 #include "model/kv/redis/view_guard.h"
 #include "model/kv/state.h"
+#include "model/txn/prepared.h"
 
 enum { FMT = 1, HEAD_BYTES_OF_ROW = 9 };
 
@@ -51,14 +52,33 @@ static void put_cursor(struct kv_machine *m, str name, u64 version, str state)
     buf_done(&value);
 }
 
-str kv_cursor_state(const struct machine *m, str name)
+static void edit_prepared(struct kv_prepared *p, str name, cursor_edit_fn edit, void *context)
 {
-    return find_cursor(kv_machine_of(m), name).state;
+    struct reader r = reader_of(p->body);
+    struct entry_command c;
+
+    reader_u32(&r); /* no watches */
+    for (u32 count = reader_u32(&r); count && !entry_decode_command(&r, &c); count--) {
+        const struct redis_command *cmd = command_of(&kv_commands, c.argv, c.argc);
+        if (cmd && cmd->run == cmd_q_consumer_advance && c.argc == 5 && str_equal(c.argv[2], name))
+            edit(context, (u8 *)c.argv[4].at, c.argv[4].len); /* `p` owns the bytes */
+        entry_command_done(&c);
+    }
 }
 
-void kv_cursor_rewrite(struct machine *m, str name, str state)
+void kv_cursor_edit(struct machine *m, str name, cursor_edit_fn edit, void *context)
 {
-    put_cursor(kv_machine_of(m), name, (u64)find_cursor(kv_machine_of(m), name).version, state);
+    struct kv_machine *target = kv_machine_of(m);
+    struct kv_prepared *holder = kv_lock_holder(target->kv->txns, name, false);
+    struct cursor_row row = find_cursor(target, name);
+    struct buf state = {0};
+
+    if (holder) edit_prepared(holder, name, edit, context);
+    if (!row.state.len) return;
+    buf_append_str(&state, row.state);
+    edit(context, buf_bytes(&state), state.len);
+    put_cursor(target, name, (u64)row.version, buf_str(&state));
+    buf_done(&state);
 }
 
 err cursors_restore(struct kv_machine *m, str key, str value)

@@ -20,6 +20,7 @@ MUST_USE err cursors_restore(struct kv_machine *m, str key, str value);
 bool cursor_take_from_backup(struct kv_machine *m, str key, str value);
 void cursors_unite(struct kv_machine *left, const struct kv_machine *right);
 
-/* For a forced recovery. The state is empty if there is no cursor. A rewrite keeps the version. */
-str kv_cursor_state(const struct machine *m, str name);
-void kv_cursor_rewrite(struct machine *m, str name, str state);
+/* For a forced recovery: edits the state in the cursor's row and in a prepared ADVANCE.
+ * `edit` must keep the state's length. The version stays. */
+typedef void (*cursor_edit_fn)(void *context, u8 *state, size_t len);
+void kv_cursor_edit(struct machine *m, str name, cursor_edit_fn edit, void *context);
