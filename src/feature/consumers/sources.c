@@ -82,10 +82,12 @@ static bool may_fetch(struct runner *r, u32 source)
 static bool read_feed(struct runner *r, bool may_wait)
 {
     u32 block_ms = !may_wait ? 0 : r->unacknowledged_bytes ? ACKNOWLEDGE_MS : IDLE_BLOCK_MS;
+    struct consumer c = r->consumer;
     str rest;
 
-    if (!consumer_fetch(&r->job, &r->consumer, r->consumer.cursor.source, r->fetch_count, block_ms,
-                        &r->records.upto, &rest))
+    if (!c.cursor.place.hlc) c.cursor.place.nth = 1; /* a fetch from position 0 reports no gap */
+    if (!consumer_fetch(&r->job, &c, c.cursor.source, r->fetch_count, block_ms, &r->records.upto,
+                        &rest))
         return false;
     keep_replies(r);
     r->unacknowledged_bytes += rest.len;

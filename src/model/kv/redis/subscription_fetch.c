@@ -197,6 +197,33 @@ static bool needs_tick(const struct kv_call *c, const struct change_place *end,
            kv_time_us(c->machine->kv) < c->view->now_us;
 }
 
+/* Replaces the position with that of the next change. False: that change is in this entry. */
+static bool find_next_change(void *position, const struct changes_entry *e)
+{
+    struct change_place *after = position, at = e->first;
+
+    for (u32 i = 0; i < e->count; i++, at.nth++) {
+        if (change_place_compare(&at, after) <= 0) continue;
+        *after = at;
+        return false;
+    }
+    return true;
+}
+
+/* Triggers and processors acknowledge only what their cursor has passed. So an acknowledged change
+ * after the cursor proves in a single partition that the cursor was rolled back. Position 0 is no
+ * cursor, and asks for the unacknowledged changes. */
+static bool skips_change(const struct feed_subscription *s, const struct kv *kv,
+                         struct change_place cursor)
+{
+    struct change_place next = cursor;
+
+    if (!cursor.hlc && !cursor.nth) return false;
+    return s->refuses_writes && str_begins(s->name, STR(SUBSCRIPTION_CONSUMER_PREFIX)) &&
+           !changes_visit(&s->log, kv, &cursor, find_next_change, &next) &&
+           change_place_compare(&next, &s->acknowledged) <= 0;
+}
+
 void cmd_q_feed_fetch(struct kv_call *c)
 {
     struct feed_subscription *s = kv_get_subscription(c);
@@ -208,6 +235,10 @@ void cmd_q_feed_fetch(struct kv_call *c)
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
     struct fetching f = {c, {&records, c->w.proto}, request.after, .count_max = request.count};
     bool is_behind = change_place_compare(&f.after, &s->acknowledged) < 0;
+    if (is_behind && skips_change(s, c->machine->kv, f.after)) {
+        resp_error(&c->w, KV_FETCH_HAS_GAP);
+        return;
+    }
     if (is_behind) f.after = s->acknowledged;
     c->view->need_tick = needs_tick(c, &end, &request.until);
     if (c->view->need_tick) return;
