@@ -155,6 +155,15 @@ static void loss_text(const struct planner *p, const struct core_member *lost, c
         snprintf(out, size, "has been silent for %s, longer than replace-after", silent);
 }
 
+static u32 count_removed_voters(const struct planner *p, const struct core_part *part)
+{
+    u32 count = 0;
+
+    for (const struct core_member *m = part->members; m < part->members + part->member_count; m++)
+        count += m->role == CORE_VOTER && planner_node(p, m->node)->node->state == CORE_REMOVED;
+    return count;
+}
+
 static void repair(struct planner *p, struct seen_part *s)
 {
     const struct core_member *lost = gone_member(p, s);
@@ -164,6 +173,8 @@ static void repair(struct planner *p, struct seen_part *s)
     if (!planner_may_repair(p, s)) {
         if (lost && s->voters == 1 && core_member_is_lost(p->core, lost))
             plan_block(p, "partition %llu has no replica left to copy", id_of(s));
+        else if (s->self_governed && 2 * count_removed_voters(p, s->part) >= s->voters)
+            plan_block(p, "partition %llu has too few members left to admit a node", id_of(s));
         else
             plan_block(p, REMEDY_PLAN_REPAIR_NEEDS_QUORUM, id_of(s), s->live, s->voters);
         return;

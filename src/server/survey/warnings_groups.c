@@ -223,6 +223,14 @@ static bool is_uncovered(struct survey *s, u32 g)
     return removed && removed == survey_voters_of(s, g).all;
 }
 
+/* A forced recovery takes the votes of a ledger's surviving members. */
+static bool is_stopped_ledger(struct survey *s, u32 g)
+{
+    u32 removed = count_removed_voters(s, g);
+
+    return removed && 2 * removed >= survey_voters_of(s, g).all && warn_of_outsiders(s, g, NULL);
+}
+
 /* The leader counts an observer among its learners, whose lag is otherwise that of a move. */
 static bool warn_of_observers(const struct json *groups, u32 g, const struct json *l, u32 led,
                               struct warnings *w)
@@ -252,6 +260,14 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
     if (is_uncovered(s, g)) {
         warn_of_leaderless(w, WARNING_OUTAGE, id, json_get_str(j, g, "keyspace"),
                            REMEDY_GROUP_UNCOVERED);
+        return true;
+    }
+    if (is_stopped_ledger(s, g)) {
+        warnings_add(w, WARNING_OUTAGE,
+                     "group %lu (%.*s): the ledger has stopped, because %u of %u members were "
+                     "removed; docs/how-to/recover.md explains how to make a read-only copy",
+                     id, STR_ARG(json_get_str(j, g, "keyspace")), count_removed_voters(s, g),
+                     survey_voters_of(s, g).all);
         return true;
     }
     bool has_outsiders = !has_leader && warn_of_outsiders(s, g, w);
@@ -292,7 +308,8 @@ void warnings_of_groups(struct survey *s, struct warnings *w)
 
     for (u32 g = json_each(&s->groups, groups, 0); g; g = json_each(&s->groups, groups, g)) {
         warn_of_group(s, g, w);
-        short_groups += count_removed_voters(s, g) && !is_uncovered(s, g);
+        short_groups += count_removed_voters(s, g) && !is_uncovered(s, g) &&
+                        !is_stopped_ledger(s, g);
     }
     if (short_groups)
         warnings_add(w, WARNING_TROUBLE, REMEDY_REPLICA_ON_REMOVED_NODE, short_groups,
