@@ -5,6 +5,7 @@ from pathlib import Path
 from one_survivor import LARGE
 from recovery_site import KEYS, RecoverySite
 
+from lib import ledger
 from lib.backup_agent import running_agent
 from lib.patience import administer
 from lib.recover import command, losses, recover
@@ -89,6 +90,109 @@ def processor_ahead_of_topic(directory):
         equal(site.must("HGET", "total", "n"), b"321")
         site.quorate("restore", f"{directory}/backup", "topic:events", "--replace")
         wait_until(lambda: "TOOLATE" in site.output("status"), "the processor stops", POLL)
+
+
+def spread_keyspace(site, name):
+    """Node 1 has the key b, and node 2 has the key a."""
+    site.make_keyspace(name, "partitions=hash:2", "replicas=1")
+    for index in 0, 1:
+        site.move(name, index, site.nodes[index])
+
+
+def prepared_advance(directory):
+    def produce(number, count):
+        records = [f'{{"to":"{key}","n":{number}}}' for key in "ab"]
+        site.produce("events", 0, records * count)
+
+    def await_lock(node):
+        with node.client() as client:
+            client.must("SELECT", "totals")
+            client.must("CLIENT", "DEADLINE", 300)
+            key = "b" if node.id == 1 else "a"
+            wait_until(lambda: isinstance(client.call("HGET", key, "n"), RespError), "a lock")
+
+    def total():
+        return site.must("HGET", "a", "n", keyspace="totals")
+
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "rebalance", "pause")
+        spread_keyspace(site, "totals")
+        site.create_topic("events", 1, 1)
+        site.move("topic:events", 0, site.node(3))
+        options = "from=topic:events", "into=totals", "keys=$to", "sum=n"
+        site.quorate("processor", "create", "p", *options)
+        site.snapshot(site.node(3))
+        produce(1, 1)
+        wait_until(lambda: total() == b"1", "the first batch")
+        other, runner = sorted(site.nodes[:2], key=lambda n: n.metric("consumers"))
+        other.pause()
+        produce(10, 1)
+        await_lock(runner)
+        runner.pause()
+        other.resume()
+        await_lock(other)
+        site.kill_all()
+        site.roll_back(site.node(3))
+        recover(site.nodes)
+        site.wait_ready()
+        before = total()
+        produce(100, 3)
+        site.must("Q.CONSUMER", "RESUME", "p", keyspace="totals")
+        wait_until(lambda: total() != before, "the next batch")
+        equal(int(total()), int(before) + 300)
+
+
+def trigger_behind_source(directory, has_fired):
+    def write(key, value):
+        site.await_reply("OK", "SET", key, value, keyspace="source")
+        site.await_reply(value, "GET", key, keyspace="copies")
+        wait_until(
+            lambda: not site.must("Q.FEED", "SUBSCRIPTIONS", keyspace="source")[0][4],
+            "an ACK",
+            POLL,
+        )
+
+    def is_stopped():
+        equal(site.must("GET", "a", keyspace="copies"), None, "the trigger has passed the gap")
+        return "TOOLATE" in site.output("status")
+
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "rebalance", "pause")
+        spread_keyspace(site, "source")
+        site.make_keyspace("copies", "partitions=hash:1", "replicas=1")
+        site.move("copies", 0, site.node(2))
+        site.quorate(
+            "trigger", "create", "t", "from=source", "into=copies", "keys=$key", "copy=yes"
+        )
+        if has_fired:
+            write("b", b"first")
+        site.snapshot(site.node(2))
+        write("b", b"missed")
+        site.kill_all()
+        site.roll_back(site.node(2))
+        recover(site.nodes)
+        site.wait_ready()
+        site.await_reply("OK", "SET", "a", "later", keyspace="source")
+        wait_until(is_stopped, "the trigger stops", POLL)
+        site.must("Q.CONSUMER", "SKIP", "t", keyspace="copies")
+        wait_until(lambda: "TOOLATE" not in site.output("status"), "the trigger runs", POLL)
+        write("a", b"new")
+
+
+def stopped_ledger(directory):
+    with RecoverySite(directory, 4) as site:
+        site.begin()
+        ledger.open_ledger(site)
+        equal(ledger.says(site.node(1), "SET", "a", "1"), "OK")
+        recover(site.nodes[:2])
+        site.wait_ready()
+        for text in "the ledger has stopped", "too few members":
+            wait_until(lambda t=text: t in site.output("status"), text, POLL)
+        status = site.output("status")
+        for advice in "start their nodes", "must admit", "until the rebuild", "bring a node back":
+            expect(advice not in status, status)
 
 
 def schedule_after_outage(directory):
@@ -218,6 +322,10 @@ CASES = [
     ("the replay uses the recorded --value-max", forgotten_flags),
     ("a view forgets the writes that its source has lost", view_ahead_of_source),
     ("a processor reads the records that reuse lost offsets", processor_ahead_of_topic),
+    ("a prepared advance of a cursor is clamped", prepared_advance),
+    ("a trigger stops at a gap in one partition", lambda d: trigger_behind_source(d, True)),
+    ("a trigger stops at a gap before its first change", lambda d: trigger_behind_source(d, False)),
+    ("status names a stopped ledger, and asks for no removed node", stopped_ledger),
     ("a schedule spares the last backup from before a recovery", schedule_after_outage),
     ("a mirror keeps its keys when its source continues empty", mirror_of_emptied_source),
     ("a restore replaces an uncovered keyspace", lambda d: restore_uncovered(d, "shop")),
