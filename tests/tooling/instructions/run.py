@@ -58,7 +58,7 @@ def inclusive(profile: str, function: str) -> int:
 def count(program: str, directory: str) -> dict[str, float]:
     profile = os.path.join(directory, program)
     done = subprocess.run([*DIE_WITH_PARENT, "valgrind", "--tool=callgrind", f"--callgrind-out-file={profile}", "--compress-strings=no",
-                           "--compress-pos=no", build_target(program)], capture_output=True, text=True, timeout=WATCHDOG, check=False,
+                           "--compress-pos=no", build_target(program)], capture_output=True, text=True, timeout=5 * WATCHDOG, check=False,
                           env={"PATH": os.environ["PATH"]})
     expect(done.returncode == 0, f"{program}: {done.stdout[-600:]}{done.stderr[-600:]}")
     found = {step: inclusive(profile, f"step_{step}") / SETS for step in PROGRAMS[program]}
