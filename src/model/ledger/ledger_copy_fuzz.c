@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
     (void)copy_read(&copy, (str[]){STR("function"), STR("list")}, 2);
     (void)copy_read(&copy, (str[]){STR("q.proof"), STR("k"), STR("at"), STR("1")}, 4);
     str reply = copy_read(&copy, (str[]){STR("get"), STR("k")}, 2);
-    assert(reply.at[0] == '-' || str_equal(reply, STR("$1\r\nv\r\n")));
+    assert(str_begins(reply, STR("-")) || str_equal(reply, STR("$1\r\nv\r\n")));
     teardown(&copy);
     return 0;
 }
