@@ -40,6 +40,15 @@ static bool say(struct backup_cut *c, const char *format, ...)
     return false;
 }
 
+static bool note_result(struct backup_cut *c, bool ok, const struct http_answer *a)
+{
+    if (!ok) say(c, "%s", a->problem);
+    c->status = a->status;
+    c->is_final |= a->refused;
+    c->is_refused |= a->refused;
+    return ok;
+}
+
 static bool ask(struct backup_cut *c, const struct http_place *place, const char *method,
                 const char *path, struct json *out)
 {
@@ -47,24 +56,42 @@ static bool ask(struct backup_cut *c, const struct http_place *place, const char
         .place = *place, .method = method, .path = path, .timeout_ms = ASK_MS, .env = c->env};
     struct http_answer a;
 
-    bool ok = cli_admin_ask(&q, out, &a);
-    if (!ok) say(c, "%s", a.problem);
-    c->status = a.status;
-    c->is_final |= a.refused;
-    c->is_refused |= a.refused;
-    return ok;
+    return note_result(c, cli_admin_ask(&q, out, &a), &a);
 }
 
 /* The other nodes may lead all groups, so an attempt goes on without one that fails. */
+static bool note_silence(const struct backup_cut *c, struct backup_node *node, bool ok)
+{
+    node->is_silent = !ok;
+    if (!ok) snprintf(node->why, sizeof node->why, "; %.250s", c->problem);
+    return ok;
+}
+
 static bool ask_node(struct backup_cut *c, u32 n, const char *method, const char *path,
                      struct json *out)
 {
     struct backup_node *node = &c->nodes[n];
 
-    if (node->is_silent) return false;
-    node->is_silent = !ask(c, &node->place, method, path, out);
-    if (node->is_silent) snprintf(node->why, sizeof node->why, "; %.250s", c->problem);
-    return !node->is_silent;
+    return !node->is_silent && note_silence(c, node, ask(c, &node->place, method, path, out));
+}
+
+static void post_to_all(struct backup_cut *c, const char *path)
+{
+    backup_cut_broadcast(c,
+                         &(struct http_request){
+                             .method = "POST", .path = path, .timeout_ms = ASK_MS, .env = c->env});
+}
+
+/* As ask_node, after post_to_all. */
+static bool take_answer(struct backup_cut *c, u32 n, struct json *out)
+{
+    struct backup_node *node = &c->nodes[n];
+
+    json_done(out);
+    *out = node->answer;
+    node->answer = (struct json){0};
+    return !node->is_silent &&
+           note_silence(c, node, note_result(c, node->has_answer, &node->result));
 }
 
 /* The end of a sentence about a group that no node has named. */
@@ -183,12 +210,18 @@ static void list_groups(struct backup_cut *c)
     c->group_count -= c->missing_count;
 }
 
+static void free_nodes(struct backup_cut *c)
+{
+    for (u32 n = 0; n < c->node_count; n++) json_done(&c->nodes[n].answer);
+    mem_free(c->nodes);
+}
+
 static bool list_nodes(struct backup_cut *c, const struct json *j)
 {
     u32 all = json_get(j, 0, "nodes");
     char address[NODE_HOST_MAX + 8];
 
-    mem_free(c->nodes);
+    free_nodes(c);
     c->nodes = mem_zalloc_array(json_count(j, all) + 1, sizeof *c->nodes);
     c->node_count = 0;
     for (u32 n = json_each(j, all, 0); n; n = json_each(j, all, n)) {
@@ -271,7 +304,7 @@ void backup_cut_done(struct backup_cut *c)
     json_done(&c->keyspaces);
     json_done(&c->map);
     forget_groups(c);
-    mem_free(c->nodes);
+    free_nodes(c);
     mem_free(c->troubles);
     c->nodes = NULL;
     c->troubles = NULL;
@@ -356,13 +389,15 @@ static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
     return true;
 }
 
+/* The call for the first node sends the requests of all nodes. */
 static bool ask_hold(struct backup_cut *c, u32 n, int for_ms, struct json *out)
 {
     char path[128];
 
     snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d%s", c->id, for_ms,
              c->undrained ? "&undrained=1" : "");
-    return ask_node(c, n, "POST", path, out);
+    if (!n) post_to_all(c, path);
+    return take_answer(c, n, out);
 }
 
 /* A node of an older program drains when it is asked for a hold that it cannot give. */
@@ -379,7 +414,8 @@ static bool ask_drain(struct backup_cut *c, u32 n, int for_ms, struct json *out)
     if (!node->is_older && c->status != 404 && c->status != 403) return false;
     node->is_older = true;
     node->is_silent = c->is_final = false;
-    return ask_hold(c, n, 1, out);
+    snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=1", c->id);
+    return ask_node(c, n, "POST", path, out);
 }
 
 /* Asks all nodes to drain or to hold. False: some group has no node that does. */
@@ -435,8 +471,9 @@ static bool cut(struct backup_cut *c)
 
     snprintf(path, sizeof path, "/v1/backup/cut?id=%lu&stamp=%lu", c->id, c->stamp);
     for (u32 i = 0; i < c->group_count; i++) c->groups[i].at_count = 0;
+    post_to_all(c, path);
     for (u32 n = 0; n < c->node_count; n++) {
-        u32 all = ask_node(c, n, "POST", path, &j) ? json_get(&j, 0, "groups") : 0;
+        u32 all = take_answer(c, n, &j) ? json_get(&j, 0, "groups") : 0;
         for (u32 g = all ? json_each(&j, all, 0) : 0; g; g = json_each(&j, all, g)) {
             struct backup_group *group = group_of(c, json_get_u64(&j, g, "group"));
             bool is_logged = str_equal(json_get_str(&j, g, "state"), STR("logged"));

@@ -14,6 +14,10 @@ struct backup_node {
     bool is_silent; /* it did not answer in this attempt, and is not asked again */
     char why[256];  /* if so */
     bool is_older;  /* its program has no /v1/backup/drain */
+
+    bool has_answer; /* to the latest backup_cut_broadcast */
+    struct json answer;
+    struct http_answer result;
 };
 
 #define BACKUP_MEMBERS_MAX    16
@@ -94,6 +98,9 @@ void backup_cut_keep(struct backup_cut *c);
 /* The nodes give up what they keep for a backup. */
 void backup_cut_end(struct backup_cut *c);
 void backup_cut_done(struct backup_cut *c);
+
+/* backup_broadcast.c: asks each node that is not silent. */
+void backup_cut_broadcast(struct backup_cut *c, const struct http_request *request);
 
 /* backup_damage.c */
 void backup_cut_note_absent(struct backup_cut *c); /* the groups that are not `held` */
