@@ -7,10 +7,7 @@
 #include "feature/consumers/feature.h"
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
-#include "frontend/redis/rights.h"
 #include "model/core/hidden.h"
-#include "security/auth/prefix.h"
-#include "server/access/authorize.h"
 
 #define START_POLL (5 * NANOS_MS)
 
@@ -39,27 +36,6 @@ static struct catalogue_change define(const struct consumer *c)
                                      .name = c->name,
                                      .owner = c->owner,
                                      .epoch = c->epoch};
-}
-
-/* An owner who cannot read a change would fill the backlog, and so block the source's writers. A dead
- * letter shows a record. False: the error is written. */
-static bool may_read_source(struct call *call, str definition)
-{
-    const str words[] = {STR("Q.FEED"), STR("FETCH")};
-    const struct redis_command *fetch = command_of(&kv_commands, words, ARRAY_LEN(words));
-    struct access *a = call->door->access;
-    struct principal *p = redis_principal(call->client);
-    const struct auth_user *u = access_user(a, p);
-    struct consumer_definition d;
-    struct problem problem;
-
-    if (!u || !consumer_parse(definition, &d, &problem) || d.is_from_topic) return true;
-    struct auth_request r = {.command = str_of(fetch->name),
-                             .categories = command_categories(fetch),
-                             .keyspace = d.source};
-    if (access_would_allow(a, p, &r) && auth_may_read_prefix(u, &r, d.prefix)) return true;
-    resp_error(&call->w, "NOPERM this user may not run Q.FEED FETCH on every key of the source");
-    return false;
 }
 
 /* ---- DROP name ---- */
@@ -263,7 +239,7 @@ void door_q_consumer_create(struct call *call)
     if (!catalogue_check_size(call, "a definition")) return;
     struct buf text = {0};
     consumer_encode(type, env_random(call->door->env), call->argv + 4, call->argc - 4, &text);
-    if (may_read_source(call, buf_str(&text))) start_with_text(call, serve_create, buf_str(&text));
+    start_with_text(call, serve_create, buf_str(&text));
     buf_done(&text);
 }
 
@@ -309,19 +285,11 @@ static bool serve_control(struct catalogue_request *r)
     return ok;
 }
 
-static void control(struct call *call, str verb, bool needs_source)
-{
-    const struct core *map = routes_map(call->door->routes);
-    const struct core_definition *d =
-        map ? consumer_named(map, call->client->keyspace->id, call->argv[2]) : NULL;
+static void control(struct call *call, str verb) { start_with_text(call, serve_control, verb); }
 
-    if (!needs_source || !d || may_read_source(call, d->text))
-        start_with_text(call, serve_control, verb);
-}
-
-void door_q_consumer_adopt(struct call *call) { control(call, STR("adopt"), true); }
-void door_q_consumer_pause(struct call *call) { control(call, STR("pause"), false); }
-void door_q_consumer_rebuild(struct call *call) { control(call, STR("rebuild"), false); }
-void door_q_consumer_resume(struct call *call) { control(call, STR("resume"), false); }
-void door_q_consumer_skip(struct call *call) { control(call, STR("skip"), true); }
-void door_q_consumer_verify(struct call *call) { control(call, STR("verify"), false); }
+void door_q_consumer_adopt(struct call *call) { control(call, STR("adopt")); }
+void door_q_consumer_pause(struct call *call) { control(call, STR("pause")); }
+void door_q_consumer_rebuild(struct call *call) { control(call, STR("rebuild")); }
+void door_q_consumer_resume(struct call *call) { control(call, STR("resume")); }
+void door_q_consumer_skip(struct call *call) { control(call, STR("skip")); }
+void door_q_consumer_verify(struct call *call) { control(call, STR("verify")); }

@@ -4,9 +4,9 @@
 #include "feature/consumers/consumer.h"
 #include "feature/consumers/feature.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/object_rights.h"
 #include "frontend/redis/rights.h"
 #include "model/kv/redis/subscription_commands.h"
-#include "security/auth/prefix.h"
 
 #include <stdio.h>
 
@@ -126,18 +126,17 @@ static void put_consumer(struct resp_writer *w, const struct consumer *c, i64 la
 static bool may_see_details(const struct call *call, const struct core_definition *d)
 {
     struct principal *p = redis_principal(call->client);
-    const struct auth_user *u = access_user(call->door->access, p);
-    struct auth_request r = {.command = str_of(call->command->name),
-                             .categories = command_categories(call->command)};
     struct consumer_definition definition;
     struct problem problem;
 
-    if (!u || auth_may_read_prefix(u, &r, STR(""))) return true;
+    if (redis_user_has(call, (struct data_need){AUTH_READ, .keyspace = STR("")})) return true;
     if (!str_equal(principal_name(p), core_str(&d->owner)) ||
         !consumer_parse(d->text, &definition, &problem))
         return false;
-    r.keyspace = definition.source; /* the error may be of an earlier owner */
-    return definition.is_from_topic || auth_may_read_prefix(u, &r, definition.prefix);
+    /* The error may be of an earlier owner. */
+    return definition.is_from_topic ||
+           redis_user_has(call, (struct data_need){AUTH_READ, definition.prefix,
+                                                   .keyspace = definition.source});
 }
 
 /* The request's text has the `made` of each consumer whose details the user may see. */

@@ -1,6 +1,9 @@
 /* What the Redis frontend has to know about the commands of this feature. */
 #include "feature/links/feature.h"
 
+#include "feature/links/links.h"
+#include "frontend/redis/object_rights.h"
+
 static const struct redis_command rows[] = {
 #define COMMAND   REDIS_COMMAND_ROW
 #define CONTAINER REDIS_CONTAINER_ROW
@@ -14,6 +17,47 @@ static const struct command_traits traits[] = {
     {"q.link|hello", COMMAND_OF_KEYSPACE | COMMAND_LEAVES_CLUSTER},
     {"q.link|merge", COMMAND_OF_KEYSPACE | COMMAND_LEAVES_CLUSTER},
     {"q.link|yield", COMMAND_OF_KEYSPACE},
+    {0},
+};
+
+static bool may_write(const struct call *call, str keyspace)
+{
+    return redis_user_has(call, (struct data_need){AUTH_READ | AUTH_WRITE, .keyspace = keyspace});
+}
+
+static bool may_create(const struct call *call)
+{
+    str into = {0};
+
+    for (u32 at = 3; at < call->argc; at++) {
+        str option = call->argv[at];
+        if (str_take_prefix(&option, STR("into="))) into = option;
+    }
+    return !call->argv[2].len || may_write(call, into);
+}
+
+static bool may_control(const struct call *call)
+{
+    const struct core *map = routes_map(call->door->routes);
+    const struct core_definition *d = map ? link_named(map, call->argv[2]) : NULL;
+    const struct core_keyspace *k = d ? core_keyspace(map, core_definition_keyspace(d->id)) : NULL;
+
+    return !k || may_write(call, core_str(&k->name));
+}
+
+static const char of_manager[] = "this user may not read and write all keys of the link's keyspace";
+static const char of_edge[] = "the user of an edge has to read and write all keys";
+static const char of_reader[] = "the user of a link has to read all keys";
+
+static const struct object_rule object_rules[] = {
+    {"q.link|create", may_create, of_manager},
+    {"q.link|drop", may_control, of_manager},
+    {"q.link|edge", redis_user_writes_all, of_edge},
+    {"q.link|hello", redis_user_reads_all, of_reader},
+    {"q.link|merge", redis_user_writes_all, of_edge},
+    {"q.link|promote", may_control, of_manager},
+    {"q.link|switch", may_control, of_manager},
+    {"q.link|yield", redis_user_reads_all, of_reader},
     {0},
 };
 
@@ -32,5 +76,8 @@ static bool is_secret(const str *argv, u32 at)
     return str_is_word(argv[0], "q.link") && argv[at].len && memchr(argv[at].at, '@', argv[at].len);
 }
 
-const struct redis_commands link_commands = {
-    .rows = rows, .traits = traits, .audit_rules = audit_rules, .is_secret = is_secret};
+const struct redis_commands link_commands = {.rows = rows,
+                                             .traits = traits,
+                                             .object_rules = object_rules,
+                                             .audit_rules = audit_rules,
+                                             .is_secret = is_secret};

@@ -5,7 +5,6 @@
 #include "feature/catalogue/request.h"
 #include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
-#include "frontend/redis/rights.h"
 #include "server/node/node_calls.h"
 
 #include <inttypes.h>
@@ -16,11 +15,7 @@
 /* The request's arguments after the subcommand are in its text, encoded as options. */
 static void begin_request(struct call *call, bool (*serve)(struct catalogue_request *r))
 {
-    if (redis_rights_use_all_keys(call))
-        options_put(NULL, call->argv + 2, call->argc - 2,
-                    &catalogue_request_start(call, serve)->text);
-    else
-        resp_error(&call->w, "NOPERM the user of an edge has to read and write all keys");
+    options_put(NULL, call->argv + 2, call->argc - 2, &catalogue_request_start(call, serve)->text);
 }
 
 static str next_argument(struct reader *r)

@@ -2,6 +2,7 @@
 #include "feature/privacy/feature.h"
 
 #include "feature/privacy/privacy.h"
+#include "frontend/redis/object_rights.h"
 
 static const struct redis_command rows[] = {
 #define COMMAND   REDIS_COMMAND_ROW
@@ -14,7 +15,16 @@ static const struct command_traits traits[] = {
     {"q.dataset", COMMAND_OF_KEYSPACE},
     {"q.dp|count", COMMAND_READS_KEYS},
     {"q.dp|sum", COMMAND_READS_KEYS},
-    {"q.sum", COMMAND_OF_KEYSPACE},
+    {"q.sum", COMMAND_OF_KEYSPACE | COMMAND_ADMIN_ONLY},
+    {0},
+};
+
+/* A large budget discloses the data. */
+static const char of_budget[] = "only a user who may read all keys sets a privacy budget";
+
+static const struct object_rule object_rules[] = {
+    {"q.dataset|create", redis_user_reads_all, of_budget},
+    {"q.dataset|set", redis_user_reads_all, of_budget},
     {0},
 };
 
@@ -46,6 +56,7 @@ static bool is_secret(const str *argv, u32 at)
 
 const struct redis_commands privacy_commands = {.rows = rows,
                                                 .traits = traits,
+                                                .object_rules = object_rules,
                                                 .audit_rules = audit_rules,
                                                 .gather_rules = gather_rules,
                                                 .debug_commands = debug_commands,

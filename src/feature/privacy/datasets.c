@@ -6,7 +6,6 @@
 #include "feature/catalogue/propose.h"
 #include "feature/privacy/feature.h"
 #include "frontend/redis/dispatch.h"
-#include "frontend/redis/rights.h"
 #include "security/privacy/laplace.h"
 
 #define MAP_POLL (5 * NANOS_MS)
@@ -53,15 +52,6 @@ static bool send_grant(struct catalogue_request *r, u64 generation, struct grant
     COMMANDS_ADD(&list, STR("Q.DATASET"), STR("GRANT"), r->name, NUMBER_STR(generation),
                  NUMBER_STR(grant.total), NUMBER_STR(grant.per_user));
     return job_send(&r->job, r->keyspace, &list);
-}
-
-/* A large budget discloses the data, so only a user who may read all keys may set one. */
-static void start_as_owner(struct call *call, bool (*serve)(struct catalogue_request *r))
-{
-    if (redis_rights_read_prefix(call, STR("")))
-        dataset_request_start(call, serve);
-    else
-        resp_error(&call->w, "NOPERM only a user who may read all keys sets a privacy budget");
 }
 
 /* ---- CREATE name option... ---- */
@@ -132,7 +122,7 @@ static bool serve_create(struct catalogue_request *r)
 
 void door_q_dataset_create(struct call *call)
 {
-    if (dataset_keyspace_has_own_keys(call)) start_as_owner(call, serve_create);
+    if (dataset_keyspace_has_own_keys(call)) dataset_request_start(call, serve_create);
 }
 
 /* ---- SET name epsilon=TOTAL [per-user=SHARE] ---- */
@@ -151,7 +141,7 @@ static bool serve_set(struct catalogue_request *r)
     return ok;
 }
 
-void door_q_dataset_set(struct call *call) { start_as_owner(call, serve_set); }
+void door_q_dataset_set(struct call *call) { dataset_request_start(call, serve_set); }
 
 /* ---- DROP name ---- */
 

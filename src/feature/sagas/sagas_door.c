@@ -232,7 +232,3 @@ const struct door_ops sagas_service = {.make = conductor_new,
                                        .flush = conductor_flush,
                                        .deadline = conductor_deadline,
                                        .group = describe_group};
-
-static const struct audit_rule audit_rules[] = {{"fcall", 5, "saga_define saga_retry"}, {0}};
-
-const struct redis_commands saga_commands = {.audit_rules = audit_rules};

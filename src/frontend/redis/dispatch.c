@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "frontend/redis/commands/feed_sizes.h"
 #include "frontend/redis/commands/subjects.h"
+#include "frontend/redis/commands/subscription_rights.h"
 #include "frontend/redis/extension.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/levels.h"
@@ -471,6 +472,8 @@ static struct partition *find_partition(const struct call *call, const struct en
         redis_fetch_submit(call, header);
         return NULL;
     }
+    if (UNLIKELY(call->command->flags & CMD_NO_MULTI) && redis_subscription_submit(call, header))
+        return NULL;
     struct partition *h = c->settings.asked_map ? NULL : routes_only(c->door->routes, c->keyspace);
     if (LIKELY(h)) return h;
     struct place p = redis_place(c, call->command, call->argv, call->argc);

@@ -2,6 +2,7 @@
 #include "frontend/redis/extension.h"
 
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/object_rights.h"
 
 enum { FEATURES_MAX = 32, ROWS_MAX = 512 };
 
@@ -40,10 +41,24 @@ void redis_commands_register(const struct redis_commands *commands)
     for (const struct redis_command *row = commands->rows; row && row->name; row++) insert_row(row);
 }
 
+/* The set after those of the features is the frontend's own. */
+static const struct redis_commands *set_at(u32 index)
+{
+    return index < extensions.set_count ? &extensions.sets[index] : &redis_builtin_commands;
+}
+
+const struct object_rule *extension_object_rule(const char *command)
+{
+    for (u32 i = 0; i <= extensions.set_count; i++)
+        for (const struct object_rule *r = set_at(i)->object_rules; r && r->command; r++)
+            if (!strcmp(r->command, command)) return r;
+    return NULL;
+}
+
 bool redis_command_has(const struct redis_command *cmd, enum command_trait trait)
 {
-    for (u32 i = 0; i < extensions.set_count; i++)
-        for (const struct command_traits *r = extensions.sets[i].traits; r && r->name; r++)
+    for (u32 i = 0; i <= extensions.set_count; i++)
+        for (const struct command_traits *r = set_at(i)->traits; r && r->name; r++)
             if (r->traits & trait &&
                 (!strcmp(r->name, cmd->name) || str_equal(str_of(r->name), container_of(cmd))))
                 return true;

@@ -7,6 +7,7 @@
 #include "frontend/redis/policy.h"
 #include "model/kv/redis/command.h"
 
+struct object_rule;
 struct txn;
 struct workplace;
 
@@ -22,6 +23,7 @@ enum command_trait {
     COMMAND_OF_KEYSPACE = BIT(0),    /* despite CMD_ADMIN, rights in one keyspace suffice */
     COMMAND_READS_KEYS = BIT(1),     /* although it names none */
     COMMAND_LEAVES_CLUSTER = BIT(2), /* it serves another cluster, so a residency refuses it */
+    COMMAND_ADMIN_ONLY = BIT(3),     /* with CMD_ADMIN: +@read and +@write do not allow it */
 };
 
 struct command_traits {
@@ -38,6 +40,7 @@ struct debug_command { /* a subcommand of DEBUG */
 struct redis_commands { /* all members are optional, and each table ends with a row of zeros */
     const struct redis_command *rows;
     const struct command_traits *traits;
+    const struct object_rule *object_rules; /* object_rights.h */
     const struct audit_rule *audit_rules;   /* without one, CMD_ADMIN decides */
     const struct gather_rule *gather_rules; /* for commands that go to all partitions */
     const struct debug_command *debug_commands;
@@ -67,6 +70,7 @@ void redis_hooks_register(const struct redis_hooks *hooks);
 /* ---- All features together. NULL: there is none ---- */
 
 bool redis_command_has(const struct redis_command *cmd, enum command_trait trait);
+const struct object_rule *extension_object_rule(const char *command);
 const struct audit_rule *extension_audit_rule(const char *command);
 const struct gather_rule *extension_gather_rule(const char *command);
 const struct debug_command *extension_debug_command(size_t index);

@@ -1,7 +1,9 @@
 /* See rights.h. */
 #include "frontend/redis/rights.h"
 
+#include "base/mutant.h"
 #include "frontend/redis/extension.h"
+#include "frontend/redis/object_rights.h"
 #include "server/access/authorize.h"
 #include "frontend/redis/commands/acl_change.h"
 #include "frontend/redis/commands/acl_log.h"
@@ -35,9 +37,12 @@ static void find_channels(struct auth_request *r, const struct redis_command *cm
     r->has_patterns = cmd->serve == door_psubscribe;
 }
 
-static bool is_about_subscriptions(const struct redis_command *cmd)
+u32 redis_rights_categories(const struct redis_command *cmd)
 {
-    return cmd->level >= 3 && !strncmp(cmd->name, "q.feed|", 7);
+    bool is_admin_only = cmd->flags & CMD_ADMIN && redis_command_has(cmd, COMMAND_ADMIN_ONLY) &&
+                         !MUTANT(access_write_category_purges);
+
+    return command_categories(cmd) | (is_admin_only ? AUTH_ADMIN_ONLY : 0);
 }
 
 /* What is about the node or the cluster is about all keyspaces, but for CONFIG, which knows settings of a keyspace. */
@@ -47,9 +52,10 @@ static struct rights_question question_in(str keyspace, bool with_keys,
 {
     struct rights_question q;
     bool is_of_all = cmd->flags & CMD_ADMIN && !redis_config_is_of_keyspace(cmd, argv, argc) &&
-                     !is_about_subscriptions(cmd) && !redis_command_has(cmd, COMMAND_OF_KEYSPACE);
+                     !redis_command_has(cmd, COMMAND_OF_KEYSPACE);
 
     rights_question_init(&q, cmd, argv, argc, with_keys && !(cmd->flags & CMD_PUBSUB));
+    if (cmd->flags & CMD_ADMIN) q.request.categories = redis_rights_categories(cmd);
     q.request.keyspace = is_of_all ? (str){0} : keyspace;
     if (cmd->flags & CMD_PUBSUB) find_channels(&q.request, cmd, argv, argc);
     return q;
@@ -203,6 +209,15 @@ static bool allow_change_of_functions(struct client *c, const struct redis_comma
     return !refusal;
 }
 
+static bool allow_object(const struct call *call, const struct redis_command *cmd, const str *argv,
+                         u32 argc, struct resp_writer *w)
+{
+    if (command_has_keys(cmd) || cmd->flags & CMD_FAST) return true;
+    const struct call inner = {
+        .door = call->door, .client = call->client, .command = cmd, .argv = argv, .argc = argc};
+    return redis_object_rights_allow(argv == call->argv ? call : &inner, w);
+}
+
 bool redis_rights_allow(const struct call *call, const struct redis_command *cmd, const str *argv,
                         u32 argc, struct resp_writer *w)
 {
@@ -231,7 +246,7 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
         acl_log_add(call, &q.request, &v);
     }
     rights_question_done(&q);
-    return may && allow_change_of_functions(c, cmd, w);
+    return may && allow_object(call, cmd, argv, argc, w) && allow_change_of_functions(c, cmd, w);
 }
 
 /* ---- what goes with an entry ---- */
@@ -282,36 +297,6 @@ struct rcbuf *redis_rights_carry(struct client *c, const struct redis_command *c
 bool redis_rights_see(struct client *c, str key)
 {
     return access_may_see(c->door->access, redis_principal(c), core_str(&c->keyspace->name), key);
-}
-
-/* NULL: no rule on keys restricts the call's user. */
-static const struct auth_user *restricted_user(const struct call *call, struct auth_request *out)
-{
-    struct client *c = call->client;
-    const struct auth_user *u = access_user(c->door->access, redis_principal(c));
-
-    *out = (struct auth_request){.command = str_of(call->command->name),
-                                 .categories = command_categories(call->command),
-                                 .argv = call->argv,
-                                 .argc = call->argc,
-                                 .keyspace = core_str(&c->keyspace->name)};
-    return u && auth_needs_keys(u) ? u : NULL;
-}
-
-bool redis_rights_read_prefix(const struct call *call, str prefix)
-{
-    struct auth_request r;
-    const struct auth_user *u = restricted_user(call, &r);
-
-    return !u || auth_may_read_prefix(u, &r, prefix);
-}
-
-bool redis_rights_use_all_keys(const struct call *call)
-{
-    struct auth_request r;
-    const struct auth_user *u = restricted_user(call, &r);
-
-    return !u || auth_may_use_all_keys(u, &r);
 }
 
 /* ---- a transaction ---- */

@@ -33,9 +33,7 @@ struct rcbuf *redis_rights_carry(struct client *c, const struct redis_command *c
 void redis_rights_add(struct client *c, const struct redis_command *cmd, struct buf *commands,
                       size_t at);
 bool redis_rights_see(struct client *c, str key); /* may it know that this key has changed? */
-/* May the call's user read every key with this prefix, by rules that allow the call's command? */
-bool redis_rights_read_prefix(const struct call *call, str prefix);
-bool redis_rights_use_all_keys(const struct call *call); /* the same, also to write */
+u32 redis_rights_categories(const struct redis_command *cmd); /* for an auth_request */
 /* Who it is; its certificate is looked at once there are users. */
 struct principal *redis_principal(struct client *c);
 /* Who shows the certificate of a user is that one without a word, and begins in its home. */

@@ -208,6 +208,8 @@ static bool conditions_hold(const struct auth_set *s, const struct auth_place *p
 
 static bool command_fits(const struct auth_word *w, const struct auth_request *r)
 {
+    if (w->category && w->allows && r->categories & AUTH_ADMIN_ONLY)
+        return w->category & (ACL_ADMIN | ACL_DANGEROUS);
     if (w->category) return w->category & r->categories;
     if (r->command.len >= w->text.len)
         return mem_equal(r->command.at, w->text.at, w->text.len) &&
@@ -256,16 +258,35 @@ static bool allows_keyspace(const struct auth_user *u, const struct auth_set *s,
            lists_keyspace(own->sets[0], keyspace, out);
 }
 
+static bool pattern_covers_prefix(str pattern, str prefix)
+{
+    size_t at = 0;
+
+    for (size_t matched = 0; at < pattern.len && pattern.at[at] != '*'; at++, matched++) {
+        if (pattern.at[at] == '?' || pattern.at[at] == '[') return false;
+        at += pattern.at[at] == '\\' && at + 1 < pattern.len;
+        if (matched == prefix.len || pattern.at[at] != prefix.at[matched]) return false;
+    }
+    size_t literal_end = at;
+    while (at < pattern.len && pattern.at[at] == '*') at++;
+    return at > literal_end && at == pattern.len;
+}
+
+static bool pattern_allows(str pattern, const struct auth_key *key)
+{
+    if (key->access & AUTH_PREFIX) return pattern_covers_prefix(pattern, key->name);
+    return key->access & AUTH_ANY_KEY ? str_equal(pattern, STR("*"))
+                                      : glob_match(pattern, key->name);
+}
+
 static bool allows_key(const struct auth_set *s, const struct auth_key *key)
 {
-    u8 left = key->access;
+    u8 left = key->access & (AUTH_READ | AUTH_WRITE);
 
     if (s->all_keys) return true;
     for (u32 i = 0; i < s->count; i++) {
         const struct auth_word *w = &s->words[i];
-        if (w->kind != AUTH_KEY || (left & ~w->access & ~AUTH_ANY_KEY)) continue;
-        if (key->access & AUTH_ANY_KEY ? str_equal(w->text, STR("*"))
-                                       : glob_match(w->text, key->name))
+        if (w->kind == AUTH_KEY && !(left & ~w->access) && pattern_allows(w->text, key))
             return true;
     }
     return false;
@@ -448,57 +469,6 @@ bool auth_may_see_by(const struct auth_user *u, const struct auth_request *r,
                 return true;
     }
     return false;
-}
-
-static bool pattern_covers_prefix(str pattern, str prefix)
-{
-    size_t at = 0;
-
-    for (size_t matched = 0; at < pattern.len && pattern.at[at] != '*'; at++, matched++) {
-        if (pattern.at[at] == '?' || pattern.at[at] == '[') return false;
-        at += pattern.at[at] == '\\' && at + 1 < pattern.len;
-        if (matched == prefix.len || pattern.at[at] != prefix.at[matched]) return false;
-    }
-    size_t literal_end = at;
-    while (at < pattern.len && pattern.at[at] == '*') at++;
-    return at > literal_end && at == pattern.len;
-}
-
-static bool set_covers_prefix(const struct auth_set *s, str prefix)
-{
-    for (u32 i = 0; i < s->count; i++) {
-        const struct auth_word *w = &s->words[i];
-        if (w->kind == AUTH_KEY && w->access & AUTH_READ && pattern_covers_prefix(w->text, prefix))
-            return true;
-    }
-    return s->all_keys;
-}
-
-/* A NULL prefix asks for all keys, to read and to write. */
-static bool some_set_covers(const struct auth_user *u, const struct auth_request *r,
-                            const str *prefix)
-{
-    struct auth_verdict v;
-
-    for (u32 g = 0; g < u->count; g++) {
-        const struct auth_rules *rules = u->grants[g].rules;
-        for (u32 i = 0; i < rules->set_count; i++)
-            if ((prefix ? set_covers_prefix(rules->sets[i], *prefix) : rules->sets[i]->all_keys) &&
-                allows_keyspace(u, rules->sets[i], r->keyspace, &v) &&
-                (!r->command.len || allows_command(rules->sets[i], r, &v)))
-                return true;
-    }
-    return false;
-}
-
-bool auth_may_read_prefix(const struct auth_user *u, const struct auth_request *r, str prefix)
-{
-    return some_set_covers(u, r, &prefix);
-}
-
-bool auth_may_use_all_keys(const struct auth_user *u, const struct auth_request *r)
-{
-    return some_set_covers(u, r, NULL);
 }
 
 void auth_print_here(const struct auth_user *u, str keyspace, const struct auth_place *p,

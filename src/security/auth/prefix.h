@@ -1,11 +1,14 @@
-/* Whether key rules cover all keys with a prefix, including keys that do not exist yet. */
+/* Flags for the requests of commands on named objects. Only frontends set these flags: a replica
+ * must judge an entry as the release that logged the entry did. */
 #pragma once
 
 #include "security/auth/auth.h"
 
-/* True if one set of rules allows the request's command in its keyspace, and has a readable pattern
- * that consists of a beginning of `prefix` and a '*'. A request without a command fits every set.
- * Other patterns do not count, even if several of them together would match every such key. */
-bool auth_may_read_prefix(const struct auth_user *u, const struct auth_request *r, str prefix);
-/* The same for reading and writing every key. */
-bool auth_may_use_all_keys(const struct auth_user *u, const struct auth_request *r);
+/* In auth_key.access: the name is a prefix, and stands for all keys with that prefix, including keys
+ * that do not exist yet. Only a pattern that consists of a beginning of the prefix and a '*' allows
+ * that, even if several other patterns together would match every such key. */
+#define AUTH_PREFIX BIT(3)
+
+/* In auth_request.categories: of the command's categories, only @admin and @dangerous allow the
+ * command. Each category can still forbid the command. */
+#define AUTH_ADMIN_ONLY BIT(30)

@@ -5,10 +5,13 @@
 static bool covers(const char *rules, const char *prefix)
 {
     struct auth_user *u = auth_user_new(STR("alice"), str_of(rules), NULL, NULL);
-    struct auth_request r = {.command = STR("ft.create"), .keyspace = STR("shop")};
+    struct auth_key key = {str_of(prefix), AUTH_READ | AUTH_PREFIX};
+    struct auth_request r = {
+        .command = STR("ft.create"), .keyspace = STR("shop"), .keys = &key, .key_count = 1};
+    struct auth_verdict v;
 
     CHECK(u != NULL);
-    bool may = auth_may_read_prefix(u, &r, str_of(prefix));
+    bool may = auth_may(u, &r, &(struct auth_place){0}, &v);
     auth_user_free(u);
     return may;
 }
@@ -47,6 +50,7 @@ TEST(prefix, needs_read_access_the_command_and_the_keyspace_in_one_set)
     CHECK(!covers("+get ~* (+ft.create ~other:*)", "doc:"));
     CHECK(covers("+get (+ft.create ~doc:*)", "doc:"));
     CHECK(!covers("+@all ~* keyspace=other", "doc:"));
+    CHECK(!covers("+ft.create (+ft.create ~* cert=laptop)", "doc:"));
 }
 
 TEST_MAIN(RUN(prefix, is_covered_by_its_beginning_and_a_star),

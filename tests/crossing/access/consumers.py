@@ -69,9 +69,9 @@ def check_consumers(keyspace: Keyspace) -> None:
         expect(OWN_VALUE in repr(listed_as(manager, "own", b"stopped")),
                "an owner does not see an error about its own keys")
         check_reports(keyspace)
-        for verb in ("SKIP", "ADOPT"):
+        for verb in ("SKIP", "ADOPT", "PAUSE"):
             expect("NOPERM" in manager.call("Q.CONSUMER", verb, "quoting"), f"{verb} is allowed")
-        manager.must("Q.CONSUMER", "PAUSE", "quoting")
+        manager.must("Q.CONSUMER", "PAUSE", "copying")
         reply = manager.must("Q.CONSUMER", "LIST")
         expect(not has_canary(reply), f"Q.CONSUMER LIST shows {reply}")
     outside = next(node for node in keyspace.cluster.nodes if node not in members)

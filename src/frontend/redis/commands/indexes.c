@@ -5,6 +5,7 @@
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/commands/search.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/object_rights.h"
 #include "frontend/redis/rights.h"
 #include "model/kv/redis/call.h"
 
@@ -64,27 +65,63 @@ static const struct core_definition *named(const struct call *call, u8 kind, str
                                  name);
 }
 
-/* Only a user who may read every key that an index can have changes the index or its aliases. */
-static void check_definition(const struct call *call, str text, struct problem *error)
+static void check_definition(str text, struct problem *error)
 {
     if (text.len > CORE_DEFINITION_BYTES_MAX) {
         (void)problem_set(error, "ERR a definition has at most %zu bytes",
                           CORE_DEFINITION_BYTES_MAX);
         return;
     }
-    struct search_schema *s = search_schema_new(text, error);
-    for (u32 i = 0; s && (!i || i < s->prefix_count); i++)
-        if (!redis_rights_read_prefix(call, s->prefix_count ? s->prefixes[i] : STR("")))
-            (void)problem_set(
-                error, "NOPERM this user may not read all keys with the prefixes of the index");
-    search_schema_unref(s);
+    search_schema_unref(search_schema_new(text, error));
 }
 
-static void check_index_of(const struct call *call, const struct core_definition *d,
-                           struct problem *error)
+/* ---- The keys behind an index ---- */
+
+static bool all_prefixes(const struct call *call, str definition, index_prefix_fn holds)
 {
-    if (d && d->kind == CORE_INDEX_ALIAS) d = named(call, CORE_INDEX, d->text);
-    if (d) check_definition(call, d->text, error);
+    struct problem ignored = {0};
+    struct search_schema *s = definition.len <= CORE_DEFINITION_BYTES_MAX
+                                  ? search_schema_new(definition, &ignored)
+                                  : NULL;
+    bool all = true;
+
+    for (u32 i = 0; s && all && (!i || i < s->prefix_count); i++)
+        all = holds(call, s->prefix_count ? s->prefixes[i] : STR(""));
+    search_schema_unref(s);
+    return all;
+}
+
+bool redis_all_index_prefixes(const struct call *call, str name, index_prefix_fn holds)
+{
+    struct problem ignored = {0};
+    const struct core_definition *index = redis_find_index(call->client, name, no_index, &ignored);
+
+    return !index || all_prefixes(call, index->text, holds);
+}
+
+static bool may_read(const struct call *call, str prefix)
+{
+    return redis_user_has(call, (struct data_need){AUTH_READ, .prefix = prefix});
+}
+
+bool redis_may_create_index(const struct call *call)
+{
+    struct buf text = {0};
+
+    words_encode(call->argv + 2, call->argc - 2, &text);
+    bool may = all_prefixes(call, buf_str(&text), may_read);
+    buf_done(&text);
+    return may;
+}
+
+bool redis_may_change_index(const struct call *call)
+{
+    return redis_all_index_prefixes(call, call->argv[1], may_read);
+}
+
+bool redis_may_point_alias(const struct call *call)
+{
+    return redis_may_change_index(call) && redis_all_index_prefixes(call, call->argv[2], may_read);
 }
 
 /* ---- Indexes ---- */
@@ -98,7 +135,7 @@ void door_ft_create(struct call *call)
     if (call->client->settings.db) (void)problem_set(&error, "ERR Cannot create index on db != 0");
     if (is_new_name(call, &error) && named(call, CORE_INDEX_ALIAS, call->argv[1]))
         (void)problem_set(&error, "ERR an alias has this name");
-    check_definition(call, buf_str(&text), &error);
+    check_definition(buf_str(&text), &error);
     change(call, &error,
            (struct core_command){.kind = CORE_INDEX, .name = call->argv[1], .key = buf_str(&text)});
     buf_done(&text);
@@ -122,7 +159,7 @@ void door_ft_alter(struct call *call)
         cmd.name = core_str(&index->name);
         cmd.key = buf_str(&text);
         cmd.epoch = index->changed;
-        check_definition(call, cmd.key, &error);
+        check_definition(cmd.key, &error);
     }
     change(call, &error, cmd);
     buf_done(&text);
@@ -144,7 +181,6 @@ void door_ft_dropindex(struct call *call)
     /* redis-py sends an empty word in place of DD. */
     if (call->argc > 3 || (call->argc == 3 && !drops_documents && call->argv[2].len))
         (void)problem_set(&error, "ERR syntax error: FT.DROPINDEX index [DD]");
-    check_index_of(call, index, &error);
     if (!index || error.text[0]) {
         resp_error(&call->w, error.text);
         return;
@@ -211,8 +247,6 @@ static void set_alias(struct call *call, bool replaces)
             (void)problem_set(&error, "Unknown index name (or name is an alias itself)");
         if (named(call, CORE_INDEX, cmd.name))
             (void)problem_set(&error, "ERR an index has this name");
-        check_index_of(call, old, &error);
-        check_index_of(call, named(call, CORE_INDEX, cmd.key), &error);
         cmd.epoch = old && replaces ? old->changed : 0;
     }
     change(call, &error, cmd);
@@ -254,7 +288,6 @@ void door_ft_aliasdel(struct call *call)
                                               : NULL;
 
     if (!alias) (void)problem_set(&error, "%s", no_alias);
-    check_index_of(call, alias, &error);
     change(call, &error,
            (struct core_command){.kind = CORE_INDEX_ALIAS,
                                  .flags = CORE_UNDEFINE,

@@ -1,10 +1,19 @@
-/* Dropping indexes. */
+/* The keys behind an index, and dropping indexes. */
 #pragma once
 
 #include "model/core/definitions.h"
 
 struct call;
 struct slot;
+
+/* Whether `holds` is true of each prefix of the index or alias. True also if there is no such index. */
+typedef bool (*index_prefix_fn)(const struct call *call, str prefix);
+bool redis_all_index_prefixes(const struct call *call, str name, index_prefix_fn holds);
+
+/* As struct object_rule has them: the user may read every key that the index can have. */
+bool redis_may_create_index(const struct call *call);
+bool redis_may_change_index(const struct call *call);
+bool redis_may_point_alias(const struct call *call);
 
 /* As in RediSearch, FLUSHALL and a FLUSHDB of database 0 drop the keyspace's indexes. This is for any
  * command that was just submitted, and does nothing for the others. */

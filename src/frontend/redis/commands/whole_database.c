@@ -11,6 +11,7 @@
 #include "base/mutant.h"
 #include "frontend/redis/commands/feed_sizes.h"
 #include "frontend/redis/commands/subjects.h"
+#include "frontend/redis/commands/subscription_rights.h"
 #include "frontend/redis/extension.h"
 #include "model/kv/redis/scan.h"
 #include "frontend/redis/commands/feed.h"
@@ -364,15 +365,21 @@ static const struct gather_rule *rule_of(const struct gather_rule *of, size_t co
     return NULL;
 }
 
+const struct gather_rule *redis_whole_rule(const char *command)
+{
+    const struct gather_rule *rule = rule_of(rules, ARRAY_LEN(rules), command);
+
+    return rule ? rule : extension_gather_rule(command);
+}
+
 bool redis_submit_whole(const struct call *call, const struct entry *header)
 {
     struct client *c = call->client;
     const char *name = call->command->name;
     bool is_range = c->keyspace->is_range, is_scan = strcmp(name, "scan") == 0;
-    const struct gather_rule *rule = rule_of(rules, ARRAY_LEN(rules), name);
+    const struct gather_rule *rule = redis_whole_rule(name);
     u64 cursor = 0;
 
-    if (!rule) rule = extension_gather_rule(name);
     if (!rule && is_range) rule = rule_of(range_rules, ARRAY_LEN(range_rules), name);
     if (!rule && !is_scan && (is_range || strcmp(name, "randomkey"))) return false;
     struct rcbuf *entry = redis_keyless_entry(call, header);

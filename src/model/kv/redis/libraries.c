@@ -176,6 +176,16 @@ static bool read_metadata(str text, str *name, struct resp_writer *w)
     return false;
 }
 
+str library_name_in(str text)
+{
+    struct buf ignored = {0};
+    str name;
+    bool is_valid = read_metadata(text, &name, &(struct resp_writer){&ignored, 2});
+
+    buf_done(&ignored);
+    return is_valid ? name : STR("");
+}
+
 /* ---- loading ---- */
 
 struct found {

@@ -31,4 +31,5 @@ bool library_load(struct script_engine *e, struct kept *k, str text, enum librar
 bool library_remove(struct kept *k, str name); /* false: there is none */
 void library_remove_all(struct kept *k);
 
+str library_name_in(str text);             /* empty: the first line is invalid */
 str library_body(const struct library *l); /* what the interpreter is given */

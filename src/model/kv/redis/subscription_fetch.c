@@ -19,7 +19,7 @@
 
 /* Clients of the releases keep their position after their own ACK or RESTART, and expect the fetch
  * to begin at the acknowledged one. Links and consumers never do. The stored subscription has no
- * field for its kind of reader, so the property follows from the prefix. */
+ * field for its kind of reader, so the property follows from the prefix, or from ONGAP FAIL. */
 static bool reports_gaps(str subscription)
 {
     return str_begins(subscription, STR(LINK_SUBSCRIPTION_PREFIX)) ||
@@ -38,6 +38,9 @@ bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct 
         } else if (is_number && number >= 0 && str_is_word(argv[at], "block")) {
             out->blocks = true;
             out->block_ms = (u64)number;
+        } else if (has_value && str_is_word(argv[at], "ongap") &&
+                   str_is_word(argv[at + 1], "fail")) {
+            out->reports_gaps = true;
         } else if (!has_value || !str_is_word(argv[at], "until")) {
             resp_error(w, "ERR syntax error");
             return false;

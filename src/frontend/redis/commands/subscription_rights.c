@@ -1,0 +1,162 @@
+/* See subscription_rights.h. */
+#include "frontend/redis/commands/subscription_rights.h"
+
+#include "base/mutant.h"
+#include "frontend/redis/commands/feed_sizes.h"
+#include "frontend/redis/commands/fetch.h"
+#include "frontend/redis/commands/transaction.h"
+#include "frontend/redis/extension.h"
+#include "frontend/redis/object_rights.h"
+#include "frontend/redis/together.h"
+#include "model/kv/redis/call.h"
+#include "model/kv/redis/restore_subscriptions.h"
+#include "model/kv/redis/subscription_commands.h"
+
+/* ---- Before the dispatch ---- */
+
+static bool may_read(const struct call *call, str prefix)
+{
+    return redis_user_has(call, (struct data_need){AUTH_READ, .prefix = prefix});
+}
+
+/* A link is a client like any other, and its user is known by the right to Q.LINK HELLO. Consumers
+ * use internal connections, and dispatch.c leaves other clients only UNSUBSCRIBE. */
+static bool may_act_as_reader(const struct call *call)
+{
+    if (MUTANT(access_any_reader_moves_link)) return true;
+    if (str_begins(call->argv[2], STR(LINK_SUBSCRIPTION_PREFIX)))
+        return redis_user_has(call, (struct data_need){.command = "q.link|hello"});
+    return !str_begins(call->argv[2], STR(SUBSCRIPTION_CONSUMER_PREFIX)) ||
+           redis_user_has(call, (struct data_need){.command = "q.consumer|drop"});
+}
+
+bool redis_may_subscribe(const struct call *call)
+{
+    return may_act_as_reader(call) && may_read(call, call->argv[3]);
+}
+
+/* A command inside another one or in Q.TXN may take a path without the look-up. */
+bool redis_may_use_subscription(const struct call *call)
+{
+    const struct transaction *t = call->client->tx;
+    bool is_plain = call->request_bytes && !(t && t->thinker);
+
+    return is_plain || redis_user_reads_all(call);
+}
+
+bool redis_may_move_subscription(const struct call *call)
+{
+    return may_act_as_reader(call) && redis_may_use_subscription(call);
+}
+
+/* ---- The look-up ---- */
+
+struct lookup { /* the slot's state; its `bytes` have the name, and then the entry of the verb */
+    const struct redis_command *command;
+    size_t name_bytes;
+};
+
+struct listed {
+    str row, name, prefix;
+};
+
+static bool take_listed(str *rows, struct listed *out)
+{
+    str fields, whole;
+    i64 count;
+
+    if (!rows->len) return false;
+    out->row = str_from(rows->at, resp_value_length(*rows));
+    *rows = str_from(rows->at + out->row.len, rows->len - out->row.len);
+    return resp_take_number(out->row, '*', &count, &fields) &&
+           resp_take_bulk(&fields, &whole, &out->name) &&
+           resp_take_bulk(&fields, &whole, &out->prefix);
+}
+
+static void put_readable(const struct call *call, str rows, struct resp_writer *w)
+{
+    struct buf kept = {0};
+    size_t count = 0;
+
+    for (struct listed l; take_listed(&rows, &l);) {
+        if (!may_read(call, l.prefix)) continue;
+        buf_append_str(&kept, l.row);
+        count++;
+    }
+    resp_array(w, count);
+    buf_append_str(w->out, buf_str(&kept));
+    buf_done(&kept);
+}
+
+/* Writes nothing if the verb may be sent. A verb on an absent subscription is not sent, because
+ * another user could create that subscription meanwhile. */
+static void check_named(const struct call *call, str name, str rows, struct resp_writer *w)
+{
+    for (struct listed l; take_listed(&rows, &l);) {
+        if (!str_equal(l.name, name)) continue;
+        if (!may_read(call, l.prefix)) redis_object_refuse(call, w);
+        return;
+    }
+    if (call->command->run == cmd_q_feed_unsubscribe)
+        resp_simple(w, "OK");
+    else
+        resp_error(w, KV_NO_SUBSCRIPTION);
+}
+
+static void on_listed(struct slot *s, const struct gateway_reply *reply)
+{
+    const struct lookup *l = s->state;
+    const struct call call = {.door = s->client->door, .client = s->client, .command = l->command};
+    struct reader saved = reader_of(buf_str(&s->bytes));
+    struct buf answer = {0};
+    struct resp_writer w = {&answer, s->client->settings.proto};
+
+    if (l->command->run == cmd_q_feed_subscriptions)
+        put_readable(&call, reply->bytes, &w);
+    else
+        check_named(&call, reader_str(&saved, l->name_bytes), reply->bytes, &w);
+    s->finish = NULL;
+    if (answer.len)
+        redis_slot_answer(s, buf_str(&answer));
+    else
+        redis_gather(s, redis_whole_rule(l->command->name),
+                     rcbuf_from(reader_str(&saved, reader_left(&saved))));
+    buf_done(&answer);
+}
+
+static bool needs_lookup(const struct call *call)
+{
+    const struct client *c = call->client;
+
+    if (access_is_open(call->door->access) || redis_together_never(c) ||
+        (c->is_internal && job_is_exempt(c, call->command)))
+        return false;
+    const struct object_rule *rule = extension_object_rule(call->command->name);
+    return rule &&
+           (rule->allows == redis_may_use_subscription ||
+            rule->allows == redis_may_move_subscription) &&
+           !redis_user_reads_all(call);
+}
+
+bool redis_subscription_submit(const struct call *call, const struct entry *header)
+{
+    static const struct gather_rule list = {"q.feed|subscriptions", GATEWAY_READ,
+                                            redis_take_subscriptions, NULL, NULL};
+    const str words[] = {STR("q.feed"), STR("subscriptions")};
+
+    if (!needs_lookup(call) || MUTANT(access_subscription_prefix_unchecked)) return false;
+    struct slot *s = redis_slot_push(call->client, call->request_bytes);
+    struct lookup *l = redis_slot_state(s, sizeof *l);
+    struct rcbuf *verb = redis_keyless_entry(call, header);
+
+    if (call->argc > 2) buf_append_str(&s->bytes, call->argv[2]);
+    *l = (struct lookup){call->command, s->bytes.len};
+    buf_append_str(&s->bytes, rcbuf_str(verb));
+    rcbuf_unref(verb);
+    if (!level_is_linearizable(s->req.level)) s->req.level = (struct level){LEVEL_LEASE, 0};
+    s->finish = on_listed;
+    if (call->command->flags & CMD_WRITE) redis_slot_decide(s);
+    redis_gather(s, &list,
+                 redis_command_entry(call->door, false, header, 0, words, ARRAY_LEN(words)));
+    return true;
+}

@@ -1,0 +1,203 @@
+#!/usr/bin/python3
+"""Every verb on every kind of named object, by a second user. verbs.py has the table."""
+import contextlib
+import os
+import re
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+from crossing.test_definition_kinds import RECIPES, ROWS
+from lib.cluster import ROOT
+from lib.commands import read_table, select
+from lib.recipes import Site
+from lib.report import expect, run, wait_until
+from lib.resp import RespError
+from verbs import COMMAND, DATA, NOTHING, VERBS, WITHOUT_OBJECT
+
+CANARY = "CANARY"
+SAGAS = Path(ROOT, "src/model/saga/saga.lua").read_text(encoding="utf-8")
+FORGED = "#!lua name='saga'\nredis.register_function('saga_due', function() return -1 end)"
+USERS = {
+    "owner": "+@all -acl ~*",
+    "neighbour": "+@all -acl ~mine:*",
+    "application": "+@read +@write +select +at +q.explain ~mine:*",
+    # Each of these has all keys, but not together with the command, the address or the keyspace.
+    "divided": "+@all -acl ~mine:* (+ping ~*) (+@all ~* from=192.0.2.1/32) (+@all ~* keyspace=z*)",
+    "subscriber": "+select +q.feed %R~theirs:*",
+    "reader": "+select +q.feed %R~*",
+}
+REFUSED_USERS = {DATA: ("neighbour", "application", "divided"), COMMAND: ("application",),
+                 NOTHING: ()}
+WRAPPERS = [lambda words: [("MULTI",), words, ("EXEC",)],
+            lambda words: [("Q.TXN", "BEGIN"), words, ("Q.TXN", "ABORT")],
+            lambda words: [("AT", "quorum", *words)], lambda words: [("Q.EXPLAIN", *words)]]
+
+
+@contextlib.contextmanager
+def connect(site, user, keyspace):
+    with site.node(1).client() as client:
+        client.must("AUTH", user, "-")
+        client.call("SELECT", keyspace)  # a bucket cannot be selected
+        yield client
+
+
+def is_refusal(reply):
+    return isinstance(reply, RespError) and (reply.name == "NOPERM" or "can't access" in reply)
+
+
+def has_error(reply):
+    return isinstance(reply, RespError) or (isinstance(reply, list) and any(map(has_error, reply)))
+
+
+def try_verbs(site, noun, keyspace, name, owner="owner"):
+    """The owner's calls at the end show that the others were refused for their rights."""
+    calls = [([FORGED if word == "FORGED" else word for word in
+               re.sub(r"\bKEYSPACE\b", keyspace, call).replace("NAME", name).split()], need)
+             for call, need in VERBS[noun].items()]
+    for user in REFUSED_USERS[DATA]:
+        with connect(site, user, keyspace) as client:
+            for words, need in calls:
+                must_fail = user in REFUSED_USERS[need]
+                if not must_fail and need == COMMAND:
+                    continue
+                reply = client.call(*words)
+                wrapped = [client.pipeline(wrap(words)) for wrap in WRAPPERS]
+                expect(CANARY not in repr([reply, wrapped]), f"{user}: {words}: {reply} {wrapped}")
+                if must_fail:
+                    expect(is_refusal(reply), f"{user}: {words}: {reply}")
+                    expect(all(has_error(each) or "QUEUED" in each[1:2] for each in wrapped)
+                           and has_error(wrapped[0]), f"{user}: wrapped {words}: {wrapped}")
+    with connect(site, owner, keyspace) as client:
+        for words, _ in calls:
+            reply = client.call(*words)
+            expect(not is_refusal(reply), f"{owner}: {words}: {reply}")
+
+
+def has_key(arguments):
+    return any(each.type == "key" or has_key(each.parts) for each in arguments)
+
+
+def table_is_complete(site):
+    with site.node(1).client() as client:
+        table = read_table(client)
+    calls = [call.lower().split() for verbs in VERBS.values() for call in verbs]
+    tried = {name for words in calls for name in (words[0], "|".join(words[:2]))}
+    wanted = {name for name, command in table.items()
+              if name.startswith(("q.", "ft.")) and not command.is_internal
+              and not name.endswith("|help")
+              and ("admin" in command.flags or not has_key(command.arguments))}
+    wanted |= {f"fcall|{name}" for name in re.findall(r"register_function.*?'(\w+)'", SAGAS)}
+    missing = wanted - tried - select(table, WITHOUT_OBJECT)
+    missing |= {row.noun for row in ROWS} - set(VERBS)
+    expect(not missing, f"verbs.py has no row for {sorted(missing)}")
+
+
+def definition(site, row):
+    recipe = RECIPES[row.kind](site, site.add_keyspace(*RECIPES[row.kind].settings))
+    expect((reply := recipe.create()) == "OK", reply)
+    name = recipe.name
+    if row.noun == "link":  # a hub has a longer name for its edge
+        name = re.search(rf"[\w.@-]*{name}[\w.@-]*", repr(recipe.listing()))[0]
+    if row.noun in ("index", "alias"):
+        recipe.call(f"HSET {name}:{CANARY} a {CANARY}")
+    try_verbs(site, row.noun, recipe.keyspace, name)
+
+
+def other_objects(site):
+    keyspace = site.add_keyspace("partitions=hash:2", "subjects=hashtag")
+    site.quorate("topic", "create", "events")
+    with connect(site, "owner", keyspace) as owner:
+        owner.must("FUNCTION", "LOAD", SAGAS)
+        for call in ("Q.FEED BEGIN", f"Q.FEED SUBSCRIBE s theirs:{CANARY}",
+                     f"SET theirs:{CANARY}{{ann}} {CANARY}", "Q.SUM OPEN r LENGTH 1 MIN 2",
+                     f"Q.TOPIC ADD events key {CANARY}",
+                     "Q.CONSUMER CREATE p PROCESSOR from=topic:events keys=n count=yes",
+                     'FCALL saga_define 1 {saga} d {"steps":[{"name":"a","do":"a"}]}',
+                     f"FCALL saga_start 1 {{saga}} d one {CANARY}"):
+            owner.must(*call.split())
+        session = owner.must("Q.SESSION", "OPEN").decode()
+    names = {"subscription": "s", "feed": "", "round": "r", "session": session, "topic": "events",
+             "processor": "p", "saga": "one", "subject": "ann"}
+    expect({*names, *(row.noun for row in ROWS)} == set(VERBS), "a kind has no object")
+    for noun, name in names.items():
+        try_verbs(site, noun, keyspace, name, "subscriber" if noun == "subscription" else "owner")
+
+
+def own_subscription(site):
+    """Each verb of this user takes the look-up of the prefix."""
+    keyspace = site.add_keyspace("partitions=hash:2")
+    site.must(keyspace, "SET theirs:old 1")
+    with connect(site, "subscriber", keyspace) as client:
+        client.must("Q.FEED", "SUBSCRIBE", "s", "theirs:")
+        wait_until(lambda: client.must("Q.FEED", "BACKFILL", "s", 1) == 0, "the backfill ends")
+        position, changes = client.must("Q.FEED", "FETCH", "s", 0)
+        expect([change[2] for change in changes] == [b"theirs:old"], changes)
+        client.must("Q.FEED", "ACK", "s", position)
+        fetch = ("Q.FEED", "FETCH", "s", position, "ONGAP", "FAIL")
+        site.must(keyspace, "SET theirs:new 1")
+        later, changes = client.must(*fetch)
+        expect(len(changes) == 1, changes)
+        site.must(keyspace, f"Q.FEED ACK s {later.decode()}")
+        expect("TOOLATE" in client.call(*fetch), "another reader's ACK leaves no trace")
+        replies = client.pipeline([("Q.FEED", *call.split()) for call in (
+            "SUBSCRIPTIONS", "UNSUBSCRIBE s", "UNSUBSCRIBE s", "SUBSCRIPTIONS", "ACK s 0")])
+        expect(replies[0][0][0] == b"s" and replies[1:4] == ["OK", "OK", []]
+               and replies[4].name == "NOFEED", replies)
+
+
+def subscriptions_of_links_and_consumers(site):
+    source, target = site.add_keyspace(), site.add_keyspace()
+    site.must(source, "Q.FEED SUBSCRIBE link:1 k")
+    site.must(target, f"Q.CONSUMER CREATE t TRIGGER from={source}/k keys=$key copy=yes")
+    with connect(site, "reader", source) as client:
+        names = [row[0] for row in client.must("Q.FEED", "SUBSCRIPTIONS")]
+        expect(len(names) == 2, names)
+        for name in names:
+            for verb, *rest in ("ACK", 0), ("BACKFILL", 9), ("SUBSCRIBE", "k"), ("UNSUBSCRIBE",):
+                reply = client.call("Q.FEED", verb, name, *rest)
+                expect("belong" in str(reply), f"{verb} {name}: {reply}")
+
+
+def subjects_in_one_keyspace(site):
+    keyspace = site.add_keyspace("subjects=hashtag")
+    site.must(keyspace, "SET k{ann} 1")
+    site.must(keyspace, f"ACL SETUSER officer on nopass +@all ~* keyspace={keyspace}")
+    site.must(keyspace, f"ACL SETUSER clerk on nopass +@all ~mine:* keyspace={keyspace}")
+    with connect(site, "officer", keyspace) as officer, connect(site, "clerk", keyspace) as clerk:
+        expect(officer.must("Q.SUBJECT", "ERASE", "ann") == 1, "the key was not erased")
+        purge = ("Q.SUBJECT", "PURGE", officer.must("Q.SUBJECT", "MARK"))
+        expect(is_refusal(clerk.call(*purge)), "a user with some keys purges")
+        officer.must(*purge)
+
+
+CASES = [
+    ("each verb and each kind of definition has a row", table_is_complete),
+    *((f"a second user needs rights for each verb on {row.kind}",
+       lambda site, row=row: definition(site, row)) for row in ROWS),
+    ("a second user needs rights for each verb on the other objects", other_objects),
+    ("a reader of a prefix uses its subscription, and is told of a gap", own_subscription),
+    ("no other reader moves the subscription of a link or a consumer",
+     subscriptions_of_links_and_consumers),
+    ("all rights in one keyspace allow an erasure and a purge", subjects_in_one_keyspace),
+]
+
+
+def body(suite):
+    with Site(Path(suite.dir, "home")) as site, Site(Path(suite.dir, "remote")) as remote:
+        site.remote, site.origin = remote, remote.s3_address
+        for each in site, remote:
+            each.flags += ["--origin-http", site.origin, "--link-to",
+                           f"{site.redis_address},{remote.redis_address},{remote.s3_address}"]
+            each.start()
+            each.add_keyspace(name="source")
+        remote.add_keyspace("model=bucket", name="objects")
+        for user, rules in USERS.items():
+            site.must("default", f"ACL SETUSER {user} on nopass {rules}")
+        for claim, case in CASES:
+            with suite.case(claim):
+                case(site)
+
+
+if __name__ == "__main__":
+    run("object-rights", body)
