@@ -17,7 +17,7 @@ from fixture import (
     started,
     with_all_protocols,
 )
-from history import write_history
+from history import FINE, write_history, write_samples
 from lib.background import in_threads
 from lib.cluster import DIE_WITH_PARENT, ROOT, binary, run_limited
 from lib.patience import administer
@@ -29,6 +29,7 @@ LONG = bool(os.environ.get("LONG"))
 FLOORS = {"read-latency": 10e3, "write-latency": 20e3, "log-write-latency": 20e3,
           "replication-lag": 2e6, "refusals": 1, "conflicts": 10, "produce-latency": 20e3,
           "s3-latency": 50e3}
+LOG_WRITES, LOG_WRITE_LATENCY = 9, 10
 DISK, MEMORY, HINTS, GIB = 29, 24, 33, 1 << 30
 
 
@@ -76,27 +77,33 @@ def slowdown_raises_an_event(directory):
     slow, patience = cluster.node(2), SCRIPT_WATCHDOG if LONG else WATCHDOG
     delay = slow_disk(cluster, slow)
 
-    def wait_for(change, count):
+    def count_events(change):
         text = f"anomaly {change} node=2 series=log-write-latency"
-        wait_until(lambda: sum(text in e for e in anomaly_events(cluster.node(1))) > count, text,
-                   every=0.2, watchdog=patience)
+        return sum(text in event for event in anomaly_events(cluster.node(1)))
 
-    with started(cluster), writers(cluster.node(1)):
-        wait_until(lambda: sum(bool(s["log-write-latency"]) for s in samples(slow)) > 60,
-                   "60 samples with writes", every=1, watchdog=patience)
-        quiet = anomaly_events(cluster.node(1))
-        print(f"    events in 60 quiet samples: {quiet}")
-        expect(all(had_real_slowdown(cluster, e) for e in quiet), f"false alarms: {quiet}")
+    def wait_for(condition, what):
+        wait_until(condition, what, every=0.2, watchdog=patience)
 
-        slow.kill9()
-        delay(60)
-        restart(slow)  # only the history knows how fast the disk was
-        wait_for("begins", sum("begins node=2 series=log-write-latency" in e for e in quiet))
-        expect("anomaly: log-write-latency on node 2 is" in quorate(cluster.node(1), "status"),
-               "status names the node")
-        expect(slow.metric('anomaly{series="log-write-latency"}') == 1, "the metric is 1")
+    with started(cluster):
+        with writers(cluster.node(1)):
+            wait_for(lambda: sum(bool(s["log-write-latency"]) for s in samples(slow)) > 60,
+                     "60 samples with writes")
+            quiet = anomaly_events(cluster.node(1))
+            print(f"    events in 60 quiet samples: {quiet}")
+            expect(all(had_real_slowdown(cluster, e) for e in quiet), f"false alarms: {quiet}")
+
+            slow.kill9()
+            begun, ended = count_events("begins"), count_events("ends")
+            # The real history of a shared disk can be so noisy that 60 ms is no anomaly.
+            write_samples(slow, FINE, 0.2, 360, lambda _: {LOG_WRITES: 100, LOG_WRITE_LATENCY: 1e3})
+            delay(60)
+            restart(slow)
+            wait_for(lambda: count_events("begins") > begun, "the anomaly begins")
+            wait_for(lambda: "anomaly: log-write-latency on node 2 is"
+                     in quorate(cluster.node(1), "status"), "status names the node")
+            wait_for(lambda: slow.metric('anomaly{series="log-write-latency"}') == 1, "the metric")
         delay(0)
-        wait_for("ends", sum("ends node=2 series=log-write-latency" in e for e in quiet))
+        wait_for(lambda: count_events("ends") > ended, "the anomaly ends")
 
 
 def ten_simulated_minutes_are_quiet(_):

@@ -9,7 +9,7 @@ from lib.cluster import Cluster
 from lib.released import released_binary
 from lib.report import expect, wait_until
 
-RECORD_BYTES, RING, COARSE = 192, 8640, 1
+RECORD_BYTES, RING, FINE, COARSE = 192, 8640, 0, 1
 
 
 def crc32c(data):
@@ -21,18 +21,21 @@ def crc32c(data):
     return crc ^ 0xFFFFFFFF
 
 
-def write_history(node, hours, values_at):
-    """A file of coarse samples as docs/formats/metrics.md describes it. values_at maps the hours
-    before now to values by index."""
-    count = hours * 6
+def write_samples(node, ring, every, count, values_at):
+    """Replaces the file that docs/formats/metrics.md describes. values_at maps the seconds before
+    now to values by index."""
     with open(os.path.join(node.dir, "metrics"), "wb") as file:
         for number in range(1, count + 1):
-            ago = (count - number + 0.5) / 6
+            ago = (count - number + 0.5) * every
             values = [values_at(ago).get(index, float("nan")) for index in range(42)]
-            at_ms = int((time.time() - ago * 3600) * 1000)
-            body = struct.pack("<IQQ42f", 1, number, at_ms, *values)
-            file.seek((2 * ((number - 1) % RING) + COARSE) * RECORD_BYTES)
+            body = struct.pack("<IQQ42f", 1, number, int((time.time() - ago) * 1000), *values)
+            file.seek((2 * ((number - 1) % RING) + ring) * RECORD_BYTES)
             file.write(struct.pack("<I", crc32c(body)) + body)
+
+
+def write_history(node, hours, values_at):
+    """values_at takes hours."""
+    write_samples(node, COARSE, 600, hours * 6, lambda ago: values_at(ago / 3600))
 
 
 def write_until_sampled(node):
