@@ -1,6 +1,7 @@
 """pytest's set-up: the tiers, the suites as test items, and a range of ports for each worker.
 tests/README.md has the commands."""
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -80,6 +81,15 @@ def pytest_collection_modifyitems(config, items):
                 and (config.option.tier != "quick" or item.get_closest_marker("quick")))
 
     items[:] = sorted(filter(is_chosen, items), key=scripts.start_order)
+
+
+@pytest.fixture
+def tmp_path(tmp_path, request):
+    """Only a failed test keeps its directory. pytest would keep all, which fills the disk."""
+    failed_before = request.session.testsfailed
+    yield tmp_path
+    if request.session.testsfailed == failed_before:
+        shutil.rmtree(tmp_path, ignore_errors=True)
 
 
 @pytest.fixture(autouse=True)
