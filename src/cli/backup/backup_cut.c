@@ -16,6 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define LEDGER_BACKUP_LEVEL 4
+
 enum {
     ATTEMPTS_MS = 30000, /* for all of them */
     QUIET_MS = 1000,     /* attempts that fail before are not told */
@@ -135,7 +137,8 @@ bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces
 
 bool backup_is_left_out(const struct backup_cut *c, const struct json *keyspaces, u32 k)
 {
-    bool takes_ledgers = c->takes_eventual && json_get_u64(&c->cluster, 0, "version") >= 4;
+    bool takes_ledgers = c->takes_eventual &&
+                         json_get_u64(&c->cluster, 0, "version") >= LEDGER_BACKUP_LEVEL;
 
     return (!takes_ledgers && backup_uses(keyspaces, k, STORED_BACKUP_SIGNED)) ||
            backup_is_confined(c, keyspaces, k) ||
@@ -389,15 +392,13 @@ static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
     return true;
 }
 
-/* The call for the first node sends the requests of all nodes. */
-static bool ask_hold(struct backup_cut *c, u32 n, int for_ms, struct json *out)
+static void request_hold(struct backup_cut *c)
 {
     char path[128];
 
-    snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d%s", c->id, for_ms,
+    snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d%s", c->id, HOLD_MS,
              c->undrained ? "&undrained=1" : "");
-    if (!n) post_to_all(c, path);
-    return take_answer(c, n, out);
+    post_to_all(c, path);
 }
 
 /* A node of an older program drains when it is asked for a hold that it cannot give. */
@@ -418,17 +419,20 @@ static bool ask_drain(struct backup_cut *c, u32 n, int for_ms, struct json *out)
     return ask_node(c, n, "POST", path, out);
 }
 
-/* Asks all nodes to drain or to hold. False: some group has no node that does. */
-static bool gather(struct backup_cut *c, int for_ms,
-                   bool (*ask_one)(struct backup_cut *c, u32 n, int for_ms, struct json *out))
+/* Asks all nodes to drain for `drain_ms`, or to hold if that is 0. False: some group has no node
+ * that does. */
+static bool gather(struct backup_cut *c, int drain_ms)
 {
     struct json j = {0};
     bool ok = true;
 
     c->stamp = c->draining = 0;
     for (u32 i = 0; i < c->group_count; i++) c->groups[i].held = false, c->groups[i].at_count = 0;
-    for (u32 n = 0; n < c->node_count && ok; n++)
-        ok = ask_one(c, n, for_ms, &j) ? take_held(c, n, &j) : !c->is_final;
+    if (!drain_ms) request_hold(c);
+    for (u32 n = 0; n < c->node_count && ok; n++) {
+        bool has_answer = drain_ms ? ask_drain(c, n, drain_ms, &j) : take_answer(c, n, &j);
+        ok = has_answer ? take_held(c, n, &j) : !c->is_final;
+    }
     json_done(&j);
     c->has_begun |= ok;
     if (ok) backup_cut_note_absent(c);
@@ -454,7 +458,7 @@ static bool drain(struct backup_cut *c)
     nanos until = tool_now(c->env) + u64_min(++c->drains, GROWTH_MAX) * DRAIN_MS * NANOS_MS;
     struct backoff wait = {.env = c->env, .pause_ms = 2, .deadline = until};
 
-    while (gather(c, DRAIN_LEASE_MS, ask_drain)) {
+    while (gather(c, DRAIN_LEASE_MS)) {
         if (!c->draining) return true;
         if (backoff_wait(&wait)) continue;
         if (c->missing_count && c->drains >= GROWTH_MAX) c->undrained = c->draining;
@@ -462,6 +466,8 @@ static bool drain(struct backup_cut *c)
     }
     return false;
 }
+
+static bool hold(struct backup_cut *c) { return gather(c, 0); }
 
 static bool cut(struct backup_cut *c)
 {
@@ -577,10 +583,8 @@ static bool agree(struct backup_cut *c)
     c->id = (tool_random(c->env) >> 2) + 1;
     c->has_ended = false;
     c->undrained = 0;
-    if (!gather(c, 1, ask_drain)) return false;
-    if (drain(c) && gather(c, HOLD_MS, ask_hold) && cut(c) && is_same_cutting(c) &&
-        wait_for_cuts(c))
-        return true;
+    if (!gather(c, 1)) return false;
+    if (drain(c) && hold(c) && cut(c) && is_same_cutting(c) && wait_for_cuts(c)) return true;
     release(c);
     return false;
 }
