@@ -162,6 +162,14 @@ static bool warn_of_slow_repair(struct survey *s, u32 g, struct warnings *w)
     return ms > LAG_SHOWN_MS || survey_voters_of(s, g).lost;
 }
 
+static bool is_outsider(struct survey *s, u64 node, u64 group_id)
+{
+    const struct json *l = survey_local(s, node);
+    u32 row = l ? survey_replica(s, survey_place_of(s, node), group_id) : 0;
+
+    return row && json_get_true(l, row, "outside");
+}
+
 /* Only a ledger's members can admit a node, so the cluster cannot repair the group. */
 static bool warn_of_outsiders(struct survey *s, u32 g, struct warnings *w)
 {
@@ -172,9 +180,7 @@ static bool warn_of_outsiders(struct survey *s, u32 g, struct warnings *w)
 
     for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m)) {
         u64 node = json_get_u64(j, m, "node");
-        const struct json *l = survey_local(s, node);
-        u32 row = l ? survey_replica(s, survey_place_of(s, node), id) : 0;
-        if (!row || !json_get_true(l, row, "outside")) continue;
+        if (!is_outsider(s, node, id)) continue;
         bool comes = str_equal(json_get_str(j, m, "role"), STR("learner"));
         warnings_add(
             w, comes ? WARNING_NOTE : WARNING_TROUBLE, REMEDY_LEDGER_OUTSIDER, id,
@@ -224,11 +230,16 @@ static bool is_uncovered(struct survey *s, u32 g)
 }
 
 /* A forced recovery takes the votes of a ledger's surviving members. */
-static bool is_stopped_ledger(struct survey *s, u32 g)
+bool warnings_is_stopped_ledger(struct survey *s, u32 group)
 {
-    u32 removed = count_removed_voters(s, g);
+    const struct json *j = &s->groups;
+    u32 members = json_get(j, group, "members"), outsiders = 0;
 
-    return removed && 2 * removed >= survey_voters_of(s, g).all && warn_of_outsiders(s, g, NULL);
+    for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m))
+        outsiders += str_equal(json_get_str(j, m, "role"), STR("voter")) &&
+                     is_outsider(s, json_get_u64(j, m, "node"), json_get_u64(j, group, "id"));
+    return outsiders &&
+           outsiders + count_removed_voters(s, group) >= survey_voters_of(s, group).all;
 }
 
 /* The leader counts an observer among its learners, whose lag is otherwise that of a move. */
@@ -262,12 +273,9 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
                            REMEDY_GROUP_UNCOVERED);
         return true;
     }
-    if (is_stopped_ledger(s, g)) {
-        warnings_add(w, WARNING_OUTAGE,
-                     "group %lu (%.*s): the ledger has stopped, because %u of %u members were "
-                     "removed; docs/how-to/recover.md explains how to make a read-only copy",
-                     id, STR_ARG(json_get_str(j, g, "keyspace")), count_removed_voters(s, g),
-                     survey_voters_of(s, g).all);
+    if (warnings_is_stopped_ledger(s, g)) {
+        warnings_add(w, WARNING_OUTAGE, REMEDY_LEDGER_STOPPED, id,
+                     STR_ARG(json_get_str(j, g, "keyspace")));
         return true;
     }
     bool has_outsiders = !has_leader && warn_of_outsiders(s, g, w);
@@ -309,7 +317,7 @@ void warnings_of_groups(struct survey *s, struct warnings *w)
     for (u32 g = json_each(&s->groups, groups, 0); g; g = json_each(&s->groups, groups, g)) {
         warn_of_group(s, g, w);
         short_groups += count_removed_voters(s, g) && !is_uncovered(s, g) &&
-                        !is_stopped_ledger(s, g);
+                        !warnings_is_stopped_ledger(s, g);
     }
     if (short_groups)
         warnings_add(w, WARNING_TROUBLE, REMEDY_REPLICA_ON_REMOVED_NODE, short_groups,

@@ -17,3 +17,4 @@ void warnings_of_groups(struct survey *s, struct warnings *w);
 void warnings_of_definitions(const struct survey *s, struct warnings *w);
 /* Whether REMEDY_GROUP_LOST_ROWS applies to this item of `groups`. */
 bool warnings_must_give_up_rows(struct survey *s, u32 group);
+bool warnings_is_stopped_ledger(struct survey *s, u32 group);

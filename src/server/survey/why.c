@@ -405,6 +405,10 @@ static void say_ledger(const struct why *y, str keyspace)
                              : state_by_verdict(y, timely < g->count),
         STR_ARG(keyspace), well, g->count, needed);
     say_verdict(y);
+    if (warnings_is_stopped_ledger(&y->look->survey, g->item)) {
+        say(y, WHY_REMEDY, REMEDY_LEDGER_STOPPED, g->id, STR_ARG(keyspace));
+        return;
+    }
     say_missing(y, g);
     say_cuts(y);
     bool has_outsider = has_member(l, 0, VOTER_RECOVERS); /* waiting for it does not help */

@@ -228,6 +228,21 @@ def ledger_member_with_a_new_disk(site):
     ledger.replace(site, site.nodes[:3], outsider, outsider)
 
 
+@follows("LEDGER_STOPPED", nodes=4)
+def ledger_after_a_recovery(site):
+    ledger.open_ledger(site)
+    site.await_reply("OK", "SET", "a", 1, keyspace="ledger")
+    site.must("Q.PROOF", "a", keyspace="ledger")  # waits for a signed checkpoint
+    recover(site.nodes[:3])
+    site.wait_ready()
+    site.diagnosis("LEDGER_STOPPED", "ledger")
+    site.consult(site.warning("LEDGER_STOPPED"), "--skip-damaged")
+    site.output("backup", f"{site.dir}/backup", "--include", "ledger", "--skip-damaged")
+    site.quorate("restore", f"{site.dir}/backup", "ledger", "--as", "copy")
+    site.await_reply(b"1", "GET", "a", keyspace="copy")
+    site.quorate("ks", "drop", "ledger", "--yes")
+
+
 @follows("UDP_BLOCKED", nodes=2, is_started=False)
 def blocked_udp(site):
     with socket.socket(type=socket.SOCK_DGRAM) as blocker:
