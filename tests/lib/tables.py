@@ -19,15 +19,19 @@ def damage_largest_table(node, share=0.5):
     return path.name
 
 
+def damage_store(node, share):
+    """Damages a stopped node at that share of its largest table. The note is what a read of the
+    damaged block leaves (docs/formats/store.md)."""
+    notes = Path(node.dir, "store.mend")
+    notes.mkdir()
+    Path(notes, str(int(Path(damage_largest_table(node, share)).stem))).touch()
+
+
 def restart_with_damage(cluster, shares):
-    """Damages each node of `shares` at that share of its largest table, and restarts all nodes. The
-    note is what a read of the damaged block leaves (docs/formats/store.md)."""
+    """Damages each node of `shares`, and restarts all nodes."""
     cluster.stop_all()
     for number, share in shares.items():
-        node = cluster.node(number)
-        notes = Path(node.dir, "store.mend")
-        notes.mkdir()
-        Path(notes, str(int(Path(damage_largest_table(node, share)).stem))).touch()
+        damage_store(cluster.node(number), share)
     for node in cluster.nodes:
         node.start()
     for node in map(cluster.node, shares):

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "replica/part/part_internal.h"
+#include "storage/store/stash.h"
 
 err part_offline_boot(struct part *p, struct wal *lane, bool keeps_files)
 {
@@ -10,7 +11,8 @@ err part_offline_boot(struct part *p, struct wal *lane, bool keeps_files)
 
     p->members.silent = true;
     p->options.has_lost_rows = p->options.has_lost_rows && p->checkpoint.marker.index &&
-                               store_lost_rows(p->store);
+                               (store_lost_rows(p->store) ||
+                                store_stash_state(p->store) == STASH_ROWS_RETURNED);
     if (!MUTANT(recovery_discards_tail)) p->apply.target = raft_last(p->raft).index;
     if (keeps_files && p->files.segments) p->checkpoint.retry_at = NANOS_NEVER;
     return e;

@@ -1,5 +1,6 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
 #include "replica/machine/salvage.h"
+#include "storage/store/stash.h"
 #include "replica/part/transfers.h"
 
 #include "storage/store/size.h"
@@ -56,7 +57,8 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     files_attach(p);
     err e = boot_load_marker(p, p->boot.config);
     if (!e && is_anothers(p)) e = ERR_WRONG_IDENTITY;
-    if (!e && options->has_lost_rows && recounts_after_loss(p)) e = boot_recount(p, p->boot.config);
+    p->options.has_lost_rows |= store_stash_state(store) == STASH_ROWS_RETURNED;
+    if (!e && p->options.has_lost_rows && recounts_after_loss(p)) e = boot_recount(p, p->boot.config);
     if (e) {
         part_free(p);
         return e;

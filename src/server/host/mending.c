@@ -5,8 +5,10 @@
 #include "replica/machine/salvage.h"
 #include "replica/part/status.h"
 #include "server/host/host.h"
+#include "server/host/replica_stash.h"
 #include "server/self/directory.h"
 #include "storage/store/lost_keys.h"
+#include "storage/store/stash.h"
 #include "wire/remedy/remedy.h"
 
 #include <inttypes.h>
@@ -17,7 +19,8 @@ struct owner {
     replica_id replica;
     struct store *store;
     bool has_lost, is_alone;
-    bool keeps; /* those that can be read */
+    bool keeps;   /* those that can be read */
+    bool stashes; /* replica_stash.h */
 };
 
 struct mending {
@@ -73,6 +76,7 @@ struct retelling {
     node_id self;
     u64 next, reached; /* entry; that a checkpoint had */
     bool is_whole;
+    bool has_first_entry; /* since the log last began anew */
 };
 
 static void on_frame(void *context, const struct wal_replayed *r)
@@ -87,10 +91,11 @@ static void on_frame(void *context, const struct wal_replayed *r)
         if (r->frame.flags == RAFT_COMMAND && entry_op(r->payload) == ENTRY_MERGE)
             t->is_whole = false; /* what it took in is gone */
         t->next = r->frame.index + 1;
+        t->has_first_entry |= r->frame.index == 1;
         break;
     case WAL_TRUNC_SUFFIX: t->next = u64_min(t->next, r->frame.index); break;
     case WAL_CKPT: t->reached = r->frame.index; break;
-    case WAL_SNAP_DONE: t->is_whole = false; break;
+    case WAL_SNAP_DONE: t->is_whole = t->has_first_entry = false; break;
     default: break;
     }
 }
@@ -103,15 +108,23 @@ static void on_damage(void *context, const struct wal_damage *d)
 
 static void ignore_unit(void *context, const struct wal_unit_info *u) { (void)context, (void)u; }
 
-static bool is_in_log(const struct replica_host *host, const struct owner *o)
+static struct retelling read_log(const struct replica_host *host, const struct owner *o)
 {
     struct retelling t = {.owner = o, .self = host->self->config.self, .next = 1, .is_whole = true};
+
+    if (wal_inspect(host->self->env, "wal/r0", "witness", host->self->identity.disk_keys.keys,
+                    ignore_unit, on_frame, on_damage, &t))
+        t.is_whole = false;
+    return t;
+}
+
+static bool is_in_log(const struct replica_host *host, const struct owner *o)
+{
     const struct replica_row *row = replicas_find(&host->replicas, o->part);
 
     if (row && row->refills) return false; /* the log began with a loss */
-    err e = wal_inspect(host->self->env, "wal/r0", "witness", host->self->identity.disk_keys.keys,
-                        ignore_unit, on_frame, on_damage, &t);
-    return !e && t.is_whole && t.next > 1 && t.next > t.reached;
+    struct retelling t = read_log(host, o);
+    return t.is_whole && t.next > 1 && t.next > t.reached;
 }
 
 /* ---- what becomes of them ---- */
@@ -146,9 +159,12 @@ static u32 judge(struct mending *m)
         o->is_alone = o->has_lost && !(row && row->deleting) && !has_others(m->host, o) &&
                       !is_in_log(m->host, o);
         /* Of the core a part is worth nothing: a keyspace that it does not name is gone. */
-        o->keeps = o->is_alone && o->part != PART_CORE && !store_lost_state(o->store);
+        bool is_usable = o->part != PART_CORE && !store_lost_state(o->store);
         /* Nor is a part of the index of segment files: it no longer says where extents begin. */
-        o->keeps &= !row || row->machine != REPLICA_TOPIC;
+        is_usable &= !row || row->machine != REPLICA_TOPIC;
+        o->keeps = o->is_alone && is_usable;
+        o->stashes = m->level >= STASH_LEVEL && o->has_lost && is_usable && row && !row->deleting &&
+                     !replica_traits(row->machine)->has_own_log && !is_in_log(m->host, o);
         o->keeps |= m->level >= SALVAGE_LEVEL && is_salvaged(m->host, o, row);
         alone += o->is_alone;
     }
@@ -233,6 +249,17 @@ static void say_accepted(const struct mending *m)
     buf_done(&b);
 }
 
+static bool stash(const struct replica_host *host, const struct owner *o)
+{
+    if (store_stash_state(o->store) == STASH_HOLDS_ROWS) return true; /* since an earlier start */
+    err e = replica_stash(host, o->part, o->store);
+    if (e)
+        env_log(host->self->env, LOG_ERROR,
+                "the readable rows cannot be kept for quorate recover: %s part=%" PRIu64,
+                err_text(e), o->part);
+    return !e;
+}
+
 static err erase_lost(struct mending *m)
 {
     err e = OK;
@@ -247,12 +274,18 @@ static err erase_lost(struct mending *m)
                 "rows damaged: some rows cannot be read, so this replica drops all its rows and "
                 "rebuilds them from its log or its leader part=%" PRIu64,
                 o->part);
-        e = store_erase(o->store);
+        if (!o->stashes || !stash(m->host, o)) e = store_erase(o->store);
     }
     return e;
 }
 
-err mending_boot(struct replica_host *host, u32 level, char *problem, size_t size)
+static void mending_done(struct mending *m)
+{
+    for (u32 i = 0; i < m->count; i++) store_free(m->owners[i].store);
+    mem_free(m->owners);
+}
+
+static err repair_store(struct replica_host *host, u32 level, char *problem, size_t size)
 {
     struct mending m = {.host = host, .level = level};
     struct kvs *k = host->kvs;
@@ -270,12 +303,36 @@ err mending_boot(struct replica_host *host, u32 level, char *problem, size_t siz
     if (alone && !e && !host->is_offline) say_accepted(&m);
     if (!e) e = k->ops->mend(k);
     if (!e) e = erase_lost(&m);
-    for (u32 i = 0; i < m.count; i++) store_free(m.owners[i].store);
-    mem_free(m.owners);
+    mending_done(&m);
     if (e && !problem[0])
         snprintf(problem, size, "the store is damaged, and cannot be repaired: %s",
                  k->ops->problem(k));
     return e;
+}
+
+/* A replica that has begun to resync from its leader's log continues from that log. */
+static err return_stashes(struct replica_host *host)
+{
+    struct mending m = {.host = host};
+    err e = OK;
+
+    find_owners(&m);
+    for (u32 i = 0; i < m.count && !e; i++) {
+        const struct owner *o = &m.owners[i];
+        if (store_stash_state(o->store) != STASH_HOLDS_ROWS || read_log(host, o).has_first_entry)
+            continue;
+        e = store_unstash(o->store);
+        if (e == ERR_STALE || e == ERR_CORRUPT) e = OK; /* the replica stays empty */
+    }
+    mending_done(&m);
+    return e;
+}
+
+err mending_boot(struct replica_host *host, u32 level, char *problem, size_t size)
+{
+    err e = repair_store(host, level, problem, size);
+
+    return e || !host->is_offline ? e : return_stashes(host);
 }
 
 err mending_end(struct replica_host *host)

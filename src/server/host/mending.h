@@ -8,7 +8,8 @@
 struct replica_host;
 
 /* Before any replica is made. From level 4 on, eventual replicas and registers keep their readable
- * rows. Other replicas that lost a row drop all rows, and are rebuilt from their logs or resynced.
+ * rows. Other replicas that lost a row drop or stash all rows, and are rebuilt from their logs or
+ * resynced. An offline host takes stashed rows back.
  * Where nobody else has it, ERR_NOT_FOUND with the ways out, and nothing was
  * changed; unless an operator accepts the loss: then they go on with the rows that can be read. */
 MUST_USE err mending_boot(struct replica_host *host, u32 level, char *problem, size_t size);

@@ -4,10 +4,12 @@
 #include "replica/part/offline.h"
 #include "replica/part/status.h"
 #include "server/host/mending.h"
+#include "server/host/replica_stash.h"
 #include "server/node/engines.h"
 #include "server/node/models.h"
 #include "server/node/node_state.h"
 #include "storage/segments/pool.h"
+#include "storage/store/stash.h"
 
 #define IDLE_TURNS 3 /* a replica may take a turn to notice the end of a job */
 
@@ -112,12 +114,27 @@ static void on_unit(void *context, const struct wal_unit_info *u)
     if (u->valid) ((struct offline_node *)context)->unread_frames += u->frames;
 }
 
+static bool has_stashed_log(struct part *p)
+{
+    return p && store_stash_state(part_store(p)) == STASH_ROWS_RETURNED;
+}
+
+static err replay_stashes(struct parts *parts)
+{
+    err e = OK;
+
+    for (u32 i = 0; i < parts_count(parts) && !e; i++)
+        if (has_stashed_log(parts_at(parts, i)->part))
+            e = replica_replay_stash(parts_at(parts, i)->part);
+    return e;
+}
+
 static void on_frame(void *context, const struct wal_replayed *r)
 {
     struct offline_node *o = context;
 
     o->unread_frames--;
-    parts_on_replay(o->host->parts, r);
+    if (!has_stashed_log(offline_find(o, r->frame.part))) parts_on_replay(o->host->parts, r);
 }
 
 static void on_damage(void *context, const struct wal_damage *d)
@@ -333,6 +350,7 @@ err offline_replay(struct offline_node *o)
     err e = host_open_store(o->host, &calls, &(struct parts_ways){.free = gateway_free},
                             problem->text, sizeof problem->text);
     if (!e && !o->is_dry_run) e = mending_end(o->host); /* a report needs to know the damage */
+    if (!e) e = replay_stashes(o->host->parts);
     if (e) return e;
     segment_pool_keep_in_memory(parts_segment_pool(o->host->parts));
     e = wal_inspect(self->env, "wal/r0", "witness", self->identity.disk_keys.keys, on_unit,

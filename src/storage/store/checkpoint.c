@@ -394,6 +394,7 @@ struct store_checkpoint *store_freeze(struct store *s, const struct kvs_row *loc
     assert(!s->installing);
     assert(!s->moments.active);
     store_settle_all(s); /* nothing to do for a caller that asked store_checkpoint_running */
+    stash_drop(s);
 
     struct checkpoint *c = mem_zalloc(sizeof *c);
     c->outer.store = s;

@@ -54,6 +54,11 @@ void page_key_append(struct buf *out, bool by_key, u32 keyspace, const struct st
 /* The local rows of a partition. Appends to `b`; the range borrows from it. */
 void local_range_put(struct buf *b, u64 part, struct kvs_range *out);
 
+/* ---- stash.c ---- */
+
+void stash_load(struct store *s);
+void stash_drop(struct store *s); /* with the next checkpoint */
+
 /* ---- row.c ---- */
 
 enum row_kind { ROW_VALUE, ROW_TOMBSTONE };
@@ -399,6 +404,7 @@ struct store {
     bool holds_companion_rows;   /* from a split until store_hand_over */
     struct id_set dropped_later; /* dropped meanwhile: their tables go with store_hand_over */
     err broken; /* the row could not be read */
+    u8 stash;   /* enum store_stash_state */
 
     /* front.c */
     struct buf key, value, edited; /* scratch */

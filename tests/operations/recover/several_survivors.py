@@ -11,7 +11,7 @@ from lib.kafka_txn import Producer, committed_values
 from lib.patience import administer
 from lib.recover import command, losses, recover, reports
 from lib.report import expect, wait_until
-from lib.tables import load_beyond_log, restart_with_damage
+from lib.tables import damage_store, load_beyond_log, restart_with_damage
 from lib.topics import equal
 
 
@@ -203,12 +203,34 @@ def started_corrupt_replicas(directory):
         site.warning("GROUP_LOST_ROWS")
         site.kill_all()
         text = command(site.node(1), "plan", *reports(site.nodes[:2]))
-        expect("data: no survivor" in text, text)
+        expect("without its unreadable rows" in text, text)
         plan = recover(site.nodes, "--use-damaged")
         equal([g["sources"] for g in plan["groups"] if g["keyspace"] == "data"], [[3]])
         site.wait_ready()
         site.await_replicas(3)
         expect(site.values("data", rows) == list(rows.values()), "rows are lost")
+
+
+def started_corrupt_survivor(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        rows = load_beyond_log(site)
+        survivor = site.node(1)
+        site.node(3).kill9()
+        site.await_reply("OK", "SET", "in-log", "only", keyspace="data")
+        site.kill_all()
+        damage_store(survivor, 0.5)
+        for _ in range(2):
+            survivor.start()
+            wait_until(survivor.serving, "the damaged node starts")
+            survivor.kill9()
+        plan = recover([survivor])
+        expect("without its unreadable rows" in str(losses(plan, "damaged")), plan)
+        site.wait_ready()
+        kept = sum(a == b for a, b in zip(site.values("data", rows), rows.values(), strict=True))
+        expect(90 <= kept < 100, f"{kept} of 100 keys are left")
+        equal(site.must("GET", "in-log", keyspace="data"), b"only")
+        equal(site.must("DBSIZE", keyspace="data"), kept + 1)
 
 
 def corrupt_replicas(directory):
@@ -243,6 +265,7 @@ CASES = [
     ("committed offsets are clamped, and Kafka transactions end", kafka_state),
     ("two corrupt replicas keep their readable rows beside a lagging third", corrupt_replicas),
     ("an intact third is chosen after two corrupt nodes have started", started_corrupt_replicas),
+    ("a corrupt survivor that has started keeps its rows and its log", started_corrupt_survivor),
     ("survivors unite after a skipped apply", partial(different_reports, mistake=apply_on_first)),
     ("survivors unite after different plans", partial(different_reports, mistake=apply_other_sets)),
     ("survivors unite after separate runs", partial(different_reports, mistake=run_separately)),
