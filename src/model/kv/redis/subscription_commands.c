@@ -160,8 +160,14 @@ void cmd_q_feed_ack(struct kv_call *c)
     struct change_place place;
 
     if (!s || !kv_read_position(c->argv[3], &place, &c->w)) return;
+    if (c->argc > 5 || (c->argc == 5 && !str_is_word(c->argv[4], "committed"))) {
+        resp_error(&c->w, "ERR wrong number of arguments for 'q.feed|ack' command");
+        return;
+    }
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
-    subscription_acknowledge(s, change_place_compare(&place, &end) < 0 ? place : end);
+    if (change_place_compare(&place, &end) > 0) place = end;
+    subscription_acknowledge(s, place);
+    if (c->argc == 5) subscription_commit(s, place);
     kv_reply_ok(c);
 }
 

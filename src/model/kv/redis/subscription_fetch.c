@@ -214,15 +214,18 @@ static bool find_next_change(void *position, const struct changes_entry *e)
 }
 
 /* Triggers and processors acknowledge only what their cursor has passed. So an acknowledged change
- * after the cursor proves in a single partition that the cursor was rolled back. Position 0 is no
- * cursor, and asks for the unacknowledged changes. */
+ * after the cursor proves in a single partition that the cursor was rolled back, also where an
+ * earlier release has committed no position. Position 0 is no cursor, and asks for the
+ * unacknowledged changes. */
 static bool skips_change(const struct feed_subscription *s, const struct kv *kv,
                          struct change_place cursor)
 {
-    struct change_place next = cursor;
+    struct change_place next = cursor, committed = subscription_committed(s);
 
     if (!cursor.hlc && !cursor.nth) return false;
-    return s->refuses_writes && str_begins(s->name, STR(SUBSCRIPTION_CONSUMER_PREFIX)) &&
+    if (change_place_compare(&cursor, &committed) < 0) return true;
+    return change_place_compare(&cursor, &s->acknowledged) < 0 && s->refuses_writes &&
+           str_begins(s->name, STR(SUBSCRIPTION_CONSUMER_PREFIX)) &&
            !changes_visit(&s->log, kv, &cursor, find_next_change, &next) &&
            change_place_compare(&next, &s->acknowledged) <= 0;
 }
@@ -238,7 +241,7 @@ void cmd_q_feed_fetch(struct kv_call *c)
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
     struct fetching f = {c, {&records, c->w.proto}, request.after, .count_max = request.count};
     bool is_behind = change_place_compare(&f.after, &s->acknowledged) < 0;
-    if (is_behind && skips_change(s, c->machine->kv, f.after)) {
+    if (skips_change(s, c->machine->kv, f.after)) {
         resp_error(&c->w, KV_FETCH_HAS_GAP);
         return;
     }

@@ -2,6 +2,7 @@
  *
  *   key 'i' | name_len:u8 | name | 'b'     the settings and the progress, as `encode` writes them
  *   key 'i' | name_len:u8 | name | 'c'...  the rows of its log
+ *   key 'i' | name_len:u8 | name | 'm'     the committed position
  *   key 'i' | name_len:u8 | name | 'p'...  pieces that a restore has staged */
 #include "model/kv/redis/subscriptions.h"
 
@@ -257,6 +258,26 @@ void subscription_acknowledge(struct feed_subscription *s, struct change_place p
     subscription_save(s);
 }
 
+struct change_place subscription_committed(const struct feed_subscription *s)
+{
+    str row;
+
+    if (!kept_find(&s->log.rows, SUBSCRIPTION_COMMITTED_KEY, &row)) return (struct change_place){0};
+    struct reader r = reader_of(row);
+    return change_place_decode(&r);
+}
+
+void subscription_commit(struct feed_subscription *s, struct change_place place)
+{
+    struct change_place committed = subscription_committed(s);
+    struct buf row = {0};
+
+    if (change_place_compare(&place, &committed) <= 0) return;
+    change_place_encode(&place, &row);
+    kept_put(&s->log.rows, SUBSCRIPTION_COMMITTED_KEY, buf_str(&row));
+    buf_done(&row);
+}
+
 /* If the latest change was dropped, a replica that has restarted knows only its time. */
 struct change_place subscription_pending_end(struct feed_subscription *s)
 {
@@ -442,10 +463,11 @@ err subscriptions_restore(struct kv_machine *m, str key, str value)
     struct feed_subscription *s = find_or_add(m, name);
     bool is_settings = str_equal(rest, SUBSCRIPTION_SETTINGS_KEY);
     bool is_staged = rest.at[0] == SUBSCRIPTION_STAGED_LETTER && changes_piece_is_whole(value);
-    err e = is_staged     ? OK
+    bool is_opaque = is_staged || str_equal(rest, SUBSCRIPTION_COMMITTED_KEY);
+    err e = is_opaque     ? OK
             : is_settings ? subscription_decode(value, s)
                           : changes_log_restore(&s->log, rest, value);
-    if (!e && (is_settings || is_staged)) kept_restore(&s->log.rows, rest, value);
+    if (!e && (is_settings || is_opaque)) kept_restore(&s->log.rows, rest, value);
     renew_watches(m);
     return e;
 }
@@ -479,6 +501,7 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
                   struct feed_subscription *other)
 {
     struct kept staged = {0}, others = {0};
+    struct change_place committed = subscription_committed(s);
 
     kept_replace(&staged, &s->log.rows, SUBSCRIPTION_STAGED_LETTER);
     kept_replace(&others, &other->log.rows, SUBSCRIPTION_STAGED_LETTER);
@@ -489,6 +512,8 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
     if (others.bytes) changes_log_set_limits(&s->log, s->log.bytes_max + others.bytes, s->log.gone);
     kept_done(&staged);
     kept_done(&others);
+    subscription_commit(s, committed);
+    subscription_commit(s, subscription_committed(other));
     unite_backfills(&s->backfill, &other->backfill);
     if (change_place_compare(&other->acknowledged, &s->acknowledged) < 0)
         s->acknowledged = other->acknowledged;

@@ -227,6 +227,27 @@ TEST(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded)
     end();
 }
 
+TEST(subscriptions, refuse_a_position_before_the_committed_one_after_a_merge)
+{
+    subscribe(&f, "");
+    split_rows(&f, &g);
+    apply(&g, "SET a 1");
+    CHECK_FETCHES(&g, &reader, "set a - [string 0 1] 0");
+    struct follower rolled_back = reader;
+    g.now_us += 10;
+    apply(&g, "SET a 2");
+    CHECK_FETCHES(&g, &reader, "set a [string 0 1] [string 0 2] 0");
+    char line[160];
+    snprintf(line, sizeof line, "Q.FEED ACK s %s COMMITTED", reader.place);
+    CHECK_STR(apply(&g, line), "+OK\r\n");
+    merge_rows(&f, &g);
+    restart_from(&f, &disk);
+    snprintf(line, sizeof line, "Q.FEED FETCH s %s", rolled_back.place);
+    CHECK(contains(read_now(&f, line), "-TOOLATE"));
+    CHECK_FETCHES(&f, &reader, "");
+    end();
+}
+
 TEST(subscriptions, that_one_side_lacks_end_at_a_merge)
 {
     subscribe(&f, "");
@@ -419,6 +440,7 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, have_a_barrier_that_waits_for_prepared_transactions),
           RUN(subscriptions, return_each_change_once_after_a_split_and_a_merge),
           RUN(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded),
+          RUN(subscriptions, refuse_a_position_before_the_committed_one_after_a_merge),
           RUN(subscriptions, that_one_side_lacks_end_at_a_merge),
           RUN(subscriptions, place_new_changes_after_a_backup_from_a_later_time),
           RUN(backfill, is_broken_by_a_merge_unless_both_sides_are_done),
