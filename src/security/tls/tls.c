@@ -124,6 +124,8 @@ static bool load_trusted(struct tls_context *c, const struct tls_options *o, cha
         sk_X509_NAME_pop_free(names, X509_NAME_free);
         return refuse_file(problem, size, "authority", o->ca);
     }
+    /* An intermediate authority in the file is trusted without its root. */
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c->ssl), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_client_CA_list(c->ssl, names); /* clients choose among their certificates by it */
     c->authority_life = certificate_authority_life(SSL_CTX_get_cert_store(c->ssl));
     return true;
