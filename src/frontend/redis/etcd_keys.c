@@ -48,6 +48,13 @@ static bool uses_no_keys(const struct redis_command *cmd)
         "readwrite", "reset",   "role",   "select",  "sentinel", "slowlog", "time", "unwatch"};
     str container = str_from(cmd->name, strcspn(cmd->name, "|"));
 
+    /* These are about the cluster, and the home of etcd's root is an etcd keyspace. */
+    static const char *const of_cluster[] = {"q.consumer|keyspaces", "q.link|create",
+                                             "q.link|drop",          "q.link|promote",
+                                             "q.link|status",        "q.link|switch"};
+
+    for (size_t i = 0; i < ARRAY_LEN(of_cluster); i++)
+        if (strcmp(cmd->name, of_cluster[i]) == 0) return true;
     if (cmd->flags & CMD_PUBSUB) return true;
     if (str_equal(container, STR("cluster"))) return !strstr(cmd->name, "keysinslot");
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
