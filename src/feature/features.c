@@ -11,6 +11,7 @@
 #include "frontend/etcd/door.h"
 #include "frontend/kafka/door.h"
 #include "frontend/logs/log_topic.h"
+#include "frontend/oidc/oidc.h"
 #include "frontend/redis/door.h"
 #include "frontend/s3/door.h"
 #include "frontend/traces/traces_door.h"
@@ -63,6 +64,7 @@ static const struct row rows[] = {
     FEATURE("link-buckets", &link_buckets_service, NONE("Q.LINK defines them"),
             NONE("a bucket has no Redis clients"), NONE("a bucket has no Redis clients"),
             link_buckets_put_metrics, NONE("they are listed among the links")),
+    FRONTEND(&oidc_door_ops),
     FRONTEND(&log_topic_door_ops),
 };
 /* clang-format on */

@@ -154,6 +154,13 @@ const char *who_password(void)
     return who_here.has_password ? who_here.password : getenv("QUORATE_PASSWORD");
 }
 
+const char *who_secret(void)
+{
+    const char *token = getenv("QUORATE_TOKEN");
+
+    return who_password() || !token || !token[0] ? who_password() : token;
+}
+
 void who_put(struct buf *value)
 {
     const char *secret = who_password(), *token = getenv("QUORATE_TOKEN");
@@ -164,7 +171,7 @@ void who_put(struct buf *value)
 
 u32 who_enter(struct buf *out)
 {
-    const char *name = who_name(), *secret = who_password();
+    const char *name = who_name(), *secret = who_secret();
 
     if (!secret) return 0;
     buf_printf(out, "*3\r\n$4\r\nAUTH\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n", strlen(name), name,

@@ -187,12 +187,26 @@ const struct setting settings_table[SETTING_COUNT] = {
                         "audit log of refusals and changes, one JSON object per line; check it with quorate audit verify; SIGHUP reopens "
                         "the file"},
     [SET_JWT_KEY_FILE] = {"jwt-key-file", KIND_TEXT, FOR_START, "FILE", NULL, 0, 0, doors,
-                          "keys that verify JSON web tokens on the admin port: a JWKS, PEM public keys (RSA, P-256), or a secret of 32 "
+                          "keys that verify JSON web tokens: a JWKS, PEM public keys (RSA, P-256), or a secret of 32 "
                           "bytes"},
     [SET_JWT_AUDIENCE] = {"jwt-audience", KIND_TEXT, FOR_START, "TEXT", NULL, 0, 0, doors, "value required in a token's `aud` claim (default: "
                                                                                            "no such claim, or quorate)"},
     [SET_JWT_ISSUER] = {"jwt-issuer", KIND_TEXT, FOR_START, "TEXT", NULL, 0, 0, doors, "value required in a token's `iss` claim"},
     [SET_JWT_USER_CLAIM] = {"jwt-user-claim", KIND_TEXT, FOR_START, "NAME", "sub", 0, 0, doors, "token claim that holds the user name"},
+    [SET_JWT_ROLE_CLAIM] = {"jwt-role-claim", KIND_TEXT, FOR_START, "NAME", NULL, 0, 0, doors,
+                            "token claim whose values name roles, like groups or realm_access.roles"},
+    [SET_OIDC_ISSUER] = {"oidc-issuer", KIND_TEXT, FOR_START, "URL", NULL, 0, 0, doors,
+                         "OpenID Connect provider whose tokens log in; the node fetches its keys"},
+    [SET_USER_CHANGES] = {"user-changes", KIND_CHOICE, FOR_START, "any|metadata", "any", 0, 0, doors,
+                          "which nodes may change users: any, or those with a replica of the metadata service"},
+    [SET_REDIS_ANONYMOUS_USER] = {"redis-anonymous-user", KIND_TEXT, FOR_START, "NAME", NULL, 0, 0, doors,
+                                  "serve Redis clients without credentials as this user, also on other hosts"},
+    [SET_ETCD_ANONYMOUS_USER] = {"etcd-anonymous-user", KIND_TEXT, FOR_START, "NAME", NULL, 0, 0, doors,
+                                 "serve etcd clients without credentials as this user, also on other hosts"},
+    [SET_KAFKA_ANONYMOUS_USER] = {"kafka-anonymous-user", KIND_TEXT, FOR_START, "NAME", NULL, 0, 0, doors,
+                                  "serve Kafka clients without credentials as this user, also on other hosts"},
+    [SET_S3_ANONYMOUS_USER] = {"s3-anonymous-user", KIND_TEXT, FOR_START, "NAME", NULL, 0, 0, doors,
+                               "serve S3 clients without credentials as this user, also on other hosts"},
     [SET_LOG_TOPIC] = {"log-topic", KIND_TEXT, BOTH | PASSED_ON, "TOPIC", NULL, 0, 0, looking,
                        "topic that gets a copy of each log line, like __logs"},
     [SET_TRACE_TO] = {"trace-to", KIND_TEXT, BOTH | PASSED_ON, "URL", NULL, 0, 0, looking,

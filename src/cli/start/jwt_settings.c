@@ -1,6 +1,7 @@
 #include "cli/start/jwt_settings.h"
 
 #include "cli/common/read_file.h"
+#include "frontend/oidc/oidc.h"
 #include "runtime/env/env_real.h"
 #include "security/jwt/jwt.h"
 
@@ -45,14 +46,37 @@ static struct jwt *read_keys(const char *path, const struct jwt_claims *claims, 
     return NULL;
 }
 
+static const char *use_provider(const struct settings *s, struct jwt_claims claims,
+                                struct node_config *c)
+{
+    struct oidc_url url;
+
+    if (settings_text(s, SET_JWT_KEY_FILE) || claims.issuer)
+        return "--oidc-issuer replaces --jwt-key-file and --jwt-issuer: remove them";
+    claims.issuer = settings_text(s, SET_OIDC_ISSUER);
+    if (!oidc_url_parse(str_of(claims.issuer), &url) || strpbrk(claims.issuer, "?#"))
+        return "--oidc-issuer must be https://HOST[:PORT][/PATH]; http:// is only for loopback";
+    /* A provider also signs tokens for other services. */
+    if (!claims.audience || !claims.audience[0]) claims.audience = JWT_AUDIENCE_DEFAULT;
+    c->jwt = jwt_new_for_provider(&claims);
+    return NULL;
+}
+
 bool jwt_settings_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
 {
     const char *path = settings_text(s, SET_JWT_KEY_FILE);
     const struct jwt_claims claims = {.audience = settings_text(s, SET_JWT_AUDIENCE),
                                       .issuer = settings_text(s, SET_JWT_ISSUER),
-                                      .user = settings_text(s, SET_JWT_USER_CLAIM)};
+                                      .user = settings_text(s, SET_JWT_USER_CLAIM),
+                                      .roles = settings_text(s, SET_JWT_ROLE_CLAIM)};
+    const char *why = NULL;
 
-    if (!path) return true;
+    if (settings_text(s, SET_OIDC_ISSUER))
+        why = use_provider(s, claims, c);
+    else if (claims.roles && !path)
+        why = "--jwt-role-claim needs --oidc-issuer or --jwt-key-file";
+    if (why) (void)snprintf(problem, size, "%s", why);
+    if (why || !path) return !why;
     c->jwt = read_keys(path, &claims, problem, size);
     return c->jwt != NULL;
 }
@@ -101,8 +125,7 @@ void jwt_settings_reload(const struct settings *s, const struct node_config *c, 
         log_keys(env, c->jwt);
         return;
     }
-    /* jwt_settings_from made the object; it is constant only to the node. */
-    *state = (struct jwt_reload){.path = path, .in_use = (struct jwt *)(uintptr_t)c->jwt};
+    *state = (struct jwt_reload){.path = path, .in_use = c->jwt};
     env_real_reload(env,
                     &(struct env_reload){
                         .paths = {path}, .read = on_read, .apply = on_apply, .context = state});

@@ -1,4 +1,4 @@
-/* --jwt-key-file and its kin: whose tokens the admin port believes. */
+/* --oidc-issuer and the --jwt settings: whose tokens log in. */
 #pragma once
 
 #include "cli/common/settings.h"

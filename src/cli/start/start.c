@@ -416,7 +416,8 @@ static int start(const struct settings *s, int argc, char **argv)
     snprintf(place.path, sizeof place.path, "%s/store", dir);
     r.store = place.path;
     struct master_key master = {.file = settings_text(s, SET_MASTER_KEY_FILE), .command = settings_text(s, SET_MASTER_KEY_COMMAND)};
-    options.tls.strangers = config.traces.by_tls || config.saga_http[0] || config.origin_http[0] || config.link_to[0];
+    options.tls.strangers = config.traces.by_tls || config.saga_http[0] || config.origin_http[0] || config.link_to[0] ||
+                            settings_text(s, SET_OIDC_ISSUER);
     options.tls.link_ca = settings_text(s, SET_LINK_CA);
     if (master.file || master.command) {
         keep_memory_off_disk();

@@ -7,7 +7,9 @@
 #include "feature/consumers/feature.h"
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/rights.h"
 #include "model/core/hidden.h"
+#include "server/access/tokens.h"
 
 #define START_POLL (5 * NANOS_MS)
 
@@ -228,6 +230,17 @@ static bool serve_create(struct catalogue_request *r)
     return ok;
 }
 
+/* A consumer runs as its owner, long after a token has expired. False: the error is written. */
+static bool check_owner(struct call *call)
+{
+    const struct principal *p = redis_principal(call->client);
+
+    if (!p->bearer || access_credentials_id(call->door->access, p->name)) return true;
+    resp_error(&call->w, "NOPERM the owner of a consumer must be a stored user: give the user of "
+                         "ACL WHOAMI its rights with `quorate user set`");
+    return false;
+}
+
 void door_q_consumer_create(struct call *call)
 {
     enum consumer_type type = consumer_type_named(call->argv[3]);
@@ -236,7 +249,7 @@ void door_q_consumer_create(struct call *call)
         resp_error(&call->w, "ERR the type is TRIGGER, VIEW or PROCESSOR");
         return;
     }
-    if (!catalogue_check_size(call, "a definition")) return;
+    if (!check_owner(call) || !catalogue_check_size(call, "a definition")) return;
     struct buf text = {0};
     consumer_encode(type, env_random(call->door->env), call->argv + 4, call->argc - 4, &text);
     start_with_text(call, serve_create, buf_str(&text));
@@ -287,7 +300,11 @@ static bool serve_control(struct catalogue_request *r)
 
 static void control(struct call *call, str verb) { start_with_text(call, serve_control, verb); }
 
-void door_q_consumer_adopt(struct call *call) { control(call, STR("adopt")); }
+void door_q_consumer_adopt(struct call *call)
+{
+    if (check_owner(call)) control(call, STR("adopt"));
+}
+
 void door_q_consumer_pause(struct call *call) { control(call, STR("pause")); }
 void door_q_consumer_rebuild(struct call *call) { control(call, STR("rebuild")); }
 void door_q_consumer_resume(struct call *call) { control(call, STR("resume")); }

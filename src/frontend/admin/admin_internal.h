@@ -14,11 +14,11 @@
 #include "wire/json/json.h"
 
 #define ADMIN_CONNECTIONS_MAX 64u
-#define ADMIN_HEAD_BYTES_MAX  (8 * KIB) /* request line and headers */
+#define ADMIN_HEAD_BYTES_MAX  (32 * KIB) /* request line and headers */
 #define ADMIN_URL_BYTES_MAX   1024
 /* Of a POST: parameters. A restore sends a user's longest possible rule, percent-encoded. */
 #define ADMIN_BODY_BYTES_MAX  (3 * CORE_RULES_BYTES_MAX + KIB)
-#define ADMIN_CREDENTIALS_MAX (4 * KIB) /* what stands behind Authorization */
+#define ADMIN_CREDENTIALS_MAX (25 * KIB) /* what stands behind Authorization */
 #define ADMIN_PARAMS_MAX      64 /* a restore creates a topic with all its settings */
 /* What the nodes of all releases accept. */
 #define ADMIN_RELEASED_PARAMS_MAX     40

@@ -310,7 +310,7 @@ TEST(admin, limits_the_length_of_paths_and_headers)
     CHECK(got_start(a, "HTTP/1.1 414 URI Too Long\r\n"));
     CHECK(a->asked_to_close);
     fixture_send(f, b, "GET /healthz HTTP/1.1\r\n");
-    for (u32 i = 0; i < 200 && !b->asked_to_close; i++)
+    for (u32 i = 0; i < 800 && !b->asked_to_close; i++)
         fixture_send(f, b, "X: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n");
     CHECK(got_start(b, "HTTP/1.1 431 Request Header Fields Too Large\r\n"));
     CHECK(b->asked_to_close);

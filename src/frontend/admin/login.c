@@ -28,6 +28,7 @@ static void on_login(struct access_login *l)
     struct admin_client *c = CONTAINER_OF(l, struct admin_client, login.access);
 
     c->login.reason = l->reason;
+    c->login.why = l->why;
     c->login.is_awaited = false;
     admin_http_known(c);
 }
@@ -36,9 +37,9 @@ static void on_login(struct access_login *l)
 static bool take_credentials(struct admin_client *c)
 {
     c->login.access.done = on_login;
-    bool is_known = node_http_login(c->door->node, &c->http.stream,
-                                    str_from(c->credentials, c->credentials_bytes),
-                                    &c->login.access, &c->principal, &c->login.why);
+    bool is_known = node_http_login(c->door->node, str_from(c->credentials, c->credentials_bytes),
+                                    &c->login.access, &c->principal);
+    c->login.why = c->login.access.why;
     c->login.is_awaited = !is_known;
     c->login.reason = is_known ? c->login.access.reason : AUTH_PASSWORD_WRONG;
     return is_known;
@@ -65,7 +66,7 @@ bool admin_login(struct admin_client *c)
         is_known = take_credentials(c);
     else if (!is_open)
         take_certificate(c);
-    auth_wipe(c->credentials, sizeof c->credentials);
+    auth_wipe(c->credentials, c->credentials_bytes);
     c->credentials_bytes = 0;
     return is_known;
 }
@@ -86,7 +87,9 @@ static void refuse(struct admin_request *r, enum auth_reason reason, str what)
 
     switch (reason) {
     case AUTH_NO_MAP:
-        if (node_is_forming(r->door->node))
+        if (r->client->login.why)
+            admin_refuse(out, 503, "LOADING", "%s", r->client->login.why);
+        else if (node_is_forming(r->door->node))
             admin_refuse(out, 503, "NOTFOUNDED",
                          "the cluster is not founded yet: all founding members must start once; "
                          "quorate status lists the missing nodes");

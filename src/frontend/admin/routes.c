@@ -17,6 +17,7 @@
 #include "frontend/admin/topics.h"
 #include "frontend/admin/verdict.h"
 #include "model/core/definitions.h"
+#include "server/access/proposers.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -528,7 +529,7 @@ void admin_redirect(struct admin_request *r, const struct core_node *node, const
 
 bool admin_belongs_elsewhere(struct admin_request *r, const struct core *map, const struct core_command *cmd)
 {
-    const struct core_node *other = core_may_propose(map, r->door->self->config.self, cmd) ? NULL : core_whom_to_ask(map);
+    const struct core_node *other = access_may_propose(r->door->self, map, r->door->self->config.self, cmd) ? NULL : core_whom_to_ask(map);
 
     if (!other || !core_node_address(other, LISTENER_ADMIN).len) return false; /* the core will say so */
     admin_redirect(r, other, "has a replica of the metadata service and this node has none; a cluster with users needs the request there");

@@ -4,6 +4,7 @@
 #include "frontend/etcd/client.h"
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
+#include "security/jwt/jwt.h"
 #include "server/access/required.h"
 #include "server/access/tokens.h"
 
@@ -93,13 +94,16 @@ struct login_call {
     struct access_login login;
     struct principal principal;
     u64 credentials_id; /* when the password check began */
+    str jwt;            /* owned; the password, if it has the form of a token */
 };
 
 static enum etcd_error error_of_login(struct login_call *l, struct access *access)
 {
     if (l->login.reason == AUTH_TOO_MANY) return ETCD_TOO_MANY_LOGINS;
-    if (l->login.reason == AUTH_NO_MAP) return ETCD_NO_LEADER;
+    if (l->login.reason == AUTH_NO_MAP)
+        return l->login.why ? ETCD_NO_PROVIDER_KEYS : ETCD_NO_LEADER;
     if (l->login.reason) return ETCD_AUTH_FAILED;
+    if (l->principal.bearer) return ETCD_OK;
     /* A user without a password gets no token. Neither does a password that was just replaced. */
     if (l->principal.is_verified &&
         l->credentials_id == access_credentials_id(access, principal_name(&l->principal)))
@@ -119,7 +123,9 @@ static void on_login(struct access_login *login)
     enum etcd_error error = error_of_login(l, access);
     struct buf token = {0};
 
-    if (error || !access_token_issue(access, principal_name(&l->principal), &token)) {
+    if (!error && l->principal.bearer) {
+        buf_append_str(&token, l->jwt);
+    } else if (error || !access_token_issue(access, principal_name(&l->principal), &token)) {
         etcd_call_fail(&l->call, error ? error : ETCD_AUTH_FAILED);
         return;
     }
@@ -145,10 +151,11 @@ static void authenticate(struct etcd_call *call, const ProtobufCMessage *message
     etcd_principal_init(call, &l->principal);
     l->credentials_id = access_credentials_id(access, name);
     l->login.done = on_login;
+    str password = str_of(request->password);
+    if (password.len <= JWT_BYTES_MAX && jwt_has_token_form(password)) l->jwt = str_copy(password);
     /* No longer name exists, and a waiting login holds a copy. */
     name.len = size_min(name.len, CORE_TEXT_BYTES_MAX + 1);
-    if (access_login(access, &l->login, &l->principal, name, str_of(request->password)))
-        on_login(&l->login);
+    if (access_login(access, &l->login, &l->principal, name, password)) on_login(&l->login);
 }
 
 static void close_login(struct etcd_call *call)
@@ -156,6 +163,7 @@ static void close_login(struct etcd_call *call)
     struct login_call *l = CONTAINER_OF(call, struct login_call, call);
 
     access_cancel(&l->login);
+    str_free(&l->jwt);
     principal_done(&l->principal);
 }
 

@@ -20,6 +20,7 @@ struct etcd_change {
     etcd_plan_fn plan;
     bool has_more; /* the plan runs again after its command has succeeded */
     bool is_proposed;
+    bool is_by_tenant; /* tenant.h */
     struct wish wish;
     struct etcd_hash_job *hashing;
 };

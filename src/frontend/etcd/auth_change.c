@@ -3,6 +3,7 @@
 
 #include "base/escape.h"
 #include "frontend/etcd/permissions.h"
+#include "frontend/etcd/tenant.h"
 #include "server/gateway/routes.h"
 
 #include <stdlib.h>
@@ -27,11 +28,14 @@ bool etcd_change_begin(struct etcd_call *call, str name, etcd_plan_fn plan)
 {
     struct etcd_change *change = CONTAINER_OF(call, struct etcd_change, call);
 
-    if (!etcd_may_administer(call, AUTH_ADMIN_USERS, false)) return false;
+    change->is_by_tenant = etcd_is_tenant(call);
+    if (!etcd_may_administer(call, AUTH_ADMIN_USERS, change->is_by_tenant)) return false;
     change->name = str_copy(name);
     change->plan = plan;
     if (change->name.len) etcd_audit_argument(call, change->name);
-    return true;
+    if (!change->is_by_tenant || etcd_is_tenant_name(call, name)) return true;
+    etcd_call_fail(call, ETCD_OUTSIDE_TENANT);
+    return false;
 }
 
 void etcd_change_plan(struct etcd_change *change)
@@ -73,11 +77,18 @@ static void on_answer(struct wish *w, const struct wish_answer *a)
 void etcd_change_submit(struct etcd_change *change, const struct core_command *cmd)
 {
     struct etcd_frontend *f = change->call.endpoint->frontend;
+    struct core_command checked = *cmd;
 
+    if (change->is_by_tenant && !etcd_tenant_may_propose(&change->call, cmd)) {
+        etcd_call_fail(&change->call, ETCD_OUTSIDE_TENANT);
+        return;
+    }
+    /* The check has read other rows than the command changes. */
+    if (change->is_by_tenant) checked.if_epoch = core_cluster(etcd_auth_map(&change->call))->epoch;
     change->is_proposed = true;
     change->wish.done = on_answer;
     if (change->call.trace) change->wish.request.trace = change->call.trace->context;
-    wish_begin(&f->wishes, &change->wish, node_cluster(f->node), cmd);
+    wish_begin(&f->wishes, &change->wish, node_cluster(f->node), &checked);
 }
 
 void etcd_change_propose(struct etcd_change *change, struct access_wish wish, str rules)

@@ -119,17 +119,35 @@ static void start(struct etcd_call *call)
     }
 }
 
-static void on_start(struct grpc_call *grpc)
+static void start_or_hold(struct etcd_call *call)
 {
-    struct etcd_call *call = call_of(grpc);
-
     if (etcd_endpoint_refresh(call->endpoint) || call->method->needs_no_keyspace) {
         start(call);
         return;
     }
-    grpc_call_pause(grpc);
+    grpc_call_pause(&call->grpc);
     call->held_until = etcd_default_deadline(call->endpoint);
     list_push(&call->endpoint->held, &call->held_link);
+}
+
+static void on_keys_fetched(struct access_login *wait)
+{
+    struct etcd_call *call = CONTAINER_OF(wait, struct etcd_call, key_wait);
+
+    if (!grpc_call_is_open(&call->grpc)) return;
+    grpc_call_resume(&call->grpc);
+    start_or_hold(call);
+}
+
+static void on_start(struct grpc_call *grpc)
+{
+    struct etcd_call *call = call_of(grpc);
+
+    call->key_wait.done = on_keys_fetched;
+    if (etcd_awaits_keys(call))
+        grpc_call_pause(grpc);
+    else
+        start_or_hold(call);
 }
 
 void etcd_calls_turn(struct etcd_endpoint *e)
@@ -180,6 +198,7 @@ static void free_call(struct etcd_call *call)
 {
     etcd_request_cancel(&call->request);
     list_remove(&call->link);
+    if (UNLIKELY(call->key_wait.name.len)) access_cancel(&call->key_wait);
     list_remove(&call->held_link);
     list_remove(&call->timer_link);
     if (call->method->on_close) call->method->on_close(call);

@@ -19,6 +19,7 @@
 #include "algorithms/consistency/level.h"
 #include "frontend/etcd/errors.h"
 #include "model/mvcc/reply.h"
+#include "server/access/access.h"
 #include "server/cluster/wish.h"
 #include "server/grpc/server.h"
 #include "server/node/node.h"
@@ -183,6 +184,7 @@ struct etcd_call {
     /* Optional: takes the errors of call->request. Without it they end the call. */
     void (*on_error)(struct etcd_call *call, enum etcd_error error);
     void (*on_timer)(struct etcd_call *call);
+    struct access_login key_wait;
     nanos timer_at, held_until;
     struct list link, held_link, timer_link;
 };

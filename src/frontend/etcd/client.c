@@ -3,7 +3,10 @@
 
 #include "security/auth/basic.h"
 #include "security/auth/token.h"
+#include "security/jwt/jwt.h"
 #include "server/access/authorize.h"
+#include "server/access/bearer.h"
+#include "server/access/provider_keys.h"
 #include "server/access/required.h"
 #include "server/access/tokens.h"
 
@@ -25,6 +28,7 @@ void etcd_principal_init(struct etcd_call *call, struct principal *out)
 
     env_peer_name(f->self->env, stream, address, sizeof address);
     principal_init(node_access(f->node), out, address, env_peer_proof(f->self->env, stream));
+    out->anonymous_user = f->self->config.anonymous_users.etcd;
 }
 
 void etcd_client_release(struct etcd_client *c)
@@ -44,6 +48,7 @@ static void refuse(struct etcd_client *c, enum etcd_error error, enum auth_reaso
 
 static bool is_auth_off(const struct etcd_client *c)
 {
+    if (c->principal.anonymous_user && !access_is_open(c->access)) return false;
     struct principal anonymous = {.is_local = c->principal.is_local};
     bool is_off = !access_requires_auth(c->access, c->keyspace) &&
                   access_scope(c->access, &anonymous) == ACCESS_ALL;
@@ -67,6 +72,21 @@ static void log_in_by_token(struct etcd_client *c, bool is_renewal)
     case ACCESS_TOKEN_INVALID: refuse(c, ETCD_INVALID_TOKEN, AUTH_OK); break;
     case ACCESS_TOKEN_FORBIDDEN: refuse(c, ETCD_PERMISSION_DENIED, AUTH_OK); break;
     }
+}
+
+/* Unlike with a token of the Auth service, an open stream loses its user at the expiry. */
+static void log_in_by_jwt(struct etcd_client *c)
+{
+    struct access_login l = {.principal = &c->principal};
+
+    if (!c->principal.bearer) access_check_token(c->access, &l, c->token);
+    const struct auth_user *u = l.reason ? NULL : access_user(c->access, &c->principal);
+    if (l.reason == AUTH_NO_MAP)
+        refuse(c, ETCD_NO_PROVIDER_KEYS, AUTH_OK);
+    else if (l.reason >= AUTH_FROM_ELSEWHERE)
+        refuse(c, ETCD_PERMISSION_DENIED, AUTH_OK);
+    else if (!u || !auth_user_rules(u)->on)
+        refuse(c, ETCD_INVALID_TOKEN, l.reason ? AUTH_OK : AUTH_PASSWORD_WRONG);
 }
 
 static void log_in_without_token(struct etcd_client *c)
@@ -112,6 +132,8 @@ static void evaluate(struct etcd_client *c, bool is_renewal)
         refuse(c, ETCD_NO_LEADER, AUTH_OK);
     else if (is_auth_off(c))
         c->is_auth_off = true; /* as in etcd, credentials are then ignored */
+    else if (jwt_has_token_form(c->token))
+        log_in_by_jwt(c);
     else if (c->token.len)
         log_in_by_token(c, is_renewal);
     else
@@ -129,6 +151,17 @@ static str token_of(const struct etcd_call *call)
     return token;
 }
 
+bool etcd_awaits_keys(struct etcd_call *call)
+{
+    const struct etcd_frontend *f = call->endpoint->frontend;
+
+    if (LIKELY(!f->self->config.jwt)) return false;
+    const struct etcd_client *latest = grpc_conn_data(call->grpc.conn);
+    str token = token_of(call);
+    return !(latest && !latest->refusal && auth_token_equal(latest->token, token)) &&
+           provider_keys_await(node_access(f->node), &call->key_wait, token);
+}
+
 static struct etcd_client *find_client(struct etcd_call *call)
 {
     struct access *access = node_access(call->endpoint->frontend->node);
@@ -136,7 +169,8 @@ static struct etcd_client *find_client(struct etcd_call *call)
     str token = token_of(call);
     bool is_same = latest && auth_token_equal(latest->token, token);
 
-    if (is_same && !latest->refusal && latest->login_version == access_version(access))
+    if (is_same && !latest->refusal &&
+        (latest->principal.bearer || latest->login_version == access_version(access)))
         return latest;
 
     struct etcd_client *c = mem_zalloc(sizeof *c);

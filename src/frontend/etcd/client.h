@@ -29,6 +29,9 @@ struct etcd_client {
 struct etcd_client *etcd_client_of(struct etcd_call *call);
 void etcd_client_release(struct etcd_client *c); /* accepts NULL */
 
+/* True: the call's token may need a new key of the provider, and call->key_wait.done follows. */
+bool etcd_awaits_keys(struct etcd_call *call);
+
 u64 etcd_minute(const struct etcd_endpoint *e); /* of the wall clock; never 0 */
 
 /* The address and certificate of the call's connection, without a login. */

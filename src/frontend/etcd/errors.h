@@ -82,6 +82,11 @@
     X(ETCD_NOT_TRUSTED, GRPC_FAILED_PRECONDITION,                                                  \
       "quorate: only a node with a replica of group 1 can change the cluster; use another "        \
       "endpoint")                                                                                  \
+    X(ETCD_NO_PROVIDER_KEYS, GRPC_UNAVAILABLE,                                                     \
+      "quorate: this node lacks the current keys of the identity provider; try again")             \
+    X(ETCD_OUTSIDE_TENANT, GRPC_PERMISSION_DENIED,                                                 \
+      "quorate: the administrator of a keyspace manages at most 256 users and roles, which are "   \
+      "named NAME@KEYSPACE and have no other rights")                                              \
     X(ETCD_ELSEWHERE, GRPC_FAILED_PRECONDITION,                                                    \
       "quorate: ELSEWHERE the keyspace has residency=strict, and this node is outside its "        \
       "datacentres; use another endpoint")                                                         \

@@ -5,6 +5,7 @@
 #include "frontend/etcd/client.h"
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
+#include "frontend/etcd/tenant.h"
 
 #include <stdlib.h>
 
@@ -238,7 +239,7 @@ static void get(struct etcd_call *call, const ProtobufCMessage *message)
     const Etcdserverpb__AuthRoleGetRequest *request = (const void *)message;
     str name = etcd_role_stored(str_of(request->role));
 
-    if (!client_has_role(call, name) && !etcd_may_inspect(call, AUTH_ADMIN_USERS)) return;
+    if (!client_has_role(call, name) && !etcd_may_inspect_name(call, name)) return;
     if (is_root(name)) {
         reply_permissions(call, NULL);
         return;
@@ -256,11 +257,13 @@ static void list(struct etcd_call *call, const ProtobufCMessage *message)
     u32 count;
 
     (void)message;
-    if (!etcd_may_inspect(call, AUTH_ADMIN_USERS)) return;
+    bool is_tenant = etcd_is_tenant(call);
+    if (!is_tenant && !etcd_may_inspect(call, AUTH_ADMIN_USERS)) return;
     const struct core_user *const *users = core_users(etcd_auth_map(call), &count);
-    etcd_names_add(&names, STR(ETCD_ROOT));
+    if (!is_tenant) etcd_names_add(&names, STR(ETCD_ROOT));
     for (u32 i = 0; i < count; i++)
-        if (users[i]->is_role && !str_equal(core_str(&users[i]->name), STR(ETCD_ROOT)))
+        if (users[i]->is_role && !str_equal(core_str(&users[i]->name), STR(ETCD_ROOT)) &&
+            (!is_tenant || etcd_is_tenant_name(call, core_str(&users[i]->name))))
             etcd_names_add(&names, etcd_role_shown(core_str(&users[i]->name)));
     etcd_names_sort(&names);
     response.header = &header;

@@ -43,7 +43,7 @@ static void on_login(struct access_login *login)
         etcd_call_fail(s->call, ETCD_NO_LEADER);
     else
         grpc_call_finish(&s->call->grpc, GRPC_UNAUTHENTICATED,
-                         s->refusal ? s->refusal : etcd_error_status(ETCD_AUTH_FAILED).message);
+                         login->why ? login->why : etcd_error_status(ETCD_AUTH_FAILED).message);
 }
 
 /* A token of the Auth service has no dot, and a JSON Web Token has two. */
@@ -72,9 +72,7 @@ void etcd_scrape_begin(struct etcd_scrape *s, struct etcd_call *call)
     s->call = call;
     s->login.done = on_login;
     etcd_principal_init(call, &s->principal);
-    if (node_http_login(node, grpc_conn_stream(call->grpc.conn), authorization, &s->login,
-                        &s->principal, &s->refusal))
-        on_login(&s->login);
+    if (node_http_login(node, authorization, &s->login, &s->principal)) on_login(&s->login);
 }
 
 void etcd_scrape_done(struct etcd_scrape *s)

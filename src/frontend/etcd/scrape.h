@@ -8,7 +8,6 @@ struct etcd_scrape { /* zero is idle */
     struct etcd_call *call;
     struct access_login login;
     struct principal principal;
-    const char *refusal; /* of a JSON Web Token */
 };
 
 void etcd_scrape_begin(struct etcd_scrape *s, struct etcd_call *call);

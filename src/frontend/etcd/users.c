@@ -4,6 +4,7 @@
 #include "frontend/etcd/client.h"
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
+#include "frontend/etcd/tenant.h"
 #include "security/auth/bcrypt.h"
 #include "server/access/required.h"
 
@@ -85,7 +86,7 @@ static void plan_add(struct etcd_change *change, const struct core *map)
         etcd_call_fail(&change->call, ETCD_USER_EXISTS);
         return;
     }
-    buf_printf(&rules, "reset on home=%.*s +@connection -@admin -@dangerous ", STR_ARG(keyspace));
+    buf_printf(&rules, "reset " ETCD_USER_RULES " ", STR_ARG(keyspace));
     buf_append_u8(&rules, 0);
     propose_with_argument(change, (const char *)buf_bytes(&rules));
     buf_done(&rules);
@@ -199,7 +200,7 @@ static void get(struct etcd_call *call, const ProtobufCMessage *message)
     struct etcd_names roles = {0};
 
     if (!str_equal(name, principal_name(&etcd_client_of(call)->principal)) &&
-        !etcd_may_inspect(call, AUTH_ADMIN_USERS))
+        !etcd_may_inspect_name(call, name))
         return;
     struct auth_rules *rules = find_user(call, name);
     if (!rules) return;
@@ -225,10 +226,12 @@ static void list(struct etcd_call *call, const ProtobufCMessage *message)
     u32 count;
 
     (void)message;
-    if (!etcd_may_inspect(call, AUTH_ADMIN_USERS)) return;
+    bool is_tenant = etcd_is_tenant(call);
+    if (!is_tenant && !etcd_may_inspect(call, AUTH_ADMIN_USERS)) return;
     const struct core_user *const *users = core_users(etcd_auth_map(call), &count);
     for (u32 i = 0; i < count; i++)
-        if (!users[i]->is_role && !is_passwordless(users[i]))
+        if (!users[i]->is_role && !is_passwordless(users[i]) &&
+            (!is_tenant || etcd_is_tenant_name(call, core_str(&users[i]->name))))
             etcd_names_add(&names, core_str(&users[i]->name));
     etcd_names_sort(&names);
     response.header = &header;

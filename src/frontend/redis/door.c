@@ -163,6 +163,7 @@ static bool is_served(struct redis_door *d, struct client *c)
 
     env_peer_name(d->env, &c->stream, from, sizeof from);
     principal_init(d->access, &c->principal, from, (struct env_proof){0});
+    c->principal.anonymous_user = d->config->anonymous_users.redis;
     return access_admits(d->access, &c->principal);
 }
 

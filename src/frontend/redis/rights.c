@@ -130,9 +130,11 @@ void redis_take_certificate(struct client *c)
     struct principal *p = &c->principal;
     struct env_proof proof = env_peer_proof(c->door->env, &c->stream);
 
-    if (!proof.user.len || !c->is_certificate_seen) return;
+    if (!c->is_certificate_seen) return;
     principal_show(p, proof);
-    if (!access_assume_certificate(c->door->access, p)) return;
+    if (!access_assume_certificate(c->door->access, p) &&
+        !(c->keyspace->id == CORE_KEYSPACE_DEFAULT && access_is_mapped(c->door->access, p)))
+        return;
     const struct auth_user *u = access_user(c->door->access, p);
     u32 home = u ? routes_named(c->door->routes, auth_user_home(u)) : 0;
     if (!home)

@@ -4,6 +4,7 @@
 #include "model/core/buckets.h"
 #include "server/access/authorize.h"
 #include "server/access/credentials.h"
+#include "server/access/sessions.h"
 #include "server/node/audit.h"
 #include "server/node/node.h"
 #include "server/self/guard.h"
@@ -58,21 +59,62 @@ enum s3_error s3_admit(struct s3_call *call)
     return core_cluster(map)->version < CORE_BUCKET_LEVEL ? S3_NEEDS_LEVEL : S3_OK;
 }
 
-/* Without users, any signature passes. */
-enum s3_error s3_authenticate(struct s3_call *call, const struct s3_credential *credential)
+static enum s3_error log_in_by_session(struct s3_call *call, const struct s3_credential *credential,
+                                       str token)
+{
+    struct access *access = access_of(call);
+    struct access_session s = {0};
+    enum access_session_result found = access_session_find(access, credential->key_id, token, &s);
+    enum s3_error error = found == ACCESS_SESSION_EXPIRED ? S3_SESSION_EXPIRED : S3_BAD_SESSION;
+
+    if (found == ACCESS_SESSION_OK)
+        error = s3_signature_verify(&call->request, credential, str_of(s.key.secret),
+                                    &call->signer);
+    if (error)
+        (void)access_login_by_signature(access, &call->principal, credential->key_id, false);
+    else if (access_session_login(access, &call->principal, &s))
+        error = S3_ACCESS_DENIED;
+    buf_done(&s.bytes);
+    return error;
+}
+
+/* A web page must not act as --s3-anonymous-user through the browser of its visitor. */
+static bool map_to_anonymous_user(struct s3_call *call)
+{
+    struct principal *p = &call->principal;
+    const char *user = call->frontend->self->config.anonymous_users.s3;
+
+    if (!user || s3_header(call, "origin").at || (p->is_local && !names_this_host(call)))
+        return false;
+    p->anonymous_user = user;
+    if (!access_is_mapped(access_of(call), p)) return false;
+    call->is_signed = true;
+    call->has_signer = false;
+    return true;
+}
+
+/* Without users, any signature passes. Clients of such a cluster invent a key, so an unknown key
+ * counts as anonymous too. */
+enum s3_error s3_authenticate(struct s3_call *call, const struct s3_credential *credential,
+                              str session_token)
 {
     struct access *access = access_of(call);
 
     call->is_signed = credential->signing != S3_UNSIGNED;
-    if (!call->is_signed || access_is_open(access)) return S3_OK;
-    const struct access_key_entry *entry = access_keys_find(&call->frontend->keys, access,
-                                                            credential->key_id);
+    if (access_is_open(access)) return S3_OK;
+    call->has_signer = credential->signing == S3_V4_HEADER || credential->signing == S3_V4_URL;
+    if (call->is_signed && session_token.len)
+        return log_in_by_session(call, credential, session_token);
+    const struct access_key_entry *entry = call->is_signed
+                                               ? access_keys_find(&call->frontend->keys, access,
+                                                                  credential->key_id)
+                                               : NULL;
+    if ((!entry && map_to_anonymous_user(call)) || !call->is_signed) return S3_OK;
     enum s3_error error = !entry ? S3_UNKNOWN_KEY
                                  : s3_signature_verify(&call->request, credential,
                                                        entry->key.secret, &call->signer);
     enum auth_reason reason = access_login_by_signature(
         access, &call->principal, entry ? entry->user : credential->key_id, !error);
-    call->has_signer = credential->signing == S3_V4_HEADER || credential->signing == S3_V4_URL;
     return error ? error : reason == AUTH_OK ? S3_OK : S3_ACCESS_DENIED;
 }
 

@@ -158,6 +158,7 @@ static enum s3_error identify(struct s3_call *call)
         &call->head, str_of(call->frontend->self->config.s3_domain), &call->arena, &call->request);
 
     if (!error) error = s3_admit(call);
+    if (!error && s3_is_for_sts(&call->request)) return S3_OK;
     if (!error) error = s3_operation_of(&call->request, &call->operation);
     if (error) return error;
     call->frontend->stats.requests[call->operation]++;
@@ -166,7 +167,7 @@ static enum s3_error identify(struct s3_call *call)
     call->common_fields = call->field_count;
     if (call->operation == S3_POST_OBJECT) return S3_OK;
     error = s3_credential_parse(&call->request, s3_now(call), &credential);
-    return error ? error : s3_authenticate(call, &credential);
+    return error ? error : s3_authenticate(call, &credential, s3_amz(call, S3_SESSION_HEADER));
 }
 
 /* The bucket was dropped under the request. Another one may have had its name all that time. */
@@ -234,7 +235,9 @@ void s3_serve(struct coroutine *co, void *context)
         add_common_fields(call);
         enum s3_error error = identify(call);
         struct traces *traces = node_traces(call->frontend->node);
-        if (!error)
+        if (!error && s3_is_for_sts(&call->request))
+            error = s3_serve_sts(call);
+        else if (!error)
             error = traces_are_on(traces) ? run_traced(call, traces)
                                           : run(call, &rows[call->operation]);
         if (error) s3_respond_error(call, error);

@@ -87,7 +87,8 @@ static enum s3_error authorize(struct s3_call *call, struct form_upload *u)
     struct s3_credential credential;
     enum s3_error error = s3_credential_of_form(u->form.fields, &credential);
 
-    if (!error) error = s3_authenticate(call, &credential);
+    if (!error)
+        error = s3_authenticate(call, &credential, s3_field(u->form.fields, S3_SESSION_HEADER));
     if (!error && !call->is_signed) error = S3_UNSIGNED_REQUEST;
     if (!error) error = s3_policy_check(&u->form, call->request.bucket, s3_now(call), &u->limits);
     if (error == S3_POLICY_REFUSES) call->error_detail = s3_keep(call, str_of(u->limits.refusal));

@@ -52,7 +52,7 @@ static bool keeps_amz(const struct s3_call *call, str name)
     s3_take_prefix(&name, "x-amz-");
     if (is_among(name, "algorithm api-version content-sha256 copy-source credential date "
                        "decoded-content-length expires sdk-checksum-algorithm signature "
-                       "signedheaders trailer user-agent"))
+                       "security-token signedheaders trailer user-agent"))
         return false;
     if (call->operation == S3_POST_OBJECT && is_among(name, "tagging")) return false;
     return call->operation == S3_COMPLETE_UPLOAD || !s3_take_prefix(&name, "checksum-") ||

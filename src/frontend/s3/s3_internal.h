@@ -135,14 +135,20 @@ bool s3_optional_number(str text, u64 fallback, u64 *out);
 enum s3_right { S3_MAY_GET, S3_MAY_PUT, S3_MAY_DELETE, S3_MAY_LIST, S3_MAY_MANAGE };
 
 MUST_USE enum s3_error s3_admit(struct s3_call *call);
-MUST_USE enum s3_error s3_authenticate(struct s3_call *call,
-                                       const struct s3_credential *credential);
+MUST_USE enum s3_error s3_authenticate(struct s3_call *call, const struct s3_credential *credential,
+                                       str session_token);
 /* `key` is empty for a right to the whole bucket. A refusal is counted and audited. */
 MUST_USE enum s3_error s3_authorize(struct s3_call *call, enum s3_right right, str bucket, str key);
 bool s3_may_enter(struct s3_call *call, str bucket); /* has any right there; no record */
 bool s3_may_see_all(struct s3_call *call);
 bool s3_may_see(struct s3_call *call, str key); /* in a listing */
 void s3_audit(struct s3_call *call, enum s3_error result);
+
+/* ---- sts.c: AssumeRoleWithWebIdentity ---- */
+
+#define S3_SESSION_HEADER "x-amz-security-token"
+bool s3_is_for_sts(const struct s3_request *request);
+s3_handler s3_serve_sts;
 
 /* ---- source.c: bodies ---- */
 

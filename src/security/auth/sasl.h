@@ -5,7 +5,7 @@
 
 #include "security/auth/scram.h"
 
-#define SASL_MESSAGE_BYTES_MAX (16 * KIB)
+#define SASL_MESSAGE_BYTES_MAX (28 * KIB)
 
 /* The results borrow from the message. */
 MUST_USE bool sasl_read_plain(str message, str *user, str *password);

@@ -12,13 +12,13 @@
 #include <sodium.h>
 #include <stdio.h>
 
-#define TOKEN_BYTES_MAX 8192
-#define SIGNATURE_MAX   1024 /* RSA with 8192 bits */
-#define COORDINATE      P256_BYTES
+#define SIGNATURE_MAX 1024 /* RSA with 8192 bits */
+#define COORDINATE    P256_BYTES
 
 struct jwt {
     struct key_set keys;
-    str audience, issuer, user; /* owned, with a NUL behind them; empty: not asked for */
+    bool is_of_provider;
+    str audience, issuer, user, roles; /* owned, with a NUL behind them; empty: not asked for */
 };
 
 /* ---- the keys ---- */
@@ -29,14 +29,32 @@ static str copy_text(const char *text)
     return str_from(mem_copy_of(text, strlen(text) + 1), strlen(text));
 }
 
-struct jwt *jwt_new(str key, const struct jwt_claims *claims, char *problem, size_t size)
+static struct jwt *new_without_keys(const struct jwt_claims *claims)
 {
     struct jwt *j = mem_zalloc(sizeof *j);
-    const char *why = key_set_parse(key, &j->keys);
 
     j->audience = copy_text(claims->audience);
     j->issuer = copy_text(claims->issuer);
     j->user = copy_text(claims->user ? claims->user : "sub");
+    j->roles = copy_text(claims->roles);
+    return j;
+}
+
+struct jwt *jwt_new_for_provider(const struct jwt_claims *claims)
+{
+    struct jwt *j = new_without_keys(claims);
+
+    j->is_of_provider = true;
+    return j;
+}
+
+str jwt_provider(const struct jwt *j) { return j->is_of_provider ? j->issuer : (str){0}; }
+
+struct jwt *jwt_new(str key, const struct jwt_claims *claims, char *problem, size_t size)
+{
+    struct jwt *j = new_without_keys(claims);
+    const char *why = key_set_parse(key, &j->keys);
+
     if (!why) return j;
     snprintf(problem, size, "%s", why);
     jwt_free(j);
@@ -50,6 +68,7 @@ void jwt_free(struct jwt *j)
     str_free(&j->audience);
     str_free(&j->issuer);
     str_free(&j->user);
+    str_free(&j->roles);
     mem_free(j);
 }
 
@@ -60,6 +79,21 @@ bool jwt_take_keys(struct jwt *j, struct jwt *from)
     j->keys = from->keys;
     from->keys = (struct key_set){0};
     return true;
+}
+
+const char *jwt_take_published_keys(struct jwt *j, str jwks)
+{
+    struct key_set keys;
+    const char *problem = key_set_parse(jwks, &keys);
+
+    if (problem) return problem;
+    if (keys.keys[0].algorithm == KEY_HS256) { /* a set never mixes secrets with public keys */
+        key_set_done(&keys);
+        return "it is not a JWKS with public keys";
+    }
+    key_set_done(&j->keys);
+    j->keys = keys;
+    return NULL;
 }
 
 struct jwt_keys jwt_keys(const struct jwt *j)
@@ -125,14 +159,22 @@ static str next_part(str *token)
     return part;
 }
 
-/* The token's part as JSON, which lives in `room`. */
-static bool read_object(str part, u8 room[TOKEN_BYTES_MAX], struct json *out)
+/* The caller frees `out`, also after a failure. */
+static bool read_object(str part, struct json *out)
 {
-    size_t bytes;
+    struct buf text = {0};
 
     *out = (struct json){0};
-    return base64_read(part, BASE64_URL, room, TOKEN_BYTES_MAX, &bytes) &&
-           json_parse(out, str_from(room, bytes)) == OK && out->items[0].type == JSON_OBJECT;
+    bool ok = base64_decode(part, BASE64_URL, &text) && json_parse(out, buf_str(&text)) == OK &&
+              out->items[0].type == JSON_OBJECT;
+    buf_done(&text);
+    return ok;
+}
+
+static bool read_payload(str token, struct json *out)
+{
+    next_part(&token);
+    return read_object(next_part(&token), out);
 }
 
 /* `aud` is a text, or several. A token that has one must name this service (RFC 7519, 4.1.3). */
@@ -196,12 +238,12 @@ static enum jwt_fault check_signature(const struct key_set *s, const struct json
 
 enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[JWT_USER_BYTES])
 {
-    u8 room[TOKEN_BYTES_MAX], signature[SIGNATURE_MAX];
+    u8 signature[SIGNATURE_MAX];
     str rest = token;
     size_t bytes;
 
     user[0] = 0;
-    if (token.len > TOKEN_BYTES_MAX) return JWT_MALFORMED;
+    if (token.len > JWT_BYTES_MAX) return JWT_MALFORMED;
     str head = next_part(&rest), body = next_part(&rest), sign = next_part(&rest);
     if (!head.len || !body.len || rest.len ||
         !base64_read(sign, BASE64_URL, signature, sizeof signature, &bytes))
@@ -209,27 +251,85 @@ enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[J
 
     struct json header, claims;
     str text = str_from(token.at, head.len + 1 + body.len);
-    enum jwt_fault f = read_object(head, room, &header)
+    enum jwt_fault f = read_object(head, &header)
                            ? check_signature(&j->keys, &header, text, str_from(signature, bytes))
                            : JWT_OTHER_ALGORITHM;
     json_done(&header);
-    if (f != JWT_GOOD) return f;
+    if (f != JWT_GOOD) return j->is_of_provider ? JWT_FORGED : f;
 
-    f = read_object(body, room, &claims) ? read_claims(j, &claims, now_us / 1000000, user)
-                                         : JWT_MALFORMED;
+    f = read_object(body, &claims) ? read_claims(j, &claims, now_us / 1000000, user)
+                                   : JWT_MALFORMED;
     json_done(&claims);
     return f;
 }
 
 u64 jwt_expiry_us(str token)
 {
-    u8 room[TOKEN_BYTES_MAX];
     struct json claims;
 
-    next_part(&token);
-    u64 seconds = read_object(next_part(&token), room, &claims) ? time_of(&claims, "exp", 0) : 0;
+    u64 seconds = read_payload(token, &claims) ? time_of(&claims, "exp", 0) : 0;
     json_done(&claims);
     return u64_min(seconds, INT64_MAX / 1000000) * 1000000;
+}
+
+/* "ey" is the base64 of a brace and a quote or a blank. */
+bool jwt_has_token_form(str text)
+{
+    return str_begins(next_part(&text), STR("ey")) && str_begins(next_part(&text), STR("ey")) &&
+           next_part(&text).len && !text.len;
+}
+
+bool jwt_needs_new_keys(const struct jwt *j, str token)
+{
+    char user[JWT_USER_BYTES];
+    struct json claims;
+
+    if (!j->is_of_provider || jwt_check(j, token, 0, user) != JWT_FORGED) return false;
+    bool is_ours = read_payload(token, &claims) &&
+                   str_equal(json_get_str(&claims, 0, "iss"), j->issuer);
+    json_done(&claims);
+    return is_ours;
+}
+
+/* A claim's name may be a URL, so the whole text is tried before it counts as a path. */
+static u32 find_claim(const struct json *claims, str path)
+{
+    u32 item = json_get(claims, 0, (const char *)path.at);
+
+    if (item) return item;
+    while (path.len) {
+        str name = next_part(&path);
+        u32 parent = item;
+        if (claims->items[parent].type != JSON_OBJECT) return 0;
+        item = json_each(claims, parent, 0);
+        while (item && !str_equal(json_name(claims, item), name))
+            item = json_each(claims, parent, item);
+        if (!item) return 0;
+    }
+    return item;
+}
+
+/* The group "not admin" must not select the role `admin`. */
+static void append_if_word(str value, struct buf *out)
+{
+    for (size_t i = 0; i < value.len; i++)
+        if (value.at[i] <= ' ') return;
+    if (value.len) buf_printf(out, "%.*s ", STR_ARG(value));
+}
+
+bool jwt_roles(const struct jwt *j, str token, struct buf *out)
+{
+    struct json claims = {0};
+    u32 claim = j->roles.len && read_payload(token, &claims) ? find_claim(&claims, j->roles) : 0;
+
+    if (claim && claims.items[claim].type == JSON_ARRAY) {
+        for (u32 i = json_each(&claims, claim, 0); i; i = json_each(&claims, claim, i))
+            append_if_word(json_str(&claims, i), out);
+    } else if (claim) {
+        append_if_word(json_str(&claims, claim), out);
+    }
+    json_done(&claims);
+    return claim != 0;
 }
 
 const char *jwt_fault_text(enum jwt_fault f)

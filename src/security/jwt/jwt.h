@@ -6,10 +6,11 @@
  * The key says which algorithm counts; a token that names another one is refused (RFC 8725, 3.1). */
 #pragma once
 
-#include "base/str.h"
+#include "base/buf.h"
 
 #include <stddef.h>
 
+#define JWT_BYTES_MAX        (24 * KIB)
 #define JWT_USER_BYTES       256
 #define JWT_AUDIENCE_DEFAULT "quorate"
 
@@ -17,11 +18,17 @@ struct jwt_claims {       /* texts are copied */
     const char *audience; /* has to be in `aud`; NULL: there is no `aud`, or it has the default */
     const char *issuer;   /* has to be `iss`; NULL: whatever is there */
     const char *user;     /* the claim that names the user; NULL: `sub` */
+    const char *roles;    /* the claim that names roles, or a path like `a.b`; NULL: none does */
 };
 
 struct jwt;
 /* key: the content of a key file (key_set.h). NULL: problem says why not. */
 struct jwt *jwt_new(str key, const struct jwt_claims *claims, char *problem, size_t size);
+/* For an OpenID provider. It has no keys before jwt_take_published_keys. */
+struct jwt *jwt_new_for_provider(const struct jwt_claims *claims);
+str jwt_provider(const struct jwt *j); /* the issuer's URL; empty: the keys come from a file */
+/* Replaces the keys. Returns NULL, or why the previous keys stay. */
+const char *jwt_take_published_keys(struct jwt *j, str jwks);
 void jwt_free(struct jwt *j);
 
 /* Moves the keys of `from` into j. False, and nothing changes: `from` is a raw secret and j is not.
@@ -48,4 +55,13 @@ enum jwt_fault {
 };
 const char *jwt_fault_text(enum jwt_fault f); /* a sentence without its end */
 enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[JWT_USER_BYTES]);
-u64 jwt_expiry_us(str token); /* since 1970, of a token that jwt_check has accepted */
+
+bool jwt_has_token_form(str text);
+/* The token names this provider, and no known key verifies the token: a newer key set may. */
+bool jwt_needs_new_keys(const struct jwt *j, str token);
+
+/* Of a token that jwt_check has accepted: */
+u64 jwt_expiry_us(str token); /* since 1970 */
+/* Appends each value of the role claim that is a single word, and a blank after each.
+ * False: the token has no such claim. */
+bool jwt_roles(const struct jwt *j, str token, struct buf *out);

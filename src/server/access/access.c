@@ -2,6 +2,7 @@
 #include "server/access/access_internal.h"
 
 #include "base/hash.h"
+#include "base/mutant.h"
 #include "security/auth/quota.h"
 #include "server/access/authorize.h"
 #include "server/access/bindings.h"
@@ -10,7 +11,7 @@
 
 /* ---- who asks ---- */
 
-static void release(struct user_here *u)
+void access_user_release(struct user_here *u)
 {
     if (!u || --u->refs) return;
     auth_user_free(u->rules);
@@ -23,6 +24,9 @@ void principal_init(const struct access *a, struct principal *p, const char *add
 {
     *p = (struct principal){.is_local = address && guard_is_near(a->self, address)};
     p->has_address = address && auth_address_parse(str_of(address), p->address);
+    const char *colon = p->has_address ? strrchr(address, ':') : NULL;
+    i64 port;
+    if (colon && str_to_i64(str_of(colon + 1), &port)) p->port = (u16)port;
     principal_show(p, certificate);
 }
 
@@ -39,8 +43,10 @@ void principal_show(struct principal *p, struct env_proof certificate)
 
 void principal_forget(struct principal *p)
 {
-    release(p->user);
+    access_user_release(p->user);
     str_free(&p->name);
+    bearer_free(p->bearer);
+    p->bearer = NULL;
     p->user = NULL;
     p->is_known = p->is_gone = p->is_verified = false;
 }
@@ -52,7 +58,11 @@ void principal_done(struct principal *p)
     p->certificate = NULL;
 }
 
-str principal_name(const struct principal *p) { return p->name.len ? p->name : STR("default"); }
+str principal_name(const struct principal *p)
+{
+    if (p->name.len) return p->name;
+    return p->anonymous_user ? str_of(p->anonymous_user) : STR("default");
+}
 
 struct auth_place principal_place(const struct access *a, const struct principal *p)
 {
@@ -75,7 +85,7 @@ static void forget_users(struct access *a)
             struct user_here *u = CONTAINER_OF(l, struct user_here, link);
             next = l->next;
             u->is_old = true;
-            release(u);
+            access_user_release(u);
         }
     }
     hash_table_done(&a->users);
@@ -87,6 +97,7 @@ void access_look(struct access *a)
 {
     if (LIKELY(a->looked_at == a->self->now)) return;
     a->looked_at = a->self->now;
+    if (UNLIKELY(a->bearers.next_expiry_us)) bearers_expire(a);
     const struct core *map = a->map ? map_newest(a->map) : NULL;
     u64 epoch = map ? core_users_epoch(map) : 0;
     const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
@@ -114,19 +125,18 @@ static u64 find_quota(struct access *a, const struct auth_user *u, enum auth_quo
     return rule ? rule->quota.rate : 0;
 }
 
-static struct user_here *read_user(struct access *a, str name)
+struct user_here *access_user_new(struct access *a, str name, str rules,
+                                  const struct core_user *row)
 {
     const struct core *map = map_newest(a->map);
-    const struct core_user *row = core_user_named(map, false, name);
-
-    if (!row) return NULL;
     struct user_here *u = mem_zalloc(sizeof *u);
+
     u->refs = 1;
-    u->made = row->made;
+    u->made = row ? row->made : 0;
     u->name = str_copy(name);
-    u->rules = access_read_rules(map, name, row->rules);
+    u->rules = access_read_rules(map, name, rules);
     u->is_on = u->rules && auth_user_rules(u->rules)->on;
-    u->is_automatic = anonymous_is_automatic(map, row);
+    u->is_automatic = row && anonymous_is_automatic(map, row);
     u->quota = (struct quota){find_quota(a, u->rules, AUTH_QUOTA_REQUESTS),
                               find_quota(a, u->rules, AUTH_QUOTA_CONNECTIONS)};
     if (!u->rules)
@@ -134,6 +144,15 @@ static struct user_here *read_user(struct access *a, str name)
             a->self->env, LOG_WARN,
             "access: this node cannot parse the rules of user %.*s and treats the user as disabled",
             STR_ARG(name));
+    return u;
+}
+
+static struct user_here *read_user(struct access *a, str name)
+{
+    const struct core_user *row = core_user_named(map_newest(a->map), false, name);
+
+    if (!row) return NULL;
+    struct user_here *u = access_user_new(a, name, row->rules, row);
     hash_table_add(&a->users, &u->link, hash64(name.at, name.len));
     return u;
 }
@@ -184,18 +203,22 @@ static bool has_enough_proof(const struct access *a, const struct principal *p,
 static struct user_here *resolve(struct access *a, struct principal *p)
 {
     access_look(a);
+    if (UNLIKELY(p->bearer != NULL)) bearer_update(a, p);
     if (LIKELY(p->user && !p->user->is_old)) return user_of(p);
     struct user_here *u = access_find(a, principal_name(p));
     bool is_same = u && (!p->user || p->user->made == u->made);
-    if (p->is_known && !is_same) {
+    bool is_mapped = p->anonymous_user && !p->name.len;
+    if (is_mapped) {
+        p->is_known = u && (u->is_on || MUTANT(access_mapped_user_ignores_off));
+    } else if (p->is_known && !is_same) {
         p->is_gone = p->name.len > 0;
         p->is_known = false;
     } else if (!p->is_known && !p->is_gone && is_same) {
         p->is_known = u->is_on && auth_user_rules(u->rules)->nopass;
     }
-    if (p->is_known && !p->is_verified) p->is_known = has_enough_proof(a, p, u);
+    if (p->is_known && !p->is_verified && !is_mapped) p->is_known = has_enough_proof(a, p, u);
     if (u) u->refs++;
-    release(p->user);
+    access_user_release(p->user);
     p->user = u;
     return user_of(p);
 }
@@ -252,7 +275,7 @@ bool access_may(struct access *a, struct principal *p, const struct auth_request
     return false;
 }
 
-static void tell(struct access *a, const struct access_event *e)
+void access_tell_event(struct access *a, const struct access_event *e)
 {
     for (u32 i = 0; i < a->listener_count; i++) a->listeners[i].fn(a->listeners[i].context, e);
 }
@@ -261,15 +284,17 @@ void access_refused(struct access *a, const struct principal *p, const struct au
                     const struct auth_verdict *v)
 {
     a->refused[v->reason]++;
-    tell(a, &(struct access_event){
-                .name = principal_name(p), .principal = p, .request = r, .verdict = *v});
+    access_tell_event(a,
+                      &(struct access_event){
+                          .name = principal_name(p), .principal = p, .request = r, .verdict = *v});
 }
 
 void access_tell_login(struct access *a, const struct access_login *l, str name)
 {
     *(l->reason ? &a->refused[l->reason] : &a->logins) += 1;
-    tell(a, &(struct access_event){
-                .name = name, .principal = l->principal, .verdict = {.reason = l->reason}});
+    access_tell_event(a, &(struct access_event){.name = name,
+                                                .principal = l->principal,
+                                                .verdict = {.reason = l->reason}});
 }
 
 void access_tell(struct access *a, access_told_fn fn, void *context)
@@ -281,16 +306,12 @@ void access_tell(struct access *a, access_told_fn fn, void *context)
 
 /* ---- who is it, by what others have verified ---- */
 
-enum auth_reason access_enter(struct access *a, struct principal *p, str name, bool is_verified)
+enum auth_reason access_enter_as(struct access *a, struct principal *p, str name,
+                                 struct user_here *u, bool is_verified)
 {
     struct access_login l = {.principal = p};
     struct auth_verdict v = {0};
 
-    if (access_is_open(a)) {
-        access_become(a, p, name, NULL);
-        return AUTH_OK;
-    }
-    struct user_here *u = access_find(a, name);
     struct auth_place place = principal_place(a, p);
     if (!u || !u->is_on)
         l.reason = a->is_awaited ? AUTH_NO_MAP : AUTH_PASSWORD_WRONG;
@@ -303,6 +324,13 @@ enum auth_reason access_enter(struct access *a, struct principal *p, str name, b
     if (!l.reason) p->is_verified = is_verified;
     access_tell_login(a, &l, name);
     return l.reason;
+}
+
+enum auth_reason access_enter(struct access *a, struct principal *p, str name, bool is_verified)
+{
+    if (!access_is_open(a)) return access_enter_as(a, p, name, access_find(a, name), is_verified);
+    access_become(a, p, name, NULL);
+    return AUTH_OK;
 }
 
 enum auth_reason access_assume(struct access *a, struct principal *p, str name)
@@ -321,7 +349,8 @@ static bool is_automatic(struct access *a, str name)
 
 enum auth_reason access_assume_subject(struct access *a, struct principal *p, str name)
 {
-    if (!is_automatic(a, name)) return access_assume(a, p, name);
+    if (!is_automatic(a, name) || MUTANT(access_token_names_automatic_user))
+        return access_assume(a, p, name);
     access_tell_login(a, &(struct access_login){.principal = p, .reason = AUTH_PASSWORD_WRONG},
                       name);
     return AUTH_PASSWORD_WRONG;
@@ -362,6 +391,9 @@ struct access *access_new(const struct self *self, const struct map *map)
     a->self = self;
     a->map = map;
     a->looked_at = NANOS_NEVER;
+    list_init(&a->bearers.all);
+    list_init(&a->provider.for_next);
+    list_init(&a->provider.for_current);
     passwords_init(a);
     return a;
 }

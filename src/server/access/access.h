@@ -19,12 +19,16 @@
 #include "server/self/limits.h"
 
 struct access;
+struct bearer;
 struct user_here; /* one user as this node knows it */
 
 struct principal {
-    str name;               /* owned; empty: it is `default` */
-    struct user_here *user; /* held; NULL: not looked for yet */
-    char *certificate;      /* owned: its name, a NUL, and its units; NULL: it has none */
+    str name;                   /* owned; empty: it is `default` */
+    struct user_here *user;     /* held; NULL: not looked for yet */
+    char *certificate;          /* owned: its name, a NUL, and its units; NULL: it has none */
+    struct bearer *bearer;      /* owned; NULL: the login was not by a token (bearer.h) */
+    const char *anonymous_user; /* the listener's, in place of `default`; NULL: it has none */
+    u16 port;
     bool has_address;
     u8 address[16];
     bool is_local;    /* the client is on this host */
@@ -49,12 +53,14 @@ void access_free(struct access *a);
 bool access_is_open(struct access *a);
 bool access_is_awaited(
     struct access *a); /* this node has no map yet: AUTH_NO_MAP is the answer to everything */
-u64 access_version(struct access *a); /* another one: some user has changed */
+u64 access_version(struct access *a); /* another one: a user has changed, or a token has expired */
 
 /* ---- clients without credentials: anonymous.c ---- */
 
 /* May this client talk to the node at all? Before the first user, other hosts may not. */
 bool access_admits(struct access *a, const struct principal *p);
+/* Is the client served as its listener's anonymous_user? */
+bool access_is_mapped(struct access *a, struct principal *p);
 /* Could a client without credentials do anything, if its host were served? */
 bool access_has_anonymous_user(struct access *a);
 bool access_is_exposed(struct access *a);          /* a client on another host can do so now */
@@ -66,11 +72,13 @@ const char *access_how_to_close(struct access *a); /* the remedy for that, for w
 struct access_login {
     void (*done)(struct access_login *l); /* l->reason; never within access_login */
     enum auth_reason reason;              /* AUTH_OK: the principal is that user from now on */
+    const char *why;                      /* a token was refused, in words; or NULL */
     struct principal *principal;
-    str name;         /* owned while it waits */
+    str name;         /* or the token; owned while it waits */
     struct list link; /* among those who wait for the same */
 };
-/* True: the answer is there. The password is copied, and wiped. */
+/* True: the answer is there. The password is copied, and wiped. A JSON Web Token in place of the
+ * password logs in as the token's user, whatever `name` is. */
 bool access_login(struct access *a, struct access_login *l, struct principal *p, str name,
                   str password);
 void access_cancel(struct access_login *l); /* also when it does not wait */
@@ -124,6 +132,7 @@ struct access_event {
     const struct principal *principal;
     const struct auth_request *request; /* NULL: it was a login */
     struct auth_verdict verdict;        /* AUTH_OK: of a login that succeeded */
+    const char *token_fault;            /* why a token is invalid; or NULL */
 };
 typedef void (*access_told_fn)(void *context, const struct access_event *e);
 void access_tell(struct access *a, access_told_fn fn, void *context); /* each that asks is told */

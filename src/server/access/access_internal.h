@@ -23,6 +23,15 @@ struct user_here {
     struct auth_user *rules; /* NULL: they are not understood here */
 };
 
+struct bearer {
+    struct list link; /* in access.bearers, until it expires */
+    u64 expires_us;
+    u64 users_epoch;     /* at which the principal's user was built from `roles` */
+    str roles;           /* owned */
+    bool has_role_claim; /* the user need not be stored */
+    bool is_expired, is_renewal;
+};
+
 struct guesser { /* an address from which wrong passwords came */
     u8 address[16];
     nanos until; /* a second later for each of them */
@@ -76,6 +85,16 @@ struct access {
         struct cache_misses *misses;
     } passwords;
 
+    struct { /* bearer.c */
+        struct list all;
+        u64 next_expiry_us; /* 0: none */
+    } bearers;
+
+    struct {                               /* provider_keys.c */
+        struct list for_next, for_current; /* logins, by the fetch that they await */
+        bool is_current;                   /* the latest fetch succeeded */
+    } provider;
+
     struct { /* credentials.c */
         u64 version;
         struct buf models[SCRAM_MECHANISMS_END]; /* struct decoy_model */
@@ -91,6 +110,14 @@ struct access {
 
 void access_look(struct access *a);
 struct user_here *access_find(struct access *a, str name); /* NULL: there is none */
+/* With one reference. `row` may be NULL. */
+struct user_here *access_user_new(struct access *a, str name, str rules,
+                                  const struct core_user *row);
+void access_user_release(struct user_here *u);
+void access_tell_event(struct access *a, const struct access_event *e);
+/* Like access_enter, for a user that the caller has looked up. `u` may be NULL. */
+enum auth_reason access_enter_as(struct access *a, struct principal *p, str name,
+                                 struct user_here *u, bool is_verified);
 void access_become(struct access *a, struct principal *p, str name, struct user_here *u);
 void access_tell_login(struct access *a, const struct access_login *l, str name);
 /* Like access_assume; `is_verified` is false for a user who needs no password. */
@@ -101,5 +128,10 @@ bool anonymous_user_exists(const struct core *map);
 bool anonymous_is_automatic(const struct core *map, const struct core_user *row);
 bool required_update(struct access *a, const struct core *map); /* true: the keyspaces changed */
 bool required_refuses(struct access *a, const struct principal *p, const struct auth_request *r);
+void bearers_expire(struct access *a);
+void bearer_free(struct bearer *b);
+void bearer_update(struct access *a, struct principal *p); /* to the time and the newest users */
+/* Is this password meant as a token? `named` may be NULL. */
+bool bearer_is_token(struct access *a, const struct user_here *named, str password);
 void passwords_init(struct access *a);
 void passwords_done(struct access *a);

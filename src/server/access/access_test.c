@@ -2,6 +2,8 @@
 #include "model/core/testing/core_fixture.h"
 #undef map_epoch
 #include "server/access/authorize.h"
+#include "server/access/bearer.h"
+#include "server/access/proposers.h"
 #include "server/access/tokens.h"
 
 /* A map that the test changes by commands of the core, and jobs that run when it says so. */
@@ -580,7 +582,52 @@ TEST(access, client_that_has_to_log_in_is_allowed_nothing)
     end();
 }
 
-TEST_MAIN(RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
+TEST(access, login_by_a_claim_ends_at_its_expiry)
+{
+    struct principal p[2] = {0};
+
+    begin();
+    set_user("ann", "on +@all");
+    CHECK(!access_assume_claims(w.a, &p[1], &(struct bearer_claims){STR("ann"), .expires_us = 20}));
+    CHECK(!access_assume_claims(w.a, &p[0],
+                                &(struct bearer_claims){STR("jwt:bob"), STR("reader"), true, 10}));
+    for (u32 i = 0; i < 2; i++) {
+        u64 version = access_version(w.a);
+        CHECK(access_may_stay(w.a, &p[i]) && access_user(w.a, &p[i]));
+        w.wall_us += 10;
+        w.self.now++;
+        CHECK(access_version(w.a) != version);
+        CHECK(!access_may_stay(w.a, &p[i]));
+        set_user(i ? "ann" : "jwt:bob", "on nopass +@all");
+        CHECK(!access_user(w.a, &p[i]));
+        principal_done(&p[i]);
+    }
+    end();
+}
+
+TEST(access, any_member_changes_users_from_level_4)
+{
+    const struct core_command change = {.op = CORE_USER_SET}, other = {.op = CORE_KS_DROP};
+
+    for (u32 level = 3; level <= 4; level++) {
+        struct core_command joining = {.op = CORE_NODE_JOIN, .nodes = {spec(2, "b")}};
+        begin();
+        fixture_done(&w.f);
+        fixture_init(&w.f);
+        found_at_level(&w.f, level);
+        joining.nodes[0].version_max = level;
+        CHECK_EQ(fixture_do(&w.f, &joining), CORE_OK);
+        set_user("ann", "on +@all");
+        CHECK_EQ(access_may_propose(&w.self, w.f.core, 2, &change), level == 4);
+        CHECK(!access_may_propose(&w.self, w.f.core, 2, &other));
+        CHECK(!access_may_propose(&w.self, w.f.core, 3, &change));
+        end();
+    }
+}
+
+TEST_MAIN(RUN(access, login_by_a_claim_ends_at_its_expiry),
+          RUN(access, any_member_changes_users_from_level_4),
+          RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
           RUN(access, password_is_hashed_once), RUN(access, who_guesses_is_heard_less_often),
           RUN(access, cached_password_does_not_bypass_the_limit_on_guesses),
           RUN(access, abandoned_logins_count_as_guesses_against_the_cache),

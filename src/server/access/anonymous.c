@@ -57,6 +57,16 @@ bool access_admits(struct access *a, const struct principal *p)
     return a->is_awaited ? a->self->had_users : !a->is_open;
 }
 
+bool access_is_mapped(struct access *a, struct principal *p)
+{
+    if (LIKELY(!p->anonymous_user) || p->name.len) return false;
+    const struct auth_user *u = access_user(a, p);
+    struct auth_place place = principal_place(a, p);
+    struct auth_verdict v;
+
+    return u && auth_may_come(u, &place, &v);
+}
+
 bool access_has_anonymous_user(struct access *a)
 {
     return access_is_open(a) || a->has_anonymous_user;

@@ -4,6 +4,7 @@
  * A lookup in the cache also tests a guess, so lookups have the same limit for each pair of an address and a user. */
 #include "server/access/access_internal.h"
 
+#include "server/access/bearer.h"
 #include "server/access/credentials.h"
 
 #define GUESSES_AT_ONCE (30 * NANOS_SEC)
@@ -257,6 +258,7 @@ bool access_login(struct access *a, struct access_login *l, struct principal *p,
     struct buf hashes = {0};
     u8 proof[AUTH_PROOF_BYTES], address[16];
 
+    if (bearer_is_token(a, u, password)) return access_login_by_token(a, l, p, password);
     *l = (struct access_login){.done = l->done, .principal = p};
     list_init(&l->link);
     memcpy(address, p->address, sizeof address);

@@ -2,6 +2,7 @@
 
 #include "base/escape.h"
 #include "base/mem.h"
+#include "server/self/address.h"
 #include "server/self/metric.h"
 #include "wire/json/json.h"
 
@@ -192,6 +193,15 @@ void audit_on_access(void *audit, const struct access_event *e)
         bool is_v4 = mem_equal(e->principal->address, (const u8[12]){[10] = 0xff, [11] = 0xff}, 12);
         inet_ntop(is_v4 ? AF_INET : AF_INET6, e->principal->address + (is_v4 ? 12 : 0), from,
                   sizeof from);
+    }
+    if (e->token_fault) {
+        char room[sizeof from + 8];
+        str address = address_print(room, sizeof room, from, e->principal->port);
+        audit_tell(audit, &(struct audit_event){.event = "refused",
+                                                .from = address,
+                                                .what = STR("token"),
+                                                .reason = e->token_fault});
+        return;
     }
     audit_tell(audit,
                &(struct audit_event){.event = "refused",

@@ -6,6 +6,6 @@
 struct node;
 
 /* True: login->reason is set. False: login->done is called in a later iteration, unless the caller
- * uses access_cancel. `*why` is set if a token is refused; that refusal goes to the audit log. */
-bool node_http_login(struct node *n, struct stream *from, str authorization,
-                     struct access_login *login, struct principal *p, const char **why);
+ * uses access_cancel. */
+bool node_http_login(struct node *n, str authorization, struct access_login *login,
+                     struct principal *p);

@@ -1,5 +1,6 @@
 /* What another node may ask of the cluster's core: core/proposers.c has the rule. */
 #include "server/node/audit.h"
+#include "server/access/proposers.h"
 #include "server/node/node_state.h"
 
 #include "replica/machine/entry.h"
@@ -30,7 +31,7 @@ bool node_trusts(struct node *n, node_id from, str entry)
 
     if (!map || !core_has_users(map)) return true;
     if (!entry_decode(entry, &e) && e.op == ENTRY_COMMAND && !core_command_decode(e.body, &cmd) &&
-        core_may_propose(map, from, &cmd))
+        access_may_propose(&n->self, map, from, &cmd))
         return true;
     snprintf(who, sizeof who, "node %u", from);
     audit_tell(n->audit,

@@ -151,14 +151,18 @@ struct node_config { /* node_config_defaults fills everything; the command line 
         char path[128];
         u32 millionths; /* of requests that nobody wants to see are traced nevertheless */
     } traces;
-    char log_topic[256];            /* takes a copy of the log lines; empty: none */
-    char saga_http[1024];           /* HOST:PORT,... that steps of sagas may call; empty: none */
-    char origin_http[1024];         /* the same for the origins of caches */
-    char link_to[1024];             /* the same for the nodes of linked clusters */
-    char link_credentials[256];     /* the directory of their logins; empty: none */
-    const struct jwt *jwt;          /* whose tokens the admin port believes; NULL: nobody's */
-    bool has_audit;                 /* env takes lines of an audit log, */
-    struct audit_mark audit_latest; /* of which this is the latest */
+    char log_topic[256];        /* takes a copy of the log lines; empty: none */
+    char saga_http[1024];       /* HOST:PORT,... that steps of sagas may call; empty: none */
+    char origin_http[1024];     /* the same for the origins of caches */
+    char link_to[1024];         /* the same for the nodes of linked clusters */
+    char link_credentials[256]; /* the directory of their logins; empty: none */
+    struct jwt *jwt;            /* verifies tokens; NULL: the node accepts none */
+    struct {                    /* the users of clients without credentials; NULL: none */
+        const char *redis, *etcd, *kafka, *s3;
+    } anonymous_users;
+    bool only_metadata_changes_users; /* server/access/proposers.h */
+    bool has_audit;                   /* env takes lines of an audit log, */
+    struct audit_mark audit_latest;   /* of which this is the latest */
     str settings; /* all that it was told, and by what: JSON, for /v1/config; empty: it does not know */
     const char *version;       /* of the program, for /metrics; NULL: it has none */
     node_open_kvs_fn open_kvs; /* called after the directory's lock and identity are settled */

@@ -57,6 +57,14 @@
       "address or as localhost.")                                                                  \
     X(S3_UNKNOWN_KEY, 403, "InvalidAccessKeyId",                                                   \
       "No user has this access key, or it has expired.")                                           \
+    X(S3_BAD_SESSION, 400, "InvalidToken",                                                         \
+      "The session token is not valid with this access key, or it was revoked.")                   \
+    X(S3_SESSION_EXPIRED, 400, "ExpiredToken", "The session token has expired.")                   \
+    X(S3_BAD_WEB_IDENTITY, 400, "InvalidIdentityToken",                                            \
+      "The token's user does not exist, is off, or may not log in from here.")                     \
+    X(S3_BAD_STS_PARAMETER, 400, "ValidationError",                                                \
+      "The parameters are WebIdentityToken, RoleArn, RoleSessionName and DurationSeconds (1 to "   \
+      "43200). Session policies are not supported.")                                               \
     X(S3_NOT_READY, 503, "ServiceUnavailable",                                                     \
       "This node has no current cluster map, or is stopping.")                                     \
     X(S3_NEEDS_LEVEL, 501, "NotImplemented",                                                       \

@@ -8,7 +8,7 @@
     "Content-Type Cache-Control"
 #define COMMON_HEADERS                                                                             \
     "algorithm api-version credential date expires signature signedheaders user-agent "            \
-    "content-sha256 "                                                                              \
+    "content-sha256 security-token "                                                               \
     "decoded-content-length trailer sdk-checksum-algorithm checksum-*"
 #define OBJECT_SUBRESOURCES                                                                        \
     "acl annotation attributes legal-hold restore retention select tagging torrent uploadId "      \

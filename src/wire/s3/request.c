@@ -72,7 +72,7 @@ static bool has_repeat(const struct http_field *sorted, u32 count)
     return false;
 }
 
-static enum s3_error parse_query(str text, struct mem_arena *arena, struct http_field_list *out)
+enum s3_error s3_query_parse(str text, struct mem_arena *arena, struct http_field_list *out)
 {
     size_t most = size_min(text.len / 2 + 1, S3_PARAMETERS_MAX);
     struct http_field pair, *all = mem_arena_alloc(arena, most * sizeof *all);
@@ -171,7 +171,7 @@ enum s3_error s3_request_parse(const struct s3_head *head, str domain, struct me
 
     if (!str_begins(r.sent_path, STR("/")) || !decode_path(r.sent_path, arena, &r.path))
         return S3_BAD_URI;
-    enum s3_error error = parse_query(query, arena, &r.query);
+    enum s3_error error = s3_query_parse(query, arena, &r.query);
     if (!error) error = collect_amz(&r, arena);
     if (error) return error;
 

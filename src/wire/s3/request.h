@@ -31,6 +31,10 @@ struct s3_head {
 MUST_USE enum s3_error s3_request_parse(const struct s3_head *head, str domain,
                                         struct mem_arena *arena, struct s3_request *out);
 
+/* A query, or a form in the same encoding. */
+MUST_USE enum s3_error s3_query_parse(str text, struct mem_arena *arena,
+                                      struct http_field_list *out);
+
 /* The value with exactly this name. `at` is NULL if there is none. */
 str s3_field(struct http_field_list fields, const char *name);
 void s3_sort_fields(struct http_field *fields, u32 count); /* by name; stable */

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Access control: which hosts are served, and that no path skips the check of a user's rules.
 
-    tests/crossing/access/run.py [anonymous] [users] [routes] [etcd] [kafka] [CONFIGURATION...]"""
+    tests/crossing/access/run.py [anonymous] [users] [logins] [routes] [etcd] [kafka]
+        [CONFIGURATION...]"""
 import os
 import sys
 
@@ -10,6 +11,7 @@ sys.path += [f"{sys.path[0]}/{name}" for name in ("crossing/differential", "kafk
 import anonymous
 import etcd_api
 import rights
+import user_logins
 import users
 from calls import WRAPPERS, calls_of, unknown_wrappers
 from canaries import PASSWORD
@@ -24,7 +26,7 @@ from matrix import Matrix
 from routes import check_hot_keys, check_hot_keys_of_keyspaces, check_routes
 
 FLAGS = ["--memory", "256MB", *LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
-PARTS = ["anonymous", "users", "routes", "etcd", "kafka",
+PARTS = ["anonymous", "users", "logins", "routes", "etcd", "kafka",
          *(each.name for each in CONFIGURATIONS)]
 WANTED = sys.argv[1:] or PARTS
 FAULTS_SHOWN = 20
@@ -101,6 +103,9 @@ def body(suite: Suite) -> None:
             case(suite.dir)
     if "users" in WANTED:
         check_users(suite)
+    if "logins" in WANTED:
+        with suite.case("each kind of user logs in by each of its credentials at each node"):
+            expect_none(user_logins.check_logins(suite.dir))
     if "etcd" in WANTED:
         with (suite.case("no RPC of the etcd API serves a user who lacks its right"),
               EtcdApiCluster(os.path.join(suite.dir, "etcd"), 1, FLAGS) as cluster):
@@ -109,7 +114,7 @@ def body(suite: Suite) -> None:
     if "kafka" in WANTED:
         with suite.case("no Kafka API serves a user who lacks its right"):
             expect_none(rights.check_apis(suite.dir, suite.say))
-    if set(WANTED) - {"anonymous", "users", "etcd", "kafka"}:
+    if set(WANTED) - {"anonymous", "users", "logins", "etcd", "kafka"}:
         with Cluster(os.path.join(suite.dir, "rules"), 4, FLAGS, extra_ports=1) as cluster:
             cluster.start()
             check_rules(suite, cluster)

@@ -55,7 +55,7 @@ def ports_refuse_who_says_no_name(directory):
 
 
 def nodes_without_the_core_administer_nothing(directory):
-    with start(os.path.join(directory, "data-node")) as cluster:
+    with start(os.path.join(directory, "data-node"), flags=["--user-changes", "metadata"]) as cluster:
         one = cluster.node(1)
         code, _, said = quorate("rebalance", "pause", node=one)  # or a new node may get the core
         expect(code == 0, f"rebalancing is paused: {said}")

@@ -28,6 +28,15 @@ class Existing:
 
 
 EXISTING = [
+    Existing("--user-changes", "tests/operations/ops/doors.py",
+             "nodes without the core administer nothing"),
+    Existing("--oidc-issuer", "tests/security/identity/bearers.py",
+             "the first token of a new key logs in on every port"),
+    Existing("--jwt-role-claim", "tests/security/identity/bearers.py",
+             "a token with 200 groups has its roles on every port, through a kill", "roles"),
+    Existing("--redis-anonymous-user --etcd-anonymous-user --kafka-anonymous-user "
+             "--s3-anonymous-user", "tests/security/identity/administration.py",
+             "each listener maps anonymous clients to a user"),
     Existing("--allow-chaos", "tests/operations/chaos-command/run.py",
              "a node without the flag is spared, and a cluster without it is refused"),
     Existing("--sentinel-master --sentinel-port", "tests/redis/sentinel/run.py",

@@ -1,10 +1,12 @@
 /* Which requests a connection may send, and when its login ends.
  *
  * While the cluster has no users, every request of an admitted host passes. With users, a client
- * must prove who it is, by SASL or by its certificate. A user without a password is not enough. */
+ * must prove who it is, by SASL or by its certificate. A user without a password is not enough,
+ * unless --kafka-anonymous-user names that user. */
 #include "base/mutant.h"
 #include "frontend/kafka/security/security.h"
 #include "server/access/authorize.h"
+#include "server/access/bearer.h"
 #include "server/access/credentials.h"
 
 static struct access *access_of(const struct kafka_conn *c)
@@ -33,6 +35,7 @@ void kafka_login_on_connect(struct kafka_conn *c)
 {
     c->login = mem_zalloc(sizeof *c->login);
     principal_init(access_of(c), &c->login->identity.principal, c->peer, (struct env_proof){0});
+    c->login->identity.principal.anonymous_user = c->frontend->self->config.anonymous_users.kafka;
 }
 
 void kafka_exchange_end(struct kafka_conn *c)
@@ -41,6 +44,7 @@ void kafka_exchange_end(struct kafka_conn *c)
 
     if (!e) return;
     access_cancel(&e->password_check);
+    buf_done(&e->acts_as);
     sasl_scram_done(&e->scram);
     kafka_identity_done(&e->identity);
     mem_free(e);
@@ -60,7 +64,8 @@ const struct auth_user *kafka_user_of(struct kafka_conn *c)
 {
     struct principal *p = &c->login->identity.principal;
 
-    return p->is_verified ? access_user(access_of(c), p) : NULL;
+    return p->is_verified || access_is_mapped(access_of(c), p) ? access_user(access_of(c), p)
+                                                               : NULL;
 }
 
 /* ---- revocation ---- */
@@ -84,10 +89,14 @@ bool kafka_login_may_stay(struct kafka_conn *c)
     if (!access_admits(access, &id->principal)) return false;
     if (access_is_open(access) || access_is_awaited(access)) return true;
     /* A client that was served before the first user existed has to connect again. */
-    if (!id->principal.is_verified) return !c->is_logged_in;
+    if (!id->principal.is_verified) return !c->is_logged_in || kafka_user_of(c);
+    /* An idle client renews its login only before its next request (KIP-368). */
+    if (bearer_is_expired(&id->principal))
+        return c->running <= (c->login->exchange && c->login->exchange->call);
 
     const struct auth_user *u = kafka_user_of(c);
     struct auth_place place = principal_place(access, &id->principal);
+    if (id->principal.bearer) return u && auth_user_rules(u)->on && auth_may_come(u, &place, &v);
     return u && access_has_credentials(access, auth_user_name(u), buf_str(&id->credentials)) &&
            auth_may_come(u, &place, &v) &&
            (id->mechanism != KAFKA_NO_SASL || is_named_by_certificate(u, &id->principal));
@@ -102,7 +111,7 @@ static enum kafka_verdict refuse(struct kafka_conn *c, const struct kafka_handle
 
     if (reason == AUTH_NOT_LOCAL)
         kafka_conn_warn(c, "the cluster has no users, so it serves only local clients");
-    else if (c->login->identity.expires_us && !c->login->exchange)
+    else if (bearer_is_expired(&c->login->identity.principal) && !c->login->exchange)
         kafka_conn_warn(c, "it sent %.*s after its token expired", STR_ARG(r.command));
     else
         kafka_conn_warn(c, "it sent %.*s without a login by SASL or a user's certificate",
@@ -127,8 +136,7 @@ static bool has_valid_login(struct kafka_conn *c)
 {
     struct kafka_identity *id = &c->login->identity;
 
-    if (!id->principal.is_verified) return log_in_by_certificate(c);
-    if (id->expires_us && env_wall_us(c->frontend->self->env) >= id->expires_us) return false;
+    if (!id->principal.is_verified && log_in_by_certificate(c)) return true;
     return kafka_user_of(c) != NULL;
 }
 

@@ -1,8 +1,7 @@
 /* SaslHandshake and SaslAuthenticate. An exchange builds a new identity, which replaces the
  * connection's only on success. A failure closes the connection after the response. */
 #include "frontend/kafka/security/security.h"
-#include "security/auth/basic.h"
-#include "security/jwt/jwt.h"
+#include "server/access/bearer.h"
 #include "server/access/credentials.h"
 #include "server/cluster/cluster.h"
 #include "server/node/http_login.h"
@@ -79,12 +78,13 @@ static void succeed(struct kafka_call *call)
     struct kafka_sasl_authenticate_response *response = call->response;
     struct kafka_login *login = call->conn->login;
     struct kafka_identity fresh = login->exchange->identity;
+    u64 expires_us = bearer_expiry_us(&fresh.principal);
 
-    if (fresh.expires_us) {
+    if (expires_us) {
         u64 now_us = env_wall_us(call->frontend->self->env);
         /* 0 would mean "no limit". */
-        response->session_lifetime_ms = (i64)u64_max(
-            1, (fresh.expires_us - u64_min(now_us, fresh.expires_us)) / 1000);
+        response->session_lifetime_ms = (i64)u64_max(1, (expires_us - u64_min(now_us, expires_us)) /
+                                                            1000);
     }
     login->exchange->identity = login->identity;
     login->identity = fresh;
@@ -97,7 +97,7 @@ static void succeed(struct kafka_call *call)
 /* The user has no password, or lost the credential while it was checked. */
 static bool lacks_proof(struct access *access, const struct kafka_identity *id)
 {
-    return !access_is_open(access) &&
+    return !access_is_open(access) && !id->principal.bearer &&
            !(id->principal.is_verified &&
              access_has_credentials(access, id->principal.name, buf_str(&id->credentials)));
 }
@@ -115,7 +115,9 @@ static void conclude(struct kafka_call *call, enum auth_reason reason, const cha
 {
     const struct principal *before = &call->conn->login->identity.principal;
     const struct kafka_identity *fresh = &call->conn->login->exchange->identity;
+    const struct kafka_exchange *e = call->conn->login->exchange;
 
+    if (e->password_check.why) why = e->password_check.why;
     if (reason == AUTH_TOO_MANY || reason == AUTH_NO_MAP || (reason && is_map_unconfirmed(call))) {
         /* Clients give up after a failed login, but connect again after a close. */
         kafka_exchange_end(call->conn);
@@ -126,6 +128,9 @@ static void conclude(struct kafka_call *call, enum auth_reason reason, const cha
                        : "the user's from=, hours=, cert= or ou= rules exclude this client");
     } else if (lacks_proof(call->frontend->security->access, fresh)) {
         refuse(call, why);
+    } else if (e->acts_as.len &&
+               !str_equal(buf_str(&e->acts_as), bearer_subject(&fresh->principal))) {
+        refuse(call, "the authorization identity is not the token's user");
     } else if (before->is_verified && !str_equal(before->name, fresh->principal.name)) {
         refuse(call, "a connection cannot change its user");
     } else {
@@ -220,28 +225,32 @@ static void scram_final(struct kafka_call *call, struct kafka_exchange *e, str m
 
 /* ---- OAUTHBEARER ---- */
 
+static const char unknown_subject[] = "the token's user does not exist, or is off";
+
+static void on_token_checked(struct access_login *check)
+{
+    struct kafka_call *call = CONTAINER_OF(check, struct kafka_exchange, password_check)->call;
+
+    kafka_unhold(call);
+    conclude(call, check->reason, unknown_subject);
+}
+
 static void bearer(struct kafka_call *call, struct kafka_exchange *e, str message)
 {
-    const char *why = "the token's user does not exist, or is off";
-    struct access_login verdict = {0};
-    struct buf *acts_as = kafka_body(call);
     str authorization;
 
-    if (!sasl_read_bearer(message, acts_as, &authorization)) {
+    if (!sasl_read_bearer(message, &e->acts_as, &authorization)) {
         refuse(call, "the OAUTHBEARER message is malformed");
         return;
     }
-    bool is_decided = node_http_login(call->frontend->node, &call->conn->stream, authorization,
-                                      &verdict, &e->identity.principal, &why);
-    assert(is_decided); /* only a password takes time */
-    if (!verdict.reason && acts_as->len &&
-        !str_equal(buf_str(acts_as), e->identity.principal.name)) {
-        refuse(call, "the authorization identity is not the token's user");
+    e->password_check.done = on_token_checked;
+    if (node_http_login(call->frontend->node, authorization, &e->password_check,
+                        &e->identity.principal)) {
+        conclude(call, e->password_check.reason, unknown_subject);
         return;
     }
-    if (!verdict.reason && auth_scheme_is(&authorization, "bearer"))
-        e->identity.expires_us = jwt_expiry_us(authorization);
-    conclude(call, verdict.reason, why);
+    e->call = call;
+    kafka_hold(call);
 }
 
 void kafka_sasl_authenticate(struct kafka_call *call)

@@ -31,13 +31,13 @@ struct kafka_identity {
     struct principal principal;
     enum kafka_mechanism mechanism;
     struct buf credentials; /* the login lasts while the user has these: access/credentials.h */
-    u64 expires_us;         /* wall clock; 0: never */
 };
 
 struct kafka_exchange { /* from SaslHandshake to the end of SaslAuthenticate */
     struct kafka_identity identity;
     struct access_login password_check;
     struct kafka_call *call; /* that waits for the password check */
+    struct buf acts_as;      /* OAUTHBEARER's authorization identity */
     struct sasl_scram scram;
     bool has_challenged;
 };

@@ -59,8 +59,8 @@ nanos kafka_produce_debt(struct kafka_conn *c, str client_id)
 static struct quota_request user_request(struct kafka_conn *c)
 {
     struct principal *p = &c->login->identity.principal;
-    struct quota of_user = p->is_verified ? access_quota(c->frontend->security->access, p)
-                                          : (struct quota){0};
+    struct quota of_user = kafka_user_of(c) ? access_quota(c->frontend->security->access, p)
+                                            : (struct quota){0};
 
     return quota_request_of(c->frontend->self->now, 0, (struct quota){0}, principal_name(p),
                             of_user);

@@ -7,6 +7,8 @@
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "model/core/topics.h"
+#include "security/jwt/jwt.h"
+#include "server/access/bearer.h"
 #include "wire/resp/error_texts.h"
 
 static const char bad_password[] = "WRONGPASS invalid username-password pair or user is disabled.";
@@ -194,7 +196,9 @@ static void arrive(struct call *call, const struct greeting *g)
     struct client *c = call->client;
     const struct auth_user *u = access_user(d->access, &c->principal);
     str home = u ? auth_user_home(u) : principal_name(&c->principal);
-    u32 keyspace = routes_named(d->routes, home);
+    /* Libraries renew a token behind the back of a program that has selected a keyspace. */
+    u32 keyspace = bearer_is_renewal(&c->principal) ? c->keyspace->id
+                                                    : routes_named(d->routes, home);
 
     if (!keyspace)
         resp_errorf(&call->w, "ERR this user's home keyspace '%.*s' does not exist", STR_ARG(home));
@@ -205,10 +209,14 @@ static void arrive(struct call *call, const struct greeting *g)
     principal_forget(&c->principal);
 }
 
-static void refuse_login(struct client *c, const struct greeting *g, enum auth_reason reason,
+static void refuse_login(struct client *c, const struct greeting *g, const struct access_login *l,
                          str name, struct resp_writer *w)
 {
-    if (reason == AUTH_NO_MAP)
+    enum auth_reason reason = l->reason;
+
+    if (l->why)
+        resp_errorf(w, reason == AUTH_NO_MAP ? "LOADING %s" : "WRONGPASS %s", l->why);
+    else if (reason == AUTH_NO_MAP)
         resp_error(w, "NOQUORUM this node has no cluster map yet; nothing was done, try again");
     else if (reason == AUTH_TOO_MANY)
         resp_error(
@@ -240,7 +248,7 @@ static void on_login(struct access_login *l)
     struct call call = {.door = c->door, .client = c, .w = {&out, c->settings.proto}};
 
     if (l->reason)
-        refuse_login(c, &p->greeting, l->reason, p->name, &call.w);
+        refuse_login(c, &p->greeting, l, p->name, &call.w);
     else
         arrive(&call, &p->greeting);
     redis_login_drop(c);
@@ -281,7 +289,7 @@ static void log_in(struct call *call, str name, str password, const struct greet
         access_cancel(&p->login);
         resp_error(&call->w, "ERR a password cannot be checked inside a transaction");
     } else if (p->login.reason) {
-        refuse_login(c, g, p->login.reason, name, &call->w);
+        refuse_login(c, g, &p->login, name, &call->w);
     } else {
         arrive(call, g);
     }
@@ -307,7 +315,8 @@ void door_auth(struct call *call)
         resp_error(&call->w, "ERR syntax error");
     else if (call->argc == 3)
         log_in(call, call->argv[1], call->argv[2], &none);
-    else if (redis_default_has_password(call->door))
+    else if (redis_default_has_password(call->door) ||
+             (call->door->config->jwt && jwt_has_token_form(call->argv[1])))
         log_in(call, STR("default"), call->argv[1], &none);
     else
         resp_error(&call->w,
