@@ -3,6 +3,7 @@
 
 #include "cli/common/commands.h"
 #include "cli/common/verbs.h"
+#include "security/audit/data_rules.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,12 +15,28 @@
 
 #define TAIL_BYTES (2 * AUDIT_LINE_MAX)
 
+bool audit_data_check(const struct settings *s, char *problem, size_t size)
+{
+    const char *text = settings_text(s, SET_AUDIT_DATA);
+    struct problem why = {0};
+    struct audit_rules rules;
+
+    if (!text) return true;
+    bool ok = audit_rules_parse(str_of(text), &rules, &why) &&
+              (!rules.count || settings_text(s, SET_AUDIT_FILE) ||
+               problem_set(&why, "the rules need --audit-file"));
+    audit_rules_done(&rules);
+    if (!ok) snprintf(problem, size, "--audit-data: %s", why.text);
+    return ok;
+}
+
 bool audit_file_open(const struct settings *s, struct env_real_options *env, struct node_config *c,
                      char *problem, size_t size)
 {
     const char *path = settings_text(s, SET_AUDIT_FILE);
     struct stat st;
 
+    if (!audit_data_check(s, problem, size)) return false;
     if (!path) return true;
     int fd = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (fd < 0 || fstat(fd, &st)) {

@@ -89,6 +89,7 @@ enum setting_id {
     SET_LOG_LEVEL,
     SET_LOG_FORMAT,
     SET_LOG_FILE,
+    SET_AUDIT_DATA,
     SET_AUDIT_FILE,
     SET_JWT_KEY_FILE,
     SET_JWT_AUDIENCE,

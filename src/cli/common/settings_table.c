@@ -183,6 +183,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                         "log format: plain text, or one JSON object per line"},
     [SET_LOG_FILE] = {"log-file", KIND_TEXT, FOR_START, "FILE", NULL, 0, 0, looking,
                       "log file (default: standard error); SIGHUP reopens the file, for logrotate"},
+    [SET_AUDIT_DATA] = {"audit-data", KIND_TEXT, FOR_START, "RULE,...", NULL, 0, 0, looking,
+                        "record who reads or writes this data in --audit-file; a rule is KEYSPACE, KEYSPACE/PREFIX or topic:NAME"},
     [SET_AUDIT_FILE] = {"audit-file", KIND_TEXT, FOR_START, "FILE", NULL, 0, 0, looking,
                         "audit log of refusals and changes, one JSON object per line; check it with quorate audit verify; SIGHUP reopens "
                         "the file"},

@@ -7,3 +7,4 @@
 
 bool audit_file_open(const struct settings *s, struct env_real_options *env, struct node_config *c,
                      char *problem, size_t size);
+bool audit_data_check(const struct settings *s, char *problem, size_t size); /* --audit-data */

@@ -1,6 +1,7 @@
 #include "cli/start/config_files.h"
 
 #include "cli/common/master_key.h"
+#include "cli/start/audit_file.h"
 #include "cli/start/tls_settings.h"
 
 #include <errno.h>
@@ -70,5 +71,6 @@ bool config_files_check(const struct settings *s, char *problem, size_t size)
 {
     return check_tls(s, problem, size) && check_master_key(s, problem, size) &&
            check_log(s, SET_LOG_FILE, problem, size) &&
-           check_log(s, SET_AUDIT_FILE, problem, size) && check_dir(s, problem, size);
+           check_log(s, SET_AUDIT_FILE, problem, size) && audit_data_check(s, problem, size) &&
+           check_dir(s, problem, size);
 }

@@ -22,6 +22,7 @@
 #include "runtime/env/injector.h"
 #include "runtime/reactor/reactors.h"
 #include "feature/features.h"
+#include "server/node/audit_data.h"
 #include "server/self/address.h"
 #include "wire/remedy/remedy.h"
 
@@ -358,6 +359,8 @@ static err open_once(struct running *r, const struct settings *s, const struct e
     if (!settings_switch(s, SET_SPREAD_GROUPS)) reactors_keep_guests(r->reactors);
     bool is_scratch = settings_switch(s, SET_SCRATCH);
     e = node_new(r->env, config, is_scratch ? scratch_services_init(&r->scratch) : features_register(), problem, size, &r->node);
+    const char *audited = settings_text(s, SET_AUDIT_DATA);
+    if (!e && audited) audit_follow_data(node_audit(r->node), str_of(audited));
     if (!e) node_pause_sweep(r->node, is_scratch);
     if (!e) recorded_sizes_write(r->env, config);
     if (!e) store_copy_remove(options->dir); /* an interrupted plan's copy would keep deleted rows */

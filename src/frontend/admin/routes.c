@@ -1,6 +1,7 @@
 /* What is answered where. A path is a row. */
 #include "base/mutant.h"
 #include "frontend/admin/admin.h"
+#include "frontend/admin/audit_data.h"
 #include "frontend/admin/commands.h"
 #include "frontend/admin/hidden.h"
 #include "frontend/admin/page.h"
@@ -125,6 +126,7 @@ static void get_config(struct admin_request *q)
 static const struct route {
     const char *path; /* `*` is one segment, the request's name */
     enum admin_right right;
+    bool has_data;       /* it returns or stores keys, records or objects: audit_data.h */
     u32 also;            /* BIT(right) of others that suffice, except for a command of the core */
     bool is_of_keyspace; /* the one named there */
     void (*get)(struct admin_request *r);
@@ -200,12 +202,14 @@ static const struct route {
      .post = admin_post_bucket_hold,
      .what = "keep the data of objects that are deleted from now on, for a backup: id=N"},
     {.path = "/v1/buckets/*/read",
+     .has_data = true,
      .right = ADMIN_RIGHT_BACKUP,
      .is_of_keyspace = true,
      .post = admin_post_bucket_read,
      .has_upload = true,
      .what = "return a piece of a blob, encrypted, for quorate backup"},
     {.path = "/v1/buckets/*/restore",
+     .has_data = true,
      .is_of_keyspace = true,
      .post = admin_post_bucket_restore,
      .has_upload = true,
@@ -262,6 +266,7 @@ static const struct route {
      .post = admin_post_recover,
      .what = "make this node's replica the leader, giving up writes that were only in memory: accept-loss=1"},
     {.path = "/v1/groups/*/rows",
+     .has_data = true,
      .right = ADMIN_RIGHT_BACKUP,
      .get = admin_get_rows,
      .what = "rows of the group's backup snapshot: stamp=N, skip-damaged=1"},
@@ -301,6 +306,7 @@ static const struct route {
      .make = admin_make_ks_set,
      .what = "one keyspace; POST changes its settings"},
     {.path = "/v1/keyspaces/*/versions",
+     .has_data = true,
      .right = ADMIN_RIGHT_BACKUP, /* it tells values */
      .is_of_keyspace = true,
      .get = admin_get_versions,
@@ -348,6 +354,7 @@ static const struct route {
      .get = admin_get_residency,
      .what = "where the keyspace's replicas are, which consumers move its data, and what this node stores of it"},
     {.path = "/v1/keyspaces/*/restore",
+     .has_data = true,
      .also = FOR_WRITE,
      .is_of_keyspace = true,
      .get = admin_get_restore,
@@ -408,6 +415,7 @@ static const struct route {
      .what =
          "run Redis requests and return the raw replies: keyspace=NAME requests=BYTES (RESP)"},
     {.path = "/v1/sample",
+     .has_data = true,
      .right = ADMIN_RIGHT_BACKUP,
      .get = admin_get_sample,
      .post = admin_post_sample,
@@ -677,6 +685,8 @@ bool admin_answer(struct admin_request *r)
 
     if (!is_allowed(r, route)) return true;
     admin_audit_begin(r);
+    if (route && route->has_data && (r->is_post || !route->has_upload))
+        admin_audit_data(r, route->path, route->is_of_keyspace);
     if (route && route->right != ADMIN_RIGHT_NONE) admin_trace_begin(r, route->path);
     if (redirect_to_leader(r)) return true;
     if (!route) {

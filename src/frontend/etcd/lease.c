@@ -2,6 +2,7 @@
  * An endpoint has one renewal entry in flight, with the ids of all its streams. */
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "frontend/etcd/audit_data.h"
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
 
@@ -87,14 +88,16 @@ static void submit_revoke(struct etcd_call *call)
 
 static void on_keys_to_revoke(struct etcd_call *call, struct mvcc_reply *reply)
 {
-    if (may_write_lease(call, reply)) submit_revoke(call);
+    if (!may_write_lease(call, reply)) return;
+    etcd_audit_lease(call, reply);
+    submit_revoke(call);
 }
 
 static void revoke_lease(struct etcd_call *call, const ProtobufCMessage *message)
 {
     const Etcdserverpb__LeaseRevokeRequest *request = (const void *)message;
     CONTAINER_OF(call, struct revoke_call, call)->id = request->id;
-    if (etcd_can_write_all(call))
+    if (etcd_can_write_all(call) && !etcd_audits_data(call))
         submit_revoke(call);
     else
         read_lease(call, request->id, true, on_keys_to_revoke);
@@ -106,6 +109,7 @@ static void on_time_to_live(struct etcd_call *call, struct mvcc_reply *reply)
 {
     struct mvcc_lease_info info;
     if (!decode_info(call, reply, &info) || !may_use_keys(call, info.keys, etcd_can_read)) return;
+    etcd_audit_lease(call, reply);
     Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
     Etcdserverpb__LeaseTimeToLiveResponse response =
         ETCDSERVERPB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;

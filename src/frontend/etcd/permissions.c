@@ -2,6 +2,7 @@
 #include "frontend/etcd/permissions.h"
 
 #include "base/escape.h"
+#include "frontend/etcd/audit_data.h"
 #include "frontend/etcd/client.h"
 #include "server/node/audit.h"
 
@@ -86,6 +87,7 @@ bool etcd_may_administer(struct etcd_call *call, enum auth_verb verb, bool is_of
     struct self *self = call->endpoint->frontend->self;
 
     if (!may_use_verb(call, verb, is_of_keyspace)) return false;
+    if (verb == AUTH_ADMIN_BACKUP) etcd_audit_span(call, all_keys);
     if (verb == AUTH_ADMIN_READ || call->audit || !self->config.has_audit) return true;
 
     struct etcd_audit *a = call->audit = mem_zalloc(sizeof *a);
@@ -206,7 +208,7 @@ static bool is_administrative(u8 kind)
            kind == MVCC_DEFRAGMENT;
 }
 
-bool etcd_may_request(struct etcd_call *call, str body)
+static bool may_request(struct etcd_call *call, str body)
 {
     struct etcd_client *c = logged_in(call);
     struct mvcc_request r;
@@ -216,6 +218,13 @@ bool etcd_may_request(struct etcd_call *call, str body)
     if (mvcc_request_decode(body, &r)) return deny(call, AUTH_COMMAND_DENIED);
     if (is_administrative(r.kind)) return may_use_verb(call, AUTH_ADMIN_WRITE, true);
     return covers_request(c, &r) || deny(call, AUTH_KEY_DENIED);
+}
+
+bool etcd_may_request(struct etcd_call *call, str body)
+{
+    if (!may_request(call, body)) return false;
+    etcd_audit_request(call, body);
+    return true;
 }
 
 /* ---- the leases of puts ---- */

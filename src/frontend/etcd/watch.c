@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "frontend/etcd/audit_data.h"
 #include "frontend/etcd/client.h"
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
@@ -95,6 +96,7 @@ static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateReques
         watch_stream_send(s, &response, revision);
         return;
     }
+    etcd_audit_span(&s->call, span);
     while (!m->watch_id && find_watcher(s, s->next_id)) s->next_id++;
     struct etcd_watcher settings = {.watches = ws,
                                     .stream = s,

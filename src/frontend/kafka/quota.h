@@ -11,5 +11,6 @@
 size_t kafka_fetch_allowance(struct kafka_call *call);
 
 /* Counts the request towards the quota of this partition's topic, whose excess delays the
- * connection's next request. Consecutive partitions of one topic count once. */
+ * connection's next request. Consecutive partitions of one topic count once. Every request that
+ * moves records comes here, so the audit log hears of the access too. */
 void kafka_charge_topic(struct kafka_call *call, u64 part);

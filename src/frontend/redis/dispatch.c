@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "frontend/redis/audit_data.h"
 #include "frontend/redis/commands/feed_sizes.h"
 #include "frontend/redis/commands/subjects.h"
 #include "frontend/redis/commands/subscription_rights.h"
@@ -229,6 +230,8 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
                               redis_is_fenced(call->command, call->argc) ? call->argv[1] : STR(""),
                               &call->w)) {
         redis_audit_begin(call, cmd, argv, call->argc - from);
+        if (!MUTANT(audit_misses_wrapped_command))
+            redis_audit_data(call->client, cmd, argv, call->argc - from);
         return cmd;
     }
     return NULL;
@@ -682,7 +685,10 @@ static bool run_call(struct call *call)
     if (UNLIKELY(call->waits)) taken = wait_for_room(call);
     if (taken && hot_keys_is_due(&d->admission->hot_keys)) sample_keys(&asked);
     redis_calls_dispatched(d);
-    if (UNLIKELY(d->audit.current)) redis_audit_dispatched(d, taken);
+    if (UNLIKELY(d->audit.rule_of)) {
+        redis_audit_dispatched(d, taken);
+        if (taken) redis_audit_data(c, asked.command, asked.argv, asked.argc);
+    }
     if (UNLIKELY(!list_is_empty(&d->monitors)) && taken && !queues) redis_monitor_tell(&asked, db);
     return taken;
 }
@@ -701,7 +707,10 @@ static bool run_checked_call(struct call *call)
         return true;
     }
     admission_establish(&c->admission);
-    if (verdict == POLICY_TAKEN) return true;
+    if (verdict == POLICY_TAKEN) {
+        redis_audit_data(c, asked.command, asked.argv, asked.argc);
+        return true;
+    }
     bool taken = run_call(call);
     if (c->queue.count > slots) redis_policies_submitted(policies, &asked);
     return taken;

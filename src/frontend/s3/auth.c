@@ -6,6 +6,7 @@
 #include "server/access/credentials.h"
 #include "server/access/sessions.h"
 #include "server/node/audit.h"
+#include "server/node/audit_data.h"
 #include "server/node/node.h"
 #include "server/self/guard.h"
 
@@ -142,7 +143,7 @@ static bool reads_tags(const struct s3_call *call)
 }
 
 /* Lifecycle rules delete objects and a drop removes them all, so managing a bucket needs all keys. */
-enum s3_error s3_authorize(struct s3_call *call, enum s3_right right, str bucket, str key)
+static enum s3_error decide(struct s3_call *call, enum s3_right right, str bucket, str key)
 {
     struct auth_key named = {key, rights[right].key_access};
     struct auth_request request = request_for(right, bucket);
@@ -155,6 +156,36 @@ enum s3_error s3_authorize(struct s3_call *call, enum s3_right right, str bucket
     request.key_count = key.len || right == S3_MAY_MANAGE;
     if (access_may(access_of(call), &call->principal, &request, &verdict)) return S3_OK;
     return verdict.reason == AUTH_NO_MAP ? S3_NOT_READY : S3_ACCESS_DENIED;
+}
+
+/* A copy has two lines, of which the one for the source says so. A link polls for changed names, and
+ * its fetches are recorded. */
+static void audit_access(struct s3_call *call, enum s3_right right, str bucket, str key)
+{
+    struct audit_data data = {AUDIT_KEY, key, .keyspace = bucket};
+    bool is_copy = call->operation == S3_COPY_OBJECT || call->operation == S3_UPLOAD_PART_COPY;
+    struct buf operation = {0};
+
+    if (right == S3_MAY_LIST ? call->operation == S3_LINK_CHANGES : !key.len) return;
+    if (right == S3_MAY_LIST) {
+        data.extent = AUDIT_PREFIX;
+        data.name = call->operation == S3_LINK_LIST ? STR("") : s3_parameter(call, "prefix");
+    }
+    buf_printf(&operation, "%s%s", s3_operation_name(call->operation),
+               is_copy && right == S3_MAY_GET ? " source" : "");
+    struct audit_client client = {call->is_signed ? &call->principal : NULL, buf_str(&operation),
+                                  .from = str_of(call->peer)};
+    audit_data_access(node_audit(call->frontend->node), &client, data);
+    buf_done(&operation);
+}
+
+enum s3_error s3_authorize(struct s3_call *call, enum s3_right right, str bucket, str key)
+{
+    enum s3_error error = decide(call, right, bucket, key);
+
+    if (!error && audit_follows_data(node_audit(call->frontend->node)))
+        audit_access(call, right, bucket, key);
+    return error;
 }
 
 bool s3_may_enter(struct s3_call *call, str bucket)

@@ -2,6 +2,7 @@
 
 #include "base/escape.h"
 #include "base/mem.h"
+#include "server/node/audit_data.h"
 #include "server/self/address.h"
 #include "server/self/metric.h"
 #include "wire/json/json.h"
@@ -12,6 +13,7 @@
 
 #define TEXT_BYTES      1536 /* as JSON, of a text that somebody else has chosen; a longer one is cut */
 #define WHAT_BYTES      10000 /* as JSON; the rest follows in further lines */
+#define NAME_BYTES      8192  /* as JSON, of a key; the `what` of its line is short */
 #define REFUSALS_SECOND 100   /* more are counted: who is refused must not fill the disk */
 
 struct audit {
@@ -21,6 +23,8 @@ struct audit {
     u32 refusals; /* in that second */
     u64 left_out; /* not told yet */
     u64 lines, lost;
+    u64 gap; /* lost lines that the log does not mention yet */
+    struct audit_rules data;
 };
 
 struct audit *audit_new(struct self *self)
@@ -73,8 +77,19 @@ static bool put_text(struct buf *out, bool *first, const char *name, str text)
     return kept.len < text.len;
 }
 
+/* An empty key or prefix is written too. Returns whether the name was cut. */
+static bool put_data(struct buf *out, bool *first, const struct audit_data *data)
+{
+    static const char *const members[] = {
+        [AUDIT_PREFIX] = "prefix", [AUDIT_KEY] = "key", [AUDIT_TOPIC] = "topic"};
+    str kept = fitting(data->name, NAME_BYTES);
+
+    json_put_text(out, first, members[data->extent], kept);
+    return kept.len < data->name.len;
+}
+
 /* `what` is the part of e->what for this line. */
-static void write_line(struct audit *a, const struct audit_event *e, str what, u64 count)
+static bool try_line(struct audit *a, const struct audit_event *e, str what, u64 count)
 {
     struct env *env = a->self->env;
     struct audit_mark next = a->latest;
@@ -89,6 +104,7 @@ static void write_line(struct audit *a, const struct audit_event *e, str what, u
     is_cut |= put_text(&members, &first, "from", e->from);
     if (what.len) json_put_text(&members, &first, "what", what);
     is_cut |= put_text(&members, &first, "keyspace", e->keyspace);
+    if (e->data) is_cut |= put_data(&members, &first, e->data);
     if (e->reason) json_put_text(&members, &first, "reason", str_of(e->reason));
     if (e->status) json_put_number(&members, &first, "status", e->status);
     if (e->result) json_put_text(&members, &first, "result", str_of(e->result));
@@ -98,14 +114,27 @@ static void write_line(struct audit *a, const struct audit_event *e, str what, u
         json_put_bool(&members, &first, "continues", true);
     escape_append(&line, buf_str(&members)); /* JSON allows C1 controls; terminals obey them */
     audit_seal(&next, &line);
-    if (env->ops->audit && env->ops->audit(env, buf_str(&line))) {
-        a->latest = next;
-        a->lines++;
-    } else if (!a->lost++) {
-        env_log(env, LOG_ERROR, "the audit log cannot be written: events are lost");
-    }
+    bool is_written = env->ops->audit && env->ops->audit(env, buf_str(&line));
+    if (is_written) a->latest = next;
+    a->lines += is_written;
     buf_done(&members);
     buf_done(&line);
+    return is_written;
+}
+
+/* The chain stays whole across lost lines, so a line has to mention them. */
+static bool write_gap(struct audit *a)
+{
+    if (a->gap && try_line(a, &(struct audit_event){.event = "lost"}, (str){0}, a->gap)) a->gap = 0;
+    return !a->gap;
+}
+
+static void write_line(struct audit *a, const struct audit_event *e, str what, u64 count)
+{
+    if (write_gap(a) && try_line(a, e, what, count)) return;
+    a->lost++;
+    if (!a->gap++)
+        env_log(a->self->env, LOG_ERROR, "the audit log cannot be written: events are lost");
 }
 
 static void write_left_out(struct audit *a)
@@ -120,7 +149,10 @@ static void write_left_out(struct audit *a)
 
 void audit_free(struct audit *a)
 {
-    if (a) write_left_out(a);
+    if (!a) return;
+    write_left_out(a);
+    (void)write_gap(a);
+    audit_rules_done(&a->data);
     mem_free(a);
 }
 
@@ -150,6 +182,35 @@ void audit_tell(struct audit *a, const struct audit_event *e)
         write_line(a, e, part, 0);
         if (part.len == rest.len) return;
         rest = str_from(rest.at + part.len, rest.len - part.len);
+    }
+}
+
+void audit_follow_data(struct audit *a, str rules)
+{
+    bool is_valid = audit_rules_parse(rules, &a->data, &(struct problem){0});
+
+    assert(is_valid);
+    if (rules.len) audit_tell(a, &(struct audit_event){.event = "rules", .what = rules});
+}
+
+bool audit_follows_data(const struct audit *a) { return a && a->data.count; }
+
+void audit_data_access(struct audit *a, const struct audit_client *client, struct audit_data data)
+{
+    char address[128];
+    struct audit_data shown;
+
+    for (u32 i = 0; a && i < a->data.count; i++) {
+        if (!audit_rule_covers(&a->data.rules[i], &data, &shown)) continue;
+        if (client->stream) env_peer_name(a->self->env, client->stream, address, sizeof address);
+        audit_tell(a, &(struct audit_event){
+                          .event = "data",
+                          .user = client->principal ? principal_name(client->principal) : STR(""),
+                          .from = client->stream ? str_of(address) : client->from,
+                          .what = client->operation,
+                          .keyspace = shown.keyspace,
+                          .data = &shown});
+        if (shown.extent != AUDIT_PREFIX) return;
     }
 }
 

@@ -9,11 +9,14 @@
 
 struct audit; /* NULL, or without a file: nothing is written */
 
+struct audit_data;
+
 struct audit_event {
-    const char *event; /* "admin", "refused", "start" */
+    const char *event; /* such as "admin", "refused" or "data" */
     str user, from;    /* may be empty, as all texts here */
     str what;          /* a command, or a request */
     str keyspace;
+    const struct audit_data *data; /* audit_data.h; or NULL */
     const char *reason;
     const char *result; /* "OK", or the name of an error; NULL: status tells */
     u32 status;         /* of an answer by HTTP; 0: there is none */

@@ -119,6 +119,8 @@ EXISTING = [
              "a datacentre that is cut off goes on with its own replicas, for who asks for that"),
     Existing("--cluster-secret-file", "tests/operations/ops/doors.py",
              "nodes ask each other for the secret once there are users"),
+    Existing("--audit-data", "tests/security/data-audit/run.py",
+             "each Redis command records its audited keys, and no other"),
     Existing("--audit-file", "tests/operations/ops/doors.py",
              "the audit log tells who did what, and that it is whole"),
     Existing("--insecure", "src/server/self/guard_test.c",

@@ -3,6 +3,7 @@
 
 #include "frontend/kafka/security/security.h"
 #include "server/node/audit.h"
+#include "server/node/audit_data.h"
 
 void kafka_audit(struct kafka_call *call, str subject, enum kafka_error result)
 {
@@ -21,4 +22,15 @@ void kafka_audit(struct kafka_call *call, str subject, enum kafka_error result)
                                                    ? AUDIT_UNKNOWN
                                                    : kafka_error_name(result)});
     buf_done(&what);
+}
+
+void kafka_audit_records(struct kafka_call *call, str topic)
+{
+    struct audit *audit = node_audit(call->frontend->node);
+
+    if (!audit_follows_data(audit)) return;
+    struct audit_client client = {&call->conn->login->identity.principal,
+                                  str_of(kafka_schema_of(call->handler->key)->name),
+                                  .from = str_of(call->conn->peer)};
+    audit_data_access(audit, &client, (struct audit_data){AUDIT_TOPIC, .name = topic});
 }

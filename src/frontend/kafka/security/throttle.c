@@ -1,6 +1,7 @@
 /* Charges connections and requests to the quotas of their user, and Produce and Fetch to those of
  * their bytes and topics. */
 #include "base/hash.h"
+#include "frontend/kafka/audit.h"
 #include "frontend/kafka/quota.h"
 #include "frontend/kafka/security/security.h"
 #include "security/auth/quota.h"
@@ -99,7 +100,9 @@ void kafka_charge_topic(struct kafka_call *call, u64 part)
 
     if (!p || p->keyspace == call->charged_topic) return;
     call->charged_topic = p->keyspace;
-    struct quota quota = routes_quota_of(core_keyspace(map, p->keyspace));
+    const struct core_keyspace *topic = core_keyspace(map, p->keyspace);
+    kafka_audit_records(call, core_str(&topic->name));
+    struct quota quota = routes_quota_of(topic);
     if (LIKELY(!quota.requests)) return;
     struct quota_request r = quota_request_of(call->frontend->self->now, p->keyspace, quota,
                                               STR(""), (struct quota){0});

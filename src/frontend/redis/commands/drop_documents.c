@@ -3,6 +3,7 @@
  * last, so the command can be repeated after any failure. */
 #include "frontend/redis/commands/indexes.h"
 
+#include "frontend/redis/audit_data.h"
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/search.h"
 #include "frontend/redis/dispatch.h"
@@ -66,6 +67,7 @@ static void delete_keys(struct slot *s, u64 part, const struct search_results *f
     if (!error.len && redis_policies_check(&call, CALL_GENERATED, &w) == POLICY_RUN &&
         redis_rights_allow(&call, call.command, argv, call.argc, &w) &&
         redis_fence_lets(&call, call.command, argv, STR(""), &w)) {
+        redis_audit_data(c, call.command, argv, call.argc);
         s->finish = on_deleted;
         s->req.deadline = 0; /* each step has its own */
         redis_slot_ask(s, h, GATEWAY_WRITE, entry_of(c, argv, call.argc, true));

@@ -8,6 +8,7 @@
 #include "frontend/redis/commands/fetch.h"
 
 #include "base/mutant.h"
+#include "frontend/redis/audit_data.h"
 #include "frontend/redis/commands/feed.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/place.h"
@@ -202,6 +203,7 @@ static void give_records(struct gather_result *g, struct resp_writer *w)
         redis_feed_give(g, w);
     else
         resp_error(w, KV_FETCH_HAS_GAP);
+    redis_audit_fetched(g->slot->client, buf_str(w->out));
 }
 
 static void on_barrier(struct slot *s, const struct gateway_reply *reply)

@@ -1,5 +1,6 @@
 /* Q.PROOF, Q.LEDGER: the way to the ledger answers them (server/engine/ledger/ledgers_ask.c), as only members know what is signed. */
 #include "base/mutant.h"
+#include "frontend/redis/audit_data.h"
 #include "model/kv/redis/covers.h"
 #include "model/ledger/ledger.h"
 #include "frontend/redis/dispatch.h"
@@ -74,6 +75,7 @@ static bool may_run_entry(const struct call *call, str bytes, struct resp_writer
     bool may = !cmd || !command_takes(cmd, argc) ||
                (redis_rights_allow(call, cmd, argv, argc, w) &&
                 (!(cmd->flags & CMD_AS_SCRIPT) || may_call_function(call, cmd, argv, argc, w)));
+    if (may && cmd && command_takes(cmd, argc)) redis_audit_data(call->client, cmd, argv, argc);
     entry_command_done(&words);
     return may;
 }
@@ -105,7 +107,7 @@ static bool refuse_request(struct call *call, str bytes)
 void door_q_ledger(struct call *call)
 {
     bool is_checked = call->argc == 3 && str_is_word(call->argv[1], "call") &&
-                      !access_is_open(call->door->access) &&
+                      (!access_is_open(call->door->access) || call->door->config->has_audit) &&
                       !MUTANT(access_signed_request_unchecked);
 
     if (!is_checked || !refuse_request(call, call->argv[2])) ask_members(call, GATEWAY_WRITE);

@@ -2,6 +2,7 @@
  * read_committed consumer filters it. */
 #include "frontend/redis/commands/topic.h"
 
+#include "frontend/redis/audit_data.h"
 #include "model/topic/committed.h"
 
 #define FETCH_BYTES     (256 * KIB)
@@ -12,6 +13,7 @@ enum { TOPIC_AT = 2, PARTITION_AT, OFFSET_AT, OPTIONS_AT };
 struct reading { /* the slot's state */
     u64 offset;  /* of the next record */
     u64 wanted, found;
+    u32 topic;
 };
 
 static void put_nullable(struct resp_writer *w, str bytes)
@@ -98,12 +100,14 @@ static void put_reply(struct reading *reading, str bytes, struct resp_writer *w)
 
 static void finish(struct slot *s, const struct gateway_reply *reply)
 {
+    const struct reading *reading = s->state;
     struct buf out = {0};
 
     if (reply->failed || reply->outcome.kind)
         buf_append_str(&out, reply->bytes);
     else
         put_reply(s->state, reply->bytes, &(struct resp_writer){&out, s->client->settings.proto});
+    if (reading->found) redis_audit_topic_read(s->client, reading->topic);
     redis_slot_answer(s, buf_str(&out));
     buf_done(&out);
 }
@@ -138,6 +142,7 @@ void door_q_topic_read(struct call *call)
     struct buf body = {0};
 
     if (!p || !read_arguments(call, &reading)) return;
+    reading.topic = topic->id;
     topic_request_encode(
         &(struct topic_request){TOPIC_FETCH,
                                 .fetch = {reading.offset, FETCH_BYTES,
