@@ -345,7 +345,7 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
         !allow_lists_from(s, c, problem, size) ||
         !secret_settings_from(s, c, problem, size) || !jwt_settings_from(s, c, problem, size))
         return false;
-    c->only_metadata_changes_users = strcmp(settings_text(s, SET_USER_CHANGES), "metadata") == 0;
+    c->any_node_changes_users = strcmp(settings_text(s, SET_USER_CHANGES), "any") == 0;
     c->anonymous_users.redis = settings_text(s, SET_REDIS_ANONYMOUS_USER);
     c->anonymous_users.etcd = settings_text(s, SET_ETCD_ANONYMOUS_USER);
     c->anonymous_users.kafka = settings_text(s, SET_KAFKA_ANONYMOUS_USER);

@@ -1,6 +1,7 @@
 /* Which node may ask the metadata service for a change. Beyond core_may_propose, every member may
- * change users, because etcd clients pick any endpoint and cannot be redirected. A compromised node
- * can then make itself an administrator, which --user-changes metadata forbids. */
+ * change users if a metadata node serves etcd, whose clients cannot be redirected. A compromised node
+ * gains nothing by that: the node could sign an administrator's etcd token. Without etcd, the same
+ * needs --user-changes any. */
 #pragma once
 
 #include "server/access/access.h"

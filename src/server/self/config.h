@@ -160,9 +160,9 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     struct {                    /* the users of clients without credentials; NULL: none */
         const char *redis, *etcd, *kafka, *s3;
     } anonymous_users;
-    bool only_metadata_changes_users; /* server/access/proposers.h */
-    bool has_audit;                   /* env takes lines of an audit log, */
-    struct audit_mark audit_latest;   /* of which this is the latest */
+    bool any_node_changes_users;    /* server/access/proposers.h */
+    bool has_audit;                 /* env takes lines of an audit log, */
+    struct audit_mark audit_latest; /* of which this is the latest */
     str settings; /* all that it was told, and by what: JSON, for /v1/config; empty: it does not know */
     const char *version;       /* of the program, for /metrics; NULL: it has none */
     node_open_kvs_fn open_kvs; /* called after the directory's lock and identity are settled */

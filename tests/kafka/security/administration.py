@@ -180,14 +180,17 @@ def rights_to_users(cluster):
 
 
 def change_at_any_node(cluster):
-    """A node without a replica of the metadata service changes users too."""
+    """A node without a replica of the metadata service may not change users."""
     administer(cluster, "settings", "paused=yes")  # or the rebalancer gives the node a replica
     joined = cluster.add_node()
     cluster.start()
     try:
         request = {"creations": [binding("User:remote", "t")]}
         result = cluster.call("CreateAcls", 3, at=joined, **request).results[0]
-        expect(not result.error_code, f"node {joined.id} answers {result}")
+        expect(result.error_code == Error.NOT_CONTROLLER, f"node {joined.id} answers {result}")
+        controller = cluster.call("Metadata", 9, at=joined, topics=[]).controller_id
+        result = cluster.call("CreateAcls", 3, at=cluster.node(controller), **request).results[0]
+        expect(not result.error_code, f"the controller answers {result}")
         with cluster.open_as("remote", at=joined) as c:
             expect(is_served(c), "the new user is unknown there")
     finally:

@@ -17,7 +17,7 @@ from sasl import SecuredKafka
 CASES = [
     *logins.CASES, *administration.CASES, *quotas.CASES, *clients.CASES,
     ("users, credentials and bindings outlast a kill of all nodes", administration.restart),
-    ("a node without the metadata service changes users", administration.change_at_any_node),
+    ("a node that may not change users names one that may", administration.change_at_any_node),
     ("an address that guesses passwords is slowed down", logins.guessing),
     ("a cached password does not bypass the limit on guesses", logins.guessing_a_cached_password),
     ("auth=required is not weakened", logins.auth_required),

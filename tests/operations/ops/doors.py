@@ -55,7 +55,7 @@ def ports_refuse_who_says_no_name(directory):
 
 
 def nodes_without_the_core_administer_nothing(directory):
-    with start(os.path.join(directory, "data-node"), flags=["--user-changes", "metadata"]) as cluster:
+    with start(os.path.join(directory, "data-node")) as cluster:
         one = cluster.node(1)
         code, _, said = quorate("rebalance", "pause", node=one)  # or a new node may get the core
         expect(code == 0, f"rebalancing is paused: {said}")
@@ -84,6 +84,21 @@ def nodes_without_the_core_administer_nothing(directory):
             f.write(PASSWORD + "\n")
         code, _, said = quorate("ks", "create", "made", "--user", "admin", "--password-file", words, node=node)
         expect(code == 0, f"the command goes where it is sent: {said}")
+
+
+def any_node_changes_users_on_request(directory):
+    with start(os.path.join(directory, "any-node"), flags=["--user-changes", "any"]) as cluster:
+        code, _, said = quorate("rebalance", "pause", node=cluster.node(1))  # or the new node may get the core
+        expect(code == 0, f"rebalancing is paused: {said}")
+        make_users(cluster.node(1))
+        node = cluster.add_node()
+        node.start()
+        wait_until(node.is_ready, "the node has joined")
+        with node.client() as c:
+            c.must("AUTH", "admin", PASSWORD)
+            c.must("ACL", "SETUSER", "eve", "on", "+get")
+            reply = c.call("CONFIG", "SET", "maxmemory", "1")
+            expect(getattr(reply, "name", "") == "ELSEWHERE", f"another change gets {reply}")
 
 
 def nodes_ask_each_other_for_the_secret_once_there_are_users(directory):
@@ -146,6 +161,7 @@ def audit_log_tells_who_did_what(directory):
 CASES = [
     ("no port answers anything but a refusal without credentials", ports_refuse_who_says_no_name),
     ("nodes without the core administer nothing", nodes_without_the_core_administer_nothing),
+    ("every node changes users with --user-changes any", any_node_changes_users_on_request),
     ("nodes ask each other for the secret once there are users", nodes_ask_each_other_for_the_secret_once_there_are_users),
     ("the audit log tells who did what, and that it is whole", audit_log_tells_who_did_what),
 ]

@@ -29,7 +29,7 @@ class Existing:
 
 EXISTING = [
     Existing("--user-changes", "tests/operations/ops/doors.py",
-             "nodes without the core administer nothing"),
+             "every node changes users with --user-changes any"),
     Existing("--oidc-issuer", "tests/security/identity/bearers.py",
              "the first token of a new key logs in on every port"),
     Existing("--jwt-role-claim", "tests/security/identity/bearers.py",
