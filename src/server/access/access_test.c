@@ -618,6 +618,8 @@ TEST(access, any_member_changes_users_from_level_4)
         joining.nodes[0].version_max = level;
         CHECK_EQ(fixture_do(&w.f, &joining), CORE_OK);
         set_user("ann", "on +@all");
+        CHECK(!access_may_propose(&w.self, w.f.core, 2, &change));
+        w.self.config.any_node_changes_users = true;
         CHECK_EQ(access_may_propose(&w.self, w.f.core, 2, &change), level == 4);
         CHECK(!access_may_propose(&w.self, w.f.core, 2, &other));
         CHECK(!access_may_propose(&w.self, w.f.core, 3, &change));
