@@ -5,6 +5,7 @@
 #include "model/document/document.h"
 #include "wire/json/unicode.h"
 
+#include <ctype.h>
 #include <math.h>
 
 #define PADDED_WIDTH_MAX 80 /* a longer cell shifts only the rest of its own line */
@@ -68,12 +69,46 @@ static bool has_controls(str text)
     return false;
 }
 
-static void put_csv_text(struct buf *out, str text)
+/* Such as A1, $B$2 or R1C1: a word of one to three letters, and then a digit. 1e5 is a number. */
+static bool is_cell_reference(str text, size_t at)
+{
+    size_t end = at;
+
+    if (isalnum(text.at[at - 1])) return false;
+    while (end < text.len && isalpha(text.at[end])) end++;
+    if (end == at || end - at > 3) return false;
+    if (end < text.len && text.at[end] == '$') end++;
+    return end < text.len && (isdigit(text.at[end]) || text.at[end] == ':');
+}
+
+/* A call has a name before its parenthesis, unlike +1 (555) 0100. `!`, `|` and `[` refer to a sheet,
+ * a program and a file. A spreadsheet may skip white space at the start. */
+static bool is_formula(str text)
+{
+    bool has_name = false;
+    size_t at = 0;
+
+    while (at < text.len && isspace(text.at[at])) at++;
+    if (at == text.len || !strchr("=+-@", text.at[at])) return false;
+    if (text.at[at] == '=') return true;
+    while (++at < text.len) {
+        u8 byte = text.at[at];
+        bool has_operand = at + 1 < text.len && !isspace(text.at[at + 1]);
+        has_name |= isalpha(byte) || byte >= 0x80;
+        if ((has_name && (byte == '(' || (has_operand && strchr("!|[", byte)))) ||
+            is_cell_reference(text, at))
+            return true;
+    }
+    return false;
+}
+
+static void put_csv_text(struct buf *out, str text, bool is_exact)
 {
     bool is_quoted = !text.len; /* an empty field without quotes is NULL */
 
     for (size_t i = 0; i < text.len && !is_quoted; i++) is_quoted = strchr(",\"\n\r", text.at[i]);
     if (is_quoted) buf_append_u8(out, '"');
+    if (!is_exact && is_formula(text)) buf_append_u8(out, '\'');
     for (size_t i = 0; i < text.len; i++) {
         if (text.at[i] == '"') buf_append_u8(out, '"');
         buf_append_u8(out, text.at[i]);
@@ -81,15 +116,17 @@ static void put_csv_text(struct buf *out, str text)
     if (is_quoted) buf_append_u8(out, '"');
 }
 
-static void put_csv_value(struct buf *out, struct sql_value v)
+static void put_csv_value(struct sql_writer *w, struct sql_value v)
 {
+    struct buf *out = &w->line;
+
     if (v.type == SQL_NULL) return;
     if (sql_is_number(v))
         put_number(out, v, "Inf");
     else if (is_binary(v) || has_controls(v.bytes) || str_begins(v.bytes, STR("\\x")))
         put_hex(out, "\\x", v.bytes, "");
     else
-        put_csv_text(out, v.bytes);
+        put_csv_text(out, v.bytes, w->format == SQL_FORMAT_EXACT_CSV);
 }
 
 /* ---- Tables ---- */
@@ -188,8 +225,8 @@ bool sql_writer_begin(struct sql_writer *w, enum sql_format format, const str *n
     if (format == SQL_FORMAT_JSON) buf_append_text(&w->line, "{\"columns\":[");
     for (u32 i = 0; i < count; i++) {
         if (i) buf_append_u8(&w->line, ',');
-        if (format == SQL_FORMAT_CSV)
-            put_csv_value(&w->line, sql_string(names[i]));
+        if (format != SQL_FORMAT_JSON)
+            put_csv_value(w, sql_string(names[i]));
         else if (sql_is_text(names[i]))
             put_json_value(&w->line, sql_string(names[i]));
         else
@@ -208,7 +245,10 @@ bool sql_writer_add_row(struct sql_writer *w, const struct sql_value *row)
     if (is_json) buf_append_text(&w->line, w->row_count > 1 ? ",\n[" : "\n[");
     for (u32 i = 0; i < w->width; i++) {
         if (i) buf_append_u8(&w->line, ',');
-        (is_json ? put_json_value : put_csv_value)(&w->line, row[i]);
+        if (is_json)
+            put_json_value(&w->line, row[i]);
+        else
+            put_csv_value(w, row[i]);
         if (w->line.len > SQL_SPOOL_MEMORY_BYTES && !flush_line(w, w->out)) return false;
     }
     buf_append_u8(&w->line, is_json ? ']' : '\n');

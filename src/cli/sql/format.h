@@ -1,11 +1,17 @@
 /* Writes a result as a table, as CSV or as JSON. docs/how-to/sql.md describes the formats. The
- * output is always valid UTF-8. CSV and JSON keep every byte of every value. */
+ * output is always valid UTF-8. Exact CSV and JSON keep every byte of every value. */
 #pragma once
 
 #include "cli/sql/spool.h"
 #include "cli/sql/value.h"
 
-enum sql_format { SQL_FORMAT_TABLE, SQL_FORMAT_CSV, SQL_FORMAT_JSON, SQL_FORMATS };
+enum sql_format {
+    SQL_FORMAT_TABLE,
+    SQL_FORMAT_CSV,
+    SQL_FORMAT_EXACT_CSV,
+    SQL_FORMAT_JSON,
+    SQL_FORMATS
+};
 
 struct sql_summary {       /* only JSON shows it */
     const char *timestamp; /* empty: there was no snapshot */

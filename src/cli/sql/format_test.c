@@ -51,6 +51,24 @@ TEST(format, csv_tells_null_text_and_bytes_apart)
                  "a,b\n,\"\"\n\"x,\"\"y\"\"\r\n\",\\x5c783030\n\\x6100,\\xc29b\n");
 }
 
+TEST(format, csv_defuses_formulas_only)
+{
+    static const char *const formulas[] = {"=1+1",    "\t=1", "+SUM(1)", "@f (1)",
+                                           "-2+$B$3", "-A:A", "+cmd|x",  "+Sheet!name"};
+    static const char *const others[] = {"-5", "-1e5", "+1 (555) 0100", "@alice99", "- well done!",
+                                         "-",  " ",    "a=f(A1)"};
+    char expected[64];
+
+    for (u32 i = 0; i < ARRAY_LEN(formulas); i++) {
+        const struct sql_value v[] = {sql_string(str_of(formulas[i])),
+                                      sql_string(str_of(others[i]))};
+        (void)snprintf(expected, sizeof expected, "a,b\n'%s,%s\n", formulas[i], others[i]);
+        check_output(SQL_FORMAT_CSV, v, ARRAY_LEN(v), expected);
+        (void)snprintf(expected, sizeof expected, "a,b\n%s,%s\n", formulas[i], others[i]);
+        check_output(SQL_FORMAT_EXACT_CSV, v, ARRAY_LEN(v), expected);
+    }
+}
+
 TEST(format, json_is_valid_for_every_value)
 {
     const struct sql_value v[] = {sql_real(-INFINITY),
@@ -71,5 +89,5 @@ TEST(format, an_empty_result_has_its_header)
 }
 
 TEST_MAIN(RUN(format, a_table_aligns_characters_and_escapes_controls),
-          RUN(format, csv_tells_null_text_and_bytes_apart),
+          RUN(format, csv_tells_null_text_and_bytes_apart), RUN(format, csv_defuses_formulas_only),
           RUN(format, json_is_valid_for_every_value), RUN(format, an_empty_result_has_its_header))

@@ -10,6 +10,7 @@ static const struct {
 } formats[SQL_FORMATS] = {
     [SQL_FORMAT_TABLE] = {"table", "text/plain; charset=utf-8"},
     [SQL_FORMAT_CSV] = {"csv", "text/csv; charset=utf-8"},
+    [SQL_FORMAT_EXACT_CSV] = {"exact-csv", "text/csv; charset=utf-8"},
     [SQL_FORMAT_JSON] = {"json", "application/json"},
 };
 
@@ -39,7 +40,7 @@ static const char *set_parameter(struct sql_request *r, str name, const char *va
         return sql_is_timestamp(value) ? NULL : "a timestamp, such as -60 or 1766582400.25";
     }
     if (str_equal(name, STR("format")))
-        return read_format(value, &r->format) ? NULL : "json, csv or table";
+        return read_format(value, &r->format) ? NULL : "json, csv, exact-csv or table";
     if (!str_equal(name, STR("snapshot"))) return "one of keyspace, at, snapshot and format";
     bool is_valid = value_switch(value, &is_on);
     r->client.has_no_snapshot = !is_on;

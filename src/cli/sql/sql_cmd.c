@@ -12,12 +12,16 @@
 #include <unistd.h>
 
 struct sql_flags {
-    bool csv, no_snapshot;
+    bool csv, exact_csv, no_snapshot;
     const char *keyspace, *at, *timeout, *listen;
 };
 
 static const struct flag_table flag_table = FLAG_TABLE(
-    struct sql_flags, FLAG_SWITCH("--csv", struct sql_flags, csv, "print the result as CSV"),
+    struct sql_flags,
+    FLAG_SWITCH("--csv", struct sql_flags, csv,
+                "print the result as CSV, with a ' before each spreadsheet formula"),
+    FLAG_SWITCH("--exact-csv", struct sql_flags, exact_csv,
+                "print the result as CSV, and leave formulas as they are"),
     FLAG_SWITCH("--no-snapshot", struct sql_flags, no_snapshot,
                 "read current values, which need no history but may be from different times"),
     FLAG_TEXT("--keyspace", "NAME", struct sql_flags, keyspace,
@@ -40,7 +44,8 @@ static const char *check_statement_options(const struct verb_call *call, nanos *
 {
     const struct sql_flags *flags = call->flags;
 
-    if (call->json && flags->csv) return "--csv and --json exclude each other";
+    if (call->json && (flags->csv || flags->exact_csv))
+        return "--csv and --json exclude each other";
     if (flags->at && flags->no_snapshot) return "--at and --no-snapshot exclude each other";
     if (flags->at && !sql_is_timestamp(flags->at))
         return "--at must be a timestamp, such as -60 (seconds ago) or 1766582400.25";
@@ -131,7 +136,8 @@ static int run(struct verb_call *call)
     const struct sql_flags *flags = call->flags;
     struct redis_nodes nodes;
     struct problem error = {0};
-    struct sql_request request = {.format = flags->csv                    ? SQL_FORMAT_CSV
+    struct sql_request request = {.format = flags->exact_csv              ? SQL_FORMAT_EXACT_CSV
+                                            : flags->csv                  ? SQL_FORMAT_CSV
                                             : call->json || flags->listen ? SQL_FORMAT_JSON
                                                                           : SQL_FORMAT_TABLE,
                                   .client = {.nodes = &nodes,
