@@ -30,8 +30,9 @@ def read_rows():
             for row in re.findall(r"(?ms)^KIND\((.*?)\)$", text)]
 
 
-# A schedule is in no keyspace of users; operations/backups tests it.
-ROWS = [row for row in read_rows() if row.keyspaces != "KIND_IN_CORE"]
+# A schedule is in no keyspace of users; operations/backups tests it. No command creates a copy
+# record, and a hold needs subjects; privacy/subjects tests both.
+ROWS = [row for row in read_rows() if row.kind not in ("CORE_SCHEDULE", "CORE_COPY", "CORE_HOLD")]
 RECIPES = {value.kind: value for path in Path(ROOT, "src").rglob("test_recipes.py")
            for value in runpy.run_path(str(path)).values()
            if isinstance(value, type) and issubclass(value, Recipe) and value.kind}
@@ -197,6 +198,14 @@ def test_residency_in_both_orders(site, row):
     if row.flow == "KIND_FLOWS_BY_OPTIONS":
         assert "would take data" in site.refusal("ks", "set", "source", RESIDENCY[0],
                                                  "residency=strict", "--accept-risk")
+    if leaves:  # both sides remember the copy
+        early.check()
+        assert early.drop() == "OK"
+        wait_until(lambda: not is_listed(early), "the drop")
+        site.quorate("ks", "set", early.keyspace, RESIDENCY[1])
+        assert "copy external:" in site.refusal("residency", "check", early.keyspace)
+    if row.flow == "KIND_FLOWS_TO_CLUSTER":
+        assert "external:" in str(site.remote.ask(f"/v1/keyspaces/{early.source}/copies"))
     remove(late)
     remove(early)
 
@@ -267,3 +276,12 @@ def test_level_3_refuses_an_excluded_pair_before_proposing(sites, tmp_path):
     for a, b in itertools.permutations([row for row in ROWS if row.level == "3"], 2):
         if is_excluded(a, b):
             check_pair(old, a, b)
+
+    mirror = RECIPES["CORE_MIRROR"](old, old.add_keyspace(*Recipe.settings))
+    mirror.source = old.add_keyspace("subjects=hashtag")
+    assert mirror.create() == "OK"
+    mirror.check()
+    assert "external:links/" in str(old.ask(f"/v1/keyspaces/{mirror.source}/copies"))
+    old.must(mirror.source, "SET {42} Ann")
+    assert "Ann" in old.quorate("subject", "export", mirror.source, "42")
+    assert "deleted 1 key" in old.quorate("subject", "erase", mirror.source, "42")

@@ -1,5 +1,6 @@
 /* `quorate residency check`: is all of a keyspace inside its datacentres now? The map says where the
  * replicas belong, and each node outside says whether it still stores one. */
+#include "cli/admin/copies.h"
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
@@ -77,6 +78,23 @@ static void check_flow(struct check *c, u32 flow)
     add_finding(c, what, json_get_true(j, flow, "breach") ? VERDICT_BREACH : VERDICT_OK, detail);
 }
 
+static void check_copy(struct check *c, const struct data_copy *copy)
+{
+    char what[sizeof copy->name + 8], detail[sizeof copy->made_by + 64];
+    enum verdict verdict = VERDICT_UNKNOWN;
+
+    for (u32 v = 0; v < ARRAY_LEN(verdict_names); v++)
+        if (!strcmp(copy->residency, verdict_names[v])) verdict = v;
+    if (!copy->residency[0] || (!verdict && !strcmp(copy->kind, "dead-letters"))) return;
+    const char *place = !verdict                          ? "within the residency"
+                        : copy->is_excepted               ? "excepted"
+                        : !strcmp(copy->kind, "external") ? "outside this cluster"
+                                                          : "not within the residency";
+    (void)snprintf(what, sizeof what, "copy %s", copy->name);
+    (void)snprintf(detail, sizeof detail, "%s, made by %s", place, copy->made_by);
+    add_finding(c, what, copy->is_excepted ? VERDICT_OK : verdict, detail);
+}
+
 static void print_check(struct check *c, const struct verb_call *call)
 {
     static const char *const summaries[] = {"is inside", "could not be confirmed to be inside",
@@ -93,7 +111,7 @@ static void print_check(struct check *c, const struct verb_call *call)
            summaries[c->worst], STR_ARG(json_get_str(c->report, 0, "datacentres")));
 }
 
-static int residency_check(struct verb_call *call)
+static int check_keyspace(struct verb_call *call, struct data_copies *copies)
 {
     static const char *const headers[] = {"WHAT", "VERDICT", "DETAIL"};
     const struct json *j = &call->answer;
@@ -109,20 +127,32 @@ static int residency_check(struct verb_call *call)
                          "keyspace %s has no residency: set datacentres= and residency= with "
                          "quorate ks set",
                          call->words[0]);
+    if (!copies_fetch(call, call->words[0], copies) || !call_get(call, c.path)) return 1;
     table_init(&c.table, headers, ARRAY_LEN(headers));
     buf_append_u8(&c.findings, '[');
     u32 nodes = json_get(j, 0, "nodes"), flows = json_get(j, 0, "flows");
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) check_node(&c, n);
     for (u32 f = json_each(j, flows, 0); f; f = json_each(j, flows, f)) check_flow(&c, f);
+    for (u32 i = 0; i < copies->count; i++) check_copy(&c, &copies->all[i]);
     print_check(&c, call);
     buf_done(&c.findings);
     return c.worst != VERDICT_OK;
 }
 
+static int residency_check(struct verb_call *call)
+{
+    struct data_copies copies = {0};
+    int status = check_keyspace(call, &copies);
+
+    mem_free(copies.all);
+    return status;
+}
+
 static const struct verb verbs[] = {
     {"check", "KEYSPACE",
-     "check every replica and consumer; exit with 1 if one is outside, or a node does not answer",
-     1, 1, VERB_TELLS, residency_check, NULL},
+     "check every replica and copy, also of topic:NAME; exit with 1 if one may be outside, or a "
+     "node does not answer",
+     1, 1, VERB_TELLS, residency_check, &copies_flags},
 };
 
 const struct noun residency_noun = {

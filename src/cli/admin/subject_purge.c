@@ -1,8 +1,10 @@
-/* `quorate subject purge`: first the partitions drop what they keep of erased subjects, then all
- * nodes cut their logs, and then each replaces its data keys (server/node/purge.h). */
+/* `quorate subject purge`: first the partitions drop what they keep of erased subjects, then the
+ * copies do (subject_copies.c). All nodes cut their logs, and then each replaces its data keys (server/node/purge.h). */
 #include "cli/admin/subject_cmd.h"
 #include "cli/common/ask.h"
 #include "cli/common/listing.h"
+
+#define CATCH_UP_TIME (60 * NANOS_SEC)
 
 enum { TIMEOUT_MS = 10000, LOOK_MS = 200, BEGINNINGS_MAX = 3 };
 
@@ -57,7 +59,7 @@ static bool is_complete(const struct purge_nodes *nodes, u64 mark)
 {
     for (u32 i = 0; i < nodes->count; i++)
         if (!has_reached(&nodes->all[i], "complete-mark", mark)) return false;
-    return true;
+    return !nodes->leaves_copy;
 }
 
 bool purge_nodes_print(const struct purge_nodes *nodes, const struct verb_call *call, u64 mark)
@@ -71,7 +73,7 @@ bool purge_nodes_print(const struct purge_nodes *nodes, const struct verb_call *
     for (const struct purge_node *n = nodes->all; n < nodes->all + nodes->count; n++) {
         bool is_purged = has_reached(n, "purged-mark", mark), first = true;
         str remark = is_purged && !has_reached(n, "complete-mark", mark)
-                         ? STR("in a purge that another node missed")
+                         ? STR("in a purge that another node missed, or that left a copy")
                          : str_of(n->problem);
         json_begin_element(&list);
         json_put_number(&list, &first, "node", n->id);
@@ -143,6 +145,16 @@ static bool run_round(struct purge_nodes *nodes, const struct round *r)
     return has_all;
 }
 
+bool purge_cut_logs(struct verb_call *call, const char *keyspace, u64 mark)
+{
+    struct purge_nodes nodes;
+    bool ok = purge_nodes_ask(&nodes, call, keyspace) &&
+              run_round(&nodes, &(struct round){.mark = mark});
+
+    purge_nodes_done(&nodes);
+    return ok;
+}
+
 /* ---- Partitions ---- */
 
 static bool read_mark(struct verb_call *call, u64 *mark)
@@ -156,14 +168,22 @@ static bool read_mark(struct verb_call *call, u64 *mark)
     return true;
 }
 
-/* The client repeats the command while a subscription has not read the deletions. */
+bool purge_ask(struct cli_redis *c, const str *words, u32 count)
+{
+    for (nanos deadline = env_real_mono() + CATCH_UP_TIME;; tool_sleep_ms(NULL, LOOK_MS)) {
+        if (cli_redis_ask(c, AT_MOST_ONCE, words, count)) return true;
+        bool is_transient = !c->reply.len || resp_is_transient(buf_str(&c->reply), LOADER_RETRIES);
+        if (!is_transient || env_real_mono() >= deadline) return false;
+    }
+}
+
 static bool purge_partitions(struct verb_call *call, u64 mark)
 {
     char number[24];
 
     (void)snprintf(number, sizeof number, "%lu", mark);
     const str words[] = {STR("Q.SUBJECT"), STR("PURGE"), str_of(number)};
-    return call_redis(call, MAY_REPEAT, words, ARRAY_LEN(words));
+    return purge_ask(&call->redis, words, ARRAY_LEN(words)) || call_fail_redis(call);
 }
 
 /* Without encryption a purge would cost the feed and the history, and achieve nothing. */
@@ -176,6 +196,14 @@ static bool can_purge(const struct purge_nodes *nodes, struct verb_call *call)
                               "would keep their contents: start all nodes with --master-key-file",
                               n->id);
     return true;
+}
+
+static bool refuse_hidden(const struct verb_call *call, str name)
+{
+    return !call_fail(
+        call, "REFUSED",
+        "%.*s may still hold the erased subjects: run quorate ks drop %.*s --erase first",
+        STR_ARG(name), STR_ARG(name));
 }
 
 /* A dropped predecessor may still have the erased subjects, or their keys. */
@@ -191,10 +219,7 @@ static bool has_no_hidden_copy(struct verb_call *call)
             !str_equal(json_get_str(j, k, "public-name"), str_of(call->words[0])))
             continue;
         if (json_get(j, k, "backup-key") || json_get(j, k, "until-unix-s"))
-            return !call_fail(
-                call, "REFUSED",
-                "%.*s may still hold the erased subjects: run quorate ks drop %.*s --erase first",
-                STR_ARG(name), STR_ARG(name));
+            return refuse_hidden(call, name);
         if (str_equal(json_get_str(j, k, "state"), STR("deleting")))
             return !call_fail(call, "BUSY", "%.*s is still being deleted: try again",
                               STR_ARG(name));
@@ -202,25 +227,54 @@ static bool has_no_hidden_copy(struct verb_call *call)
     return true;
 }
 
-static bool purge(struct verb_call *call, struct purge_nodes *nodes, u64 mark)
+/* The consumers of a dropped keyspace keep their subscriptions, and would never read the deletions. */
+static bool has_no_dropped_reader(const struct verb_call *call, const struct data_copies *copies)
 {
-    if (mark && !is_complete(nodes, mark)) {
-        if (!can_purge(nodes, call) || !has_no_hidden_copy(call) || !purge_partitions(call, mark))
-            return false;
-        bool has_all = run_round(nodes, &(struct round){.mark = mark});
-        (void)run_round(nodes,
-                        &(struct round){.mark = mark, .destroys = true, .is_complete = has_all});
-    }
+    for (u32 i = 0; i < copies->count; i++)
+        if (!strcmp(copies->all[i].kind, "hidden") && !copies->all[i].is_excepted)
+            return refuse_hidden(call, str_of(copies->all[i].name));
+    return true;
+}
+
+/* A purge that leaves a copy is not complete, so the files are rewritten again once the copy is gone. */
+static bool purge(struct verb_call *call, struct purge_nodes *nodes, struct data_copies *copies,
+                  u64 mark)
+{
+    bool is_due = !is_complete(nodes, mark);
+    struct purge_span span = {.mark = mark};
+
+    if (!copies_fetch(call, call->words[0], copies)) return false;
+    if (is_due && (!can_purge(nodes, call) || !has_no_hidden_copy(call) ||
+                   !has_no_dropped_reader(call, copies) || !purge_partitions(call, mark)))
+        return false;
+    for (const struct purge_node *n = nodes->all; n < nodes->all + nodes->count; n++)
+        if (has_reached(n, "complete-mark", span.complete))
+            span.complete = json_get_u64(&n->report, 0, "complete-mark");
+    is_due |= purge_copies(call, copies, span);
+    nodes->leaves_copy = purge_leaves_copy(copies);
+    if (!is_due) return true;
+    bool has_all = run_round(nodes, &(struct round){.mark = mark}) && !nodes->leaves_copy;
+    (void)run_round(nodes, &(struct round){.mark = mark, .destroys = true, .is_complete = has_all});
+    return true;
+}
+
+static bool print_verdict(const struct verb_call *call, const struct purge_nodes *nodes,
+                          const struct data_copies *copies, u64 mark)
+{
     if (!mark && !call->json) {
         printf("no subject of %s was erased\n", call->words[0]);
         return true;
     }
     if (call->json) printf("{");
     bool is_done = purge_nodes_print(nodes, call, mark);
+    purge_print_copies(copies, call);
     if (call->json)
         printf("}\n");
     else if (is_done)
         printf("\nthe erased subjects of %s are purged on all nodes\n", call->words[0]);
+    else if (nodes->leaves_copy)
+        printf("\nthe purge is incomplete: remove each copy that remains, or name the copy in "
+               "--except, and run the purge again\n");
     else
         printf("\nthe purge is incomplete: run it again when all nodes can take part\n");
     return is_done;
@@ -229,11 +283,14 @@ static bool purge(struct verb_call *call, struct purge_nodes *nodes, u64 mark)
 int subject_purge(struct verb_call *call)
 {
     struct purge_nodes nodes = {0};
+    struct data_copies copies = {0};
     u64 mark = 0;
 
     if (!call_open_redis(call, call->words[0])) return 1;
     bool ok = read_mark(call, &mark) && purge_nodes_ask(&nodes, call, call->words[0]) &&
-              purge(call, &nodes, mark);
+              (!mark || purge(call, &nodes, &copies, mark)) &&
+              print_verdict(call, &nodes, &copies, mark);
+    mem_free(copies.all);
     purge_nodes_done(&nodes);
     return !ok;
 }

@@ -124,12 +124,14 @@ static int topic_list(struct verb_call *call)
 
 static void print_summary(const struct json *j, u32 topic)
 {
-    static const char *const fields[] = {"name", "topic-id", "partitions", "replicas"};
+    static const char *const fields[] = {"name",     "topic-id",    "partitions",
+                                         "replicas", "datacentres", "residency"};
     u32 settings = json_get(j, topic, "settings");
     struct buf retention = {0};
 
     for (u32 i = 0; i < ARRAY_LEN(fields); i++)
-        printf("%-11s %.*s\n", fields[i], STR_ARG(json_get_str(j, topic, fields[i])));
+        if (json_get(j, topic, fields[i]))
+            printf("%-11s %.*s\n", fields[i], STR_ARG(json_get_str(j, topic, fields[i])));
     put_retention(j, json_get(j, topic, "effective"), &retention);
     printf("%-11s %.*s\n", "retention", STR_ARG(buf_str(&retention)));
     buf_done(&retention);
@@ -297,10 +299,11 @@ static int topic_defaults(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"create", "NAME [name=value...]",
-     "create a topic; settings: partitions=N, replicas=N, retention=TIME, durability=memory, and "
+     "create a topic; settings: partitions=N, replicas=N, retention=TIME, durability=memory, "
+     "datacentres=LIST, residency=stored or strict, and "
      "Kafka's topic settings, "
      "such as retention.bytes=10gb or cleanup.policy=compact",
-     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_create, NULL},
+     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_create, &flags_risk},
     {"list", "", "list all topics", 0, 0, 0, topic_list, NULL},
     {"describe", "NAME",
      "show a topic's settings, the offsets and sizes of its partitions, the lag of its "
@@ -309,7 +312,7 @@ static const struct verb verbs[] = {
     {"alter", "NAME name=value...",
      "change settings or replicas, or add partitions with partitions=TOTAL; the value default "
      "resets a setting",
-     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_alter, NULL},
+     1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_alter, &flags_risk},
     {"delete", "NAME",
      "delete a topic and all its records; asks for confirmation only on a terminal", 1, 1,
      VERB_POSTS, topic_delete, &flags_yes},

@@ -130,6 +130,10 @@ static void take_topics(const struct json *j, struct spec *out)
         o->facts.serial = json_get_u64(j, t, "id");
         (void)spec_add_field(out, o, STR("partitions"), json_get_str(j, t, "partitions"));
         (void)spec_add_field(out, o, STR("replicas"), json_get_str(j, t, "replicas"));
+        if (json_get(j, t, "datacentres"))
+            (void)spec_add_field(out, o, STR("datacentres"), json_get_str(j, t, "datacentres"));
+        if (json_get(j, t, "residency"))
+            (void)spec_add_field(out, o, STR("residency"), json_get_str(j, t, "residency"));
         take_topic_settings(j, t, out, o);
     }
 }

@@ -29,6 +29,11 @@ static bool take_field(struct planner *p, const struct spec_object *o, const str
         return take_count(p, o, f, &out->partitions);
     if (o->id.kind == SPEC_TOPIC && spec_field_is(f, "replicas"))
         return take_count(p, o, f, &out->replicas);
+    if (o->id.kind == SPEC_TOPIC &&
+        (spec_field_is(f, "datacentres") || spec_field_is(f, "residency"))) {
+        *(spec_field_is(f, "residency") ? &out->residency : &out->datacentres) = f->value;
+        return true;
+    }
     if (admin_take_topic_setting(scope_of(o), &setting, out, &p->reason)) return true;
     (void)plan_fail(p, o, f->line, "%.*s", STR_ARG(buf_str(&p->reason)));
     buf_clear(&p->reason);
@@ -74,6 +79,21 @@ static void put_count(struct planner *p, struct buf *body, str name, u64 from, u
     step_note(p, name, from ? plan_printf(p, "%lu", from) : STR(""), plan_printf(p, "%u", to));
 }
 
+static void put_text(struct planner *p, struct buf *body, str name, str from, str to)
+{
+    if (!to.len) return;
+    form_put(body, name, to);
+    step_note(p, name, from, to);
+}
+
+static str print_residency(struct planner *p, const struct core_keyspace *topic)
+{
+    struct buf text = {0};
+
+    core_keyspace_setting_print(CORE_RESIDENCY, topic->settings[CORE_RESIDENCY], &text);
+    return plan_take(p, &text);
+}
+
 /* Reduces the change to what differs from `now`, and adds its step. */
 static void add_step(struct planner *p, const struct spec_object *o,
                      struct core_topic_change *change, const struct core_keyspace *now)
@@ -90,13 +110,20 @@ static void add_step(struct planner *p, const struct spec_object *o,
             (!core_topic_config_has(old, s) || old->values[s] != change->set.values[s]))
             core_topic_config_put(&set, s, change->set.values[s]);
     change->set = set;
-    if (!creates && !change->partitions && !change->replicas && !(set.is_set | change->unset))
+    str datacentres = now->texts[CORE_DATACENTRES], residency = print_residency(p, now);
+    datacentres = datacentres.len ? plan_printf(p, "%.*s", STR_ARG(datacentres)) : STR("none");
+    if (str_equal(change->datacentres, datacentres)) change->datacentres = STR("");
+    if (str_equal(change->residency, residency)) change->residency = STR("");
+    if (!creates && !change->partitions && !change->datacentres.len && !change->residency.len &&
+        !change->replicas && !(set.is_set | change->unset))
         return;
     (void)step_begin(p, o, creates ? SPEC_CREATE : SPEC_CHANGE);
     if (creates) form_put(&body, STR("name"), o->id.name);
     if (!creates) guard_topics(p, o, &wanted);
     put_count(p, &body, STR("partitions"), now->part_count, change->partitions);
     put_count(p, &body, STR("replicas"), now->settings[CORE_REPLICAS], change->replicas);
+    put_text(p, &body, STR("datacentres"), datacentres, change->datacentres);
+    put_text(p, &body, STR("residency"), residency, change->residency);
     u32 params = 3;
     for (enum core_topic_setting s = 0; s < CORE_TOPIC_SETTINGS; s++) {
         if (!((set.is_set | change->unset) & CORE_TOPIC_BIT(s))) continue;

@@ -3,7 +3,7 @@
 
 #include "base/problem.h"
 #include "frontend/redis/door_state.h"
-#include "model/core/definition_kinds.h"
+#include "model/core/flows.h"
 #include "model/kv/redis/outcome.h"
 
 struct proposal {
@@ -51,4 +51,14 @@ bool catalogue_propose(struct job *job, const struct catalogue_change *change)
     if (p.is_answered) return p.is_accepted;
     wish_drop(&p.wish);
     return job_fail(job, "UNKNOWN the node stopped during the change");
+}
+
+bool catalogue_record_copy(struct job *job, u32 keyspace, const char *label, const char *cause)
+{
+    const struct catalogue_change record = {
+        .keyspace = keyspace, .kind = CORE_COPY, .name = str_of(label), .text = str_of(cause)};
+
+    if (!job_map(job)) return job_fail(job, "NOQUORUM this node has no cluster map yet");
+    return !core_lacks_copy_record(job_map(job), keyspace, record.name) ||
+           catalogue_propose(job, &record);
 }

@@ -13,3 +13,5 @@ struct catalogue_change {
 
 /* On a job's fiber: waits for the metadata service. False sets job->error. */
 bool catalogue_propose(struct job *job, const struct catalogue_change *change);
+/* The same for a copy record (model/core/flows.h), unless the keyspace needs none. */
+bool catalogue_record_copy(struct job *job, u32 keyspace, const char *label, const char *cause);

@@ -2,6 +2,7 @@
  * batch until it has found that record. */
 #include "feature/consumers/runner.h"
 
+#include "model/core/flows.h"
 #include "model/core/topic_settings.h"
 #include "wire/resp/error_texts.h"
 
@@ -43,6 +44,11 @@ static bool begin_batch(struct runner *r, struct batch *b)
     if (c->definition.action != ACTION_PUBLISH) return true;
     const struct core_keyspace *topic = consumer_find_keyspace(&r->job, c->definition.topic, true);
     if (!topic) return false;
+    const struct core *map = job_map(&r->job);
+    if (r->flows_epoch != core_cluster(map)->epoch)
+        r->hides_removals = core_derives_from_subjects(map, c->definition.source);
+    r->flows_epoch = core_cluster(map)->epoch;
+    b->hides_removals = r->hides_removals;
     b->topic_partitions = topic->part_count;
     b->topic_bytes_max = (u64)core_topic_setting(job_map(&r->job), topic,
                                                  CORE_TOPIC_MAX_MESSAGE_BYTES);

@@ -8,8 +8,11 @@
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
+#include "model/core/flows.h"
 #include "model/core/hidden.h"
 #include "server/access/tokens.h"
+
+#include <stdio.h>
 
 #define START_POLL (5 * NANOS_MS)
 
@@ -75,10 +78,25 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
     return true;
 }
 
+/* The dead letters of any other consumer are covered by the copy record of its keyspace. */
+static bool record_dead_letters(struct job *job, struct consumer *c)
+{
+    const struct core_keyspace *own = core_keyspace(job_map(job), c->keyspace);
+    char label[CORE_TEXT_BYTES_MAX + 1];
+    u32 source;
+
+    if (!own || c->definition.action != ACTION_PUBLISH || c->definition.is_from_topic) return true;
+    (void)snprintf(label, sizeof label, COPY_DEAD_LETTERS "%.*s", STR_ARG(core_str(&own->name)));
+    if (!consumer_find_source(job, c, &source)) return true;
+    return (consumer_read_cursor(job, c) && !c->cursor.dead_letters) ||
+           catalogue_record_copy(job, source, label, "a dropped trigger");
+}
+
 static bool serve_drop(struct catalogue_request *r)
 {
     struct consumer c;
-    bool ok = (find_consumer(r, &c) || c.kind) && remove_consumer(&r->job, &c);
+    bool ok = (find_consumer(r, &c) || c.kind) && record_dead_letters(&r->job, &c) &&
+              remove_consumer(&r->job, &c);
 
     consumer_done(&c);
     return ok;

@@ -45,6 +45,8 @@ struct runner {
     u32 suspects;                    /* one of the next so many records fails; 0: none does */
     char skip_at[CHANGE_PLACE_TEXT]; /* the record that an operator has asked to skip */
     bool skips_source;               /* the same, of a source that has lost records */
+    bool hides_removals;             /* as in struct batch, by the map of `flows_epoch` */
+    u64 flows_epoch;
     struct records records;
     struct build_progress build;
     nanos acknowledged_at;

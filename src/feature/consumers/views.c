@@ -152,6 +152,7 @@ static bool reads_keys(const struct call *call)
     if (cmd->serve)
         return cmd->serve == door_at || cmd->serve == door_q_explain ||
                cmd->serve == door_q_session_call || cmd->serve == door_time;
+    if (cmd->run == cmd_q_subject_follow) return true;
     if (cmd->flags & (CMD_WRITE | CMD_INTERNAL)) return false;
     if (!strncmp(cmd->name, "q.feed|", 7))
         return cmd->run == cmd_q_feed_barrier && call->client->job && !call->client->job->home;
@@ -164,6 +165,7 @@ static bool accepts_old_data(const struct call *call)
     struct level level = redis_client_level(call->client);
     u32 at = call->command->serve == door_q_explain;
 
+    if (call->command->run == cmd_q_subject_follow) return false;
     if (at + 1 < call->argc && str_is_word(call->argv[at], "at") &&
         !level_parse(call->argv[at + 1], &level))
         return false;

@@ -11,7 +11,10 @@
 #include "feature/links/merge.h"
 #include "frontend/redis/dispatch.h"
 #include "model/core/buckets.h"
+#include "model/core/flows.h"
 #include "model/kv/kv.h"
+
+#include <stdio.h>
 
 #define INTO_OPTION "into="
 #define START_WAIT  (5 * NANOS_SEC)
@@ -300,6 +303,19 @@ struct link_hello {
     struct link_side caller;
 };
 
+/* No data leaves before the map has the record. The definition of an edge shows that copy already. */
+static bool record_caller(struct catalogue_request *r, const struct link_hello *hello)
+{
+    char cluster[2 * sizeof hello->caller.cluster.bytes], label[96], cause[64];
+
+    if (core_is_merge_link(hello->mode->kind)) return true;
+    hex_write(hello->caller.cluster.bytes, sizeof hello->caller.cluster.bytes, cluster);
+    (void)snprintf(label, sizeof label, COPY_EXTERNAL "cluster/%.*s/%u", (int)sizeof cluster,
+                   cluster, hello->caller.keyspace);
+    (void)snprintf(cause, sizeof cause, "a link with mode=%s", hello->mode->name);
+    return catalogue_record_copy(&r->job, r->keyspace, label, cause);
+}
+
 static bool serve_hello(struct catalogue_request *r)
 {
     const struct core *map = job_map(&r->job);
@@ -317,7 +333,8 @@ static bool serve_hello(struct catalogue_request *r)
     own.follows_caller = d && link_parse(d->text, &link, &problem) &&
                          link_sides_equal(&link.peer, &hello.caller);
     if (!check_keyspace(&r->job, hello.mode, r->keyspace, true) ||
-        (hello.mode->greet && !hello.mode->greet(&r->job, r->keyspace, &own)))
+        (hello.mode->greet && !hello.mode->greet(&r->job, r->keyspace, &own)) ||
+        !record_caller(r, &hello))
         return false;
     hex_write(own.side.cluster.bytes, sizeof own.side.cluster.bytes, cluster);
     own.recoveries = r->job.door->self->identity.timeline.number;

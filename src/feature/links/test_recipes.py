@@ -33,6 +33,7 @@ class Cache(Mirror):
 
 class BucketCache(Cache):
     kind, settings, is_restored = "CORE_LINK", ("model=bucket",), False
+    source = "objects"
 
     def url(self):
         return f"http://{self.site.remote.s3_address}/objects"

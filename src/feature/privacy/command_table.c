@@ -30,6 +30,7 @@ static const struct object_rule object_rules[] = {
 
 static const struct audit_rule audit_rules[] = {
     {.command = "q.dataset|list"},
+    {.command = "q.subject|holds"},
     /* These spend a privacy budget. The query may name a person, so it is left out. */
     {"q.dp|count", 3, NULL},
     {"q.dp|sum", 3, NULL},

@@ -2,11 +2,12 @@
 
 #include "base/hex.h"
 #include "frontend/admin/admin_internal.h"
+#include "frontend/admin/residency.h"
 #include "model/core/hidden.h"
 #include "model/core/regions.h"
 #include "model/core/topics.h"
 
-_Static_assert(CORE_TOPIC_SETTINGS + 5 <= ADMIN_PARAMS_MAX, "a restore sends a topic at once");
+_Static_assert(CORE_TOPIC_SETTINGS + 7 <= ADMIN_PARAMS_MAX, "a restore sends a topic at once");
 
 const struct core_keyspace *admin_backup_keyspace(const struct core *map, str label)
 {
@@ -117,6 +118,7 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
         json_put_name(out, &first, "settings");
         put_settings(out, map, k);
         put_replication(out, &first, map, k);
+        admin_put_topic_placement(out, &first, k);
         admin_put_portable_row(out, &first, k);
     }
     hex_append(&key, k->key.bytes, k->key.len);

@@ -1,6 +1,7 @@
 /* /v1/keyspaces/NAME/purge: this node's part of a purge (server/node/purge.h). */
 #include "frontend/admin/admin_internal.h"
 
+#include "model/core/definitions.h"
 #include "server/node/purge.h"
 
 /* NULL: the request is refused. */
@@ -9,7 +10,7 @@ static const struct core_keyspace *find_keyspace(struct admin_request *r)
     const struct core *map = admin_map(r);
     const struct core_keyspace *k = map ? core_keyspace_named(map, r->name) : NULL;
 
-    if (k && k->settings[CORE_SUBJECTS]) return k;
+    if (k && (k->settings[CORE_SUBJECTS] || core_view_of(map, k->id))) return k;
     if (map)
         admin_refuse(r->reply, 404, "NOSUCH", "there is no keyspace %.*s with subjects=hashtag",
                      STR_ARG(r->name));

@@ -1,6 +1,7 @@
 /* See residency.h. */
 #include "frontend/admin/residency.h"
 
+#include "frontend/admin/backup_topics.h"
 #include "model/core/regions.h"
 #include "model/core/residency.h"
 #include "server/stored/stored.h"
@@ -30,6 +31,18 @@ bool admin_may_back_up(struct admin_request *r, const struct core_keyspace *k)
                  "keyspace %.*s has a residency: a copy needs datacentre= with one of %.*s",
                  STR_ARG(core_str(&k->name)), STR_ARG(k->texts[CORE_DATACENTRES]));
     return false;
+}
+
+void admin_put_topic_placement(struct buf *out, bool *first, const struct core_keyspace *topic)
+{
+    struct buf word = {0};
+
+    if (topic->texts[CORE_DATACENTRES].len)
+        json_put_text(out, first, "datacentres", topic->texts[CORE_DATACENTRES]);
+    if (!topic->settings[CORE_RESIDENCY]) return;
+    core_keyspace_setting_print(CORE_RESIDENCY, topic->settings[CORE_RESIDENCY], &word);
+    json_put_text(out, first, "residency", buf_str(&word));
+    buf_done(&word);
 }
 
 /* ---- The report ---- */
@@ -111,7 +124,7 @@ static u32 count_stored_here(const struct node *n, const struct core *map,
 void admin_get_residency(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
-    const struct core_keyspace *k = map ? core_keyspace_named(map, r->name) : NULL;
+    const struct core_keyspace *k = map ? admin_backup_keyspace(map, r->name) : NULL;
     struct buf *out = &r->reply->body, word = {0};
     bool first = true;
 

@@ -7,6 +7,7 @@
 #include "frontend/admin/page.h"
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/buckets.h"
+#include "frontend/admin/copies.h"
 #include "frontend/admin/events_json.h"
 #include "frontend/admin/hot_keys.h"
 #include "frontend/admin/logs_json.h"
@@ -343,6 +344,10 @@ static const struct route {
      .is_of_keyspace = true,
      .make = admin_make_ks_pin,
      .what = "set the preferred node for leaders: node=N (0: none), group=N (0: all)"},
+    {.path = "/v1/keyspaces/*/copies",
+     .is_of_keyspace = true,
+     .get = admin_get_copies,
+     .what = "where the data may have been copied"},
     {.path = "/v1/keyspaces/*/purge",
      .also = FOR_WRITE,
      .is_of_keyspace = true,

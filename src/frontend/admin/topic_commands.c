@@ -140,6 +140,9 @@ static bool make(struct admin_request *r, const struct core *map,
 static bool make_with_parameters(struct admin_request *r, const struct core *map,
                                  struct core_topic_change *change, struct core_command *cmd)
 {
+    change->datacentres = admin_param(r->params, "datacentres");
+    change->residency = admin_param(r->params, "residency");
+    change->accepts_risk = admin_is_yes(r, "accept-risk");
     return take_count(r, "partitions", &change->partitions) &&
            take_count(r, "replicas", &change->replicas) &&
            take_settings(r, CORE_OF_TOPIC, change) && make(r, map, change, cmd);

@@ -1,4 +1,5 @@
 /* Topics and Kafka's settings as JSON (docs/reference/kafka-topics.md). */
+#include "frontend/admin/residency.h"
 #include "frontend/admin/topics.h"
 
 #include "base/bytes.h"
@@ -79,6 +80,7 @@ static void put_summary(struct buf *out, bool *first, const struct core *map,
     json_put_number(out, first, "partitions", topic->part_count);
     json_put_number(out, first, "led", led);
     json_put_number(out, first, "replicas", topic->settings[CORE_REPLICAS]);
+    admin_put_topic_placement(out, first, topic);
     put_settings(out, first, "settings", map, topic, topic->topic_config.is_set);
 }
 

@@ -81,6 +81,7 @@ static enum kafka_error error_of(const struct request *r, enum outcome_kind kind
     switch (kind) {
     case OUTCOME_REPLY: return KAFKA_NONE;
     case OUTCOME_NO_QUORUM:
+    case OUTCOME_ELSEWHERE:
     case OUTCOME_MOVED:
     case OUTCOME_STALE:
     case OUTCOME_CLOCK:

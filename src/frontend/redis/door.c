@@ -250,6 +250,7 @@ void redis_door_begin_turn(struct redis_door *d)
     if (UNLIKELY(d->slow_log.purges != d->self->purges)) { /* it may have erased values */
         d->slow_log.purges = d->self->purges;
         redis_slow_log_reset(&d->slow_log);
+        acl_log_reset(&d->acl_log);
     }
     redis_slots_wake(d);
 }

@@ -120,6 +120,7 @@ static const struct object_rule rules[] = {
     {"q.feed|subscribe", redis_may_subscribe, of_subscription},
     {"q.feed|subscriptions", redis_may_use_subscription, of_subscription},
     {"q.feed|unsubscribe", redis_may_move_subscription, of_subscription},
+    {"q.subject|follow", may_purge, "a purge needs the right to write all keys of the keyspace"},
     {"q.subject|purge", may_purge, "a purge needs the right to write all keys of the keyspace"},
     {0},
 };

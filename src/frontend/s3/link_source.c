@@ -1,5 +1,5 @@
 /* The source's side of a cache in another cluster: the changed names, and pages of listings. The
- * source keeps nothing about a cache, and never waits for one. */
+ * source records only that a cache exists, and never waits for a cache. */
 #include "base/base64.h"
 #include "frontend/s3/cache.h"
 
@@ -139,6 +139,7 @@ enum s3_error s3_link_changes(struct s3_call *call)
     str given;
     enum s3_error error = read_request(call, CACHE_CURSOR_BYTES_MAX, &given);
 
+    if (!error) error = s3_error_of(bucket_record_cache(call->co, call->bucket));
     if (!error) error = gather(call, given, &cursor, &names, &changes.is_lost);
     changes.cursor = buf_str(&cursor);
     changes.names = changes.is_lost ? STR("") : buf_str(&names);

@@ -227,7 +227,7 @@ void action_publish(struct batch *b, const struct record *r)
     str topic = b->definition->topic;
 
     if (record_is_backfill(r)) return;
-    put_fitting_json(b, *r);
+    put_fitting_json(b, batch_redact(b, *r));
     if (r->key.at) {
         COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), topic, r->key, buf_str(&b->scratch));
     } else if (!records_share_transaction(r, &b->last_flush) && !MUTANT(flush_is_not_published)) {

@@ -59,6 +59,17 @@ str batch_own_key(struct batch *b, const char *suffix)
     return buf_str(&b->key);
 }
 
+struct record batch_redact(const struct batch *b, struct record r)
+{
+    bool is_removal = !image_is_one_row(r.after.type) && !r.after.data.len;
+    bool may_be_erasure = str_begins(r.event, STR("q.subject|")) ||
+                          (b->hides_removals && is_removal);
+
+    if (may_be_erasure && !r.before.omitted && !MUTANT(erasure_publishes_values))
+        r.before.omitted = (i64)r.before.data.len;
+    return r;
+}
+
 /* A view ignores a write that leaves the value as it was, and a processor a change of its TTL. */
 static bool is_ignored(const struct consumer_definition *d, const struct record *r)
 {
@@ -173,7 +184,8 @@ static bool is_complete(struct batch *b, const struct record *r)
     if (is_unreadable(b, r)) return batch_fail(b, "ERR the record's value is not a JSON object");
     if (r->after.omitted || lacks_old_rows(b->definition, r))
         return batch_fail(b, "TOOBIG limit=feed.image-bytes the value was too large to record");
-    if (str_equal(r->event, STR("backfill-trimmed")))
+    /* A purge verifies views, and must not stop a view. The lost entries show as differences. */
+    if (str_equal(r->event, STR("backfill-trimmed")) && b->cursor.build != BUILD_VERIFY)
         return batch_fail(b, "ERR the stream has lost entries, so a view cannot be built from it");
     return true;
 }
@@ -256,7 +268,8 @@ void batch_put_dead_letter(struct batch *b, const struct record *r, const char *
     resp_bulk_text(&w, reason);
     resp_bulk_text(&w, "record");
     buf_clear(&b->scratch);
-    record_put_json(r, &b->scratch);
+    struct record redacted = batch_redact(b, *r);
+    record_put_json(&redacted, &b->scratch);
     resp_bulk(&w, buf_str(&b->scratch));
     b->cursor.dead_letters++;
 }

@@ -13,8 +13,6 @@
 #include "model/consumer/template.h"
 #include "model/kv/decimal.h"
 
-#define VIEW_DEAD_LETTER_DATABASE 2
-
 struct group { /* the change of one key's totals */
     struct hash_link link;
     str key; /* owned */
@@ -39,6 +37,7 @@ struct batch {
     const bool *is_idle;  /* of each lane; NULL: none is */
     u32 topic_partitions; /* of publish= */
     u64 topic_bytes_max;  /* of a record batch there; 0: no limit */
+    bool hides_removals;  /* the source derives from subjects, so a removal may be an erasure */
     str joined;           /* the replies to the lookups of batch_put_joins */
 
     struct cursor cursor;

@@ -29,7 +29,9 @@ const struct core_definition *core_bucket_link(const struct core *c, u32 bucket)
     u32 count;
     const struct core_definition *const *all = core_definitions(c, bucket, &count);
 
-    return count && core_is_bucket(core_keyspace(c, bucket)) ? all[0] : NULL;
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == CORE_LINK && core_is_bucket(core_keyspace(c, bucket))) return all[i];
+    return NULL;
 }
 
 bool core_keyspace_was_dropped(const struct core *c, u32 keyspace)

@@ -30,8 +30,12 @@ struct consumer_flows consumer_flows_of(str text)
         struct consumer_place place = consumer_place_parse(value);
         if (str_is_word(name, "from") && !place.is_topic) flows.source = place.name;
         if (str_is_word(name, "join")) flows.joined = str_cut(&value, '/');
-        flows.writes_topic |= str_is_word(name, "publish") ||
-                              (str_is_word(name, "emit") && place.is_topic);
+        if (str_is_word(name, "from") && place.is_topic) flows.source_topic = place.name;
+        flows.publishes |= str_is_word(name, "publish");
+        if (str_is_word(name, "publish") || (str_is_word(name, "emit") && place.is_topic)) {
+            flows.writes_topic = true;
+            flows.topic = place.name;
+        }
     }
     return flows;
 }

@@ -14,7 +14,9 @@ struct consumer_place consumer_place_parse(str value);
 str consumer_options_of(str text); /* base/options.h has their format */
 
 struct consumer_flows {
-    str source, joined; /* names of keyspaces; empty: none */
+    str source, joined;      /* names of keyspaces; empty: none */
+    str source_topic, topic; /* that the consumer reads, and writes */
     bool writes_topic;
+    bool publishes; /* then the consumer writes no keys but its dead letters */
 };
 struct consumer_flows consumer_flows_of(str text); /* also of a malformed text */

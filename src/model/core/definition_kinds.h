@@ -23,11 +23,12 @@ enum kind_keyspaces {
     KIND_IN_CORE = BIT(3), /* belongs to the cluster, and is in no backup */
 };
 
-enum kind_flow { /* where the definition takes data; residency.c checks the way */
+enum kind_flow { /* where the definition takes data; flows.c follows the way */
                  KIND_FLOWS_NOWHERE,
                  KIND_FLOWS_BY_OPTIONS, /* consumer_flows.h */
                  KIND_FLOWS_TO_ORIGIN,
                  KIND_FLOWS_TO_CLUSTER,
+                 KIND_FLOWS_TO_NAME, /* the definition's name is the label of a copy */
 };
 
 struct kind_rule {       /* about an operation on the definition's keyspace */

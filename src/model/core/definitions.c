@@ -4,6 +4,7 @@
 #include "base/problem.h"
 #include "base/search.h"
 #include "model/core/buckets.h"
+#include "model/core/flows.h"
 
 #define ROW_FMT 1
 
@@ -118,6 +119,11 @@ static const struct core_definition *first_among(const struct core *c, u32 keysp
     return NULL;
 }
 
+bool core_has_definition(const struct core *c, u32 keyspace, u8 kind)
+{
+    return first_among(c, keyspace, BIT(kind));
+}
+
 const struct core_definition *core_view_of(const struct core *c, u32 keyspace)
 {
     return first_among(c, keyspace, BIT(CORE_VIEW));
@@ -147,7 +153,7 @@ const struct core_definition *core_owning_link_of(const struct core *c, u32 keys
 
 /* ---- The command ---- */
 
-static void drop(struct core_call *call, u64 id)
+void core_remove_definition(struct core_call *call, u64 id)
 {
     core_note_gone(call, CORE_DEFINITION, id);
     core_drop_definition(call->core, core_find_definition(call->core, id));
@@ -157,9 +163,10 @@ void core_drop_definitions_of(struct core_call *call, u32 keyspace)
 {
     u32 count;
 
+    core_record_copies(call, core_keyspace(call->core, keyspace), NULL);
     for (const struct core_definition *const *all;
          (all = core_definitions(call->core, keyspace, &count));)
-        drop(call, all[count - 1]->id);
+        core_remove_definition(call, all[count - 1]->id);
 }
 
 /* The partitions of a bucket can refuse the requests of older maps by the bucket's epoch. */
@@ -179,8 +186,9 @@ static void drop_with_aliases(struct core_call *call, const struct core_definiti
     for (u32 at = first + count; d->kind == CORE_INDEX && at-- > first;)
         if (c->definitions[at]->kind == CORE_INDEX_ALIAS &&
             str_equal(c->definitions[at]->text, core_str(&d->name)))
-            drop(call, c->definitions[at]->id);
-    drop(call, d->id);
+            core_remove_definition(call, c->definitions[at]->id);
+    core_record_copies(call, core_keyspace(c, keyspace), d);
+    core_remove_definition(call, d->id);
     raise_epoch_of_bucket(call);
 }
 
@@ -274,6 +282,15 @@ static bool fits_other_definitions(struct core_call *call)
     return call->status == CORE_OK;
 }
 
+static u32 count_copy_records(const struct core *c, u32 keyspace)
+{
+    u32 count, records = 0;
+    const struct core_definition *const *all = core_definitions(c, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++) records += all[i]->kind == CORE_COPY;
+    return records;
+}
+
 static bool has_room(struct core_call *call, const struct core_definition *old)
 {
     const struct core *c = call->core;
@@ -287,7 +304,7 @@ static bool has_room(struct core_call *call, const struct core_definition *old)
     if (call->cmd->key.len > CORE_DEFINITION_BYTES_MAX)
         core_refuse(call, CORE_LIMIT, "a definition has at most %zu bytes",
                     CORE_DEFINITION_BYTES_MAX);
-    else if (!old && count == CORE_DEFINITIONS_MAX)
+    else if (!old && count - count_copy_records(c, call->cmd->keyspace) == CORE_DEFINITIONS_MAX)
         core_refuse(call, CORE_LIMIT, "a keyspace has at most %d definitions",
                     CORE_DEFINITIONS_MAX);
     else if (bytes > CORE_CATALOGUE_BYTES_MAX)
@@ -296,20 +313,29 @@ static bool has_room(struct core_call *call, const struct core_definition *old)
     return call->status == CORE_OK;
 }
 
-static struct core_definition *add(struct core_call *call)
+static struct core_definition *add(struct core_call *call, u32 keyspace, u8 kind, str name)
 {
     struct core *c = call->core;
     struct core_definition *d = mem_zalloc(sizeof *d);
 
-    d->made = c->cluster.epoch + 1; /* that of this command */
+    d->made = c->cluster.epoch + !call->stamped; /* that of this command */
     for (u32 low = (u32)d->made; !d->id || core_find_definition(c, d->id); low++)
-        d->id = (u64)call->cmd->keyspace << 32 | low;
-    d->kind = call->cmd->kind;
-    d->name = text_of(call->cmd->name);
+        d->id = (u64)keyspace << 32 | low;
+    d->kind = kind;
+    d->name = text_of(name);
     u32 at = place_of(c, d->id);
     c->definitions = mem_insert((void *)c->definitions, at, &c->definition_count,
                                 &c->definition_cap, sizeof *c->definitions);
     return c->definitions[at] = d;
+}
+
+void core_add_copy_record(struct core_call *call, u32 keyspace, str label, str cause)
+{
+    if (!label.len || !core_lacks_copy_record(call->core, keyspace, label)) return;
+    if (count_copy_records(call->core, keyspace) >= COPY_RECORDS_MAX) label = STR(COPY_OVERFLOW);
+    struct core_definition *d = add(call, keyspace, CORE_COPY, label);
+    d->text = str_copy(str_from(cause.at, size_min(cause.len, CORE_TEXT_BYTES_MAX)));
+    core_save_definition(call, d);
 }
 
 void core_do_define(struct core_call *call)
@@ -318,6 +344,11 @@ void core_do_define(struct core_call *call)
     struct core *c = call->core;
 
     if (!keyspace_fits(call)) return;
+    if (cmd->kind ==
+        CORE_COPY) { /* any node may propose this kind, so no command removes a record */
+        core_add_copy_record(call, cmd->keyspace, cmd->name, cmd->key);
+        return;
+    }
     if (!cmd->name.len) {
         drop_all_of_kind(call);
         return;
@@ -338,7 +369,8 @@ void core_do_define(struct core_call *call)
     if (!old && !fits_other_definitions(call)) return;
     if (!core_residency_allows_definition(call)) return;
     if (!has_room(call, old)) return;
-    struct core_definition *d = old ? core_find_definition(c, old->id) : add(call);
+    struct core_definition *d = old ? core_find_definition(c, old->id)
+                                    : add(call, cmd->keyspace, cmd->kind, cmd->name);
     d->owner = text_of(cmd->owner);
     str_free(&d->text);
     d->text = str_copy(cmd->key);

@@ -28,6 +28,7 @@ const struct core_definition *const *core_definitions(const struct core *c, u32 
                                                       u32 *count);
 const struct core_definition *core_definition_named(const struct core *c, u32 keyspace, u8 kind,
                                                     str name); /* or NULL */
+bool core_has_definition(const struct core *c, u32 keyspace, u8 kind);
 /* By its name or by an alias. NULL: there is none. */
 const struct core_definition *core_index_named(const struct core *c, u32 keyspace, str name);
 const struct core_definition *core_view_of(const struct core *c, u32 keyspace); /* or NULL */

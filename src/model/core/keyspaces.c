@@ -1,7 +1,7 @@
 /* Keyspaces: created with their partitions placed at once, changed by settings, dropped whole. */
 #include "model/core/buckets.h"
 #include "model/core/core_internal.h"
-#include "model/core/definitions.h"
+#include "model/core/flows.h"
 #include "model/core/sketch.h"
 
 #define NAME_BYTES_MAX_LEVEL_2 63
@@ -394,12 +394,14 @@ void core_do_ks_set(struct core_call *call)
 void core_delete_keyspace(struct core_call *call, struct core_keyspace *k)
 {
     struct core *c = call->core;
+    struct core_text label = core_public_label(k);
 
     for (u32 i = 0; i < k->part_count; i++) core_note_gone(call, CORE_PART, k->parts[i]->id);
     core_drop_definitions_of(call, k->id);
     core_note_deleted_key(call, core_str(&k->key));
     core_note_gone(call, CORE_KS, k->id);
     core_drop_keyspace(c, k);
+    core_forget_copy(call, core_str(&label));
     for (u32 i = 0; i < c->node_count; i++) core_note_drained(call, c->nodes[i]->id);
 }
 

@@ -5,6 +5,7 @@
 #include "model/core/consumer_flows.h"
 #include "model/core/core_internal.h"
 #include "model/core/regions.h"
+#include "model/core/topics.h"
 
 /* ---- Questions ---- */
 
@@ -62,7 +63,8 @@ static bool moves_data_of(u8 kind, str text, const struct core_keyspace *target,
 
     *is_breach = k->settings[CORE_RESIDENCY];
     switch (core_kind(kind)->flow) {
-    case KIND_FLOWS_NOWHERE: return false;
+    case KIND_FLOWS_NOWHERE:
+    case KIND_FLOWS_TO_NAME: return false;
     case KIND_FLOWS_TO_ORIGIN:
     case KIND_FLOWS_TO_CLUSTER: return is_own;
     case KIND_FLOWS_BY_OPTIONS: break;
@@ -71,6 +73,7 @@ static bool moves_data_of(u8 kind, str text, const struct core_keyspace *target,
     str name = core_str(&k->name);
     *is_breach &= (flows.writes_topic || !(is_own || core_may_flow(k, target))) &&
                   !MUTANT(consumer_leaves_residency);
+    if (core_is_topic(k)) return str_equal(flows.source_topic, name);
     return is_own || str_equal(flows.source, name) || str_equal(flows.joined, name);
 }
 
@@ -111,12 +114,15 @@ static bool check_definition(struct core_call *call, u8 kind, str name, str text
 
     if (core_kind(kind)->flow == KIND_FLOWS_BY_OPTIONS) flows = consumer_flows_of(text);
     if (draft && draft->id == target->id) target = draft;
-    const str read[] = {flows.source, flows.joined};
-    for (u32 i = 0; i < ARRAY_LEN(read); i++) {
-        bool is_draft = draft && str_equal(read[i], core_str(&draft->name));
-        if (!check_flow(call, kind, name, text, target,
-                        is_draft ? draft : core_keyspace_named(call->core, read[i])))
-            return false;
+    const struct consumer_place read[] = {{.name = flows.source},
+                                          {.name = flows.joined},
+                                          {.name = flows.source_topic, .is_topic = true}};
+    for (const struct consumer_place *p = read; p < read + ARRAY_LEN(read); p++) {
+        const struct core_keyspace *k = p->is_topic ? core_topic_named(call->core, p->name)
+                                                    : core_keyspace_named(call->core, p->name);
+        bool is_draft = draft && core_is_topic(draft) == p->is_topic &&
+                        str_equal(p->name, core_str(&draft->name));
+        if (!check_flow(call, kind, name, text, target, is_draft ? draft : k)) return false;
     }
     return check_flow(call, kind, name, text, target, target);
 }

@@ -60,7 +60,11 @@ bool core_sketch_topic(struct core *c, const struct core_topic_change *create, s
     struct core_keyspace *k = core_find_keyspace(c, core_topic_named(c, create->name)->id);
     k->settings[CORE_REPLICAS] = create->replicas;
     k->topic_config = create->set;
-    return true;
+    str_free(&k->texts[CORE_DATACENTRES]);
+    k->texts[CORE_DATACENTRES] = str_copy(create->datacentres);
+    return !create->residency.len ||
+           core_resolve_keyspace_setting(CORE_RESIDENCY, create->residency,
+                                         &k->settings[CORE_RESIDENCY]);
 }
 
 /* ---- Commands ---- */

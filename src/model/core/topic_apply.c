@@ -1,12 +1,15 @@
 /* The command TOPIC: its body, and what it does to the map (docs/formats/core.md).
  *
  *     body := action:u8 | len:u8 name | id:16 | partitions:u32 | replicas:u32 | if_changed:u64 |
- *             unset:u64 | set:config | assignment, up to the end
+ *             unset:u64 | set:config | placement | assignment, up to the end
+ *     placement := accepts_risk:u8 | len:u8 datacentres | len:u8 residency, if action has bit 7
  *
  * CREATE_ON_USE and CREATE_COORDINATOR end after the name. */
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "model/core/topics_internal.h"
+
+enum { HAS_PLACEMENT = 0x80 };
 
 /* ---- bytes ---- */
 
@@ -15,12 +18,17 @@ static bool has_only_name(u8 action)
     return action == CORE_TOPIC_CREATE_ON_USE || action == CORE_TOPIC_CREATE_COORDINATOR;
 }
 
+static bool has_placement(const struct core_topic_change *change)
+{
+    return change->datacentres.len || change->residency.len;
+}
+
 void core_topic_command(const struct core_topic_change *change, struct buf *body,
                         struct core_command *out)
 {
     assert(change->name.len <= CORE_NAME_BYTES_MAX);
     buf_clear(body);
-    buf_append_u8(body, change->action);
+    buf_append_u8(body, change->action | (has_placement(change) ? HAS_PLACEMENT : 0));
     buf_append_u8(body, (u8)change->name.len);
     buf_append_str(body, change->name);
     if (!has_only_name(change->action)) {
@@ -30,6 +38,13 @@ void core_topic_command(const struct core_topic_change *change, struct buf *body
         buf_append_u64(body, change->if_changed);
         buf_append_u64(body, change->unset);
         core_topic_config_encode(&change->set, body);
+        if (has_placement(change)) {
+            buf_append_u8(body, change->accepts_risk);
+            buf_append_u8(body, (u8)change->datacentres.len);
+            buf_append_str(body, change->datacentres);
+            buf_append_u8(body, (u8)change->residency.len);
+            buf_append_str(body, change->residency);
+        }
         buf_append_str(body, change->assignment);
     }
     *out = (struct core_command){.op = CORE_TOPIC, .key = buf_str(body)};
@@ -38,11 +53,12 @@ void core_topic_command(const struct core_topic_change *change, struct buf *body
 err core_topic_change_decode(str body, struct core_topic_change *out)
 {
     struct reader r = reader_of(body);
+    u8 action = reader_u8(&r);
 
-    *out = (struct core_topic_change){.action = reader_u8(&r)};
+    *out = (struct core_topic_change){.action = action & (HAS_PLACEMENT - 1)};
     out->name = reader_str(&r, reader_u8(&r));
     if (out->action == 0 || out->action >= CORE_TOPIC_ACTIONS_END) return ERR_MALFORMED;
-    if (has_only_name(out->action)) return reader_end(&r);
+    if (has_only_name(out->action)) return action & HAS_PLACEMENT ? ERR_MALFORMED : reader_end(&r);
     str id = reader_str(&r, sizeof out->id.bytes);
     mem_copy(out->id.bytes, id.at, id.len);
     out->partitions = reader_u32(&r);
@@ -50,6 +66,12 @@ err core_topic_change_decode(str body, struct core_topic_change *out)
     out->if_changed = reader_u64(&r);
     out->unset = reader_u64(&r);
     if (!core_topic_config_decode(&r, &out->set)) return ERR_MALFORMED;
+    if (action & HAS_PLACEMENT) {
+        out->accepts_risk = reader_u8(&r);
+        out->datacentres = reader_str(&r, reader_u8(&r));
+        out->residency = reader_str(&r, reader_u8(&r));
+        if (!has_placement(out)) return ERR_MALFORMED;
+    }
     out->assignment = reader_str(&r, reader_left(&r));
     return reader_end(&r);
 }
@@ -142,6 +164,7 @@ static void take_decision(struct core_keyspace *k, const struct topic_decision *
     k->settings[CORE_DURABILITY] = (u64)d->config.values[CORE_TOPIC_DURABILITY];
     k->settings[CORE_MAX_REQUESTS] = (u64)d->config.values[CORE_TOPIC_MAX_REQUESTS];
     k->settings[CORE_DISK_QUOTA] = (u64)d->config.values[CORE_TOPIC_DISK_QUOTA];
+    k->settings[CORE_RESIDENCY] = d->residency;
     k->topic_config = d->config;
 }
 
@@ -168,6 +191,10 @@ void core_topic_preview(const struct core *c, const struct core_topic_change *cr
 static void save(struct core_call *call, struct core_keyspace *k, str assignment,
                  const struct topic_decision *d)
 {
+    str datacentres = str_copy(d->datacentres); /* may be the old text */
+
+    str_free(&k->texts[CORE_DATACENTRES]);
+    k->texts[CORE_DATACENTRES] = datacentres;
     core_save_keyspace(call, k);
     add_partitions(call, k, assignment, d);
     buf_append_u32(&call->result, k->id);
@@ -193,7 +220,9 @@ struct core_keyspace *core_copy_topic(struct core_call *call, const struct core_
 {
     struct topic_decision d = {.partitions = k->part_count,
                                .replicas = (u32)k->settings[CORE_REPLICAS],
-                               .config = k->topic_config};
+                               .config = k->topic_config,
+                               .datacentres = k->texts[CORE_DATACENTRES],
+                               .residency = k->settings[CORE_RESIDENCY]};
 
     create(call, &(struct core_topic_change){.name = core_str(&k->name), .id = *id}, &d);
     struct core_keyspace *copy = call->core->keyspaces[call->core->keyspace_count - 1];
@@ -250,7 +279,8 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
     case CORE_TOPIC_IMPORT:
     case CORE_TOPIC_CREATE_ON_USE: create(call, change, d); break;
     case CORE_TOPIC_ALTER:
-        if (change->replicas) end_assignments(call, k);
+        if (change->replicas || !str_equal(d->datacentres, k->texts[CORE_DATACENTRES]))
+            end_assignments(call, k);
         take_decision(k, d);
         save(call, k, change->assignment, d);
         break;
@@ -268,6 +298,27 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
     }
 }
 
+/* By the rules of keyspaces, which read the name and the flags of the command. */
+static bool placement_fits(struct core_call *call, const struct core_topic_change *change,
+                           const struct topic_decision *d)
+{
+    const struct core_command *given = call->cmd;
+    bool accepts_risk = change->accepts_risk || change->action == CORE_TOPIC_IMPORT;
+    struct core_keyspace k;
+
+    if (!has_placement(change) && !(d->datacentres.len && change->replicas)) return true;
+    const struct core_command as_keyspace = {.name = change->name,
+                                             .flags = accepts_risk ? CORE_ACCEPT_RISK : 0};
+    init_topic(&k, change->name, d);
+    k.texts[CORE_DATACENTRES] = d->datacentres;
+    call->cmd = &as_keyspace;
+    bool fits = core_regions_fit(call, d->topic, k.settings, k.texts) &&
+                core_residency_fits(call, d->topic, k.settings, k.texts);
+    call->cmd = given;
+    if (!fits) buf_append_u8(&call->result, CORE_TOPIC_BAD_SETTING);
+    return fits;
+}
+
 void core_do_topic(struct core_call *call)
 {
     struct core_topic_change change;
@@ -282,7 +333,7 @@ void core_do_topic(struct core_call *call)
     if (refusal) {
         core_refuse(call, core_topic_refusal_status(refusal), "%.*s", STR_ARG(buf_str(&reason)));
         buf_append_u8(&call->result, (u8)refusal);
-    } else {
+    } else if (placement_fits(call, &change, &decision)) {
         carry_out(call, &change, &decision);
     }
     buf_done(&reason);

@@ -1,5 +1,6 @@
 /* Whether the map accepts a change of topics. The sender asks before it proposes the change, and
  * every replica asks again when it applies the entry. */
+#include "model/core/sketch.h"
 #include "model/core/topics_internal.h"
 
 #include <stdio.h>
@@ -72,10 +73,34 @@ static bool find_topic(struct check *k)
     k->decision->partitions = topic->part_count;
     k->decision->replicas = (u32)topic->settings[CORE_REPLICAS];
     k->decision->config = topic->topic_config;
+    k->decision->datacentres = topic->texts[CORE_DATACENTRES];
+    k->decision->residency = topic->settings[CORE_RESIDENCY];
     return true;
 }
 
 /* ---- partitions and replicas ---- */
+
+static bool take_placement(struct check *k)
+{
+    str datacentres = k->change->datacentres, residency = k->change->residency;
+    struct topic_decision *d = k->decision;
+
+    if ((datacentres.len || residency.len) && k->core->cluster.version < 4)
+        return refuse(k, CORE_TOPIC_NEEDS_LEVEL,
+                      "datacentres= and residency= of a topic need format level 4: upgrade every "
+                      "node, then run quorate version raise");
+    if (residency.len && !core_resolve_keyspace_setting(CORE_RESIDENCY, residency, &d->residency))
+        return refuse(k, CORE_TOPIC_BAD_SETTING, "residency is none, stored or strict");
+    if (datacentres.len > CORE_TEXT_BYTES_MAX || !core_text_is_valid(datacentres))
+        return refuse(k, CORE_TOPIC_BAD_SETTING, "datacentres is a list like fra,ams, or none");
+    if (datacentres.len)
+        d->datacentres = str_equal(datacentres, STR("none")) ? STR("") : datacentres;
+    const struct core_keyspace placed = {.texts[CORE_DATACENTRES] = d->datacentres};
+    bool adds_partitions = !d->topic || k->change->partitions;
+    return !adds_partitions || !d->datacentres.len || core_nodes_up_for_voters(k->core, &placed) ||
+           refuse(k, CORE_TOPIC_BAD_REPLICAS, "no node is up in datacentres=%.*s",
+                  STR_ARG(d->datacentres));
+}
 
 static bool check_room(struct check *k, u32 keyspaces, u32 parts)
 {
@@ -141,6 +166,8 @@ static bool take_replicas(struct check *k)
 
 static bool check_nodes(struct check *k, size_t first, u32 count)
 {
+    const struct core_keyspace placed = {.texts[CORE_DATACENTRES] = k->decision->datacentres};
+
     for (u32 i = 0; i < count; i++) {
         u32 id = assignment_node(k->change->assignment, first + i);
         const struct core_node *n = core_find_node(k->core, id);
@@ -148,6 +175,9 @@ static bool check_nodes(struct check *k, size_t first, u32 count)
             return refuse(k, CORE_TOPIC_BAD_ASSIGNMENT,
                           "the assignment names node %d, which is not a member that is up",
                           (i32)id);
+        if (!core_may_hold(&placed, n))
+            return refuse(k, CORE_TOPIC_BAD_ASSIGNMENT, "node %u is outside datacentres=%.*s", id,
+                          STR_ARG(k->decision->datacentres));
         for (u32 j = 0; j < i; j++)
             if (assignment_node(k->change->assignment, first + j) == id)
                 return refuse(k, CORE_TOPIC_BAD_ASSIGNMENT,
@@ -268,8 +298,8 @@ static bool check_create(struct check *k)
 
     d->replicas = tolerant(k, (u32)cluster_setting(k, CORE_TOPIC_DEFAULT_REPLICATION_FACTOR));
     if (!partitions) partitions = (u32)cluster_setting(k, CORE_TOPIC_NUM_PARTITIONS);
-    if (!check_new_name(k) || !take_partitions(k, partitions) || !take_replicas(k) ||
-        !take_assignment(k, partitions))
+    if (!check_new_name(k) || !take_placement(k) || !take_partitions(k, partitions) ||
+        !take_replicas(k) || !take_assignment(k, partitions))
         return false;
     if (d->nodes_each) d->replicas = d->nodes_each;
     return take_topic_settings(k);
@@ -302,7 +332,7 @@ static bool check_alter(struct check *k)
 {
     const struct core_topic_change *change = k->change;
 
-    if (!find_topic(k)) return false;
+    if (!find_topic(k) || !take_placement(k)) return false;
     const struct core_keyspace *topic = k->decision->topic;
     if (change->if_changed && change->if_changed != topic->changed)
         return refuse(k, CORE_TOPIC_STALE, "topic %.*s was changed concurrently: try again",

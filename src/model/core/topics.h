@@ -87,6 +87,10 @@ struct core_topic_change {
     struct core_topic_config set; /* CREATE, ALTER, SET_DEFAULTS */
     u64 unset;                    /* ALTER, SET_DEFAULTS: a bit for each setting to reset */
     u64 if_changed;               /* ALTER: refused unless k->changed is this; 0: no condition */
+    /* CREATE, ALTER (level 4): as the settings of a keyspace; empty: unchanged. The metadata service
+     * checks these values when it applies the change. */
+    str datacentres, residency;
+    bool accepts_risk;
 };
 
 enum core_topic_refusal {

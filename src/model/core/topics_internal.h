@@ -12,6 +12,8 @@ struct topic_decision {
     u32 partitions, replicas;
     struct core_topic_config config; /* the topic's or the cluster's, after the change */
     u32 nodes_each;                  /* of the assignment; 0: there is none */
+    str datacentres;
+    u64 residency;
 };
 
 const struct core_keyspace *core_topic_colliding(const struct core *c, str name);

@@ -9,6 +9,8 @@
 #define SUBJECT_DB         15
 #define SUBJECT_KEY_BYTES  32
 #define SUBJECT_NAME_BYTES 20
+#define SUBJECT_IS_INVALID "ERR a subject is the text of a hash tag, without its braces"
+#define SUBJECT_IS_HELD    "ERR the subject is under a legal hold"
 
 struct subject_name { /* of a record; it begins with a hash tag of the subject's slot */
     u8 bytes[SUBJECT_NAME_BYTES];

@@ -77,4 +77,8 @@ u32 hot_keys_list(struct hot_keys *h, nanos now, struct hot_key out[HOT_KEYS_COU
     return count;
 }
 
-void hot_keys_done(struct hot_keys *h) { mem_free(h->counters); }
+void hot_keys_done(struct hot_keys *h)
+{
+    mem_free(h->counters);
+    *h = (struct hot_keys){0};
+}

@@ -5,6 +5,8 @@
 
 #include "model/core/hidden.h"
 #include "model/core/residency.h"
+#include "model/core/topics.h"
+#include "replica/machine/topic_control.h"
 #include "server/gateway/hidden.h"
 #include "server/map/map.h"
 
@@ -54,6 +56,14 @@ static bool is_member(const struct core_part *p, node_id node)
     return false;
 }
 
+static bool controls_topic(const struct core_keyspace *k, str entry)
+{
+    struct entry e;
+
+    return k && core_is_topic(k) && entry_decode(entry, &e) == OK && e.op == ENTRY_COMMAND &&
+           topic_request_is_control(e.body);
+}
+
 /* A transaction that was prepared before the setting has to end, and a misplaced replica has to
  * hand its data over. */
 bool gateway_excludes(struct gateway *g, node_id node, str entry)
@@ -66,7 +76,7 @@ bool gateway_excludes(struct gateway *g, node_id node, str entry)
     /* Nobody knows the datacentres of a dropped keyspace. */
     bool is_outside = k ? !core_may_serve(map, k, node) : node != g->self->config.self;
     return is_outside && (!entry_is_of_txn(op) || op == ENTRY_PREPARE) &&
-           !is_member(core_part(map, g->partition->id), node);
+           !controls_topic(k, entry) && !is_member(core_part(map, g->partition->id), node);
 }
 
 /* `default` holds the decisions of other keyspaces' transactions, so txn/members.c guards PREPAREs. */

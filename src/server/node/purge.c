@@ -346,6 +346,7 @@ enum purge_answer purge_begin(struct node *n, const struct purge_request *reques
     p->request = *request;
     p->problem[0] = 0;
     n->self.purges++;
+    hot_keys_done(&node_admission(n)->hot_keys);
     go_to(n, PURGE_APPLY);
     return PURGE_BEGUN;
 }

@@ -1,5 +1,6 @@
 #include "server/objects/objects_internal.h"
 
+#include "model/core/flows.h"
 #include "model/core/hidden.h"
 #include "replica/machine/entry.h"
 #include "server/gateway/routes.h"
@@ -58,7 +59,7 @@ static enum bucket_status change_map(struct coroutine *co, struct core_command *
 
     *out = CORE_OK;
     if (coroutine_is_cancelled(co)) return BUCKET_UNAVAILABLE;
-    command->op = CORE_BUCKET;
+    if (!command->op) command->op = CORE_BUCKET;
     change.wish.request.trace = *coroutine_trace(co);
     wish_begin(&o->wishes, &change.wish, o->node.cluster, command);
     while (!change.has_ended && coroutine_wait(co, NANOS_NEVER)) continue;
@@ -70,6 +71,20 @@ static enum bucket_status change_map(struct coroutine *co, struct core_command *
 enum bucket_status bucket_create(struct coroutine *co, str name, enum core_status *out)
 {
     return change_map(co, &(struct core_command){.kind = CORE_BUCKET_CREATE, .name = name}, out);
+}
+
+enum bucket_status bucket_record_cache(struct coroutine *co, u32 bucket)
+{
+    struct core_command record = {.op = CORE_DEFINE,
+                                  .kind = CORE_COPY,
+                                  .keyspace = bucket,
+                                  .name = STR(COPY_EXTERNAL "caches"),
+                                  .key = STR("a link with mode=cache")};
+    enum core_status answer;
+
+    if (objects_map(co) && !core_lacks_copy_record(objects_map(co), bucket, record.name))
+        return BUCKET_OK;
+    return change_map(co, &record, &answer) || answer ? BUCKET_UNAVAILABLE : BUCKET_OK;
 }
 
 enum bucket_status bucket_create_pool(struct coroutine *co, u32 bucket)

@@ -32,3 +32,6 @@ enum bucket_status bucket_create_pool(struct coroutine *co, u32 bucket);
 enum bucket_status bucket_delete_if_empty(struct coroutine *co, u32 bucket);
 
 const char *bucket_status_text(enum bucket_status status);
+
+/* Records in the map that another cluster caches the bucket (model/core/flows.h). */
+enum bucket_status bucket_record_cache(struct coroutine *co, u32 bucket);

@@ -34,8 +34,7 @@ const struct stored_kind stored_kinds[] = {
      .erase = "With subjects=hashtag, `subject erase` and `subject purge`. A hash of the "
               "subject stays.",
      .flows = "Indexes, history, the feed, consumers, origins, links, key events, `quorate "
-              "export`, and the services that a saga calls. " STORED_MISSING
-              "`residency check` does not list another cluster's mirror."},
+              "export`, and the services that a saga calls."},
 
     {.name = "eventual-keys",
      .what = "The keys, siblings and tombstones of an eventual or causal keyspace.",
@@ -103,7 +102,7 @@ const struct stored_kind stored_kinds[] = {
      .scrub = "The scrubber reads all segment files, and replaces a damaged one from another "
               "replica.",
      .erase = NO_SUBJECTS,
-     .flows = "Processors and dead-letter topics. " STORED_MISSING "a topic has no residency."},
+     .flows = "Processors and dead-letter topics."},
 
     {.name = "kafka-coordinator",
      .what = "Consumer groups, their offsets, and Kafka's transactions.",
@@ -281,8 +280,8 @@ const struct stored_kind stored_kinds[] = {
      .backup = STORED_BACKUP_WITH_MAIN_DATA,
      .restore = "After ADOPT, a trigger or processor continues, and a view is built again.",
      .scrub = "On request, a view is compared with its source. " STORE_SCRUB,
-     .erase = "A view follows deletions. " STORED_MISSING
-              "a purge of the source covers neither a view nor a trigger's results.",
+     .erase = "A purge of the source purges a view. That purge fails while other results, or "
+              "backups of results, may have the subject.",
      .flows = "As the keys, and the topics of publish= and emit=."},
 
     {.name = "dead-letters",
@@ -296,7 +295,8 @@ const struct stored_kind stored_kinds[] = {
      .backup = STORED_BACKUP_WITH_MAIN_DATA,
      .restore = "With the keys.",
      .scrub = STORE_SCRUB,
-     .erase = STORED_MISSING "a dead letter keeps an erased subject's values.",
+     .erase =
+         "A purge of the source deletes those of a view, and fails while another consumer has any.",
      .flows = "As the keys."},
 
     {.name = "cached-keys",
@@ -325,8 +325,8 @@ const struct stored_kind stored_kinds[] = {
      .backup = STORED_BACKUP_WITH_MAIN_DATA,
      .restore = "The link does not dial until an operator confirms the definition.",
      .scrub = STORE_SCRUB,
-     .erase = "A mirror gets the deletions. " STORED_MISSING
-              "the source's purge does not cover the mirror's files.",
+     .erase = "A mirror gets the deletions, and keeps its files. The source's purge names the "
+              "mirror, and fails.",
      .flows = "As the keys, and the other cluster. A residency excludes a link."},
 
     {.name = "cached-objects",
@@ -381,8 +381,7 @@ const struct stored_kind stored_kinds[] = {
      .backup = STORED_BACKUP_LEFT_OUT,
      .restore = "Nothing is restored.",
      .scrub = "Nothing is on disk.",
-     .erase = "`subject purge` clears the slow log. " STORED_MISSING
-              "a purge clears neither ACL LOG nor the hot keys.",
+     .erase = "`subject purge` clears all three.",
      .flows = "Status and the page name a hot key to a user who may read that key."},
 
     {0},

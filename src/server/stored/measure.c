@@ -1,6 +1,7 @@
 /* See measure.h. */
 #include "server/stored/measure.h"
 
+#include "model/kv/redis/subscriptions.h"
 #include "model/kv/redis/usage.h"
 #include "replica/part/status.h"
 #include "server/node/engines.h"
@@ -143,4 +144,27 @@ bool measure_private_rows(const struct node *n, const struct core_part *group,
 {
     out->memory_bytes = usage_of(n, group).private_rows;
     return out->memory_bytes;
+}
+
+struct name_search {
+    str prefix;
+    bool is_found;
+};
+
+static void match_name(void *context, str name)
+{
+    struct name_search *s = context;
+
+    s->is_found |= str_begins(name, s->prefix);
+}
+
+bool stored_has_subscription(const struct node *n, const struct core_keyspace *k, str prefix)
+{
+    struct name_search s = {prefix, false};
+
+    for (u32 i = 0; i < k->part_count; i++) {
+        const struct partition *h = find(n, k->parts[i], false);
+        if (h && h->part) kv_each_subscription(part_machine(h->part), match_name, &s);
+    }
+    return s.is_found;
 }

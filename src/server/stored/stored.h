@@ -75,3 +75,6 @@ bool stored_has_members(const struct stored_kind *kind);
 bool stored_measure(const struct stored_kind *kind, const struct node *n,
                     const struct core_part *group, struct stored_copy *out);
 u64 stored_add_bytes(u64 a, u64 b); /* unmeasured, if either is */
+
+/* Has a replica of `k` on this node a subscription whose name begins with `prefix`? */
+bool stored_has_subscription(const struct node *n, const struct core_keyspace *k, str prefix);

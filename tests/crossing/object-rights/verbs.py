@@ -71,6 +71,9 @@ VERBS = {
     "subject": {
         "Q.SUBJECT MARK": COMMAND,
         "Q.SUBJECT PURGE 1": COMMAND,
+        "Q.SUBJECT FOLLOW 1": COMMAND,
+        "Q.SUBJECT HOLDS": COMMAND,
+        **{f"Q.SUBJECT {verb} NAME 0": DATA for verb in ("SCAN", "HOLD", "RELEASE", "DELETE")},
         **{f"Q.SUBJECT {verb} NAME": DATA for verb in ("KEY", "KEYS", "STATUS", "ERASE")},
     },
     "round": {

@@ -28,7 +28,7 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
     **dict.fromkeys(["SERVICE", "INSTANCE", "PORT", "WEIGHT"], TEXT),
     **dict.fromkeys(["SERIES", "QUERY", "EPSILON", "FIELD:LOW:HIGH", "FIELD:NAMES"], TEXT),
     "ANOMALIES": ("none", ["", LONG]),
-    **dict.fromkeys(["SUBJECT", "SCHEDULE", "NAMES"], TEXT),
+    **dict.fromkeys(["SUBJECT", "HOLD", "SCHEDULE", "NAMES"], TEXT),
     **dict.fromkeys(["KEY", "INPUT"], ANY),
     **dict.fromkeys(["KEYSPACE", ("ks", "NAME"), ("topic", "NAME")], ("a", ["", "x" * 250])),
     "STATEMENT": ("SELECT 1", ["", "x" * 100_001]),

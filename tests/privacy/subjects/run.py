@@ -5,7 +5,6 @@ import fcntl
 import json
 import os
 import re
-import secrets
 import shutil
 import subprocess
 import sys
@@ -13,67 +12,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import marker
 from forensics import recoverable
+from people import PEOPLE, People, equal, says
 
-from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
+from lib.cluster import binary
 from lib.patience import administer
-from lib.report import Failed, expect, run, wait_until
+from lib.report import expect, run, wait_until
 
 ANN, BOB = "ann-canary", "bob-stays"
-PEOPLE = ("partitions=hash:2", "subjects=hashtag")
 STEPS = ("compact", "rotate", "manifest", "drain-log", "checkpoint", "destroy")
-
-
-def equal(got, expected):
-    expect(got == expected, f"{got!r:.500} is not {expected!r:.500}")
-
-
-def says(reply, text):
-    expect(text in str(reply), f"{reply!r:.400} lacks {text!r}")
-
-
-class People(Cluster):
-    def __init__(self, directory, nodes=3, encrypts=True):
-        super().__init__(directory, nodes, ["--memory", "256MB", *LONG_REQUEST_TIMEOUT], tls=True,
-                         users=True)
-        self.master, self.keys = self.path("master.key"), self.path("backup.keys")
-        with open(os.open(self.master, os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
-            file.write(secrets.token_hex(32) + "\n")
-        for node in self.nodes:
-            node.flags += ["--audit-file", node.dir + ".audit"]
-            node.flags += ["--master-key-file", self.master] if encrypts else []
-
-    def path(self, name):
-        return os.path.join(self.dir, name)
-
-    def begin(self, *settings):
-        self.start()
-        administer(self, "settings", "clock-bound=0")  # for history on a busy machine
-        self.make_keyspace("people", *PEOPLE, f"replicas={len(self.nodes)}", *settings)
-        return self.connect()
-
-    def connect(self, keyspace="people", user="admin"):
-        client = next(node for node in self.nodes if node.serving()).client()
-        wait_until(lambda: client.call("AUTH", user, "password") == "OK", f"{user} logs in")
-        wait_until(lambda: client.call("SELECT", keyspace) == "OK", f"the node has {keyspace}")
-        return client
-
-    def with_keys(self, *words, keys=None):
-        return self.quorate(*words, "--master-key-file", self.master, "--keys", keys or self.keys)
-
-    def refusal(self, *words):
-        try:
-            self.quorate(*words)
-        except Failed as refused:
-            return str(refused)
-        raise Failed(f"{words} is not refused")
-
-    def status(self, subject):
-        return json.loads(self.quorate("subject", "status", "people", subject, "--json"))
-
-    def export(self, subject):
-        keys = json.loads(self.quorate("subject", "export", "people", subject))["keys"]
-        return {row.pop("key"): row for row in keys}
 
 
 def write(client, subject):
@@ -399,6 +347,61 @@ def purge(directory):
             expect("cannot be" not in node.log_since_start(), f"node {node.id} reads all its files")
 
 
+def holds(directory):
+    with People(os.path.join(directory, "old"), nodes=1) as old:
+        old.begin().must("MSET", f"name:{{{ANN}}}", 1, f"name:{{{BOB}}}", 2)
+        for name in "case-1", "case-2", "case-2":
+            old.quorate("subject", "hold", "people", ANN, name)
+        says(old.refusal("subject", "release", "people", BOB, "case-1"), "another subject")
+        says(old.refusal("subject", "hold", "default", ANN, "case-3"), "subjects=hashtag")
+        old.quorate("subject", "release", "people", ANN, "case-1")
+        old.kill_all()
+        old.start()
+        says(old.refusal("subject", "erase", "people", ANN), "legal hold")
+        says(old.refusal("ks", "drop", "people"), "legal hold")
+        says(old.quorate("subject", "erase", "people", BOB), "deleted 1 key")
+        old.with_keys("backup", old.path("monday"))
+        old.with_keys("restore", old.path("monday"), "people", "--as", "copy")
+        says(old.refusal("subject", "erase", "copy", ANN), "legal hold")
+        for keyspace in "people", "copy":
+            listed = json.loads(old.quorate("subject", "holds", keyspace, "--json"))["holds"]
+            equal([row["name"] for row in listed], ["case-2"])
+            old.quorate("subject", "release", keyspace, ANN, "case-2")
+        old.quorate("subject", "erase", "people", ANN)
+        says(old.refusal("subject", "purge", "people"), "subject erase copy")
+        old.quorate("subject", "erase", "copy", ANN)
+        old.quorate("subject", "purge", "people")
+
+
+def stalled(directory):
+    with People(directory, nodes=1) as cluster:
+        client = cluster.begin()
+        client.must("Q.FEED", "SUBSCRIBE", "reader", "")
+        client.must("SET", "{42}", 1)
+        client.must("Q.SUBJECT", "ERASE", 42)
+        says(cluster.refusal("subject", "purge", "people"), "'reader' has not read the deletions")
+
+
+def large(directory):
+    count = 1_000_000 if os.environ.get("LONG") else 20_000
+    with People(directory, nodes=1) as cluster:
+        client = cluster.begin()
+        for first in range(0, count, 2000):
+            client.must("MSET", *(w for n in range(first, first + 2000) for w in (f"{n}{{42}}", n)))
+        client.must("MOVE", "0{42}", 9)
+        client.must("SET", "42", "in the slot, but without a tag")
+        equal(len(client.must("Q.SUBJECT", "SCAN", 42, 0)[1]) <= 1024, True)
+        equal(cluster.status("42")["keys"], count)
+        rows = json.loads(cluster.quorate("subject", "export", "people", "42"))["keys"]
+        equal(sorted(int(r["value"]) for r in rows if r["key"] == r["value"] + "{42}"),
+              list(range(count)))
+        says(cluster.quorate("subject", "erase", "people", "42"), f"deleted {count} keys")
+        cluster.kill_all()
+        cluster.start()
+        equal(cluster.connect().must("DBSIZE"), 1)
+        expect(cluster.status("42")["erased-ms"], "the erasure is recorded")
+
+
 CASES = [
     ("export has every type, and an erasure deletes one subject and its key for good", commands),
     ("an old backup with the current keys file lacks the erased subject only", backups),
@@ -406,6 +409,10 @@ CASES = [
     ("a crash at any step of a purge loses nothing of any keyspace", crashes),
     ("nodes purge without ever having restarted, also with two reactors", first_start),
     ("after a purge the remaining keys open nothing of the subject in any directory", purge),
+    ("a legal hold refuses an erasure, also after a restart and a restore", holds),
+    ("a large subject is exported and erased in pages", large),
+    ("a purge names a stalled subscription, and ends", stalled),
+    *marker.CASES,
 ]
 
 

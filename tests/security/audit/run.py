@@ -31,7 +31,9 @@ NOT_ADMINISTRATIVE = {
                              "q.dataset|charge q.dataset|close q.dataset|grant q.dataset|settle "
                              "q.sum|store",
     "it needs subjects=hashtag (tests/privacy/subjects)":
-        "q.subject|erase q.subject|keys q.subject|mark q.subject|purge q.subject|status",
+        "q.subject|erase q.subject|keys q.subject|mark q.subject|purge q.subject|status "
+        "q.subject|delete q.subject|follow q.subject|hold q.subject|holds q.subject|release "
+        "q.subject|scan",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "a subscription's reader sends it after each batch": "q.feed|ack",
     "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",

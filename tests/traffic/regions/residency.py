@@ -6,9 +6,11 @@ import subprocess
 from common import FRA, connect, equal, files_with, groups, refusal, started, wait_for_members
 
 from lib import etcd as etcd_tests
+from lib import kafka_share, kafka_txn
 from lib import s3 as s3_tests
 from lib.cluster import binary, run_limited
 from lib.patience import administer
+from lib.protocols import FourProtocols
 from lib.report import WATCHDOG, expect, wait_until
 
 CANARY = b"frankfurt-canary"
@@ -285,6 +287,81 @@ def etcd_api(directory):
         equal(files_with(far, CANARY), [])
 
 
+class Brokers(FourProtocols):
+    wait_for_map = s3_tests.S3Cluster.wait_for_map
+
+
+def topics(directory):
+    with started(Brokers(directory, 4, tls=True)) as cluster:
+        near, far = cluster.node(1), cluster.node(4)
+        refuses(cluster, "needs datacentres=", "topic", "create", "t", "residency=strict")
+        refuses(cluster, "no node is up", "topic", "create", "t", "datacentres=sin")
+        cluster.quorate("topic", "create", "orders", "partitions=4")
+        refuses(cluster, "wait for the moves", "topic", "alter", "orders", *STRICT)
+        cluster.quorate("topic", "alter", "orders", STRICT[0])
+        wait_for_members(cluster, "topic:orders", FRA, 0, count=4)
+        cluster.quorate("topic", "alter", "orders", STRICT[1], "partitions=5")
+        refuses(cluster, "--accept-risk", "topic", "alter", "orders", "residency=none")
+        refuses(cluster, "would take data", "processor", "create", "p", "from=topic:orders",
+                "keys=$value", "count=yes")
+        cluster.wait_for_map()
+        cluster.node(3).kill9()
+        cluster.start()
+
+        def far_ids():
+            return [n for n in map(str, range(40)) if kafka_txn.coordinator_of(cluster, n) is far]
+        name, *_ = wait_until(far_ids, "node 4 coordinates a transactional id", every=1)
+        producer = kafka_txn.Producer(cluster, name)
+        producer.write("orders", [(KEY, VALUE)])
+        producer.commit()
+        wait_until(lambda: kafka_txn.committed_values(cluster, "orders") == [VALUE.decode()],
+                   "the commit marker")
+        says(connect(far, "default").call("Q.TOPIC", "READ", "orders", 0, 0), "ELSEWHERE")
+        check = ("residency", "check", "topic:orders")
+        wait_until(lambda: not run_at(cluster, far, *check).returncode, "the check", every=0.5)
+
+        spec, backup = os.path.join(directory, "spec"), os.path.join(directory, "backup")
+        with open(spec, "w", encoding="utf-8") as file:
+            file.write(cluster.quorate("spec"))
+        equal(cluster.quorate("apply", "-f", spec), "no changes\n")
+        refuses(cluster, "--datacentre", "backup", backup)
+        cluster.quorate("backup", backup, "--datacentre", "fra")
+        cluster.quorate("topic", "delete", "orders")
+        cluster.quorate("topic", "create", "orders")
+        refuses(cluster, "datacentres=", "restore", backup, "topic:orders", "--replace")
+        for words in ("apply", "-f", spec), ("restore", backup, "topic:orders"):
+            cluster.quorate("topic", "delete", "orders")
+            cluster.wait_for_map()
+            done = run_at(cluster, far, *words)
+            expect(done.returncode == 0, done.stderr)
+            expect("strict" in cluster.quorate("topic", "describe", "orders"), f"{words}")
+        records = connect(near, "default").must("Q.TOPIC", "READ", "orders", 0, 0)
+        expect(VALUE.decode() in str(records), "the record is restored")
+        dead_letters(cluster)
+        expect(not memory_has(far, CANARY), "node 4 has the canary in its memory")
+        equal(files_with(far, CANARY), [])
+
+
+def dead_letters(cluster):
+    cluster.quorate("topic", "create", "dead", "errors.deadletterqueue.group.enable=true")
+    cluster.wait_for_map()
+    queue = kafka_share.Queue(cluster, "jobs", {
+        "errors.deadletterqueue.topic.name": "dead",
+        "errors.deadletterqueue.copy.record.enable": "true"})
+    cluster.quorate("topic", "alter", "jobs", *STRICT, "--accept-risk")
+    wait_for_members(cluster, "topic:jobs", FRA, 0)
+    wait_until(lambda: not cluster.node(4).ask("/v1/keyspaces/topic:jobs/residency")["stored-here"],
+               "node 4 has deleted its replica")
+    cluster.wait_for_map()
+    cluster.produce("jobs", 0, [(KEY, VALUE)])
+    with kafka_share.Member(queue) as member:
+        member.take(1)
+        member.acknowledge({0: kafka_share.REJECT})
+    wait_until(lambda: any("within the residency" in n.log_since_start() for n in cluster.nodes),
+               "the dead letter waits")
+    refuses(cluster, "topic:dead", "residency", "check", "topic:jobs")
+
+
 CASES = [
     ("with residency=strict a canary reaches neither the disk nor the memory of a node outside",
      canary),
@@ -292,4 +369,5 @@ CASES = [
     ("residency: a keys file outside lists no subjects", keys_files),
     ("residency: a node cannot label itself inside, and the check finds one that has left", labels),
     ("residency: etcdctl gets ELSEWHERE outside, and a watch there ends", etcd_api),
+    ("residency: a topic's records and dead letters stay inside, also after a restore", topics),
 ]

@@ -67,6 +67,7 @@ void node_members(const struct node *n, struct members_view *out) { (void)n, *ou
 const struct member_info *members_find_info(const struct members_view *v, node_id id) { return (void)v, (void)id, NULL; }
 struct objects *node_objects(const struct node *n) { return (void)n, NULL; }
 const struct stored_kind stored_kinds[] = {{0}};
+bool stored_has_subscription(const struct node *n, const struct core_keyspace *k, str prefix) { return (void)n, (void)k, (void)prefix, false; }
 
 void node_put_index_status(const struct node *n, struct buf *out) { (void)n, (void)out; }
 void objects_put_status(const struct objects *o, struct buf *out) { (void)o, (void)out; }

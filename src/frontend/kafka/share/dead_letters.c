@@ -3,6 +3,7 @@
  * the dead-letter topic stores it once. Without such a topic, the records are dropped. */
 #include "frontend/kafka/share/share_internal.h"
 
+#include "model/core/residency.h"
 #include "model/topic/committed.h"
 
 #include <inttypes.h>
@@ -219,6 +220,8 @@ static void log_step(struct kafka_call *call, i64 spare_id)
         give_up(call, "is their source, so each letter would be delivered and die again");
     } else if (topic && !core_topic_setting(map, topic, CORE_TOPIC_DEAD_LETTER_ENABLE)) {
         give_up(call, "lacks errors.deadletterqueue.group.enable=true");
+    } else if (topic && !core_may_flow(core_keyspace(map, source->keyspace), topic)) {
+        give_up(call, "is not within the residency of their source");
     } else {
         w->step.next = (struct share_dead_letters){.producer_id = (u64)spare_id};
         if (topic) {

@@ -209,10 +209,10 @@ void redis_drop_indexes_after_flush(const struct call *call)
     const struct core *map = routes_map(call->door->routes);
     bool flushes = call->command->run == cmd_flushall ||
                    (call->command->run == cmd_flushdb && !c->settings.db);
-    u32 count;
 
     if (c->job) return; /* a cache that empties itself keeps its indexes */
-    if (!flushes || !map || !c->queue.count || !core_definitions(map, c->keyspace->id, &count))
+    if (!flushes || !map || !c->queue.count ||
+        !core_has_definition(map, c->keyspace->id, CORE_INDEX))
         return;
     struct slot *s = CONTAINER_OF(c->queue.slots.prev, struct slot, link);
     if (s->ready || s->call.command != call->command) return; /* it was refused */

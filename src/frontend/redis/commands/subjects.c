@@ -4,20 +4,47 @@
 #include "base/hex.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/door_state.h"
+#include "model/core/definitions.h"
+#include "model/kv/redis/call.h"
 #include "model/kv/redis/subjects.h"
 #include "security/crypt/cipher.h"
 #include "server/node/audit.h"
 
 enum { SHOWN_HASH_BYTES = 16 };
 
+u32 redis_subjects_count_holds(const struct core *map, u32 keyspace, str subject)
+{
+    struct subject_name name = subject_name_of(subject);
+    u32 count = 0, holds = 0;
+    const struct core_definition *const *all = map ? core_definitions(map, keyspace, &count) : NULL;
+
+    for (u32 i = 0; i < count; i++)
+        holds += all[i]->kind == CORE_HOLD && str_equal(all[i]->text, subject_name_str(&name));
+    return holds;
+}
+
+static bool purges_view(const struct client *c, const struct redis_command *cmd)
+{
+    const struct core *map = routes_map(c->door->routes);
+
+    return (cmd->run == cmd_q_subject_follow || cmd->run == cmd_q_subject_mark ||
+            cmd->run == cmd_q_subject_purge) &&
+           map && core_view_of(map, c->keyspace->id);
+}
+
 const char *redis_subjects_refusal(const struct client *c, const struct redis_command *cmd,
                                    const str *argv, u32 argc)
 {
-    if (routes_fresh(c->door->routes, c->keyspace)->has_subjects)
-        return command_takes(cmd, argc) && subjects_forbid(cmd, redis_transaction_db(c), argv, argc)
-                   ? KV_SUBJECT_DB_IS_RESERVED
+    if (!routes_fresh(c->door->routes, c->keyspace)->has_subjects)
+        return subjects_is_command(cmd) && !purges_view(c, cmd)
+                   ? "ERR Q.SUBJECT needs a keyspace with subjects=hashtag"
                    : NULL;
-    return subjects_is_command(cmd) ? "ERR Q.SUBJECT needs a keyspace with subjects=hashtag" : NULL;
+    if (!command_takes(cmd, argc)) return NULL;
+    if ((cmd->run == cmd_q_subject_erase || cmd->run == cmd_q_subject_delete) &&
+        redis_subjects_count_holds(routes_map(c->door->routes), c->keyspace->id, argv[2]))
+        return SUBJECT_IS_HELD;
+    return subjects_forbid(cmd, redis_transaction_db(c), argv, argc) ? KV_SUBJECT_DB_IS_RESERVED
+                                                                     : NULL;
 }
 
 /* The candidate comes from the system's randomness, because an entry's seed is predictable. */
@@ -27,8 +54,7 @@ void door_q_subject_key(struct call *call)
                                                  call->argc);
     struct secret candidate;
 
-    if (!refusal && !subject_is_valid(call->argv[2]))
-        refusal = "ERR a subject is the text of a hash tag, without its braces";
+    if (!refusal && !subject_is_valid(call->argv[2])) refusal = SUBJECT_IS_INVALID;
     if (refusal) {
         resp_error(&call->w, refusal);
         return;

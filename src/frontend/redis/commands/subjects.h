@@ -10,3 +10,6 @@ const char *redis_subjects_refusal(const struct client *c, const struct redis_co
 bool redis_take_highest(struct gather_result *g, u64 part, str reply);
 /* What the audit log has in place of a subject: a hash that only the cluster's secret reproduces. */
 void redis_subjects_put_hash(const struct redis_door *d, str subject, struct buf *out);
+
+struct core;
+u32 redis_subjects_count_holds(const struct core *map, u32 keyspace, str subject);

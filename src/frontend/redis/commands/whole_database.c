@@ -162,6 +162,7 @@ static const struct gather_rule rules[] = {
     {"q.feed|backfill", GATEWAY_WRITE, redis_take_backfill, give_first, NULL},
     {"q.feed|barrier", GATEWAY_READ, redis_take_barrier, give_first, NULL},
     {"q.feed|subscriptions", GATEWAY_READ, redis_take_subscriptions, redis_give_items, NULL},
+    {"q.subject|follow", GATEWAY_WRITE, redis_take_highest, give_sum, NULL},
     {"q.subject|mark", GATEWAY_READ, redis_take_highest, give_sum, NULL},
     {"q.subject|purge", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},
     {"function|delete", GATEWAY_WRITE, redis_take_ok, redis_give_ok, NULL},

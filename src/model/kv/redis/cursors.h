@@ -9,9 +9,10 @@
 
 struct kv_machine;
 
-#define CURSOR_ROW_LETTER   'u'
-#define KV_CURSOR_HAS_MOVED "ABORTED by=another-runner the consumer's cursor has moved"
-#define VIEW_SPARE_DATABASE 1 /* in which a view is rebuilt */
+#define CURSOR_ROW_LETTER         'u'
+#define KV_CURSOR_HAS_MOVED       "ABORTED by=another-runner the consumer's cursor has moved"
+#define VIEW_SPARE_DATABASE       1 /* in which a view is rebuilt */
+#define VIEW_DEAD_LETTER_DATABASE 2
 
 enum view_difference { VIEW_SAME, VIEW_DIFFERS, VIEW_LACKS_KEY }; /* Q.CONSUMER COMPARE */
 

@@ -90,6 +90,8 @@ static bool is_about_all(const struct redis_command *cmd)
     if (cmd->run == cmd_q_subject_erase) return !MUTANT(erase_passes_locks);
     if (cmd->run == cmd_q_subject_keys || cmd->run == cmd_q_subject_status) return true;
     if (cmd->run == cmd_q_subject_purge) return true;
+    if (cmd->run == cmd_q_subject_delete || cmd->run == cmd_q_subject_scan) return true;
+    if (cmd->run == cmd_q_subject_follow || cmd->run == cmd_q_subject_remains) return true;
     if (cmd->run == cmd_q_consumer_spare || cmd->run == cmd_q_dataset_scan) return true;
     if (cmd->run == cmd_q_origin_configure || cmd->run == cmd_q_origin_counts) return true;
     if (cmd->run == cmd_q_feed_barrier) return !MUTANT(barrier_passes_prepared);

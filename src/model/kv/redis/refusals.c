@@ -22,8 +22,9 @@ static const struct merge_refusal refusals[] = {
     {"q.sum|drop q.sum|freeze q.sum|info q.sum|open q.sum|release q.sum|store q.dataset|charge "
      "q.dataset|close q.dataset|grant q.dataset|settle",
      true, "a release and a budget need one order of all writes: use " LINEARIZABLE},
-    {"q.subject|adopt q.subject|erase q.subject|erased q.subject|purge q.subject|retire", true,
-     "an erasure needs one order of all writes: use " LINEARIZABLE},
+    {"q.subject|adopt q.subject|delete q.subject|erase q.subject|erased q.subject|follow "
+     "q.subject|guard q.subject|purge q.subject|retire",
+     true, "an erasure needs one order of all writes: use " LINEARIZABLE},
     {"getset getdel", true,
      "Q.GET, then Q.SET or Q.DEL with its context, take away exactly what was read"},
     {"hgetdel", true, "HMGET, then HDEL; or use " LINEARIZABLE},

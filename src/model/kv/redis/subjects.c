@@ -1,6 +1,8 @@
 /* See subjects.h. The first write of Q.SUBJECT creates this row, which reserves the database:
  *
- *   key 'e'    fmt:u8 = 1 | erased:u64 | purged:u64 */
+ *   key 'e'    fmt:u8 = 1 | erased:u64 | purged:u64
+ *
+ * A row that FOLLOW creates has fmt 2, and reserves nothing. */
 #include "model/kv/redis/subjects.h"
 
 #include "base/mutant.h"
@@ -8,13 +10,14 @@
 #include "model/kv/origin.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
+#include "model/kv/redis/cursors.h"
 #include "model/kv/redis/subscriptions.h"
 #include "security/auth/acl.h"
 
 #define ROW_KEY           STR("e")
 #define MARK_AHEAD_US_MAX ((u64)86400 * 1000 * 1000)
 
-enum { FMT = 1, ROW_BYTES = 17, SCAN_ROWS = 1024 };
+enum { FMT = 1, FMT_OF_VIEW = 2, ROW_BYTES = 17, SCAN_ROWS = 1024, SLOT_SHIFT = 48 };
 
 /* ---- The partition's row ---- */
 
@@ -28,12 +31,11 @@ static struct subject_marks find_marks(const struct kv_machine *m)
 
 static void put_marks(struct kv_machine *m, struct subject_marks marks)
 {
-    u8 row[ROW_BYTES] = {FMT};
+    u8 row[ROW_BYTES] = {m->kv->has_subjects ? FMT : FMT_OF_VIEW};
 
     put_u64(row + 1, marks.erased);
     put_u64(row + 9, marks.purged);
     kept_put(&m->kept, ROW_KEY, str_from(row, sizeof row));
-    m->kv->has_subjects = true;
 }
 
 struct subject_marks subjects_marks_of(const struct machine *m)
@@ -43,10 +45,11 @@ struct subject_marks subjects_marks_of(const struct machine *m)
 
 err subjects_restore(struct kv_machine *m, str key, str value)
 {
-    if (!str_equal(key, ROW_KEY) || value.len != ROW_BYTES || value.at[0] != FMT)
+    if (!str_equal(key, ROW_KEY) || value.len != ROW_BYTES ||
+        (value.at[0] != FMT && value.at[0] != FMT_OF_VIEW))
         return ERR_UNSUPPORTED;
     kept_restore(&m->kept, key, value);
-    m->kv->has_subjects = true;
+    m->kv->has_subjects = value.at[0] == FMT;
     return OK;
 }
 
@@ -54,7 +57,8 @@ void subjects_unite(struct kv_machine *left, const struct kv_machine *right)
 {
     struct subject_marks a = find_marks(left), b = find_marks(right);
 
-    if (left->kv->has_subjects || right->kv->has_subjects)
+    left->kv->has_subjects |= right->kv->has_subjects;
+    if (left->kv->has_subjects || a.erased || b.erased)
         put_marks(left,
                   (struct subject_marks){u64_max(a.erased, b.erased), u64_min(a.purged, b.purged)});
 }
@@ -94,7 +98,8 @@ static bool reserve(struct kv_call *c)
         resp_error(&c->w, "ERR subjects need hash partitions, no origin, and an empty database 15");
         return false;
     }
-    put_marks(c->machine, (struct subject_marks){0});
+    kv->has_subjects = true;
+    put_marks(c->machine, find_marks(c->machine));
     return true;
 }
 
@@ -121,7 +126,9 @@ static void put_record(struct kv_call *c, str name, const struct subject_record 
 /* ---- The keys of a subject ---- */
 
 struct search {
-    str subject;
+    str subject; /* empty: all keys of the slot */
+    bool is_paged;
+    u64 cursor; /* the database, above 48 bits of position in the slot; 0: the start, or the end */
     u16 slot;
     u8 db;
     bool is_past_slot;
@@ -137,27 +144,35 @@ static bool visit_key(void *context, str key, str value)
     s->is_past_slot = store_slot(key) != s->slot;
     if (s->is_past_slot) return false;
     s->rows++;
-    if (!str_equal(subject_of(key), s->subject) && !MUTANT(erase_takes_whole_slot)) return true;
+    if (s->subject.len && !str_equal(subject_of(key), s->subject) &&
+        !MUTANT(erase_takes_whole_slot))
+        return true;
     buf_append_u8(&s->keys, s->db);
     buf_append_u32(&s->keys, (u32)key.len);
     buf_append_str(&s->keys, key);
     return true;
 }
 
-static bool search_database(struct kv_call *c, struct search *s)
+static bool search_slot(struct kv_call *c, struct search *s)
 {
     const struct kv *kv = c->machine->kv;
-    u64 cursor = (u64)s->slot << 48;
+    const u64 in_slot = ((u64)1 << SLOT_SHIFT) - 1;
 
-    if (!kv_keys_in_slot(kv, s->db, s->slot)) return true;
-    s->is_past_slot = false;
-    do {
-        s->rows = 0;
-        if (!kv_ok(c,
-                   kv_scan_db(kv, s->db, cursor, SCAN_ROWS | STORE_EXACT, visit_key, s, &cursor)) ||
-            !kv_charge(c, s->rows))
+    while (s->cursor >> SLOT_SHIFT < SUBJECT_DB) {
+        u64 next = 0, rows_before = s->rows;
+        if (s->is_paged && s->rows >= SCAN_ROWS) return true;
+        s->db = (u8)(s->cursor >> SLOT_SHIFT);
+        s->is_past_slot = false;
+        if (kv_keys_in_slot(kv, s->db, s->slot) &&
+            (!kv_ok(c, kv_scan_db(kv, s->db, (u64)s->slot << SLOT_SHIFT | (s->cursor & in_slot),
+                                  SCAN_ROWS | STORE_EXACT, visit_key, s, &next)) ||
+             !kv_charge(c, s->rows - rows_before)))
             return false;
-    } while (cursor && !s->is_past_slot);
+        bool has_more = next && !s->is_past_slot && next >> SLOT_SHIFT == s->slot;
+        s->cursor = has_more ? (u64)s->db << SLOT_SHIFT | (next & in_slot)
+                             : (u64)(s->db + 1) << SLOT_SHIFT;
+    }
+    s->cursor = 0;
     return true;
 }
 
@@ -169,8 +184,9 @@ static bool next_key(struct reader *r, u8 *db, str *key)
     return true;
 }
 
-/* Finds the keys, expired ones too. A part of a subject is no answer, so the user needs this access
- * to all of them. False: return at once. The caller frees s->keys. */
+/* Finds the keys, expired ones too: all, or a page from the cursor in argv[3]. A part of a subject
+ * is no answer, so the user needs this access to each key.
+ * False: return at once. The caller frees s->keys. */
 static bool search_subject(struct kv_call *c, u8 access, struct search *s)
 {
     str key;
@@ -178,11 +194,18 @@ static bool search_subject(struct kv_call *c, u8 access, struct search *s)
 
     *s = (struct search){.subject = c->argv[2], .slot = store_slot(c->argv[2])};
     if (!subject_is_valid(s->subject) || c->machine->kv->span.by_key) {
-        resp_error(&c->w, "ERR a subject is the text of a hash tag, without its braces");
+        resp_error(&c->w, SUBJECT_IS_INVALID);
         return false;
     }
-    for (s->db = 0; s->db < SUBJECT_DB; s->db++)
-        if (!search_database(c, s)) return false;
+    i64 cursor = 0;
+    s->is_paged = c->argc > 3;
+    if (s->is_paged && !kv_get_i64(c, c->argv[3], &cursor)) return false;
+    s->cursor = (u64)cursor;
+    if (s->cursor >> SLOT_SHIFT >= SUBJECT_DB) {
+        resp_error(&c->w, "ERR invalid cursor");
+        return false;
+    }
+    if (!search_slot(c, s)) return false;
     for (struct reader r = reader_of(buf_str(&s->keys)); next_key(&r, &db, &key);) {
         if (kv_may_see(c, key, access)) continue;
         resp_error(&c->w, "NOPERM this user has no permissions to access all keys of the subject");
@@ -211,15 +234,47 @@ static u64 list_live(struct kv_call *c, const struct search *s, struct resp_writ
     return count;
 }
 
+static void begin_reply(struct kv_call *c, const struct search *s)
+{
+    if (!s->is_paged) return;
+    resp_array(&c->w, 2);
+    resp_integer(&c->w, (i64)s->cursor);
+}
+
 void cmd_q_subject_keys(struct kv_call *c)
 {
     size_t before = c->w.out->len;
     struct search s;
 
     if (search_subject(c, AUTH_READ, &s)) {
+        begin_reply(c, &s);
         resp_array(&c->w, list_live(c, &s, NULL));
         (void)list_live(c, &s, &c->w);
         (void)kv_reply_fits(c, before);
+    }
+    buf_done(&s.keys);
+}
+
+void cmd_q_subject_scan(struct kv_call *c) { cmd_q_subject_keys(c); }
+
+/* REMAINS name since: 0 if the subject was erased after that timestamp, and has no key. */
+void cmd_q_subject_remains(struct kv_call *c)
+{
+    struct search s = {.slot = store_slot(c->argv[2])};
+    i64 since;
+    str key;
+    u8 db;
+
+    if (kv_get_i64(c, c->argv[3], &since) && search_slot(c, &s)) {
+        bool remains = find_record(c, c->argv[2]).erased_at <= (u64)since;
+        str other = STR(""); /* the latest subject whose hash was compared */
+        for (struct reader r = reader_of(buf_str(&s.keys)); !remains && next_key(&r, &db, &key);) {
+            if (str_equal(subject_of(key), other)) continue;
+            other = subject_of(key);
+            struct subject_name name = subject_name_of(other);
+            remains = str_equal(subject_name_str(&name), c->argv[2]);
+        }
+        resp_integer(&c->w, remains);
     }
     buf_done(&s.keys);
 }
@@ -244,6 +299,25 @@ void cmd_q_subject_status(struct kv_call *c)
     buf_done(&s.keys);
 }
 
+/* ---- Legal holds. A guard's name is that of the record without the last byte ---- */
+
+static str guard_of(str name) { return str_from(name.at, SUBJECT_NAME_BYTES - 1); }
+
+/* GUARD name 0|1 */
+void cmd_q_subject_guard(struct kv_call *c)
+{
+    if (c->argv[2].len != SUBJECT_NAME_BYTES) {
+        kv_reply_syntax_error(c);
+        return;
+    }
+    if (!reserve(c)) return;
+    if (str_equal(c->argv[3], STR("1")))
+        origin_put_row(c->view, SUBJECT_DB, guard_of(c->argv[2]), STR(""), 0);
+    else
+        origin_remove_row(c->view, SUBJECT_DB, guard_of(c->argv[2]));
+    kv_reply_ok(c);
+}
+
 /* ---- Erasure ---- */
 
 static u64 raise_to_log(u64 mark, struct changes *log)
@@ -263,29 +337,49 @@ static u64 next_mark(struct kv_machine *m)
     return mark;
 }
 
-static void erase(struct kv_call *c, const struct search *s)
+static bool remove_keys(struct kv_call *c, str keys, i64 *removed)
 {
-    struct kv_machine *m = c->machine;
-    struct subject_name name = subject_name_of(s->subject);
-    struct subject_record record = {0};
     struct kv_row row;
-    i64 removed = 0;
     str key;
     u8 db;
 
-    for (struct reader r = reader_of(buf_str(&s->keys)); next_key(&r, &db, &key);) {
-        if (!kv_charge(c, 1)) return;
+    for (struct reader r = reader_of(keys); next_key(&r, &db, &key);) {
+        if (!kv_charge(c, 1)) return false;
         if (!view_find(c->view, db, key, &row)) continue;
         view_remove(c->view, db, key, &row);
-        removed++;
+        ++*removed;
     }
-    if (MUTANT(erase_keeps_subject_key)) record = find_record(c, subject_name_str(&name));
+    return true;
+}
+
+static bool record_erasure(struct kv_call *c, str name)
+{
+    struct kv_machine *m = c->machine;
+    struct subject_record record = {0};
+
+    if (MUTANT(erase_keeps_subject_key)) record = find_record(c, name);
     record.erased_at = kv_told(m->kv, m->kv->clock);
     record.mark = next_mark(m);
-    put_record(c, subject_name_str(&name), &record);
-    if (!kv_charge(c, 1)) return; /* the row below is not taken back */
+    put_record(c, name, &record);
+    if (!kv_charge(c, 1)) return false; /* the row below is not taken back */
     put_marks(m, (struct subject_marks){record.mark, find_marks(m).purged});
-    resp_integer(&c->w, removed);
+    return true;
+}
+
+static void erase(struct kv_call *c, const struct search *s)
+{
+    struct subject_name name = subject_name_of(s->subject);
+    struct kv_row guard;
+    i64 removed = 0;
+
+    if (origin_find_row(c->view, SUBJECT_DB, guard_of(subject_name_str(&name)), &guard) &&
+        !MUTANT(erase_passes_hold)) {
+        resp_error(&c->w, SUBJECT_IS_HELD);
+    } else if (remove_keys(c, buf_str(&s->keys), &removed) &&
+               (s->cursor || record_erasure(c, subject_name_str(&name)))) {
+        begin_reply(c, s);
+        resp_integer(&c->w, removed);
+    }
 }
 
 void cmd_q_subject_erase(struct kv_call *c)
@@ -295,6 +389,8 @@ void cmd_q_subject_erase(struct kv_call *c)
     if (search_subject(c, AUTH_WRITE, &s) && reserve(c)) erase(c, &s);
     buf_done(&s.keys);
 }
+
+void cmd_q_subject_delete(struct kv_call *c) { cmd_q_subject_erase(c); }
 
 /* ---- Purge ---- */
 
@@ -338,17 +434,56 @@ static void purge(struct kv_machine *m, u64 mark)
     m->has_purged = true;
 }
 
+/* False: an error is replied. */
+static bool get_mark(struct kv_call *c, i64 *mark)
+{
+    const struct kv_machine *m = c->machine;
+
+    if (!kv_get_i64(c, c->argv[2], mark)) return false;
+    if (*mark >= 0 && ((u64)*mark <= find_marks(m).erased ||
+                       hlc_us((u64)*mark) <= kv_time_us(m->kv) + MARK_AHEAD_US_MAX))
+        return true;
+    resp_error(&c->w, "ERR the mark is out of range; Q.SUBJECT MARK returns one");
+    return false;
+}
+
+static bool visit_any_key(void *search, str key, str value)
+{
+    ((struct search *)search)->slot = store_slot(key);
+    return visit_key(search, key, value);
+}
+
+/* No client can delete the dead letters of a view. Each consumer has one stream, so a page has all. */
+static bool remove_dead_letters(struct kv_call *c)
+{
+    struct search s = {.db = VIEW_DEAD_LETTER_DATABASE};
+    bool ok = kv_ok(c, kv_scan_db(c->machine->kv, s.db, 0, SCAN_ROWS | STORE_EXACT, visit_any_key,
+                                  &s, &s.cursor)) &&
+              remove_keys(c, buf_str(&s.keys), &(i64){0});
+
+    buf_done(&s.keys);
+    return ok;
+}
+
+/* FOLLOW mark: counts as an erasure of all that a view or a trigger has deleted here so far. */
+void cmd_q_subject_follow(struct kv_call *c)
+{
+    struct kv_machine *m = c->machine;
+    bool is_view = m->is_guarded && !m->kv->is_mirror;
+    i64 of_source;
+
+    if (!get_mark(c, &of_source) || (is_view && !remove_dead_letters(c))) return;
+    u64 mark = u64_max(next_mark(m), (u64)of_source);
+    put_marks(m, (struct subject_marks){mark, find_marks(m).purged});
+    resp_integer(&c->w, (i64)mark);
+}
+
 void cmd_q_subject_purge(struct kv_call *c)
 {
     struct kv_machine *m = c->machine;
     i64 mark;
 
-    if (!kv_get_i64(c, c->argv[2], &mark)) return;
-    if (mark < 0 || ((u64)mark > find_marks(m).erased &&
-                     hlc_us((u64)mark) > kv_time_us(m->kv) + MARK_AHEAD_US_MAX)) {
-        resp_error(&c->w, "ERR the mark is out of range; Q.SUBJECT MARK returns one");
-        return;
-    }
+    if (!get_mark(c, &mark)) return;
     bool is_due = (u64)mark > find_marks(m).purged;
     for (u32 i = 0; is_due && m->subscriptions && i < m->subscriptions->count; i++) {
         struct feed_subscription *s = m->subscriptions->all[i];
@@ -357,7 +492,7 @@ void cmd_q_subject_purge(struct kv_call *c)
                     STR_ARG(s->name));
         return;
     }
-    if (is_due && !reserve(c)) return;
+    if (is_due && !find_marks(m).erased && !reserve(c)) return;
     if (is_due) purge(m, (u64)mark);
     kv_reply_ok(c);
 }
@@ -524,6 +659,7 @@ void cmd_q_subject_retire(struct kv_call *c)
     }
     buf_done(&names);
     if (!kv_charge(c, 1)) return; /* a purge is not taken back */
+    c->machine->kv->has_subjects = true;
     purge(c->machine, next_mark(c->machine));
     put_u64(reply, next);
     resp_bulk(&c->w, str_from(reply, sizeof reply));

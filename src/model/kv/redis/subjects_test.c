@@ -66,7 +66,33 @@ TEST(subjects, a_purge_drops_the_feed_up_to_the_erasure_and_keeps_the_rest)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(subjects, every_slot_has_a_name_that_routes_to_it),
+static void apply_words(struct kv_fixture *f, const str *words, u32 count)
+{
+    buf_clear(&f->body);
+    entry_encode_command(0, words, count, &f->body);
+    CHECK_STR(fixture_apply(f, ENTRY_COMMAND), "+OK\r\n");
+}
+
+TEST(subjects, the_guard_of_a_hold_refuses_an_erasure)
+{
+    struct subject_name name = subject_name_of(STR("ann"));
+    str guard[] = {STR("Q.SUBJECT"), STR("GUARD"), subject_name_str(&name), STR("1")};
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    apply(&f, "SET {ann} v");
+    apply_words(&f, guard, ARRAY_LEN(guard));
+    CHECK_STR(apply(&f, "Q.SUBJECT ERASE ann"), "-" SUBJECT_IS_HELD "\r\n");
+    CHECK_STR(apply(&f, "Q.SUBJECT DELETE ann 0"), "-" SUBJECT_IS_HELD "\r\n");
+    guard[3] = STR("0");
+    apply_words(&f, guard, ARRAY_LEN(guard));
+    CHECK_STR(apply(&f, "Q.SUBJECT DELETE ann -1"), "-ERR invalid cursor\r\n");
+    CHECK_STR(apply(&f, "Q.SUBJECT DELETE ann 0"), "*2\r\n:0\r\n:1\r\n");
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(subjects, the_guard_of_a_hold_refuses_an_erasure),
+          RUN(subjects, every_slot_has_a_name_that_routes_to_it),
           RUN(subjects, an_erasure_takes_all_keys_of_the_subject_and_no_other),
           RUN(subjects, a_flush_and_a_restart_keep_the_keys_of_subjects),
           RUN(subjects, a_purge_drops_the_feed_up_to_the_erasure_and_keeps_the_rest))

@@ -1,0 +1,75 @@
+/* See copies.h. */
+#include "cli/admin/copies.h"
+
+#include <stdio.h>
+
+enum { TIMEOUT_MS = 10000 };
+
+struct copies_options {
+    const char *except;
+};
+
+const struct flag_table copies_flags = FLAG_TABLE(
+    struct copies_options,
+    FLAG_TEXT("--except", "NAMES", struct copies_options, except,
+              "copies that you have dealt with yourself, separated by commas"));
+
+static bool is_excepted(const struct verb_call *call, str name)
+{
+    const char *list = ((const struct copies_options *)call->flags)->except;
+
+    for (str rest = list ? str_of(list) : (str){0}; rest.at;)
+        if (str_equal(str_cut(&rest, ','), name)) return true;
+    return false;
+}
+
+static void read_text(const struct json *j, u32 item, const char *member, char *out, size_t size)
+{
+    (void)snprintf(out, size, "%.*s", STR_ARG(json_get_str(j, item, member)));
+}
+
+/* Nodes with different maps may disagree, and then the copy has a row for each answer. */
+static void add_copy(const struct verb_call *call, const struct json *j, u32 item,
+                     struct data_copies *out)
+{
+    struct data_copy c = {.is_excepted = is_excepted(call, json_get_str(j, item, "name"))};
+
+    read_text(j, item, "name", c.name, sizeof c.name);
+    read_text(j, item, "kind", c.kind, sizeof c.kind);
+    read_text(j, item, "made-by", c.made_by, sizeof c.made_by);
+    read_text(j, item, "residency", c.residency, sizeof c.residency);
+    read_text(j, item, "verify", c.verify, sizeof c.verify);
+    for (u32 i = 0; i < out->count; i++)
+        if (!strcmp(out->all[i].name, c.name) && !strcmp(out->all[i].kind, c.kind) &&
+            !strcmp(out->all[i].residency, c.residency))
+            return;
+    out->all = mem_grow(out->all, out->count, &out->cap, sizeof c);
+    out->all[out->count++] = c;
+}
+
+bool copies_fetch(struct verb_call *call, const char *label, struct data_copies *out)
+{
+    const struct json *j = &call->answer;
+    struct http_answer a = {.problem = "no node has an admin address"};
+    bool has_answer = false, has_old_node = false;
+    char name[800], path[900];
+
+    if (!url_put(name, sizeof name, label) || !call_get(call, "/v1/nodes")) return false;
+    (void)snprintf(path, sizeof path, "/v1/keyspaces/%s/copies", name);
+    for (u32 nodes = json_get(j, 0, "nodes"), n = 0; (n = json_each(j, nodes, n));) {
+        struct http_request q = {.method = "GET", .path = path, .timeout_ms = TIMEOUT_MS};
+        struct json report = {0};
+        if (cli_admin_place(j, n, "admin", &q.place) && cli_admin_ask(&q, &report, &a)) {
+            has_answer = true;
+            for (u32 all = json_get(&report, 0, "copies"), c = 0; (c = json_each(&report, all, c));)
+                add_copy(call, &report, c, out);
+        }
+        has_old_node |= a.status == 404;
+        json_done(&report);
+    }
+    if (!has_answer && has_old_node)
+        (void)fprintf(stderr, "copies are not checked, because the nodes run an older release\n");
+    return has_answer || has_old_node ||
+           !call_fail(call, "UNREACHABLE", "no node lists the copies of %s: %s", label,
+                      a.is_json ? a.reason : a.problem);
+}

@@ -1,0 +1,244 @@
+/* What `quorate subject purge` does about each kind of copy. A function that returns false has set
+ * the copy's `problem`. */
+#include "base/bytes.h"
+#include "base/mutant.h"
+#include "cli/admin/subject_cmd.h"
+#include "cli/backup/restore_client.h"
+#include "cli/backup/subject_list.h"
+#include "cli/common/listing.h"
+#include "model/consumer/commands.h"
+#include "model/core/flows.h"
+#include "model/kv/redis/restore_rows.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { LOOK_MS = 100 };
+
+struct work {
+    struct verb_call *call;
+    struct purge_span span;
+    struct data_copy *copy;
+    struct cli_redis redis; /* of the keyspace that holds the copy */
+    struct json consumers;
+    bool has_purged;
+};
+
+PRINTF_LIKE(2, 3) static bool remains(struct work *w, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(w->copy->problem, sizeof w->copy->problem, format, args);
+    va_end(args);
+    return false;
+}
+
+static bool ask(struct work *w, const str *words, u32 count)
+{
+    return cli_redis_ask(&w->redis, MAY_REPEAT, words, count) || remains(w, "%s", w->redis.problem);
+}
+
+static bool await(struct work *w, const str *words, u32 count)
+{
+    return purge_ask(&w->redis, words, count) || remains(w, "%s", w->redis.problem);
+}
+
+static bool take_mark(struct work *w, i64 *out)
+{
+    return resp_line_integer(buf_str(&w->redis.reply), out) ||
+           remains(w, "the node's reply is malformed");
+}
+
+static bool list_consumers(struct work *w)
+{
+    json_done(&w->consumers);
+    w->consumers = (struct json){0};
+    return ask(w, WORDS(STR("Q.CONSUMER"), STR("LIST"))) &&
+           (listing_take(&w->redis, NULL, "all", &w->consumers) ||
+            remains(w, "the node's reply is malformed"));
+}
+
+static u32 next_consumer(const struct work *w, u32 at)
+{
+    return json_each(&w->consumers, json_get(&w->consumers, 0, "all"), at);
+}
+
+/* ---- Views ---- */
+
+/* A function, or a total over a stream, may keep what the source has deleted. */
+static bool verify_view(struct work *w)
+{
+    const struct json *j = &w->consumers;
+    const char *view = w->copy->verify;
+
+    if (!ask(w, WORDS(STR("Q.CONSUMER"), STR("VERIFY"), str_of(view)))) return false;
+    for (; list_consumers(w); tool_sleep_ms(NULL, LOOK_MS)) {
+        u32 at = next_consumer(w, 0);
+        while (at && !str_equal(json_get_str(j, at, "name"), str_of(view)))
+            at = next_consumer(w, at);
+        str state = at ? json_get_str(j, at, "state") : STR("dropped");
+        if (str_is_word(state, "running"))
+            return !json_get_u64(j, at, "differences") ||
+                   remains(w,
+                           "the view differs from its source: run quorate view rebuild %s into=%s",
+                           view, w->copy->name);
+        if (!str_is_word(state, "verifying") && !str_is_word(state, "building") &&
+            !str_is_word(state, "rebuilding"))
+            return remains(w, "the view is %.*s: see quorate consumer list", STR_ARG(state));
+    }
+    return false;
+}
+
+/* FOLLOW waits until a view has all changes of its source. The nodes' files follow with the source's. */
+static bool purge_keyspace(struct work *w)
+{
+    i64 mark = 0;
+
+    if (!ask(w, WORDS(STR("Q.SUBJECT"), STR("MARK"))) || !take_mark(w, &mark)) return false;
+    if (w->span.complete >= w->span.mark && (u64)mark >= w->span.mark) return true;
+    if (MUTANT(purge_skips_copies)) return true;
+    bool is_equal = !w->copy->verify[0] || verify_view(w);
+    w->has_purged = true;
+    return await(w, WORDS(STR("Q.SUBJECT"), STR("FOLLOW"), NUMBER_STR(w->span.mark))) &&
+           take_mark(w, &mark) &&
+           await(w, WORDS(STR("Q.SUBJECT"), STR("PURGE"), NUMBER_STR(mark))) &&
+           (purge_cut_logs(w->call, w->copy->name, (u64)mark) ||
+            remains(w, "a node has not taken part")) &&
+           is_equal;
+}
+
+/* ---- Keyspaces with the same subjects ---- */
+
+static bool fetch_erasures(struct work *w, struct buf *out)
+{
+    struct restore_client c;
+    bool ok = restore_client_open_subject_keys(&c, &w->call->place, str_of(w->call->words[0])) &&
+              subject_fetch_erasures(&c.sink, NULL, out);
+
+    restore_client_close(&c);
+    return ok || remains(w, "cannot list the erasures: %s", c.sink.problem);
+}
+
+static bool has_same_erasures(struct work *w, str erasures)
+{
+    struct restore_client c;
+    struct buf replies = {0};
+    u32 left = 0;
+    bool ok = restore_client_open_subject_keys(&c, &w->call->place, str_of(w->copy->name));
+
+    for (struct reader r = reader_of(erasures); ok && reader_left(&r);) {
+        str name = reader_str(&r, SUBJECT_NAME_BYTES);
+        if (reader_u64(&r) <= w->span.complete) continue;
+        ok = restore_send_words(
+            &c.sink, 0,
+            WORDS(STR("Q.SUBJECT"), STR("REMAINS"), name, NUMBER_STR(w->span.complete)));
+    }
+    ok = ok && c.sink.flush(&c.sink, &replies);
+    for (struct reader r = reader_of(buf_str(&replies)); !r.bad && reader_left(&r);)
+        left += !str_equal(reader_str(&r, reader_u32(&r)), STR(":0\r\n"));
+    buf_done(&replies);
+    restore_client_close(&c);
+    if (!ok) return remains(w, "cannot compare the erasures: %s", c.sink.problem);
+    return !left || remains(w, "subjects left: %u; run quorate subject erase %s SUBJECT", left,
+                            w->copy->name);
+}
+
+static bool purge_subjects(struct work *w)
+{
+    struct buf erasures = {0};
+    bool is_source = !strcmp(w->copy->name, w->call->words[0]);
+    bool ok = fetch_erasures(w, &erasures) && has_same_erasures(w, buf_str(&erasures));
+
+    buf_done(&erasures);
+    return (is_source || purge_keyspace(w)) && ok;
+}
+
+/* ---- The others ---- */
+
+/* The counters decide, because history and backups keep a stream that was deleted. */
+static bool has_no_dead_letters(struct work *w)
+{
+    const struct json *j = &w->consumers;
+
+    if (!list_consumers(w)) return false;
+    for (u32 at = 0; (at = next_consumer(w, at));)
+        if ((json_get_u64(j, at, "dead-letters") || json_get_u64(j, at, "late-records")) &&
+            !str_is_word(json_get_str(j, at, "type"), "view"))
+            return remains(w,
+                           "%.*s has written dead letters or late records, which have no subject",
+                           STR_ARG(json_get_str(j, at, "name")));
+    return true;
+}
+
+static bool purge_copy(struct work *w)
+{
+    const char *kind = w->copy->kind, *name = w->copy->name, *colon = strchr(name, ':');
+
+    if (!strcmp(kind, "view")) return purge_keyspace(w);
+    if (!strcmp(kind, "subjects")) return purge_subjects(w);
+    if (!strcmp(kind, "dead-letters")) return has_no_dead_letters(w);
+    if (!strcmp(kind, "hidden")) return remains(w, "run quorate ks drop %s --erase", name);
+    if (!strcmp(kind, "backups") && colon)
+        return remains(w, "one key opens all subjects: run quorate ks erase %s", colon + 1);
+    if (!strcmp(kind, "external")) return remains(w, "this cluster cannot erase the copy");
+    return remains(w, "the copy has no erasure by subject: delete the copy");
+}
+
+bool purge_copies(struct verb_call *call, struct data_copies *copies, struct purge_span span)
+{
+    bool has_purged = false;
+
+    for (u32 i = 0; i < copies->count; i++) {
+        struct work w = {.call = call, .span = span, .copy = &copies->all[i]};
+        const struct loader *source = &call->redis.loader;
+        cli_redis_open(&w.redis,
+                       &(struct loader_target){.places = &source->places[source->place],
+                                               .keyspace = core_copy_holder(str_of(w.copy->name))});
+        (void)purge_copy(&w);
+        has_purged |= w.has_purged;
+        cli_redis_close(&w.redis);
+        json_done(&w.consumers);
+    }
+    return has_purged;
+}
+
+/* ---- The verdict ---- */
+
+bool purge_leaves_copy(const struct data_copies *copies)
+{
+    for (u32 i = 0; i < copies->count; i++)
+        if (copies->all[i].problem[0] && !copies->all[i].is_excepted) return true;
+    return false;
+}
+
+void purge_print_copies(const struct data_copies *copies, const struct verb_call *call)
+{
+    static const char *const headers[] = {"COPY", "MADE BY", "VERDICT", "REMARK"};
+    static const char *const members[] = {"name", "made-by", "verdict", "remark"};
+    struct buf list = {0};
+    struct table t;
+
+    if (!call->json && !copies->count) return;
+    if (!call->json) table_init(&t, headers, ARRAY_LEN(headers));
+    buf_append_u8(&list, '[');
+    for (u32 i = 0; i < copies->count; i++) {
+        const struct data_copy *c = &copies->all[i];
+        const char *verdict = !c->problem[0] ? "clear" : c->is_excepted ? "excepted" : "remains";
+        const char *const cells[] = {c->name, c->made_by, verdict, c->problem};
+        bool first = true;
+        json_begin_element(&list);
+        for (u32 column = 0; column < ARRAY_LEN(cells); column++) {
+            json_put_text(&list, &first, members[column], str_of(cells[column]));
+            if (!call->json) listing_put_cell(&t, str_of(cells[column]));
+        }
+        buf_append_u8(&list, '}');
+    }
+    if (call->json) {
+        printf(",\"copies\":%.*s]", STR_ARG(buf_str(&list)));
+    } else {
+        printf("\n");
+        table_print(&t, "", stdout);
+    }
+    buf_done(&list);
+}

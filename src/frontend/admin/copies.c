@@ -1,0 +1,205 @@
+/* See copies.h. */
+#include "frontend/admin/copies.h"
+
+#include "frontend/admin/backup_topics.h"
+#include "frontend/admin/commands.h"
+#include "model/consumer/definition.h"
+#include "model/core/flows.h"
+#include "model/core/hidden.h"
+#include "model/core/residency.h"
+#include "model/kv/redis/subscription_commands.h"
+#include "server/stored/stored.h"
+
+struct report {
+    const struct node *node;
+    const struct core *map;
+    const struct core_keyspace *source;
+    struct core_flows flows;
+    struct buf *out;
+};
+
+struct copy {
+    const char *kind, *prefix;
+    str name, cause;
+    const char *residency; /* NULL: a residency does not cover the copy */
+    str view_to_verify;
+};
+
+static void put_copy(const struct report *r, struct copy c)
+{
+    struct buf name = {0};
+    bool first = true;
+
+    buf_printf(&name, "%s%.*s", c.prefix ? c.prefix : "", STR_ARG(c.name));
+    json_begin_element(r->out);
+    json_put_text(r->out, &first, "name", buf_str(&name));
+    json_put_text(r->out, &first, "kind", str_of(c.kind));
+    json_put_text(r->out, &first, "made-by", c.cause);
+    if (c.residency) json_put_text(r->out, &first, "residency", str_of(c.residency));
+    if (c.view_to_verify.len) json_put_text(r->out, &first, "verify", c.view_to_verify);
+    buf_append_u8(r->out, '}');
+    buf_done(&name);
+}
+
+/* ---- Erasure ---- */
+
+static bool has_byte(str text, char byte) { return text.len && memchr(text.at, byte, text.len); }
+
+/* Does each result have the hash tag of its source key, and data of no other key? */
+static bool keeps_hash_tags(const struct core_definition *definition, bool must_copy)
+{
+    struct consumer_definition d;
+    struct problem problem;
+
+    if (core_kind(definition->kind)->flow != KIND_FLOWS_BY_OPTIONS ||
+        !consumer_parse(definition->text, &d, &problem) || d.is_from_topic || d.window_ms ||
+        d.join_key.len || (must_copy && d.action != ACTION_COPY))
+        return false;
+    for (u32 i = 0; i < d.key_count; i++) {
+        str field = d.keys[i], literal = str_cut(&field, '$');
+        bool has_tag = str_equal(field, STR("key")) ||
+                       (str_equal(field, STR("suffix")) && !has_byte(d.prefix, '{'));
+        if (!has_tag || has_byte(literal, '{')) return false;
+    }
+    return d.key_count > 0;
+}
+
+static bool has_same_subjects(const struct report *r, const struct core_keyspace *k)
+{
+    for (u32 i = 0; i < r->flows.count; i++) {
+        const struct core_flow *f = &r->flows.all[i];
+        if (f->definition && core_has_public_label(k, core_str(&f->to)) &&
+            !keeps_hash_tags(f->definition, false))
+            return false;
+    }
+    return k->settings[CORE_SUBJECTS];
+}
+
+/* ---- Rows ---- */
+
+static const char *residency_of(const struct report *r, const struct core_keyspace *k)
+{
+    return core_may_flow(r->source, k) && !core_replicas_outside(r->map, k) ? "ok" : "breach";
+}
+
+/* With `lineage` 0, of any lineage. */
+static void put_hidden(const struct report *r, str label, u64 lineage)
+{
+    u32 count;
+    const struct core_keyspace *const *all = core_keyspaces(r->map, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        const struct core_keyspace *k = all[i];
+        if (!k->hidden || k->hidden == CORE_RETIRED || !core_has_public_label(k, label)) continue;
+        if (lineage && core_keyspace_lineage(r->map, k) != lineage) continue;
+        struct core_text name = core_keyspace_label(k);
+        put_copy(r, (struct copy){.kind = "hidden",
+                                  .name = core_str(&name),
+                                  .cause = STR("a drop or a restore"),
+                                  .residency = residency_of(r, k)});
+    }
+}
+
+/* A link that began before format level 4 has no copy record, but has a subscription. */
+static void put_unrecorded_links(const struct report *r, const struct core_keyspace *k)
+{
+    for (u32 i = 0; i < r->flows.count; i++)
+        if (core_has_public_label(k, core_str(&r->flows.all[i].from)) &&
+            str_begins(core_str(&r->flows.all[i].to), STR(COPY_EXTERNAL "cluster/")))
+            return;
+    if (stored_has_subscription(r->node, k, STR(LINK_SUBSCRIPTION_PREFIX)))
+        put_copy(r, (struct copy){.kind = "external",
+                                  .prefix = COPY_EXTERNAL "links/",
+                                  .name = core_str(&k->name),
+                                  .cause = STR("a link of another cluster"),
+                                  .residency = "unknown"});
+}
+
+static bool is_recorded(const struct report *r, str label)
+{
+    for (u32 i = 0; i < r->flows.count; i++) {
+        const struct core_definition *d = r->flows.all[i].definition;
+        if (d && d->kind == CORE_COPY && str_equal(core_str(&d->name), label)) return true;
+    }
+    return false;
+}
+
+static void put_local(const struct report *r, const struct core_flow *flow, struct copy c)
+{
+    str holder = core_copy_holder(c.name);
+    const struct core_keyspace *k = admin_backup_keyspace(r->map, holder);
+    const struct core_definition *view = k ? core_view_of(r->map, k->id) : NULL;
+    bool is_whole = holder.len == c.name.len, has_subjects = k && has_same_subjects(r, k);
+
+    if (!is_whole)
+        c.kind = is_recorded(r, c.name) ? "kept" : "dead-letters";
+    else
+        c.kind = view ? "view" : has_subjects ? "subjects" : "kept";
+    if (is_whole && view && !keeps_hash_tags(view, true)) c.view_to_verify = core_str(&view->name);
+    if (k) {
+        bool is_guess = flow->cause == FLOW_OF_SHARE_GROUP && !core_may_flow(r->source, k);
+        c.residency = is_guess ? "unknown" : residency_of(r, k);
+        put_copy(r, c);
+    }
+    if (k == r->source || (k && !is_whole)) return;
+    if (k) put_unrecorded_links(r, k);
+    put_hidden(r, holder, 0);
+    if (!has_subjects && core_has_backup_key(r->map, holder))
+        put_copy(r, (struct copy){.kind = "backups",
+                                  .prefix = "backups:",
+                                  .name = holder,
+                                  .cause = STR("quorate backup")});
+}
+
+static void put_destination(const struct report *r, const struct core_flow *flow)
+{
+    const struct core_definition *d = flow->definition;
+    struct buf cause = {0};
+
+    if (!d)
+        buf_append_text(&cause, flow->cause == FLOW_OF_RESTORE ? "a restore" : "any share group");
+    else if (d->kind == CORE_COPY)
+        buf_append_str(&cause, d->text);
+    else
+        buf_printf(&cause, "the %s %.*s", core_kind(d->kind)->noun, STR_ARG(core_str(&d->name)));
+    struct copy c = {.kind = "external",
+                     .name = core_str(&flow->to),
+                     .cause = buf_str(&cause),
+                     .residency = "unknown"};
+    if (str_begins(c.name, STR(COPY_EXTERNAL)))
+        put_copy(r, c);
+    else
+        put_local(r, flow, c);
+    buf_done(&cause);
+}
+
+/* A restored copy shares the source's lineage, which does not make the source a copy. */
+static bool is_listed(const struct report *r, const struct core_flow *flow)
+{
+    return flow->definition || !core_has_public_label(r->source, core_str(&flow->to));
+}
+
+static bool is_first_to_destination(const struct report *r, const struct core_flow *flow)
+{
+    for (const struct core_flow *f = r->flows.all; f < flow; f++)
+        if (str_equal(core_str(&f->to), core_str(&flow->to)) && is_listed(r, f)) return false;
+    return is_listed(r, flow);
+}
+
+void admin_get_copies(struct admin_request *r)
+{
+    const struct core *map = admin_map(r);
+    const struct core_keyspace *k = map ? admin_find_keyspace(r, map, admin_backup_keyspace) : NULL;
+
+    if (!k) return;
+    struct report report = {r->door->node, map, k, core_flows_from(map, k), &r->reply->body};
+    r->reply->type = "application/json";
+    buf_append_text(report.out, "{\"copies\":[");
+    put_hidden(&report, r->name, core_keyspace_lineage(map, k));
+    put_unrecorded_links(&report, k);
+    for (u32 i = 0; i < report.flows.count; i++)
+        if (is_first_to_destination(&report, &report.flows.all[i]))
+            put_destination(&report, &report.flows.all[i]);
+    buf_append_text(report.out, "]}\n");
+    mem_free(report.flows.all);
+}
