@@ -371,7 +371,7 @@ def datasets(site):
     site.run("ks", "drop", "clinic")
     site.apply(printed, "--wait")
     site.run("restore", backup, "clinic")
-    expect(budget(site) == "exhausted 0 0", f"a printed spec grants a budget: {budget(site)}")
+    expect(budget(site) == "locked 0 0", f"a printed spec grants a budget: {budget(site)}")
     site.run("ks", "drop", "clinic")
 
 
