@@ -32,6 +32,19 @@ void etcd_audit_span(struct etcd_call *call, struct mvcc_span span)
     if (etcd_audits_data(call)) record(call, span, NULL);
 }
 
+static u64 line_count(const struct etcd_call *call)
+{
+    return audit_line_count(node_audit(call->endpoint->frontend->node));
+}
+
+/* At the limit, records an access to all keys and returns false. */
+static bool has_lines_left(struct etcd_call *call, u64 first_line)
+{
+    if (line_count(call) - first_line < AUDIT_KEY_LINES_MAX) return true;
+    record(call, (struct mvcc_span){STR(""), STR("\0")}, NULL);
+    return false;
+}
+
 static void record_item(struct etcd_call *call, const struct mvcc_item *item)
 {
     switch (item->kind) {
@@ -51,7 +64,9 @@ void etcd_audit_request(struct etcd_call *call, str body)
     if (LIKELY(!etcd_audits_data(call)) || mvcc_request_decode(body, &r)) return;
     if (r.kind == MVCC_RANGE_PIECE) record(call, r.piece.range.span, NULL);
     if (r.kind != MVCC_TXN) return;
-    for (struct reader items = reader_of(r.txn.items); mvcc_item_next(&items, &item);)
+    u64 first_line = line_count(call);
+    struct reader items = reader_of(r.txn.items);
+    while (mvcc_item_next(&items, &item) && has_lines_left(call, first_line))
         record_item(call, &item);
 }
 
@@ -60,6 +75,7 @@ void etcd_audit_lease(struct etcd_call *call, const struct mvcc_reply *reply)
     struct mvcc_lease_info info;
 
     if (!etcd_audits_data(call) || mvcc_lease_info_decode(reply->body, &info)) return;
-    for (str key; mvcc_key_next(&info.keys, &key);)
+    u64 first_line = line_count(call);
+    for (str key; mvcc_key_next(&info.keys, &key) && has_lines_left(call, first_line);)
         record(call, (struct mvcc_span){.key = key}, NULL);
 }

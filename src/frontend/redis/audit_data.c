@@ -22,6 +22,21 @@ static void record(struct client *c, const char *operation, struct audit_data da
     audit_data_access(node_audit(c->door->node), &client, data);
 }
 
+u64 redis_audit_line_count(const struct client *c)
+{
+    return audit_line_count(node_audit(c->door->node));
+}
+
+/* `first_line` is the line count before the request. False: the further keys need no line. */
+static bool record_key(struct client *c, const char *operation, str key, u64 first_line)
+{
+    bool fits = redis_audit_line_count(c) - first_line < AUDIT_KEY_LINES_MAX;
+
+    record(c, operation,
+           (struct audit_data){fits ? AUDIT_KEY : AUDIT_PREFIX, .name = fits ? key : STR("")});
+    return fits;
+}
+
 /* Returns true, as an index_prefix_fn. */
 static bool record_prefix(const struct call *call, str prefix)
 {
@@ -31,9 +46,10 @@ static bool record_prefix(const struct call *call, str prefix)
 
 static str literal_prefix(str pattern)
 {
+    const str special = STR("*?[\\");
     size_t len = 0;
 
-    while (len < pattern.len && !memchr("*?[\\", pattern.at[len], 4)) len++;
+    while (len < pattern.len && !memchr(special.at, pattern.at[len], special.len)) len++;
     return str_from(pattern.at, len);
 }
 
@@ -42,10 +58,10 @@ static str literal_prefix(str pattern)
 static void named_keys(const struct call *call)
 {
     struct key_walk keys = command_keys(call->command, call->argv, call->argc);
+    u64 first_line = redis_audit_line_count(call->client);
 
     for (u32 at; command_next_key(&keys, &at);)
-        record(call->client, call->command->name,
-               (struct audit_data){AUDIT_KEY, .name = call->argv[at]});
+        if (!record_key(call->client, call->command->name, call->argv[at], first_line)) return;
 }
 
 static void nothing(const struct call *call) { (void)call; }
@@ -80,6 +96,10 @@ static void key_range(const struct call *call)
 static void sorted_keys(const struct call *call)
 {
     named_keys(call);
+    if (call->argc > AUDIT_KEY_LINES_MAX) {
+        all_keys(call);
+        return;
+    }
     for (u32 at = 0; sort_next_pattern(call->argv, call->argc, &at);)
         if (literal_prefix(call->argv[at]).len < call->argv[at].len)
             record_prefix(call, literal_prefix(call->argv[at]));
@@ -196,8 +216,8 @@ void redis_audit_fetched(struct client *c, str reply)
     if (!is_on(c) || !resp_take_number(reply, '*', &count, &reply) ||
         !resp_take_bulk(&reply, &whole, &position) || !resp_take_number(reply, '*', &count, &reply))
         return;
-    while (take_change(&reply, &key))
-        if (key.at) record(c, "q.feed|fetch", (struct audit_data){AUDIT_KEY, .name = key});
+    for (u64 first_line = redis_audit_line_count(c); take_change(&reply, &key);)
+        if (key.at && !record_key(c, "q.feed|fetch", key, first_line)) return;
 }
 
 void redis_audit_topic_read(struct client *c, u32 topic)

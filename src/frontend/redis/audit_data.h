@@ -9,3 +9,5 @@ void redis_audit_data(struct client *c, const struct redis_command *cmd, const s
 /* Readers poll, so these two are recorded by what they return. */
 void redis_audit_fetched(struct client *c, str reply); /* of Q.FEED FETCH */
 void redis_audit_topic_read(struct client *c, u32 topic);
+
+u64 redis_audit_line_count(const struct client *c); /* of the client's node */

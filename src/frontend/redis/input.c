@@ -3,6 +3,7 @@
 #include "frontend/redis/input.h"
 
 #include "base/mem.h"
+#include "frontend/redis/audit_data.h"
 #include "frontend/redis/dispatch.h"
 
 #define HALF_ARGS_MAX 64u
@@ -111,7 +112,10 @@ static bool parse_one(struct client *c, u32 *parsed)
     }
     if (in->parser->argc) {
         u32 cost = admission_begin_request(&c->admission, bytes);
+        bool is_audited = c->door->audit.rule_of;
+        u64 lines = UNLIKELY(is_audited) ? redis_audit_line_count(c) : 0;
         if (!redis_dispatch(c, in->parser->args, in->parser->argc, bytes)) return false;
+        if (UNLIKELY(is_audited)) cost += (u32)(redis_audit_line_count(c) - lines);
         *parsed += cost;
     }
     redis_input_consume(c, bytes);

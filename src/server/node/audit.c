@@ -195,6 +195,8 @@ void audit_follow_data(struct audit *a, str rules)
 
 bool audit_follows_data(const struct audit *a) { return a && a->data.count; }
 
+u64 audit_line_count(const struct audit *a) { return a ? a->lines + a->lost : 0; }
+
 void audit_data_access(struct audit *a, const struct audit_client *client, struct audit_data data)
 {
     char address[128];

@@ -108,6 +108,19 @@ def ranges_and_copies(site):
         expect({"q.feed|fetch m3", "set c:m3"} <= set(got := site.news()), got)
 
 
+def many_keys(site):
+    keys = [f"theirs:{{t}}{number}" for number in range(3000)]
+    with site.redis("shop") as client:
+        client.must("EXISTS", *["mine:{t}"] * 2000, *keys)
+        site.expect_news(*(f"exists {key}" for key in keys[:1024]), "exists theirs:*")
+        client.must("SORT", "mine:{t}none", *["GET", "theirs:{t}*"] * 3000)
+        site.expect_news("sort theirs:*")
+    token = site.etcd("auth/authenticate", name=ADMIN[0], password=ADMIN[1])["token"]
+    reads = {"request_txn": {"success": [{"request_range": {"key": b64("/pay/1")}}] * 40}}
+    site.etcd("kv/txn", token=token, success=[reads] * 40)
+    site.expect_news(*["etcdserverpb.KV/Txn range /pay/1"] * 1024, "etcdserverpb.KV/Txn /pay/*")
+
+
 def etcd(site):
     token = site.etcd("auth/authenticate", name=ADMIN[0], password=ADMIN[1])["token"]
     key = {"key": b64("/pay/1")}
@@ -207,6 +220,7 @@ CASES = [
     ("a command inside another one or in a script is recorded", wrapped_commands),
     ("scans, searches, subscriptions and consumers are recorded", ranges_and_copies),
     ("etcd's ranges, transactions, leases and watches are recorded", etcd),
+    ("a request with many keys writes a bounded number of lines", many_keys),
     ("reads and writes of a topic are recorded", topics),
     ("reads, writes, copies and listings of objects are recorded", objects),
     ("a backup is recorded", backup),
