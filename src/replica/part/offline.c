@@ -65,6 +65,7 @@ void part_offline_reconfigure(struct part *p, u64 term, const struct raft_config
     p->apply.applied = p->apply.target = p->apply.released = p->apply.reported = next.index;
     p->apply.applied_term = term;
     merge_decode(p, NULL);
+    store_stash_drop(p->store);
 }
 
 err part_offline_split(struct part *p, const struct part_split *split)

@@ -7,6 +7,7 @@
  *               written    still current: clean; replaced: freed; tombstones: absent
  *               no space   still current: dirty again; replaced: freed
  */
+#include "storage/store/stash.h"
 #include "storage/store/store_internal.h"
 
 #include <stdlib.h>
@@ -394,7 +395,7 @@ struct store_checkpoint *store_freeze(struct store *s, const struct kvs_row *loc
     assert(!s->installing);
     assert(!s->moments.active);
     store_settle_all(s); /* nothing to do for a caller that asked store_checkpoint_running */
-    stash_drop(s);
+    if (store_stash_state(s) != STASH_ROWS_RETURNED) store_stash_drop(s);
 
     struct checkpoint *c = mem_zalloc(sizeof *c);
     c->outer.store = s;

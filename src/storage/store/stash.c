@@ -24,7 +24,7 @@ void stash_load(struct store *s)
     buf_done(&row);
 }
 
-void stash_drop(struct store *s)
+void store_stash_drop(struct store *s)
 {
     struct buf from = {0}, to = {0};
 

@@ -18,3 +18,6 @@ MUST_USE err store_stash_commit(struct stash_writer *w);
 /* Returns the rows, and keeps the records. ERR_STALE: another store has some of the keys by now. */
 MUST_USE err store_unstash(struct store *s);
 MUST_USE err store_stash_each_record(struct store *s, store_local_fn fn, void *context);
+/* With the next checkpoint. After store_unstash only this call deletes the records, because an
+ * interrupted recovery replays the records again. */
+void store_stash_drop(struct store *s);

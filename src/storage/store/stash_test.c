@@ -32,13 +32,15 @@ static void check_records(struct fixture *f, const char *expected)
     buf_done(&all);
 }
 
-TEST(stash, the_rows_return_and_the_log_stays_until_a_checkpoint)
+TEST(stash, the_rows_return_and_the_log_stays_until_the_recovery_ends)
 {
     struct fixture f = stashed();
 
     CHECK_OK(store_unstash(f.store));
     CHECK_EQ(store_stash_state(f.store), STASH_ROWS_RETURNED);
+    checkpoint(&f);
     check_records(&f, "first second");
+    store_stash_drop(f.store);
     checkpoint(&f);
     check_records(&f, "");
     CHECK(is(&f, "k", "v"));
@@ -60,5 +62,5 @@ TEST(stash, a_checkpoint_or_an_install_deletes_the_stash)
     }
 }
 
-TEST_MAIN(RUN(stash, the_rows_return_and_the_log_stays_until_a_checkpoint),
+TEST_MAIN(RUN(stash, the_rows_return_and_the_log_stays_until_the_recovery_ends),
           RUN(stash, a_checkpoint_or_an_install_deletes_the_stash))

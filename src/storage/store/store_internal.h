@@ -57,7 +57,6 @@ void local_range_put(struct buf *b, u64 part, struct kvs_range *out);
 /* ---- stash.c ---- */
 
 void stash_load(struct store *s);
-void stash_drop(struct store *s); /* with the next checkpoint */
 
 /* ---- row.c ---- */
 
