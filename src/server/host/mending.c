@@ -249,15 +249,16 @@ static void say_accepted(const struct mending *m)
     buf_done(&b);
 }
 
-static bool stash(const struct replica_host *host, const struct owner *o)
+/* The rows may be the last copy, so a lack of space delays the start and erases nothing. */
+static err stash(const struct replica_host *host, const struct owner *o)
 {
-    if (store_stash_state(o->store) == STASH_HOLDS_ROWS) return true; /* since an earlier start */
+    if (store_stash_state(o->store) == STASH_HOLDS_ROWS) return OK; /* since an earlier start */
     err e = replica_stash(host, o->part, o->store);
-    if (e)
-        env_log(host->self->env, LOG_ERROR,
-                "the readable rows cannot be kept for quorate recover: %s part=%" PRIu64,
-                err_text(e), o->part);
-    return !e;
+    if (!e || e == ERR_NO_SPACE) return e;
+    env_log(host->self->env, LOG_ERROR,
+            "the readable rows cannot be kept for quorate recover: %s part=%" PRIu64, err_text(e),
+            o->part);
+    return store_erase(o->store);
 }
 
 static err erase_lost(struct mending *m)
@@ -274,7 +275,7 @@ static err erase_lost(struct mending *m)
                 "rows damaged: some rows cannot be read, so this replica drops all its rows and "
                 "rebuilds them from its log or its leader part=%" PRIu64,
                 o->part);
-        if (!o->stashes || !stash(m->host, o)) e = store_erase(o->store);
+        e = o->stashes ? stash(m->host, o) : store_erase(o->store);
     }
     return e;
 }
@@ -302,7 +303,11 @@ static err repair_store(struct replica_host *host, u32 level, char *problem, siz
     }
     if (alone && !e && !host->is_offline) say_accepted(&m);
     if (!e) e = k->ops->mend(k);
-    if (!e) e = erase_lost(&m);
+    if (!e) {
+        e = erase_lost(&m);
+        if (e == ERR_NO_SPACE && !host->is_offline)
+            snprintf(problem, size, REMEDY_NO_SPACE_FOR_STASH);
+    }
     mending_done(&m);
     if (e && !problem[0])
         snprintf(problem, size, "the store is damaged, and cannot be repaired: %s",

@@ -79,10 +79,13 @@ static void warn_of_no_leader(struct survey *s, u32 g, struct warnings *w)
     str keyspace = json_get_str(&s->groups, g, "keyspace");
     bool has_dropped = has_dropped_replica(s, id);
 
-    if (warnings_must_give_up_rows(s, g))
+    if (warnings_must_give_up_rows(s, g)) {
         warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_LOST_ROWS, id, STR_ARG(keyspace), v.lost,
                      v.all, id);
-    else if (survey_needs_loss(&v) && !has_dropped) /* each with its own number in the remedy */
+        warnings_add(w, WARNING_OUTAGE, REMEDY_INTACT_REPLICAS_MAY_LAG, id);
+        return;
+    }
+    if (survey_needs_loss(&v) && !has_dropped) /* each with its own number in the remedy */
         warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_NEEDS_RECOVER, id, STR_ARG(keyspace),
                      v.crashed, v.all, id);
     else if (v.silent)

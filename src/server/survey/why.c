@@ -224,12 +224,23 @@ static void say_cuts(const struct why *y)
                 say(y, WHY_REMEDY, REMEDY_WHY_NETWORK_CUT, s->each[a].id, s->each[b].id);
 }
 
+static bool needs_leader(const struct look *l, const struct look_group *g)
+{
+    return !str_equal(json_get_str(&l->survey.groups, g->item, "leader"), STR("none"));
+}
+
+/* Also true if the keyspace's settings are unknown. */
+static bool is_in_memory(const struct look *l)
+{
+    return !l->keyspace ||
+           str_equal(json_get_str(&l->answer, l->keyspace, "durability"), STR("memory"));
+}
+
 /* Replicas that crashed while entries counted in memory stay down until they can be refilled, or somebody gives those entries up. */
 static void say_recoveries(const struct why *y)
 {
     struct look *l = y->look;
-    bool is_memory = !l->keyspace ||
-                     str_equal(json_get_str(&l->answer, l->keyspace, "durability"), STR("memory"));
+    bool is_memory = is_in_memory(l);
 
     for (u32 i = 0, shown = 0; i < l->count && shown < IDS_SHOWN; i++) {
         const struct look_group *g = &l->groups[i];
@@ -243,7 +254,18 @@ static void say_recoveries(const struct why *y)
                 g->id);
         else
             say(y, WHY_REMEDY, REMEDY_WHY_NEEDS_RECOVER, g->id, v.crashed, v.all);
+        if (has_lost_rows && needs_leader(l, g))
+            say(y, WHY_REMEDY, REMEDY_INTACT_REPLICAS_MAY_LAG, g->id);
     }
+}
+
+static bool has_lost_all_replicas(struct look *l)
+{
+    for (const struct look_group *g = l->groups; g < l->groups + l->count; g++) {
+        struct survey_voters v = survey_voters_of(&l->survey, g->item);
+        if (v.lost == v.all && needs_leader(l, g) && !is_in_memory(l)) return true;
+    }
+    return false;
 }
 
 /* The peer address of a node that answers. */
@@ -312,7 +334,8 @@ static void say_remedies(const struct why *y, const struct why_counts *c)
         if (l->survey.each[i].answers && json_get_true(&l->survey.each[i].local, 0, "disk-full"))
             say(y, WHY_REMEDY, REMEDY_WHY_DISK_FULL, l->survey.each[i].id,
                 units_bytes(json_get_u64(&l->survey.each[i].local, 0, "disk-free")).at);
-    if (c->unavailable && !undecided && has_member(l, 0, VOTER_DOWN))
+    if (c->unavailable && !undecided &&
+        (has_member(l, 0, VOTER_DOWN) || has_lost_all_replicas(y->look)))
         say(y, WHY_REMEDY, REMEDY_WHY_MAJORITY_LOST);
     say_recoveries(y);
     say_cuts(y);

@@ -1,6 +1,7 @@
 """Disks that are full, damaged or away."""
 import contextlib
 import os
+import re
 import shutil
 from http.client import HTTPConnection
 from pathlib import Path
@@ -8,10 +9,11 @@ from pathlib import Path
 from lib import fillers, topics, walfile
 from lib.cluster import binary, http_get
 from lib.namespaces import mount_tmpfs, must, require_namespaces
+from lib.recover import recover
 from lib.released import LEVEL_3, released_binary
 from lib.remedies import PATTERNS, follows
 from lib.report import expect, wait_until
-from lib.tables import damage_largest_table, load_beyond_log, restart_with_damage
+from lib.tables import damage_largest_table, damage_store, load_beyond_log, restart_with_damage
 
 OBJECT = os.urandom(1 << 20)
 
@@ -239,6 +241,55 @@ def lost_rows_beside_a_wiped_replica(site):
     site.await_reply("OK", "SET", "k", "v", keyspace="data")
     kept = sum(site.must("GET", key, keyspace="data") == value for key, value in rows.items())
     expect(kept >= 85, f"only {kept} keys are left")
+
+
+@follows("INTACT_REPLICAS_MAY_LAG", nodes=3)
+def lost_rows_beside_a_lagging_replica(site):
+    load_beyond_log(site)
+    site.node(1).terminate()
+    site.await_reply("OK", "SET", "newer", "kept", keyspace="data")
+    site.kill_all()
+    restart_with_damage(site, {2: 0.3, 3: 0.7})
+    site.diagnosis("INTACT_REPLICAS_MAY_LAG", "data")
+    site.consult(site.warning("INTACT_REPLICAS_MAY_LAG"), "--use-damaged")
+    recover(site.nodes, "--use-damaged")
+    site.wait_ready()
+    site.await_reply(b"kept", "GET", "newer", keyspace="data")
+
+
+@follows("WHY_MAJORITY_LOST", nodes=3)
+def lost_rows_in_all_raft_replicas(site):
+    load_beyond_log(site)
+    restart_with_damage(site, {1: 0.3, 2: 0.5, 3: 0.7})
+    site.diagnosis("WHY_MAJORITY_LOST", "data")
+    recover(site.nodes)
+    site.wait_ready()
+    site.await_reply(99, "DBSIZE", keyspace="data")
+
+
+@follows("NO_SPACE_FOR_STASH", nodes=3, is_started=False)
+def lost_rows_on_a_nearly_full_disk(site):
+    node = site.node(1)
+    with small_disk(site, node.dir, "400m"):
+        site.begin()
+        rows = load_beyond_log(site)
+        site.stop_all()
+        damage_store(node, 0.5)
+        Path(node.dir, "reserve").unlink()
+        fill(node.dir)
+        filler = Path(node.dir, "filler")
+        while True:  # until there is room for the repair of the table
+            os.truncate(filler, filler.stat().st_size - 4 * len(OBJECT))
+            node.start()
+            wait_until(lambda: re.search("node starts|is space", node.log_since_start()), "a try")
+            if "rows damaged" in node.log_since_start():
+                break
+            node.kill9()
+        site.logged("NO_SPACE_FOR_STASH", node)
+        filler.unlink()
+        wait_until(lambda: "node starts" in node.log_since_start(), "the start continues")
+        site.start()
+        site.await_reply(len(rows), "AT", "local", "DBSIZE", keyspace="data", at=node)
 
 
 @follows(nodes=3, is_started=False)
