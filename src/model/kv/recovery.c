@@ -1,8 +1,10 @@
 /* See recovery.h. */
 #include "model/kv/recovery.h"
 
+#include "model/kv/head.h"
 #include "model/kv/segments.h"
 #include "model/txn/prepared.h"
+#include "storage/store/lost_pages.h"
 
 #define PARTITION_LABELS ((u64)1 << 32)
 
@@ -47,4 +49,38 @@ bool kv_recovery_fit(struct kv *kv, struct kv_neighbours neighbours)
     kv->next_keyspace = neighbours.keyspace_end;
     kv_own(kv, false);
     return true;
+}
+
+struct page_check {
+    struct kv *kv;
+    u8 db;
+    struct store_extents incomplete;
+    err error;
+};
+
+static bool check_pages(void *context, str key, str value)
+{
+    struct page_check *c = context;
+    struct kv_row row;
+    u64 next_page;
+
+    if (c->error || !head_decode(value, &row) || !(row.head.flags & HEAD_PAGES)) return true;
+    struct store_life life = head_life(&row, key, &next_page);
+    c->error = store_check_pages(c->kv->store, kv_keyspace_of(&c->kv->dbs[c->db], key), &life,
+                                 head_value_bytes(&row) - row.value.len, &c->incomplete);
+    return true;
+}
+
+err kv_recovery_delete_incomplete(struct kv *kv)
+{
+    struct page_check c = {.kv = kv};
+    err e = OK;
+
+    for (u64 next = 0; c.db < KV_DATABASES && !e;) {
+        e = kv_scan_db(kv, c.db, next, UINT64_MAX, check_pages, &c, &next);
+        if (!next) c.db++;
+    }
+    if (!e) e = c.error ? c.error : store_delete_incomplete(kv->store, &c.incomplete);
+    extents_done(&c.incomplete);
+    return e;
 }

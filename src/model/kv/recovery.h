@@ -16,3 +16,7 @@ struct kv_neighbours {
 /* Makes SCAN's labels ascend across the partitions, and skips the neighbours' ids. False: nothing had
  * to change. */
 bool kv_recovery_fit(struct kv *kv, struct kv_neighbours neighbours);
+
+/* After any accepted loss of rows, before kv_recount: deletes each collection that lacks a page,
+ * because a request that met the gap would stop the node. */
+MUST_USE err kv_recovery_delete_incomplete(struct kv *kv);

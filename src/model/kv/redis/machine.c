@@ -2,6 +2,7 @@
 #include "model/kv/redis/machine.h"
 
 #include "base/mutant.h"
+#include "model/kv/recovery.h"
 #include "model/kv/redis/backup.h"
 #include "model/kv/redis/blocking.h"
 #include "model/kv/redis/streams.h"
@@ -102,7 +103,12 @@ static err row_restore(struct machine *m, str key, str value)
 
 static bool has_purged(const struct machine *m) { return kv_machine_of(m)->has_purged; }
 
-static err recount(struct machine *m) { return kv_recount(kv_of(m)); }
+static err recount(struct machine *m)
+{
+    err e = kv_recovery_delete_incomplete(kv_of(m));
+
+    return e ? e : kv_recount(kv_of(m));
+}
 
 /* The first command of a row of them that has no row here. */
 static bool name_newer(struct reader *r, u32 count, struct buf *name)

@@ -1,0 +1,10 @@
+/* Values that have lost pages, at a start with damage: no row may be dirty. Both calls block. */
+#pragma once
+
+#include "storage/store/store.h"
+
+/* If the value's pages have fewer than `bytes`, adds its head row and its pages to `incomplete`. */
+MUST_USE err store_check_pages(struct store *s, u32 keyspace, const struct store_life *life,
+                               u64 bytes, struct store_extents *incomplete);
+/* In one atomic and durable step. */
+MUST_USE err store_delete_incomplete(struct store *s, struct store_extents *incomplete);
