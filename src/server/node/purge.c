@@ -134,11 +134,11 @@ static u64 find_quarantined(const struct node *n)
 }
 
 /* Such files may be older than the node's encryption, so destroying keys is not enough. */
-static bool has_quarantined_log(struct env *env)
+static bool has_quarantined_files(struct env *env, const char *directory)
 {
     const str prefix = STR("quarantine-");
     struct buf names = {0};
-    bool is_found = !env->ops->dir_list(env, "wal", &names) && names.len &&
+    bool is_found = !env->ops->dir_list(env, directory, &names) && names.len &&
                     memmem(buf_bytes(&names), names.len, prefix.at, prefix.len);
 
     buf_done(&names);
@@ -340,7 +340,12 @@ enum purge_answer purge_begin(struct node *n, const struct purge_request *reques
 
     if ((*why = obstacle_of(n))) return PURGE_REFUSED;
     *why = "the files wal/quarantine-* in the node's directory may hold the subjects; delete them";
-    if (n->self.identity.timeline.number && has_quarantined_log(n->self.env)) return PURGE_REFUSED;
+    if (n->self.identity.timeline.number && has_quarantined_files(n->self.env, "wal"))
+        return PURGE_REFUSED;
+    *why = "the files segments/quarantine-* in the node's directory may hold the subjects; delete "
+           "them";
+    if (n->self.identity.timeline.number && has_quarantined_files(n->self.env, SEGMENTS_DIR))
+        return PURGE_REFUSED;
     *why = "another purge is in progress on this node";
     if (is_at_work(p)) return PURGE_BUSY;
     p->request = *request;

@@ -2,6 +2,7 @@
 #include "base/escape.h"
 #include "model/coordinator/transaction.h"
 #include "model/core/buckets.h"
+#include "replica/machine/machine_kind.h"
 #include "server/recovery/plan.h"
 
 #include <inttypes.h>
@@ -65,6 +66,57 @@ static void tell_transactions(struct losses *l, const struct planned_part *p)
     }
 }
 
+/* An earlier recovery has removed every node that had this replica's partition. */
+static bool was_given_up(const struct recovery_plan *plan, const struct reported_replica *r,
+                         const struct recovery_report *winner)
+{
+    const struct core *own = plan->own_maps[r->report - plan->reports];
+    const struct core *newer = plan->own_maps[winner - plan->reports];
+    const struct core_part *p = own && newer ? core_part(own, r->part) : NULL;
+
+    for (u32 i = 0; p && i < p->member_count; i++) {
+        const struct core_node *n = core_node(newer, p->members[i].node);
+        if (n && n->state != CORE_REMOVED) return false;
+    }
+    return p;
+}
+
+static void tell_deleted_copies(struct losses *l, const struct planned_part *p)
+{
+    const struct recovery_report *winner = plan_report_of(l->plan, p->row.members[0].node);
+
+    for (u32 i = 0; winner && i < l->plan->replica_count; i++) {
+        const struct reported_replica *r = l->plan->replicas[i];
+        if (r->part != p->row.id || !was_given_up(l->plan, r, winner)) continue;
+        name_part(l, &p->row);
+        TELL(l, "emptied",
+             ": this plan deletes the copy on node %u, which may be the only copy of the data that "
+             "an earlier --empty-lost gave up; leave node %u out, and keep its directory",
+             r->report->node, r->report->node);
+    }
+}
+
+static void tell_lost_indexes(struct losses *l, const struct planned_part *p)
+{
+    for (u32 i = 0; i < l->plan->report_count; i++) {
+        if (!plan_lacks_topic_index(l->plan, l->plan->reports[i].node, p->row.id)) continue;
+        name_part(l, &p->row);
+        TELL(l, "quarantine",
+             ": node %u has no index of its replica; any files with records move to "
+             "segments/quarantine-*, and are not served",
+             l->plan->reports[i].node);
+    }
+}
+
+static const char *effect_of_lost_rows(const struct planned_part *p)
+{
+    if (p->source && p->source->machine == REPLICA_REDIS)
+        return ", and without each whole collection that has such a row";
+    if (p->source && p->source->machine == REPLICA_BUCKET)
+        return "; only a download, and no bucket check, shows that a listed object has lost a row";
+    return "";
+}
+
 static void tell_part(struct losses *l, const struct planned_part *p)
 {
     if (p->state != PLANNED_KEPT) {
@@ -81,7 +133,9 @@ static void tell_part(struct losses *l, const struct planned_part *p)
              ": the replicas of other timelines are deleted, with any writes that node %u lacks; "
              "copy the other survivors' directories first",
              p->row.members[0].node);
+        tell_deleted_copies(l, p);
     }
+    tell_lost_indexes(l, p);
     if (p->rejected) {
         name_part(l, &p->row);
         TELL(l, "damaged",
@@ -91,7 +145,8 @@ static void tell_part(struct losses *l, const struct planned_part *p)
     }
     if (p->accepts_damage || (p->source && p->source->is_damaged)) {
         name_part(l, &p->row);
-        TELL(l, "damaged", ": the partition continues without its unreadable rows");
+        TELL(l, "damaged", ": the partition continues without its unreadable rows%s",
+             effect_of_lost_rows(p));
     }
     if (p->source) tell_transactions(l, p);
 }

@@ -270,6 +270,22 @@ bool plan_quarantines(const struct recovery_plan *plan, const struct reported_re
     return !core_keyspace_can_split(k) && !core_part(plan->old_map, r->part);
 }
 
+bool plan_lacks_topic_index(const struct recovery_plan *plan, u32 node, u64 part)
+{
+    const struct recovery_report *r = plan_report_of(plan, node);
+    const struct core *own_map = plan->own_maps[r - plan->reports];
+    const struct core *map = own_map ? own_map : plan->old_map;
+    const struct core_part *p = core_part(map, part);
+    bool is_member = false;
+    u32 at;
+
+    LOWER_BOUND(at, r->replica_count, r->replicas[at].part < part);
+    if (at < r->replica_count && r->replicas[at].part == part) return false;
+    if (!core_part(plan->map, part)) return part >= core_cluster(plan->old_map)->next_part;
+    for (u32 i = 0; p && i < p->member_count; i++) is_member |= p->members[i].node == node;
+    return is_member && core_is_topic(core_keyspace(map, p->keyspace));
+}
+
 static bool build_map(struct recovery_plan *plan, struct problem *problem)
 {
     u32 count;

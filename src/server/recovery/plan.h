@@ -56,6 +56,9 @@ void recovery_plan_done(struct recovery_plan *plan);
 
 const struct recovery_report *plan_report_of(const struct recovery_plan *plan,
                                              u32 node); /* or NULL */
+/* The node's report lacks this partition of a topic, although the node is a member, or the partition
+ * is newer than every map. */
+bool plan_lacks_topic_index(const struct recovery_plan *plan, u32 node, u64 part);
 /* Of a keyspace that the map lacks. False: the keyspace may be newer than the map. */
 bool plan_is_dropped(const struct recovery_plan *plan, u32 keyspace);
 /* The newest map is older than the replica's partition. */

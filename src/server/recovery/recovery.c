@@ -11,6 +11,7 @@
 #include "server/self/address.h"
 #include "server/self/directory.h"
 #include "storage/chunks/quarantine.h"
+#include "storage/segments/file.h"
 
 #include <stdio.h>
 
@@ -132,6 +133,29 @@ static bool is_unknown_fragment(const void *context, const struct chunk_dir *dir
     return !group || !core_replica_node(group, dir->replica);
 }
 
+/* The node would delete files that no index lists, although no other replica may have their records. */
+static err quarantine_segments(struct env *env, const struct recovery_plan *plan, u32 node)
+{
+    struct buf names = {0};
+    struct segment_name file;
+    char from[SEGMENT_PATH_BYTES], to[300];
+
+    err e = env->ops->dir_list(env, SEGMENTS_DIR, &names);
+    for (size_t at = 0; !e && at < names.len;) {
+        const char *name = (const char *)buf_bytes(&names) + at;
+        at += strlen(name) + 1;
+        if (!segment_name_parse(name, &file) || !plan_lacks_topic_index(plan, node, file.part))
+            continue;
+        segment_path(file, from);
+        (void)snprintf(to, sizeof to, SEGMENTS_DIR "/quarantine-%u-%s", plan->timeline.number,
+                       name);
+        e = env->ops->file_rename(env, from, to);
+    }
+    buf_done(&names);
+    if (!e) e = env->ops->dir_sync(env, SEGMENTS_DIR);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 static err replace_files(struct recovery *r, const struct recovery_plan *plan)
 {
     struct env *env = r->self.env;
@@ -140,6 +164,7 @@ static err replace_files(struct recovery *r, const struct recovery_plan *plan)
     err e = remove_log(env, own->has_damaged_log ? plan->timeline.number : 0);
     if (!e) e = begin_log(r, plan);
     if (!e) e = chunk_quarantine(env, is_unknown_fragment, plan);
+    if (!e) e = quarantine_segments(env, plan, own->node);
     if (!e) e = saved_map_write(&r->self, plan->map);
     if (!e) e = write_members(env, plan);
     if (!e) e = identity_skip_boots(env, own->boot + BOOT_GAP);

@@ -14,6 +14,8 @@ from lib.report import expect, wait_until
 from lib.tables import damage_store, load_beyond_log, restart_with_damage
 from lib.topics import equal
 
+EMPTY_LOST = ["--empty-lost"]
+
 
 def two_of_five(directory):
     with RecoverySite(directory, 5, is_encrypted=True, tls=True, users=True) as site:
@@ -93,7 +95,7 @@ def snapshots(directory):
         site.await_service()
 
 
-def late_survivor(directory):
+def late_survivor(directory, flags=()):
     with RecoverySite(directory) as site:
         site.begin()
         first, late, _ = site.nodes
@@ -103,10 +105,13 @@ def late_survivor(directory):
         site.fill("single", "kept")
         site.await_logs()
         wait_until(lambda: len(first.ask("/v1/local")["groups"]) == 2, "the old replica is gone")
-        equal(len(losses(recover([first]), "uncovered")), 1)
+        equal(len(losses(recover([first], *flags), "uncovered")), 1)
         site.await_reply("OK", "SET", "canary", "newer")
         site.refusal("NODE_FENCED", late)
         plan = recover([first, late])
+        equal([text.split(":")[0] for text in losses(plan, "emptied")], ["single"] * len(flags))
+        if flags:
+            return
         equal(losses(plan, "uncovered"), [])
         equal([text.split(":")[0] for text in losses(plan, "diverged")], ["default"])
         site.wait_ready()
@@ -222,7 +227,7 @@ def started_corrupt_survivor(directory):
         damage_store(survivor, 0.5)
         for _ in range(2):
             survivor.start()
-            wait_until(survivor.serving, "the damaged node starts")
+            wait_until(lambda: "node starts" in survivor.log_since_start(), "a start")
             survivor.kill9()
         plan = recover([survivor])
         expect("without its unreadable rows" in str(losses(plan, "damaged")), plan)
@@ -231,6 +236,54 @@ def started_corrupt_survivor(directory):
         expect(90 <= kept < 100, f"{kept} of 100 keys are left")
         equal(site.must("GET", "in-log", keyspace="data"), b"only")
         equal(site.must("DBSIZE", keyspace="data"), kept + 1)
+
+
+def incomplete_collections(directory):
+    def items(count=200):
+        return [os.urandom(900 if number % 9 else 90) for number in range(count)]
+
+    with RecoverySite(directory, 1) as site:
+        site.begin()
+        writes = []
+        for i in range(5):
+            writes += [("HSET", f"h{i}", *items()), ("SADD", f"s{i}", *items())]
+            writes += [("RPUSH", f"l{i}", *items()), ("LTRIM", f"l{i}", 30, -30)]
+            writes += [("ZADD", f"z{i}", 1, item) for item in items()]
+            writes += [("XADD", f"x{i}", "MAXLEN", 150, "*", "f", item) for item in items()]
+            writes += [("SPOP", f"s{i}", 50), ("COPY", f"h{i}", f"{{h{i}}}copy")]
+        node = site.node(1)
+        with node.client() as client:
+            client.pipeline(writes)
+        before = {key: site.must("DUMP", key) for key in site.scan("default")}
+        site.stop_all()
+        shutil.rmtree(f"{node.dir}/wal")  # or the short log would rebuild the rows
+        damage_store(node, 0.5)
+        recover([node])
+        site.wait_ready()
+        changed = [now for key in before if (now := site.must("DUMP", key)) != before[key]]
+        expect(changed in ([None], [None, None]), f"{len(changed)} keys have changed")
+        equal(site.must("DBSIZE"), len(before) - len(changed))
+
+
+def lost_topic_index(directory):
+    with RecoverySite(directory, 1) as site:
+        site.begin()
+        site.create_topic("events", 1, 1)
+        site.produce("events", 0, ["the last copy"])
+        node = site.node(1)
+        saved = Path(node.dir, "map")
+        wait_until(lambda: saved.exists() and b"events" in saved.read_bytes(), "the map is saved")
+        site.stop_all()
+        shutil.rmtree(f"{node.dir}/wal")  # or the short log would rebuild the index
+        for table in Path(node.dir, "store").glob("*.sst"):
+            os.truncate(table, 100)
+        plan = recover([node], "--empty-lost")
+        site.wait_ready()
+        site.produce("events", 0, ["new"])
+        site.restart(node)
+        files = Path(node.dir, "segments").glob("quarantine-*")
+        expect(any(b"the last copy" in file.read_bytes() for file in files), "records are deleted")
+        expect("no index" in str(losses(plan, "quarantine")), plan)
 
 
 def corrupt_replicas(directory):
@@ -266,6 +319,9 @@ CASES = [
     ("two corrupt replicas keep their readable rows beside a lagging third", corrupt_replicas),
     ("an intact third is chosen after two corrupt nodes have started", started_corrupt_replicas),
     ("a corrupt survivor that has started keeps its rows and its log", started_corrupt_survivor),
+    ("a collection that has lost a page is deleted, and stops no node", incomplete_collections),
+    ("the files of a topic without an index are quarantined", lost_topic_index),
+    ("the plan names a copy that --empty-lost gave up", partial(late_survivor, flags=EMPTY_LOST)),
     ("survivors unite after a skipped apply", partial(different_reports, mistake=apply_on_first)),
     ("survivors unite after different plans", partial(different_reports, mistake=apply_other_sets)),
     ("survivors unite after separate runs", partial(different_reports, mistake=run_separately)),
