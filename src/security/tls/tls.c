@@ -115,6 +115,31 @@ static bool load_own(struct tls_context *c, const struct tls_options *o, char *p
     return true;
 }
 
+static void trust_for(X509 *authority, int purpose, int usage)
+{
+    if (X509_check_purpose(authority, purpose, 1) == 1 &&
+        !X509_add1_trust_object(authority, OBJ_nid2obj(usage)))
+        panic("OpenSSL has no memory");
+}
+
+/* An intermediate authority whose issuer is absent becomes a trust anchor. X509_V_FLAG_PARTIAL_CHAIN
+ * would also trust a leaf, and skip the constraints and the expiry of a root that is present. */
+static void trust_intermediates(X509_STORE *store)
+{
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(store);
+
+    for (int i = 0; i < sk_X509_num(all); i++) {
+        X509 *each = sk_X509_value(all, i);
+        bool has_issuer = false;
+        for (int k = 0; !has_issuer && k < sk_X509_num(all); k++)
+            has_issuer = X509_check_issued(sk_X509_value(all, k), each) == X509_V_OK;
+        if (has_issuer) continue;
+        trust_for(each, X509_PURPOSE_SSL_CLIENT, NID_client_auth);
+        trust_for(each, X509_PURPOSE_SSL_SERVER, NID_server_auth);
+    }
+    sk_X509_pop_free(all, X509_free);
+}
+
 static bool load_trusted(struct tls_context *c, const struct tls_options *o, char *problem,
                          size_t size)
 {
@@ -124,8 +149,7 @@ static bool load_trusted(struct tls_context *c, const struct tls_options *o, cha
         sk_X509_NAME_pop_free(names, X509_NAME_free);
         return refuse_file(problem, size, "authority", o->ca);
     }
-    /* An intermediate authority in the file is trusted without its root. */
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c->ssl), X509_V_FLAG_PARTIAL_CHAIN);
+    trust_intermediates(SSL_CTX_get_cert_store(c->ssl));
     SSL_CTX_set_client_CA_list(c->ssl, names); /* clients choose among their certificates by it */
     c->authority_life = certificate_authority_life(SSL_CTX_get_cert_store(c->ssl));
     return true;
