@@ -35,7 +35,26 @@ static const char *refuses_functions(const struct core *map, u32 keyspace, str u
     return NULL;
 }
 
-const struct redis_hooks consumer_hooks = {.refuses_functions = refuses_functions};
+static bool awaits_subscription(const struct core *map, str name)
+{
+    char token[CONSUMER_TOKEN_BYTES];
+    u32 keyspace_count, count;
+    const struct core_keyspace *const *keyspaces = core_keyspaces(map, &keyspace_count);
+
+    if (!str_take_prefix(&name, STR(SUBSCRIPTION_RESTORED_PREFIX))) return false;
+    for (u32 k = 0; k < keyspace_count; k++) {
+        const struct core_definition *const *all = core_definitions(map, keyspaces[k]->id, &count);
+        for (u32 i = 0; i < count; i++) {
+            if (!is_consumer_kind(all[i]->kind)) continue;
+            consumer_put_token(all[i], token);
+            if (str_equal(name, str_of(token))) return true;
+        }
+    }
+    return false;
+}
+
+const struct redis_hooks consumer_hooks = {.refuses_functions = refuses_functions,
+                                           .awaits_subscription = awaits_subscription};
 
 void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES])
 {

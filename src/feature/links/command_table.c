@@ -53,11 +53,11 @@ static const struct object_rule object_rules[] = {
     {"q.link|create", may_create, of_manager},
     {"q.link|drop", may_control, of_manager},
     {"q.link|edge", redis_user_writes_all, of_edge},
-    {"q.link|hello", redis_user_reads_all, of_reader},
+    {"q.link|hello", redis_user_reads_whole_feed, of_reader},
     {"q.link|merge", redis_user_writes_all, of_edge},
     {"q.link|promote", may_control, of_manager},
     {"q.link|switch", may_control, of_manager},
-    {"q.link|yield", redis_user_reads_all, of_reader},
+    {"q.link|yield", redis_user_reads_whole_feed, of_reader},
     {0},
 };
 

@@ -134,6 +134,15 @@ void extension_prepare_txn(struct workplace *w, const struct core *map, u32 keys
         if (extensions.hooks[i].prepare_txn) extensions.hooks[i].prepare_txn(w, map, keyspace);
 }
 
+bool extension_awaits_subscription(const struct core *map, str name)
+{
+    for (u32 i = 0; i < extensions.hooks_count; i++)
+        if (extensions.hooks[i].awaits_subscription &&
+            extensions.hooks[i].awaits_subscription(map, name))
+            return true;
+    return false;
+}
+
 const char *extension_refuses_functions(const struct core *map, u32 keyspace, str user)
 {
     const char *refusal = NULL;

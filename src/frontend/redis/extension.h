@@ -62,6 +62,8 @@ struct redis_hooks { /* all are optional */
     void (*prepare_txn)(struct workplace *w, const struct core *map, u32 keyspace);
     /* The error if a user who is no administrator may not change the functions, or NULL. */
     const char *(*refuses_functions)(const struct core *map, u32 keyspace, str user);
+    /* A definition of the feature will take this restored subscription over. */
+    bool (*awaits_subscription)(const struct core *map, str name);
 };
 
 void redis_commands_register(const struct redis_commands *commands);
@@ -80,4 +82,5 @@ bool extension_retry_entry(struct slot *s, str reply);
 bool extension_retry_txn(struct slot *s, str reply, const struct txn *t);
 bool extension_holds_reply(struct slot *s, const struct gateway_reply *reply);
 void extension_prepare_txn(struct workplace *w, const struct core *map, u32 keyspace);
+bool extension_awaits_subscription(const struct core *map, str name);
 const char *extension_refuses_functions(const struct core *map, u32 keyspace, str user);

@@ -43,6 +43,17 @@ bool redis_user_reads_all(const struct call *call)
     return redis_user_has(call, (struct data_need){.access = AUTH_READ});
 }
 
+bool redis_user_reads_feed(const struct call *call, str prefix)
+{
+    return redis_user_has(call, (struct data_need){AUTH_READ, .prefix = prefix}) ||
+           redis_user_has(call, (struct data_need){AUTH_READ, prefix, .command = "q.feed|fetch"});
+}
+
+bool redis_user_reads_whole_feed(const struct call *call)
+{
+    return redis_user_reads_feed(call, STR(""));
+}
+
 bool redis_user_writes_all(const struct call *call)
 {
     return redis_user_has(call, (struct data_need){.access = AUTH_READ | AUTH_WRITE});
@@ -79,7 +90,7 @@ bool redis_object_rights_allow(const struct call *call, struct resp_writer *w)
 /* The first reader starts the feed, whatever that reader's keys are. */
 static bool may_begin_feed(const struct call *call)
 {
-    return call->argc == 2 || redis_user_reads_all(call);
+    return call->argc == 2 || redis_user_reads_whole_feed(call);
 }
 
 /* A purge drops the history of every key. An administrator of the cluster needs no key rule. */
@@ -116,7 +127,7 @@ static const struct object_rule rules[] = {
     {"q.feed|backfill", redis_may_move_subscription, of_subscription},
     {"q.feed|barrier", redis_may_use_subscription, of_subscription},
     {"q.feed|begin", may_begin_feed, of_feed},
-    {"q.feed|end", redis_user_reads_all, of_feed},
+    {"q.feed|end", redis_user_reads_whole_feed, of_feed},
     {"q.feed|subscribe", redis_may_subscribe, of_subscription},
     {"q.feed|subscriptions", redis_may_use_subscription, of_subscription},
     {"q.feed|unsubscribe", redis_may_move_subscription, of_subscription},

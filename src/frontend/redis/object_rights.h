@@ -26,6 +26,9 @@ struct data_need {
 bool redis_user_has(const struct call *call, struct data_need need); /* records no refusal */
 bool redis_user_reads_all(const struct call *call);  /* keys of the connection's keyspace */
 bool redis_user_writes_all(const struct call *call); /* and reads them */
+/* By the rules of the call's command or by those of Q.FEED FETCH, as with `+q.feed role=reader`. */
+bool redis_user_reads_feed(const struct call *call, str prefix);
+bool redis_user_reads_whole_feed(const struct call *call);
 
 /* False: the error is written, and the refusal is recorded. */
 bool redis_object_rights_allow(const struct call *call, struct resp_writer *w);

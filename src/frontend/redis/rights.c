@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "frontend/redis/extension.h"
 #include "frontend/redis/object_rights.h"
+#include "model/kv/redis/call.h"
 #include "server/access/authorize.h"
 #include "frontend/redis/commands/acl_change.h"
 #include "frontend/redis/commands/acl_log.h"
@@ -253,13 +254,29 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
 
 /* ---- what goes with an entry ---- */
 
+/* Only a replica knows which keys are behind the object when such a command runs. Replicas of an
+ * earlier level would ignore the rights, and so diverge. */
+static bool replica_checks_object(const struct client *c, const struct redis_command *cmd)
+{
+    enum { SINCE_LEVEL = 4 };
+
+    if (LIKELY(command_has_keys(cmd)) ||
+        (cmd->run != cmd_q_feed_ack && cmd->run != cmd_q_feed_backfill &&
+         cmd->run != cmd_q_feed_unsubscribe && cmd->run != cmd_function_flush &&
+         cmd->run != cmd_function_restore))
+        return false;
+    const struct core *map = routes_map(c->door->routes);
+    return map && core_cluster(map)->version >= SINCE_LEVEL;
+}
+
 /* False: it may do everything, or the command needs none. */
 static bool get_rights(struct client *c, const struct redis_command *cmd, struct buf *out)
 {
     struct access *a = c->door->access;
     bool is_script = cmd->categories & ACL_SCRIPTING && command_has_keys(cmd);
 
-    if (!is_script && !(cmd->flags & CMD_TELLS_KEYS)) return false;
+    if (!is_script && !(cmd->flags & CMD_TELLS_KEYS) && !replica_checks_object(c, cmd))
+        return false;
     if (c->is_internal && job_is_exempt(c, cmd)) return false;
     const struct auth_user *u = access_user(a, redis_principal(c));
     if (!u || auth_may_all(u) || (!is_script && !auth_needs_keys(u))) return false;

@@ -1,5 +1,5 @@
-/* Flags for the requests of commands on named objects. Only frontends set these flags: a replica
- * must judge an entry as the release that logged the entry did. */
+/* Flags for the requests of commands on named objects. A replica sets these flags only for entries
+ * of level 4, because it must judge an entry as the release that logged the entry did. */
 #pragma once
 
 #include "security/auth/auth.h"

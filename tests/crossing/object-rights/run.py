@@ -26,6 +26,7 @@ USERS = {
     "divided": "+@all -acl ~mine:* (+ping ~*) (+@all ~* from=192.0.2.1/32) (+@all ~* keyspace=z*)",
     "subscriber": "+select +q.feed %R~theirs:*",
     "reader": "+select +q.feed %R~*",
+    "by-role": "+q.feed +q.link|hello role=reader",
 }
 REFUSED_USERS = {DATA: ("neighbour", "application", "divided"), COMMAND: ("application",),
                  NOTHING: ()}
@@ -159,6 +160,70 @@ def subscriptions_of_links_and_consumers(site):
                 expect("belong" in str(reply), f"{verb} {name}: {reply}")
 
 
+def keys_from_a_role(site):
+    with connect(site, "by-role", site.add_keyspace()) as client:
+        for call in "SUBSCRIBE s k", "BACKFILL s 1", "FETCH s 0", "ACK s 0", "UNSUBSCRIBE s":
+            client.must("Q.FEED", *call.split())
+        reply = client.call("Q.LINK", "HELLO", 0, "mirror", "0" * 32, 1)
+        expect(not is_refusal(reply), reply)
+
+
+def name_with_a_new_prefix(site):
+    """The paused node finds all requests at once, so the owner's fall after the look-up."""
+    keyspace = site.add_keyspace()
+    with connect(site, "neighbour", keyspace) as other, connect(site, "owner", keyspace) as owner:
+        for name in "abcde":
+            other.must("Q.FEED", "SUBSCRIBE", name, "mine:")
+            site.node(1).pause()
+            other.send("Q.FEED", "UNSUBSCRIBE", name)
+            owner.send("Q.FEED", "UNSUBSCRIBE", name)
+            owner.send("Q.FEED", "SUBSCRIBE", name, "theirs:")
+            site.node(1).resume()
+            replies = other.receive(), owner.receive(), owner.receive()
+            expect(not has_error(owner.call("Q.FEED", "BARRIER", name)), f"removed: {replies}")
+
+
+def restored_consumer(site):
+    source, target, copy = site.add_keyspace(), site.add_keyspace(), f"{site.dir}/copy"
+    site.must(target, f"Q.CONSUMER CREATE t TRIGGER from={source}/k keys=$key copy=yes")
+    site.must(target, "Q.CONSUMER PAUSE t")
+    site.must(source, "Q.FEED SUBSCRIBE own k")
+    site.must(source, "SET k pending")
+    site.quorate("backup", copy, "--include", f"{source},{target}")
+    site.remote.quorate("restore", copy, source, target)
+    site.remote.must("default", f"ACL SETUSER reader on nopass {USERS['reader']}")
+    with connect(site.remote, "reader", source) as client:
+        client.must("Q.FEED", "SUBSCRIBE", "own", "k", "FROM", "restored:own")
+        (name,) = {row[0] for row in client.must("Q.FEED", "SUBSCRIPTIONS")} - {b"own"}
+        for words in ("SUBSCRIBE", "taken", "k", "FROM", name), ("UNSUBSCRIBE", name):
+            expect(is_refusal(reply := client.call("Q.FEED", *words)), f"{words}: {reply}")
+    site.remote.must(target, "Q.CONSUMER ADOPT t")
+    site.remote.must(target, "Q.CONSUMER RESUME t")
+    wait_until(lambda: site.remote.call(target, "GET k") == b"pending", "the trigger continues")
+
+
+def library_of_sagas(site):
+    for partitions in 1, 2:
+        keyspace = site.add_keyspace(f"partitions=hash:{partitions}")
+        with connect(site, "owner", keyspace) as owner, \
+                connect(site, "neighbour", keyspace) as other:
+            other.must("FUNCTION", "FLUSH")
+            empty = owner.must("FUNCTION", "DUMP")
+            owner.must("FUNCTION", "LOAD", FORGED)
+            forged = owner.must("FUNCTION", "DUMP")
+            owner.must("FUNCTION", "LOAD", "REPLACE", SAGAS)
+            genuine = owner.must("FUNCTION", "DUMP")
+            for words in ("RESTORE", forged, "REPLACE"), ("RESTORE", empty, "FLUSH"), ("FLUSH",):
+                call = "FUNCTION", *words
+                expect(is_refusal(reply := other.call(*call)), f"{words}: {reply}")
+                session = other.must("Q.SESSION", "OPEN")
+                other.pipeline([*(each for wrap in WRAPPERS for each in wrap(call)),
+                                ("Q.TXN", "BEGIN"), call, ("Q.TXN", "COMMIT"),
+                                ("Q.SESSION", "CALL", session, 1, *call)])
+                expect(owner.must("FUNCTION", "DUMP") == genuine, f"wrapped {words}")
+            other.must("FUNCTION", "RESTORE", genuine, "FLUSH")
+
+
 def subjects_in_one_keyspace(site):
     keyspace = site.add_keyspace("subjects=hashtag")
     site.must(keyspace, "SET k{ann} 1")
@@ -179,6 +244,10 @@ CASES = [
     ("a reader of a prefix uses its subscription, and is told of a gap", own_subscription),
     ("no other reader moves the subscription of a link or a consumer",
      subscriptions_of_links_and_consumers),
+    ("a role gives the keys of a subscription or a link", keys_from_a_role),
+    ("a verb spares a subscription that takes the name meanwhile", name_with_a_new_prefix),
+    ("no other reader takes the backlog of a restored consumer", restored_consumer),
+    ("a flush or restore of functions spares the sagas of other users", library_of_sagas),
     ("all rights in one keyspace allow an erasure and a purge", subjects_in_one_keyspace),
 ]
 

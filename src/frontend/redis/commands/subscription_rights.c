@@ -7,6 +7,7 @@
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/extension.h"
 #include "frontend/redis/object_rights.h"
+#include "frontend/redis/rights.h"
 #include "frontend/redis/together.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/restore_subscriptions.h"
@@ -14,25 +15,32 @@
 
 /* ---- Before the dispatch ---- */
 
-static bool may_read(const struct call *call, str prefix)
+static bool is_of_consumer(const struct call *call, str name)
 {
-    return redis_user_has(call, (struct data_need){AUTH_READ, .prefix = prefix});
+    const struct core *map = routes_map(call->door->routes);
+
+    return str_begins(name, STR(SUBSCRIPTION_CONSUMER_PREFIX)) ||
+           (map && str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX)) &&
+            extension_awaits_subscription(map, name));
 }
 
 /* A link is a client like any other, and its user is known by the right to Q.LINK HELLO. Consumers
  * use internal connections, and dispatch.c leaves other clients only UNSUBSCRIBE. */
-static bool may_act_as_reader(const struct call *call)
+static bool may_act_as_reader(const struct call *call, str name)
 {
     if (MUTANT(access_any_reader_moves_link)) return true;
-    if (str_begins(call->argv[2], STR(LINK_SUBSCRIPTION_PREFIX)))
+    if (str_begins(name, STR(LINK_SUBSCRIPTION_PREFIX)))
         return redis_user_has(call, (struct data_need){.command = "q.link|hello"});
-    return !str_begins(call->argv[2], STR(SUBSCRIPTION_CONSUMER_PREFIX)) ||
+    return !is_of_consumer(call, name) ||
            redis_user_has(call, (struct data_need){.command = "q.consumer|drop"});
 }
 
 bool redis_may_subscribe(const struct call *call)
 {
-    return may_act_as_reader(call) && may_read(call, call->argv[3]);
+    for (u32 at = 4; at + 1 < call->argc; at += 2)
+        if (str_is_word(call->argv[at], "from") && !may_act_as_reader(call, call->argv[at + 1]))
+            return false;
+    return may_act_as_reader(call, call->argv[2]) && redis_user_reads_feed(call, call->argv[3]);
 }
 
 /* A command inside another one or in Q.TXN may take a path without the look-up. */
@@ -41,12 +49,12 @@ bool redis_may_use_subscription(const struct call *call)
     const struct transaction *t = call->client->tx;
     bool is_plain = call->request_bytes && !(t && t->thinker);
 
-    return is_plain || redis_user_reads_all(call);
+    return is_plain || redis_user_reads_whole_feed(call);
 }
 
 bool redis_may_move_subscription(const struct call *call)
 {
-    return may_act_as_reader(call) && redis_may_use_subscription(call);
+    return may_act_as_reader(call, call->argv[2]) && redis_may_use_subscription(call);
 }
 
 /* ---- The look-up ---- */
@@ -79,7 +87,7 @@ static void put_readable(const struct call *call, str rows, struct resp_writer *
     size_t count = 0;
 
     for (struct listed l; take_listed(&rows, &l);) {
-        if (!may_read(call, l.prefix)) continue;
+        if (!redis_user_reads_feed(call, l.prefix)) continue;
         buf_append_str(&kept, l.row);
         count++;
     }
@@ -94,7 +102,7 @@ static void check_named(const struct call *call, str name, str rows, struct resp
 {
     for (struct listed l; take_listed(&rows, &l);) {
         if (!str_equal(l.name, name)) continue;
-        if (!may_read(call, l.prefix)) redis_object_refuse(call, w);
+        if (!redis_user_reads_feed(call, l.prefix)) redis_object_refuse(call, w);
         return;
     }
     if (call->command->run == cmd_q_feed_unsubscribe)
@@ -135,7 +143,7 @@ static bool needs_lookup(const struct call *call)
     return rule &&
            (rule->allows == redis_may_use_subscription ||
             rule->allows == redis_may_move_subscription) &&
-           !redis_user_reads_all(call);
+           !redis_user_reads_whole_feed(call);
 }
 
 bool redis_subscription_submit(const struct call *call, const struct entry *header)
@@ -147,7 +155,8 @@ bool redis_subscription_submit(const struct call *call, const struct entry *head
     if (!needs_lookup(call) || MUTANT(access_subscription_prefix_unchecked)) return false;
     struct slot *s = redis_slot_push(call->client, call->request_bytes);
     struct lookup *l = redis_slot_state(s, sizeof *l);
-    struct rcbuf *verb = redis_keyless_entry(call, header);
+    struct rcbuf *verb = redis_rights_carry(call->client, call->command,
+                                            redis_keyless_entry(call, header));
 
     if (call->argc > 2) buf_append_str(&s->bytes, call->argv[2]);
     *l = (struct lookup){call->command, s->bytes.len};

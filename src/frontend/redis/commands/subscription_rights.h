@@ -1,6 +1,7 @@
 /* A verb on a subscription needs the right to read every key with the subscription's prefix. Only the
  * partitions know that prefix. So for a user who may not read all keys, the frontend first lists the
- * subscriptions, and then sends the verb. No entry changes, and replicas of any release serve both. */
+ * subscriptions, and then sends the verb. Replicas of any release serve both. From level 4 on the
+ * replicas check a write again, because the name may have got another prefix since the list. */
 #pragma once
 
 #include "frontend/redis/gather.h"

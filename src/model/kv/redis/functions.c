@@ -5,6 +5,7 @@
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/rdb.h"
 #include "model/kv/redis/scripts.h"
+#include "security/auth/prefix.h"
 #include "wire/resp/error_texts.h"
 
 enum { RDB_FUNCTION = 245 }; /* before each library of a dump */
@@ -74,6 +75,27 @@ static void refuse_count(struct kv_call *c)
                 (int)size_min(c->argv[1].len, 128), (const char *)c->argv[1].at);
 }
 
+static str text_of_sagas(const struct kept *k)
+{
+    struct library l;
+
+    for (u32 at = 0; library_next(k, &at, &l);)
+        if (str_equal(l.name, STR("saga"))) return l.text;
+    return STR("");
+}
+
+/* The nodes run the library of model/saga with rights on its keys. False: the error is written. */
+static bool may_replace_sagas(struct kv_call *c, str text)
+{
+    const struct auth_key keys = {STR("{saga}:"), AUTH_READ | AUTH_WRITE | AUTH_PREFIX};
+
+    if (!c->asker || str_equal(text, text_of_sagas(&c->machine->kept)) ||
+        auth_may_see(c->asker, (str){0}, &keys))
+        return true;
+    resp_error(&c->w, "NOPERM this user may not read and write all keys of the sagas");
+    return false;
+}
+
 void cmd_function_flush(struct kv_call *c)
 {
     if (c->argc > 3) {
@@ -81,7 +103,7 @@ void cmd_function_flush(struct kv_call *c)
     } else if (c->argc == 3 && !str_is_word(c->argv[2], "sync") &&
                !str_is_word(c->argv[2], "async")) {
         resp_error(&c->w, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
-    } else {
+    } else if (may_replace_sagas(c, STR(""))) {
         library_remove_all(&c->machine->kept);
         kv_reply_ok(c);
     }
@@ -263,7 +285,8 @@ void cmd_function_restore(struct kv_call *c)
     for (u32 at = 0; !flushes && kept_next(k, &at, STR("f"), &key, &value) && key.at[0] == 'f';)
         kept_put(&trial, key, value);
     if (restore(c, &trial, str_from(payload.at, payload.len - RDB_FOOTER_BYTES),
-                replaces ? LIBRARY_REPLACES : LIBRARY_IS_RESTORED)) {
+                replaces ? LIBRARY_REPLACES : LIBRARY_IS_RESTORED) &&
+        may_replace_sagas(c, text_of_sagas(&trial))) {
         library_remove_all(k);
         for (u32 at = 0; kept_next(&trial, &at, STR("f"), &key, &value);) kept_put(k, key, value);
         kv_reply_ok(c);

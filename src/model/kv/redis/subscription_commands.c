@@ -7,6 +7,7 @@
 #include "model/kv/redis/subscription_commands.h"
 #include "model/kv/state.h"
 #include "model/txn/prepared.h"
+#include "security/auth/prefix.h"
 
 #include <stdlib.h>
 
@@ -22,6 +23,16 @@ static bool is_name(str name)
 }
 
 static bool is_parked(str name) { return str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX)); }
+
+/* False: the error is written. */
+static bool may_change(struct kv_call *c, const struct feed_subscription *s)
+{
+    if (!s || !c->asker ||
+        auth_may_see(c->asker, (str){0}, &(struct auth_key){s->prefix, AUTH_READ | AUTH_PREFIX}))
+        return true;
+    resp_error(&c->w, "NOPERM this user may not read all keys of the subscription");
+    return false;
+}
 
 struct feed_subscription *kv_get_subscription(struct kv_call *c)
 {
@@ -148,6 +159,7 @@ void cmd_q_feed_unsubscribe(struct kv_call *c)
 {
     struct feed_subscription *s = subscription_find(c->machine, c->argv[2]);
 
+    if (!may_change(c, s)) return;
     if (s) subscription_end(c->machine, s);
     kv_reply_ok(c);
 }
@@ -159,7 +171,7 @@ void cmd_q_feed_ack(struct kv_call *c)
     struct feed_subscription *s = kv_get_subscription(c);
     struct change_place place;
 
-    if (!s || !kv_read_position(c->argv[3], &place, &c->w)) return;
+    if (!s || !may_change(c, s) || !kv_read_position(c->argv[3], &place, &c->w)) return;
     if (c->argc > 5 || (c->argc == 5 && !str_is_word(c->argv[4], "committed"))) {
         resp_error(&c->w, "ERR wrong number of arguments for 'q.feed|ack' command");
         return;
@@ -330,7 +342,7 @@ void cmd_q_feed_backfill(struct kv_call *c)
     bool restarts = c->argc == 5 && str_is_word(c->argv[4], "restart");
     i64 number;
 
-    if (!s || !kv_get_i64(c, c->argv[3], &number)) return;
+    if (!s || !may_change(c, s) || !kv_get_i64(c, c->argv[3], &number)) return;
     if (number < 1 || number > UINT32_MAX || c->argc != 4u + restarts) {
         kv_reply_syntax_error(c);
         return;
