@@ -21,7 +21,11 @@ bool call_open_redis(struct verb_call *call, const char *keyspace)
 
 bool call_redis(struct verb_call *call, enum cli_repeat repeat, const str *words, u32 count)
 {
-    if (cli_redis_ask(&call->redis, repeat, words, count)) return true;
+    return cli_redis_ask(&call->redis, repeat, words, count) || call_fail_request(call);
+}
+
+bool call_fail_request(const struct verb_call *call)
+{
     if (!call->redis.reply.len) return call_fail_redis(call);
     str text = str_of(call->redis.problem), force = STR(" FORCE");
     if (str_begins(text, STR("ERR "))) (void)str_next_word(&text);

@@ -11,6 +11,7 @@ bool call_redis(struct verb_call *call, enum cli_repeat repeat, const str *words
 static inline str call_reply(const struct verb_call *call) { return buf_str(&call->redis.reply); }
 bool call_reply_integer(const struct verb_call *call, i64 *out);
 
-bool call_fail_redis(const struct verb_call *call); /* in the node's words */
+bool call_fail_redis(const struct verb_call *call);   /* in the node's words */
+bool call_fail_request(const struct verb_call *call); /* as call_redis does */
 bool call_fail_malformed(const struct verb_call *call);
 bool call_report(const struct verb_call *call, const char *name, const char *state); /* true */

@@ -109,6 +109,7 @@ struct import_feed {
 enum import_phase { IMPORT_WAITS, IMPORT_LOADS, IMPORT_FOLLOWS, IMPORT_COMPARES, IMPORT_SWITCHES };
 
 struct import {
+    bool has_etcd_home; /* so the default target is the keyspace `default` */
     struct import_options o;
     int stop_fd, lock_fd;
     bool goes_on;         /* it was begun before */

@@ -2,12 +2,14 @@
 #include "cli/import/import.h"
 
 #include "cli/client/dial.h"
+#include "cli/client/redis.h"
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
 #include "cli/common/values.h"
 #include "cli/import/etcd_cmd.h"
 #include "runtime/env/env_real.h"
+#include "wire/resp/error_texts.h"
 
 #include <dirent.h>
 #include <stdarg.h>
@@ -232,8 +234,21 @@ static void name_dir(struct import_options *o, const char *source)
     buf_done(&all);
 }
 
+/* As has a user that etcdctl has created. The import's own connection reports any other failure. */
+static bool has_etcd_home(const struct import *m)
+{
+    struct cli_redis c = {0};
+
+    cli_redis_open(&c, &(struct loader_target){.places = m->o.to, .place_count = m->o.to_count});
+    for (u32 i = 0; i < m->o.to_count && !c.reply.len && !c.code; i++)
+        (void)cli_redis_ask(&c, AT_MOST_ONCE, WORDS(STR("DBSIZE")));
+    cli_redis_close(&c);
+    return strstr(c.problem, RESP_TEXT_ETCD_MODEL) != NULL;
+}
+
 static bool run(struct import *m)
 {
+    m->has_etcd_home = !m->o.keyspace && has_etcd_home(m);
     import_open_target(m, &m->to);
     if (!m->o.is_server) return import_files(m);
     if (!import_find_masters(m)) return false;

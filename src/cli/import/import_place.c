@@ -100,7 +100,8 @@ void import_open_source(struct import *m, const struct import_source *s, struct 
 void import_open_target(struct import *m, struct loader *l)
 {
     /* SELECT 0 stays in the user's home keyspace. */
-    str keyspace = str_of(m->o.keyspace ? m->o.keyspace : "0");
+    const char *home = m->has_etcd_home ? "default" : "0";
+    str keyspace = str_of(m->o.keyspace ? m->o.keyspace : home);
 
     loader_open(l, &(struct loader_target){
                        .places = m->o.to, .place_count = m->o.to_count, .keyspace = keyspace});

@@ -5,6 +5,7 @@
 #include "cli/common/listing.h"
 #include "cli/common/verb_redis.h"
 #include "runtime/env/env_real.h"
+#include "wire/resp/error_texts.h"
 #include "wire/resp/resp.h"
 
 #include <stdio.h>
@@ -20,6 +21,16 @@ static bool open_redis(struct verb_call *call)
     return call_open_redis(call, verb_row(call, KEYSPACE, "0"));
 }
 
+/* The home of a user that etcdctl has created has no data sets. */
+static bool ask(struct verb_call *call, const str *words, u32 count)
+{
+    if (cli_redis_ask(&call->redis, MAY_REPEAT, words, count)) return true;
+    if (verb_row(call, KEYSPACE, NULL) || !strstr(call->redis.problem, RESP_TEXT_ETCD_MODEL))
+        return call_fail_request(call);
+    loader_select(&call->redis.loader, STR("default"));
+    return call_redis(call, MAY_REPEAT, words, count);
+}
+
 /* ---- create, set, drop ---- */
 
 static int change(struct verb_call *call, const char *result)
@@ -32,8 +43,7 @@ static int change(struct verb_call *call, const char *result)
         if (!str_begins(str_of(call->rows[i]), STR(KEYSPACE)))
             words[count++] = str_of(call->rows[i]);
     if (!open_redis(call)) return 1;
-    return !(call_redis(call, MAY_REPEAT, words, count) &&
-             call_report(call, call->words[0], result));
+    return !(ask(call, words, count) && call_report(call, call->words[0], result));
 }
 
 static bool lacks_epsilon(const struct verb_call *call)
@@ -85,9 +95,8 @@ static int list_run(struct verb_call *call)
 {
     if (!open_redis(call)) return 1;
     bool ok = call->word_count
-                  ? call_redis(call, MAY_REPEAT,
-                               (str[]){STR("Q.DP"), STR("BUDGET"), str_of(call->words[0])}, 3)
-                  : call_redis(call, MAY_REPEAT, (str[]){STR("Q.DATASET"), STR("LIST")}, 2);
+                  ? ask(call, (str[]){STR("Q.DP"), STR("BUDGET"), str_of(call->words[0])}, 3)
+                  : ask(call, (str[]){STR("Q.DATASET"), STR("LIST")}, 2);
     if (ok && call->word_count)
         buf_splice(&call->redis.reply, (struct splice){.with = STR("*1\r\n")});
     ok = ok &&
@@ -159,7 +168,7 @@ static int query_run(struct verb_call *call)
     if (group) words[count++] = str_of(group);
     if (!open_redis(call)) return 1;
     call->redis.loader.patience_max = QUERY_PATIENCE_MS / LOADER_SLICE_MS;
-    return !(call_redis(call, MAY_REPEAT, words, count) && print_answer(call));
+    return !(ask(call, words, count) && print_answer(call));
 }
 
 /* ---- The command ---- */

@@ -86,6 +86,9 @@ bool sql_client_may_continue(struct sql_client *c)
 static const char *remedy_of(const struct sql_client *c, struct resp_reply reply)
 {
     if (resp_reply_is_error(reply, "NOAUTH")) return " Log in with a user name and a password";
+    if (!c->options.keyspace && reply.rest.at &&
+        memmem(reply.rest.at, reply.rest.len, RESP_TEXT_ETCD_MODEL, strlen(RESP_TEXT_ETCD_MODEL)))
+        return "; that is the user's home, so name another keyspace with --keyspace";
     if (!resp_reply_is_error(reply, "NOHISTORY") || c->options.at) return "";
     return c->has_read ? "; the statement has outlasted the keyspace's history or history-bytes"
                        : "; or read without a snapshot, with --no-snapshot";

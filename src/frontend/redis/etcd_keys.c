@@ -12,6 +12,7 @@
 #include "security/auth/range.h"
 #include "server/access/authorize.h"
 #include "server/access/required.h"
+#include "wire/resp/error_texts.h"
 
 #define SCAN_COUNT       10
 #define CURSORS_MAX      4096
@@ -90,7 +91,7 @@ bool redis_etcd_accepts(const struct call *call, struct resp_writer *w)
     }
     const char *obstacle = find_obstacle(call, cmd);
     if (obstacle) {
-        resp_errorf(w, "%s '%s' is refused, because keyspace %.*s has model=etcd: %s",
+        resp_errorf(w, "%s '%s' is refused, because keyspace %.*s" RESP_TEXT_ETCD_MODEL "%s",
                     cmd->serve == door_exec ? "EXECABORT" : "ERR", cmd->name, STR_ARG(keyspace),
                     obstacle);
         return false;

@@ -7,6 +7,7 @@
 #define RESP_TEXT_NO_FUNCTION  "ERR Function not found"
 #define RESP_TEXT_NO_ORIGIN    "ERR this keyspace has no origin"
 #define RESP_TEXT_FOLLOWS_LINK "ERR this keyspace follows another cluster"
+#define RESP_TEXT_ETCD_MODEL   " has model=etcd: " /* inside the refusal of a command */
 
 /* A denied key is NOPERM followed by KEY_ACCESS. */
 #define RESP_TEXT_NOPERM     "NOPERM this user has no permissions to "

@@ -1,6 +1,9 @@
 """Users of one protocol among those of the others."""
 
+import os
+
 from lib import identity
+from lib.cluster import run_limited
 from lib.etcd import b64
 from lib.identity import LoginCluster, etcd_call, etcd_token
 from lib.patience import administer
@@ -20,6 +23,28 @@ def root_runs_commands(directory):
         for words in "spec", "link status", "consumer list", "status", "user list":
             done = cluster.command(node, *words.split(), **root)
             expect(done.returncode == 0, f"{words}: {done.stdout}{done.stderr}")
+        with node.client() as c:
+            c.must("SET", "kept", "in default")
+        done = cluster.command(node, "sql", "SELECT * FROM keys", **root)
+        expect("--keyspace" in done.stderr, f"sql names no remedy: {done.stderr}")
+        dump = f"{cluster.dir}/dump.rdb"
+        for words, says in (
+            (
+                ["sql", "--keyspace=default", "--no-snapshot", "SELECT value FROM strings"],
+                "in default",
+            ),
+            (["dp", "list"], ""),
+            (["export", dump, "default"], "1 keys"),
+        ):
+            done = cluster.command(node, *words, **root)
+            expect(done.returncode == 0 and says in done.stdout, f"{words}: {done}")
+        with node.client() as c:
+            c.must("DEL", "kept")
+            words = "import", dump, "--to", f"127.0.0.1:{node.redis_port}", "--dir", f"{dump}.work"
+            done = run_limited(
+                [cluster.binary, *words, *cluster.command_flags], env=os.environ | root
+            )
+            expect(c.call("GET", "kept") == b"in default", f"import: {done}")
         for verb in "drop", "promote", "switch":
             done = cluster.command(node, "link", verb, "absent", **root)
             expect("no such link" in done.stderr, f"link {verb}: {done.stderr}")
