@@ -24,6 +24,8 @@ from lib.resp import Client, RespError
 sys.path.append(f"{ROOT}/tests/kafka/security")
 import sasl
 
+ROLE_CLAIM = "--jwt-role-claim", "access.roles"
+
 
 def encode(data):
     data = data if isinstance(data, bytes) else json.dumps(data).encode()
@@ -47,7 +49,7 @@ class LoginCluster(FourProtocols):
         if "--oidc-issuer" not in flags:
             Path(directory, "token-key").write_text(sasl.TOKEN_SECRET, encoding="ascii")
             flags += ("--jwt-key-file", f"{directory}/token-key")
-        flags += ("--memory", "256MB", "--jwt-role-claim", "access.roles", *LONG_REQUEST_TIMEOUT)
+        flags += ("--memory", "256MB", *LONG_REQUEST_TIMEOUT)
         os.environ.pop("QUORATE_USER", None)
         os.environ.pop("QUORATE_PASSWORD", None)
         super().__init__(directory, 1, flags, tls=True)
@@ -66,6 +68,15 @@ class LoginCluster(FourProtocols):
         self.add_admin()
         administer(self, "user", "set", "default", "off")
         self.wait_for_secret()
+
+    def map_groups(self):
+        """Gives a meaning to the claim's values that are names of built-in roles."""
+        for name, rules in (
+            ("admin", "~* &* +@all keyspace=*"),
+            ("writer", "~* +@all -@admin +admin.read"),
+            ("reader", "~* +@read +@connection +time"),
+        ):
+            administer(self, "role", "set", f"jwt:{name}", *rules.split())
 
     def wait_for_secret(self):
         wait_until(lambda: "all nodes have" in self.quorate("secret", "show"), "a secret", 0.1)

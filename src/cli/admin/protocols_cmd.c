@@ -216,7 +216,7 @@ static struct load_options load_of(const struct protocols *p, const char *keyspa
 {
     struct load_options o = {.place_count = p->node_count,
                              .user = p->needs_login ? who_name() : NULL,
-                             .pass = p->needs_login ? who_secret() : NULL,
+                             .pass = p->needs_login ? who_password() : NULL,
                              .keyspace = keyspace,
                              .tls = p->has_tls ? &p->tls : NULL,
                              .connections = clients,

@@ -26,7 +26,7 @@ enum {
 };
 
 enum request_state { WAITING, SENT, DONE, AGAIN };
-enum login_state { LOGIN_DONE, LOGIN_SENT, LOGIN_ASKS_USERS };
+enum login_state { LOGIN_DONE, LOGIN_SENT, LOGIN_ASKS_USERS, LOGIN_ASKS_NEED };
 
 void loader_open(struct loader *l, const struct loader_target *t)
 {
@@ -129,6 +129,12 @@ static bool dial(struct loader *l)
     l->conn_db = l->begins_in_db0 ? 0 : UINT64_MAX;
     l->entering = l->has_own_login ? 0 : who_enter(&l->out);
     l->login = LOGIN_SENT;
+    /* Scripts set a token for the admin port, and rely on a certificate or on `default` here. */
+    if (!l->has_own_login && who_token()) {
+        loader_words(&l->out, WORDS(STR("HELLO")));
+        l->entering = 1;
+        l->login = LOGIN_ASKS_NEED;
+    }
     if (!l->entering) enter(l);
     return true;
 }
@@ -233,6 +239,10 @@ static bool take_greeting(struct loader *l, str reply)
     l->entering--;
     if (resp_is_transient(reply, LOADER_RETRIES)) {
         hang_up(l);
+    } else if (l->login == LOGIN_ASKS_NEED && resp_error_of(reply) == RESP_ERROR_NOAUTH) {
+        loader_words(&l->out, WORDS(STR("AUTH"), str_of(who_name()), str_of(who_token())));
+        l->entering = 1;
+        l->login = LOGIN_SENT;
     } else if (l->login == LOGIN_ASKS_USERS) {
         if (!str_equal(reply, STR("*1\r\n$7\r\ndefault\r\n"))) return false; /* AUTH's problem */
         l->failure = LOADER_UNREACHABLE;
@@ -246,7 +256,7 @@ static bool take_greeting(struct loader *l, str reply)
         loader_words(&l->out, (str[]){STR("ACL"), STR("USERS")}, 2);
         l->entering = 1;
         l->login = LOGIN_ASKS_USERS;
-    } else if (l->login == LOGIN_SENT) {
+    } else if (l->login != LOGIN_DONE) {
         enter(l);
     }
     return true;

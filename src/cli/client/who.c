@@ -154,11 +154,11 @@ const char *who_password(void)
     return who_here.has_password ? who_here.password : getenv("QUORATE_PASSWORD");
 }
 
-const char *who_secret(void)
+const char *who_token(void)
 {
     const char *token = getenv("QUORATE_TOKEN");
 
-    return who_password() || !token || !token[0] ? who_password() : token;
+    return who_password() || !token || !token[0] ? NULL : token;
 }
 
 void who_put(struct buf *value)
@@ -166,12 +166,15 @@ void who_put(struct buf *value)
     const char *secret = who_password(), *token = getenv("QUORATE_TOKEN");
 
     if (!secret && token) buf_printf(value, "Bearer %s", token);
-    if (secret) auth_basic_print(str_of(who_name()), str_of(secret), value);
+    if (secret && strlen(secret) > AUTH_PASSWORD_BYTES_MAX && !strpbrk(secret, "\r\n"))
+        buf_printf(value, "Bearer %s", secret); /* only a token is so long */
+    else if (secret)
+        auth_basic_print(str_of(who_name()), str_of(secret), value);
 }
 
 u32 who_enter(struct buf *out)
 {
-    const char *name = who_name(), *secret = who_secret();
+    const char *name = who_name(), *secret = who_password();
 
     if (!secret) return 0;
     buf_printf(out, "*3\r\n$4\r\nAUTH\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n", strlen(name), name,

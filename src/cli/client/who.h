@@ -17,7 +17,7 @@ bool who_read_secret(const char *prompt, char *out, size_t size);
 /* The user's name, `default` if none was given; its password, NULL if none was given. */
 const char *who_name(void);
 const char *who_password(void);
-const char *who_secret(void); /* for AUTH: the password, or else the token */
+const char *who_token(void); /* NULL: there is none, or a password takes precedence */
 /* The value of the Authorization header; nothing, if nobody was named. */
 void who_put(struct buf *value);
 /* The same to a Redis port: an AUTH, and how many answers that has. */

@@ -174,7 +174,7 @@ void cluster_access_from(const struct http_place *seeds, u32 count, struct buf *
     *access = (struct cluster_access){.seed_count = count,
                                       .by_tls = place_wants_tls(seeds, &tls->stranger_files),
                                       .user = str_of(who_name()),
-                                      .password = str_of(who_secret() ? who_secret() : ""),
+                                      .password = str_of(who_password() ? who_password() : ""),
                                       .authorization = buf_str(authorization)};
     tls->strangers = access->by_tls;
     for (u32 i = 0; i < count; i++)

@@ -2,6 +2,7 @@
 
 #include "cli/common/values.h"
 #include "model/core/core.h"
+#include "security/jwt/jwt.h"
 #include "wire/http/form.h"
 #include "wire/json/unicode.h"
 
@@ -75,6 +76,13 @@ static bool read_login(str authorization, bool needs_login, struct sql_http_requ
     struct sql_client_options *o = &out->request.client;
 
     if (!authorization.at && !needs_login) return true;
+    str token = authorization;
+    if (token.at && auth_scheme_is(&token, "bearer") && jwt_has_token_form(token)) {
+        buf_append_str(&out->token, token);
+        o->user = STR("token"); /* `default` may take any password on a node without token keys */
+        o->password = buf_str(&out->token);
+        return true;
+    }
     return (authorization.at &&
             auth_basic_read(authorization, out->credentials, &o->user, &o->password)) ||
            problem_set_code(error, "NOAUTH", "log in with a user name and a password (Basic)");
@@ -103,6 +111,8 @@ bool sql_http_read_head(const struct http_head *head, bool needs_login,
 void sql_http_request_done(struct sql_http_request *r)
 {
     auth_wipe(r->credentials, sizeof r->credentials);
+    if (r->token.len) auth_wipe(buf_bytes(&r->token), r->token.len);
+    buf_done(&r->token);
     mem_arena_done(&r->strings);
 }
 

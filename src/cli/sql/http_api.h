@@ -9,6 +9,7 @@ struct sql_http_request { /* must not move: `request` points into it */
     struct sql_request request;
     struct mem_arena strings;
     char credentials[AUTH_BASIC_BYTES_MAX];
+    struct buf token;
 };
 
 /* Reads all but the statement. out->request has the defaults beforehand, and no login. With

@@ -157,7 +157,7 @@ static void on_end(struct job_request *r)
 static const struct job_server_config config = {
     .protocol = "SQL",
     .connections_max = CONNECTIONS_MAX,
-    .limits = {.target_bytes = 2 * KIB, .head_bytes = 16 * KIB, .body_bytes = STATEMENT_BYTES_MAX},
+    .limits = {.target_bytes = 2 * KIB, .head_bytes = 32 * KIB, .body_bytes = STATEMENT_BYTES_MAX},
     .request_timeout = 60 * NANOS_SEC,
     .on_head = on_head,
     .on_body = on_body,

@@ -219,10 +219,18 @@ static void metrics(const void *service, struct buf *out)
                    o->failures);
 }
 
+static void put_status(const void *service, struct buf *out)
+{
+    const struct oidc *o = service;
+
+    if (o->problem[0]) json_put_text(out, &(bool){false}, "oidc-problem", str_of(o->problem));
+}
+
 const struct door_ops oidc_door_ops = {.name = "oidc",
                                        .make = make,
                                        .free = free_service,
                                        .on_event = on_event,
                                        .flush = flush,
                                        .deadline = deadline,
-                                       .metrics = metrics};
+                                       .metrics = metrics,
+                                       .status = put_status};

@@ -329,7 +329,7 @@ bool jwt_roles(const struct jwt *j, str token, struct buf *out)
         append_if_word(json_str(&claims, claim), out);
     }
     json_done(&claims);
-    return claim != 0;
+    return j->roles.len != 0;
 }
 
 const char *jwt_fault_text(enum jwt_fault f)

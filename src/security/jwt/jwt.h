@@ -63,5 +63,5 @@ bool jwt_needs_new_keys(const struct jwt *j, str token);
 /* Of a token that jwt_check has accepted: */
 u64 jwt_expiry_us(str token); /* since 1970 */
 /* Appends each value of the role claim that is a single word, and a blank after each.
- * False: the token has no such claim. */
+ * False: no claim names roles. An absent claim counts as empty, as providers omit empty lists. */
 bool jwt_roles(const struct jwt *j, str token, struct buf *out);

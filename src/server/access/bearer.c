@@ -30,13 +30,28 @@ void bearer_free(struct bearer *b)
 
 /* ---- the user of a role claim ---- */
 
+/* The stored role that a value of the claim selects, or NULL. A provider's group `admin` may be meant
+ * for another service, so the name of a built-in role selects the stored role `jwt:NAME`. */
+static const struct core_user *role_of_value(const struct core *map, str value)
+{
+    struct buf name = {0};
+
+    if (str_equal(value, STR(AUTH_EVERYONE))) return NULL;
+    if (auth_role_named(value)) buf_append_text(&name, BEARER_USER_PREFIX);
+    buf_append_str(&name, value);
+    const struct core_user *role = core_user_named(map, true, buf_str(&name));
+    buf_done(&name);
+    return role;
+}
+
 /* The first keyspace that one of the roles names. Empty: there is none. */
 static str find_home(const struct core *map, str roles)
 {
     const str prefix = STR("keyspace=");
 
     while (roles.len) {
-        for (str rules = access_rules(map, true, str_next_word(&roles)); rules.len;) {
+        const struct core_user *role = role_of_value(map, str_next_word(&roles));
+        for (str rules = role ? role->rules : STR(""); rules.len;) {
             str word = auth_rules_next_word(&rules);
             if (!str_begins(word, prefix)) continue;
             str name = str_from(word.at + prefix.len, word.len - prefix.len);
@@ -63,8 +78,10 @@ static struct user_here *user_with_roles(struct access *a, str name, str roles)
         names_keyspace |= stored->sets[0]->words[i].kind == AUTH_KEYSPACE;
     auth_rules_free(stored);
     if (home.len && !names_keyspace) buf_printf(&rules, " home=%.*s keyspace=*", STR_ARG(home));
-    for (str role; (role = str_next_word(&roles)).len;)
-        buf_printf(&rules, " role=%.*s", STR_ARG(role));
+    while (roles.len) {
+        const struct core_user *role = role_of_value(map, str_next_word(&roles));
+        if (role) buf_printf(&rules, " role=%.*s", STR_ARG(core_str(&role->name)));
+    }
     struct user_here *u = access_user_new(a, name, buf_str(&rules), row);
     buf_done(&rules);
     return u;
@@ -73,9 +90,7 @@ static struct user_here *user_with_roles(struct access *a, str name, str roles)
 static void keep_existing_roles(const struct core *map, str names, struct buf *out)
 {
     for (str name; (name = str_next_word(&names)).len;)
-        if (auth_role_named(name) ||
-            (core_user_named(map, true, name) && !str_equal(name, STR(AUTH_EVERYONE))))
-            buf_printf(out, "%s%.*s", out->len ? " " : "", STR_ARG(name));
+        if (role_of_value(map, name)) buf_printf(out, "%s%.*s", out->len ? " " : "", STR_ARG(name));
 }
 
 /* ---- the end of a login ---- */
@@ -159,7 +174,8 @@ static void accept_token(struct access *a, struct access_login *l, str token, co
     bool has_role_claim = jwt_roles(a->self->config.jwt, token, &named);
 
     buf_printf(&name, "%s%s", has_role_claim ? BEARER_USER_PREFIX : "", subject);
-    if (!access_is_open(a)) keep_existing_roles(map_newest(a->map), buf_str(&named), &roles);
+    if (!access_is_open(a) && !access_is_awaited(a))
+        keep_existing_roles(map_newest(a->map), buf_str(&named), &roles);
     l->reason = access_assume_claims(a, l->principal,
                                      &(struct bearer_claims){buf_str(&name), buf_str(&roles),
                                                              has_role_claim, jwt_expiry_us(token)});
@@ -182,7 +198,7 @@ void access_check_token(struct access *a, struct access_login *l, str token)
     }
     l->reason = AUTH_PASSWORD_WRONG;
     l->why = j ? jwt_fault_text(fault)
-               : "this node does not accept tokens: start it with --jwt-key-file or --oidc-issuer";
+               : "this node does not accept tokens: start it with --jwt-key-file";
     if (j && !a->provider.is_current && jwt_needs_new_keys(j, token)) {
         l->reason = AUTH_NO_MAP;
         l->why = "this node lacks the current keys of the identity provider; try again";

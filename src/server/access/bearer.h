@@ -1,6 +1,6 @@
 /* Logins by the token of an identity provider, for all frontends.
  *
- * A token without the role claim names a stored user. A token with the claim is the user
+ * Without --jwt-role-claim, a token names a stored user. With that setting, a token is the user
  * `jwt:SUBJECT`, which has the claim's roles, and the stored rules of that name if there are any.
  * When the token expires, access_version changes, and the principal is like that of a dropped user. */
 #pragma once

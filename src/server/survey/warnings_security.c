@@ -107,6 +107,17 @@ static void warn_of_unpurged(const struct survey *s, struct warnings *w)
     }
 }
 
+static void warn_of_provider(const struct json *l, u64 id, struct warnings *w)
+{
+    str problem = json_get_str(l, 0, "oidc-problem");
+
+    if (problem.len)
+        warnings_add(w, WARNING_TROUBLE,
+                     "node %lu could not fetch the keys of --oidc-issuer, so tokens of a new key "
+                     "fail: %.*s",
+                     id, STR_ARG(problem));
+}
+
 void warnings_of_security(const struct survey *s, struct warnings *w)
 {
     bool is_key_reported = false;
@@ -115,6 +126,7 @@ void warnings_of_security(const struct survey *s, struct warnings *w)
         if (!n->answers) continue;
         warn_of_certificates(&n->local, n->id, w);
         warn_of_expiries(&n->local, n->id, &is_key_reported, w);
+        warn_of_provider(&n->local, n->id, w);
         warn_of_anonymous(&n->local, n->id, w);
     }
     warn_of_clear_text(s, w);

@@ -25,7 +25,7 @@ def with_roles(*roles, seconds=3600):
 
 
 def check_roles(cluster, node):
-    for bad in with_roles("not admin", "*"), with_roles("admin", seconds=-1), token("ann"):
+    for bad in with_roles("not admin", "*"), with_roles("admin", seconds=-1), token("admin"):
         expect(not accepting(node, bad), f"accepted: {bad}")
     cluster.make_keyspace("shop", "replicas=1", "--accept-risk")
     administer(cluster, "role", "set", "clerk", "keyspace=shop", "~*", "+@all")
@@ -61,17 +61,29 @@ def check_sessions(node):
         expect(assume_role(node, both, **parameters).get("Code") == code, parameters)
 
 
+def check_commands(cluster, node, bearer):
+    for variable in "QUORATE_TOKEN", "QUORATE_PASSWORD":
+        done = cluster.command(node, "consumer", "list", **{variable: bearer})
+        expect(done.returncode == 0, f"{variable}: {done.stderr}")
+    administer(cluster, "role", "set", "monitor", "+admin.read")
+    chain, key = cluster.authority.user("admin")
+    words = "consumer", "list", "--tls-cert", chain, "--tls-key", key
+    done = cluster.command(node, *words, QUORATE_TOKEN=with_roles("monitor"))
+    expect(done.returncode == 0, f"the token replaces the certificate: {done.stderr}")
+
+
 def one_token_for_all_ports(directory):
-    with LoginCluster(directory) as cluster:
+    with LoginCluster(directory, *identity.ROLE_CLAIM) as cluster:
         cluster.prepare(nodes=2)
         cluster.secure()
         one, two = cluster.nodes
         large = with_roles(*GROUPS, "admin")
+        expect(not accepting(one, large), "a provider's group selects a built-in role")
+        cluster.map_groups()
         for node in cluster.nodes:
             refusing = set(BY_TOKEN) - accepting(node, large)
             expect(not refusing, f"node {node.id} refuses: {refusing}")
-        done = cluster.command(two, "spec", QUORATE_TOKEN=large)
-        expect(done.returncode == 0, done.stderr)
+        check_commands(cluster, two, large)
         check_roles(cluster, one)
         check_sessions(one)
         session = assume_role(two, large)
@@ -89,12 +101,13 @@ def one_token_for_all_ports(directory):
 
 def expiry_ends_access(directory):
     """The nodes' clock cannot be moved, so the token must outlast the logins on a busy machine."""
-    with LoginCluster(directory) as cluster, contextlib.ExitStack() as stack:
+    with LoginCluster(directory, *identity.ROLE_CLAIM) as cluster, contextlib.ExitStack() as stack:
         cluster.prepare()
         cluster.create_topic("events")
         cluster.secure()
+        cluster.map_groups()
         node = cluster.node(1)
-        redis = [stack.enter_context(node.client()) for _ in range(4)]
+        redis = [stack.enter_context(node.client()) for _ in range(6)]
         fetching, idle = (stack.enter_context(identity.kafka_connection(node)) for _ in range(2))
         watch = stack.enter_context(contextlib.closing(cluster.http()))
         short = with_roles("admin", seconds=15)
@@ -103,6 +116,9 @@ def expiry_ends_access(directory):
         renewed = redis.pop()
         renewed.must("AUTH", with_roles("admin"))
         redis[0].must("SUBSCRIBE", "news")
+        redis[3].must("WATCH", "k")
+        redis[4].must("Q.FEED", "SUBSCRIBE", "s", "k")
+        redis[4].send("Q.FEED", "FETCH", "s", 0, "BLOCK", 0)
         redis[1].send("BLPOP", "queue", 0)
         for c in fetching, idle:
             identity.sasl.log_in(c, "OAUTHBEARER", "ann", short)
@@ -210,6 +226,7 @@ def provider_fails(directory):
             expect(identity.admin_status(node, f"Bearer {fresh}") == 503, f"{reason}: not 503")
             wait_until(lambda reason=reason: reason in node.log(), f"the log says {reason}")
             expect(identity.redis(node, known), f"{reason}: the known key is gone")
+        expect("--oidc-issuer" in cluster.command(node, "status").stdout, "status does not warn")
         issuer.may_answer.clear()
         issuer.is_asked.clear()
         with node.client() as waiting:
@@ -221,6 +238,7 @@ def provider_fails(directory):
             expect(waiting.receive().name == "LOADING", "the wait has another end")
         issuer.may_answer.set()
         expect(identity.redis(node, issuer.token()), "the node does not recover")
+        expect("--oidc-issuer" not in cluster.command(node, "status").stdout, "the warning stays")
 
 
 CASES = [

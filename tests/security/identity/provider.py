@@ -101,11 +101,12 @@ def use_s3(cluster, node, token):
 def clients_through_a_rotation(directory):
     port = EXTRA_PORT + free_offset(1, 1)
     issuer, tokens, s3_clients = f"https://127.0.0.1:{port}", [], []
-    with identity.LoginCluster(directory, "--oidc-issuer", issuer) as cluster:
+    with identity.LoginCluster(directory, "--oidc-issuer", issuer, *identity.ROLE_CLAIM) as cluster:
         cluster.node(1).env = {"SSL_CERT_FILE": cluster.authority.ca}
         cluster.prepare(nodes=2)
         cluster.create_topic("events", replicas=1)
         cluster.secure()
+        cluster.map_groups()
         for _ in range(2):
             with provider_with_new_key(cluster, port) as token:
                 for node in cluster.nodes:

@@ -8,10 +8,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 import administration
 import authorities
 import bearers
+import intermediaries
 import provider
 from lib.report import run_cases
 
 if __name__ == "__main__":
-    run_cases(
-        "identity", [*bearers.CASES, *administration.CASES, *authorities.CASES, *provider.CASES]
-    )
+    MODULES = bearers, administration, authorities, intermediaries, provider
+    run_cases("identity", [case for module in MODULES for case in module.CASES])
