@@ -39,6 +39,11 @@ def token(subject, seconds=3600, **claims):
     return f"{text}.{encode(hmac.digest(sasl.TOKEN_SECRET.encode(), text.encode(), 'sha256'))}"
 
 
+def take_login():
+    """Removes the login of this script's commands from the environment."""
+    return {k: os.environ.pop(k) for k in ("QUORATE_USER", "QUORATE_PASSWORD") if k in os.environ}
+
+
 class LoginCluster(FourProtocols):
     """With TLS. Node 1 has the metadata service, and further nodes have no replica of it."""
 
@@ -50,9 +55,13 @@ class LoginCluster(FourProtocols):
             Path(directory, "token-key").write_text(sasl.TOKEN_SECRET, encoding="ascii")
             flags += ("--jwt-key-file", f"{directory}/token-key")
         flags += ("--memory", "256MB", *LONG_REQUEST_TIMEOUT)
-        os.environ.pop("QUORATE_USER", None)
-        os.environ.pop("QUORATE_PASSWORD", None)
+        self.outer_login = take_login()
         super().__init__(directory, 1, flags, tls=True)
+
+    def __exit__(self, *error):
+        super().__exit__(*error)
+        take_login()
+        os.environ.update(self.outer_login)
 
     def prepare(self, nodes=1):
         self.start()
