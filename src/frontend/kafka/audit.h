@@ -7,4 +7,4 @@
  * or user that the request has changed or tried to change, once the result is known. */
 void kafka_audit(struct kafka_call *call, str subject, enum kafka_error result);
 /* The request reads or writes records of the topic: server/node/audit_data.h. */
-void kafka_audit_records(struct kafka_call *call, str topic);
+void kafka_audit_records(struct kafka_call *call, u32 id, str topic);

@@ -98,6 +98,8 @@ struct kafka_call {
     u32 charged_topic; /* the latest one of kafka_charge_topic */
     nanos topic_wait;
 
+    struct audited_topic *audited_topics; /* that have a line in the audit log; in the arena */
+
     /* The span ends with the call. A handler may name a topic in `traced`, and an error. */
     struct request_trace *trace; /* NULL: the call is not traced */
     struct traced_request traced;

@@ -12,6 +12,7 @@ sys.path += [f"{sys.path[0]}/crossing/{name}" for name in ("access", "differenti
 import canaries
 from calls import WRAPPERS, Context, calls_of, changes_connection
 from canaries import SECRET
+from lib import kafka_wire
 from lib.cluster import ADMIN, LONG_REQUEST_TIMEOUT, binary, run_limited
 from lib.commands import read_table
 from lib.etcd import b64
@@ -155,6 +156,12 @@ def topics(site):
             client.must("Q.TOPIC", "READ", topic, 0, 0)
     wanted = {f"{name} payments" for name in ("Produce", "Fetch", "q.topic|add", "q.topic|read")}
     expect(set(got := site.news()) == wanted, got)
+    records = [{"index": 0, "records": kafka_wire.batch([b"x"], 0)}]
+    with site.connect(site.node(1)) as connection:
+        connection.send("Produce", 9, acks=-1, timeout_ms=20000, topic_data=[
+            {"name": name, "partition_data": records} for name in ("payments", "other") * 5])
+        connection.receive()
+    site.expect_news("Produce payments")
 
 
 def objects(site):

@@ -24,13 +24,26 @@ void kafka_audit(struct kafka_call *call, str subject, enum kafka_error result)
     buf_done(&what);
 }
 
-void kafka_audit_records(struct kafka_call *call, str topic)
+struct audited_topic {
+    u32 id;
+    struct audited_topic *next;
+};
+
+/* A request may name a topic any number of times, and gets one line. */
+void kafka_audit_records(struct kafka_call *call, u32 id, str topic)
 {
     struct audit *audit = node_audit(call->frontend->node);
 
     if (!audit_follows_data(audit)) return;
+    for (const struct audited_topic *t = call->audited_topics; t; t = t->next)
+        if (t->id == id) return;
+    u64 lines = audit_line_count(audit);
     struct audit_client client = {&call->conn->login->identity.principal,
                                   str_of(kafka_schema_of(call->handler->key)->name),
                                   .from = str_of(call->conn->peer)};
     audit_data_access(audit, &client, (struct audit_data){AUDIT_TOPIC, .name = topic});
+    if (audit_line_count(audit) == lines) return;
+    struct audited_topic *t = mem_arena_alloc(&call->arena, sizeof *t);
+    *t = (struct audited_topic){id, call->audited_topics};
+    call->audited_topics = t;
 }

@@ -101,7 +101,7 @@ void kafka_charge_topic(struct kafka_call *call, u64 part)
     if (!p || p->keyspace == call->charged_topic) return;
     call->charged_topic = p->keyspace;
     const struct core_keyspace *topic = core_keyspace(map, p->keyspace);
-    kafka_audit_records(call, core_str(&topic->name));
+    kafka_audit_records(call, topic->id, core_str(&topic->name));
     struct quota quota = routes_quota_of(topic);
     if (LIKELY(!quota.requests)) return;
     struct quota_request r = quota_request_of(call->frontend->self->now, p->keyspace, quota,
