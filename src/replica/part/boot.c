@@ -425,6 +425,17 @@ static void heal_by_siblings(struct part *p, struct boot_log *b)
     part_checkpoint(p);
 }
 
+/* An idle replica makes no further checkpoint, and would keep every later file of the node's log.
+ * The hard state outlives those files, so the hard state must name the marker. */
+static void release_checkpointed(struct part *p, const struct boot_log *b)
+{
+    u64 marker = p->checkpoint.marker.index;
+
+    if (!marker || b->damaged || b->hard.impaired || p->checkpoint.tells_loss) return;
+    if (b->saw_hard && b->reached < marker) log_stage_hard_state(p, &b->hard);
+    wal_release(p->wal, p->options.id, marker);
+}
+
 err part_boot(struct part *p, struct wal *wal)
 {
     struct boot_log *b = &p->boot;
@@ -461,6 +472,7 @@ err part_boot(struct part *p, struct wal *wal)
     bool lacks_rows = b->lacks_rows && !MUTANT(lost_rows_noticed_once);
     if (b->suspect || lacks_rows || accepted || !b->saw_hard || p->checkpoint.tells_loss)
         log_stage_hard_state(p, &b->hard);
+    release_checkpointed(p, b);
     u64 term = u64_max(b->hard.term, p->checkpoint.marker.term);
     if (b->count) term = u64_max(term, boot_at(b, b->count - 1)->pos.term);
     if (term > b->hard.term) b->hard.vote = 0, b->hard.accepts = false;

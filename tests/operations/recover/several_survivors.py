@@ -7,6 +7,7 @@ from pathlib import Path
 
 from recovery_site import KEYS, RecoverySite
 
+from lib import walfile
 from lib.kafka_txn import Producer, committed_values
 from lib.patience import administer
 from lib.recover import command, losses, recover, reports
@@ -238,6 +239,21 @@ def started_corrupt_survivor(directory):
         equal(site.must("DBSIZE", keyspace="data"), kept + 1)
 
 
+def idle_follower(directory):
+    with RecoverySite(directory) as site:
+        site.begin()
+        administer(site, "rebalance", "pause")
+        site.make_keyspace("busy", "partitions=hash:1")
+        site.await_logs()
+        leader = site.leader_now()
+        follower = next(node for node in site.nodes if node is not leader)
+        site.restart(follower)
+        oldest = Path(walfile.segments(follower.dir)[0])
+        for _ in range(100):
+            site.await_reply("OK", "SET", "k", os.urandom(1 << 20), keyspace="busy")
+        wait_until(lambda: not oldest.exists(), "the oldest log file is recycled")
+
+
 def incomplete_collections(directory):
     def items(count=200):
         return [os.urandom(900 if number % 9 else 90) for number in range(count)]
@@ -322,6 +338,7 @@ CASES = [
     ("a collection that has lost a page is deleted, and stops no node", incomplete_collections),
     ("the files of a topic without an index are quarantined", lost_topic_index),
     ("the plan names a copy that --empty-lost gave up", partial(late_survivor, flags=EMPTY_LOST)),
+    ("a restarted follower of an idle group recycles its log", idle_follower),
     ("survivors unite after a skipped apply", partial(different_reports, mistake=apply_on_first)),
     ("survivors unite after different plans", partial(different_reports, mistake=apply_other_sets)),
     ("survivors unite after separate runs", partial(different_reports, mistake=run_separately)),
