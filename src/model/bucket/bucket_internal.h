@@ -111,6 +111,10 @@ bucket_handler bucket_restore_row;
 err bucket_backup_row(const struct machine_backup *b, u32 keyspace, str key, str value, u64 *from,
                       struct buf *out, bool *told);
 
+/* ---- lost_rows.c: at a start, when no row is dirty ---- */
+
+MUST_USE err bucket_delete_incomplete(struct bucket_machine *m);
+
 /* ---- check.c ---- */
 
 MUST_USE err bucket_check(struct machine *base);

@@ -225,7 +225,12 @@ static err state_decode(struct machine *base, str bytes)
     return r.bad ? ERR_UNSUPPORTED : kv_state_decode(m->kv, reader_str(&r, reader_left(&r)));
 }
 
-static err recount(struct machine *base) { return kv_recount(mine(base)->kv); }
+static err recount(struct machine *base)
+{
+    err e = bucket_delete_incomplete(mine(base));
+
+    return e ? e : kv_recount(mine(base)->kv);
+}
 
 static err digest(struct machine *base, u64 *out)
 {

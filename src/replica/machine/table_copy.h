@@ -1,4 +1,4 @@
-/* A sorted copy of a table's rows, for the `check` hook of a machine. A scan fills the copy. Point
+/* A sorted copy of a table's rows, mostly for a machine's `check` hook. A scan fills the copy. Point
  * reads of the store would change which rows are cached, and so the course of a simulation. */
 #pragma once
 

@@ -11,8 +11,7 @@ err part_offline_boot(struct part *p, struct wal *lane, bool keeps_files)
 
     p->members.silent = true;
     p->options.has_lost_rows = p->options.has_lost_rows && p->checkpoint.marker.index &&
-                               (store_lost_rows(p->store) ||
-                                store_stash_state(p->store) == STASH_ROWS_RETURNED);
+                               store_is_incomplete(p->store);
     if (!MUTANT(recovery_discards_tail)) p->apply.target = raft_last(p->raft).index;
     if (keeps_files && p->files.segments) p->checkpoint.retry_at = NANOS_NEVER;
     return e;

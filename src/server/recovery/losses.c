@@ -113,7 +113,7 @@ static const char *effect_of_lost_rows(const struct planned_part *p)
     if (p->source && p->source->machine == REPLICA_REDIS)
         return ", and without each whole collection that has such a row";
     if (p->source && p->source->machine == REPLICA_BUCKET)
-        return "; only a download, and no bucket check, shows that a listed object has lost a row";
+        return ", and without each object that has such a row";
     return "";
 }
 

@@ -4,7 +4,7 @@
 #include "storage/store/kvs_walk.h"
 #include "storage/store/store_internal.h"
 
-static void add_head(const struct store *s, u32 keyspace, str key, struct store_extents *out)
+void store_add_head(const struct store *s, u32 keyspace, str key, struct store_extents *out)
 {
     struct buf next = {0};
 
@@ -28,7 +28,7 @@ err store_check_pages(struct store *s, u32 keyspace, const struct store_life *li
         if (!kvs_walk_is_dead(&w)) found += kvs_walk_value(&w).len;
     err e = kvs_walk_end(&w);
     if (!e && found < bytes) {
-        add_head(s, keyspace, life->key, incomplete);
+        store_add_head(s, keyspace, life->key, incomplete);
         extents_add(incomplete, buf_str(&from), buf_str(&to), false);
     }
     buf_done(&from);

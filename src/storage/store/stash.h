@@ -9,6 +9,11 @@ enum store_stash_state { STASH_NONE, STASH_HOLDS_ROWS, STASH_ROWS_RETURNED };
 
 enum store_stash_state store_stash_state(const struct store *s);
 
+static inline bool store_is_incomplete(const struct store *s)
+{
+    return store_lost_rows(s) || store_stash_state(s) == STASH_ROWS_RETURNED;
+}
+
 /* In place of store_erase: begin, add the log's records in order, and commit. The commit is atomic,
  * reports any earlier error, and frees the writer. */
 struct stash_writer *store_stash_begin(struct store *s);

@@ -1,6 +1,7 @@
 """Recovery from nodes whose replicas differ."""
 
 import os
+import re
 import shutil
 from functools import partial
 from pathlib import Path
@@ -281,6 +282,26 @@ def incomplete_collections(directory):
         equal(site.must("DBSIZE"), len(before) - len(changed))
 
 
+def incomplete_objects(directory):
+    objects = {f"small{number}": os.urandom(3000) for number in range(300)}
+    with RecoverySite(directory, 1) as site:
+        site.begin()
+        site.must_s3("PUT", "/files")
+        objects["large"] = os.urandom(2 << 20)
+        for name, body in objects.items():
+            site.must_s3("PUT", f"/files/{name}", body)
+        site.stop_all()
+        node = site.node(1)
+        shutil.rmtree(f"{node.dir}/wal")  # or the short log would rebuild the rows
+        damage_store(node, 0.5)
+        recover([node])
+        site.wait_ready()
+        listed = re.findall("<Key>(.*?)</Key>", site.must_s3("GET", "/files").body.decode())
+        expect(280 < len(listed) < len(objects) and "large" in listed, f"{len(listed)} are listed")
+        for name in listed:
+            expect(site.must_s3("GET", f"/files/{name}").body == objects[name], f"{name} differs")
+
+
 def lost_topic_index(directory):
     with RecoverySite(directory, 1) as site:
         site.begin()
@@ -335,6 +356,7 @@ CASES = [
     ("two corrupt replicas keep their readable rows beside a lagging third", corrupt_replicas),
     ("an intact third is chosen after two corrupt nodes have started", started_corrupt_replicas),
     ("a corrupt survivor that has started keeps its rows and its log", started_corrupt_survivor),
+    ("an object that has lost its content is no longer listed", incomplete_objects),
     ("a collection that has lost a page is deleted, and stops no node", incomplete_collections),
     ("the files of a topic without an index are quarantined", lost_topic_index),
     ("the plan names a copy that --empty-lost gave up", partial(late_survivor, flags=EMPTY_LOST)),
