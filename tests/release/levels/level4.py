@@ -5,7 +5,8 @@ import json
 import os
 import tempfile
 
-from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
+from lib.commands import read_table
 from lib.released import LEVEL_3, released_binary
 from lib.report import expect, wait_until
 
@@ -49,6 +50,46 @@ def check_backup(directory):
         old.quorate("restore", backup, "--accept-risk")
         with old.node(1).client() as client:
             expect(client.call("HGET", "key", "field") == b"value", "the release lacks the key")
+
+
+# Stores what a script can learn about the command ARGV, with each number of arguments.
+PROBE = """local words, seen = {unpack(ARGV)}, {}
+for i = 1, 8 do
+    local reply = redis.pcall(unpack(words))
+    local _, allowed = pcall(redis.acl_check_cmd, unpack(words))
+    seen[i] = {type(reply) == 'table' and reply.err, allowed}
+    words[#words + 1] = '0'
+end
+redis.call('HSET', 'mine', table.concat(ARGV, ' '), cjson.encode(seen))"""
+
+
+def check_replay(directory):
+    """The release has logged scripts that name today's commands, and verbs that are refused now."""
+    def state():
+        with old.node(1).client() as client:
+            return {*map(repr, zip(*[iter(client.must("HGETALL", "mine"))] * 2, strict=True)),
+                    repr([row[0] for row in client.must("Q.FEED", "SUBSCRIPTIONS")]),
+                    repr(client.must("FUNCTION", "DUMP"))}
+
+    with old_and_new(directory) as (old, new):
+        with new.node(1).client() as client:
+            names = list(read_table(client))
+        with old.node(1).client() as client:
+            client.must("Q.FEED", "SUBSCRIBE", "s", "theirs")
+            client.must("FUNCTION", "LOAD",
+                        "#!lua name=saga\nredis.register_function('f', function() end)")
+            client.must("ACL", "SETUSER", "ann", "on", "nopass", "~mine", "+eval", "+hset",
+                        "+function", "+q.feed|unsubscribe")
+            client.must("AUTH", "ann", "-")
+            client.must("Q.FEED", "UNSUBSCRIBE", "s")
+            client.must("FUNCTION", "FLUSH")
+            client.pipeline([("EVAL", PROBE, 0, *name.split("|")) for name in names])
+        before = state()
+        expect(len(before) > len(names), "the scripts have failed")
+        old.kill_all()
+        old.binary = binary()
+        old.start()
+        expect(not (changed := state() - before), f"the replay has changed {changed}")
 
 
 def check_links(directory):

@@ -255,6 +255,8 @@ def check_accepted(node):
 def body(suite):
     with suite.case("release 8547c5c2 restores a new cluster's backup that has no newer format"):
         level4.check_backup(suite.dir)
+    with suite.case("a replay of the log of release 8547c5c2 gives the same data"):
+        level4.check_replay(suite.dir)
     with suite.case("a mirror may be at a higher level than its source, but cannot switch there"):
         level4.check_links(suite.dir)
     old = released_binary(LEVEL_2)

@@ -186,6 +186,8 @@ static const struct redis_command *find(const struct host *h, const str *argv, u
     const struct redis_command *cmd = command_by_rules(command_of(&kv_commands, argv, argc),
                                                        old_rules);
 
+    /* A script can store an error's text, and no entry tells level 3 from a later level. */
+    if (cmd && cmd->level > 3) return NULL;
     for (size_t i = 0; !cmd && i < ARRAY_LEN(locals); i++)
         if (str_is_word(argv[0], locals[i].name)) cmd = command_by_rules(&locals[i], old_rules);
     for (size_t i = 0; !cmd && i < ARRAY_LEN(refused); i++)
@@ -267,6 +269,7 @@ static bool may(void *context, const str *argv, u32 argc)
     const struct host *h = context;
     const struct redis_command *cmd = find(h, argv, argc);
 
+    if (cmd && cmd->run == cmd_q_feed_ack && argc > 4) return true; /* a wrong arity at level 3 */
     return !cmd || !command_takes_by_rules(cmd, argc, h->caller->view->old_rules) ||
            !why_not_he(h->caller, cmd, argv, argc);
 }
