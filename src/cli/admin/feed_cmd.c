@@ -242,16 +242,37 @@ static bool backfill_some(struct feed_reader *f)
     return true;
 }
 
+/* After a gap, and at a node of a release without ONGAP, the fetch begins at the acknowledged position. */
+static bool ask_fetch(struct feed_reader *f)
+{
+    const str checked[] = {STR("Q.FEED"),    STR("FETCH"), str_of(f->subscription),
+                           str_of(f->place), STR("ONGAP"), STR("FAIL"),
+                           STR("BLOCK"),     STR("1000")};
+    const str plain[] = {STR("0"), STR("BLOCK"), STR("1000")};
+    bool blocks = !f->ends && !f->backfills;
+
+    if (f->place[0] != '$') {
+        if (!ask(f, checked, blocks ? 8 : 6)) return false;
+        if (str_begins(call_reply(f->call), STR("-" KV_FETCH_HAS_GAP)))
+            (void)fprintf(stderr,
+                          "warning: another client has moved the subscription, so the output may "
+                          "lack changes after %s\n",
+                          f->place);
+        else if (!str_begins(call_reply(f->call), STR("-ERR syntax error")))
+            return !error_of(f) || refused(f);
+    }
+    return ask_feed(f, "FETCH", plain, blocks ? 3 : 1);
+}
+
 /* The changes are acknowledged after they are written, so a crash between the two repeats them. */
 static bool fetch_some(struct feed_reader *f, bool *more)
 {
-    const str fetch[] = {STR("0"), STR("BLOCK"), STR("1000")};
     struct buf lines = {0};
     struct record record;
     str rest, place = {0};
     i64 count = 0;
 
-    if (!ask_feed(f, "FETCH", fetch, f->ends || f->backfills ? 1 : 3)) return false;
+    if (!ask_fetch(f)) return false;
     bool ok = resp_take_number(call_reply(f->call), '*', &count, &rest) &&
               take_text(&rest, &place) && resp_take_number(rest, '*', &count, &rest);
     *more = count > 0;

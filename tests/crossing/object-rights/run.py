@@ -3,12 +3,13 @@
 import contextlib
 import os
 import re
+import subprocess
 import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from crossing.test_definition_kinds import RECIPES, ROWS
-from lib.cluster import ROOT
+from lib.cluster import ROOT, binary
 from lib.commands import read_table, select
 from lib.recipes import Site
 from lib.report import expect, run, wait_until
@@ -26,6 +27,7 @@ USERS = {
     "divided": "+@all -acl ~mine:* (+ping ~*) (+@all ~* from=192.0.2.1/32) (+@all ~* keyspace=z*)",
     "subscriber": "+select +q.feed %R~theirs:*",
     "reader": "+select +q.feed %R~*",
+    "partial": "+select +q.feed %R~theirs:a*",
     "by-role": "+q.feed +q.link|hello role=reader",
 }
 REFUSED_USERS = {DATA: ("neighbour", "application", "divided"), COMMAND: ("application",),
@@ -160,6 +162,22 @@ def subscriptions_of_links_and_consumers(site):
                 expect("belong" in str(reply), f"{verb} {name}: {reply}")
 
 
+def gap_in_the_feed_command(site):
+    """The large value fills the pipe, so the command waits between two fetches."""
+    keyspace = site.add_keyspace()
+    site.must(keyspace, "Q.FEED SUBSCRIBE s k")
+    site.must(keyspace, f"SET k {'v' * 200_000}")
+    words = [binary(), "feed", keyspace, "subscription=s", "until=now", "--node",
+             f"127.0.0.1:{site.node(1).admin_port}"]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          pipesize=4096) as feed:
+        feed.stdout.read(1)
+        for call in "SET k-missed 1", "Q.FEED ACK s 9000000000000000000-0-0", "SET k-later 1":
+            site.must(keyspace, call)
+        lines, errors = feed.communicate()
+    expect(b"may lack changes" in errors and b"k-later" in lines and not feed.returncode, errors)
+
+
 def keys_from_a_role(site):
     with connect(site, "by-role", site.add_keyspace()) as client:
         for call in "SUBSCRIBE s k", "BACKFILL s 1", "FETCH s 0", "ACK s 0", "UNSUBSCRIBE s":
@@ -244,6 +262,7 @@ CASES = [
     ("a reader of a prefix uses its subscription, and is told of a gap", own_subscription),
     ("no other reader moves the subscription of a link or a consumer",
      subscriptions_of_links_and_consumers),
+    ("quorate feed warns of a gap", gap_in_the_feed_command),
     ("a role gives the keys of a subscription or a link", keys_from_a_role),
     ("a verb spares a subscription that takes the name meanwhile", name_with_a_new_prefix),
     ("no other reader takes the backlog of a restored consumer", restored_consumer),
