@@ -272,8 +272,20 @@ static bool pattern_covers_prefix(str pattern, str prefix)
     return at > literal_end && at == pattern.len;
 }
 
+static bool pattern_overlaps_prefix(str pattern, str prefix)
+{
+    for (size_t at = 0, matched = 0; matched < prefix.len; at++, matched++) {
+        if (at == pattern.len) return false;
+        if (pattern.at[at] == '*' || pattern.at[at] == '?' || pattern.at[at] == '[') break;
+        at += pattern.at[at] == '\\' && at + 1 < pattern.len;
+        if (pattern.at[at] != prefix.at[matched]) return false;
+    }
+    return true;
+}
+
 static bool pattern_allows(str pattern, const struct auth_key *key)
 {
+    if (key->access & AUTH_PART_OF_PREFIX) return pattern_overlaps_prefix(pattern, key->name);
     if (key->access & AUTH_PREFIX) return pattern_covers_prefix(pattern, key->name);
     return key->access & AUTH_ANY_KEY ? str_equal(pattern, STR("*"))
                                       : glob_match(pattern, key->name);

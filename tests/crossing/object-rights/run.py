@@ -162,6 +162,19 @@ def subscriptions_of_links_and_consumers(site):
                 expect("belong" in str(reply), f"{verb} {name}: {reply}")
 
 
+def activity_of_a_subscription(site):
+    keyspace, fetch = site.add_keyspace(), ("Q.FEED", "FETCH", "s", 0)
+    site.must(keyspace, "Q.FEED SUBSCRIBE s theirs:")
+    with connect(site, "neighbour", keyspace) as other:
+        session = other.must("Q.SESSION", "OPEN")
+        for words in (fetch, (*fetch, "BLOCK", 0), ("AT", "quorum", *fetch),
+                      ("Q.SESSION", "CALL", session, 1, *fetch)):
+            expect(is_refusal(reply := other.call(*words)), f"{words}: {reply}")
+    site.must(keyspace, "SET theirs:a 1")
+    with connect(site, "partial", keyspace) as client:
+        expect(len(client.must(*fetch)[1]) == 1, "a reader of each changed key gets no change")
+
+
 def gap_in_the_feed_command(site):
     """The large value fills the pipe, so the command waits between two fetches."""
     keyspace = site.add_keyspace()
@@ -262,6 +275,7 @@ CASES = [
     ("a reader of a prefix uses its subscription, and is told of a gap", own_subscription),
     ("no other reader moves the subscription of a link or a consumer",
      subscriptions_of_links_and_consumers),
+    ("a fetch shows no activity of foreign keys", activity_of_a_subscription),
     ("quorate feed warns of a gap", gap_in_the_feed_command),
     ("a role gives the keys of a subscription or a link", keys_from_a_role),
     ("a verb spares a subscription that takes the name meanwhile", name_with_a_new_prefix),

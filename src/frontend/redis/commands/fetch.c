@@ -145,11 +145,13 @@ static void ask_for_barrier(struct slot *s, const struct gateway_reply *woken)
     static const struct gather_rule rule = {"q.feed|fetch", GATEWAY_READ, redis_take_barrier, NULL,
                                             NULL};
     const str argv[] = {STR("q.feed"), STR("barrier"), buf_str(&s->bytes)};
+    const struct fetch *f = s->state;
 
     (void)woken;
     if (refuse_if_dropped(s)) return;
     s->finish = on_barrier;
-    redis_gather(s, &rule, entry_of(s, argv, ARRAY_LEN(argv)));
+    redis_gather(s, &rule,
+                 redis_rights_carry(s->client, f->command, entry_of(s, argv, ARRAY_LEN(argv))));
 }
 
 /* A partition that has a change answers with the number of the subject; the others time out. */

@@ -25,10 +25,10 @@ static bool is_name(str name)
 static bool is_parked(str name) { return str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX)); }
 
 /* False: the error is written. */
-static bool may_change(struct kv_call *c, const struct feed_subscription *s)
+static bool may_read(struct kv_call *c, const struct feed_subscription *s, u8 extent)
 {
     if (!s || !c->asker ||
-        auth_may_see(c->asker, (str){0}, &(struct auth_key){s->prefix, AUTH_READ | AUTH_PREFIX}))
+        auth_may_see(c->asker, (str){0}, &(struct auth_key){s->prefix, AUTH_READ | extent}))
         return true;
     resp_error(&c->w, "NOPERM this user may not read all keys of the subscription");
     return false;
@@ -159,7 +159,7 @@ void cmd_q_feed_unsubscribe(struct kv_call *c)
 {
     struct feed_subscription *s = subscription_find(c->machine, c->argv[2]);
 
-    if (!may_change(c, s)) return;
+    if (!may_read(c, s, AUTH_PREFIX)) return;
     if (s) subscription_end(c->machine, s);
     kv_reply_ok(c);
 }
@@ -168,14 +168,14 @@ void cmd_q_feed_unsubscribe(struct kv_call *c)
 
 void cmd_q_feed_ack(struct kv_call *c)
 {
-    struct feed_subscription *s = kv_get_subscription(c);
-    struct change_place place;
-
-    if (!s || !may_change(c, s) || !kv_read_position(c->argv[3], &place, &c->w)) return;
     if (c->argc > 5 || (c->argc == 5 && !str_is_word(c->argv[4], "committed"))) {
         resp_error(&c->w, "ERR wrong number of arguments for 'q.feed|ack' command");
         return;
     }
+    struct feed_subscription *s = kv_get_subscription(c);
+    struct change_place place;
+
+    if (!s || !may_read(c, s, AUTH_PREFIX) || !kv_read_position(c->argv[3], &place, &c->w)) return;
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
     if (change_place_compare(&place, &end) > 0) place = end;
     subscription_acknowledge(s, place);
@@ -183,11 +183,13 @@ void cmd_q_feed_ack(struct kv_call *c)
     kv_reply_ok(c);
 }
 
+/* Only the barrier that begins a Q.FEED FETCH has rights. That fetch then checks each key. */
 void cmd_q_feed_barrier(struct kv_call *c)
 {
     struct feed_subscription *s = kv_get_subscription(c);
 
-    if (s) reply_position(&c->w, subscription_pending_end(s));
+    if (s && may_read(c, s, AUTH_PART_OF_PREFIX))
+        reply_position(&c->w, subscription_pending_end(s));
 }
 
 static void reply_subscription(struct resp_writer *w, struct feed_subscription *s)
@@ -342,7 +344,7 @@ void cmd_q_feed_backfill(struct kv_call *c)
     bool restarts = c->argc == 5 && str_is_word(c->argv[4], "restart");
     i64 number;
 
-    if (!s || !may_change(c, s) || !kv_get_i64(c, c->argv[3], &number)) return;
+    if (!s || !may_read(c, s, AUTH_PREFIX) || !kv_get_i64(c, c->argv[3], &number)) return;
     if (number < 1 || number > UINT32_MAX || c->argc != 4u + restarts) {
         kv_reply_syntax_error(c);
         return;
