@@ -175,6 +175,25 @@ def activity_of_a_subscription(site):
         expect(len(client.must(*fetch)[1]) == 1, "a reader of each changed key gets no change")
 
 
+def acknowledgement_during_a_fetch(site):
+    """The acknowledgement reaches the partitions at different times."""
+    keyspace, keys = site.add_keyspace("partitions=hash:8"), [f"k{i}" for i in range(40)]
+    with connect(site, "owner", keyspace) as link, connect(site, "owner", keyspace) as other:
+        link.must("Q.FEED", "SUBSCRIBE", "link:1", "")
+        for _ in range(20):
+            link.must("SET", "first", 1)
+            position, seen = link.must("Q.FEED", "FETCH", "link:1", 0)[0], []
+            link.pipeline([("SET", key, 1) for key in keys])
+            other.send("Q.FEED", "ACK", "link:1", other.must("Q.FEED", "BARRIER", "link:1"))
+            while not has_error(reply := link.call("Q.FEED", "FETCH", "link:1", position)) \
+                    and reply[1]:
+                position = reply[0]
+                seen += reply[1]
+            other.receive()
+            reply = link.call("Q.FEED", "FETCH", "link:1", position)
+            expect(len(seen) == len(keys) or "TOOLATE" in reply, f"{len(seen)} changes and no gap")
+
+
 def gap_in_the_feed_command(site):
     """The large value fills the pipe, so the command waits between two fetches."""
     keyspace = site.add_keyspace()
@@ -276,6 +295,8 @@ CASES = [
     ("no other reader moves the subscription of a link or a consumer",
      subscriptions_of_links_and_consumers),
     ("a fetch shows no activity of foreign keys", activity_of_a_subscription),
+    ("a link is told of an acknowledgement that overlaps its fetch",
+     acknowledgement_during_a_fetch),
     ("quorate feed warns of a gap", gap_in_the_feed_command),
     ("a role gives the keys of a subscription or a link", keys_from_a_role),
     ("a verb spares a subscription that takes the name meanwhile", name_with_a_new_prefix),
