@@ -1,10 +1,11 @@
 /* See sagas_door.h. A partition is asked one thing at a time: is something due? If so, the function that does it runs, a write. Without
- * sagas nothing is written, and where no functions are loaded nothing is asked. */
+ * sagas nothing is written, and without the library `saga` nothing is asked. */
 #include "feature/sagas/sagas_door.h"
 
 #include "base/mem.h"
 #include "model/core/core.h"
 #include "model/core/hidden.h"
+#include "model/kv/redis/libraries.h"
 #include "model/kv/redis/machine.h"
 #include "model/saga/saga.h"
 #include "server/map/map.h"
@@ -147,11 +148,12 @@ static void run_task(struct task *task)
     task_send(task, GATEWAY_READ, saga_entry(GATEWAY_READ, words, 2), on_due);
 }
 
+/* Any user may give the functions of another library the same names. */
 static bool may_have_sagas(void *context, u64 partition, const struct machine *m)
 {
     const struct kv *kv = kv_machine_kv(m);
 
-    if (!kv || !kv_has_key(kv, STR(SAGA_KEY)) || !kv_count_scripts(m).libraries) return false;
+    if (!kv || !kv_has_key(kv, STR(SAGA_KEY)) || !kv_has_library(m, STR("saga"))) return false;
     const struct core *map = map_newest(((const struct conductor *)context)->map);
     const struct core_part *p = map ? core_part(map, partition) : NULL;
     return !map || (p && !core_is_paused(core_keyspace(map, p->keyspace)));

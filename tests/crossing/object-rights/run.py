@@ -274,6 +274,21 @@ def library_of_sagas(site):
             other.must("FUNCTION", "RESTORE", genuine, "FLUSH")
 
 
+def saga_functions_of_another_library(site):
+    """The owner's library shows that the node has had time to run the neighbour's."""
+    code = """redis.register_function{function_name='saga_due', flags={'no-writes'},
+                                      callback=function() return 0 end}
+        redis.register_function('saga_turn',
+                                function() return redis.call('INCR', '{saga}:n') end)"""
+    first, second = site.add_keyspace(), site.add_keyspace()
+    for user, keyspace, name in ("neighbour", first, "other"), ("owner", second, "saga"):
+        with connect(site, user, keyspace) as client:
+            client.must("FUNCTION", "LOAD", f"#!lua name={name}\n{code}")
+    wait_until(lambda: int(site.must(second, "GET {saga}:n") or 0) > 3, "the node runs the library")
+    site.must(second, "FUNCTION FLUSH")
+    expect(not site.must(first, "GET {saga}:n"), "the neighbour's code has written a foreign key")
+
+
 def subjects_in_one_keyspace(site):
     keyspace = site.add_keyspace("subjects=hashtag")
     site.must(keyspace, "SET k{ann} 1")
@@ -302,6 +317,7 @@ CASES = [
     ("a verb spares a subscription that takes the name meanwhile", name_with_a_new_prefix),
     ("no other reader takes the backlog of a restored consumer", restored_consumer),
     ("a flush or restore of functions spares the sagas of other users", library_of_sagas),
+    ("the nodes run no other library with the rights of sagas", saga_functions_of_another_library),
     ("all rights in one keyspace allow an erasure and a purge", subjects_in_one_keyspace),
 ]
 

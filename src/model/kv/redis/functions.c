@@ -75,13 +75,18 @@ static void refuse_count(struct kv_call *c)
                 (int)size_min(c->argv[1].len, 128), (const char *)c->argv[1].at);
 }
 
-static str text_of_sagas(const struct kept *k)
+static str text_of(const struct kept *k, str name)
 {
     struct library l;
 
     for (u32 at = 0; library_next(k, &at, &l);)
-        if (str_equal(l.name, STR("saga"))) return l.text;
+        if (str_equal(l.name, name)) return l.text;
     return STR("");
+}
+
+bool kv_has_library(const struct machine *m, str name)
+{
+    return text_of(&kv_machine_of(m)->kept, name).len > 0;
 }
 
 /* The nodes run the library of model/saga with rights on its keys. False: the error is written. */
@@ -89,7 +94,7 @@ static bool may_replace_sagas(struct kv_call *c, str text)
 {
     const struct auth_key keys = {STR("{saga}:"), AUTH_READ | AUTH_WRITE | AUTH_PREFIX};
 
-    if (!c->asker || str_equal(text, text_of_sagas(&c->machine->kept)) ||
+    if (!c->asker || str_equal(text, text_of(&c->machine->kept, STR("saga"))) ||
         auth_may_see(c->asker, (str){0}, &keys))
         return true;
     resp_error(&c->w, "NOPERM this user may not read and write all keys of the sagas");
@@ -286,7 +291,7 @@ void cmd_function_restore(struct kv_call *c)
         kept_put(&trial, key, value);
     if (restore(c, &trial, str_from(payload.at, payload.len - RDB_FOOTER_BYTES),
                 replaces ? LIBRARY_REPLACES : LIBRARY_IS_RESTORED) &&
-        may_replace_sagas(c, text_of_sagas(&trial))) {
+        may_replace_sagas(c, text_of(&trial, STR("saga")))) {
         library_remove_all(k);
         for (u32 at = 0; kept_next(&trial, &at, STR("f"), &key, &value);) kept_put(k, key, value);
         kv_reply_ok(c);

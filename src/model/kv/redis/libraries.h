@@ -33,3 +33,6 @@ void library_remove_all(struct kept *k);
 
 str library_name_in(str text);             /* empty: the first line is invalid */
 str library_body(const struct library *l); /* what the interpreter is given */
+
+struct machine;
+bool kv_has_library(const struct machine *m, str name); /* `m` is a key-value machine */
