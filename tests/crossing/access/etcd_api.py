@@ -14,6 +14,7 @@ LEASE = 77  # it has a key of theirs
 THEIRS, NAME = {"key": b64("theirs/1")}, {"name": b64("theirs")}
 WIDER = {"key": b64("mine/"), "range_end": b64("z")}
 LEADER = {"leader": {**NAME, **THEIRS, "rev": 2}}
+THEIR_LEASE = {"name": b64("mine"), "lease": LEASE}
 PERMISSION = {"permType": "READ", **THEIRS}
 # RPC: its JSON path, what the answer must contain, and the requests.
 CALLS = {
@@ -31,10 +32,11 @@ CALLS = {
     "LeaseKeepAlive": ("lease/keepalive", DENIED, {"ID": LEASE}),
     "LeaseTimeToLive": ("lease/timetolive", DENIED, {"ID": LEASE, "keys": True}),
     "LeaseLeases": ("lease/leases", DENIED, {}),
-    "Lock": ("lock/lock", DENIED, NAME),
+    "Lock": ("lock/lock", DENIED, NAME, THEIR_LEASE),
     "Unlock": ("lock/unlock", DENIED, THEIRS),
-    "Campaign": ("election/campaign", DENIED, NAME),
-    "Proclaim": ("election/proclaim", DENIED, LEADER),
+    "Campaign": ("election/campaign", DENIED, NAME, THEIR_LEASE),
+    "Proclaim": ("election/proclaim", DENIED, LEADER,
+                 {"leader": {**THEIR_LEASE, "key": b64("mine/a"), "rev": 4}}),
     "Resign": ("election/resign", DENIED, LEADER),
     "Leader": ("election/leader", DENIED, NAME),
     "Observe": ("election/observe", DENIED, NAME),

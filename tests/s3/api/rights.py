@@ -86,6 +86,25 @@ def each_operation(cluster, s3, box):
     same(outsiders[1].list_buckets()["Buckets"], [])
 
 
+def foreign_upload(cluster, s3, box):
+    s3.put_object(Bucket=box, Key="canary", Body=b"secret")
+    theirs = upload_parts(s3, box, "canary", [b"1"])
+    other = cluster.s3(key=cluster.add_user("uploader", "+s3.get", "+s3.put", "~mine*",
+                                            f"keyspace={box}"))
+    own = upload_parts(other, box, "mine", [b"1"])
+    at = {"Bucket": box, "Key": "mine", "UploadId": theirs["UploadId"]}
+    for call, arguments in [(other.list_parts, at), (other.upload_part, at | {"PartNumber": 1}),
+                            (other.complete_multipart_upload, theirs | at),
+                            (other.abort_multipart_upload, at)]:
+        with refused("NoSuchUpload"):
+            call(**arguments)
+    with refused("AccessDenied"):
+        other.upload_part_copy(**at | {"UploadId": own["UploadId"]}, PartNumber=2,
+                               CopySource=f"{box}/canary")
+    s3.complete_multipart_upload(**theirs)
+    verify(s3, box, {"canary": b"1"})
+
+
 def link_operations(cluster, s3, box):
     """No SDK sends these. An empty LinkList that is allowed gets 400."""
     s3.put_object(Bucket=box, Key="canary", Body=b"secret")
@@ -188,6 +207,7 @@ def public(cluster, s3, box):
 
 CASES = [
     ("each operation needs its rights, and only those", each_operation),
+    ("the id of a foreign upload is useless with an allowed name", foreign_upload),
     ("the requests of a link need their rights, also in a public bucket", link_operations),
     ("a secret key is shown once, and opens only the S3 port", keys),
     ("a listing shows the prefixes under which the user may see a name", patterns),
