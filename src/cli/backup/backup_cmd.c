@@ -223,8 +223,8 @@ static bool may_copy(struct backup *b, const struct verb_call *call)
                      "backup is made and stored",
                      STR_ARG(json_get_str(j, k, "name")),
                      STR_ARG(json_get_str(j, k, "datacentres")));
-        else if ((json_get(j, k, "subjects") || json_get(j, k, "view-of-subjects")) &&
-                 !b->cut.keys && !call->accept_risk && !backup_is_left_out(&b->cut, j, k))
+        else if (json_get(j, k, "subjects") && !b->cut.keys && !call->accept_risk &&
+                 !backup_is_left_out(&b->cut, j, k))
             snprintf(b->problem, sizeof b->problem,
                      "keyspace %.*s has subjects, which cannot be erased from a plain backup: give "
                      "a master key and --keys FILE, or pass --accept-risk",

@@ -7,7 +7,6 @@
 #include "base/search.h"
 #include "frontend/admin/hidden.h"
 #include "frontend/admin/schedules.h"
-#include "model/core/flows.h"
 #include "model/core/hidden.h"
 #include "model/core/regions.h"
 #include "model/core/definitions.h"
@@ -108,8 +107,6 @@ static void put_keyspace(struct buf *out, const struct core *map, const struct c
     if (k->settings[CORE_RESIDENCY]) json_put_number(out, &first, "replicas-outside", core_replicas_outside(map, k));
     if (core_origin_of(map, k->id)) json_put_bool(out, &first, "origin", true);
     if (core_owning_link_of(map, k->id)) json_put_bool(out, &first, "linked", true);
-    if (with_row && core_view_of(map, k->id) && core_derives_from_subjects(map, core_str(&k->name)))
-        json_put_bool(out, &first, "view-of-subjects", true);
     if (with_row) admin_put_portable_row(out, &first, k);
     if (k->key.len) {
         buf_clear(&value);

@@ -149,7 +149,7 @@ def erasure(directory):
         past = "ts:{}.{:06}".format(*map(int, client.must("TIME")))
         equal(holders(home, "stranger", past), set())
         home.with_keys("backup", home.path("monday"))
-        says(home.refusal("backup", home.path("plain"), "--include", "people-view"), "plain backup")
+        home.quorate("backup", home.path("plain"), "--include", "people-view")
 
         for subject in "early", "late":
             home.quorate("subject", "erase", "people", subject)
