@@ -17,6 +17,20 @@ static bool send_guard(struct catalogue_request *r, str record, bool is_on)
     return job_send(&r->job, r->keyspace, &list);
 }
 
+static u32 count_holds(struct catalogue_request *r)
+{
+    return redis_subjects_count_holds(job_map(&r->job), r->keyspace, r->name);
+}
+
+/* Other requests may change the subject's holds meanwhile, so each request ends by making the guard
+ * agree with the map. */
+static bool update_guard(struct catalogue_request *r, str record, bool is_on)
+{
+    for (; send_guard(r, record, is_on); is_on = !is_on)
+        if (is_on == (count_holds(r) > 0)) return true;
+    return false;
+}
+
 /* `epoch` stays 0 if the hold does not exist. */
 static bool find_hold(struct catalogue_request *r, str record, struct catalogue_change *out)
 {
@@ -44,7 +58,7 @@ static bool serve_hold(struct catalogue_request *r)
     struct catalogue_change hold;
 
     return find_hold(r, subject_name_str(&record), &hold) && catalogue_propose(&r->job, &hold) &&
-           send_guard(r, hold.text, true);
+           update_guard(r, hold.text, true);
 }
 
 static bool serve_release(struct catalogue_request *r)
@@ -55,8 +69,8 @@ static bool serve_release(struct catalogue_request *r)
     if (!find_hold(r, subject_name_str(&record), &hold)) return false;
     if (!hold.epoch) return job_fail(&r->job, "ERR there is no such legal hold");
     hold.removes = true;
-    bool has_others = redis_subjects_count_holds(job_map(&r->job), r->keyspace, r->name) > 1;
-    return send_guard(r, hold.text, has_others) && catalogue_propose(&r->job, &hold);
+    return send_guard(r, hold.text, count_holds(r) > 1) && catalogue_propose(&r->job, &hold) &&
+           update_guard(r, hold.text, count_holds(r) > 0);
 }
 
 static bool serve_list(struct catalogue_request *r)

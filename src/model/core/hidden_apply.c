@@ -1,6 +1,7 @@
 /* Drops, and the command HIDDEN: see hidden.h. */
 #include "base/mutant.h"
 #include "model/core/core_internal.h"
+#include "model/core/definitions.h"
 #include "model/core/topics_internal.h"
 
 #include <stdio.h>
@@ -101,6 +102,17 @@ static void erase(struct core_call *call, struct core_keyspace *k)
                     STR_ARG(core_str(&k->name)));
     else if (k->hidden || may_drop(call, k))
         erase_data_and_key(call, k);
+}
+
+static void erase_keys(struct core_call *call)
+{
+    const struct core_keyspace *k = core_keyspace_named(call->core, call->cmd->name);
+
+    if (k && core_has_definition(call->core, k->id, CORE_HOLD))
+        core_refuse(call, CORE_UNSAFE, "keyspace %.*s %s", STR_ARG(core_str(&k->name)),
+                    core_kind(CORE_HOLD)->drop.refusal);
+    else
+        core_erase_keys(call, call->cmd->name, 0);
 }
 
 /* A row with a backup key stays, so that the keys file continues to list the subjects' keys. */
@@ -351,7 +363,7 @@ void core_do_hidden(struct core_call *call)
         cmd->kind >= CORE_HIDDEN_ACTIONS_END)
         core_refuse(call, CORE_INVALID, "malformed command");
     else if (cmd->kind == CORE_HIDDEN_ERASE_KEYS)
-        core_erase_keys(call, cmd->name, 0);
+        erase_keys(call);
     else if (cmd->kind == CORE_HIDDEN_REWRAP)
         core_rewrap_kept_key(call);
     else if (!k || (is_internal && cmd->kind != CORE_HIDDEN_INHERIT))
