@@ -310,8 +310,8 @@ static bool record_caller(struct catalogue_request *r, const struct link_hello *
 
     if (core_is_merge_link(hello->mode->kind)) return true;
     hex_write(hello->caller.cluster.bytes, sizeof hello->caller.cluster.bytes, cluster);
-    (void)snprintf(label, sizeof label, COPY_EXTERNAL "cluster/%.*s/%u", (int)sizeof cluster,
-                   cluster, hello->caller.keyspace);
+    (void)snprintf(label, sizeof label, COPY_OF_LINK "%.*s/%u", (int)sizeof cluster, cluster,
+                   hello->caller.keyspace);
     (void)snprintf(cause, sizeof cause, "a link with mode=%s", hello->mode->name);
     return catalogue_record_copy(&r->job, r->keyspace, label, cause);
 }

@@ -161,12 +161,16 @@ void core_remove_definition(struct core_call *call, u64 id)
 
 void core_drop_definitions_of(struct core_call *call, u32 keyspace)
 {
+    const struct core_keyspace *k = core_keyspace(call->core, keyspace);
     u32 count;
 
-    core_record_copies(call, core_keyspace(call->core, keyspace), NULL);
-    for (const struct core_definition *const *all;
-         (all = core_definitions(call->core, keyspace, &count));)
-        core_remove_definition(call, all[count - 1]->id);
+    core_record_copies(call, k, NULL);
+    (void)core_definitions(call->core, keyspace, &count);
+    for (u32 i = count; i-- > 0;) {
+        const struct core_definition *d = core_definitions(call->core, keyspace, &count)[i];
+        if (d->kind != CORE_COPY || !core_keeps_copy_records(k))
+            core_remove_definition(call, d->id);
+    }
 }
 
 /* The partitions of a bucket can refuse the requests of older maps by the bucket's epoch. */
@@ -332,7 +336,7 @@ static struct core_definition *add(struct core_call *call, u32 keyspace, u8 kind
 void core_add_copy_record(struct core_call *call, u32 keyspace, str label, str cause)
 {
     if (!label.len || !core_lacks_copy_record(call->core, keyspace, label)) return;
-    if (count_copy_records(call->core, keyspace) >= COPY_RECORDS_MAX) label = STR(COPY_OVERFLOW);
+    if (!core_has_room_for_copy(call->core, keyspace, label)) label = STR(COPY_OVERFLOW);
     struct core_definition *d = add(call, keyspace, CORE_COPY, label);
     d->text = str_copy(str_from(cause.at, size_min(cause.len, CORE_TEXT_BYTES_MAX)));
     core_save_definition(call, d);

@@ -1,6 +1,7 @@
 /* See flows.h. */
 #include "model/core/flows.h"
 
+#include "base/bytes.h"
 #include "base/mutant.h"
 #include "model/core/consumer_flows.h"
 #include "model/core/core_internal.h"
@@ -86,15 +87,21 @@ static struct core_flows all_defined(const struct core *c)
     return flows;
 }
 
-/* The flows out of `k` that no definition describes. */
-static void add_implied(struct core_flows *out, const struct core *c, const struct core_keyspace *k)
+/* The flows out of `k` that no definition describes. All topics lead to the same dead-letter topics,
+ * so only the first topic of a walk gets those flows. */
+static void add_implied(struct core_flows *out, const struct core *c, const struct core_keyspace *k,
+                        bool *has_seen_topic)
 {
     struct core_text from = core_public_label(k);
+    u64 lineage = core_keyspace_lineage(c, k);
+    bool is_first_topic = core_is_topic(k) && !*has_seen_topic;
 
+    *has_seen_topic |= is_first_topic;
     for (u32 i = 0; i < c->keyspace_count; i++) {
         const struct core_keyspace *other = c->keyspaces[i];
-        bool is_restored = core_keyspace_lineage(c, other) == core_keyspace_lineage(c, k);
-        bool takes_dead_letters = core_is_topic(k) && core_is_topic(other) &&
+        bool is_restored = (k->lineage || other->lineage) &&
+                           core_keyspace_lineage(c, other) == lineage;
+        bool takes_dead_letters = is_first_topic && core_is_topic(other) &&
                                   core_topic_setting(c, other, CORE_TOPIC_DEAD_LETTER_ENABLE);
         if ((is_restored || takes_dead_letters) && !core_has_public_label(other, core_str(&from)))
             add(out, (struct core_flow){from, core_public_label(other),
@@ -127,6 +134,7 @@ struct core_flows core_flows_from(const struct core *c, const struct core_keyspa
 {
     struct core_flows defined = all_defined(c), found = {0};
     struct places reached = {0};
+    bool has_seen_topic = false;
 
     visit(&reached, core_public_label(k));
     for (u32 at = 0, next = 0; at < reached.count; at++) {
@@ -134,7 +142,7 @@ struct core_flows core_flows_from(const struct core *c, const struct core_keyspa
             if (is_same(&defined.all[i].from, &reached.all[at])) add(&found, defined.all[i]);
         for (u32 i = 0; i < c->keyspace_count; i++)
             if (core_has_public_label(c->keyspaces[i], core_str(&reached.all[at])))
-                add_implied(&found, c, c->keyspaces[i]);
+                add_implied(&found, c, c->keyspaces[i], &has_seen_topic);
         for (; next < found.count && !MUTANT(flows_end_after_one_step); next++)
             visit(&reached, found.all[next].to);
     }
@@ -154,6 +162,17 @@ static struct places upstream_of(const struct core_flows *defined, struct core_t
             if (is_same(&defined->all[i].to, &reached.all[at]))
                 visit(&reached, defined->all[i].from);
     return reached;
+}
+
+struct core_flows core_flows_into(const struct core_flows *flows, const struct core_keyspace *k)
+{
+    struct places sources = upstream_of(flows, core_public_label(k));
+    struct core_flows found = {0};
+
+    for (u32 i = 0; i < flows->count; i++)
+        if (contains(&sources, flows->all[i].to)) add(&found, flows->all[i]);
+    mem_free(sources.all);
+    return found;
 }
 
 bool core_derives_from_subjects(const struct core *c, str name)
@@ -178,18 +197,44 @@ static bool has_copy_records(const struct core *c)
     return c->cluster.version >= core_kind(CORE_COPY)->level && !MUTANT(copies_are_not_recorded);
 }
 
+bool core_has_room_for_copy(const struct core *c, u32 keyspace, str label)
+{
+    u32 count, records = 0;
+    const struct core_definition *const *all = core_definitions(c, keyspace, &count);
+    bool is_link = str_begins(label, STR(COPY_OF_LINK));
+
+    for (u32 i = 0; i < count; i++)
+        records += all[i]->kind == CORE_COPY &&
+                   str_begins(core_str(&all[i]->name), STR(COPY_OF_LINK)) == is_link;
+    return records < COPY_RECORDS_MAX;
+}
+
 bool core_lacks_copy_record(const struct core *c, u32 keyspace, str label)
 {
     return has_copy_records(c) && !core_definition_named(c, keyspace, CORE_COPY, label) &&
-           !core_definition_named(c, keyspace, CORE_COPY, STR(COPY_OVERFLOW));
+           (core_has_room_for_copy(c, keyspace, label) ||
+            !core_definition_named(c, keyspace, CORE_COPY, STR(COPY_OVERFLOW)));
 }
 
-static void record_upstream(struct core_call *call, const struct core_flows *defined,
-                            const struct core_flow *flow, const struct core_keyspace *deleted)
+/* `ids` gets a u32 for each keyspace whose data reaches the place `label`. */
+static void find_upstream(const struct core *c, const struct core_flows *defined,
+                          struct core_text label, const struct core_keyspace *deleted,
+                          struct buf *ids)
 {
-    const struct core *c = call->core;
+    struct places sources = upstream_of(defined, label);
+
+    buf_clear(ids);
+    for (u32 i = 0; i < c->keyspace_count; i++) {
+        const struct core_keyspace *k = c->keyspaces[i];
+        if (k != deleted && k->hidden < CORE_RETIRING && contains(&sources, core_public_label(k)))
+            buf_append_u32(ids, k->id);
+    }
+    mem_free(sources.all);
+}
+
+static void record_flow(struct core_call *call, const struct core_flow *flow, str keyspace_ids)
+{
     const struct core_definition *d = flow->definition;
-    struct places sources = upstream_of(defined, flow->from);
     struct buf cause = {0};
 
     if (!d)
@@ -199,13 +244,9 @@ static void record_upstream(struct core_call *call, const struct core_flows *def
     else
         buf_printf(&cause, "the dropped %s %.*s", core_kind(d->kind)->noun,
                    STR_ARG(core_str(&d->name)));
-    for (u32 i = 0; i < c->keyspace_count; i++) {
-        const struct core_keyspace *k = c->keyspaces[i];
-        if (k != deleted && k->hidden < CORE_RETIRING && contains(&sources, core_public_label(k)))
-            core_add_copy_record(call, k->id, core_str(&flow->to), buf_str(&cause));
-    }
+    for (struct reader r = reader_of(keyspace_ids); reader_left(&r);)
+        core_add_copy_record(call, reader_u32(&r), core_str(&flow->to), buf_str(&cause));
     buf_done(&cause);
-    mem_free(sources.all);
 }
 
 /* A restore has replaced the keyspace, and has brought the definition back. */
@@ -225,11 +266,17 @@ static bool is_of_cursor(const struct core_flow *flow)
            str_begins(core_str(&flow->to), STR(COPY_DEAD_LETTERS));
 }
 
+bool core_keeps_copy_records(const struct core_keyspace *k)
+{
+    return k->settings[CORE_SUBJECTS] && k->hidden == CORE_DROPPED && k->key.len;
+}
+
 void core_record_copies(struct core_call *call, const struct core_keyspace *k,
                         const struct core_definition *ending)
 {
     const struct core *c = call->core;
     struct core_flows ended = {0}, defined = {0};
+    struct buf upstream = {0};
     u32 count;
 
     if (!has_copy_records(c) || !c->definition_count) return;
@@ -237,11 +284,16 @@ void core_record_copies(struct core_call *call, const struct core_keyspace *k,
     for (u32 i = 0; i < count; i++)
         if (ending ? all[i] == ending : !has_successor(c, k, all[i]))
             add_definition(&ended, c, all[i]);
-    if (!ending && !k->settings[CORE_SUBJECTS]) add_implied(&ended, c, k);
+    if (!ending && !k->settings[CORE_SUBJECTS]) add_implied(&ended, c, k, &(bool){false});
     if (ended.count) defined = all_defined(c);
-    for (u32 i = 0; i < ended.count; i++)
-        if (!is_of_cursor(&ended.all[i]))
-            record_upstream(call, &defined, &ended.all[i], ending ? NULL : k);
+    for (u32 i = 0; i < ended.count; i++) {
+        const struct core_flow *flow = &ended.all[i];
+        if (!i || !is_same(&flow->from, &flow[-1].from))
+            find_upstream(c, &defined, flow->from, ending || core_keeps_copy_records(k) ? NULL : k,
+                          &upstream);
+        if (!is_of_cursor(flow)) record_flow(call, flow, buf_str(&upstream));
+    }
+    buf_done(&upstream);
     mem_free(ended.all);
     mem_free(defined.all);
 }

@@ -10,8 +10,9 @@
 
 #define COPY_DEAD_LETTERS "dead-letters:" /* of the triggers and processors of a keyspace */
 #define COPY_EXTERNAL     "external:"     /* outside this cluster */
-#define COPY_RECORDS_MAX  256             /* of a keyspace; one more record stands for the rest */
-#define COPY_OVERFLOW     COPY_EXTERNAL "unlisted"
+#define COPY_RECORDS_MAX  256             /* of a keyspace: for links, and again for other copies */
+#define COPY_OVERFLOW     COPY_EXTERNAL "unlisted" /* stands for the rest */
+#define COPY_OF_LINK      COPY_EXTERNAL "cluster/"
 
 enum core_flow_cause {
     FLOW_OF_DEFINITION,
@@ -32,6 +33,8 @@ struct core_flows { /* the caller frees `all` */
 
 /* Each flow that data of `k` can take, in breadth-first order. */
 struct core_flows core_flows_from(const struct core *c, const struct core_keyspace *k);
+/* The flows among `flows` that lead to `k`, over any number of steps. */
+struct core_flows core_flows_into(const struct core_flows *flows, const struct core_keyspace *k);
 /* Does another keyspace with subjects=hashtag flow into the keyspace of this name? */
 bool core_derives_from_subjects(const struct core *c, str name);
 
@@ -39,11 +42,15 @@ bool core_derives_from_subjects(const struct core *c, str name);
 str core_copy_holder(str label);
 /* Can and must a record of this copy be proposed for the keyspace? */
 bool core_lacks_copy_record(const struct core *c, u32 keyspace, str label);
+/* Links have a limit of their own, because their users may open any number. */
+bool core_has_room_for_copy(const struct core *c, u32 keyspace, str label);
 
 /* ---- For the metadata service ---- */
 
 struct core_call;
 
+/* Do the records outlive the data of `k`? A backup from before a copy may bring the subjects back. */
+bool core_keeps_copy_records(const struct core_keyspace *k);
 /* Before `ending` is dropped. NULL: before the data and all definitions of `k` are deleted. */
 void core_record_copies(struct core_call *call, const struct core_keyspace *k,
                         const struct core_definition *ending);
