@@ -4,10 +4,13 @@
 
 #include "base/mem.h"
 #include "model/core/core.h"
+#include "model/core/flows.h"
 #include "model/core/hidden.h"
+#include "model/core/regions.h"
 #include "model/kv/redis/libraries.h"
 #include "model/kv/redis/machine.h"
 #include "model/saga/saga.h"
+#include "server/cluster/wish.h"
 #include "server/map/map.h"
 #include "server/node/node.h"
 #include "feature/sagas/ask.h"
@@ -28,6 +31,7 @@ struct saga_task { /* of a partition that is led here, and may have sagas */
     nanos count_at;
     u64 parked;
     u32 room; /* for calls, that it was promised */
+    bool has_called;
 };
 
 struct conductor {
@@ -36,6 +40,9 @@ struct conductor {
     struct tasks *tasks;
     struct calls calls;
     u32 promised; /* of the room for calls, to partitions that are asked for some */
+    struct wishes wishes;
+    struct wish record; /* proposes a copy record, while is_recording */
+    bool is_recording;
 };
 
 static struct saga_task *saga_task_of(struct task *task)
@@ -55,6 +62,38 @@ static void give_room_back(struct task *task)
 
     c->promised -= saga_task_of(task)->room;
     saga_task_of(task)->room = 0;
+}
+
+/* ---- The copy record ---- */
+
+static void on_recorded(struct wish *w, const struct wish_answer *answer)
+{
+    (void)answer;
+    CONTAINER_OF(w, struct conductor, record)->is_recording = false;
+}
+
+/* Makes purges and residency checks name the services. A saga does not wait for the metadata service,
+ * so the task repeats the proposal until the map has the record. */
+static void record_calls(struct task *task)
+{
+    struct conductor *c = task->context;
+    const struct core *map = map_newest(c->map);
+    const struct core_part *p = map ? core_part(map, task->partition) : NULL;
+    char label[CORE_TEXT_BYTES_MAX + 1];
+
+    if (!p || !saga_task_of(task)->has_called || c->is_recording) return;
+    const struct core_keyspace *k = core_keyspace(map, p->keyspace);
+    if (!k->settings[CORE_SUBJECTS] && !core_is_confined(k)) return;
+    (void)snprintf(label, sizeof label, COPY_EXTERNAL "sagas/%.*s", STR_ARG(core_str(&k->name)));
+    if (!core_lacks_copy_record(map, k->id, str_of(label))) return;
+    c->is_recording = true;
+    c->record = (struct wish){.done = on_recorded};
+    wish_begin(&c->wishes, &c->record, node_cluster(c->calls.node),
+               &(struct core_command){.op = CORE_DEFINE,
+                                      .kind = CORE_COPY,
+                                      .keyspace = k->id,
+                                      .name = str_of(label),
+                                      .key = STR("the HTTP calls of sagas")});
 }
 
 /* ---- what a partition answers ---- */
@@ -89,6 +128,8 @@ static void on_turned(struct task *task, const struct gateway_reply *reply)
 
     task_wake_at(task, c->self->now + (pauses ? LOOK_EVERY : 0));
     give_room_back(task);
+    saga_task_of(task)->has_called |= count > 0;
+    if (count > 0) record_calls(task);
     for (; count > 0 && take_call(&rest, &call); count--) calls_begin(&c->calls, &call);
 }
 
@@ -140,6 +181,7 @@ static void run_task(struct task *task)
     const struct conductor *c = task->context;
 
     if (c->self->now >= saga_task_of(task)->count_at) {
+        record_calls(task);
         task_send(task, GATEWAY_READ, saga_entry_count_parked(), on_counted);
         return;
     }
@@ -173,6 +215,7 @@ static void *conductor_new(struct node *n, u32 kind)
     c->self = node_self(n);
     c->map = node_map(n);
     c->tasks = tasks_new(c->self, node_parts(n), &saga_task_type, c);
+    wishes_init(&c->wishes, c->self);
     calls_init(&c->calls, n, kind);
     return c;
 }
@@ -181,6 +224,7 @@ static void conductor_free(void *door)
 {
     struct conductor *c = door;
 
+    if (c->is_recording) wish_drop(&c->record);
     tasks_free(c->tasks);
     calls_done(&c->calls);
     mem_free(c);
@@ -190,6 +234,7 @@ static void conductor_flush(void *door)
 {
     struct conductor *c = door;
 
+    wishes_look(&c->wishes);
     tasks_turn(c->tasks);
     calls_turn(&c->calls);
 }
@@ -197,7 +242,8 @@ static void conductor_flush(void *door)
 static nanos conductor_deadline(const void *door)
 {
     const struct conductor *c = door;
-    return u64_min(tasks_deadline(c->tasks), calls_deadline(&c->calls));
+    return u64_min(tasks_deadline(c->tasks),
+                   u64_min(calls_deadline(&c->calls), wishes_deadline(&c->wishes)));
 }
 
 static void conductor_on_event(void *door, const struct env_event *ev)
