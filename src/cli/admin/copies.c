@@ -1,6 +1,8 @@
 /* See copies.h. */
 #include "cli/admin/copies.h"
 
+#include "base/bytes.h"
+
 #include <stdio.h>
 
 enum { TIMEOUT_MS = 10000 };
@@ -47,26 +49,58 @@ static void add_copy(const struct verb_call *call, const struct json *j, u32 ite
     out->all[out->count++] = c;
 }
 
+static bool are_all_silent(const struct json *j, u32 nodes, str silent)
+{
+    for (u32 n = 0; (n = json_each(j, nodes, n));) {
+        bool is_silent = false;
+        for (struct reader r = reader_of(silent); reader_left(&r);)
+            is_silent |= reader_u64(&r) == json_u64(j, n);
+        if (!is_silent) return false;
+    }
+    return true;
+}
+
+/* Only a replica can rule out a link without a copy record. `silent` has a u64 for each node. */
+static void add_unchecked(const struct verb_call *call, const struct json *j, str silent,
+                          struct data_copies *out)
+{
+    for (u32 all = json_get(j, 0, "possible"), c = 0; (c = json_each(j, all, c));)
+        for (u32 parts = json_get(j, c, "replicas"), p = 0; (p = json_each(j, parts, p));)
+            if (are_all_silent(j, p, silent)) add_copy(call, j, c, out);
+}
+
 bool copies_fetch(struct verb_call *call, const char *label, struct data_copies *out)
 {
     const struct json *j = &call->answer;
     struct http_answer a = {.problem = "no node has an admin address"};
     bool has_answer = false, has_old_node = false;
+    struct json last = {0};
+    struct buf silent = {0};
     char name[800], path[900];
 
-    if (!url_put(name, sizeof name, label) || !call_get(call, "/v1/nodes")) return false;
+    if (!url_put(name, sizeof name, label)) return false;
     (void)snprintf(path, sizeof path, "/v1/keyspaces/%s/copies", name);
     for (u32 nodes = json_get(j, 0, "nodes"), n = 0; (n = json_each(j, nodes, n));) {
         struct http_request q = {.method = "GET", .path = path, .timeout_ms = TIMEOUT_MS};
         struct json report = {0};
+        a.status = 0;
         if (cli_admin_place(j, n, "admin", &q.place) && cli_admin_ask(&q, &report, &a)) {
             has_answer = true;
             for (u32 all = json_get(&report, 0, "copies"), c = 0; (c = json_each(&report, all, c));)
                 add_copy(call, &report, c, out);
+            json_done(&last);
+            last = report;
+            continue;
         }
-        has_old_node |= a.status == 404;
+        if (a.status == 404)
+            has_old_node = true;
+        else
+            buf_append_u64(&silent, json_get_u64(j, n, "id"));
         json_done(&report);
     }
+    if (has_answer && silent.len) add_unchecked(call, &last, buf_str(&silent), out);
+    json_done(&last);
+    buf_done(&silent);
     if (!has_answer && has_old_node)
         (void)fprintf(stderr, "copies are not checked, because the nodes run an older release\n");
     return has_answer || has_old_node ||

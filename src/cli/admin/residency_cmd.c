@@ -86,10 +86,12 @@ static void check_copy(struct check *c, const struct data_copy *copy)
     for (u32 v = 0; v < ARRAY_LEN(verdict_names); v++)
         if (!strcmp(copy->residency, verdict_names[v])) verdict = v;
     if (!copy->residency[0] || (!verdict && !strcmp(copy->kind, "dead-letters"))) return;
-    const char *place = !verdict                          ? "within the residency"
-                        : copy->is_excepted               ? "excepted"
-                        : !strcmp(copy->kind, "external") ? "outside this cluster"
-                                                          : "not within the residency";
+    const char *place = !verdict            ? "within the residency"
+                        : copy->is_excepted ? "excepted"
+                        : !strcmp(copy->kind, "external")
+                            ? (verdict == VERDICT_BREACH ? "on a node outside"
+                                                         : "outside this cluster")
+                            : "not within the residency";
     (void)snprintf(what, sizeof what, "copy %s", copy->name);
     (void)snprintf(detail, sizeof detail, "%s, made by %s", place, copy->made_by);
     add_finding(c, what, copy->is_excepted ? VERDICT_OK : verdict, detail);
@@ -127,7 +129,7 @@ static int check_keyspace(struct verb_call *call, struct data_copies *copies)
                          "keyspace %s has no residency: set datacentres= and residency= with "
                          "quorate ks set",
                          call->words[0]);
-    if (!copies_fetch(call, call->words[0], copies) || !call_get(call, c.path)) return 1;
+    if (!copies_fetch(call, call->words[0], copies)) return 1;
     table_init(&c.table, headers, ARRAY_LEN(headers));
     buf_append_u8(&c.findings, '[');
     u32 nodes = json_get(j, 0, "nodes"), flows = json_get(j, 0, "flows");

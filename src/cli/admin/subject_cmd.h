@@ -34,6 +34,7 @@ void purge_nodes_done(struct purge_nodes *nodes);
 bool purge_ask(struct cli_redis *c, const str *words, u32 count);
 /* Has every node applied the keyspace's purge up to the mark, and cut its logs? */
 bool purge_cut_logs(struct verb_call *call, const char *keyspace, u64 mark);
+bool purge_is_complete(struct verb_call *call, const char *keyspace, u64 mark); /* on all nodes */
 
 /* ---- subject_copies.c ---- */
 

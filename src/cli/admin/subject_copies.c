@@ -13,7 +13,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { LOOK_MS = 100 };
+enum { LOOK_MS = 100, ERASURE_BYTES = SUBJECT_NAME_BYTES + 8 };
 
 struct work {
     struct verb_call *call;
@@ -98,14 +98,14 @@ static bool purge_keyspace(struct work *w)
     if (!ask(w, WORDS(STR("Q.SUBJECT"), STR("MARK"))) || !take_mark(w, &mark)) return false;
     if (w->span.complete >= w->span.mark && (u64)mark >= w->span.mark) return true;
     if (MUTANT(purge_skips_copies)) return true;
-    bool is_equal = !w->copy->verify[0] || verify_view(w);
+    /* A view that differs keeps its old mark, so that the next purge verifies the view again. */
+    if (w->copy->verify[0] && !verify_view(w)) return false;
     w->has_purged = true;
     return await(w, WORDS(STR("Q.SUBJECT"), STR("FOLLOW"), NUMBER_STR(w->span.mark))) &&
            take_mark(w, &mark) &&
            await(w, WORDS(STR("Q.SUBJECT"), STR("PURGE"), NUMBER_STR(mark))) &&
            (purge_cut_logs(w->call, w->copy->name, (u64)mark) ||
-            remains(w, "a node has not taken part")) &&
-           is_equal;
+            remains(w, "a node has not taken part"));
 }
 
 /* ---- Keyspaces with the same subjects ---- */
@@ -120,28 +120,51 @@ static bool fetch_erasures(struct work *w, struct buf *out)
     return ok || remains(w, "cannot list the erasures: %s", c.sink.problem);
 }
 
-static bool has_same_erasures(struct work *w, str erasures)
+/* Selects the erasures whose subject the keyspace may still have. An earlier purge has covered
+ * the erasures up to span.complete, but may have excepted the copy, so their keys still count. */
+static bool select_remaining(struct work *w, const char *keyspace, str erasures, struct buf *left)
 {
     struct restore_client c;
     struct buf replies = {0};
-    u32 left = 0;
-    bool ok = restore_client_open_subject_keys(&c, &w->call->place, str_of(w->copy->name));
+    bool ok = restore_client_open_subject_keys(&c, &w->call->place, str_of(keyspace));
 
     for (struct reader r = reader_of(erasures); ok && reader_left(&r);) {
         str name = reader_str(&r, SUBJECT_NAME_BYTES);
-        if (reader_u64(&r) <= w->span.complete) continue;
-        ok = restore_send_words(
-            &c.sink, 0,
-            WORDS(STR("Q.SUBJECT"), STR("REMAINS"), name, NUMBER_STR(w->span.complete)));
+        str since = reader_u64(&r) > w->span.complete ? NUMBER_STR(w->span.complete) : STR("-1");
+        ok = restore_send_words(&c.sink, 0, WORDS(STR("Q.SUBJECT"), STR("REMAINS"), name, since));
     }
     ok = ok && c.sink.flush(&c.sink, &replies);
-    for (struct reader r = reader_of(buf_str(&replies)); !r.bad && reader_left(&r);)
-        left += !str_equal(reader_str(&r, reader_u32(&r)), STR(":0\r\n"));
+    struct reader all = reader_of(erasures);
+    for (struct reader r = reader_of(buf_str(&replies)); !r.bad && reader_left(&r);) {
+        str erasure = reader_str(&all, ERASURE_BYTES);
+        if (!str_equal(reader_str(&r, reader_u32(&r)), STR(":0\r\n")))
+            buf_append_str(left, erasure);
+    }
     buf_done(&replies);
     restore_client_close(&c);
-    if (!ok) return remains(w, "cannot compare the erasures: %s", c.sink.problem);
-    return !left || remains(w, "subjects left: %u; run quorate subject erase %s SUBJECT", left,
-                            w->copy->name);
+    return ok || remains(w, "cannot compare the erasures: %s", c.sink.problem);
+}
+
+/* A subject that was written again after a complete purge has keys in the source too. */
+static bool has_same_erasures(struct work *w, str erasures)
+{
+    struct buf in_copy = {0}, in_both = {0};
+    bool ok = select_remaining(w, w->copy->name, erasures, &in_copy) &&
+              select_remaining(w, w->call->words[0], buf_str(&in_copy), &in_both);
+    size_t left = in_copy.len / ERASURE_BYTES;
+
+    for (struct reader r = reader_of(buf_str(&in_both)); reader_left(&r);) {
+        (void)reader_str(&r, SUBJECT_NAME_BYTES);
+        left -= reader_u64(&r) <= w->span.complete;
+    }
+    buf_done(&in_copy);
+    buf_done(&in_both);
+    return ok &&
+           (!left ||
+            remains(
+                w,
+                "subjects left: %zu; run quorate subject erase %s SUBJECT, and purge that keyspace",
+                left, w->copy->name));
 }
 
 static bool purge_subjects(struct work *w)
@@ -152,6 +175,20 @@ static bool purge_subjects(struct work *w)
 
     buf_done(&erasures);
     return (is_source || purge_keyspace(w)) && ok;
+}
+
+/* Below format level 4, the erasures of two keyspaces cannot be compared. */
+static bool has_own_purge(struct work *w)
+{
+    const char *name = w->copy->name;
+    i64 mark = 0;
+
+    if (!strcmp(name, w->call->words[0])) return true;
+    if (!ask(w, WORDS(STR("Q.SUBJECT"), STR("MARK"))) || !take_mark(w, &mark)) return false;
+    bool has_erasure = (u64)mark > w->span.complete || (mark && w->span.complete >= w->span.mark);
+    w->copy->is_unchecked = has_erasure && purge_is_complete(w->call, name, (u64)mark);
+    return w->copy->is_unchecked ||
+           remains(w, "erase the same subjects there, and run quorate subject purge %s", name);
 }
 
 /* ---- The others ---- */
@@ -177,6 +214,7 @@ static bool purge_copy(struct work *w)
 
     if (!strcmp(kind, "view")) return purge_keyspace(w);
     if (!strcmp(kind, "subjects")) return purge_subjects(w);
+    if (!strcmp(kind, "own-purge")) return has_own_purge(w);
     if (!strcmp(kind, "dead-letters")) return has_no_dead_letters(w);
     if (!strcmp(kind, "hidden")) return remains(w, "run quorate ks drop %s --erase", name);
     if (!strcmp(kind, "backups") && colon)
@@ -224,7 +262,10 @@ void purge_print_copies(const struct data_copies *copies, const struct verb_call
     buf_append_u8(&list, '[');
     for (u32 i = 0; i < copies->count; i++) {
         const struct data_copy *c = &copies->all[i];
-        const char *verdict = !c->problem[0] ? "clear" : c->is_excepted ? "excepted" : "remains";
+        const char *verdict = c->is_unchecked  ? "unchecked"
+                              : !c->problem[0] ? "clear"
+                              : c->is_excepted ? "excepted"
+                                               : "remains";
         const char *const cells[] = {c->name, c->made_by, verdict, c->problem};
         bool first = true;
         json_begin_element(&list);

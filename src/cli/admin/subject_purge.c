@@ -62,6 +62,14 @@ static bool is_complete(const struct purge_nodes *nodes, u64 mark)
     return !nodes->leaves_copy;
 }
 
+static str why_incomplete(const struct purge_nodes *nodes, u64 mark)
+{
+    for (u32 i = 0; i < nodes->count; i++)
+        if (!has_reached(&nodes->all[i], "purged-mark", mark))
+            return STR("in a purge that another node missed");
+    return STR("in a purge that another node missed, or that left a copy");
+}
+
 bool purge_nodes_print(const struct purge_nodes *nodes, const struct verb_call *call, u64 mark)
 {
     static const char *const headers[] = {"NODE", "PURGED", "REMARK"};
@@ -73,7 +81,7 @@ bool purge_nodes_print(const struct purge_nodes *nodes, const struct verb_call *
     for (const struct purge_node *n = nodes->all; n < nodes->all + nodes->count; n++) {
         bool is_purged = has_reached(n, "purged-mark", mark), first = true;
         str remark = is_purged && !has_reached(n, "complete-mark", mark)
-                         ? STR("in a purge that another node missed, or that left a copy")
+                         ? why_incomplete(nodes, mark)
                          : str_of(n->problem);
         json_begin_element(&list);
         json_put_number(&list, &first, "node", n->id);
@@ -143,6 +151,15 @@ static bool run_round(struct purge_nodes *nodes, const struct round *r)
     for (u32 i = 0; i < nodes->count; i++) has_all &= !nodes->all[i].problem[0];
     mem_free(beginnings);
     return has_all;
+}
+
+bool purge_is_complete(struct verb_call *call, const char *keyspace, u64 mark)
+{
+    struct purge_nodes nodes;
+    bool ok = purge_nodes_ask(&nodes, call, keyspace) && is_complete(&nodes, mark);
+
+    purge_nodes_done(&nodes);
+    return ok;
 }
 
 bool purge_cut_logs(struct verb_call *call, const char *keyspace, u64 mark)
@@ -243,7 +260,7 @@ static bool purge(struct verb_call *call, struct purge_nodes *nodes, struct data
     bool is_due = !is_complete(nodes, mark);
     struct purge_span span = {.mark = mark};
 
-    if (!copies_fetch(call, call->words[0], copies)) return false;
+    if (!call_get(call, "/v1/nodes") || !copies_fetch(call, call->words[0], copies)) return false;
     if (is_due && (!can_purge(nodes, call) || !has_no_hidden_copy(call) ||
                    !has_no_dropped_reader(call, copies) || !purge_partitions(call, mark)))
         return false;

@@ -6,8 +6,11 @@
 #include "model/consumer/definition.h"
 #include "model/core/flows.h"
 #include "model/core/hidden.h"
+#include "model/core/regions.h"
 #include "model/core/residency.h"
+#include "model/core/topics.h"
 #include "model/kv/redis/subscription_commands.h"
+#include "server/node/audit_data.h"
 #include "server/stored/stored.h"
 
 struct report {
@@ -16,6 +19,7 @@ struct report {
     const struct core_keyspace *source;
     struct core_flows flows;
     struct buf *out;
+    struct buf *possible; /* copies that only the replicas of a keyspace can rule out */
 };
 
 struct copy {
@@ -23,21 +27,36 @@ struct copy {
     str name, cause;
     const char *residency; /* NULL: a residency does not cover the copy */
     str view_to_verify;
+    const struct core_keyspace *checked_by; /* of a possible copy */
 };
+
+static void put_replicas(struct buf *out, const struct core_keyspace *k)
+{
+    buf_append_text(out, ",\"replicas\":[");
+    for (u32 i = 0; i < k->part_count; i++) {
+        buf_append_text(out, i ? ",[" : "[");
+        for (u32 m = 0; m < k->parts[i]->member_count; m++)
+            buf_printf(out, "%s%u", m ? "," : "", k->parts[i]->members[m].node);
+        buf_append_u8(out, ']');
+    }
+    buf_append_u8(out, ']');
+}
 
 static void put_copy(const struct report *r, struct copy c)
 {
+    struct buf *out = c.checked_by ? r->possible : r->out;
     struct buf name = {0};
     bool first = true;
 
     buf_printf(&name, "%s%.*s", c.prefix ? c.prefix : "", STR_ARG(c.name));
-    json_begin_element(r->out);
-    json_put_text(r->out, &first, "name", buf_str(&name));
-    json_put_text(r->out, &first, "kind", str_of(c.kind));
-    json_put_text(r->out, &first, "made-by", c.cause);
-    if (c.residency) json_put_text(r->out, &first, "residency", str_of(c.residency));
-    if (c.view_to_verify.len) json_put_text(r->out, &first, "verify", c.view_to_verify);
-    buf_append_u8(r->out, '}');
+    json_begin_element(out);
+    json_put_text(out, &first, "name", buf_str(&name));
+    json_put_text(out, &first, "kind", str_of(c.kind));
+    json_put_text(out, &first, "made-by", c.cause);
+    if (c.residency) json_put_text(out, &first, "residency", str_of(c.residency));
+    if (c.view_to_verify.len) json_put_text(out, &first, "verify", c.view_to_verify);
+    if (c.checked_by) put_replicas(out, c.checked_by);
+    buf_append_u8(out, '}');
     buf_done(&name);
 }
 
@@ -45,7 +64,8 @@ static void put_copy(const struct report *r, struct copy c)
 
 static bool has_byte(str text, char byte) { return text.len && memchr(text.at, byte, text.len); }
 
-/* Does each result have the hash tag of its source key, and data of no other key? */
+/* Does each result have the hash tag of its source key, and data of no other key? A function may
+ * write keys that keys= does not declare. */
 static bool keeps_hash_tags(const struct core_definition *definition, bool must_copy)
 {
     struct consumer_definition d;
@@ -53,7 +73,7 @@ static bool keeps_hash_tags(const struct core_definition *definition, bool must_
 
     if (core_kind(definition->kind)->flow != KIND_FLOWS_BY_OPTIONS ||
         !consumer_parse(definition->text, &d, &problem) || d.is_from_topic || d.window_ms ||
-        d.join_key.len || (must_copy && d.action != ACTION_COPY))
+        d.join_key.len || d.action == ACTION_FUNCTION || (must_copy && d.action != ACTION_COPY))
         return false;
     for (u32 i = 0; i < d.key_count; i++) {
         str field = d.keys[i], literal = str_cut(&field, '$');
@@ -64,15 +84,17 @@ static bool keeps_hash_tags(const struct core_definition *definition, bool must_
     return d.key_count > 0;
 }
 
+/* Every step from the source to `k` must keep the hash tags. */
 static bool has_same_subjects(const struct report *r, const struct core_keyspace *k)
 {
-    for (u32 i = 0; i < r->flows.count; i++) {
-        const struct core_flow *f = &r->flows.all[i];
-        if (f->definition && core_has_public_label(k, core_str(&f->to)) &&
-            !keeps_hash_tags(f->definition, false))
-            return false;
-    }
-    return k->settings[CORE_SUBJECTS];
+    if (!k->settings[CORE_SUBJECTS]) return false;
+    struct core_flows steps = core_flows_into(&r->flows, k);
+    bool keeps = true;
+
+    for (u32 i = 0; i < steps.count; i++)
+        keeps &= !steps.all[i].definition || keeps_hash_tags(steps.all[i].definition, false);
+    mem_free(steps.all);
+    return keeps;
 }
 
 /* ---- Rows ---- */
@@ -103,16 +125,38 @@ static void put_hidden(const struct report *r, str label, u64 lineage)
 /* A link that began before format level 4 has no copy record, but has a subscription. */
 static void put_unrecorded_links(const struct report *r, const struct core_keyspace *k)
 {
+    struct copy c = {.kind = "external",
+                     .prefix = COPY_EXTERNAL "links/",
+                     .name = core_str(&k->name),
+                     .cause = STR("a link of another cluster"),
+                     .residency = "unknown"};
+
+    if (!core_keyspace_model(k)->serves_redis) return;
     for (u32 i = 0; i < r->flows.count; i++)
         if (core_has_public_label(k, core_str(&r->flows.all[i].from)) &&
-            str_begins(core_str(&r->flows.all[i].to), STR(COPY_EXTERNAL "cluster/")))
+            str_begins(core_str(&r->flows.all[i].to), STR(COPY_OF_LINK)))
             return;
-    if (stored_has_subscription(r->node, k, STR(LINK_SUBSCRIPTION_PREFIX)))
-        put_copy(r, (struct copy){.kind = "external",
-                                  .prefix = COPY_EXTERNAL "links/",
-                                  .name = core_str(&k->name),
-                                  .cause = STR("a link of another cluster"),
-                                  .residency = "unknown"});
+    if (!stored_has_subscription(r->node, k, STR(LINK_SUBSCRIPTION_PREFIX))) {
+        c.cause = STR("a possible link: no replica of a partition answers");
+        c.checked_by = k;
+    }
+    put_copy(r, c);
+}
+
+/* The log has the names of keys. With residency=stored, a node outside serves requests too. */
+static void put_audit_log(const struct report *r, const struct core_keyspace *k)
+{
+    const struct core_node *self = core_node(r->map, node_self(r->node)->config.self);
+
+    if (core_is_topic(k) || !audit_follows_keyspace(node_audit(r->node), core_str(&k->name)))
+        return;
+    bool is_outside = self && !core_may_hold(r->source, self) &&
+                      core_may_serve(r->map, k, self->id);
+    put_copy(r, (struct copy){.kind = "external",
+                              .prefix = COPY_EXTERNAL "audit/",
+                              .name = core_str(&k->name),
+                              .cause = STR("--audit-data"),
+                              .residency = is_outside ? "breach" : NULL});
 }
 
 static bool is_recorded(const struct report *r, str label)
@@ -133,6 +177,8 @@ static void put_local(const struct report *r, const struct core_flow *flow, stru
 
     if (!is_whole)
         c.kind = is_recorded(r, c.name) ? "kept" : "dead-letters";
+    else if (has_subjects && core_cluster(r->map)->version < core_kind(CORE_COPY)->level)
+        c.kind = "own-purge";
     else
         c.kind = view ? "view" : has_subjects ? "subjects" : "kept";
     if (is_whole && view && !keeps_hash_tags(view, true)) c.view_to_verify = core_str(&view->name);
@@ -143,6 +189,7 @@ static void put_local(const struct report *r, const struct core_flow *flow, stru
     }
     if (k == r->source || (k && !is_whole)) return;
     if (k) put_unrecorded_links(r, k);
+    if (k) put_audit_log(r, k);
     put_hidden(r, holder, 0);
     if (!has_subjects && core_has_backup_key(r->map, holder))
         put_copy(r, (struct copy){.kind = "backups",
@@ -192,14 +239,19 @@ void admin_get_copies(struct admin_request *r)
     const struct core_keyspace *k = map ? admin_find_keyspace(r, map, admin_backup_keyspace) : NULL;
 
     if (!k) return;
-    struct report report = {r->door->node, map, k, core_flows_from(map, k), &r->reply->body};
+    struct buf possible = {0};
+    struct report report = {r->door->node,   map,      k, core_flows_from(map, k),
+                            &r->reply->body, &possible};
     r->reply->type = "application/json";
     buf_append_text(report.out, "{\"copies\":[");
+    buf_append_u8(&possible, '[');
     put_hidden(&report, r->name, core_keyspace_lineage(map, k));
     put_unrecorded_links(&report, k);
+    put_audit_log(&report, k);
     for (u32 i = 0; i < report.flows.count; i++)
         if (is_first_to_destination(&report, &report.flows.all[i]))
             put_destination(&report, &report.flows.all[i]);
-    buf_append_text(report.out, "]}\n");
+    buf_printf(report.out, "],\"possible\":%.*s]}\n", STR_ARG(buf_str(&possible)));
+    buf_done(&possible);
     mem_free(report.flows.all);
 }

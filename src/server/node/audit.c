@@ -195,6 +195,15 @@ void audit_follow_data(struct audit *a, str rules)
 
 bool audit_follows_data(const struct audit *a) { return a && a->data.count; }
 
+bool audit_follows_keyspace(const struct audit *a, str name)
+{
+    struct audit_data all_keys = {.keyspace = name}, covered;
+
+    for (u32 i = 0; a && i < a->data.count; i++)
+        if (audit_rule_covers(&a->data.rules[i], &all_keys, &covered)) return true;
+    return false;
+}
+
 u64 audit_line_count(const struct audit *a) { return a ? a->lines + a->lost : 0; }
 
 void audit_data_access(struct audit *a, const struct audit_client *client, struct audit_data data)

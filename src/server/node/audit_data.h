@@ -21,6 +21,7 @@ struct audit_client {
 
 void audit_follow_data(struct audit *a, str rules); /* valid rules, before the first request */
 bool audit_follows_data(const struct audit *a);
-u64 audit_line_count(const struct audit *a); /* written or lost since the start */
+bool audit_follows_keyspace(const struct audit *a, str name); /* any of its keys */
+u64 audit_line_count(const struct audit *a);                  /* written or lost since the start */
 /* Writes a line for a key or a topic that a rule covers, and for each covered part of other data. */
 void audit_data_access(struct audit *a, const struct audit_client *client, struct audit_data data);

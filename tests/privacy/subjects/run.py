@@ -13,6 +13,7 @@ from contextlib import contextmanager
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import marker
+import verdicts
 from forensics import recoverable
 from people import PEOPLE, People, equal, says
 
@@ -413,6 +414,7 @@ CASES = [
     ("a large subject is exported and erased in pages", large),
     ("a purge names a stalled subscription, and ends", stalled),
     *marker.CASES,
+    *verdicts.CASES,
 ]
 
 

@@ -257,7 +257,8 @@ void cmd_q_subject_keys(struct kv_call *c)
 
 void cmd_q_subject_scan(struct kv_call *c) { cmd_q_subject_keys(c); }
 
-/* REMAINS name since: 0 if the subject was erased after that timestamp, and has no key. */
+/* REMAINS name since: 0 if the subject was erased after that timestamp, and has no key. With a
+ * negative `since`, only the keys count. */
 void cmd_q_subject_remains(struct kv_call *c)
 {
     struct search s = {.slot = store_slot(c->argv[2])};
@@ -266,7 +267,7 @@ void cmd_q_subject_remains(struct kv_call *c)
     u8 db;
 
     if (kv_get_i64(c, c->argv[3], &since) && search_slot(c, &s)) {
-        bool remains = find_record(c, c->argv[2]).erased_at <= (u64)since;
+        bool remains = since >= 0 && find_record(c, c->argv[2]).erased_at <= (u64)since;
         str other = STR(""); /* the latest subject whose hash was compared */
         for (struct reader r = reader_of(buf_str(&s.keys)); !remains && next_key(&r, &db, &key);) {
             if (str_equal(subject_of(key), other)) continue;

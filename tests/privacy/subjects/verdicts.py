@@ -1,0 +1,230 @@
+"""States in which a verdict could be green although a copy remains, and the limits of a hold."""
+import json
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+from forensics import recoverable
+from marker import MARKER, Home, holders, write
+from people import equal, says
+
+from lib.protocols import FourProtocols
+from lib.released import released_binary
+from lib.report import expect, wait_until
+
+ARCHIVE = """#!lua name=archive
+redis.register_function('archive', function(keys, args) redis.call('APPEND', 'all', args[1]) end)"""
+COPY = "keys=$key copy=yes"
+
+
+@contextmanager
+def started(directory, *flags, nodes=1):
+    with Home(directory, nodes=nodes) as home:
+        home.flags += ["--datacentre", "fra", *flags]
+        home.begin("datacentres=fra")
+        yield home
+
+
+def run_all(home, *lines):
+    for line in lines:
+        home.quorate(*line.split())
+
+
+def remaining(home, *flags):
+    is_green, report = home.verdict("subject", "purge", "people", *flags)
+    names = {row["name"] for row in report["copies"] if row["verdict"] == "remains"}
+    equal(is_green, not names)
+    return names
+
+
+def lost_tags(directory):
+    with started(directory) as home:
+        for name in "counts", "archive", "same":
+            home.make_keyspace(name, "replicas=1", "subjects=hashtag")
+        home.connect("archive").must("FUNCTION", "LOAD", ARCHIVE)
+        run_all(home, "ks create notes replicas=1",
+                "processor create n from=people/user: into=notes keys=$note count=yes",
+                "processor create p from=notes into=counts keys=$key count=yes",
+                "trigger create t from=people into=archive keys=$key function=archive",
+                f"trigger create t from=people into=same {COPY}")
+        write(home, "42")
+        wait_until(lambda: {"counts", "archive", "same"} <= holders(home),
+                   lambda: f"the copies: {holders(home)}", every=0.2)
+        for name in "people", "counts", "archive", "same":
+            home.quorate("subject", "erase", name, "42")
+        equal(remaining(home), holders(home))
+
+
+def excepted(directory):
+    with started(directory) as home:
+        write(home, "42")
+        write(home, "43")
+        home.with_keys("backup", home.path("monday"))
+        home.with_keys("restore", home.path("monday"), "people", "--as", "copy")
+        run_all(home, "ks create totals replicas=1",
+                "view create v from=people/log: into=totals keys=$note count=yes")
+        home.connect("totals").must("DBSIZE")
+        run_all(home, "subject erase people 42", "subject erase people 43")
+        equal(remaining(home, "--except", "copy,totals"), set())
+        says(home.connect("copy").must("HGETALL", "user:{42}"), MARKER)
+        equal(remaining(home), {"copy", "totals"})
+        run_all(home, "subject erase copy 42", "view rebuild v into=totals")
+        write(home, "43")  # a subject that has returned may have keys in a copy
+        equal(remaining(home), set())
+        equal(holders(home, marker=f"{MARKER}-42"), set())
+
+
+def restored_source(directory):
+    with started(directory) as home:
+        write(home, "42")
+        home.with_keys("backup", home.path("monday"))
+        run_all(home, "settings drop=keep drop-grace=1s", "ks create old replicas=1",
+                f"view create v from=people into=old {COPY}", "consumer drop v into=old",
+                "ks drop people --yes")
+        wait_until(lambda: "subject-records" in home.quorate("ks", "dropped"), "expiry", every=0.2)
+        home.with_keys("restore", home.path("monday"), "people")
+        run_all(home, "subject erase people 42", "ks drop people@16 --erase --yes")
+        wait_until(lambda: "people@" not in home.quorate("ks", "dropped"), "deletion", every=0.2)
+        equal(remaining(home), {"old"})
+
+
+def external(directory):
+    with Home(directory, nodes=1) as home:
+        service = f"127.0.0.1:{home.node(1).admin_port}"  # the outcome of the call is irrelevant
+        home.flags += ["--datacentre", "fra", "--audit-data", "people/user:",
+                       "--saga-http", service]
+        home.begin("datacentres=fra", "residency=stored")
+        write(home, "42")
+        home.quorate("residency", "check", "people")
+        steps = {"steps": [{"name": "mail", "do": f"http://{service}/mail", "retries": 0}]}
+        Path(home.path("saga")).write_text(json.dumps(steps), encoding="ascii")
+        home.quorate("saga", "define", "mail", home.path("saga"), "keyspace=people")
+        home.quorate("saga", "start", "mail", "{}", "keyspace=people")
+        home.quorate("subject", "erase", "people", "42")
+        says(Path(home.node(1).dir + ".audit").read_text(encoding="utf-8"), "user:{42}")
+        says(remaining(home), "external:audit/people")
+        wait_until(lambda: "sagas" in str(home.ask("/v1/keyspaces/people/copies")), "the record")
+        home.kill_all()
+        home.start()
+        equal(remaining(home, "--except", "external:audit/people"), {"external:sagas/people"})
+        says(home.refusal("residency", "check", "people"), "external:sagas/people")
+
+
+def audit_outside(directory):
+    with Home(directory, nodes=2) as home:
+        for node, datacentre in zip(home.nodes, ("fra", "iad"), strict=True):
+            node.flags += ["--datacentre", datacentre, "--audit-data", "people"]
+        home.start()
+        home.make_keyspace("people", "replicas=1", "datacentres=fra", "residency=stored")
+        far = home.node(2).client()
+        wait_until(lambda: far.call("SELECT", "people") == "OK", "node 2 has the keyspace")
+        far.must("GET", MARKER)
+        says(Path(home.node(2).dir + ".audit").read_text(encoding="utf-8"), MARKER)
+        says(home.refusal("residency", "check", "people"), "external:audit/people")
+
+
+def many_links(directory):
+    with started(directory) as home:
+        client = home.connect()
+        for number in range(1, 260):
+            client.must("Q.LINK", "HELLO", 1, "mirror", "ab" * 16, number)
+        run_all(home, "ks create old replicas=1", f"view create v from=people into=old {COPY}",
+                "consumer drop v into=old")
+        names = [row["name"] for row in home.ask("/v1/keyspaces/people/copies")["copies"]]
+        equal((len(names), names[-2:]), (258, ["external:unlisted", "old"]))
+
+
+def three_nodes(directory):
+    with started(directory, nodes=3) as home:
+        run_all(home, "ks create view history=1h", f"view create v from=people into=view {COPY}",
+                "ks create inside datacentres=fra residency=stored",
+                "ks create lone replicas=1 datacentres=fra")
+        home.connect("lone").must("Q.FEED", "SUBSCRIBE", "link:old", "")
+        home.quorate("ks", "set", "lone", "residency=stored")
+        says(home.refusal("residency", "check", "lone"), "external:links/lone")
+        write(home, "42")
+        home.connect("view").must("DBSIZE")
+        home.quorate("subject", "erase", "people", "42")
+        next(n for n in home.nodes if n.ask("/v1/keyspaces/lone/copies")["copies"]).kill9()
+        says(home.refusal("subject", "purge", "people"), "incomplete")
+        home.quorate("residency", "check", "inside")
+        says(home.refusal("residency", "check", "lone"), "external:links/lone")
+        equal({n["remark"] for n in home.status("42")["nodes"] if n["purged"]},
+              {"in a purge that another node missed"})
+        home.start()
+        equal(remaining(home), set())
+        home.kill_all()
+        for node in home.nodes:
+            equal(recoverable(node.dir, home.master, MARKER.encode()), [])
+
+
+def half_upgraded(directory):
+    with Home(directory) as home:
+        new, home.binary = home.binary, released_binary("8547c5c2")
+        home.begin()
+        run_all(home, "ks create copy subjects=hashtag",
+                f"trigger create t from=people into=copy {COPY}")
+        home.binary = new
+        home.node(1).kill9()
+        home.start()
+        run_all(home, "subject erase people 42", "subject erase copy 42")
+        equal(remaining(home), {"copy"})
+        home.quorate("subject", "purge", "copy")
+        says(home.quorate("subject", "purge", "people"), "unchecked")
+
+
+def many_dead_letter_topics(directory):
+    setting = {"name": "errors.deadletterqueue.group.enable", "value": "true"}
+    with FourProtocols(directory, 1) as cluster:
+        cluster.start()
+        cluster.call("CreateTopics", 7, timeout_ms=60000, topics=[
+            {"name": f"t{n}", "num_partitions": 1, "replication_factor": 1, "configs": [setting]}
+            for n in range(299)])
+        cluster.create_topic("jobs", replicas=1)
+        before = cluster.node(1).memory_kb("VmHWM")
+        equal(len(cluster.ask("/v1/keyspaces/topic:jobs/copies")["copies"]), 299)
+        grown = cluster.node(1).memory_kb("VmHWM") - before
+        expect(grown < 30_000, f"the walk takes {grown} KiB")
+
+
+def scoped_user(directory):
+    with started(directory) as home:
+        run_all(home, "ks set people residency=stored",
+                "user set auditor on >password +admin.read ~* keyspace=people")
+        home.quorate("residency", "check", "people", "--user", "auditor")
+
+
+def held_keyspace(directory):
+    with started(directory) as home:
+        write(home, "42")
+        home.with_keys("backup", home.path("monday"))
+        home.quorate("subject", "hold", "people", "42", "case")
+        home.connect().must("FLUSHALL")
+        for line in ("subject erase people 42", "ks drop people --erase --yes",
+                     f"restore {home.path('monday')} people --replace --keys {home.keys} "
+                     f"--master-key-file {home.master}", "ks erase people --yes"):
+            says(home.refusal(*line.split()), "legal hold")
+
+
+def concurrent_releases(directory):
+    with started(directory) as home, ThreadPoolExecutor(4) as pool:
+        clients = {f"case-{n}": home.connect() for n in range(4)}
+        for verb in "HOLD", "RELEASE":
+            list(pool.map(lambda n, v=verb: clients[n].must("Q.SUBJECT", v, 42, n), clients))
+        home.quorate("subject", "erase", "people", "42")
+
+
+CASES = [
+    ("verdict: a copy remains if a function or an earlier step may lose the hash tag", lost_tags),
+    ("verdict: an excepted copy is not clear in the next purge", excepted),
+    ("verdict: a source that is dropped and restored keeps its copy records", restored_source),
+    ("verdict: audit logs and the services of sagas are named", external),
+    ("verdict: key names in the audit log of a node outside are a breach", audit_outside),
+    ("verdict: records of links leave room for a dropped view", many_links),
+    ("verdict: a node that is down hides no copy", three_nodes),
+    ("verdict: at level 3, a trigger's target passes after its own purge", half_upgraded),
+    ("verdict: the walk has no flow for each pair of dead-letter topics", many_dead_letter_topics),
+    ("verdict: a residency check needs rights on its keyspace only", scoped_user),
+    ("verdict: a hold protects the keyspace and its backup key", held_keyspace),
+    ("verdict: concurrent releases leave no hold", concurrent_releases),
+]
