@@ -308,7 +308,7 @@ static bool record_caller(struct catalogue_request *r, const struct link_hello *
 {
     char cluster[2 * sizeof hello->caller.cluster.bytes], label[96], cause[64];
 
-    if (core_is_merge_link(hello->mode->kind)) return true;
+    if (core_is_merge_link((u8)hello->mode->kind)) return true;
     hex_write(hello->caller.cluster.bytes, sizeof hello->caller.cluster.bytes, cluster);
     (void)snprintf(label, sizeof label, COPY_OF_LINK "%.*s/%u", (int)sizeof cluster, cluster,
                    hello->caller.keyspace);
