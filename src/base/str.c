@@ -38,7 +38,7 @@ str str_next_word(str *text)
     str word = str_from(text->at, blank ? (size_t)(blank - text->at) : text->len);
     size_t used = word.len + (blank != NULL);
 
-    *text = str_from(text->at + used, text->len - used);
+    if (used) *text = str_from(text->at + used, text->len - used);
     return word;
 }
 

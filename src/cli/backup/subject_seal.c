@@ -100,7 +100,8 @@ static bool read_keys(struct subject_sealer *s)
     struct subject_name name;
     bool ok = true;
 
-    for (const struct known *k = s->known; k < s->known + s->count && ok; k++) {
+    for (u32 i = 0; i < s->count && ok; i++) {
+        const struct known *k = &s->known[i];
         const str words[] = {STR("Q.SUBJECT"), STR("RECORD"), subject_name_str(&k->key.name)};
         ok = is_settled(k) || restore_send_words(sink, 0, words, ARRAY_LEN(words));
     }
@@ -126,7 +127,8 @@ static bool create_keys(struct subject_sealer *s)
     bool ok = true;
 
     (void)snprintf(stamp, sizeof stamp, "%lu", s->stamp);
-    for (const struct known *k = s->known; k < s->known + s->count && ok; k++) {
+    for (u32 i = 0; i < s->count && ok; i++) {
+        const struct known *k = &s->known[i];
         if (is_settled(k)) continue;
         cipher_random(secret, sizeof secret);
         const str words[] = {STR("Q.SUBJECT"), STR("ADOPT"), subject_name_str(&k->key.name),

@@ -149,15 +149,7 @@ static bool is_signed(const struct token_key *k, str text, const u8 *signature, 
 /* ---- a token ---- */
 
 /* The part up to the next point, or the end. */
-static str next_part(str *token)
-{
-    const u8 *dot = token->len ? memchr(token->at, '.', token->len) : NULL;
-    size_t len = dot ? (size_t)(dot - token->at) : token->len;
-    str part = str_from(token->at, len);
-
-    *token = str_from(token->at + len + (dot != NULL), token->len - len - (dot != NULL));
-    return part;
-}
+static str next_part(str *token) { return str_cut(token, '.'); }
 
 /* The caller frees `out`, also after a failure. */
 static bool read_object(str part, struct json *out)
