@@ -11,7 +11,7 @@
 static bool is_name(str name)
 {
     for (size_t i = 0; i < name.len; i++)
-        if (!isalnum(name.at[i]) && !memchr("._-", name.at[i], 3)) return false;
+        if (!isalnum(name.at[i]) && (!name.at[i] || !strchr("._-", name.at[i]))) return false;
     return name.len;
 }
 
