@@ -48,7 +48,7 @@ void redis_again_forget(struct slot *s)
     if (LIKELY(!s->again.entry)) return;
     rcbuf_unref(s->again.entry);
     s->again.entry = NULL;
-    if (--c->again.count == 0) list_remove(&c->again.link);
+    if (--c->reads_to_repeat == 0) list_remove(&c->again.link);
 }
 
 static void wait_for_room(struct slot *s, size_t reply_bytes)
@@ -58,7 +58,7 @@ static void wait_for_room(struct slot *s, size_t reply_bytes)
     s->again.entry = rcbuf_from(rcbuf_str(s->req.entry));
     s->again.part = s->ask.order->part;
     s->again.bytes = reply_bytes;
-    if (c->again.count++) return;
+    if (c->reads_to_repeat++) return;
     list_push(&c->door->delayed, &c->again.link);
     admission_await_memory(c->door->admission);
     redis_door_count_limit(c->door, LIMIT_MEMORY_REPLIES);
@@ -101,7 +101,7 @@ bool redis_again_on_answer(struct slot *s, const struct gateway_reply *reply)
 
 static struct slot *first_delayed(const struct client *c)
 {
-    for (struct list *at = c->queue.slots.next; c->again.count; at = at->next) {
+    for (struct list *at = c->queue.slots.next; c->reads_to_repeat; at = at->next) {
         struct slot *s = CONTAINER_OF(at, struct slot, link);
         if (s->again.entry) return s;
     }

@@ -17,7 +17,6 @@ struct slot_again {
 
 struct client_again {
     struct list link; /* among those whose reads wait */
-    u32 count;        /* so many of them */
     size_t reserved;  /* for replies that are being made again */
 };
 

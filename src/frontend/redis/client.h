@@ -59,14 +59,18 @@ struct client { /* a struct is written by the file named beside it, all else by 
     char *address;                       /* likewise; NULL: nobody has asked */
     struct keyspace_routes *keyspace;    /* held */
 
-    bool is_denied; /* its host is not served */
-    bool closing;  /* after the replies under way */
-    bool closed;   /* env_close was called */
-    bool ended;    /* ENV_ENDED was seen: it may still read, and is closed after its replies */
-    bool gone;     /* ENV_CLOSED was seen */
-    bool is_certificate_seen; /* rights.c */
-    bool is_internal;         /* it has no socket: jobs.h */
-    struct job *job;          /* whose connection it is; NULL: nobody's */
+    /* Packed, because an idle connection has at most 1 KiB. */
+    bool is_denied : 1; /* its host is not served */
+    bool closing : 1;   /* after the replies under way */
+    bool closed : 1;    /* env_close was called */
+    bool ended : 1;     /* ENV_ENDED was seen: it may still read, and is closed after its replies */
+    bool gone : 1;      /* ENV_CLOSED was seen */
+    bool is_certificate_seen : 1; /* rights.c */
+    bool is_internal : 1;         /* it has no socket: jobs.h */
+    bool forgets_writes : 1;      /* orders.c: WAIT does not know all partitions it wrote in */
+    bool has_seen_more : 1;       /* orders.c: than `orders` says, by a session token */
+    u32 reads_to_repeat;          /* again.c */
+    struct job *job;              /* whose connection it is; NULL: nobody's */
 
     struct client_input input;         /* input.c */
     struct reply_queue queue;          /* slot.c */

@@ -30,7 +30,7 @@ static void forget_idle(struct client *c)
                 at = &order->next;
                 continue;
             }
-            c->orders.forgets_writes |= order->last_index > 0;
+            c->forgets_writes |= order->last_index > 0;
             *at = order->next;
             dots_done(&order->order.saw);
             mem_free(order);
@@ -45,7 +45,7 @@ struct client_order *redis_order_of(struct client *c, u64 part)
         return &c->orders.home;
     if (c->orders.home.part == 0) {
         c->orders.home.part = part;
-        c->orders.home.order.lost = c->orders.has_seen;
+        c->orders.home.order.lost = c->has_seen_more;
         return &c->orders.home;
     }
     if (!c->orders.others) c->orders.others = mem_zalloc(sizeof *c->orders.others);
@@ -74,7 +74,7 @@ u32 redis_orders_written(struct client *c, struct client_order **out, u32 max)
             if (count < max)
                 out[count++] = order;
             else
-                c->orders.forgets_writes = true;
+                c->forgets_writes = true;
         }
     }
     return count;
@@ -113,7 +113,7 @@ void redis_order_note_dots(struct client *c, u64 part, const struct dots *saw)
 
 void redis_orders_note_more(struct client *c)
 {
-    c->orders.has_seen = c->orders.home.order.lost = true;
+    c->has_seen_more = c->orders.home.order.lost = true;
     for (u32 b = 0; c->orders.others && b < BUCKETS; b++)
         for (struct client_order *order = c->orders.others->buckets[b]; order; order = order->next)
             order->order.lost = true;

@@ -19,8 +19,6 @@ struct client_order {
 struct client_orders {
     struct client_order home;   /* of the partition it asked first */
     struct order_table *others; /* NULL: none */
-    bool forgets_writes;        /* WAIT does not know all partitions it wrote in */
-    bool has_seen;              /* more than is known here: it took a token over */
 };
 
 /* The connection's order in this partition; it stays where it is while something is under way. */

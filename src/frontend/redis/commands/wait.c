@@ -104,7 +104,7 @@ static void start_wait(struct slot *s)
     u32 count = redis_orders_written(c, orders, GATHER_WIDTH);
 
     redis_slot_hold(s); /* as in Redis the connection is blocked meanwhile */
-    if (!c->orders.forgets_writes) {
+    if (!c->forgets_writes) {
         if (count > 1 && wait_in_many(s, orders, count)) return;
         if (count <= 1 && wait_in_one(s, count ? orders[0] : NULL)) return;
     }
