@@ -214,7 +214,8 @@ def body(suite: Suite) -> None:
         appends_are_in_flight(suite)
     with suite.case("a traced request is told to a collector with its price"):
         requests_are_traced(suite)
-    optional = ["--trace-to", Collector().url, "--log-topic", "__logs"]  # the manual names their metrics
+    optional = ["--trace-to", Collector().url, "--log-topic", "__logs",  # the manual names their metrics
+                "--audit-file", os.path.join(suite.dir, "audit.log")]
     with KafkaCluster(os.path.join(suite.dir, "one"), 1, flags=["--reactors", "2", *optional, *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
         node = cluster.node(1)
