@@ -79,6 +79,9 @@ def test_sizes_are_within_a_quarter_of_the_files_after_a_restart(tmp_path, model
         seen = {}
 
         def sizes_match():
+            # RocksDB may keep the inputs of a compaction until its next compaction.
+            with cluster.node(1).client() as client:
+                client.call("INCR", "activity")
             stored = json.loads(cluster.quorate("status", "--stored", "--json"))["stored"]
             seen.update(
                 files=sum(map(file_bytes, cluster.nodes)),
