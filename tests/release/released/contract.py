@@ -65,7 +65,8 @@ def missing(today, released, where=""):
         if released and isinstance(released[0], str):  # a set of words
             return [f"{where}: {word} is gone" for word in released if word not in today]
         return missing(today[0], released[0], f"{where}[]") if released and released[0] is not None else []
-    if where.endswith("/arity") and -abs(int(released)) <= int(today) < 0:  # -N is "N or more": every released call still fits
+    is_arity = where.endswith("/arity") or (where.startswith("/redis/commands/") and "/subcommands/" in where)
+    if is_arity and -abs(int(released)) <= int(today) < 0:  # -N is "N or more": every released call still fits
         return []
     return [] if today == released else [f"{where} is {today!r:.80}, was {released!r:.80}"]
 
