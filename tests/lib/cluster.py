@@ -474,6 +474,14 @@ class Cluster:
     def leader(self):
         return wait_until(self.leader_now, "a leader by /cluster")
 
+    def core_leader(self):
+        """The leader of the metadata group, once all running nodes name the same running node."""
+        def agreed():
+            running = [n for n in self.nodes if n.serving()]
+            named = {(n.ask("/v1/cluster") or {}).get("core-leader") for n in running}
+            return next((n for n in running if named == {n.id}), None)
+        return wait_until(agreed, "the nodes agree on the leader of the metadata group")
+
     def followers(self):
         leader = self.leader()
         return [n for n in self.nodes if n is not leader and n.serving()]

@@ -70,7 +70,7 @@ def test_an_interrupted_replacement_of_default_refuses_clients_and_can_be_repeat
             site.quorate("backup", str(site.dir / "partial"), "--skip-damaged")
         assert (site.dir / "partial/manifest.json").exists()
         site.node(3).kill9()
-        wait_until(lambda: site.ask("/v1/cluster")["core-leader"] in (1, 2), "a leader")
+        site.core_leader()
         site.restore("monday", "default", "--replace")
         assert site.redis(0, "MGET", "a", "b") == [b"old", None]
         assert (site.redis(3, "DBSIZE"), site.redis(0, "FCALL", "version", 0)) == (0, 1)
@@ -114,9 +114,9 @@ def test_a_paused_node_delivers_no_flush_after_the_restore(tmp_path):
         site.redis(0, "SET", "a", "old")
         site.backup("monday")
         for _ in range(3):
-            leaders = [group["leader-node"] for group in site.ask("/v1/groups")["groups"]]
-            node = next(n for n in site.nodes if n.id not in leaders)
-            url = f"http://127.0.0.1:{site.node(leaders[0]).admin_port}{path}-state"
+            leaders = site.core_leader(), site.leader()
+            node = next(n for n in site.nodes if n not in leaders)
+            url = f"http://127.0.0.1:{leaders[0].admin_port}{path}-state"
             with urllib.request.urlopen(url, b"state=guarded") as reply:
                 guarded = f"{path}?guard={json.load(reply)['epoch']}"
             with contextlib.closing(HTTPConnection(node.host, node.admin_port, WATCHDOG)) as admin:
@@ -128,7 +128,7 @@ def test_a_paused_node_delivers_no_flush_after_the_restore(tmp_path):
                 node.resume()
                 with contextlib.suppress(ConnectionError):
                     admin.getresponse()
-            with site.connect_to(0, site.node(leaders[0])) as client:
+            with site.connect_to(0, leaders[0]) as client:
                 assert client.call("GET", "a") == b"old"
 
 

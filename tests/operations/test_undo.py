@@ -431,7 +431,7 @@ def test_a_secured_cluster_undoes_and_replaces_without_its_leader(tmp_path):
         site.redis("orders", "SET", "a", "new")
         site.quorate("ks", "drop", "orders")
         victim.kill9()
-        wait_until(lambda: site.ask("/v1/cluster")["core-leader"] not in (0, victim.id), "a leader")
+        site.core_leader()
         site.quorate("ks", "undrop", "orders")
         assert site.redis(number, "GET", "a") == b"new"
         site.restore("monday", "orders", "--replace")

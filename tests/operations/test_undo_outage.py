@@ -1,5 +1,6 @@
 """Drops, replacements and partial backups while a node is away."""
 
+import binascii
 import contextlib
 import json
 import subprocess
@@ -9,7 +10,7 @@ import pytest
 from lib import kafka_wire
 from lib.etcd import b64
 from lib.kafka import now_ms
-from lib.report import Failed, wait_until
+from lib.report import Failed
 from lib.resp import Closed
 from test_undo import LARGE, Site
 
@@ -23,7 +24,8 @@ def site(tmp_path):
 
 
 def follower(site):
-    return next(n for n in site.nodes[::-1] if n.id != site.ask("/v1/cluster")["core-leader"])
+    leader = site.core_leader()
+    return next(n for n in site.nodes[::-1] if n is not leader)
 
 
 def succeeds(receive):
@@ -105,7 +107,7 @@ def test_hidden_keyspaces_without_a_quorum_are_reported_and_keep_their_subjects_
     assert site.redis("plain", "GET", "a") == b"old"
     site.quorate("backup", str(site.dir / "tuesday"), "--skip-damaged", *site.keys)
     victim.start()
-    wait_until(victim.serving, "the node is back")
+    site.wait_ready()
     for name in names:
         site.restore("monday", name, "--as", f"{name}-copy")
         assert site.redis(f"{name}-copy", "DBSIZE") == len(subjects)
@@ -115,15 +117,23 @@ def test_a_partial_backup_passes_a_transaction_that_cannot_end(site):
     site.make_keyspace("p", "replicas=1", "partitions=hash:6", "--accept-risk")
     for key in range(50):
         site.redis("p", "SET", key, "old")
-    victim = follower(site)
+    # The partition of the first key decides the transaction.
+    slot = binascii.crc_hqx(b"0", 0) % 16384
+    (victim,) = (
+        site.node(group["members"][0]["node"])
+        for group in site.ask("/v1/groups")["groups"]
+        if group["keyspace"] == "p" and group["slot-first"] <= slot <= group["slot-last"]
+    )
     victim.pause()
-    assert site.redis("p", "MSET", *[word for key in range(50) for word in (key, "new")]) != "OK"
+    reply = site.redis("p", "MSET", *[word for key in range(50) for word in (key, "new")])
+    assert "UNKNOWN" in str(reply)
     victim.kill9()
-    node = f"127.0.0.1:{site.node(1).admin_port}"
+    site.core_leader()
+    node = f"127.0.0.1:{next(n for n in site.nodes if n is not victim).admin_port}"
     words = [site.binary, "backup", site.dir / "partial", "--skip-damaged", "--node", node]
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert done.returncode == 3 and "whose writes the backup may lack" in done.stderr, done.stderr
     victim.start()
-    wait_until(victim.serving, "the node is back")
+    site.wait_ready()
     site.quorate("restore", str(site.dir / "partial"), "p", "--as", "copy")
     assert set(site.redis("copy", "MGET", *range(50))) == {b"old", None}

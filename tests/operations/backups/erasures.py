@@ -83,7 +83,7 @@ def no_quorum(directory):
         redis(c, "people", *(("SET", f"a{{old{i}}}", i) for i in range(30)))
         command(c, "backup", f"{directory}/whole", *keys)
         redis(c, "people", *(("SET", f"a{{new{i}}}", i) for i in range(90)))
-        leader = c.ask("/v1/cluster")["core-leader"]
+        leader = c.core_leader().id
         victim = next(n for n in c.nodes if n.id != leader and holds_partitions(n))
         victim.kill9()
         says = ["may lack their latest erasures"]

@@ -246,7 +246,7 @@ def kills(site):
         return edited("keyspaces:\n",
                       "keyspaces:\n" + "".join(f"  {name}: {index}\n" for name in names[:count]))
 
-    leader = site.node(site.ask("/v1/cluster")["core-leader"])
+    leader = site.core_leader()
     with site.running_apply(with_keyspaces(4)) as (apply, output):
         expect(output.readline().startswith("+ keyspace"), "apply has not begun")
         leader.kill9()
