@@ -117,6 +117,13 @@ def test_an_unknown_state_is_never_a_yes(tmp_path):
         assert done.returncode == 1 and "the state is unknown" in done.stdout
 
 
+def test_a_command_reads_past_a_hung_leader(tmp_path):
+    with Cluster(tmp_path) as cluster:
+        cluster.start()
+        cluster.core_leader().pause()
+        assert "default" in cluster.quorate("ks", "list")
+
+
 def replicas_of(site, keyspace):
     group = next(g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == keyspace)
     return [site.node(member["node"]) for member in group["members"]]

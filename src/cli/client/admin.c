@@ -88,9 +88,11 @@ void cli_admin_ask_leader(struct http_request *q, struct http_answer *a)
     (void)snprintf(path, sizeof path, "%s%sleader=1", plain, strchr(plain, '?') ? "&" : "?");
     ask_at(&named, path, q, a);
     bool is_elsewhere = !is_same_place(&q->place, &named);
-    bool falls_back = (is_elsewhere && (!a->reached || a->refused || lacks_route(a))) ||
+    bool is_read = strcmp(q->method, "GET") == 0;
+    bool is_away = !a->reached || (is_read && !a->status); /* a hung leader may apply a write */
+    bool falls_back = (is_elsewhere && (is_away || a->refused || lacks_route(a))) ||
                       a->status == 307;
-    if (is_elsewhere && a->refused && strcmp(q->method, "GET") == 0 &&
+    if (is_elsewhere && a->refused && is_read &&
         cli_admin_relay_path(0, plain, path, sizeof path)) {
         ask_at(&named, path, q, a);
         falls_back = a->status != 200;
