@@ -3,7 +3,6 @@
 
 #include "base/mutant.h"
 #include "model/kv/redis/restore_subscriptions.h"
-#include "model/kv/redis/subscriptions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -112,11 +111,7 @@ bool source_acknowledge(struct runner *r)
     if (!c->cursor.place.hlc) return true;
     const struct change_place *place = MUTANT(acknowledged_before_commit) ? &r->records.upto
                                                                           : &c->cursor.place;
-    const str words[] = {STR("Q.FEED"), STR("ACK"), str_of(c->id), change_place_print(place, text),
-                         STR("COMMITTED")};
-    bool commits = c->kind != CORE_VIEW &&
-                   core_cluster(job_map(&r->job))->version >= SUBSCRIPTION_COMMITTED_LEVEL;
-    commands_add(&list, words, (u32)ARRAY_LEN(words) - !commits);
+    COMMANDS_ADD(&list, STR("Q.FEED"), STR("ACK"), str_of(c->id), change_place_print(place, text));
     return job_send(&r->job, c->cursor.source, &list);
 }
 

@@ -196,15 +196,12 @@ bool link_feed_backfill(struct link_runner *r, bool *is_done)
 static u64 backlog_in(str subscriptions, const struct link *l)
 {
     struct link_id id = link_id_of(l->definition.token);
-    str rest = STR(""), whole, name, text;
-    i64 number;
+    str rest = STR("");
+    i64 count;
 
-    (void)resp_take_number(subscriptions, '*', &number, &rest);
-    while (resp_take_number(rest, '*', &number, &rest) && resp_take_bulk(&rest, &whole, &name) &&
-           resp_take_bulk(&rest, &whole, &text) && resp_take_bulk(&rest, &whole, &text) &&
-           resp_take_number(rest, ':', &number, &rest) &&
-           resp_take_number(rest, ':', &number, &rest))
-        if (str_equal(name, str_of(id.text))) return (u64)number;
+    (void)resp_take_number(subscriptions, '*', &count, &rest);
+    for (struct listed_subscription s; kv_take_listed_subscription(&rest, &s);)
+        if (str_begins(s.name, str_from(id.text, LINK_SUBSCRIPTION_SHOWN))) return (u64)s.backlog;
     return 0;
 }
 
@@ -298,6 +295,7 @@ bool link_feed_fetch(struct link_runner *r, struct link_feed *f, struct change_p
 {
     i64 count;
 
+    if (!after.hlc) after.nth = 1; /* a fetch from position 0 reports no gap */
     if (!f->probed_at || job_now(&r->job) >= f->probed_at + PROBE_INTERVAL) {
         if (!probe(r, f)) return false;
         may_wait &= r->link.cursor.current_ms && !r->link.cursor.error[0]; /* report at once */

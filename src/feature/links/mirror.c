@@ -6,6 +6,7 @@
 
 #include "feature/links/feature.h"
 #include "frontend/redis/door_state.h"
+#include "model/kv/redis/subscription_commands.h"
 #include "model/kv/redis/view_guard.h"
 
 #define GREETING_INTERVAL (10 * NANOS_SEC)
@@ -38,21 +39,18 @@ static bool check_source(struct job *job, const struct link_greeting *source)
 static bool check_subscriptions(struct job *job, u32 keyspace)
 {
     struct commands list = {0};
-    str rest, row, whole, name;
+    str rest;
     i64 count;
 
     COMMANDS_ADD(&list, STR("Q.FEED"), STR("SUBSCRIPTIONS"));
     if (!job_send(job, keyspace, &list)) return false;
     if (!resp_take_number(job->replies, '*', &count, &rest)) return job_reply_is_malformed(job);
-    while (resp_take_number(rest, '*', &count, &row) && resp_take_bulk(&row, &whole, &name)) {
-        if (!str_begins(name, STR(LINK_SUBSCRIPTION_PREFIX)))
+    for (struct listed_subscription s; kv_take_listed_subscription(&rest, &s);)
+        if (!str_begins(s.name, STR(LINK_SUBSCRIPTION_PREFIX)))
             return job_fail(job,
                             "ERR a mirror cannot feed consumers, and the keyspace has the "
                             "subscription '%.*s'",
-                            STR_ARG(name));
-        size_t len = resp_value_length(rest);
-        rest = str_from(rest.at + len, rest.len - len);
-    }
+                            STR_ARG(s.name));
     return true;
 }
 
@@ -128,7 +126,7 @@ static bool follow(struct link_runner *r)
     return mirror_follow(r, !is_switching) && (!is_switching || switch_step(r));
 }
 
-/* The source reads the position 0 as the acknowledged one, and reports no gap. So only the runner that
+/* A source at level 3 may report no gap to a cursor without a position. So only the runner that
  * began a scan may fetch from 0: an earlier copy of the cursor would take the scan for complete. */
 static bool needs_new_scan(const struct link_runner *r)
 {

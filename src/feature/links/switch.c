@@ -114,6 +114,8 @@ bool switch_step(struct link_runner *r)
             !link_feed_barrier(&r->job, l, r->remote, &m->drain_end))
             return false;
         m->has_drain_end = true;
+        /* The barrier omits what another client has acknowledged. One more fetch reports that. */
+        if (!MUTANT(switch_skips_drain)) return true;
     }
     l->cursor.error[0] = 0;
     if (!m->has_drain_end) return true;

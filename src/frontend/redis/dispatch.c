@@ -505,7 +505,8 @@ static void submit_to(struct partition *h, const struct call *call, const struct
                               ? redis_keyless_entry(call, header)
                               : redis_command_entry(call->door, is_write, header, c->settings.db,
                                                     call->argv, call->argc);
-    if (UNLIKELY(!access_is_open(c->door->access))) entry = redis_rights_carry(c, cmd, entry);
+    if (UNLIKELY(is_whole || !access_is_open(c->door->access)))
+        entry = redis_rights_carry(c, cmd, entry);
     if (UNLIKELY(is_whole) && routes_map(call->door->routes)) {
         struct rcbuf *whole = redis_entry_for(call->door, rcbuf_str(entry), h->id);
         rcbuf_unref(entry);

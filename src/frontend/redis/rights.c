@@ -270,7 +270,7 @@ static bool replica_checks_object(const struct client *c, const struct redis_com
 }
 
 /* False: it may do everything, or the command needs none. */
-static bool get_rights(struct client *c, const struct redis_command *cmd, struct buf *out)
+static bool get_limited_rights(struct client *c, const struct redis_command *cmd, struct buf *out)
 {
     struct access *a = c->door->access;
     bool is_script = cmd->categories & ACL_SCRIPTING && command_has_keys(cmd);
@@ -282,6 +282,16 @@ static bool get_rights(struct client *c, const struct redis_command *cmd, struct
     if (!u || auth_may_all(u) || (!is_script && !auth_needs_keys(u))) return false;
     struct auth_place place = principal_place(a, &c->principal);
     auth_print_here(u, core_str(&c->keyspace->name), &place, out);
+    return true;
+}
+
+/* Rights also tell a replica that an ACK or BACKFILL is of level 4: subscription_gaps.h. */
+static bool get_rights(struct client *c, const struct redis_command *cmd, struct buf *out)
+{
+    if (get_limited_rights(c, cmd, out)) return true;
+    bool frees_changes = cmd->run == cmd_q_feed_ack || cmd->run == cmd_q_feed_backfill;
+    if (!frees_changes || !replica_checks_object(c, cmd)) return false;
+    buf_append_text(out, "~* +@all\n");
     return true;
 }
 

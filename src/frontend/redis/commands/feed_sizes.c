@@ -2,8 +2,6 @@
 #include "frontend/redis/commands/feed_sizes.h"
 
 #include "base/options.h"
-#include "frontend/redis/together.h"
-#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/subscription_commands.h"
 
 static u32 position_of_size(const struct call *call) /* 0: there is none */
@@ -15,23 +13,8 @@ static u32 position_of_size(const struct call *call) /* 0: there is none */
     return 0;
 }
 
-/* With COMMITTED, a single partition tells a link of another client's acknowledgement. Otherwise a
- * fetch sees no gap until that acknowledgement has reached every partition. */
-static bool commits_for_link(const struct call *call)
-{
-    return call->argc == 4 && !strcmp(call->command->name, "q.feed|ack") &&
-           str_begins(call->argv[2], STR(LINK_SUBSCRIPTION_PREFIX)) &&
-           redis_has_level(call->client, SUBSCRIPTION_COMMITTED_LEVEL);
-}
-
 struct rcbuf *redis_keyless_entry(const struct call *call, const struct entry *header)
 {
-    if (commits_for_link(call)) {
-        const str *given = call->argv;
-        const str words[] = {given[0], given[1], given[2], given[3], STR("COMMITTED")};
-        return redis_command_entry(call->door, true, header, call->client->settings.db, words,
-                                   ARRAY_LEN(words));
-    }
     static const struct option_row size = {.type = OPTION_IS_BYTES, .min = BACKLOG_BYTES_MIN};
     u32 at = position_of_size(call);
     str *argv = at ? mem_copy_of(call->argv, call->argc * sizeof *argv) : NULL;

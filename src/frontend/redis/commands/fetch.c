@@ -56,40 +56,22 @@ bool redis_take_backfill(struct gather_result *g, u64 part, str reply)
 
 /* ---- Q.FEED SUBSCRIPTIONS: the union of two sorted lists ---- */
 
-struct listed {
-    str rest, row, name;
-    i64 backlog;
-};
-
-static void next_listed(struct listed *l)
-{
-    str fields, whole, text;
-    i64 number;
-
-    l->row = str_from(l->rest.at, l->rest.len ? resp_value_length(l->rest) : 0);
-    if (!l->row.len || !resp_take_number(l->row, '*', &number, &fields)) return;
-    l->rest = str_from(l->row.at + l->row.len, l->rest.len - l->row.len);
-    (void)(resp_take_bulk(&fields, &whole, &l->name) && resp_take_bulk(&fields, &whole, &text) &&
-           resp_take_bulk(&fields, &whole, &text) &&
-           resp_take_number(fields, ':', &number, &fields) &&
-           resp_take_number(fields, ':', &l->backlog, &fields));
-}
-
 bool redis_take_subscriptions(struct gather_result *g, u64 part, str reply)
 {
-    struct listed a = {.rest = buf_str(&g->items)}, b = {0};
+    struct listed_subscription a = {0}, b = {0};
+    str known = buf_str(&g->items), added = {0};
     struct buf both = {0};
     i64 count;
 
     (void)part;
-    (void)resp_take_number(reply, '*', &count, &b.rest);
-    next_listed(&a);
-    next_listed(&b);
-    for (g->count = 0; a.row.len || b.row.len; g->count++) {
-        int order = !a.row.len ? 1 : !b.row.len ? -1 : str_compare(a.name, b.name);
+    (void)resp_take_number(reply, '*', &count, &added);
+    bool has_a = kv_take_listed_subscription(&known, &a);
+    bool has_b = kv_take_listed_subscription(&added, &b);
+    for (g->count = 0; has_a || has_b; g->count++) {
+        int order = !has_a ? 1 : !has_b ? -1 : str_compare(a.name, b.name);
         buf_append_str(&both, order < 0 || (!order && a.backlog >= b.backlog) ? a.row : b.row);
-        if (order <= 0) next_listed(&a);
-        if (order >= 0) next_listed(&b);
+        if (order <= 0) has_a = kv_take_listed_subscription(&known, &a);
+        if (order >= 0) has_b = kv_take_listed_subscription(&added, &b);
     }
     buf_done(&g->items);
     g->items = both;
@@ -102,6 +84,7 @@ struct fetch { /* the slot's state; its `bytes` have the name */
     const struct redis_command *command;
     struct entry header;
     struct fetch_request request;
+    struct gap_tally gaps;
     nanos deadline;
 };
 
@@ -175,14 +158,13 @@ static void wait_for_change(struct slot *s)
 }
 
 /* The reply ends at the least position of all partitions. So when their replies fill the buffer,
- * those so far are merged into one, which drops the records beyond that position. `sum` counts the
- * partitions that have acknowledged nothing beyond the reader's position. */
+ * those so far are merged into one, which drops the records beyond that position. */
 static bool take_records(struct gather_result *g, u64 part, str reply)
 {
-    const str behind = STR(KV_FETCH_IS_BEHIND);
+    struct fetch *f = g->slot->state;
 
-    g->sum += reply.len < behind.len ||
-              !mem_equal(reply.at + reply.len - behind.len, behind.at, behind.len);
+    if (!g->count) f->gaps = (struct gap_tally){0}; /* a gather may begin again */
+    if (f->request.reports_gaps) gap_tally_add(&f->gaps, reply);
     if (g->count > 1 && g->items.len + reply.len > g->bytes_max) {
         struct buf merged = {0};
         redis_feed_give(g, &(struct resp_writer){&merged, g->proto});
@@ -195,13 +177,11 @@ static bool take_records(struct gather_result *g, u64 part, str reply)
     return redis_feed_take(g, part, reply);
 }
 
-/* A position that a fetch returns is the least of all partitions, and so never before all their
- * acknowledged ones. A reader with such a position has lost its state, or another has acknowledged. */
 static void give_records(struct gather_result *g, struct resp_writer *w)
 {
     const struct fetch *f = g->slot->state;
 
-    if (!f->request.reports_gaps || g->sum || g->too_big || !g->count)
+    if (g->too_big || !gap_tally_has_gap(&f->gaps))
         redis_feed_give(g, w);
     else
         resp_error(w, KV_FETCH_HAS_GAP);

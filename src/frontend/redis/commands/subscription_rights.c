@@ -64,29 +64,12 @@ struct lookup { /* the slot's state; its `bytes` have the name, and then the ent
     size_t name_bytes;
 };
 
-struct listed {
-    str row, name, prefix;
-};
-
-static bool take_listed(str *rows, struct listed *out)
-{
-    str fields, whole;
-    i64 count;
-
-    if (!rows->len) return false;
-    out->row = str_from(rows->at, resp_value_length(*rows));
-    *rows = str_from(rows->at + out->row.len, rows->len - out->row.len);
-    return resp_take_number(out->row, '*', &count, &fields) &&
-           resp_take_bulk(&fields, &whole, &out->name) &&
-           resp_take_bulk(&fields, &whole, &out->prefix);
-}
-
 static void put_readable(const struct call *call, str rows, struct resp_writer *w)
 {
     struct buf kept = {0};
     size_t count = 0;
 
-    for (struct listed l; take_listed(&rows, &l);) {
+    for (struct listed_subscription l; kv_take_listed_subscription(&rows, &l);) {
         if (!redis_user_reads_feed(call, l.prefix)) continue;
         buf_append_str(&kept, l.row);
         count++;
@@ -100,7 +83,7 @@ static void put_readable(const struct call *call, str rows, struct resp_writer *
  * another user could create that subscription meanwhile. */
 static void check_named(const struct call *call, str name, str rows, struct resp_writer *w)
 {
-    for (struct listed l; take_listed(&rows, &l);) {
+    for (struct listed_subscription l; kv_take_listed_subscription(&rows, &l);) {
         if (!str_equal(l.name, name)) continue;
         if (!redis_user_reads_feed(call, l.prefix)) redis_object_refuse(call, w);
         return;

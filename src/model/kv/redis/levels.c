@@ -1,7 +1,5 @@
 #include "model/kv/redis/levels.h"
 
-#include "model/kv/redis/subscriptions.h"
-
 #include <string.h>
 
 /* Writes of level 1. An older program does nothing for another one in its log, and differs from then on. */
@@ -34,7 +32,6 @@ struct extension {
     const char *older;   /* its other options, each with one `=` for each value behind it */
     /* In place of the three above, for another grammar. Returns the option's index, or 0. */
     u32 (*find)(const str *argv, u32 argc);
-    u32 level; /* 0: level 3 */
 };
 
 /* Whether the list has this word, and how many values follow it. */
@@ -113,7 +110,6 @@ static const struct extension extensions[] = {
     {"geosearch", "bypolygon", .first = 2, GEO_OPTIONS},
     {"geosearchstore", "bypolygon", .first = 3, GEO_OPTIONS},
     {"hscan", "novalues", .first = 3, "match= count="},
-    {"q.feed|ack", "committed", .first = 4, .level = SUBSCRIPTION_COMMITTED_LEVEL},
     {"set", "ifeq ifne ifdeq ifdne", .first = 3, "nx xx get keepttl ex= px= exat= pxat="},
     {"xadd", .find = find_trim_option},
     {"xread", .find = find_last_entry_id},
@@ -133,7 +129,7 @@ struct command_need command_need_of(const struct redis_command *cmd, const str *
     for (const struct extension *x = extensions; x < extensions + ARRAY_LEN(extensions); x++) {
         if (x->command[0] != cmd->name[0] || strcmp(x->command, cmd->name)) continue;
         u32 at = x->find ? x->find(argv, argc) : find_option(x, argv, argc);
-        if (at) return (struct command_need){x->level ? x->level : 3, argv[at]};
+        if (at) return (struct command_need){3, argv[at]};
     }
     return (struct command_need){level_of(cmd), STR("")};
 }

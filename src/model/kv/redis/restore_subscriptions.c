@@ -37,12 +37,12 @@ static bool is_piece(const struct row_name *name) { return name->row.len > 1; }
 
 static str entries_of(str piece) { return str_from(piece.at + 1, piece.len - 1); }
 
-/* A backup leaves the committed position out, because a restore may reset the reader. */
+/* A backup leaves the last freed position out, because a restore may reset the reader. */
 bool is_row_of_feed_state(str key)
 {
     struct row_name name;
 
-    if (read_row_name(key, &name) && str_equal(name.row, SUBSCRIPTION_COMMITTED_KEY)) return false;
+    if (read_row_name(key, &name) && str_equal(name.row, SUBSCRIPTION_FREED_KEY)) return false;
     return key.len && (key.at[0] == SUBSCRIPTION_ROW_LETTER || key.at[0] == CURSOR_ROW_LETTER);
 }
 

@@ -168,18 +168,14 @@ void cmd_q_feed_unsubscribe(struct kv_call *c)
 
 void cmd_q_feed_ack(struct kv_call *c)
 {
-    if (c->argc > 5 || (c->argc == 5 && !str_is_word(c->argv[4], "committed"))) {
-        resp_error(&c->w, "ERR wrong number of arguments for 'q.feed|ack' command");
-        return;
-    }
     struct feed_subscription *s = kv_get_subscription(c);
     struct change_place place;
 
     if (!s || !may_read(c, s, AUTH_PREFIX) || !kv_read_position(c->argv[3], &place, &c->w)) return;
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
     if (change_place_compare(&place, &end) > 0) place = end;
+    gaps_note_acknowledgement(c, s, place);
     subscription_acknowledge(s, place);
-    if (c->argc == 5) subscription_commit(s, place);
     kv_reply_ok(c);
 }
 
@@ -200,6 +196,21 @@ static void reply_subscription(struct resp_writer *w, struct feed_subscription *
     resp_bulk_text(w, s->refuses_writes ? "refuse" : "drop");
     resp_integer(w, (i64)s->backlog_max);
     resp_integer(w, (i64)subscription_backlog(s));
+}
+
+bool kv_take_listed_subscription(str *rows, struct listed_subscription *out)
+{
+    str rest, whole, overflow;
+    i64 number;
+
+    if (!rows->len || !resp_take_number(*rows, '*', &number, &rest)) return false;
+    out->row = str_from(rows->at, resp_value_length(*rows));
+    *rows = str_from(rows->at + out->row.len, rows->len - out->row.len);
+    return out->row.len && resp_take_bulk(&rest, &whole, &out->name) &&
+           resp_take_bulk(&rest, &whole, &out->prefix) &&
+           resp_take_bulk(&rest, &whole, &overflow) &&
+           resp_take_number(rest, ':', &number, &rest) &&
+           resp_take_number(rest, ':', &out->backlog, &rest);
 }
 
 void cmd_q_feed_subscriptions(struct kv_call *c)
@@ -332,7 +343,9 @@ static void begin_backfill(struct kv_call *c, struct feed_subscription *s, u32 n
     buf_done(&s->backfill.key);
     s->backfill = (struct backfill){.number = number, .is_done = s->records == WATCH_KEYS};
     if (restarts) {
-        subscription_acknowledge(s, changes_end_place(&s->log, c->machine->kv));
+        struct change_place end = changes_end_place(&s->log, c->machine->kv);
+        gaps_note_restart(c, s, end);
+        subscription_acknowledge(s, end);
         changes_log_set_limits(&s->log, s->log.bytes_max, 0);
     }
     subscription_save(s);

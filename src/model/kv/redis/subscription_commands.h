@@ -1,10 +1,11 @@
 /* What the handlers of subscriptions share with each other and with their callers. */
 #pragma once
 
-#include "model/kv/redis/subscriptions.h"
+#include "model/kv/redis/subscription_gaps.h"
 #include "wire/resp/resp.h"
 
 #define LINK_SUBSCRIPTION_PREFIX "link:"
+#define LINK_SUBSCRIPTION_SHOWN  9 /* the bytes of such a name that the users of links can list */
 
 #define BACKLOG_BYTES_MIN     MIB
 #define BACKLOG_BYTES_DEFAULT (64 * MIB)
@@ -23,12 +24,13 @@ struct fetch_request { /* Q.FEED FETCH name position [COUNT n] [BLOCK ms] [UNTIL
     struct change_place until; /* an idle partition advances its clock to here; zero: not given */
     u64 count, block_ms;
     bool blocks;
-    bool reports_gaps; /* a property of the subscription: see KV_FETCH_HAS_GAP */
+    bool reports_gaps; /* ONGAP FAIL, which links and consumers always have */
 };
 bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct resp_writer *w);
 
-/* Follows a partition's reply to a fetch whose position is before the acknowledged one. That alone is
- * no gap, because each partition begins a subscription at a position of its own. It is a gap if all
- * partitions say so. The frontends of earlier releases ignore these bytes. */
-#define KV_FETCH_IS_BEHIND "+BEHIND\r\n"
-#define KV_FETCH_HAS_GAP   "TOOLATE changes after this position were acknowledged already"
+struct listed_subscription { /* a row of the reply to Q.FEED SUBSCRIPTIONS */
+    str row, name, prefix;
+    i64 backlog;
+};
+/* Takes one row from the start of *rows. False: there is none, or it is malformed. */
+bool kv_take_listed_subscription(str *rows, struct listed_subscription *out);

@@ -2,7 +2,6 @@
  * both in the same way: the position up to which it is complete, and the records. */
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
-#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/subscription_commands.h"
 #include "model/kv/redis/types.h"
 #include "model/kv/state.h"
@@ -18,17 +17,11 @@
 #define REPLY_BYTES_MAX (4 * MIB)   /* then it ends inside one */
 
 /* Clients of the releases keep their position after their own ACK or RESTART, and expect the fetch
- * to begin at the acknowledged one. Links and consumers never do. The stored subscription has no
- * field for its kind of reader, so the property follows from the prefix, or from ONGAP FAIL. */
-static bool reports_gaps(str subscription)
-{
-    return str_begins(subscription, STR(LINK_SUBSCRIPTION_PREFIX)) ||
-           str_begins(subscription, STR(SUBSCRIPTION_CONSUMER_PREFIX));
-}
-
+ * to begin at the acknowledged one. So for those clients, a gap is an error only with ONGAP FAIL. */
 bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct resp_writer *w)
 {
-    *out = (struct fetch_request){.count = COUNT_DEFAULT, .reports_gaps = reports_gaps(argv[2])};
+    *out = (struct fetch_request){.count = COUNT_DEFAULT,
+                                  .reports_gaps = subscription_is_builtin(argv[2])};
     if (!kv_read_position(argv[3], &out->after, w)) return false;
     for (u32 at = 4; at < argc; at += 2) {
         i64 number = -1;
@@ -200,36 +193,6 @@ static bool needs_tick(const struct kv_call *c, const struct change_place *end,
            kv_time_us(c->machine->kv) < c->view->now_us;
 }
 
-/* Replaces the position with that of the next change. False: that change is in this entry. */
-static bool find_next_change(void *position, const struct changes_entry *e)
-{
-    struct change_place *after = position, at = e->first;
-
-    for (u32 i = 0; i < e->count; i++, at.nth++) {
-        if (change_place_compare(&at, after) <= 0) continue;
-        *after = at;
-        return false;
-    }
-    return true;
-}
-
-/* Triggers and processors acknowledge only what their cursor has passed. So an acknowledged change
- * after the cursor proves in a single partition that the cursor was rolled back, also where an
- * earlier release has committed no position. Position 0 is no cursor, and asks for the
- * unacknowledged changes. */
-static bool skips_change(const struct feed_subscription *s, const struct kv *kv,
-                         struct change_place cursor)
-{
-    struct change_place next = cursor, committed = subscription_committed(s);
-
-    if (!cursor.hlc && !cursor.nth) return false;
-    if (change_place_compare(&cursor, &committed) < 0) return true;
-    return change_place_compare(&cursor, &s->acknowledged) < 0 && s->refuses_writes &&
-           str_begins(s->name, STR(SUBSCRIPTION_CONSUMER_PREFIX)) &&
-           !changes_visit(&s->log, kv, &cursor, find_next_change, &next) &&
-           change_place_compare(&next, &s->acknowledged) <= 0;
-}
-
 void cmd_q_feed_fetch(struct kv_call *c)
 {
     struct feed_subscription *s = kv_get_subscription(c);
@@ -240,12 +203,7 @@ void cmd_q_feed_fetch(struct kv_call *c)
     if (!s || !kv_read_fetch(c->argv, c->argc, &request, &c->w)) return;
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
     struct fetching f = {c, {&records, c->w.proto}, request.after, .count_max = request.count};
-    bool is_behind = change_place_compare(&f.after, &s->acknowledged) < 0;
-    if (skips_change(s, c->machine->kv, f.after)) {
-        resp_error(&c->w, KV_FETCH_HAS_GAP);
-        return;
-    }
-    if (is_behind) f.after = s->acknowledged;
+    if (change_place_compare(&f.after, &s->acknowledged) < 0) f.after = s->acknowledged;
     c->view->need_tick = needs_tick(c, &end, &request.until);
     if (c->view->need_tick) return;
     if (changes_are_gone_after(&s->log, &f.after)) {
@@ -262,7 +220,7 @@ void cmd_q_feed_fetch(struct kv_call *c)
         resp_bulk(&c->w, change_place_print(&f.upto, text));
         resp_array(&c->w, f.count);
         buf_append_str(c->w.out, buf_str(&records));
-        if (is_behind && request.after.hlc) buf_append_text(c->w.out, KV_FETCH_IS_BEHIND);
+        gaps_put_trailer(s, c->machine->kv, request.after, c->w.out);
     }
     buf_done(&records);
 }

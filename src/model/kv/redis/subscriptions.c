@@ -2,7 +2,7 @@
  *
  *   key 'i' | name_len:u8 | name | 'b'     the settings and the progress, as `encode` writes them
  *   key 'i' | name_len:u8 | name | 'c'...  the rows of its log
- *   key 'i' | name_len:u8 | name | 'm'     the committed position
+ *   key 'i' | name_len:u8 | name | 'm'     the position of the last freed change
  *   key 'i' | name_len:u8 | name | 'p'...  pieces that a restore has staged */
 #include "model/kv/redis/subscriptions.h"
 
@@ -13,6 +13,7 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/changes_rows.h"
+#include "model/kv/redis/subscription_gaps.h"
 #include "model/kv/state.h"
 #include "model/kv/waiting.h"
 
@@ -258,26 +259,6 @@ void subscription_acknowledge(struct feed_subscription *s, struct change_place p
     subscription_save(s);
 }
 
-struct change_place subscription_committed(const struct feed_subscription *s)
-{
-    str row;
-
-    if (!kept_find(&s->log.rows, SUBSCRIPTION_COMMITTED_KEY, &row)) return (struct change_place){0};
-    struct reader r = reader_of(row);
-    return change_place_decode(&r);
-}
-
-void subscription_commit(struct feed_subscription *s, struct change_place place)
-{
-    struct change_place committed = subscription_committed(s);
-    struct buf row = {0};
-
-    if (change_place_compare(&place, &committed) <= 0) return;
-    change_place_encode(&place, &row);
-    kept_put(&s->log.rows, SUBSCRIPTION_COMMITTED_KEY, buf_str(&row));
-    buf_done(&row);
-}
-
 /* If the latest change was dropped, a replica that has restarted knows only its time. */
 struct change_place subscription_pending_end(struct feed_subscription *s)
 {
@@ -463,7 +444,7 @@ err subscriptions_restore(struct kv_machine *m, str key, str value)
     struct feed_subscription *s = find_or_add(m, name);
     bool is_settings = str_equal(rest, SUBSCRIPTION_SETTINGS_KEY);
     bool is_staged = rest.at[0] == SUBSCRIPTION_STAGED_LETTER && changes_piece_is_whole(value);
-    bool is_opaque = is_staged || str_equal(rest, SUBSCRIPTION_COMMITTED_KEY);
+    bool is_opaque = is_staged || str_equal(rest, SUBSCRIPTION_FREED_KEY);
     err e = is_opaque     ? OK
             : is_settings ? subscription_decode(value, s)
                           : changes_log_restore(&s->log, rest, value);
@@ -501,7 +482,7 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
                   struct feed_subscription *other)
 {
     struct kept staged = {0}, others = {0};
-    struct change_place committed = subscription_committed(s);
+    struct change_place freed = gaps_stored(s);
 
     kept_replace(&staged, &s->log.rows, SUBSCRIPTION_STAGED_LETTER);
     kept_replace(&others, &other->log.rows, SUBSCRIPTION_STAGED_LETTER);
@@ -512,8 +493,9 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
     if (others.bytes) changes_log_set_limits(&s->log, s->log.bytes_max + others.bytes, s->log.gone);
     kept_done(&staged);
     kept_done(&others);
-    subscription_commit(s, committed);
-    subscription_commit(s, subscription_committed(other));
+    gaps_store(s, freed);
+    gaps_store(s, gaps_stored(other));
+    if (change_place_compare(&other->freed, &s->freed) > 0) s->freed = other->freed;
     unite_backfills(&s->backfill, &other->backfill);
     if (change_place_compare(&other->acknowledged, &s->acknowledged) < 0)
         s->acknowledged = other->acknowledged;

@@ -11,15 +11,14 @@
 struct kv_prepared;
 struct redis_command;
 
-#define SUBSCRIPTIONS_MAX            64
-#define SUBSCRIPTION_NAME_BYTES_MAX  128
-#define SUBSCRIPTION_ROW_LETTER      'i'
-#define SUBSCRIPTION_SETTINGS_KEY    STR("b") /* among the rows of its log, and before them */
-#define SUBSCRIPTION_COMMITTED_KEY   STR("m") /* likewise: subscription_committed */
-#define SUBSCRIPTION_COMMITTED_LEVEL 4
-#define SUBSCRIPTION_HAS_LOSS        UINT64_MAX /* as `gone` of the log: link_loss.c */
-#define SUBSCRIPTION_STAGED_LETTER   'p'        /* likewise, after them: restore_subscriptions.c */
-#define KV_BACKLOG_IS_FULL           "OVERLOADED limit=feed.backlog"
+#define SUBSCRIPTIONS_MAX           64
+#define SUBSCRIPTION_NAME_BYTES_MAX 128
+#define SUBSCRIPTION_ROW_LETTER     'i'
+#define SUBSCRIPTION_SETTINGS_KEY   STR("b")   /* among the rows of its log, and before them */
+#define SUBSCRIPTION_FREED_KEY      STR("m")   /* likewise: subscription_gaps.h */
+#define SUBSCRIPTION_HAS_LOSS       UINT64_MAX /* as `gone` of the log: link_loss.c */
+#define SUBSCRIPTION_STAGED_LETTER  'p'        /* likewise, after them: restore_subscriptions.c */
+#define KV_BACKLOG_IS_FULL          "OVERLOADED limit=feed.backlog"
 
 struct feed_subscription {
     str name;            /* owned, as the next two */
@@ -29,6 +28,7 @@ struct feed_subscription {
     enum watch_records records;
     u64 backlog_max;
     struct change_place acknowledged;
+    struct change_place freed; /* subscription_gaps.h. Not replicated, so only reads may use it */
     struct backfill backfill;
     struct changes log;
 };
@@ -50,10 +50,6 @@ void subscription_save(struct feed_subscription *s); /* after a change of anythi
 MUST_USE err subscription_decode(str row, struct feed_subscription *s);
 void subscription_forget_settings(struct feed_subscription *s);
 void subscription_acknowledge(struct feed_subscription *s, struct change_place place);
-/* The highest position that the reader has stored for good, or zero. A fetch from an earlier position
- * proves that the reader was rolled back. */
-struct change_place subscription_committed(const struct feed_subscription *s);
-void subscription_commit(struct feed_subscription *s, struct change_place place);
 u64 subscription_backlog(struct feed_subscription *s); /* bytes */
 /* The position of its latest change; zero if that is acknowledged. */
 struct change_place subscription_pending_end(struct feed_subscription *s);

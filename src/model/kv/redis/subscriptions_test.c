@@ -1,4 +1,5 @@
 #include "model/kv/redis/restore_subscriptions.h"
+#include "model/kv/redis/subscription_gaps.h"
 #include "model/kv/redis/testing/subscription_fixture.h"
 
 #include <stdlib.h>
@@ -227,24 +228,74 @@ TEST(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded)
     end();
 }
 
-TEST(subscriptions, refuse_a_position_before_the_committed_one_after_a_merge)
+/* A fetch from `f`, and from `other` unless that is NULL. */
+static bool has_gap(const char *name, const char *position, struct kv_fixture *other)
+{
+    struct gap_tally tally = {0};
+    char line[160];
+
+    (void)snprintf(line, sizeof line, "Q.FEED FETCH %s %s", name, position);
+    gap_tally_add(&tally, read_now(&f, line));
+    if (other) gap_tally_add(&tally, read_now(other, line));
+    return gap_tally_has_gap(&tally);
+}
+
+static void apply_at_level(struct kv_fixture *to, u32 level, const char *line)
+{
+    buf_clear(&to->body);
+    fixture_add_command(to, str_of(line));
+    if (level >= 4) entry_add_rights(&to->body, 0, STR("~* +@all\n"));
+    CHECK(fixture_apply(to, ENTRY_COMMAND).at[0] != '-');
+}
+
+/* Only `g` has a change after the reader's position. */
+static void split_with_one_change(void)
 {
     subscribe(&f, "");
+    apply(&f, "Q.FEED SUBSCRIBE link:1 \"\" RECORD KEYS");
     split_rows(&f, &g);
-    apply(&g, "SET a 1");
-    CHECK_FETCHES(&g, &reader, "set a - [string 0 1] 0");
-    struct follower rolled_back = reader;
-    g.now_us += 10;
-    apply(&g, "SET a 2");
-    CHECK_FETCHES(&g, &reader, "set a [string 0 1] [string 0 2] 0");
-    char line[160];
-    snprintf(line, sizeof line, "Q.FEED ACK s %s COMMITTED", reader.place);
-    CHECK_STR(apply(&g, line), "+OK\r\n");
-    merge_rows(&f, &g);
-    restart_from(&f, &disk);
-    snprintf(line, sizeof line, "Q.FEED FETCH s %s", rolled_back.place);
-    CHECK(contains(read_now(&f, line), "-TOOLATE"));
     CHECK_FETCHES(&f, &reader, "");
+    g.now_us += 10;
+    apply(&g, "SET a 1");
+}
+
+TEST(subscriptions, report_a_gap_of_one_partition)
+{
+    static const char *const moves[] = {"Q.FEED ACK s 18446744073709551615-0-0",
+                                        "Q.FEED BACKFILL s 1 RESTART"};
+
+    for (u32 i = 0; i < 2 * ARRAY_LEN(moves); i++) {
+        u32 level = 3 + i % 2;
+        split_with_one_change();
+        CHECK(!has_gap("s", reader.place, &g));
+        apply_at_level(&g, level, moves[i / 2]);
+        CHECK(has_gap("s", reader.place, &g));
+        merge_rows(&f, &g);
+        if (level == 4) restart_from(&f, &disk);
+        CHECK(has_gap("s", reader.place, NULL));
+        CHECK(!has_gap("s", "0", NULL));
+        CHECK_EQ(gaps_stored(subscription_find(kv_machine_of(f.machine), STR("s"))).hlc != 0,
+                 level == 4);
+        end();
+    }
+}
+
+TEST(subscriptions, report_to_a_link_all_but_its_own_restart)
+{
+    split_with_one_change();
+    apply(&g, "Q.FEED ACK link:1 18446744073709551615-0-0");
+    restart_from(&g, &disk);
+    CHECK(has_gap("link:1", reader.place, &g));
+    CHECK(has_gap("link:1", "0-0-1", &g));
+    apply(&g, "SET a 2");
+    apply(&g, "Q.FEED BACKFILL link:1 1 RESTART");
+    CHECK(has_gap("link:1", reader.place, &g));
+    apply(&f, "Q.FEED BACKFILL link:1 1 RESTART");
+    CHECK(has_gap("link:1", reader.place, &g));
+    CHECK(!has_gap("link:1", "0-0-1", &g));
+    CHECK_FETCHES(&f, &reader, "");
+    CHECK(!has_gap("link:1", reader.place, &g));
+    fixture_done(&g);
     end();
 }
 
@@ -440,7 +491,8 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, have_a_barrier_that_waits_for_prepared_transactions),
           RUN(subscriptions, return_each_change_once_after_a_split_and_a_merge),
           RUN(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded),
-          RUN(subscriptions, refuse_a_position_before_the_committed_one_after_a_merge),
+          RUN(subscriptions, report_a_gap_of_one_partition),
+          RUN(subscriptions, report_to_a_link_all_but_its_own_restart),
           RUN(subscriptions, that_one_side_lacks_end_at_a_merge),
           RUN(subscriptions, place_new_changes_after_a_backup_from_a_later_time),
           RUN(backfill, is_broken_by_a_merge_unless_both_sides_are_done),
