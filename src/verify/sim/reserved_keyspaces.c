@@ -42,6 +42,7 @@ static const struct reserved {
     [DISK_QUOTA_TENANT] = {&workload_disk_quota, "disk-quota-tenant", SOURCE, "key:"},
     [REPLACEMENT_KEYS] = {&workload_replacement, "replacement-keys", SOURCE, "key:"},
     [REPLACEMENT_ETCD] = {&workload_replacement, "replacement-etcd", ETCD, NULL},
+    [SUBSCRIPTIONS_SOURCE] = {&workload_subscriptions, "subscriptions-source", SOURCE, "key:"},
 };
 
 static const struct core_keyspace *find(const struct core *map, const struct reserved *r)

@@ -55,6 +55,7 @@ static const struct {
     {&workload_subjects, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_disk_quota, {KINDS_RAFT & ~MEMORY, 4}, true},
     {&workload_replacement, {KINDS_RAFT & ~MEMORY, 4}, true},
+    {&workload_subscriptions, {KINDS_RAFT & ~MEMORY, 4}, true},
 };
 
 const struct workload *workload_at(u32 row) { return row < ARRAY_LEN(rows) ? rows[row].workload : NULL; }

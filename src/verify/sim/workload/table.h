@@ -49,6 +49,8 @@ extern const struct workload workload_messages; /* PUBLISH and SUBSCRIBE */
 
 extern const struct workload workload_levels;    /* GET at every level, sessions over connections by their token */
 
+extern const struct workload workload_subscriptions; /* readers that move each other's position */
+
 /* NULL: no such row. */
 const struct workload *workload_at(u32 row);
 struct workload_needs workload_needs(u32 row);
