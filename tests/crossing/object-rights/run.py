@@ -289,6 +289,16 @@ def saga_functions_of_another_library(site):
     expect(not site.must(first, "GET {saga}:n"), "the neighbour's code has written a foreign key")
 
 
+def names_of_links(site):
+    keyspace, words = site.add_keyspace(), ("Q.FEED", "SUBSCRIPTIONS")
+    site.must(keyspace, "Q.FEED SUBSCRIBE link:0123456789abcdef k")
+    with connect(site, "by-role", keyspace) as link, connect(site, "owner", keyspace) as owner:
+        expect(link.must(*words)[0][0] == b"link:0123************", "the name is not masked")
+        expect(owner.must(*words)[0][0] == b"link:0123456789abcdef", "a manager lacks the name")
+        replies = [link.pipeline(wrap(words)) for wrap in WRAPPERS]
+        expect("abcdef" not in repr(replies), replies)
+
+
 def subjects_in_one_keyspace(site):
     keyspace = site.add_keyspace("subjects=hashtag")
     site.must(keyspace, "SET k{ann} 1")
@@ -318,6 +328,7 @@ CASES = [
     ("no other reader takes the backlog of a restored consumer", restored_consumer),
     ("a flush or restore of functions spares the sagas of other users", library_of_sagas),
     ("the nodes run no other library with the rights of sagas", saga_functions_of_another_library),
+    ("the user of a link cannot learn the name of another link", names_of_links),
     ("all rights in one keyspace allow an erasure and a purge", subjects_in_one_keyspace),
 ]
 

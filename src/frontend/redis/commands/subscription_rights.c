@@ -43,13 +43,31 @@ bool redis_may_subscribe(const struct call *call)
     return may_act_as_reader(call, call->argv[2]) && redis_user_reads_feed(call, call->argv[3]);
 }
 
+/* The random name of a link's subscription is the link's proof of ownership. A user name would not
+ * do, because a link's credentials may change. Links of earlier releases look for their whole name
+ * in the list, and follow no source of level 4. */
+static bool hides_link_names(const struct call *call)
+{
+    enum { SINCE_LEVEL = 4 };
+
+    return call->command->run == cmd_q_feed_subscriptions &&
+           redis_has_level(call->client, SINCE_LEVEL) &&
+           redis_user_has(call, (struct data_need){.command = "q.link|hello"}) &&
+           !redis_user_has(call, (struct data_need){.command = "q.link|drop"});
+}
+
+static bool is_unrestricted(const struct call *call)
+{
+    return redis_user_reads_whole_feed(call) && !hides_link_names(call);
+}
+
 /* A command inside another one or in Q.TXN may take a path without the look-up. */
 bool redis_may_use_subscription(const struct call *call)
 {
     const struct transaction *t = call->client->tx;
     bool is_plain = call->request_bytes && !(t && t->thinker);
 
-    return is_plain || redis_user_reads_whole_feed(call);
+    return is_plain || is_unrestricted(call);
 }
 
 bool redis_may_move_subscription(const struct call *call)
@@ -68,10 +86,15 @@ static void put_readable(const struct call *call, str rows, struct resp_writer *
 {
     struct buf kept = {0};
     size_t count = 0;
+    bool hides = hides_link_names(call);
 
     for (struct listed_subscription l; kv_take_listed_subscription(&rows, &l);) {
         if (!redis_user_reads_feed(call, l.prefix)) continue;
+        size_t name_at = kept.len + (size_t)(l.name.at - l.row.at);
         buf_append_str(&kept, l.row);
+        if (hides && str_begins(l.name, STR(LINK_SUBSCRIPTION_PREFIX)))
+            for (size_t i = LINK_SUBSCRIPTION_SHOWN; i < l.name.len; i++)
+                buf_bytes(&kept)[name_at + i] = '*';
         count++;
     }
     resp_array(w, count);
@@ -126,7 +149,7 @@ static bool needs_lookup(const struct call *call)
     return rule &&
            (rule->allows == redis_may_use_subscription ||
             rule->allows == redis_may_move_subscription) &&
-           !redis_user_reads_whole_feed(call);
+           !is_unrestricted(call);
 }
 
 bool redis_subscription_submit(const struct call *call, const struct entry *header)
