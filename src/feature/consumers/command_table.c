@@ -68,7 +68,7 @@ static bool may_control(const struct call *call)
     const struct core_definition *d = find_named(call);
 
     return !d || str_equal(core_str(&d->owner), principal_name(redis_principal(call->client))) ||
-           may_read_source(call, d->text, NULL) || may_fetch(call);
+           may_read_source(call, d->text, NULL) || may_fetch(call) || redis_user_is_operator(call);
 }
 
 static const char of_reader[] = "this user may not run Q.FEED FETCH on every key of the source";

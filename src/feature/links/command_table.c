@@ -22,7 +22,9 @@ static const struct command_traits traits[] = {
 
 static bool may_write(const struct call *call, str keyspace)
 {
-    return redis_user_has(call, (struct data_need){AUTH_READ | AUTH_WRITE, .keyspace = keyspace});
+    u8 access = redis_user_is_operator(call) ? 0 : AUTH_READ | AUTH_WRITE;
+
+    return redis_user_has(call, (struct data_need){access, .keyspace = keyspace});
 }
 
 static bool may_create(const struct call *call)

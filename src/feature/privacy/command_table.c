@@ -24,6 +24,8 @@ static const char of_budget[] = "only a user who may read all keys sets a privac
 
 static const struct object_rule object_rules[] = {
     {"q.dataset|create", redis_user_reads_all, of_budget},
+    {"q.dataset|drop", redis_user_is_operator_or_reads_all,
+     "a data set covers all keys, and this user may read only some"},
     {"q.dataset|set", redis_user_reads_all, of_budget},
     {0},
 };

@@ -59,6 +59,20 @@ bool redis_user_writes_all(const struct call *call)
     return redis_user_has(call, (struct data_need){.access = AUTH_READ | AUTH_WRITE});
 }
 
+bool redis_user_is_operator(const struct call *call)
+{
+    struct client *c = call->client;
+    const struct auth_user *u = access_user(c->door->access, redis_principal(c));
+    const struct auth_key any = {STR(""), AUTH_PART_OF_PREFIX};
+
+    return u && !auth_may_see(u, core_str(&c->keyspace->name), &any);
+}
+
+bool redis_user_is_operator_or_reads_all(const struct call *call)
+{
+    return redis_user_is_operator(call) || redis_user_reads_whole_feed(call);
+}
+
 /* ---- Verdicts ---- */
 
 void redis_object_refuse(const struct call *call, struct resp_writer *w)

@@ -30,6 +30,11 @@ bool redis_user_writes_all(const struct call *call); /* and reads them */
 bool redis_user_reads_feed(const struct call *call, str prefix);
 bool redis_user_reads_whole_feed(const struct call *call);
 
+/* Released manuals let a command rule alone manage origins, data sets, links and consumers. So a user
+ * without any key rule is an operator, whereas a user with key rules is held to those rules. */
+bool redis_user_is_operator(const struct call *call);
+bool redis_user_is_operator_or_reads_all(const struct call *call);
+
 /* False: the error is written, and the refusal is recorded. */
 bool redis_object_rights_allow(const struct call *call, struct resp_writer *w);
 void redis_object_refuse(const struct call *call, struct resp_writer *w);

@@ -28,6 +28,7 @@ USERS = {
     "subscriber": "+select +q.feed %R~theirs:*",
     "reader": "+select +q.feed %R~*",
     "partial": "+select +q.feed %R~theirs:a*",
+    "keyless": "+select +q.consumer +q.origin +q.dataset +q.link",
     "by-role": "+q.feed +q.link|hello role=reader",
 }
 REFUSED_USERS = {DATA: ("neighbour", "application", "divided"), COMMAND: ("application",),
@@ -299,6 +300,16 @@ def names_of_links(site):
         expect("abcdef" not in repr(replies), replies)
 
 
+def operator(site):
+    source, target = site.add_keyspace(), site.add_keyspace()
+    site.must(target, f"Q.CONSUMER CREATE t TRIGGER from={source}/k keys=$key copy=yes")
+    with connect(site, "keyless", target) as client:
+        expect(is_refusal(client.call("Q.CONSUMER", "ADOPT", "t")), "an operator reads the source")
+        for call in ("Q.CONSUMER PAUSE t", "Q.CONSUMER DROP t", "Q.ORIGIN SET bad", "Q.ORIGIN DROP",
+                     "Q.DATASET DROP d", f"Q.LINK CREATE other into={target} bad"):
+            expect(not is_refusal(reply := client.call(*call.split())), f"{call}: {reply}")
+
+
 def subjects_in_one_keyspace(site):
     keyspace = site.add_keyspace("subjects=hashtag")
     site.must(keyspace, "SET k{ann} 1")
@@ -329,6 +340,7 @@ CASES = [
     ("a flush or restore of functions spares the sagas of other users", library_of_sagas),
     ("the nodes run no other library with the rights of sagas", saga_functions_of_another_library),
     ("the user of a link cannot learn the name of another link", names_of_links),
+    ("a user without key rules manages objects as in the last release", operator),
     ("all rights in one keyspace allow an erasure and a purge", subjects_in_one_keyspace),
 ]
 

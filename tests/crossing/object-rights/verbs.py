@@ -35,7 +35,7 @@ VERBS = {
     "view": CONSUMER,
     "processor": {**CONSUMER, "Q.CONSUMER CREATE NAME PROCESSOR from=topic:events keys=mine:n "
                               "count=yes": DATA},
-    "origin": {"Q.ORIGIN SHOW": COMMAND, "Q.ORIGIN SET bad": COMMAND, "Q.ORIGIN DROP": COMMAND},
+    "origin": {"Q.ORIGIN SHOW": COMMAND, "Q.ORIGIN SET bad": DATA, "Q.ORIGIN DROP": DATA},
     # Rights are checked before arguments, so `bad` keeps an allowed call short.
     "link": {
         "Q.LINK STATUS": COMMAND,
@@ -55,7 +55,7 @@ VERBS = {
         "Q.DATASET LIST": COMMAND,
         "Q.DATASET CREATE other index=people unit=who epsilon=1": DATA,
         "Q.DATASET SET NAME epsilon=1000": DATA,
-        "Q.DATASET DROP NAME": COMMAND,
+        "Q.DATASET DROP NAME": DATA,
     },
     "subscription": {
         "Q.FEED SUBSCRIPTIONS": NOTHING,

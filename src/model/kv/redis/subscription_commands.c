@@ -182,10 +182,10 @@ void cmd_q_feed_ack(struct kv_call *c)
 /* Only the barrier that begins a Q.FEED FETCH has rights. That fetch then checks each key. */
 void cmd_q_feed_barrier(struct kv_call *c)
 {
+    if (!may_read(c, subscription_find(c->machine, c->argv[2]), AUTH_PART_OF_PREFIX)) return;
     struct feed_subscription *s = kv_get_subscription(c);
 
-    if (s && may_read(c, s, AUTH_PART_OF_PREFIX))
-        reply_position(&c->w, subscription_pending_end(s));
+    if (s) reply_position(&c->w, subscription_pending_end(s));
 }
 
 static void reply_subscription(struct resp_writer *w, struct feed_subscription *s)
