@@ -2,6 +2,7 @@
 #include "cli/spec/fetch.h"
 
 #include "cli/import/index_definition.h"
+#include "model/kv/redis/libraries.h"
 #include "wire/resp/error_texts.h"
 #include "wire/resp/resp.h"
 
@@ -30,7 +31,8 @@ static enum spec_outcome fetch_functions(struct spec_client *c, str keyspace, st
         str name = index_info_text(library, "library_name");
         struct spec_object *o = spec_fetched(out, SPEC_FUNCTION, keyspace, name);
         (void)spec_add_field(out, o, STR("code"), index_info_text(library, "library_code"));
-        o->facts.is_implicit = str_equal(name, STR("saga")); /* `quorate saga define` loads it */
+        /* `quorate saga define` loads this library. */
+        o->facts.is_implicit = str_equal(name, STR(SAGA_LIBRARY_NAME));
     }
     return SPEC_OK;
 }

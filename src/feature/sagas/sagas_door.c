@@ -195,7 +195,8 @@ static bool may_have_sagas(void *context, u64 partition, const struct machine *m
 {
     const struct kv *kv = kv_machine_kv(m);
 
-    if (!kv || !kv_has_key(kv, STR(SAGA_KEY)) || !kv_has_library(m, STR("saga"))) return false;
+    if (!kv || !kv_has_key(kv, STR(SAGA_KEY)) || !kv_has_library(m, STR(SAGA_LIBRARY_NAME)))
+        return false;
     const struct core *map = map_newest(((const struct conductor *)context)->map);
     const struct core_part *p = map ? core_part(map, partition) : NULL;
     return !map || (p && !core_is_paused(core_keyspace(map, p->keyspace)));

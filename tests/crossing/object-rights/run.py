@@ -262,6 +262,8 @@ def library_of_sagas(site):
             empty = owner.must("FUNCTION", "DUMP")
             owner.must("FUNCTION", "LOAD", FORGED)
             forged = owner.must("FUNCTION", "DUMP")
+            expect(is_refusal(other.call("FUNCTION", "RESTORE", forged, "REPLACE")),
+                   "only the replicas check the payload, which they do not at level 3")
             owner.must("FUNCTION", "LOAD", "REPLACE", SAGAS)
             genuine = owner.must("FUNCTION", "DUMP")
             for words in ("RESTORE", forged, "REPLACE"), ("RESTORE", empty, "FLUSH"), ("FLUSH",):

@@ -92,9 +92,9 @@ bool kv_has_library(const struct machine *m, str name)
 /* The nodes run the library of model/saga with rights on its keys. False: the error is written. */
 static bool may_replace_sagas(struct kv_call *c, str text)
 {
-    const struct auth_key keys = {STR("{saga}:"), AUTH_READ | AUTH_WRITE | AUTH_PREFIX};
+    const struct auth_key keys = {STR(SAGA_LIBRARY_KEYS), AUTH_READ | AUTH_WRITE | AUTH_PREFIX};
 
-    if (!c->asker || str_equal(text, text_of(&c->machine->kept, STR("saga"))) ||
+    if (!c->asker || str_equal(text, text_of(&c->machine->kept, STR(SAGA_LIBRARY_NAME))) ||
         auth_may_see(c->asker, (str){0}, &keys))
         return true;
     resp_error(&c->w, "NOPERM this user may not read and write all keys of the sagas");
@@ -248,6 +248,22 @@ static bool is_intact(str payload, bool old_rules)
            get_u64(footer + 2) == crc64_jones(payload.at, payload.len - 8);
 }
 
+bool library_dump_replaces(str payload, str text)
+{
+    if (!is_intact(payload, false) && !is_intact(payload, true)) return false;
+    struct reader r = reader_of(str_from(payload.at, payload.len - RDB_FOOTER_BYTES));
+    struct buf room = {0};
+    bool replaces = false;
+
+    while (!replaces && !r.bad && reader_u8(&r) == RDB_FUNCTION) {
+        str dumped = rdb_read_string(&r, &room, MIB);
+        replaces = !r.bad && str_equal(library_name_in(dumped), library_name_in(text)) &&
+                   !str_equal(dumped, text);
+    }
+    buf_done(&room);
+    return replaces;
+}
+
 /* Into `k`, library by library. */
 static bool restore(struct kv_call *c, struct kept *k, str libraries, enum library_clash clash)
 {
@@ -291,7 +307,7 @@ void cmd_function_restore(struct kv_call *c)
         kept_put(&trial, key, value);
     if (restore(c, &trial, str_from(payload.at, payload.len - RDB_FOOTER_BYTES),
                 replaces ? LIBRARY_REPLACES : LIBRARY_IS_RESTORED) &&
-        may_replace_sagas(c, text_of(&trial, STR("saga")))) {
+        may_replace_sagas(c, text_of(&trial, STR(SAGA_LIBRARY_NAME)))) {
         library_remove_all(k);
         for (u32 at = 0; kept_next(&trial, &at, STR("f"), &key, &value);) kept_put(k, key, value);
         kv_reply_ok(c);

@@ -8,6 +8,10 @@
 #include "model/kv/kept.h"
 #include "model/script/script.h"
 
+#define SAGA_LIBRARY_NAME "saga" /* of model/saga/saga.lua */
+#define SAGA_LIBRARY_KEYS                                                                          \
+    "{saga}:" /* only a user with rights on this prefix changes that library */
+
 err library_check(str value); /* of a row that was read */
 str library_row_text(str key, str value);
 
@@ -33,6 +37,9 @@ void library_remove_all(struct kept *k);
 
 str library_name_in(str text);             /* empty: the first line is invalid */
 str library_body(const struct library *l); /* what the interpreter is given */
+
+/* Whether the payload of a FUNCTION DUMP has a library with the name of `text`, but other code. */
+bool library_dump_replaces(str payload, str text);
 
 struct machine;
 bool kv_has_library(const struct machine *m, str name); /* `m` is a key-value machine */
