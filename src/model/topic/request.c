@@ -1,15 +1,7 @@
 /* See request.h. */
 #include "model/topic/request.h"
 
-#include "replica/machine/topic_control.h"
-
 #define FETCH_FLAGS (TOPIC_READ_COMMITTED | TOPIC_AT_LEAST_ONE | TOPIC_WAIT)
-
-_Static_assert(TOPIC_CONTROL_KINDS == (1ULL << TOPIC_DELETE_RECORDS | 1ULL << TOPIC_MARKER |
-                                       1ULL << TOPIC_RESET_QUEUE | 1ULL << TOPIC_LIST_OFFSET |
-                                       1ULL << TOPIC_EPOCH_END | 1ULL << TOPIC_PRODUCERS |
-                                       1ULL << TOPIC_DESCRIBE | 1ULL << TOPIC_QUEUES),
-               "the kinds without records");
 
 void topic_request_encode(const struct topic_request *request, struct buf *out)
 {

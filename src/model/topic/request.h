@@ -8,30 +8,11 @@
 #pragma once
 
 #include "model/topic/share.h"
+#include "replica/machine/topic_control.h"
 
 #define TOPIC_FORMAT          0x74       /* the first byte of every request */
 #define TOPIC_FETCH_BYTES_MAX (8 * MIB)  /* a greater `bytes_max` means this */
 #define TOPIC_END_OFFSET      UINT64_MAX /* for TOPIC_DELETE_RECORDS: everything */
-
-/* Stored numbers. */
-enum topic_kind {
-    /* Writes. */
-    TOPIC_PRODUCE = 1,
-    TOPIC_DELETE_RECORDS = 2,
-    TOPIC_LOAD = 3,                   /* of a restore */
-    TOPIC_PRODUCE_IN_TRANSACTION = 4, /* answered as TOPIC_PRODUCE */
-    TOPIC_MARKER = 5,
-    TOPIC_SHARE = 6, /* these three and TOPIC_QUEUES: share.h */
-    TOPIC_RESET_QUEUE = 7,
-    TOPIC_DEAD_LETTERS = 8,
-    /* Reads. Any replica can answer them, and has only committed records. */
-    TOPIC_FETCH = 32,
-    TOPIC_LIST_OFFSET = 33,
-    TOPIC_EPOCH_END = 34, /* OffsetForLeaderEpoch */
-    TOPIC_PRODUCERS = 35, /* DescribeProducers */
-    TOPIC_DESCRIBE = 36,
-    TOPIC_QUEUES = 37,
-};
 
 static inline bool topic_kind_is_write(u8 kind) { return kind < TOPIC_FETCH; }
 
