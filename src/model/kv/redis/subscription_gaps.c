@@ -125,6 +125,8 @@ void gaps_put_trailer(const struct feed_subscription *s, const struct kv *kv,
     bool is_of_link = str_begins(s->name, STR(LINK_SUBSCRIPTION_PREFIX));
     struct resp_writer w = {out, 2};
 
+    /* A merge hides different backfill numbers, but then marks the backfill as broken. */
+    if (is_of_link && s->backfill.is_broken) state = READER_HAS_MISSED;
     if (state == READER_IS_CURRENT && !is_of_link) return;
     resp_integer(&w, state);
     resp_integer(&w, is_of_link ? s->backfill.number : 0);

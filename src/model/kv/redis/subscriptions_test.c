@@ -284,6 +284,7 @@ TEST(subscriptions, report_to_a_link_all_but_its_own_restart)
 {
     split_with_one_change();
     apply(&g, "Q.FEED ACK link:1 18446744073709551615-0-0");
+    g.machine->ops->local_rows->each(g.machine, MACHINE_ROWS_ALL, save_row, &disk);
     restart_from(&g, &disk);
     CHECK(has_gap("link:1", reader.place, &g));
     CHECK(has_gap("link:1", "0-0-1", &g));
@@ -295,7 +296,9 @@ TEST(subscriptions, report_to_a_link_all_but_its_own_restart)
     CHECK(!has_gap("link:1", "0-0-1", &g));
     CHECK_FETCHES(&f, &reader, "");
     CHECK(!has_gap("link:1", reader.place, &g));
-    fixture_done(&g);
+    apply(&g, "Q.FEED BACKFILL link:1 2 RESTART");
+    merge_rows(&f, &g);
+    CHECK(has_gap("link:1", reader.place, NULL));
     end();
 }
 
