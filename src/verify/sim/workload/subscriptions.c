@@ -13,7 +13,7 @@ enum { WRITES_MAX = 8192, WRITES_AT_ONCE = 3, KEYS = 6 };
 enum request { SUBSCRIBE, WRITE, BARRIER, FETCH, OWN_ACK, FOREIGN_MOVE, CONSUMER_MOVE };
 
 struct state {
-    bool is_subscribed, was_moved;
+    bool is_subscribed, was_moved, must_fetch;
     u32 written, restarts;
     bool is_owed[WRITES_MAX];     /* acknowledged, and neither fetched nor excused by TOOLATE */
     struct change_place position; /* zero: the reader has none, and is owed nothing */
@@ -39,13 +39,14 @@ static void send_writes(struct client *c)
 
 static void send_fetch(struct client *c)
 {
-    const struct state *s = c->state;
+    struct state *s = c->state;
     char text[CHANGE_PLACE_TEXT];
     const str words[] = {STR("Q.FEED"), STR("FETCH"),
                          NAME_OF(c),    change_place_print(&s->position, text),
                          STR("COUNT"),  PRINT("%u", (u32)prng_between(&c->chance, 1, 40)),
                          STR("ONGAP"),  STR("FAIL")};
 
+    s->must_fetch = false;
     client_send(c, FETCH, NO_PLACE, is_link(c) ? 6 : 8, words);
 }
 
@@ -61,12 +62,12 @@ static struct client *next_reader(const struct client *c)
     return NULL;
 }
 
-/* The victim's next request follows at once, so that a fetch often overlaps the move. */
+/* The victim's next fetch follows at once, and so often overlaps the move. */
 static void send_foreign_move(struct client *c, struct client *victim)
 {
     struct state *theirs = victim->state;
 
-    theirs->was_moved = true;
+    theirs->was_moved = theirs->must_fetch = true;
     if (chance_one_in(&c->chance, 2))
         CLIENT_SEND(c, FOREIGN_MOVE, NO_PLACE, STR("Q.FEED"), STR("ACK"), NAME_OF(victim),
                     STR("18446744073709551615-0-0"));
@@ -87,7 +88,7 @@ static void send_next(struct client *c)
     if (!s->is_subscribed)
         CLIENT_SEND(c, SUBSCRIBE, NO_PLACE, STR("Q.FEED"), STR("SUBSCRIBE"), NAME_OF(c),
                     STR("key:"));
-    else if (!s->position.hlc || choice < 45)
+    else if (!s->position.hlc || s->must_fetch || choice < 35)
         send_fetch(c);
     else if (choice < 75)
         send_writes(c);
@@ -97,10 +98,10 @@ static void send_next(struct client *c)
     else if (choice < 81)
         CLIENT_SEND(c, CONSUMER_MOVE, NO_PLACE, STR("Q.FEED"), STR("ACK"), STR("consumer:1"),
                     STR("0"));
-    else if (choice < 90 && victim && ((struct state *)victim->state)->is_subscribed)
+    else if (victim && ((struct state *)victim->state)->barrier_writes)
         send_foreign_move(c, victim);
     else
-        CLIENT_SEND(c, BARRIER, NO_PLACE, STR("Q.FEED"), STR("BARRIER"), NAME_OF(c));
+        send_fetch(c);
 }
 
 static void turn(struct client *c)
@@ -152,6 +153,7 @@ static void on_gap(struct client *c)
     if (!s->was_moved && !client_may_read_old(c, c->answered.sent_at))
         world_violation(c->host->world, "client %u got TOOLATE without a cause", c->number);
     memset(s->is_owed, 0, sizeof s->is_owed);
+    s->barrier_writes = 0;
     s->position = (struct change_place){0};
 }
 
@@ -169,6 +171,8 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     if (client_outcome(c, r) != HISTORY_OK) return;
     if (tag == SUBSCRIBE) s->is_subscribed = true;
     if (tag == WRITE) s->is_owed[place] = true;
+    if (tag == WRITE && !c->pending_count)
+        CLIENT_SEND(c, BARRIER, NO_PLACE, STR("Q.FEED"), STR("BARRIER"), NAME_OF(c));
     if (tag == FETCH && may_be_old) s->barrier_writes = 0;
     if (tag == FETCH) on_fetched(c, r);
     if (tag == BARRIER && !may_be_old) {
