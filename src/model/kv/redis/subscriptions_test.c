@@ -245,7 +245,7 @@ static void apply_at_level(struct kv_fixture *to, u32 level, const char *line)
     buf_clear(&to->body);
     fixture_add_command(to, str_of(line));
     if (level >= 4) entry_add_rights(&to->body, 0, STR("~* +@all\n"));
-    CHECK(fixture_apply(to, ENTRY_COMMAND).at[0] != '-');
+    CHECK(!contains(fixture_apply(to, ENTRY_COMMAND), "-"));
 }
 
 /* Only `g` has a change after the reader's position. */

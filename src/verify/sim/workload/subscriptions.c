@@ -82,13 +82,14 @@ static void send_next(struct client *c)
 {
     const struct state *s = c->state;
     struct client *victim = next_reader(c);
+    bool can_hide_writes = victim && ((const struct state *)victim->state)->barrier_writes;
     u64 choice = prng_below(&c->chance, 100);
     char text[CHANGE_PLACE_TEXT];
 
     if (!s->is_subscribed)
         CLIENT_SEND(c, SUBSCRIBE, NO_PLACE, STR("Q.FEED"), STR("SUBSCRIBE"), NAME_OF(c),
                     STR("key:"));
-    else if (!s->position.hlc || s->must_fetch || choice < 35)
+    else if (!s->position.hlc || s->must_fetch || choice < 35 || (choice >= 81 && !can_hide_writes))
         send_fetch(c);
     else if (choice < 75)
         send_writes(c);
@@ -98,10 +99,8 @@ static void send_next(struct client *c)
     else if (choice < 81)
         CLIENT_SEND(c, CONSUMER_MOVE, NO_PLACE, STR("Q.FEED"), STR("ACK"), STR("consumer:1"),
                     STR("0"));
-    else if (victim && ((struct state *)victim->state)->barrier_writes)
-        send_foreign_move(c, victim);
     else
-        send_fetch(c);
+        send_foreign_move(c, victim);
 }
 
 static void turn(struct client *c)
