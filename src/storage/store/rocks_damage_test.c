@@ -248,6 +248,7 @@ TEST(rocks, a_kill_while_it_mends_is_no_loss)
     fill(&dir);
     damage_a_large_table(&dir);
     shell(&dir, "cp -r db kept && cp -r db.mend kept.mend");
+    shell(&dir, "touch db.mend/ingested-1"); /* of an earlier plan */
     for (u32 round = 0; round < 8; round++) {
         pid_t child = round ? fork() : 0;
         if (round && !child) {
@@ -265,6 +266,26 @@ TEST(rocks, a_kill_while_it_mends_is_no_loss)
         if (round == 0) first_lost = lost;
         CHECK_EQ(lost, first_lost);
         shell(&dir, "rm -rf db db.mend && cp -r kept db && cp -r kept.mend db.mend");
+    }
+    test_dir_remove(&dir);
+}
+
+TEST(rocks, a_repeated_repair_does_not_undo_later_writes)
+{
+    char problem[512];
+    struct test_dir dir;
+    err e;
+
+    test_dir_make(&dir);
+    fill(&dir);
+    damage_a_large_table(&dir);
+    for (u32 starts = 0; starts < 2; starts++) {
+        struct kvs *k = open_rocks(&dir, problem, sizeof problem);
+        CHECK(k && k->ops->loss(k));
+        CHECK_OK(k->ops->mend(k));
+        CHECK_EQ(count_rows(k, &e) == 0, starts);
+        CHECK_OK(k->ops->ingest(k, &(struct kvs_range){STR("\0"), STR("\xff")}, 1, NULL, 0));
+        k->ops->close(k);
     }
     test_dir_remove(&dir);
 }
@@ -394,6 +415,7 @@ TEST(rocks, a_manifest_that_cannot_be_read_loses_all_and_is_kept)
     test_dir_remove(&dir);
 }
 
-TEST_MAIN(RUN(rocks, a_flipped_bit_is_an_error_and_costs_no_more_than_its_block),
+TEST_MAIN(RUN(rocks, a_repeated_repair_does_not_undo_later_writes),
+          RUN(rocks, a_flipped_bit_is_an_error_and_costs_no_more_than_its_block),
           RUN(rocks, what_a_killed_process_was_building_is_not_written_over), RUN(rocks, a_kill_while_it_mends_is_no_loss),
           RUN(rocks, each_start_may_find_another_table_that_it_cannot_read), RUN(rocks, the_place_of_the_rows_is_durable_before_their_table_goes), RUN(rocks, a_table_that_the_system_refuses_is_not_damaged), RUN(rocks, a_manifest_that_cannot_be_read_loses_all_and_is_kept))

@@ -135,6 +135,27 @@ static err keep_rows(struct rocks *r, struct kvs_stage *stage)
     return rocks_stage_keep(stage, prefix);
 }
 
+/* The file exists once the database has the rows of the plans for this many tables. */
+static void ingested_path(const struct rocks *r, u32 tables, char out[PATH_BYTES])
+{
+    char name[32];
+
+    snprintf(name, sizeof name, "ingested-%u", tables);
+    mend_path(r, name, out);
+}
+
+/* The removal of an earlier plan may have been interrupted. */
+static err remove_stale_marks(const struct rocks *r, const char *dir)
+{
+    char path[PATH_BYTES];
+
+    for (u32 tables = r->mend->known + 1; tables <= r->mend->count; tables++) {
+        ingested_path(r, tables, path);
+        if (unlink(path) && errno != ENOENT) return err_from_errno(errno);
+    }
+    return mend_sync_dir(dir);
+}
+
 /* The rows lie beside it, and then it is there. */
 err mend_make_plan(struct rocks *r)
 {
@@ -148,6 +169,7 @@ err mend_make_plan(struct rocks *r)
     mend_path(r, "plan.new", made);
     m->stage = NULL;
     err e = mkdir(dir, 0700) && errno != EEXIST ? err_from_errno(errno) : OK;
+    if (!e) e = remove_stale_marks(r, dir);
     if (stage && e) rocks_stage_abort(stage);
     if (stage && !e) e = keep_rows(r, stage);
     write_plan(m);
@@ -162,9 +184,11 @@ err mend_make_plan(struct rocks *r)
 }
 
 /* The newest first: a later plan read what it covers without what an earlier one brings, perhaps.
- * Copied: a crash before the plan goes takes them in once more. */
+ * Copied: a crash before the mark takes them in once more. After the mark, replicas move and
+ * delete rows, which another ingestion would undo in part. */
 err mend_put_rows_in(struct rocks *r)
 {
+    char path[PATH_BYTES];
     err e = OK;
 
     rocksdb_ingestexternalfileoptions_set_move_files(r->ingest, 0);
@@ -173,7 +197,12 @@ err mend_put_rows_in(struct rocks *r)
         u32 count = find_rows(r, known, &files);
         if (count) e = rocks_ingest_files(r, files, count);
         free_rows(files, count);
+        ingested_path(r, known, path);
+        if (access(path, F_OK) == 0) break;
     }
     rocksdb_ingestexternalfileoptions_set_move_files(r->ingest, 1);
-    return e;
+    ingested_path(r, r->mend->count, path);
+    if (!e) e = mend_write_file(path, 0, (str){0});
+    mend_path(r, "", path);
+    return e ? e : mend_sync_dir(path);
 }
