@@ -7,12 +7,19 @@ from lib import walfile
 from lib.patience import administer
 from lib.report import wait_until
 
+CIPHER_HEADER_BYTES = 4096
+FIRST_KEY = "{06S}"  # of slot 0, so no damage in the middle of a table can have held the key
+
 
 def damage_largest_table(node, share=0.5):
     """Flips a bit in a block of rows, which no start reads. Returns the file's name."""
     path = max(Path(node.dir, "store").glob("*.sst"), key=lambda p: p.stat().st_size)
+    return damage_table(path, int(path.stat().st_size * share))
+
+
+def damage_table(path, at):
     with path.open("r+b") as file:
-        at = file.seek(int(path.stat().st_size * share))
+        file.seek(at)
         byte = file.read(1)[0]
         file.seek(at)
         file.write(bytes([byte ^ 1]))
@@ -25,6 +32,15 @@ def damage_store(node, share):
     notes = Path(node.dir, "store.mend")
     notes.mkdir()
     Path(notes, str(int(Path(damage_largest_table(node, share)).stem))).touch()
+
+
+def damage_checkpoint_records(node, is_encrypted=False):
+    """The records are in the first blocks of a stopped node's tables."""
+    notes = Path(node.dir, "store.mend")
+    notes.mkdir()
+    for path in Path(node.dir, "store").glob("*.sst"):
+        damage_table(path, CIPHER_HEADER_BYTES if is_encrypted else 0)
+        Path(notes, str(int(path.stem))).touch()
 
 
 def restart_with_damage(cluster, shares):

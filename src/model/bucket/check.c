@@ -92,12 +92,6 @@ static void check_rows(struct check *c, struct kv *kv)
     assert(!c->tables[BUCKET_PART_LISTS].unclaimed);
 }
 
-static bool copy_row(void *table, str key, str value)
-{
-    table_copy_add(table, key, value);
-    return true;
-}
-
 err bucket_check(struct machine *base)
 {
     struct bucket_call call = {.m = CONTAINER_OF(base, struct bucket_machine, base)};
@@ -106,7 +100,7 @@ err bucket_check(struct machine *base)
 
     bucket_changes_check(&call.m->state.changes);
     for (enum bucket_table table = 0; table < BUCKET_TABLES; table++)
-        bucket_scan(&call, table, span->from, span->to, UINT32_MAX | STORE_EXACT, copy_row,
+        bucket_scan(&call, table, span->from, span->to, UINT32_MAX | STORE_EXACT, table_copy_add,
                     &c.tables[table]);
     if (!call.view.failed) check_rows(&c, call.m->kv);
     for (u32 i = 0; i < BUCKET_TABLES; i++) table_copy_done(&c.tables[i]);

@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "base/testing/test.h"
 #include "model/bucket/backup.h"
+#include "storage/store/testing/lost_rows.h"
 
 enum { DELAY_US = 900 * 1000 * 1000, CHUNKED_BYTES = 5000, UNKNOWN = 99 };
 
@@ -941,7 +942,42 @@ TEST(bucket, stored_formats_do_not_change)
     /* clang-format on */
 }
 
-TEST_MAIN(RUN_FRESH(usage_follows_the_changes_on_both_sides_of_its_scan),
+static void put_rows_of_each_kind(void)
+{
+    put("inline", 1, "v");
+    begin(2);
+    CHECK_EQ(commit(2), BUCKET_OK);
+    begin(3);
+    CHECK_EQ(commit(3), BUCKET_OK);
+    MUST(BUCKET_APPEND, .id = ID(4), .number = CHUNKED_BYTES, .blob = inline_blob("end"),
+         .record = record("e"));
+    begin(5);
+    MUST(BUCKET_CREATE_UPLOAD, .upload = ID(UPLOAD), .record = record(""));
+    CHECK_EQ(put_part(1, 6, inline_blob("part")), BUCKET_OK);
+    MUST(BUCKET_BEGIN_BLOB, .name = STR("l"), .id = ID(7), .blob = chunked_blob());
+    MUST(BUCKET_PUT, .name = STR("l"), .id = ID(7), .blob = chunked_blob(), .record = record("e"));
+}
+
+TEST(bucket, a_loss_of_any_rows_is_repaired)
+{
+    struct lost_rows lost = {0};
+
+    do {
+        put_rows_of_each_kind();
+        fixture_restart(f);
+        u64 digest = fixture_digest(f);
+        CHECK_OK(f->m->ops->loss.recount(f->m));
+        CHECK_EQ(fixture_digest(f), digest);
+        lose_rows(f->kvs, f->store, &lost);
+        CHECK_OK(f->m->ops->loss.recount(f->m));
+        CHECK_OK(f->m->ops->check(f->m));
+        fixture_done(f);
+        fixture_init(f);
+    } while (lost_rows_next(&lost));
+}
+
+TEST_MAIN(RUN_FRESH(a_loss_of_any_rows_is_repaired),
+          RUN_FRESH(usage_follows_the_changes_on_both_sides_of_its_scan),
           RUN_FRESH(the_short_delay_spares_uploads_and_held_blobs),
           RUN_FRESH(blob_goes_from_pending_to_live_to_dead_to_unknown),
           RUN_FRESH(expired_blob_is_never_published),

@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "model/coordinator/backup.h"
 #include "model/coordinator/coordinator_internal.h"
+#include "model/coordinator/recovery.h"
 #include "storage/store/store.h"
 
 #define STATE_FORMAT     1
@@ -257,6 +258,7 @@ static const struct machine_ops coordinator_ops = {
     .reads.direct = read_direct,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .loss.recount = coordinator_repair,
     .check = coordinator_check,
 };
 

@@ -1,6 +1,7 @@
 /* The rules of both group protocols and of offsets, and the vectors of docs/formats/coordinator.md. */
 #include "base/testing/test.h"
 #include "model/coordinator/testing/fixture.h"
+#include "storage/store/testing/lost_rows.h"
 
 /* ---- the classic protocol ---- */
 
@@ -419,7 +420,31 @@ TEST(formats, are_those_of_the_page)
     fixture_free(f);
 }
 
-TEST_MAIN(RUN(classic, gives_each_member_its_assignment),
+TEST(loss, of_any_rows_lets_the_members_join_again)
+{
+    for (u32 is_classic = 0; is_classic < 2; is_classic++) {
+        struct lost_rows lost = {0};
+        do {
+            struct fixture *f = fixture_new();
+            struct client before[3] = {0}, after[2] = {0};
+            CHECK((is_classic ? rebalance : reconcile_all)(f, before, 3));
+            CHECK_EQ(commit(f, before, 5), COORDINATOR_OK);
+            struct store_checkpoint *c = store_freeze(f->store, NULL, 0);
+            c->job.run(&c->job);
+            CHECK_OK(store_checkpoint_done(c));
+            lose_rows(f->kvs, f->store, &lost);
+            fixture_fail_over(f);
+            CHECK_OK(f->m->ops->loss.recount(f->m));
+            CHECK_OK(f->m->ops->check(f->m));
+            CHECK((is_classic ? rebalance : reconcile_all)(f, after, 2));
+            CHECK_EQ(committed(f), lost.last + 1 < lost.total ? 5 : -1);
+            fixture_free(f);
+        } while (lost_rows_next(&lost));
+    }
+}
+
+TEST_MAIN(RUN(loss, of_any_rows_lets_the_members_join_again),
+          RUN(classic, gives_each_member_its_assignment),
           RUN(classic, counts_a_member_only_when_it_uses_its_id),
           RUN(classic, delays_the_first_rebalance_while_members_arrive),
           RUN(classic, elects_the_shared_protocol_that_most_members_prefer),

@@ -71,3 +71,39 @@ void coordinator_recover(struct machine *m, const struct coordinator_recovery *r
     }
     for (u32 i = 0; i < c->group_count; i++) clamp_offsets(c, c->groups[i], recovery);
 }
+
+static void repair_share_group(struct coordinator *c, const struct transaction_row *row)
+{
+    struct reader r = reader_of(row->value);
+    struct coordinator_share share;
+
+    if (!coordinator_share_next(&r, &share) || !share.topics.len) return;
+    const struct group *g = coordinator_group_find(c, share.group);
+    if (g && g->is.type == COORDINATOR_SHARE) return;
+    coordinator_group_put(
+        c, &(struct coordinator_group){.id = share.group, .type = COORDINATOR_SHARE});
+}
+
+static void remove_members(struct coordinator *c, struct group *g)
+{
+    while (g->members.count) coordinator_member_delete(c, g, g->members.at[0]);
+    while (g->pending.count) coordinator_member_delete(c, g, g->pending.at[0]);
+    coordinator_group_put(c, &(struct coordinator_group){.id = g->is.id,
+                                                         .type = g->is.type,
+                                                         .phase = COORDINATOR_EMPTY,
+                                                         .epoch = g->is.epoch,
+                                                         .phase_us = coordinator_time_us(c),
+                                                         .protocol_type = g->is.protocol_type,
+                                                         .assignment_epoch = g->is.epoch,
+                                                         .roster = g->is.roster + 1});
+}
+
+err coordinator_repair(struct machine *m)
+{
+    struct coordinator *c = CONTAINER_OF(m, struct coordinator, base);
+
+    for (u32 i = 0; i < c->row_count; i++)
+        if (c->rows[i]->key.at[0] == COORDINATOR_ROW_SHARE) repair_share_group(c, c->rows[i]);
+    for (u32 i = 0; i < c->group_count; i++) remove_members(c, c->groups[i]);
+    return OK;
+}

@@ -17,3 +17,7 @@ struct coordinator_recovery {
 /* Aborts undecided transactions, fences their producers, ends staged offsets, and lowers each
  * committed offset to the end of its partition. */
 void coordinator_recover(struct machine *m, const struct coordinator_recovery *recovery);
+
+/* After an accepted loss of rows: a group and its members may not fit each other, so all members
+ * must join again. */
+MUST_USE err coordinator_repair(struct machine *m);

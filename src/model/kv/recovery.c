@@ -5,7 +5,6 @@
 #include "model/kv/segments.h"
 #include "model/txn/prepared.h"
 #include "storage/store/lost_pages.h"
-#include "storage/store/stash.h"
 
 #define PARTITION_LABELS ((u64)1 << 32)
 
@@ -77,7 +76,6 @@ err kv_recovery_delete_incomplete(struct kv *kv)
     struct page_check c = {.kv = kv};
     err e = OK;
 
-    if (!store_is_incomplete(kv->store)) return OK;
     for (u64 next = 0; c.db < KV_DATABASES && !e;) {
         e = kv_scan_db(kv, c.db, next, UINT64_MAX, check_pages, &c, &next);
         if (!next) c.db++;

@@ -347,12 +347,8 @@ static err state_decode(struct machine *base, str bytes)
 
 static err recount(struct machine *base)
 {
-    struct mvcc *m = mine(base);
-
-    m->state.has_lost_rows = true;
-    mvcc_table_put(m, MVCC_TABLE_LEASES, MVCC_ANCHOR_KEY, STR(""), STR(""));
-    mvcc_recount(m);
-    return take_failure(m);
+    mvcc_repair(mine(base));
+    return take_failure(mine(base));
 }
 
 static err check(struct machine *base)

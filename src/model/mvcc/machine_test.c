@@ -1,5 +1,6 @@
 /* What the random requests of model_test.c do not reach. */
 #include "model/mvcc/testing/fixture.h"
+#include "storage/store/testing/lost_rows.h"
 
 #include <stdio.h>
 
@@ -666,7 +667,52 @@ TEST(loss, raises_the_revision_and_hides_a_key_without_its_value)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(history, without_space_a_compaction_at_the_last_delete_frees_its_values),
+static u64 load_readable_keys(struct fixture *f, struct fixture *copy)
+{
+    for (i64 id = 1; id <= 2; id++)
+        if (remaining_s(f, id) > 0)
+            CHECK_EQ(load(copy, MVCC_LOAD_LEASE, (struct mvcc_row){.lease = id, .version = 60}),
+                     MVCC_OK);
+    for (char key[] = "a"; key[0] <= 'd'; key[0]++) {
+        struct mvcc_row row = get(f, key, 0);
+        if (row.version) CHECK_EQ(load(copy, MVCC_LOAD_KEY, row), MVCC_OK);
+    }
+    return summary(copy).keys;
+}
+
+TEST(loss, of_any_rows_leaves_keys_that_restore_and_expire)
+{
+    static const u8 large[MVCC_INLINE_BYTES_MAX + 1];
+    struct lost_rows lost = {0};
+    struct fixture f, copy;
+
+    do {
+        fixture_init(&f);
+        fixture_init(&copy);
+        CHECK(!grant(&f, 1, 60) && !grant(&f, 2, 60));
+        put(&f, "a", "old");
+        put(&f, "d", "deleted");
+        CHECK(!put_leased(&f, "a", STR("new"), 1) && !put_leased(&f, "b", STR("v"), 2));
+        CHECK(!put_leased(&f, "c", str_from(large, sizeof large), 2));
+        del(&f, "d", "");
+        fixture_checkpoint(&f);
+        lose_rows(f.kvs, f.store, &lost);
+        fixture_restart(&f);
+        CHECK_OK(f.machine->ops->loss.recount(f.machine));
+        fixture_restart(&f);
+        u64 keys = summary(&f).keys; /* a backup fails unless it finds this many */
+        CHECK_EQ(load_readable_keys(&f, &copy), keys);
+        CHECK(keys || lost.first < lost.last);
+        fixture_wait(&f, 61000);
+        fixture_maintain(&f);
+        CHECK_EQ(summary(&f).keys, 0);
+        fixture_done(&f);
+        fixture_done(&copy);
+    } while (lost_rows_next(&lost));
+}
+
+TEST_MAIN(RUN(loss, of_any_rows_leaves_keys_that_restore_and_expire),
+          RUN(history, without_space_a_compaction_at_the_last_delete_frees_its_values),
           RUN(history, a_sweep_keeps_just_ahead_of_the_writes),
           RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads),
           RUN(history, a_count_reads_no_value), RUN(history, a_direct_read_declines_a_row_on_disk),

@@ -238,6 +238,10 @@ enum mvcc_status mvcc_alarm_set(struct mvcc *m, struct mvcc_alarm alarm, bool ac
 void mvcc_summary_append(const struct mvcc *m, struct buf *out);
 void mvcc_recount(struct mvcc *m);
 
+/* ---- lost_rows.c ---- */
+
+void mvcc_repair(struct mvcc *m);
+
 /* ---- maintenance.c: the entries that the leader proposes by itself ---- */
 
 bool mvcc_maintenance_is_possible(const struct mvcc *m);

@@ -245,13 +245,6 @@ static err row_restore(struct machine *base, str key, str value)
     return topic_state_restore_row(mine(base), key, value);
 }
 
-/* Any producer may have lost its row, so none is required to begin at sequence 0. */
-static err recount(struct machine *base)
-{
-    mine(base)->producers.expired_end = UINT64_MAX;
-    return OK;
-}
-
 static err digest(struct machine *base, u64 *out)
 {
     *out = topic_state_digest(mine(base));
@@ -399,7 +392,6 @@ static const struct machine_ops topic_ops = {
     .requests.keys = keys,
     .reads.direct = read_direct,
     .reads.waits = read_waits,
-    .loss.recount = recount,
     .ahead_us = ahead_us,
     .bytes = bytes,
     .check = topic_check,

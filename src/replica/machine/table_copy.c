@@ -4,11 +4,14 @@
 #include "base/mem.h"
 #include "base/search.h"
 
-void table_copy_add(struct table_copy *t, str key, str value)
+bool table_copy_add(void *table, str key, str value)
 {
+    struct table_copy *t = table;
+
     t->rows = mem_grow(t->rows, t->count, &t->cap, sizeof *t->rows);
     t->rows[t->count++] = (struct copied_row){.key = str_copy(key), .value = str_copy(value)};
     t->unclaimed++;
+    return true;
 }
 
 void table_copy_done(struct table_copy *t)

@@ -15,7 +15,7 @@ struct table_copy { /* zero: empty */
     u32 unclaimed;
 };
 
-void table_copy_add(struct table_copy *t, str key, str value); /* in ascending order */
+bool table_copy_add(void *table, str key, str value); /* in ascending order; a store_visit_fn */
 void table_copy_done(struct table_copy *t);
 bool table_copy_has(const struct table_copy *t, str key);
 

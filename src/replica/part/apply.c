@@ -165,6 +165,25 @@ static err apply_command(struct part *p, const struct raft_entry *re, struct buf
     return execute(p, &e, re, reply, status);
 }
 
+/* Runs a long entry to its end, or as far as the log allows. */
+err apply_at_boot(struct part *p, const struct raft_entry *re)
+{
+    enum part_status status;
+    err e;
+
+    if (re->kind != RAFT_COMMAND) return OK;
+    p->apply.term = re->pos.term;
+    do {
+        if (p->work.entry && work_next(p) == WORK_WAITS) p->work.why = MACHINE_TOO_LONG;
+        buf_clear(&p->apply.reply);
+        e = apply_command(p, re, &p->apply.reply, &status);
+    } while (!e && p->work.entry && !work_has_ended(p));
+    if (p->work.entry && work_has_ended(p)) work_ends(p);
+    feed_clear(&p->feed);
+    err unfinished = work_forget(p);
+    return e ? e : unfinished;
+}
+
 void apply_listen(struct part *p, enum feed_kind kind, bool on)
 {
     p->feed.wants = on ? p->feed.wants | BIT(kind) : p->feed.wants & ~BIT(kind);

@@ -482,6 +482,8 @@ err part_boot(struct part *p, struct wal *wal)
     raft_boot_hard_state(p->raft, &b->hard);
     raft_boot_snapshot(p->raft, b->before);
     for (u64 i = 0; i < b->count; i++) raft_boot_entry(p->raft, boot_at(b, i));
+    err e = lost_rows_boot(p);
+    if (e) return e;
     raft_boot_done(p->raft, p->apply.applied, p->now);
     members_boot(p);
     memory_booted(p);

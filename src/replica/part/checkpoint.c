@@ -59,7 +59,7 @@ static void add_segments(void *context, u8 kind, str sub, str value)
     add_row(context, kind, sub, value, value.at == NULL);
 }
 
-static void freeze(struct part *p)
+struct store_checkpoint *checkpoint_freeze_rows(struct part *p)
 {
     struct local_rows l = {.part = p};
     struct buf marker;
@@ -83,9 +83,19 @@ static void freeze(struct part *p)
             .value = str_from(buf_bytes(&l.bytes) + l.places[i].value_at, l.places[i].value_len),
             .is_delete = l.places[i].is_delete,
         };
+    struct store_checkpoint *frozen = store_freeze(p->store, l.rows, l.count);
+    buf_done(&marker);
+    buf_done(&l.bytes);
+    mem_free(l.places);
+    mem_free(l.rows);
+    return frozen;
+}
+
+static void freeze(struct part *p)
+{
     p->checkpoint.running_pos = (struct log_pos){p->apply.applied_term, p->apply.applied};
     p->checkpoint.running_bytes = raft_log_bytes(p->raft);
-    p->checkpoint.running = store_freeze(p->store, l.rows, l.count);
+    p->checkpoint.running = checkpoint_freeze_rows(p);
     cut_on_freeze(p);
     if (MUTANT(log_released_before_checkpoint))
         wal_release(p->wal, p->options.id, p->apply.applied);
@@ -95,10 +105,6 @@ static void freeze(struct part *p)
     p->checkpoint.running->job.result = ERR_CANCELLED; /* until it has run */
     p->checkpoint.held = true;
     checkpoint_start_held(p);
-    buf_done(&marker);
-    buf_done(&l.bytes);
-    mem_free(l.places);
-    mem_free(l.rows);
 }
 
 void checkpoint_start_held(struct part *p)

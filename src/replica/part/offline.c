@@ -10,8 +10,7 @@ err part_offline_boot(struct part *p, struct wal *lane, bool keeps_files)
     err e = part_boot(p, lane);
 
     p->members.silent = true;
-    p->options.has_lost_rows = p->options.has_lost_rows && p->checkpoint.marker.index &&
-                               store_is_incomplete(p->store);
+    p->loss.is_damaged |= p->checkpoint.marker.index && store_lost_rows(p->store);
     if (!MUTANT(recovery_discards_tail)) p->apply.target = raft_last(p->raft).index;
     if (keeps_files && p->files.segments) p->checkpoint.retry_at = NANOS_NEVER;
     return e;
@@ -48,7 +47,7 @@ struct log_pos part_offline_position(const struct part *p)
     return (struct log_pos){p->apply.applied_term, p->apply.applied};
 }
 
-bool part_offline_has_lost_rows(const struct part *p) { return p->options.has_lost_rows; }
+struct part_loss part_offline_loss(const struct part *p) { return p->loss; }
 
 void part_offline_reconfigure(struct part *p, u64 term, const struct raft_config *members)
 {

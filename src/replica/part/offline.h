@@ -2,6 +2,7 @@
  * log, committed or not, and holds no election. Its changes are durable only as checkpoints. */
 #pragma once
 
+#include "replica/part/loss.h"
 #include "replica/part/reshape.h"
 
 /* In place of part_boot. `lane` discards its frames. With `keeps_files`, a replica that has segment
@@ -10,7 +11,7 @@ MUST_USE err part_offline_boot(struct part *p, struct wal *lane, bool keeps_file
 /* In place of part_turn. Sets *more if the replica has made progress. */
 MUST_USE err part_offline_turn(struct part *p, bool *more);
 struct log_pos part_offline_position(const struct part *p);
-bool part_offline_has_lost_rows(const struct part *p); /* and its log has not rebuilt the rows */
+struct part_loss part_offline_loss(const struct part *p);
 
 /* The next two need a replica at rest, and are durable after its next checkpoint. */
 

@@ -1,6 +1,6 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
 #include "replica/machine/salvage.h"
-#include "storage/store/stash.h"
+#include "storage/store/gaps.h"
 #include "replica/part/transfers.h"
 
 #include "storage/store/size.h"
@@ -15,7 +15,7 @@ static bool is_anothers(const struct part *p)
 
 static bool recounts_after_loss(const struct part *p)
 {
-    if (!p->machine->ops->loss.lost) return p->options.accepts_loss;
+    if (!p->machine->ops->loss.lost) return false; /* lost_rows.c */
     return p->options.has_siblings && (!p->host.level || p->host.level(p->host.context) >= SALVAGE_LEVEL);
 }
 
@@ -57,7 +57,7 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     files_attach(p);
     err e = boot_load_marker(p, p->boot.config);
     if (!e && is_anothers(p)) e = ERR_WRONG_IDENTITY;
-    p->options.has_lost_rows |= store_stash_state(store) == STASH_ROWS_RETURNED;
+    p->loss.is_damaged = store_has_gaps(store) && p->checkpoint.marker.index;
     if (!e && p->options.has_lost_rows && recounts_after_loss(p)) e = boot_recount(p, p->boot.config);
     if (e) {
         part_free(p);

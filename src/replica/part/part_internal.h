@@ -40,6 +40,9 @@ void members_on_events(struct part *p, u32 events);
 /* boot.c */
 err boot_load_marker(struct part *p, struct raft_config *config); /* config: stays if there is no marker yet */
 err boot_recount(struct part *p, const struct raft_config *config); /* some rows are lost: the marker is made to fit the others */
+MUST_USE err lost_rows_boot(struct part *p); /* Raft has the log, and has yet to learn what is applied */
+MUST_USE err apply_at_boot(struct part *p, const struct raft_entry *re);
+struct store_checkpoint *checkpoint_freeze_rows(struct part *p);
 void marker_encode(struct part *p, struct buf *out);
 /* p: whose merges are part of it; NULL: a child's first. */
 void marker_put(struct log_pos pos, str config, const struct part *p, str machine_state, struct buf *out);

@@ -8,6 +8,7 @@
 #include "replica/machine/cache.h"
 #include "replica/machine/feed.h"
 #include "replica/machine/outcome.h"
+#include "replica/part/loss.h"
 #include "replica/part/backup.h"
 #include "replica/part/reshape.h"
 #include "replica/part/session.h"
@@ -145,6 +146,7 @@ struct part {
     struct part_stats stats;
     part_observer_fn observer;
     void *observer_context;
+    struct part_loss loss;
     struct raft_actions *scratch; /* without one of the host's */
     err failed;                   /* set once, returned by the next part_turn */
     nanos now;                    /* of this turn */

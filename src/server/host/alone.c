@@ -31,6 +31,16 @@ err alone_lacks(bool log, char *problem, size_t size)
     return ERR_NOT_FOUND;
 }
 
+/* A recovery or a split has made the replica, so only its checkpoint named the members. */
+static err refuse_without_members(char *problem, size_t size)
+{
+    snprintf(problem, size,
+             "the state in store/ is missing, outdated or damaged, and this is the only node. Put "
+             "it back, restore a backup into an empty --dir (quorate restore)%s",
+             REMEDY_ONLY_COPY_NEEDS_RECOVERY);
+    return ERR_NOT_FOUND;
+}
+
 /* The node died between the checkpoint of a merge and the removal of the merged partition. That
  * partition has no rows because its left neighbour has them, and the neighbour will remove it. */
 static bool is_merged_away(struct replica_host *host, const struct partition *right)
@@ -53,6 +63,7 @@ err alone_is_whole(struct replica_host *host, char *problem, size_t size)
         if (!p || is_new || !part_is_damaged(p) || part_durability(p).recovering) continue;
         if (raft_config(part_raft(p))->count > 1 || MUTANT(alone_with_less_than_it_had)) continue;
         if (is_merged_away(host, h)) continue;
+        if (!raft_config(part_raft(p))->count) return refuse_without_members(problem, size);
         return alone_lacks(wal_is_doubtful(host->wal) || part_marker(p), problem, size);
     }
     return OK;

@@ -65,6 +65,8 @@ TEST(alone, a_node_without_its_log_or_its_store_says_what_is_missing)
     found.log_doubtful = true;
     CHECK(!starts());
     CHECK(strstr(problem, "wal/"));
+    found.config.count = 0;
+    CHECK(!starts() && strstr(problem, "quorate recover") && !strstr(problem, "accept-loss"));
     found.config.count = 3; /* it has others after all */
     CHECK(starts());
 }

@@ -31,6 +31,7 @@ struct replica_host {
     /* As this start found it. */
     bool accepts_loss; /* an operator goes on with what is left: server/self/directory.h */
     bool is_offline;   /* server/recovery has opened the store; `support` is NULL */
+    bool is_dry_run;   /* offline, on a temporary copy of the store */
     bool has_catalog, log_has_frames;
     bool founds; /* a member named at the start: its first two replicas may found their groups */
     char damaged_file[64]; /* of the store: mending.c */

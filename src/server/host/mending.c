@@ -7,7 +7,9 @@
 #include "server/host/host.h"
 #include "server/host/replica_stash.h"
 #include "server/self/directory.h"
+#include "storage/store/gaps.h"
 #include "storage/store/lost_keys.h"
+#include "storage/store/quarantine.h"
 #include "storage/store/stash.h"
 #include "wire/remedy/remedy.h"
 
@@ -19,8 +21,9 @@ struct owner {
     replica_id replica;
     struct store *store;
     bool has_lost, is_alone;
-    bool keeps;   /* those that can be read */
-    bool stashes; /* replica_stash.h */
+    bool keeps;    /* those that can be read */
+    bool stashes;  /* replica_stash.h */
+    bool has_gaps; /* storage/store/gaps.h */
 };
 
 struct mending {
@@ -28,6 +31,7 @@ struct mending {
     struct owner *owners;
     u32 count, cap;
     u32 level;
+    bool erases_last_copy; /* perhaps, of readable rows */
 };
 
 static void add_owner(void *context, u64 part)
@@ -106,14 +110,12 @@ static void on_damage(void *context, const struct wal_damage *d)
     t->is_whole &= d->accepted;
 }
 
-static void ignore_unit(void *context, const struct wal_unit_info *u) { (void)context, (void)u; }
-
 static struct retelling read_log(const struct replica_host *host, const struct owner *o)
 {
     struct retelling t = {.owner = o, .self = host->self->config.self, .next = 1, .is_whole = true};
 
-    if (wal_inspect(host->self->env, "wal/r0", "witness", host->self->identity.disk_keys.keys,
-                    ignore_unit, on_frame, on_damage, &t))
+    if (wal_inspect(host->self->env, "wal/r0", "witness", host->self->identity.disk_keys.keys, NULL,
+                    on_frame, on_damage, &t))
         t.is_whole = false;
     return t;
 }
@@ -130,22 +132,34 @@ static bool is_in_log(const struct replica_host *host, const struct owner *o)
 /* ---- what becomes of them ---- */
 
 /* Without its index of changes, an eventual replica would keep rows that the other replicas remove. */
-static bool has_lost_index(const struct owner *o, const struct replica_row *row)
+static bool has_lost_index(const struct store *store, const struct replica_row *row)
 {
     u32 keyspace, count;
     u64 first, last;
 
-    host_place_of(o->part, &keyspace, &count);
-    return row->machine == REPLICA_RING && store_lost_keys(o->store, keyspace + 1, &first, &last);
+    host_place_of(row->part, &keyspace, &count);
+    return row->machine == REPLICA_RING && store_lost_keys(store, keyspace + 1, &first, &last);
 }
 
 /* See replica/machine/salvage.h. No member would resync a store of hints. */
-static bool is_salvaged(const struct replica_host *host, const struct owner *o,
-                        const struct replica_row *row)
+static bool is_salvaged(const struct owner *o, const struct replica_row *row)
 {
-    return o->has_lost && row && !row->deleting && replicas_has_siblings(row) &&
-           row->machine != REPLICA_LEDGER && !replica_stands_in(row->replica) &&
-           !store_lost_state(o->store) && !has_lost_index(o, row) && !is_in_log(host, o);
+    return row && replicas_has_siblings(row) && row->machine != REPLICA_LEDGER &&
+           !replica_stands_in(row->replica) && !store_lost_state(o->store) &&
+           !has_lost_index(o->store, row);
+}
+
+/* The catalog and a topic's index are useless without all their rows. */
+static bool has_useful_rows(u64 part, const struct replica_row *row)
+{
+    return part != PART_CORE && (!row || row->machine != REPLICA_TOPIC);
+}
+
+bool mending_has_unusable_rows(const struct replica_row *row, const struct store *store)
+{
+    return has_useful_rows(row->part, row) && !row->deleting && !replica_stands_in(row->replica) &&
+           (store_lost_state(store) || has_lost_index(store, row) ||
+            store_stash_state(store) == STASH_HOLDS_ROWS);
 }
 
 static u32 judge(struct mending *m)
@@ -156,19 +170,26 @@ static u32 judge(struct mending *m)
         struct owner *o = &m->owners[i];
         const struct replica_row *row = replicas_find(&m->host->replicas, o->part);
         o->has_lost = store_lost_rows(o->store);
-        o->is_alone = o->has_lost && !(row && row->deleting) && !has_others(m->host, o) &&
-                      !is_in_log(m->host, o);
-        /* Of the core a part is worth nothing: a keyspace that it does not name is gone. */
-        bool is_usable = o->part != PART_CORE && !store_lost_state(o->store);
-        /* Nor is a part of the index of segment files: it no longer says where extents begin. */
-        is_usable &= !row || row->machine != REPLICA_TOPIC;
-        o->keeps = o->is_alone && is_usable;
-        o->stashes = m->level >= STASH_LEVEL && o->has_lost && is_usable && row && !row->deleting &&
-                     !replica_traits(row->machine)->has_own_log && !is_in_log(m->host, o);
-        o->keeps |= m->level >= SALVAGE_LEVEL && is_salvaged(m->host, o, row);
+        if (!o->has_lost || (row && row->deleting) || is_in_log(m->host, o)) continue;
+        o->is_alone = !has_others(m->host, o);
         alone += o->is_alone;
+        if (!has_useful_rows(o->part, row)) continue;
+        bool is_raft = !row || !replica_traits(row->machine)->has_own_log;
+        o->keeps = o->is_alone && !store_lost_state(o->store);
+        o->keeps |= m->level >= SALVAGE_LEVEL && is_salvaged(o, row);
+        o->stashes = m->level >= STASH_LEVEL && !o->is_alone && row && is_raft;
+        o->has_gaps = is_raft && o->keeps;
+        m->erases_last_copy |= !o->keeps && (o->is_alone || m->host->is_offline);
     }
     return alone;
+}
+
+/* A replica that has lost its checkpoint knows only the group's founders as members. */
+static bool can_begin_empty(const struct replica_row *row)
+{
+    struct raft_config founders = {0};
+
+    return !row || (!raft_config_decode(row->founders, &founders) && founders.count == 1);
 }
 
 /* A core that begins anew knows of no rows but the default keyspace's, of the replica that
@@ -179,6 +200,9 @@ static bool may_go_on(const struct mending *m)
 
     for (u32 i = 0; i < m->count; i++) {
         const struct owner *o = &m->owners[i];
+        if (o->is_alone && !o->keeps &&
+            !can_begin_empty(replicas_find(&m->host->replicas, o->part)))
+            return false;
         bool is_founders = o->part == PART_DEFAULT && o->replica == m->host->self->config.self;
         if (o->part == PART_CORE)
             is_core_lost = o->is_alone;
@@ -209,10 +233,8 @@ static void refuse(const struct mending *m, char *problem, size_t size)
     buf_append_text(&b, "the store is damaged, and no other node has the lost data of ");
     tell_lost(m, &b);
     buf_printf(&b, REMEDY_ONLY_STORE_DAMAGED, k->ops->loss(m->host->kvs)->what);
-    buf_append_text(&b, may_go_on(m)
-                            ? REMEDY_ONLY_STORE_READABLE
-                            : ". The node cannot continue with the remaining data, because the "
-                              "list of keyspaces is lost");
+    buf_append_text(&b,
+                    may_go_on(m) ? REMEDY_ONLY_STORE_READABLE : REMEDY_ONLY_COPY_NEEDS_RECOVERY);
     buf_append_u8(&b, 0);
     snprintf(problem, size, "%s", (const char *)buf_bytes(&b));
     buf_done(&b);
@@ -253,7 +275,8 @@ static void say_accepted(const struct mending *m)
 static err stash(const struct replica_host *host, const struct owner *o)
 {
     if (store_stash_state(o->store) == STASH_HOLDS_ROWS) return OK; /* since an earlier start */
-    err e = replica_stash(host, o->part, o->store);
+    err e = store_add_gaps(o->store, host->kvs->ops->loss(host->kvs));
+    if (!e) e = replica_stash(host, o->part, o->store);
     if (!e || e == ERR_NO_SPACE) return e;
     env_log(host->self->env, LOG_ERROR,
             "the readable rows cannot be kept for quorate recover: %s part=%" PRIu64, err_text(e),
@@ -261,15 +284,26 @@ static err stash(const struct replica_host *host, const struct owner *o)
     return store_erase(o->store);
 }
 
+static err quarantine(const struct mending *m)
+{
+    if (!m->erases_last_copy || m->host->is_dry_run) return OK;
+    if (!m->host->is_offline)
+        env_log(m->host->self->env, LOG_ERROR,
+                "a checkpoint record is lost: the readable rows stay in store.quarantine-*");
+    return kvs_quarantine(m->host->kvs);
+}
+
 static err erase_lost(struct mending *m)
 {
-    err e = OK;
+    struct kvs *k = m->host->kvs;
+    err e = quarantine(m);
 
     for (u32 i = 0; i < m->count && !e; i++) {
         struct owner *o = &m->owners[i];
         if (o->keeps && !o->is_alone)
             env_log(m->host->self->env, LOG_ERROR,
                     "rows damaged: this replica keeps its readable rows part=%" PRIu64, o->part);
+        if (o->has_gaps) e = store_add_gaps(o->store, k->ops->loss(k));
         if (!o->has_lost || o->keeps || MUTANT(damaged_rows_kept)) continue;
         env_log(m->host->self->env, LOG_ERROR,
                 "rows damaged: some rows cannot be read, so this replica drops all its rows and "
@@ -327,8 +361,10 @@ static err return_stashes(struct replica_host *host)
         if (store_stash_state(o->store) != STASH_HOLDS_ROWS || read_log(host, o).has_first_entry)
             continue;
         e = store_unstash(o->store);
+        m.erases_last_copy |= e != OK;
         if (e == ERR_STALE || e == ERR_CORRUPT) e = OK; /* the replica stays empty */
     }
+    if (!e) e = quarantine(&m);
     mending_done(&m);
     return e;
 }

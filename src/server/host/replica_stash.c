@@ -35,14 +35,12 @@ static void copy_damage(void *context, const struct wal_damage *damage)
                                                          .part = copy->part}});
 }
 
-static void ignore_unit(void *context, const struct wal_unit_info *u) { (void)context, (void)u; }
-
 err replica_stash(const struct replica_host *host, u64 part, struct store *store)
 {
     struct log_copy copy = {.writer = store_stash_begin(store), .part = part};
 
-    if (wal_inspect(host->self->env, "wal/r0", "witness", host->self->identity.disk_keys.keys,
-                    ignore_unit, copy_frame, copy_damage, &copy))
+    if (wal_inspect(host->self->env, "wal/r0", "witness", host->self->identity.disk_keys.keys, NULL,
+                    copy_frame, copy_damage, &copy))
         copy_damage(&copy, &(struct wal_damage){0});
     buf_done(&copy.record);
     return store_stash_commit(copy.writer);

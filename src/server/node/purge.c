@@ -346,6 +346,9 @@ enum purge_answer purge_begin(struct node *n, const struct purge_request *reques
            "them";
     if (n->self.identity.timeline.number && has_quarantined_files(n->self.env, SEGMENTS_DIR))
         return PURGE_REFUSED;
+    *why = "the directories store.quarantine-* in the node's directory may hold the subjects; "
+           "delete them";
+    if (has_quarantined_files(n->self.env, "")) return PURGE_REFUSED;
     *why = "another purge is in progress on this node";
     if (is_at_work(p)) return PURGE_BUSY;
     p->request = *request;

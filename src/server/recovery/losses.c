@@ -108,20 +108,61 @@ static void tell_lost_indexes(struct losses *l, const struct planned_part *p)
     }
 }
 
+static bool tell_unusable_rows(struct losses *l, const struct planned_part *p)
+{
+    bool is_found = false;
+
+    for (u32 i = 0; i < l->plan->report_count; i++) {
+        for (struct reader in = reader_of(l->plan->reports[i].unusable); reader_left(&in);) {
+            if (reader_u64(&in) != p->row.id) continue;
+            is_found = true;
+            name_part(l, &p->row);
+            TELL(l, "quarantine",
+                 ": node %u has no usable checkpoint record or index; any readable rows stay "
+                 "in store.quarantine-*, and are not served",
+                 l->plan->reports[i].node);
+        }
+    }
+    return is_found;
+}
+
 static const char *effect_of_lost_rows(const struct planned_part *p)
 {
     if (p->source && p->source->machine == REPLICA_REDIS)
         return ", and without each whole collection that has such a row";
     if (p->source && p->source->machine == REPLICA_BUCKET)
         return ", and without each object that has such a row";
+    if (p->source && p->source->machine == REPLICA_MVCC)
+        return ", and without each key that has lost its value or its lease";
+    if (p->source && p->source->machine == REPLICA_COORDINATOR)
+        return ", and the members of its groups must join again";
     return "";
+}
+
+static void tell_replay(struct losses *l, const struct planned_part *p)
+{
+    if (p->source->skipped_entries) {
+        name_part(l, &p->row);
+        TELL(l, "damaged",
+             ": the writes in the last %" PRIu64 " log entries are lost, because they may depend "
+             "on unreadable rows",
+             p->source->skipped_entries);
+    }
+    if (p->source->has_partial_state && p->source->machine == REPLICA_REDIS) {
+        name_part(l, &p->row);
+        TELL(l, "damaged",
+             ": sessions, functions, history, feeds, subscriptions and privacy marks may be "
+             "incomplete");
+    }
 }
 
 static void tell_part(struct losses *l, const struct planned_part *p)
 {
+    bool has_rows = tell_unusable_rows(l, p);
+
     if (p->state != PLANNED_KEPT) {
         name_part(l, &p->row);
-        TELL(l, "uncovered", ": no survivor has this data; %s",
+        TELL(l, "uncovered", ": no survivor %s this data; %s", has_rows ? "can serve" : "has",
              p->state == PLANNED_EMPTY ? "the partition continues empty"
              : l->plan->options & RECOVERY_EMPTY_LOST
                  ? "the partition stays unavailable, because no survivor is in its datacentres"
@@ -148,6 +189,7 @@ static void tell_part(struct losses *l, const struct planned_part *p)
         TELL(l, "damaged", ": the partition continues without its unreadable rows%s",
              effect_of_lost_rows(p));
     }
+    if (p->source) tell_replay(l, p);
     if (p->source) tell_transactions(l, p);
 }
 

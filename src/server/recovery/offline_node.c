@@ -24,7 +24,7 @@ static void submit_job(struct env *env, struct env_job *job)
 {
     struct offline_node *o = node_of(env);
 
-    if (o->is_dry_run && job->owner == parts_segment_pool(o->host->parts)) return;
+    if (o->host->is_dry_run && job->owner == parts_segment_pool(o->host->parts)) return;
     job->with = NULL;
     list_init(&job->link);
     list_push(&o->jobs, &job->link);
@@ -160,7 +160,6 @@ void offline_init(struct offline_node *o, struct recovery *r, bool is_dry_run)
 
     *o = (struct offline_node){.recovery = r,
                                .host = &n->host,
-                               .is_dry_run = is_dry_run,
                                .node = n,
                                .ops = *r->self.env->ops,
                                .env_ops = r->self.env->ops,
@@ -177,7 +176,8 @@ void offline_init(struct offline_node *o, struct recovery *r, bool is_dry_run)
     n->host = (struct replica_host){.self = &n->self,
                                     .machines = {[REPLICA_CORE] = core_machine},
                                     .accepts_loss = true,
-                                    .is_offline = true};
+                                    .is_offline = true,
+                                    .is_dry_run = is_dry_run};
     node_models_register(&n->host);
     engines_register(&n->self, &n->host);
 }
@@ -245,7 +245,7 @@ static err open_replica(struct offline_node *o, struct replica_row row)
     replicas_add(&o->host->replicas, &row);
     err e = host_add(o->host, &row);
 
-    return e ? e : part_offline_boot(offline_find(o, row.part), o->lane, o->is_dry_run);
+    return e ? e : part_offline_boot(offline_find(o, row.part), o->lane, o->host->is_dry_run);
 }
 
 err offline_adopt(struct offline_node *o, const struct core_keyspace *k, u64 part)
@@ -308,7 +308,7 @@ err offline_settle(struct offline_node *o, struct part *p)
             e = parts_on_job(o->host->parts, job);
         idle = more ? 0 : idle + 1;
     }
-    bool may_be_unsaved = part_is_frozen(p) || (o->is_dry_run && part_segments(p));
+    bool may_be_unsaved = part_is_frozen(p) || (o->host->is_dry_run && part_segments(p));
     if (!e && !may_be_unsaved && part_marker(p) != part_applied(p)) e = ERR_IO;
     return e ? e : open_children(o);
 }
@@ -349,7 +349,8 @@ err offline_replay(struct offline_node *o)
 
     err e = host_open_store(o->host, &calls, &(struct parts_ways){.free = gateway_free},
                             problem->text, sizeof problem->text);
-    if (!e && !o->is_dry_run) e = mending_end(o->host); /* a report needs to know the damage */
+    if (!e && !o->host->is_dry_run)
+        e = mending_end(o->host); /* a report needs to know the damage */
     if (!e) e = replay_stashes(o->host->parts);
     if (e) return e;
     segment_pool_keep_in_memory(parts_segment_pool(o->host->parts));
@@ -362,6 +363,6 @@ err offline_replay(struct offline_node *o)
     if (!e && o->unread_frames > 0) e = ERR_WRONG_KEY;
     if (e) problem_set(problem, "cannot read the log in wal/r0: %s", err_text(e));
     for (u32 i = 0; i < parts_count(o->host->parts) && !e; i++)
-        e = part_offline_boot(parts_at(o->host->parts, i)->part, o->lane, o->is_dry_run);
+        e = part_offline_boot(parts_at(o->host->parts, i)->part, o->lane, o->host->is_dry_run);
     return e ? e : settle_all(o);
 }

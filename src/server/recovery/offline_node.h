@@ -7,7 +7,6 @@
 struct offline_node {
     struct recovery *recovery;
     struct replica_host *host;
-    bool is_dry_run; /* on a copy of the store; segment files are not written */
     bool has_damaged_log;
 
     struct node *node; /* state machines take their limits and their script engine from a node */

@@ -64,7 +64,14 @@ static err remove_file(struct env *env, const char *path)
 
 /* ---- The log ---- */
 
-/* A damaged log has entries that were not applied, so its files are kept. */
+/* The files of such a log are kept. */
+static bool has_unapplied_entries(const struct recovery_report *own)
+{
+    for (u32 i = 0; i < own->replica_count; i++)
+        if (own->replicas[i].skipped_entries) return true;
+    return own->has_damaged_log || own->unusable.len;
+}
+
 static err remove_log(struct env *env, u32 quarantine)
 {
     struct buf names = {0};
@@ -161,7 +168,7 @@ static err replace_files(struct recovery *r, const struct recovery_plan *plan)
     struct env *env = r->self.env;
     const struct recovery_report *own = plan_report_of(plan, r->self.identity.node);
 
-    err e = remove_log(env, own->has_damaged_log ? plan->timeline.number : 0);
+    err e = remove_log(env, has_unapplied_entries(own) ? plan->timeline.number : 0);
     if (!e) e = begin_log(r, plan);
     if (!e) e = chunk_quarantine(env, is_unknown_fragment, plan);
     if (!e) e = quarantine_segments(env, plan, own->node);

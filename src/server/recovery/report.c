@@ -25,6 +25,8 @@ static void head_fields(struct codec c, struct recovery_report *r)
     CODEC_FIXED(c, r->options);
     codec_str(c, &r->peer);
     codec_str(c, &r->map);
+    codec_str(c, &r->unusable);
+    codec_require(c, r->unusable.len % sizeof(u64) == 0);
     codec_require(c, r->node && r->node < INT32_MAX && r->term < INT32_MAX);
 }
 
@@ -37,7 +39,9 @@ static void replica_fields(struct codec c, struct reported_replica *r)
     codec_below(c, &r->machine, REPLICA_MACHINES);
     codec_bool(c, &r->is_damaged);
     codec_bool(c, &r->is_quarantined);
+    codec_bool(c, &r->has_partial_state);
     CODEC_FIXED(c, r->position);
+    CODEC_FIXED(c, r->skipped_entries);
     CODEC_FIXED(c, r->hlc);
     codec_bool(c, &r->span.by_key);
     CODEC_FIXED(c, r->span.slot_first);

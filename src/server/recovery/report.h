@@ -13,7 +13,9 @@ struct reported_replica {
     u8 machine;
     bool is_damaged; /* some rows are lost */
     bool is_quarantined;
+    bool has_partial_state; /* struct part_loss */
     struct log_pos position;
+    u64 skipped_entries; /* behind `position`: they may depend on lost rows */
     u64 hlc;
     struct span span;                     /* only if the machine can split */
     u32 open_transactions;                /* of two-phase commit, and of Kafka */
@@ -32,7 +34,8 @@ struct recovery_report {
     bool has_damaged_log;
     u8 options; /* with which the survivor will apply the plan */
     str peer;
-    str map; /* one page; empty: the node has none */
+    str map;      /* one page; empty: the node has none */
+    str unusable; /* u64 each: the partitions whose rows have no usable checkpoint record */
     struct reported_replica *replicas;
     u32 replica_count;
 };

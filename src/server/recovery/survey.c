@@ -7,6 +7,7 @@
 #include "replica/part/offline.h"
 #include "replica/part/status.h"
 #include "server/cluster/saved_map.h"
+#include "server/host/mending.h"
 #include "server/node/engines.h"
 #include "server/recovery/offline_node.h"
 #include "server/self/address.h"
@@ -24,15 +25,18 @@ static void append_replica(const struct replica_row *row, struct part *p, struct
     const struct machine *m = part_machine(p);
     const struct kv_txns *txns = m->ops->txn ? m->ops->txn->table(m) : NULL;
     struct buf store_ids = {0}, transactions = {0};
+    struct part_loss loss = part_offline_loss(p);
     struct reported_replica r = {
         .part = row->part,
         .keyspace = offline_keyspace_of(row),
         .replica = row->replica,
         .next_replica = (u32)u64_max(raft_config(part_raft(p))->next, row->replica + 1),
         .machine = row->machine,
-        .is_damaged = part_offline_has_lost_rows(p) || engines_status(m).lacks_data,
+        .is_damaged = loss.is_damaged || engines_status(m).lacks_data,
         .is_quarantined = row->is_quarantined,
-        .position = part_offline_position(p),
+        .has_partial_state = loss.has_partial_state,
+        .position = loss.skipped_entries ? loss.replayed : part_offline_position(p),
+        .skipped_entries = loss.skipped_entries,
         .hlc = machine_clock_hlc(m),
         .open_transactions = txns ? txns->prepared_count + txns->decided_count : 0};
 
@@ -54,7 +58,7 @@ static void append_report(struct offline_node *o, const struct core *map, struct
 {
     const struct self *self = o->host->self;
     const struct replicas *catalog = &o->host->replicas;
-    struct buf page = {0}, replicas = {0};
+    struct buf page = {0}, replicas = {0}, unusable = {0};
     char peer[DOOR_TEXT_MAX];
     struct recovery_report head = {.node = self->identity.node,
                                    .boot = self->identity.boot,
@@ -75,12 +79,16 @@ static void append_report(struct offline_node *o, const struct core *map, struct
         if (p) head.term = u64_max(head.term, raft_term(part_raft(p)));
         if (p && part_applied(p) && !replica_stands_in(catalog->rows[i].replica))
             append_replica(&catalog->rows[i], p, &replicas);
+        if (p && !part_applied(p) && mending_has_unusable_rows(&catalog->rows[i], part_store(p)))
+            buf_append_u64(&unusable, part_id(p));
     }
     if (map) core_page(map, 0, 0, 0, SIZE_MAX, &page);
+    head.unusable = buf_str(&unusable);
     head.map = buf_str(&page);
     report_append_head(head, out);
     buf_append_str(out, buf_str(&replicas));
     buf_done(&page);
+    buf_done(&unusable);
     buf_done(&replicas);
 }
 

@@ -293,6 +293,7 @@ err extents_load(struct store *s)
     extents_done(&s->durable);
     s->is_cut = false;
     stash_load(s);
+    gaps_load(s);
     err e = store_local_get(s, LOCAL_EXTENTS, (str){0}, &row, &found);
     if (!e && found) {
         e = extents_decode(buf_str(&row), &s->durable);

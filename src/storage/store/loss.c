@@ -160,6 +160,19 @@ err store_local_put(struct store *s, u8 kind, str value)
     return e;
 }
 
+err local_rows_delete(struct store *s, u8 first_kind, u8 last_kind)
+{
+    struct buf from = {0}, to = {0};
+
+    store_local_key(s->options.part, first_kind, (str){0}, &from);
+    store_local_key(s->options.part, (u8)(last_kind + 1), (str){0}, &to);
+    err e = s->kvs->ops->ingest(s->kvs, &(struct kvs_range){buf_str(&from), buf_str(&to)}, 1, NULL,
+                                0);
+    buf_done(&from);
+    buf_done(&to);
+    return e;
+}
+
 /* Where not even the local rows can be read it may have had rows of all its block. */
 err store_erase(struct store *s)
 {

@@ -8,7 +8,8 @@
 enum { DEAD_PER_ROW = 16, DEAD_MIN = 1024 };
 
 struct merge {
-    struct store_stats *stats;
+    struct store *store;
+    str start;
     str end; /* encoded: rows from there on are behind the end */
     struct table_walk walk;
     struct kvs_walk below;
@@ -45,7 +46,7 @@ static bool front_is_next(const struct merge *m)
 static void merge_step(struct merge *m)
 {
     int order = !m->front.len ? 1 : !m->back.len ? -1 : str_compare(m->front, m->back);
-    m->stats->rows_scanned++;
+    m->store->stats.rows_scanned++;
     if (order <= 0) walk_next(&m->walk);
     if (order >= 0) kvs_walk_next(&m->below);
     merge_look(m);
@@ -77,7 +78,7 @@ static void merge_skip_dead(struct merge *m, u64 dead_max)
 /* Encoded rows of [start, end), all of this keyspace. Both are borrowed. */
 static void merge_open(struct merge *m, struct store *s, struct keyspace *ks, str start, str end)
 {
-    *m = (struct merge){.stats = &s->stats, .end = end, .is_complete = ks->complete};
+    *m = (struct merge){.store = s, .start = start, .end = end, .is_complete = ks->complete};
     walk_seek(&m->walk, ks, start);
     if (!m->is_complete) kvs_walk_begin(&m->below, s->kvs, NULL, start, end);
     merge_look(m);
@@ -96,13 +97,16 @@ static void merge_open_positions(struct merge *m, struct bounds *b, struct store
     merge_open(m, s, store_keyspace_ensure(s, keyspace), str_from(b->start, sizeof b->start), str_from(b->end, sizeof b->end));
 }
 
+static str merge_key(const struct merge *m) { return front_is_next(m) ? m->front : m->back; }
+
 static err merge_close(struct merge *m)
 {
-    buf_done(&m->key);
-    return m->is_complete ? OK : kvs_walk_end(&m->below);
-}
+    err in_gap = gaps_note_read(m->store, m->start, merge_at_end(m) ? m->end : merge_key(m));
+    err e = m->is_complete ? OK : kvs_walk_end(&m->below);
 
-static str merge_key(const struct merge *m) { return front_is_next(m) ? m->front : m->back; }
+    buf_done(&m->key);
+    return e ? e : in_gap;
+}
 
 static str merge_value(const struct merge *m)
 {
@@ -319,7 +323,8 @@ err store_local_each(struct store *s, u8 kind, store_local_fn fn, void *context)
         str key = kvs_walk_key(&w);
         if (!kvs_walk_is_dead(&w)) fn(context, str_from(key.at + prefix.len, key.len - prefix.len), kvs_walk_value(&w));
     }
+    err in_gap = gaps_note_read(s, buf_str(&prefix), buf_str(&end)), e = kvs_walk_end(&w);
     buf_done(&prefix);
     buf_done(&end);
-    return kvs_walk_end(&w);
+    return e ? e : in_gap;
 }

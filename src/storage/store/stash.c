@@ -104,8 +104,13 @@ struct stash_writer *store_stash_begin(struct store *s)
 {
     struct stash_writer *w = writer_new(s);
 
+    if (store_lost_state(s)) { /* half of a checkpoint record must not return */
+        s->broken = OK;
+        if (!s->durable.count) extents_whole_block(&s->options, &s->durable);
+        w->error = local_rows_delete(s, LOCAL_EXTENTS, LOCAL_MARKER);
+    }
     store_install_prepare(w->install); /* of no rows, so the stash claims no keys */
-    w->error = w->install->begun;
+    if (!w->error) w->error = w->install->begun;
     add_state(w, STASH_HOLDS_ROWS);
     return w;
 }

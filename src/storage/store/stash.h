@@ -9,18 +9,14 @@ enum store_stash_state { STASH_NONE, STASH_HOLDS_ROWS, STASH_ROWS_RETURNED };
 
 enum store_stash_state store_stash_state(const struct store *s);
 
-static inline bool store_is_incomplete(const struct store *s)
-{
-    return store_lost_rows(s) || store_stash_state(s) == STASH_ROWS_RETURNED;
-}
-
 /* In place of store_erase: begin, add the log's records in order, and commit. The commit is atomic,
  * reports any earlier error, and frees the writer. */
 struct stash_writer *store_stash_begin(struct store *s);
 void store_stash_add_record(struct stash_writer *w, str record);
 MUST_USE err store_stash_commit(struct stash_writer *w);
 
-/* Returns the rows, and keeps the records. ERR_STALE: another store has some of the keys by now. */
+/* Returns the rows, and keeps the records. ERR_STALE: another store has some of the keys by now.
+ * ERR_CORRUPT: the checkpoint record is lost. */
 MUST_USE err store_unstash(struct store *s);
 MUST_USE err store_stash_each_record(struct store *s, store_local_fn fn, void *context);
 /* With the next checkpoint. After store_unstash only this call deletes the records, because an

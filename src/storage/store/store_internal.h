@@ -58,6 +58,13 @@ void local_range_put(struct buf *b, u64 part, struct kvs_range *out);
 
 void stash_load(struct store *s);
 
+/* ---- gaps.c, loss.c ---- */
+
+void gaps_load(struct store *s);
+/* A read depends on the absence of rows in [first, last]. */
+MUST_USE err gaps_note_read(struct store *s, str first, str last);
+MUST_USE err local_rows_delete(struct store *s, u8 first_kind, u8 last_kind); /* durably */
+
 /* ---- row.c ---- */
 
 enum row_kind { ROW_VALUE, ROW_TOMBSTONE };
@@ -404,6 +411,12 @@ struct store {
     struct id_set dropped_later; /* dropped meanwhile: their tables go with store_hand_over */
     err broken; /* the row could not be read */
     u8 stash;   /* enum store_stash_state */
+
+    struct { /* gaps.c */
+        struct buf row;
+        bool was_read, is_guarded;
+        size_t trimmed_bytes; /* of memory, after the last store_trim */
+    } gaps;
 
     /* front.c */
     struct buf key, value, edited; /* scratch */

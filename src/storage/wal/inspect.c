@@ -28,7 +28,7 @@ static void show_unit(void *context, const struct wal_walk_unit *u)
     };
     struct wal_replayed frame = {.lsn = info.lsn + u->span};
 
-    i->on_unit(i->context, &info);
+    if (i->on_unit) i->on_unit(i->context, &info);
     if (!u->bytes || !i->on_frame) return;
     u32 at = wal_unit_start(u->bytes);
     while (wal_frame_next(u->bytes, u->header.len, &at, &frame.frame, &frame.payload))

@@ -105,12 +105,6 @@ static void lay_file(struct reader *in, u8 *file, u64 seq, u32 *chain)
     }
 }
 
-static void ignore_unit(void *context, const struct wal_unit_info *u)
-{
-    (void)context;
-    (void)u;
-}
-
 /* Read every byte that is handed over: the sanitizer sees what is not ours. */
 static void sum_frame(void *context, const struct wal_replayed *r)
 {
@@ -159,7 +153,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
     r->config.frame_bytes_max = 4096;
     r->config.boot_epoch = 100;
     put_files(r, &in);
-    err shown = wal_inspect(&r->f->env, RIG_DIR, NULL, NULL, ignore_unit, sum_frame, ignore_damage, &sum);
+    err shown = wal_inspect(&r->f->env, RIG_DIR, NULL, NULL, NULL, sum_frame, ignore_damage, &sum);
 
     struct wal *w;
     err e = wal_open(&r->f->env, &r->config, sum_frame, ignore_damage, &sum, &w);

@@ -13,7 +13,14 @@ from lib.recover import recover
 from lib.released import LEVEL_3, released_binary
 from lib.remedies import PATTERNS, follows
 from lib.report import expect, wait_until
-from lib.tables import damage_largest_table, damage_store, load_beyond_log, restart_with_damage
+from lib.tables import (
+    FIRST_KEY,
+    damage_checkpoint_records,
+    damage_largest_table,
+    damage_store,
+    load_beyond_log,
+    restart_with_damage,
+)
 
 OBJECT = os.urandom(1 << 20)
 
@@ -247,14 +254,14 @@ def lost_rows_beside_a_wiped_replica(site):
 def lost_rows_beside_a_lagging_replica(site):
     load_beyond_log(site)
     site.node(1).terminate()
-    site.await_reply("OK", "SET", "newer", "kept", keyspace="data")
+    site.await_reply("OK", "SET", FIRST_KEY, "kept", keyspace="data")
     site.kill_all()
     restart_with_damage(site, {2: 0.3, 3: 0.7})
     site.diagnosis("INTACT_REPLICAS_MAY_LAG", "data")
     site.consult(site.warning("INTACT_REPLICAS_MAY_LAG"), "--use-damaged")
     recover(site.nodes, "--use-damaged")
     site.wait_ready()
-    site.await_reply(b"kept", "GET", "newer", keyspace="data")
+    site.await_reply(b"kept", "GET", FIRST_KEY, keyspace="data")
 
 
 @follows("WHY_MAJORITY_LOST", nodes=3)
@@ -365,6 +372,18 @@ def damaged_segment(site):
     site.start()
     site.cured("SEGMENTS_DAMAGED")
     topics.expect_equal_replicas(site, "orders", *site.nodes)
+
+
+@follows("ONLY_COPY_NEEDS_RECOVERY")
+def lost_checkpoints_on_a_recovered_node(site):
+    node = site.node(1)
+    recover([node])
+    site.await_service()
+    node.terminate()
+    damage_checkpoint_records(node)
+    site.refusal("ONLY_COPY_NEEDS_RECOVERY", node)
+    recover([node], "--empty-lost")
+    site.await_reply("OK", "SET", "canary", "alive")
 
 
 @follows("ONLY_COPY_LOST", "ONLY_STORE_DAMAGED", "ONLY_STORE_READABLE")
