@@ -1,11 +1,12 @@
-/* The audit log's record of access to data (--audit-data). A frontend reports an access once the user
- * is authorized, and before the reply leaves. The line has no value, and no result. See audit.c. */
+/* Logs the reads and writes of the data that --audit-data names. A frontend calls audit_data_access
+ * after authorizing the request, and before sending the reply. A line has the user, the operation
+ * and the name of the data, but neither the value nor the result. audit.c implements this header. */
 #pragma once
 
 #include "security/audit/data_rules.h"
 
-/* Lines for the keys of one request. A request that reaches this limit is recorded as an access to
- * all keys, because the event loop serves nobody else while it writes the lines. */
+/* The most keys that one request logs by name. A larger request is logged as an access to all keys,
+ * because writing the lines blocks the event loop. */
 #define AUDIT_KEY_LINES_MAX 1024
 
 struct audit;
@@ -13,15 +14,19 @@ struct principal;
 struct stream;
 
 struct audit_client {
-    const struct principal *principal; /* NULL: the client is no user */
+    const struct principal *principal; /* NULL: the client has not logged in as a user */
     str operation;
-    struct stream *stream; /* gives the address; NULL: `from` does */
-    str from;
+    struct stream *stream; /* the client's connection, or NULL */
+    str from;              /* the client's address, if `stream` is NULL */
 };
 
-void audit_follow_data(struct audit *a, str rules); /* valid rules, before the first request */
+/* Sets the rules, which must be valid. The node calls this function before the first request. */
+void audit_follow_data(struct audit *a, str rules);
 bool audit_follows_data(const struct audit *a);
-bool audit_follows_keyspace(const struct audit *a, str name); /* any of its keys */
-u64 audit_line_count(const struct audit *a);                  /* written or lost since the start */
-/* Writes a line for a key or a topic that a rule covers, and for each covered part of other data. */
+/* Does a rule cover any key of the keyspace? */
+bool audit_follows_keyspace(const struct audit *a, str name);
+/* The lines that the node has written, or has failed to write, since its start. */
+u64 audit_line_count(const struct audit *a);
+/* Writes one line for a key or topic that any rule covers. For a prefix or a range, writes one line
+ * for each rule that overlaps the data. */
 void audit_data_access(struct audit *a, const struct audit_client *client, struct audit_data data);
