@@ -54,7 +54,7 @@ bool kv_recovery_fit(struct kv *kv, struct kv_neighbours neighbours)
 struct page_check {
     struct kv *kv;
     u8 db;
-    struct store_extents incomplete;
+    struct store_extents incomplete, referenced;
     err error;
 };
 
@@ -66,7 +66,9 @@ static bool check_pages(void *context, str key, str value)
 
     if (c->error || !head_decode(value, &row) || !(row.head.flags & HEAD_PAGES)) return true;
     struct store_life life = head_life(&row, key, &next_page);
-    c->error = store_check_pages(c->kv->store, kv_keyspace_of(&c->kv->dbs[c->db], key), &life,
+    u32 keyspace = kv_keyspace_of(&c->kv->dbs[c->db], key);
+    store_add_pages(c->kv->store, keyspace, &life, &c->referenced);
+    c->error = store_check_pages(c->kv->store, keyspace, &life,
                                  head_value_bytes(&row) - row.value.len, &c->incomplete);
     return true;
 }
@@ -80,6 +82,8 @@ err kv_recovery_delete_incomplete(struct kv *kv)
         e = kv_scan_db(kv, c.db, next, UINT64_MAX, check_pages, &c, &next);
         if (!next) c.db++;
     }
+    if (!e && !c.error) e = store_find_orphaned_pages(kv->store, &c.referenced, &c.incomplete);
+    extents_done(&c.referenced);
     if (!e) e = c.error ? c.error : store_delete_incomplete(kv->store, &c.incomplete);
     extents_done(&c.incomplete);
     return e;

@@ -18,5 +18,6 @@ struct kv_neighbours {
 bool kv_recovery_fit(struct kv *kv, struct kv_neighbours neighbours);
 
 /* After any accepted loss of rows, before kv_recount: deletes each collection that lacks a page,
- * because a request that met the gap would stop the node. */
+ * because a request that met the gap would stop the node. Also deletes the pages that have lost
+ * their head row, because no erasure or purge could reach those pages. */
 MUST_USE err kv_recovery_delete_incomplete(struct kv *kv);

@@ -1,6 +1,7 @@
 /* See lost_pages.h. */
 #include "storage/store/lost_pages.h"
 
+#include "base/search.h"
 #include "storage/store/kvs_walk.h"
 #include "storage/store/store_internal.h"
 
@@ -33,6 +34,64 @@ err store_check_pages(struct store *s, u32 keyspace, const struct store_life *li
     }
     buf_done(&from);
     buf_done(&to);
+    return e;
+}
+
+/* `prefix` is the key of a page without the page's number. */
+static void add_life(struct store_extents *out, str prefix)
+{
+    struct buf end = {0};
+
+    buf_append_str(&end, prefix);
+    page_number_append(&end, PAGES_MAX - 1);
+    extents_add(out, prefix, buf_str(&end), false);
+    buf_done(&end);
+}
+
+void store_add_pages(const struct store *s, u32 keyspace, const struct store_life *life,
+                     struct store_extents *out)
+{
+    struct buf prefix = {0};
+
+    life_key_append(&prefix, s->options.by_key, keyspace, life);
+    add_life(out, buf_str(&prefix));
+    buf_done(&prefix);
+}
+
+static bool has_page(const struct store_extents *sorted, str key)
+{
+    u32 at;
+
+    LOWER_BOUND(at, sorted->count, str_compare(sorted->at[at].range.upper, key) <= 0);
+    return at < sorted->count && str_compare(sorted->at[at].range.lower, key) <= 0;
+}
+
+static err find_orphans_in(struct store *s, struct kvs_range range,
+                           const struct store_extents *referenced, struct store_extents *out)
+{
+    struct kvs_walk w;
+
+    kvs_walk_begin(&w, s->kvs, NULL, range.lower, range.upper);
+    for (; kvs_walk_valid(&w); kvs_walk_next(&w)) {
+        str key = kvs_walk_key(&w), prefix = str_from(key.at, key.len - PAGE_NUMBER_BYTES);
+        bool is_added = out->count && str_equal(out->at[out->count - 1].range.lower, prefix);
+        if (!is_added && !kvs_walk_is_dead(&w) && !has_page(referenced, key)) add_life(out, prefix);
+    }
+    return kvs_walk_end(&w);
+}
+
+err store_find_orphaned_pages(struct store *s, struct store_extents *referenced,
+                              struct store_extents *incomplete)
+{
+    struct store_extents pages = {0};
+    err e = OK;
+
+    store_extents_sort(referenced);
+    extents_copy(&pages, &s->durable);
+    extents_to_pages(&pages);
+    for (u32 i = 0; i < pages.count && !e; i++)
+        e = find_orphans_in(s, pages.at[i].range, referenced, incomplete);
+    extents_done(&pages);
     return e;
 }
 

@@ -1,6 +1,9 @@
 #include "model/kv/redis/subjects.h"
 
 #include "model/kv/redis/testing/subscription_fixture.h"
+#include "model/kv/segments.h"
+#include "storage/store/kvs_walk.h"
+#include "storage/store/lost_pages.h"
 
 #define ADOPT "Q.SUBJECT ADOPT {ab}0123456789abcdef "
 #define KEY_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -91,7 +94,61 @@ TEST(subjects, the_guard_of_a_hold_refuses_an_erasure)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(subjects, the_guard_of_a_hold_refuses_an_erasure),
+static const struct kvs_loss *loss_of_all_heads(struct kvs *kvs)
+{
+    static const struct kvs_range heads = {{(const u8 *)"\x10", 1}, {(const u8 *)"\x11", 1}};
+    static const struct kvs_loss loss = {.ranges = (struct kvs_range *)(uintptr_t)&heads,
+                                         .count = 1};
+
+    (void)kvs;
+    return &loss;
+}
+
+static u32 count_pages_with(struct kv_fixture *f, const char *text)
+{
+    struct kvs_walk w;
+    u32 count = 0;
+
+    kvs_walk_begin(&w, f->kvs, NULL, STR("\x20"), STR("\x21"));
+    for (; kvs_walk_valid(&w); kvs_walk_next(&w))
+        count += !kvs_walk_is_dead(&w) && contains(kvs_walk_value(&w), text);
+    CHECK_OK(kvs_walk_end(&w));
+    return count;
+}
+
+TEST(subjects, an_accepted_loss_leaves_no_page_that_an_erasure_would_miss)
+{
+    struct store_extents lost = {0};
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    for (u32 i = 0; i < 2000; i++) {
+        applyf(&f, "HSET a{ann} %u intact", i);
+        applyf(&f, "HSET b{ann} %u canary", i);
+        applyf(&f, "RPUSH c{ann} intact%u", i);
+    }
+    apply(&f, "MOVE c{ann} 3");
+    struct store_checkpoint *c = store_freeze(f.store, NULL, 0);
+    c->job.run(&c->job);
+    CHECK_OK(store_checkpoint_done(c));
+    while (store_checkpoint_running(f.store)) store_tidy(f.store, 1);
+    store_add_head(f.store, kv_keyspace_of(&f.kv->dbs[0], STR("b{ann}")), STR("b{ann}"), &lost);
+    CHECK_OK(store_delete_incomplete(f.store, &lost));
+    u32 intact = count_pages_with(&f, "intact");
+    CHECK(intact && count_pages_with(&f, "canary"));
+
+    struct kvs_ops damaged = *f.kvs->ops;
+    damaged.loss = loss_of_all_heads;
+    f.kvs->ops = &damaged;
+    CHECK_OK(f.machine->ops->loss.recount(f.machine));
+    CHECK_EQ(count_pages_with(&f, "canary"), 0);
+    CHECK_EQ(count_pages_with(&f, "intact"), intact);
+    extents_done(&lost);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(subjects, an_accepted_loss_leaves_no_page_that_an_erasure_would_miss),
+          RUN(subjects, the_guard_of_a_hold_refuses_an_erasure),
           RUN(subjects, every_slot_has_a_name_that_routes_to_it),
           RUN(subjects, an_erasure_takes_all_keys_of_the_subject_and_no_other),
           RUN(subjects, a_flush_and_a_restart_keep_the_keys_of_subjects),
