@@ -1,5 +1,5 @@
-/* What `quorate subject purge` does about each kind of copy. A function that returns false has set
- * the copy's `problem`. */
+/* `quorate subject purge` checks each copy of the keyspace here, and purges the copy if possible.
+ * A function that returns false has written the reason into the copy's `problem`. */
 #include "base/bytes.h"
 #include "base/mutant.h"
 #include "cli/admin/subject_cmd.h"
@@ -66,7 +66,8 @@ static u32 next_consumer(const struct work *w, u32 at)
 
 /* ---- Views ---- */
 
-/* A function, or a total over a stream, may keep what the source has deleted. */
+/* Compares the view with a recomputation. A view that calls a function, or that aggregates a stream,
+ * may keep data that the source has deleted. */
 static bool verify_view(struct work *w)
 {
     const struct json *j = &w->consumers;
@@ -90,15 +91,16 @@ static bool verify_view(struct work *w)
     return false;
 }
 
-/* FOLLOW waits until a view has all changes of its source. The nodes' files follow with the source's. */
+/* Drops the history and feed of a copy, and cuts the copy's logs. FOLLOW waits until a view has all
+ * changes of its source. The nodes rewrite their files later, once for the source and all copies.
+ *
+ * Every purge repeats this work, because no mark shows whether the copy deleted a subject's keys
+ * before the last purge or afterwards. */
 static bool purge_keyspace(struct work *w)
 {
     i64 mark = 0;
 
-    if (!ask(w, WORDS(STR("Q.SUBJECT"), STR("MARK"))) || !take_mark(w, &mark)) return false;
-    if (w->span.complete >= w->span.mark && (u64)mark >= w->span.mark) return true;
     if (MUTANT(purge_skips_copies)) return true;
-    /* A view that differs keeps its old mark, so that the next purge verifies the view again. */
     if (w->copy->verify[0] && !verify_view(w)) return false;
     w->has_purged = true;
     return await(w, WORDS(STR("Q.SUBJECT"), STR("FOLLOW"), NUMBER_STR(w->span.mark))) &&
@@ -120,8 +122,9 @@ static bool fetch_erasures(struct work *w, struct buf *out)
     return ok || remains(w, "cannot list the erasures: %s", c.sink.problem);
 }
 
-/* Selects the erasures whose subject the keyspace may still have. An earlier purge has covered
- * the erasures up to span.complete, but may have excepted the copy, so their keys still count. */
+/* Appends to `left` each erasure whose subject has keys in the keyspace. An erasure that is newer
+ * than the last complete purge is also appended if the keyspace has not erased that subject since
+ * the purge. */
 static bool select_remaining(struct work *w, const char *keyspace, str erasures, struct buf *left)
 {
     struct restore_client c;
@@ -145,7 +148,8 @@ static bool select_remaining(struct work *w, const char *keyspace, str erasures,
     return ok || remains(w, "cannot compare the erasures: %s", c.sink.problem);
 }
 
-/* A subject that was written again after a complete purge has keys in the source too. */
+/* Has the copy erased each subject that the source has erased? The copy may keep a subject that a
+ * client wrote to the source again after a complete purge. */
 static bool has_same_erasures(struct work *w, str erasures)
 {
     struct buf in_copy = {0}, in_both = {0};
@@ -177,7 +181,8 @@ static bool purge_subjects(struct work *w)
     return (is_source || purge_keyspace(w)) && ok;
 }
 
-/* Below format level 4, the erasures of two keyspaces cannot be compared. */
+/* Below format level 4, the erasures of two keyspaces cannot be compared. The copy passes as
+ * `unchecked` if the operator has purged the copy separately. */
 static bool has_own_purge(struct work *w)
 {
     const char *name = w->copy->name;
@@ -191,9 +196,10 @@ static bool has_own_purge(struct work *w)
            remains(w, "erase the same subjects there, and run quorate subject purge %s", name);
 }
 
-/* ---- The others ---- */
+/* ---- Dead letters ---- */
 
-/* The counters decide, because history and backups keep a stream that was deleted. */
+/* Reads the consumers' counters and not their streams, because a deleted stream of dead letters is
+ * still in the history and in backups. */
 static bool has_no_dead_letters(struct work *w)
 {
     const struct json *j = &w->consumers;
@@ -207,6 +213,8 @@ static bool has_no_dead_letters(struct work *w)
                            STR_ARG(json_get_str(j, at, "name")));
     return true;
 }
+
+/* ---- All copies ---- */
 
 static bool purge_copy(struct work *w)
 {
