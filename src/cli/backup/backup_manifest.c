@@ -105,6 +105,7 @@ static void put_ledger(struct buf *out, const struct json *j, u32 k, const struc
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         if (json_get_str(j, k, texts[i]).len)
             json_put_text(out, &first, texts[i], json_get_str(j, k, texts[i]));
+    put_texts(out, j, k, "copies");
     if (key) put_key(out, key);
     buf_append_u8(out, '}');
 }
@@ -134,6 +135,7 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
     if (json_get_true(j, k, "origin")) json_put_bool(out, &first, "origin", true);
     if (backup_is_topic(j, k)) put_topic(out, j, k);
     if (json_get(j, k, "row")) json_put_text(out, &first, "row", json_get_str(j, k, "row"));
+    put_texts(out, j, k, "copies");
     if (key) put_key(out, key);
     buf_append_u8(out, '}');
 }

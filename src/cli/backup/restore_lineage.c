@@ -1,5 +1,6 @@
 #include "cli/backup/restore_lineage.h"
 
+#include "base/percent.h"
 #include "cli/backup/blobs.h"
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
@@ -49,6 +50,31 @@ bool restore_inherit(const struct restore_target *t, const struct restore_source
         backup_keys_append_wrapped(s->keys, s->key->secret, &body);
     }
     bool ok = keyspace_post(t->call, str_of(t->loaded), "/inherit", buf_str(&body));
+    buf_done(&body);
+    return ok;
+}
+
+bool restore_copy_records(const struct restore_target *t, const struct restore_source *s)
+{
+    const struct json *j = s->manifest;
+    u32 all = json_get(j, s->k, "copies");
+    struct buf body = {0};
+    bool ok = true;
+
+    for (u32 c = 0; ok && all && (c = json_each(j, all, c));) {
+        if (!t->cluster->has_hidden) {
+            (void)fprintf(stderr,
+                          "the copy records of %.*s are not restored: they need format level 4\n",
+                          STR_ARG(t->name));
+            break;
+        }
+        buf_clear(&body);
+        buf_append_text(&body, "copy=");
+        percent_append(&body, json_name(j, c), "-_.:/");
+        buf_append_text(&body, "&made-by=");
+        percent_append(&body, json_str(j, c), "-_.");
+        ok = keyspace_post(t->call, str_of(t->loaded), "/copies", buf_str(&body));
+    }
     buf_done(&body);
     return ok;
 }

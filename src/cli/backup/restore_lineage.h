@@ -1,5 +1,6 @@
-/* A restored keyspace inherits from the source the database number, the backup key, and the
- * erasures of subjects. `k` is a keyspace of the manifest. False: the failure was reported. */
+/* A restored keyspace inherits from the source the database number, the backup key, the copy
+ * records, and the erasures of subjects. `k` is a keyspace of the manifest.
+ * False: the failure was reported. */
 #pragma once
 
 #include "cli/backup/restore_target.h"
@@ -17,6 +18,7 @@ u64 restore_creation_rank(const struct restore_source *s, u64 next_id);
 bool restore_skip_ids(const struct restore_target *t, const struct restore_source *s);
 /* `is_new`: no client knows the keyspace's number yet. A copy under another name takes only the lineage. */
 bool restore_inherit(const struct restore_target *t, const struct restore_source *s, bool is_new);
+bool restore_copy_records(const struct restore_target *t, const struct restore_source *s);
 /* Reports a keyspace that has another database number than in the backup. `present` lists the keyspaces. */
 void restore_report_number(const struct restore_target *t, const struct restore_source *s,
                            const struct json *present);

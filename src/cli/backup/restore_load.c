@@ -197,7 +197,7 @@ bool restore_load(struct restore *r, struct restore_task *t)
     bool ok = restore_target_begin(&t->into, topic_id) &&
               (t->is_new ||
                restore_inherit(&t->into, &t->source, t->gets_settings && r->is_whole)) &&
-              restore_target_renew_guard(&t->into) &&
+              restore_copy_records(&t->into, &t->source) && restore_target_renew_guard(&t->into) &&
               restore_find_erasures(&t->into, &t->source, &erased) && load_subject_keys(r, t) &&
               load_files(r, t, "groups") && load_files(r, t, "scripts");
     if (ok && t->into.replaces)

@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "base/list.h"
+#include "feature/privacy/copy_recorder.h"
 
 struct call;
 struct gather_result;
@@ -18,6 +19,7 @@ struct private_scans {
 struct privacy {
     const struct redis_door *redis;
     struct private_scans scans;
+    struct copy_recorder recorder;
     u64 answers, refusals, overruns; /* of queries */
 };
 

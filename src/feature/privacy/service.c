@@ -1,4 +1,4 @@
-/* The state of this feature on a node. There is no background work. */
+/* The state of this feature on a node. */
 #include "feature/privacy/feature.h"
 
 #include "feature/privacy/privacy.h"
@@ -15,7 +15,26 @@ static void *privacy_new(struct node *n, u32 kind)
 
     (void)kind;
     p->redis = node_door(n, &redis_door_ops);
+    p->recorder.node = n;
     return p;
 }
 
-const struct door_ops privacy_service = {.make = privacy_new, .free = mem_free};
+static void privacy_free(void *service)
+{
+    copy_recorder_done(&((struct privacy *)service)->recorder);
+    mem_free(service);
+}
+
+static bool privacy_turn(void *service)
+{
+    copy_recorder_turn(&((struct privacy *)service)->recorder);
+    return false;
+}
+
+static nanos privacy_deadline(const void *service)
+{
+    return copy_recorder_deadline(&((const struct privacy *)service)->recorder);
+}
+
+const struct door_ops privacy_service = {
+    .make = privacy_new, .free = privacy_free, .turn = privacy_turn, .deadline = privacy_deadline};

@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "frontend/admin/admin_internal.h"
 #include "frontend/admin/residency.h"
+#include "frontend/admin/copies.h"
 #include "model/core/hidden.h"
 #include "model/core/regions.h"
 #include "model/core/topics.h"
@@ -120,6 +121,7 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
         put_replication(out, &first, map, k);
         admin_put_topic_placement(out, &first, k);
         admin_put_portable_row(out, &first, k);
+        admin_put_copy_records(out, map, k);
     }
     hex_append(&key, k->key.bytes, k->key.len);
     if (key.len) json_put_text(out, &first, "backup-key", buf_str(&key));

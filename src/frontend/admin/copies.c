@@ -122,20 +122,17 @@ static void put_hidden(const struct report *r, str label, u64 lineage)
     }
 }
 
-/* A link that began before format level 4 has no copy record, but has a subscription. */
+/* A link that began before format level 4 has no copy record, but has a subscription. A
+ * subscription does not name its cluster, so no record of another link can account for it. */
 static void put_unrecorded_links(const struct report *r, const struct core_keyspace *k)
 {
     struct copy c = {.kind = "external",
-                     .prefix = COPY_EXTERNAL "links/",
+                     .prefix = COPY_OF_ANY_LINK,
                      .name = core_str(&k->name),
                      .cause = STR("a link of another cluster"),
                      .residency = "unknown"};
 
     if (!core_keyspace_model(k)->serves_redis) return;
-    for (u32 i = 0; i < r->flows.count; i++)
-        if (core_has_public_label(k, core_str(&r->flows.all[i].from)) &&
-            str_begins(core_str(&r->flows.all[i].to), STR(COPY_OF_LINK)))
-            return;
     if (!stored_has_subscription(r->node, k, STR(LINK_SUBSCRIPTION_PREFIX))) {
         c.cause = STR("a possible link: no replica of a partition answers");
         c.checked_by = k;
@@ -153,10 +150,22 @@ static void put_audit_log(const struct report *r, const struct core_keyspace *k)
     bool is_outside = self && !core_may_hold(r->source, self) &&
                       core_may_serve(r->map, k, self->id);
     put_copy(r, (struct copy){.kind = "external",
-                              .prefix = COPY_EXTERNAL "audit/",
+                              .prefix = COPY_OF_AUDIT,
                               .name = core_str(&k->name),
                               .cause = STR("--audit-data"),
                               .residency = is_outside ? "breach" : NULL});
+}
+
+/* The record also names the datacentre of the node that has the log. */
+static void put_recorded_audit_log(const struct report *r, struct copy c, str keyspace_and_place)
+{
+    str place = keyspace_and_place;
+
+    c.prefix = COPY_OF_AUDIT;
+    c.name = str_cut(&place, '/');
+    str inside = r->source->texts[CORE_DATACENTRES];
+    c.residency = inside.len && !core_datacentres_are_within(place, inside) ? "breach" : NULL;
+    put_copy(r, c);
 }
 
 static bool is_recorded(const struct report *r, str label)
@@ -213,7 +222,10 @@ static void put_destination(const struct report *r, const struct core_flow *flow
                      .name = core_str(&flow->to),
                      .cause = buf_str(&cause),
                      .residency = "unknown"};
-    if (str_begins(c.name, STR(COPY_EXTERNAL)))
+    str rest = c.name;
+    if (str_take_prefix(&rest, STR(COPY_OF_AUDIT)))
+        put_recorded_audit_log(r, c, rest);
+    else if (str_begins(c.name, STR(COPY_EXTERNAL)))
         put_copy(r, c);
     else
         put_local(r, flow, c);
@@ -254,4 +266,42 @@ void admin_get_copies(struct admin_request *r)
     buf_printf(report.out, "],\"possible\":%.*s]}\n", STR_ARG(buf_str(&possible)));
     buf_done(&possible);
     mem_free(report.flows.all);
+}
+
+/* ---- Copy records in backups ---- */
+
+void admin_put_copy_records(struct buf *out, const struct core *map, const struct core_keyspace *k)
+{
+    struct core_flows records = core_recorded_flows(map, k);
+
+    for (u32 i = 0; i < records.count; i++) {
+        buf_append_text(out, i ? "," : ",\"copies\":{");
+        json_put(out, core_str(&records.all[i].to));
+        buf_append_u8(out, ':');
+        json_put(out, records.all[i].definition->text);
+    }
+    if (records.count) buf_append_u8(out, '}');
+    mem_free(records.all);
+}
+
+bool admin_make_copy_record(struct admin_request *r, const struct core *map,
+                            struct core_command *cmd)
+{
+    const struct core_keyspace *k = admin_find_keyspace(r, map, admin_backup_keyspace);
+
+    if (!k) return false;
+    cmd->op = CORE_DEFINE;
+    cmd->kind = CORE_COPY;
+    cmd->keyspace = k->id;
+    cmd->name = admin_param(r->params, "copy");
+    cmd->key = admin_param(r->params, "made-by");
+    if (core_cluster(map)->version < core_kind(CORE_COPY)->level)
+        admin_refuse(r->reply, 409, "VERSION", "copy records need format level 4");
+    else if (!cmd->name.len || size_max(cmd->name.len, cmd->key.len) > CORE_TEXT_BYTES_MAX)
+        admin_refuse(r->reply, 400, "INVALID",
+                     "give copy=LABEL and made-by=TEXT, each of at most %d bytes",
+                     CORE_TEXT_BYTES_MAX);
+    else
+        return true;
+    return false;
 }

@@ -4,6 +4,7 @@
 #include "algorithms/consistency/level.h"
 #include "base/hex.h"
 #include "frontend/admin/backup_topics.h"
+#include "frontend/admin/copies.h"
 #include "base/search.h"
 #include "frontend/admin/hidden.h"
 #include "frontend/admin/schedules.h"
@@ -108,6 +109,7 @@ static void put_keyspace(struct buf *out, const struct core *map, const struct c
     if (core_origin_of(map, k->id)) json_put_bool(out, &first, "origin", true);
     if (core_owning_link_of(map, k->id)) json_put_bool(out, &first, "linked", true);
     if (with_row) admin_put_portable_row(out, &first, k);
+    if (with_row) admin_put_copy_records(out, map, k);
     if (k->key.len) {
         buf_clear(&value);
         hex_append(&value, k->key.bytes, k->key.len);

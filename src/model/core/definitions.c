@@ -6,7 +6,8 @@
 #include "model/core/buckets.h"
 #include "model/core/flows.h"
 
-#define ROW_FMT 1
+#define ROW_FMT                1
+#define RECORDS_OF_DELETED_MAX 1024
 
 /* ---- Rows ---- */
 
@@ -166,11 +167,8 @@ void core_drop_definitions_of(struct core_call *call, u32 keyspace)
 
     core_record_copies(call, k, NULL);
     (void)core_definitions(call->core, keyspace, &count);
-    for (u32 i = count; i-- > 0;) {
-        const struct core_definition *d = core_definitions(call->core, keyspace, &count)[i];
-        if (d->kind != CORE_COPY || !core_keeps_copy_records(k))
-            core_remove_definition(call, d->id);
-    }
+    for (u32 i = count; i-- > 0;)
+        core_remove_definition(call, core_definitions(call->core, keyspace, &count)[i]->id);
 }
 
 /* The partitions of a bucket can refuse the requests of older maps by the bucket's epoch. */
@@ -216,6 +214,12 @@ static u32 class_of(const struct core_keyspace *k) /* enum kind_keyspaces, or 0 
     return core_engine_traits(k)->has_leader ? KIND_IN_REDIS : KIND_IN_LEADERLESS;
 }
 
+/* Topics and etcd keyspaces have no class, and no definitions but copy records. */
+static bool allows_kind(const struct core_keyspace *k, u8 kind)
+{
+    return class_of(k) ? core_kind(kind)->keyspaces & class_of(k) : kind == CORE_COPY;
+}
+
 static bool keyspace_fits(struct core_call *call)
 {
     const struct core_command *cmd = call->cmd;
@@ -231,7 +235,7 @@ static bool keyspace_fits(struct core_call *call)
         core_refuse(call, CORE_INVALID, "a definition needs a known kind and a name");
     else if (!k || core_is_gone_for_clients(call->core, k->id))
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
-    else if (!(kind->keyspaces & class_of(k)))
+    else if (!allows_kind(k, cmd->kind))
         core_refuse(call, CORE_INVALID,
                     "the %s needs a linearizable Redis keyspace with leader=yes", kind->noun);
     else if (k->settings[CORE_SUBJECTS] && !(cmd->flags & CORE_UNDEFINE) &&
@@ -333,13 +337,41 @@ static struct core_definition *add(struct core_call *call, u32 keyspace, u8 kind
     return c->definitions[at] = d;
 }
 
+static void add_record(struct core_call *call, u32 keyspace, str owner, str label, str cause)
+{
+    struct core_definition *d = add(call, keyspace, CORE_COPY, label);
+
+    d->owner = text_of(owner);
+    d->text = str_copy(str_from(cause.at, size_min(cause.len, CORE_TEXT_BYTES_MAX)));
+    core_save_definition(call, d);
+}
+
 void core_add_copy_record(struct core_call *call, u32 keyspace, str label, str cause)
 {
     if (!label.len || !core_lacks_copy_record(call->core, keyspace, label)) return;
     if (!core_has_room_for_copy(call->core, keyspace, label)) label = STR(COPY_OVERFLOW);
-    struct core_definition *d = add(call, keyspace, CORE_COPY, label);
-    d->text = str_copy(str_from(cause.at, size_min(cause.len, CORE_TEXT_BYTES_MAX)));
-    core_save_definition(call, d);
+    add_record(call, keyspace, STR(""), label, cause);
+}
+
+static bool has_record_of_deleted(const struct core *c, str source, str label)
+{
+    u32 count;
+    const struct core_definition *const *all = core_definitions(c, CORE_KEYSPACE, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == CORE_COPY && str_equal(core_str(&all[i]->owner), source) &&
+            str_equal(core_str(&all[i]->name), label))
+            return true;
+    return false;
+}
+
+void core_add_record_of_deleted(struct core_call *call, str source, str label, str cause)
+{
+    if (has_record_of_deleted(call->core, source, label)) return;
+    if (count_copy_records(call->core, CORE_KEYSPACE) < RECORDS_OF_DELETED_MAX)
+        add_record(call, CORE_KEYSPACE, source, label, cause);
+    else if (!has_record_of_deleted(call->core, STR(""), STR(COPY_OVERFLOW)))
+        add_record(call, CORE_KEYSPACE, STR(""), STR(COPY_OVERFLOW), STR("a deleted keyspace"));
 }
 
 void core_do_define(struct core_call *call)

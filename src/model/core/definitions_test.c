@@ -1,6 +1,8 @@
 #include "model/core/testing/core_fixture.h"
 
 #include "model/core/definitions.h"
+#include "model/core/flows.h"
+#include "model/core/hidden.h"
 
 #define DEFINE(f, ...) DO(f, .op = CORE_DEFINE, .keyspace = CORE_KEYSPACE_FIRST, __VA_ARGS__)
 #define INDEX(word)    .kind = CORE_INDEX, .name = STR(word)
@@ -117,6 +119,80 @@ TEST(definitions, exclude_each_other_in_both_orders)
     }
 }
 
-TEST_MAIN(RUN(definitions, exclude_each_other_in_both_orders),
+static u32 create_named(struct core_fixture *f, const char *name)
+{
+    CHECK_EQ(DO(f, .op = CORE_KS_CREATE, .flags = CORE_ACCEPT_RISK, .name = str_of(name)), CORE_OK);
+    return core_keyspace_named(f->core, str_of(name))->id;
+}
+
+static void drop(struct core_fixture *f, u32 id)
+{
+    CHECK_EQ(DO(f, .op = CORE_HIDDEN, .kind = CORE_HIDDEN_ERASE, .keyspace = id), CORE_OK);
+}
+
+static void record(struct core_fixture *f, u32 id, const char *copy)
+{
+    CHECK_EQ(DO(f, .op = CORE_DEFINE, .kind = CORE_COPY, .keyspace = id, .name = str_of(copy)),
+             CORE_OK);
+}
+
+static void check_copy_after_restore(struct core_fixture *f, const char *name, u64 lineage,
+                                     const char *copy)
+{
+    u32 id = create_named(f, name);
+
+    CHECK_EQ(
+        DO(f, .op = CORE_HIDDEN, .kind = CORE_HIDDEN_INHERIT, .keyspace = id, .other = lineage),
+        CORE_OK);
+    const struct core_keyspace *k = core_keyspace(f->core, id);
+    struct core_flows both[] = {core_flows_from(f->core, k), core_recorded_flows(f->core, k)};
+    for (u32 i = 0; i < ARRAY_LEN(both); i++) {
+        CHECK_EQ(both[i].count, 1);
+        CHECK(str_equal(core_str(&both[i].all[0].to), str_of(copy)));
+        mem_free(both[i].all);
+    }
+    drop(f, id);
+}
+
+TEST(definitions, a_copy_record_outlives_its_source_but_not_its_copy)
+{
+    struct core_fixture f;
+
+    fixture_init(&f);
+    found_at_level(&f, 4);
+    u32 source = create_named(&f, "source"), copy = create_named(&f, "copy"), count;
+    u64 lineage = core_keyspace_lineage(f.core, core_keyspace(f.core, source));
+    record(&f, source, "copy");
+    drop(&f, source);
+    fixture_restart(&f);
+    check_copy_after_restore(&f, "source", 0, "copy");
+    check_copy_after_restore(&f, "renamed", lineage, "copy");
+    drop(&f, copy);
+    CHECK(!core_definitions(f.core, CORE_KEYSPACE, &count));
+    fixture_done(&f);
+}
+
+TEST(definitions, records_without_room_apply_to_each_restored_keyspace)
+{
+    struct core_fixture f;
+    char label[32];
+
+    fixture_init(&f);
+    found_at_level(&f, 4);
+    for (u32 round = 0; round < 4; round++) {
+        u32 source = create_named(&f, "source");
+        for (u32 i = 0; i < COPY_RECORDS_MAX; i++) {
+            (void)snprintf(label, sizeof label, COPY_EXTERNAL "%u-%u", round, i);
+            record(&f, source, label);
+        }
+        drop(&f, source);
+    }
+    check_copy_after_restore(&f, "other", 77, COPY_OVERFLOW);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(definitions, a_copy_record_outlives_its_source_but_not_its_copy),
+          RUN(definitions, records_without_room_apply_to_each_restored_keyspace),
+          RUN(definitions, exclude_each_other_in_both_orders),
           RUN(definitions, change_by_compare_and_set),
           RUN(definitions, go_with_their_index_and_keyspace_also_in_a_copy))

@@ -7,6 +7,12 @@
 #include "model/core/core_internal.h"
 #include "model/core/topics.h"
 
+#include <stdio.h>
+
+/* A record in `core` with this prefix is no flow. The record gives the label of a deleted lineage,
+ * for a restore under another name. */
+#define LINEAGE_PREFIX "lineage:"
+
 /* ---- Labels ---- */
 
 static struct core_text join(str prefix, str name)
@@ -27,6 +33,24 @@ str core_copy_holder(str label)
 {
     (void)str_take_prefix(&label, STR(COPY_DEAD_LETTERS));
     return label;
+}
+
+static struct core_text lineage_label(u64 lineage)
+{
+    struct core_text t = {0};
+
+    t.len = (u8)snprintf((char *)t.bytes, sizeof t.bytes, LINEAGE_PREFIX "%lu", lineage);
+    return t;
+}
+
+static bool is_of_deleted(const struct core_definition *d)
+{
+    return d->kind == CORE_COPY && core_definition_keyspace(d->id) == CORE_KEYSPACE;
+}
+
+static bool is_lineage_record(const struct core_definition *d)
+{
+    return is_of_deleted(d) && str_begins(core_str(&d->name), STR(LINEAGE_PREFIX));
 }
 
 /* ---- Single flows ---- */
@@ -73,7 +97,9 @@ static void add_definition(struct core_flows *out, const struct core *c,
     case KIND_FLOWS_TO_CLUSTER:
         add_defined(out, d, own, join(STR(COPY_EXTERNAL "link/"), core_str(&d->name)));
         break;
-    case KIND_FLOWS_TO_NAME: add_defined(out, d, own, d->name); break;
+    case KIND_FLOWS_TO_NAME:
+        if (!is_lineage_record(d)) add_defined(out, d, is_of_deleted(d) ? d->owner : own, d->name);
+        break;
     }
 }
 
@@ -130,6 +156,41 @@ static void visit(struct places *p, struct core_text label)
     p->all[p->count++] = label;
 }
 
+/* Visits the deleted sources that `k` may be restored from. The empty label stands for the sources
+ * whose records found no room. */
+static void visit_predecessors(struct places *p, const struct core *c,
+                               const struct core_keyspace *k)
+{
+    if (!k->lineage) return;
+    struct core_text lineage = lineage_label(k->lineage);
+    u32 count;
+    const struct core_definition *const *all = core_definitions(c, CORE_KEYSPACE, &count);
+
+    visit(p, (struct core_text){0});
+    for (u32 i = 0; i < count; i++)
+        if (is_of_deleted(all[i]) && is_same(&all[i]->name, &lineage)) visit(p, all[i]->owner);
+}
+
+struct core_flows core_recorded_flows(const struct core *c, const struct core_keyspace *k)
+{
+    struct core_flows found = {0};
+    struct places labels = {0};
+    u32 count;
+    const struct core_definition *const *all = core_definitions(c, k->id, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == CORE_COPY && !is_of_deleted(all[i])) add_definition(&found, c, all[i]);
+    visit(&labels, core_public_label(k));
+    visit_predecessors(&labels, c, k);
+    all = core_definitions(c, CORE_KEYSPACE, &count);
+    for (u32 i = 0; i < count; i++)
+        if (is_of_deleted(all[i]) && contains(&labels, all[i]->owner) &&
+            !core_definition_named(c, k->id, CORE_COPY, core_str(&all[i]->name)))
+            add_definition(&found, c, all[i]);
+    mem_free(labels.all);
+    return found;
+}
+
 struct core_flows core_flows_from(const struct core *c, const struct core_keyspace *k)
 {
     struct core_flows defined = all_defined(c), found = {0};
@@ -140,9 +201,11 @@ struct core_flows core_flows_from(const struct core *c, const struct core_keyspa
     for (u32 at = 0, next = 0; at < reached.count; at++) {
         for (u32 i = 0; i < defined.count; i++)
             if (is_same(&defined.all[i].from, &reached.all[at])) add(&found, defined.all[i]);
-        for (u32 i = 0; i < c->keyspace_count; i++)
-            if (core_has_public_label(c->keyspaces[i], core_str(&reached.all[at])))
-                add_implied(&found, c, c->keyspaces[i], &has_seen_topic);
+        for (u32 i = 0; i < c->keyspace_count; i++) {
+            if (!core_has_public_label(c->keyspaces[i], core_str(&reached.all[at]))) continue;
+            add_implied(&found, c, c->keyspaces[i], &has_seen_topic);
+            visit_predecessors(&reached, c, c->keyspaces[i]);
+        }
         for (; next < found.count && !MUTANT(flows_end_after_one_step); next++)
             visit(&reached, found.all[next].to);
     }
@@ -216,23 +279,42 @@ bool core_lacks_copy_record(const struct core *c, u32 keyspace, str label)
             !core_definition_named(c, keyspace, CORE_COPY, STR(COPY_OVERFLOW)));
 }
 
-/* `ids` gets a u32 for each keyspace whose data reaches the place `label`. */
+struct upstream {          /* the sources whose data reaches a place, and that place */
+    struct buf ids;        /* a u32 for each keyspace that stays */
+    struct places deleted; /* the labels without such a keyspace */
+};
+
 static void find_upstream(const struct core *c, const struct core_flows *defined,
                           struct core_text label, const struct core_keyspace *deleted,
-                          struct buf *ids)
+                          struct upstream *out)
 {
-    struct places sources = upstream_of(defined, label);
+    struct places sources = upstream_of(defined, label), present = {0};
 
-    buf_clear(ids);
+    buf_clear(&out->ids);
+    out->deleted.count = 0;
     for (u32 i = 0; i < c->keyspace_count; i++) {
         const struct core_keyspace *k = c->keyspaces[i];
-        if (k != deleted && k->hidden < CORE_RETIRING && contains(&sources, core_public_label(k)))
-            buf_append_u32(ids, k->id);
+        if (k == deleted || k->id == CORE_KEYSPACE || k->hidden >= CORE_RETIRING ||
+            !contains(&sources, core_public_label(k)))
+            continue;
+        buf_append_u32(&out->ids, k->id);
+        visit(&present, core_public_label(k));
     }
+    for (u32 i = 0; i < sources.count; i++)
+        if (!contains(&present, sources.all[i])) visit(&out->deleted, sources.all[i]);
+    mem_free(present.all);
     mem_free(sources.all);
 }
 
-static void record_flow(struct core_call *call, const struct core_flow *flow, str keyspace_ids)
+/* A restore of the source needs no record of the source itself, or of its own implied flows. */
+static bool outlives(const struct core_flow *flow, const struct core_text *source)
+{
+    return !str_equal(core_copy_holder(core_str(&flow->to)), core_str(source)) &&
+           (flow->definition || !is_same(&flow->from, source));
+}
+
+static void record_flow(struct core_call *call, const struct core_flow *flow,
+                        const struct upstream *upstream)
 {
     const struct core_definition *d = flow->definition;
     struct buf cause = {0};
@@ -244,8 +326,12 @@ static void record_flow(struct core_call *call, const struct core_flow *flow, st
     else
         buf_printf(&cause, "the dropped %s %.*s", core_kind(d->kind)->noun,
                    STR_ARG(core_str(&d->name)));
-    for (struct reader r = reader_of(keyspace_ids); reader_left(&r);)
+    for (struct reader r = reader_of(buf_str(&upstream->ids)); reader_left(&r);)
         core_add_copy_record(call, reader_u32(&r), core_str(&flow->to), buf_str(&cause));
+    for (u32 i = 0; i < upstream->deleted.count; i++)
+        if (outlives(flow, &upstream->deleted.all[i]))
+            core_add_record_of_deleted(call, core_str(&upstream->deleted.all[i]),
+                                       core_str(&flow->to), buf_str(&cause));
     buf_done(&cause);
 }
 
@@ -266,9 +352,21 @@ static bool is_of_cursor(const struct core_flow *flow)
            str_begins(core_str(&flow->to), STR(COPY_DEAD_LETTERS));
 }
 
-bool core_keeps_copy_records(const struct core_keyspace *k)
+static bool has_flow_from(const struct core_flows *flows, const struct core_text *label)
 {
-    return k->settings[CORE_SUBJECTS] && k->hidden == CORE_DROPPED && k->key.len;
+    for (u32 i = 0; i < flows->count; i++)
+        if (is_same(&flows->all[i].from, label)) return true;
+    return false;
+}
+
+static void record_lineage(struct core_call *call, const struct core_keyspace *k,
+                           const struct core_flows *defined)
+{
+    struct core_text label = core_public_label(k);
+    struct core_text lineage = lineage_label(core_keyspace_lineage(call->core, k));
+
+    if (has_flow_from(defined, &label))
+        core_add_record_of_deleted(call, core_str(&label), core_str(&lineage), STR(""));
 }
 
 void core_record_copies(struct core_call *call, const struct core_keyspace *k,
@@ -276,7 +374,7 @@ void core_record_copies(struct core_call *call, const struct core_keyspace *k,
 {
     const struct core *c = call->core;
     struct core_flows ended = {0}, defined = {0};
-    struct buf upstream = {0};
+    struct upstream upstream = {0};
     u32 count;
 
     if (!has_copy_records(c) || !c->definition_count) return;
@@ -285,15 +383,16 @@ void core_record_copies(struct core_call *call, const struct core_keyspace *k,
         if (ending ? all[i] == ending : !has_successor(c, k, all[i]))
             add_definition(&ended, c, all[i]);
     if (!ending && !k->settings[CORE_SUBJECTS]) add_implied(&ended, c, k, &(bool){false});
-    if (ended.count) defined = all_defined(c);
+    if (ended.count || !ending) defined = all_defined(c);
+    if (!ending) record_lineage(call, k, &defined);
     for (u32 i = 0; i < ended.count; i++) {
         const struct core_flow *flow = &ended.all[i];
         if (!i || !is_same(&flow->from, &flow[-1].from))
-            find_upstream(c, &defined, flow->from, ending || core_keeps_copy_records(k) ? NULL : k,
-                          &upstream);
-        if (!is_of_cursor(flow)) record_flow(call, flow, buf_str(&upstream));
+            find_upstream(c, &defined, flow->from, ending ? NULL : k, &upstream);
+        if (!is_of_cursor(flow)) record_flow(call, flow, &upstream);
     }
-    buf_done(&upstream);
+    buf_done(&upstream.ids);
+    mem_free(upstream.deleted.all);
     mem_free(ended.all);
     mem_free(defined.all);
 }
@@ -307,9 +406,24 @@ static bool is_anything_left(const struct core *c, str label)
     for (u32 i = 0; i < c->keyspace_count; i++)
         is_left |= core_has_public_label(c->keyspaces[i], label);
     for (u32 i = 0; i < defined.count; i++)
-        is_left |= str_equal(core_str(&defined.all[i].from), label);
+        is_left |= !is_of_deleted(defined.all[i].definition) &&
+                   str_equal(core_str(&defined.all[i].from), label);
     mem_free(defined.all);
     return is_left;
+}
+
+static void forget_lineages_without_flows(struct core_call *call)
+{
+    u32 count;
+
+    if (!core_definitions(call->core, CORE_KEYSPACE, &count)) return;
+    struct core_flows defined = all_defined(call->core);
+    for (u32 i = count; i-- > 0;) {
+        const struct core_definition *d = core_definitions(call->core, CORE_KEYSPACE, &count)[i];
+        if (is_lineage_record(d) && !has_flow_from(&defined, &d->owner))
+            core_remove_definition(call, d->id);
+    }
+    mem_free(defined.all);
 }
 
 void core_forget_copy(struct core_call *call, str label)
@@ -321,8 +435,9 @@ void core_forget_copy(struct core_call *call, str label)
         const struct core_definition *d = c->definitions[i];
         if (d->kind != CORE_COPY || !str_equal(core_copy_holder(core_str(&d->name)), label))
             continue;
-        if (!is_checked && is_anything_left(c, label)) return;
+        if (!is_checked && is_anything_left(c, label)) break;
         is_checked = true;
         core_remove_definition(call, d->id);
     }
+    forget_lineages_without_flows(call);
 }

@@ -155,7 +155,8 @@ err node_backup_rows(struct node *n, u64 group, u64 stamp, struct buf *cursor, s
     return r ? check_read(n, part_rows_next(r, stamp, cursor, bytes, out, rows, last)) : ERR_STALE;
 }
 
-/* As this node's map has them now. Indexes come before their aliases. */
+/* As this node's map has them now. Indexes come before their aliases. The manifest has the copy
+ * records. */
 static err put_definitions(struct node *n, u64 group, struct buf *out, u32 *rows)
 {
     const struct core *map = map_newest(&n->map);
@@ -167,7 +168,7 @@ static err put_definitions(struct node *n, u64 group, struct buf *out, u32 *rows
     u8 type = backup_format_of_model(core_keyspace(map, p->keyspace))->definition_type;
     for (u8 kind = 1; kind < CORE_DEFINITION_KINDS; kind++) {
         for (u32 i = 0; i < count; i++) {
-            if (all[i]->kind != kind || !type) continue;
+            if (all[i]->kind != kind || kind == CORE_COPY || !type) continue;
             backup_row_encode(&(struct backup_row){type, kind, 0, core_str(&all[i]->name), all[i]->text}, out);
             ++*rows;
         }

@@ -45,15 +45,16 @@ FLOWS = [
          "!$T !backups:$T", [DROP]),
     Flow("hidden", "", [KEYSPACE, f"view create v {COPY}", "SYNC", "ks drop $T --yes"],
          ""),
+    # The second copy of the mirror is external:links/$S, for the subscriptions of all links.
     Flow("mirror", "linked-keys CORE_MIRROR", [f"remote {KEYSPACE}", f"{LINK}mirror"],
-         "!external:", ["remote link drop $T"]),
+         "!external: !external:", ["remote link drop $T"]),
     Flow("cache", "cached-keys CORE_CACHE_LINK", ["remote ks create $T replicas=1", f"{LINK}cache"],
          "!external:", ["remote link drop $T"]),
 ]
 
 ELSEWHERE = {
     "marker.py fills these for every flow": "log diagnostics indexes",
-    "no keyspace with subjects has these; crossing/test_definition_kinds.py checks the residency":
+    "no keyspace with subjects has these; outside.py has the marker for the residency":
         "eventual-keys cached-objects CORE_ORIGIN CORE_LINK CORE_HUB CORE_EDGE",
     "no subjects; traffic/regions has the marker for the residency":
         "objects fragments hinted-writes etcd-keys",

@@ -181,7 +181,7 @@ def check_restore(home, remote, external):
         says(remote.refusal(*restore, name), "key")
     equal(holders(remote), set())
     equal(remote.connect().must("GET", "name:{other}"), b"stays")
-    says(remote.ask("/v1/keyspaces/people/copies"), external[0])
+    says(remote.ask("/v1/keyspaces/people/copies"), external[-1])
 
 
 def residency(directory):
@@ -212,9 +212,9 @@ def residency(directory):
                 continue
             home.quorate("ks", "set", source, inside[1])
             is_green, report = home.verdict("residency", "check", source)
-            [copy] = [f["what"].split()[1] for f in report["findings"] if f["verdict"] != "ok"]
+            copies = [f["what"].split()[1] for f in report["findings"] if f["verdict"] != "ok"]
             expect(not is_green, f"{report}")
-            home.quorate("residency", "check", source, "--except", copy)
+            home.quorate("residency", "check", source, "--except", ",".join(copies))
             if flow.name == "dropped":
                 home.follow(flow.removal, flow, source)
                 home.quorate("residency", "check", source)

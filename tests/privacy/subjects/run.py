@@ -13,6 +13,7 @@ from contextlib import contextmanager
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import marker
+import outside
 import verdicts
 from forensics import recoverable
 from people import PEOPLE, People, equal, says
@@ -414,12 +415,15 @@ CASES = [
     ("a large subject is exported and erased in pages", large),
     ("a purge names a stalled subscription, and ends", stalled),
     *marker.CASES,
+    *outside.CASES,
     *verdicts.CASES,
 ]
 
 
 def body(suite):
     for claim, case in suite.selected(CASES):
+        for name in "QUORATE_USER", "QUORATE_PASSWORD":  # of the cluster of an earlier case
+            os.environ.pop(name, None)
         with suite.case(claim):
             case(os.path.join(suite.dir, case.__name__))
 

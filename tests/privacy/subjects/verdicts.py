@@ -8,7 +8,9 @@ from forensics import recoverable
 from marker import MARKER, Home, holders, write
 from people import equal, says
 
+from lib.patience import administer
 from lib.protocols import FourProtocols
+from lib.recipes import Site
 from lib.released import released_binary
 from lib.report import expect, wait_until
 
@@ -74,6 +76,81 @@ def excepted(directory):
         equal(holders(home, marker=f"{MARKER}-42"), set())
 
 
+def erased_after_exception(directory):
+    with started(directory) as home:
+        write(home, "42")
+        home.with_keys("backup", home.path("monday"))
+        home.with_keys("restore", home.path("monday"), "people", "--as", "copy")
+        run_all(home, "subject erase people 42", "subject purge people --except copy",
+                "subject erase copy 42")
+        equal(remaining(home), set())
+        home.kill_all()
+        equal(recoverable(home.node(1).dir, home.master, MARKER.encode()), [])
+
+
+def copies(cluster, label):
+    return {row["name"] for row in cluster.ask(f"/v1/keyspaces/{label}/copies")["copies"]}
+
+
+def deleted_source(directory):
+    """The backup is older than the copies, and the flows end after the source is deleted."""
+    with started(directory) as home:
+        for name in "source", "old", "live", "next":
+            home.make_keyspace(name, "replicas=1", "datacentres=fra")
+        home.quorate("backup", home.path("monday"), "--include", "source")
+        run_all(home, f"view create v from=source into=old {COPY}", "consumer drop v into=old",
+                f"view create v from=source into=live {COPY}",
+                f"view create v from=old into=next {COPY}", "consumer drop v into=next",
+                "ks drop source --erase --yes", "consumer drop v into=live",
+                "ks drop old --erase --yes")
+        home.kill_all()
+        home.start()
+        home.quorate("restore", home.path("monday"), "source", "--as", "renamed")
+        equal(copies(home, "renamed"), {"live", "next"})
+        run_all(home, "ks drop renamed --erase --yes", f"restore {home.path('monday')} source",
+                "ks set source residency=stored")
+        says(home.refusal("residency", "check", "source"), "copy next")
+        run_all(home, "ks drop live --erase --yes", "ks drop next --erase --yes",
+                "ks create next replicas=1", "residency check source")
+
+
+def records_in_backups(directory):
+    with Site(f"{directory}/old") as old, Site(f"{directory}/new") as new:
+        old.flags += ["--audit-file", f"{directory}/audit", "--audit-data", "photos,etcd"]
+        old.start()
+        new.start()
+        old.etcd("kv/put", key="YQ==")
+        old.add_keyspace("model=bucket", name="photos")
+        run_all(old, "topic create jobs replicas=1", "ks create totals replicas=1",
+                "processor create p from=topic:jobs into=totals keys=$value count=yes",
+                "consumer drop p into=totals")
+        wait_until(lambda: str(old.ask("/v1/keyspaces?kafka=1")).count("external:audit/") == 2,
+                   "the records")
+        old.quorate("backup", f"{directory}/monday")
+        new.quorate("restore", f"{directory}/monday", "--accept-risk")
+        equal([copies(new, label) for label in ("topic:jobs", "photos", "etcd")],
+              [{"totals"}, {"external:audit/photos"}, {"external:audit/etcd"}])
+
+
+def unrecorded_link(directory):
+    with Home(directory, nodes=1) as home:
+        new, home.binary = home.binary, released_binary("8547c5c2")
+        home.begin().must("Q.FEED", "SUBSCRIBE", "link:old", "")
+        home.binary = new
+        home.kill_all()
+        home.start()
+        administer(home, "version", "raise")
+        home.connect().must("Q.LINK", "HELLO", 1, "mirror", "ab" * 16, 16)
+        says(copies(home, "people"), "external:links/people")
+        await_record(home, "external:links/people")
+        home.connect().must("Q.FEED", "UNSUBSCRIBE", "link:old")
+        says(copies(home, "people"), "external:links/people")
+
+
+def await_record(home, label):
+    wait_until(lambda: label in str(home.ask("/v1/keyspaces?kafka=1")), f"a record of {label}")
+
+
 def restored_source(directory):
     with started(directory) as home:
         write(home, "42")
@@ -104,8 +181,11 @@ def external(directory):
         says(Path(home.node(1).dir + ".audit").read_text(encoding="utf-8"), "user:{42}")
         says(remaining(home), "external:audit/people")
         wait_until(lambda: "sagas" in str(home.ask("/v1/keyspaces/people/copies")), "the record")
+        await_record(home, "external:audit/people")
         home.kill_all()
+        home.flags[home.flags.index("people/user:")] = "default"
         home.start()
+        says(remaining(home), "external:audit/people")
         equal(remaining(home, "--except", "external:audit/people"), {"external:sagas/people"})
         says(home.refusal("residency", "check", "people"), "external:sagas/people")
 
@@ -120,6 +200,12 @@ def audit_outside(directory):
         wait_until(lambda: far.call("SELECT", "people") == "OK", "node 2 has the keyspace")
         far.must("GET", MARKER)
         says(Path(home.node(2).dir + ".audit").read_text(encoding="utf-8"), MARKER)
+        says(home.refusal("residency", "check", "people"), "external:audit/people")
+        await_record(home, "external:audit/people/iad")
+        home.kill_all()
+        for node in home.nodes:
+            del node.flags[-2:]  # the rule
+        home.start()
         says(home.refusal("residency", "check", "people"), "external:audit/people")
 
 
@@ -217,6 +303,10 @@ def concurrent_releases(directory):
 CASES = [
     ("verdict: a copy remains if a function or an earlier step may lose the hash tag", lost_tags),
     ("verdict: an excepted copy is not clear in the next purge", excepted),
+    ("verdict: a copy that is erased after its exception is purged", erased_after_exception),
+    ("verdict: a deleted source keeps its copy records for any restore", deleted_source),
+    ("verdict: backups have the copy records of every model", records_in_backups),
+    ("verdict: a link of level 3 is named beside a recorded link", unrecorded_link),
     ("verdict: a source that is dropped and restored keeps its copy records", restored_source),
     ("verdict: audit logs and the services of sagas are named", external),
     ("verdict: key names in the audit log of a node outside are a breach", audit_outside),
