@@ -32,7 +32,7 @@ NOT_MEASURED = {
     "it reads no key, and its rows are in memory": "q.sum q.dataset q.dp|budget",
     "linear in the number of matches": "q.dp|count q.dp|sum",
     "it needs an origin (origin_api.py)": "q.origin q.invalidate",
-    "linear in the keys of one slot, and it needs subjects=hashtag": "q.subject",
+    "linear in the keys of one slot, and measured by subject_api.py": "q.subject",
     "it needs a link (link_api.py)": "q.link",
     "it needs an eviction policy": "object|freq",
     "it costs what the command inside it costs": "fence q.explain q.txn q.session|call",
