@@ -2,12 +2,14 @@
 """An operator who trusts the product fills, breaks and wipes disks, nodes and racks as soon as any
 signal allows that, and mends only what `quorate status` names. Nothing may be lost.
 The seed chooses the order of the steps, their nodes and the sizes of the disks. LONG=1 runs ten.
-The drills of restores.py make mistakes instead, and restore from scheduled backups."""
+The drills of restores.py make mistakes instead, and restore from scheduled backups. The drills of
+erasures.py erase subjects that have copies."""
 import os
 import random
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+from erasures import run_erasures
 from lib.namespaces import in_namespaces, must
 from lib.report import SCRIPT_WATCHDOG, Skip, run
 from machines import Site
@@ -20,6 +22,8 @@ CASES = [("a short drill loses nothing", 0, [wipe_node, wipe_node]),
 RESTORES = [("restores on one node equal their source", 0, 1, 1),
             *((f"the restores of seed {seed} equal their source", seed, 3, ALL_ROUNDS)
               for seed in SEEDS)]
+ERASURES = [(f"the erasures of seed {seed} reach each copy and spare a held subject", seed)
+            for seed in SEEDS]
 
 
 def body(suite):
@@ -38,8 +42,11 @@ def body(suite):
         with suite.case(claim):
             directory = os.path.join(suite.dir, f"restores{seed}")
             run_restores(directory, random.Random(seed), suite.say, nodes, rounds)
+    for claim, seed in suite.selected(ERASURES):
+        with suite.case(claim):
+            run_erasures(os.path.join(suite.dir, f"erasures{seed}"), random.Random(seed), suite.say)
 
 
 if __name__ == "__main__":
     REFUSAL = in_namespaces("mount", "net")
-    run("drill", body, 2 * len(SEEDS) * SCRIPT_WATCHDOG)
+    run("drill", body, 3 * len(SEEDS) * SCRIPT_WATCHDOG)
