@@ -139,7 +139,12 @@ def unrecorded_link(directory):
         home.binary = new
         home.kill_all()
         home.start()
-        administer(home, "version", "raise")
+
+        def is_raised():  # a raise has no effect until the node has reported its new release
+            administer(home, "version", "raise")
+            return home.ask("/v1/keyspaces/people/restore")["level"] >= 4
+
+        wait_until(is_raised, "level 4", every=0.2)
         home.connect().must("Q.LINK", "HELLO", 1, "mirror", "ab" * 16, 16)
         says(copies(home, "people"), "external:links/people")
         await_record(home, "external:links/people")
