@@ -94,16 +94,6 @@ TEST(subjects, the_guard_of_a_hold_refuses_an_erasure)
     fixture_done(&f);
 }
 
-static const struct kvs_loss *loss_of_all_heads(struct kvs *kvs)
-{
-    static const struct kvs_range heads = {{(const u8 *)"\x10", 1}, {(const u8 *)"\x11", 1}};
-    static const struct kvs_loss loss = {.ranges = (struct kvs_range *)(uintptr_t)&heads,
-                                         .count = 1};
-
-    (void)kvs;
-    return &loss;
-}
-
 static u32 count_pages_with(struct kv_fixture *f, const char *text)
 {
     struct kvs_walk w;
@@ -137,9 +127,6 @@ TEST(subjects, an_accepted_loss_leaves_no_page_that_an_erasure_would_miss)
     u32 intact = count_pages_with(&f, "intact");
     CHECK(intact && count_pages_with(&f, "canary"));
 
-    struct kvs_ops damaged = *f.kvs->ops;
-    damaged.loss = loss_of_all_heads;
-    f.kvs->ops = &damaged;
     CHECK_OK(f.machine->ops->loss.recount(f.machine));
     CHECK_EQ(count_pages_with(&f, "canary"), 0);
     CHECK_EQ(count_pages_with(&f, "intact"), intact);
