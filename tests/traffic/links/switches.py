@@ -1,4 +1,5 @@
 """Switches and promotions that wait, fail or must be refused."""
+import contextlib
 import os
 import threading
 
@@ -6,7 +7,9 @@ from common import PASSWORD, equal, eventually, make_keyspaces, make_link, refus
 from merges import relays
 from mirrors import await_equal
 
+from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, free_offset
 from lib.patience import administer
+from lib.proxy import Proxy
 from lib.report import expect, wait_until
 
 
@@ -125,6 +128,32 @@ def large_fetches(a, b):
     a.quorate("link", "drop", "busy")
 
 
+def acknowledgement_before_the_freeze(shared, _):
+    """These clusters have no TLS, so the relay sees the request that makes the source read-only."""
+    def acknowledge_a_write(data):
+        if b"FREEZE" in data:
+            with a.node(1).client() as source:
+                if source.call("SET", "last", 1) == "OK":
+                    name = source.must("Q.FEED", "SUBSCRIPTIONS")[0][0]
+                    source.must("Q.FEED", "ACK", name, source.must("Q.FEED", "BARRIER", name))
+        return data
+
+    offset = free_offset(2, 1)
+    a, b = (Cluster(os.path.join(shared.dir, f"plain{i}"), 1, LONG_REQUEST_TIMEOUT, offset + i)
+            for i in range(2))
+    relay = Proxy(EXTRA_PORT + offset, ("127.0.0.1", a.node(1).redis_port), acknowledge_a_write)
+    forth, back = f"127.0.0.1:{EXTRA_PORT + offset}", f"127.0.0.1:{b.node(1).redis_port}"
+    with a, b, contextlib.closing(relay):
+        for side in a, b:
+            side.flags += ["--link-to", f"{forth},{back}"]
+            side.start()
+        b.quorate("link", "create", "default", "mode=mirror", f"from=redis://{forth}/default")
+        with b.node(1).client() as mirror:
+            eventually(mirror, "OK", "Q.LINK", "SWITCH", "default", f"back=redis://{back}/default")
+            eventually(mirror, "OK", "SET", "first", 1)
+            equal(mirror.must("GET", "last"), b"1", "the last write of the former source")
+
+
 def refused_promotions(a, b):
     make_keyspaces(a, b, "alive")
     make_link(a, b, "alive", "mirror")
@@ -155,5 +184,7 @@ CASES = [
     ("a switch is refused while the source has the smaller --value-max", smaller_source),
     ("a pending switch is cancelled, and the next one moves blocked workers", cancelled_switch),
     ("a switch begins although every fetch is large", large_fetches),
+    ("a switch keeps a write that another client has acknowledged",
+     acknowledgement_before_the_freeze),
     ("a source that refuses the link does not count as lost", refused_promotions),
 ]
