@@ -276,14 +276,16 @@ static bool fetch_once(struct link_runner *r, struct link_feed *f, struct change
     struct link_id id = link_id_of(d->token);
     struct commands list = {0};
     char place[CHANGE_PLACE_TEXT];
-    const str words[] = {STR("Q.FEED"),   STR("FETCH"),
-                         str_of(id.text), change_place_print(&after, place),
-                         STR("COUNT"),    NUMBER_STR(f->fetch_count),
-                         STR("BLOCK"),    NUMBER_STR(FETCH_WAIT_MS)};
+    str words[] = {STR("Q.FEED"),   STR("FETCH"),
+                   str_of(id.text), change_place_print(&after, place),
+                   STR("COUNT"),    NUMBER_STR(f->fetch_count),
+                   STR("BLOCK"),    NUMBER_STR(FETCH_WAIT_MS),
+                   STR("SCAN"),     NUMBER_STR(r->link.cursor.scan)};
     bool acknowledges = owes_acknowledgement(r, f);
 
     if (acknowledges) put_acknowledgement(r, f, &list);
-    commands_add(&list, words, may_wait ? 8 : 6);
+    if (!may_wait) memcpy(&words[6], &words[8], 2 * sizeof *words); /* SCAN replaces BLOCK */
+    commands_add(&list, words, 6 + (may_wait ? 2u : 0) + (f->omits_scan ? 0 : 2u));
     if (!link_send(r->remote, &list, d->timeout + FETCH_WAIT_MS * NANOS_MS, reply)) return false;
     size_t skipped = acknowledges ? resp_value_length(*reply) : 0;
     *reply = str_from(reply->at + skipped, reply->len - skipped);
@@ -303,6 +305,10 @@ bool link_feed_fetch(struct link_runner *r, struct link_feed *f, struct change_p
     f->fetch_count = f->fetch_count ? (u32)u64_min(f->fetch_count + 1, FETCH_COUNT_MAX)
                                     : FETCH_COUNT_MAX;
     while (!fetch_once(r, f, after, may_wait, records)) {
+        if (!f->omits_scan && link_refusal_is(&r->job, "ERR syntax error")) {
+            f->omits_scan = true;
+            continue;
+        }
         if (!link_refusal_is(&r->job, "TOOBIG")) return false;
         if (f->fetch_count == 1)
             return link_feed_lose(&r->job, "a transaction of the source does not fit one reply");

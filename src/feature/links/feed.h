@@ -6,6 +6,7 @@
 
 struct link_feed { /* in the state of a runner; it begins as zeros */
     u32 fetch_count;
+    bool omits_scan; /* the source's node is of a release without FETCH ... SCAN */
     struct change_place acknowledged;
     size_t unacknowledged_bytes;
     nanos acknowledged_at, probed_at;

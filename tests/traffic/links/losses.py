@@ -5,7 +5,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from common import Side, equal, eventually, make_link
+from common import Side, equal, eventually, make_keyspaces, make_link
 
 from lib.cluster import free_offset
 from lib.report import Failed, expect, wait_until
@@ -198,7 +198,19 @@ def lost_memory(a, b):
     b.quorate("link", "drop", "volatile")
 
 
+def foreign_backfill(a, b):
+    """No position moves, as after a RESTART in a partition with a prepared transaction."""
+    make_keyspaces(a, b, "renumbered")
+    make_link(a, b, "renumbered", "cache")
+    with a.connect("renumbered") as source:
+        source.must("Q.FEED", "BACKFILL", source.must("Q.FEED", "SUBSCRIPTIONS")[0][0], 5)
+    wait_until(lambda: b.link("renumbered")["scans"] > 5, "the cache begins again", every=0.1)
+    b.await_state("renumbered", "following")
+    b.quorate("link", "drop", "renumbered")
+
+
 CASES = [
+    ("a cache notices another client's backfill by its number", foreign_backfill),
     ("a cache serves no wrong key after accept-loss on either side", lost_log),
     ("group recover empties a cache, and later leaders keep it", lost_memory),
     ("after accept-loss a mirror scans again, or keeps what its source has lost",

@@ -163,7 +163,7 @@ static bool take_records(struct gather_result *g, u64 part, str reply)
 {
     struct fetch *f = g->slot->state;
 
-    if (!g->count) f->gaps = (struct gap_tally){0}; /* a gather may begin again */
+    if (!g->count) f->gaps = f->request.expected; /* a gather may begin again */
     if (f->request.reports_gaps) gap_tally_add(&f->gaps, reply);
     if (g->count > 1 && g->items.len + reply.len > g->bytes_max) {
         struct buf merged = {0};

@@ -31,6 +31,9 @@ bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct 
         } else if (is_number && number >= 0 && str_is_word(argv[at], "block")) {
             out->blocks = true;
             out->block_ms = (u64)number;
+        } else if (is_number && str_is_word(argv[at], "scan") &&
+                   str_begins(argv[2], STR(LINK_SUBSCRIPTION_PREFIX))) {
+            out->expected = (struct gap_tally){.backfill = number, .has_backfill = true};
         } else if (has_value && str_is_word(argv[at], "ongap") &&
                    str_is_word(argv[at + 1], "fail")) {
             out->reports_gaps = true;

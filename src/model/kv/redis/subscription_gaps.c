@@ -144,14 +144,15 @@ void gap_tally_add(struct gap_tally *t, str reply)
         return;
     t->behind += state != READER_IS_CURRENT;
     t->missed += state == READER_HAS_MISSED;
-    t->backfills_differ |= t->trailers && backfill != t->backfill;
+    t->backfills_differ |= t->has_backfill && backfill != t->backfill;
     t->backfill = backfill;
-    t->trailers++;
+    t->has_backfill = true;
 }
 
 /* A fetch never returns a position before the starts of all partitions, so such a position is from
  * before a restart or a new SUBSCRIBE. A link fetches only after its own restart has reached all
- * partitions, so different numbers show that another client's restart is under way. */
+ * partitions, so different numbers show another client's restart. Positions can hide that restart,
+ * because a prepared transaction holds its partition at the reader's position. */
 bool gap_tally_has_gap(const struct gap_tally *t)
 {
     if (t->behind && t->behind == t->replies) return true;

@@ -27,10 +27,10 @@ void gaps_put_trailer(const struct feed_subscription *s, const struct kv *kv,
 
 /* ---- In the frontend ---- */
 
-struct gap_tally { /* of the replies to one fetch; it begins as zeros */
-    u32 replies, trailers, behind, missed;
+struct gap_tally { /* of the replies to one fetch; it begins as fetch_request.expected */
+    u32 replies, behind, missed;
     i64 backfill;
-    bool backfills_differ;
+    bool has_backfill, backfills_differ;
 };
 
 void gap_tally_add(struct gap_tally *t, str reply);

@@ -302,6 +302,25 @@ TEST(subscriptions, report_to_a_link_all_but_its_own_restart)
     end();
 }
 
+TEST(subscriptions, report_a_foreign_restart_beside_a_prepared_transaction)
+{
+    struct gap_tally tally = {.has_backfill = true};
+    char line[160];
+
+    split_with_one_change();
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET b 1"), TXN_YES);
+    CHECK_FETCHES(&f, &reader, "");
+    apply(&f, "Q.FEED BACKFILL link:1 1 RESTART");
+    apply(&g, "Q.FEED BACKFILL link:1 1 RESTART");
+    CHECK(!has_gap("link:1", reader.place, &g)); /* as after the link's own restart */
+    (void)snprintf(line, sizeof line, "Q.FEED FETCH link:1 %s", reader.place);
+    gap_tally_add(&tally, read_now(&f, line));
+    gap_tally_add(&tally, read_now(&g, line));
+    CHECK(gap_tally_has_gap(&tally));
+    fixture_done(&g);
+    end();
+}
+
 TEST(subscriptions, that_one_side_lacks_end_at_a_merge)
 {
     subscribe(&f, "");
@@ -496,6 +515,7 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded),
           RUN(subscriptions, report_a_gap_of_one_partition),
           RUN(subscriptions, report_to_a_link_all_but_its_own_restart),
+          RUN(subscriptions, report_a_foreign_restart_beside_a_prepared_transaction),
           RUN(subscriptions, that_one_side_lacks_end_at_a_merge),
           RUN(subscriptions, place_new_changes_after_a_backup_from_a_later_time),
           RUN(backfill, is_broken_by_a_merge_unless_both_sides_are_done),
