@@ -6,6 +6,7 @@
 #include "feature/catalogue/request.h"
 #include "feature/origins/feature.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/object_rights.h"
 #include "wire/resp/error_texts.h"
 
 #include <stdio.h>
@@ -179,6 +180,18 @@ static void put_origin(struct resp_writer *w, const struct origin_copy *origin,
     resp_bulk_text(w, counts->error);
 }
 
+/* An error quotes the origin's answer after a colon, and the key in parentheses. */
+static void hide_details(struct counts *counts)
+{
+    size_t kept = strcspn(counts->error, ":(");
+
+    if (!counts->error[kept]) return;
+    kept -= kept && counts->error[kept - 1] == ' ';
+    (void)snprintf(counts->error + kept, sizeof counts->error - kept,
+                   " (the rest is hidden, because this user may not read all keys)");
+}
+
+/* r->text has a byte if the user may read all keys. */
 static bool serve_show(struct catalogue_request *r)
 {
     struct origin_copy origin;
@@ -187,12 +200,18 @@ static bool serve_show(struct catalogue_request *r)
                   ? read_counts(r, &counts)
                   : job_fail(&r->job, RESP_TEXT_NO_ORIGIN);
 
+    if (!r->text.len) hide_details(&counts);
     if (ok) put_origin(&r->w, &origin, &counts);
     origin_copy_done(&origin);
     return ok;
 }
 
-void door_q_origin_show(struct call *call) { (void)start_request(call, serve_show); }
+void door_q_origin_show(struct call *call)
+{
+    struct catalogue_request *r = start_request(call, serve_show);
+
+    if (r && redis_user_reads_whole_feed(call)) buf_append_u8(&r->text, 1);
+}
 
 /* ---- DROP [FORCE] ---- */
 

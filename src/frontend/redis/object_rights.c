@@ -63,9 +63,8 @@ bool redis_user_is_operator(const struct call *call)
 {
     struct client *c = call->client;
     const struct auth_user *u = access_user(c->door->access, redis_principal(c));
-    const struct auth_key any = {STR(""), AUTH_PART_OF_PREFIX};
 
-    return u && !auth_may_see(u, core_str(&c->keyspace->name), &any);
+    return u && !auth_has_data_rule(u);
 }
 
 bool redis_user_is_operator_or_reads_all(const struct call *call)

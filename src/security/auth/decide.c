@@ -462,6 +462,18 @@ bool auth_depends_on_time(const struct auth_user *u)
     return false;
 }
 
+bool auth_has_data_rule(const struct auth_user *u)
+{
+    for (u32 g = 0; g < u->count; g++)
+        for (u32 i = 0; i < u->grants[g].rules->set_count; i++) {
+            const struct auth_set *s = u->grants[g].rules->sets[i];
+            if (s->all_keys || find_kind(s, AUTH_KEY) || find_kind(s, AUTH_RANGE) ||
+                find_kind(s, AUTH_ALLOW))
+                return true;
+        }
+    return false;
+}
+
 bool auth_may_see(const struct auth_user *u, str keyspace, const struct auth_key *key)
 {
     return auth_may_see_by(u, &(struct auth_request){.keyspace = keyspace}, key);

@@ -15,3 +15,7 @@
 /* In auth_request.categories: of the command's categories, only @admin and @dangerous allow the
  * command. Each category can still forbid the command. */
 #define AUTH_ADMIN_ONLY BIT(30)
+
+/* Whether any set of the user or of a role allows a key, a key range or a Kafka resource, in any
+ * keyspace and under any condition. */
+bool auth_has_data_rule(const struct auth_user *u);

@@ -312,6 +312,34 @@ def operator(site):
             expect(not is_refusal(reply := client.call(*call.split())), f"{call}: {reply}")
 
 
+def tenant_of_another_keyspace(site):
+    source, target, own = site.add_keyspace(), site.add_keyspace(), site.add_keyspace()
+    site.must(target, f"Q.CONSUMER CREATE t TRIGGER from={source}/k keys=$key copy=yes")
+    site.quorate("role", "set", "tenant", "+get", "~*", f"keyspace={own}")
+    allowed = []
+    for rule in (f"(+get ~* keyspace={own})", "role=tenant", "allow=read:topic:own",
+                 f"range=r:{site.add_keyspace('model=etcd')}:/own/*"):
+        site.must(own, f"ACL SETUSER tenant reset on nopass {USERS['keyless']} {rule}")
+        with connect(site, "tenant", target) as client:
+            allowed += [(rule, call) for call in (
+                "Q.CONSUMER PAUSE t", "Q.ORIGIN SET bad", "Q.DATASET DROP d",
+                f"Q.LINK CREATE other into={own} bad")
+                if not is_refusal(client.call(*call.split()))]
+    expect(not allowed, allowed)
+
+
+def error_of_an_origin(site):
+    keyspace = site.add_keyspace()
+    site.must(keyspace, f"Q.ORIGIN SET url=http://{site.origin}/absent/$key write=behind "
+                        "conditional=no")
+    site.must(keyspace, f"SET {CANARY} 1")
+    with connect(site, "owner", keyspace) as owner, connect(site, "keyless", keyspace) as other:
+        wait_until(lambda: CANARY in repr(owner.must("Q.ORIGIN", "SHOW")), "the write fails")
+        error = other.must("Q.ORIGIN", "SHOW")[-1].decode()
+        expect(re.match(r"status \d+ \(the rest", error) and CANARY not in error, error)
+        owner.must("Q.ORIGIN", "DROP", "FORCE")
+
+
 def subjects_in_one_keyspace(site):
     keyspace = site.add_keyspace("subjects=hashtag")
     site.must(keyspace, "SET k{ann} 1")
@@ -343,6 +371,8 @@ CASES = [
     ("the nodes run no other library with the rights of sagas", saga_functions_of_another_library),
     ("the user of a link cannot learn the name of another link", names_of_links),
     ("a user without key rules manages objects as in the last release", operator),
+    ("a tenant of one keyspace is no operator of another", tenant_of_another_keyspace),
+    ("the error of an origin shows data only to a reader of all keys", error_of_an_origin),
     ("all rights in one keyspace allow an erasure and a purge", subjects_in_one_keyspace),
 ]
 
