@@ -151,22 +151,22 @@ def forgotten_edge(hub, edge):
 
 def disk_quota(hub, edge):
     for side in (hub, edge):
-        side.make_keyspace("bounded", "consistency=eventual", "partitions=hash:1")
-    with relays(hub), hub.connect("bounded") as far, edge.connect("bounded") as near:
-        make_link(hub, edge, "bounded")
+        side.make_keyspace("capped", "consistency=eventual", "partitions=hash:1")
+    with relays(hub), hub.connect("capped") as far, edge.connect("capped") as near:
+        make_link(hub, edge, "capped")
         far.must("SET", "ballast", os.urandom(200_000))
-        hub.quorate("ks", "set", "bounded", "disk-quota=100kb")
+        hub.quorate("ks", "set", "capped", "disk-quota=100kb")
         for node in hub.nodes:
             wait_until(lambda node=node: any(
                 quota["bytes"] > quota["quota"]
                 for quota in node.ask("/v1/local").get("disk-quotas", [])), "the quota is reached")
         near.must("INCRBY", "n", 7)
-        wait_until(lambda: "at the hub" in (edge.link("bounded")["error"] or ""), "the link waits")
+        wait_until(lambda: "at the hub" in (edge.link("capped")["error"] or ""), "the link waits")
         equal(far.must("GET", "n"), None, "the hub's counter above the quota")
         far.must("DEL", "ballast")
         eventually(far, b"7", "GET", "n")
         eventually(near, 0, "EXISTS", "ballast")
-        edge.quorate("link", "drop", "bounded")
+        edge.quorate("link", "drop", "capped")
 
 
 def refusals(hub, edge):
