@@ -1,18 +1,35 @@
 /* Data subjects and residency. Each round takes a new subject, so that a write with an unknown
  * outcome cannot disturb a later one: write its keys, get its encryption key, erase it, and look.
+ * Some rounds first place a legal hold, try the erasure on a new connection, and release the hold.
  * With the feature `regions` the keyspace has residency=strict, and swarm/regions.c watches the wire. */
 #include "verify/sim/workload/table.h"
 
+#include "model/kv/subject.h"
 #include "verify/sim/reserved_keyspaces.h"
 
 #include <stdio.h>
 
-enum step { WRITE, KEY_BEFORE, ERASE, LOOK, KEY_AFTER, MARK, PURGE, STEPS, ACROSS };
+enum step {
+    WRITE,
+    KEY_BEFORE,
+    ERASE,
+    LOOK,
+    KEY_AFTER,
+    MARK,
+    PURGE,
+    STEPS,
+    ACROSS,
+    HOLD,
+    ERASE_HELD,
+    LOOK_HELD,
+    RELEASE
+};
 
 struct state {
     enum step step;
     char subject[48], mark[24];
     u8 key[32];
+    bool was_held; /* a node may have the hold in its map after the release */
 };
 
 static u32 choose_db(struct client *c)
@@ -47,20 +64,25 @@ static void turn(struct client *c)
     (void)snprintf(a, sizeof a, "a:{%s}", s->subject);
     (void)snprintf(b, sizeof b, "{%s}:b", s->subject);
     str subject = str_of(s->subject), command = STR("Q.SUBJECT");
+    str hold = str_of(s->subject + strlen(SUBJECTS_CANARY)); /* every node gets this name */
     if (s->step == WRITE && chance_one_in(&c->chance, 10))
         send_across(c, str_of(a));
     else if (s->step == WRITE)
         CLIENT_SEND(c, WRITE, NO_PLACE, STR("MSET"), STR("other"), subject, str_of(a), subject,
                     str_of(b), subject, subject, subject);
-    else if (s->step == LOOK)
-        CLIENT_SEND(c, LOOK, NO_PLACE, STR("MGET"), str_of(a), str_of(b), subject);
+    else if (s->step == HOLD || s->step == RELEASE)
+        CLIENT_SEND(c, s->step, NO_PLACE, command, s->step == HOLD ? STR("HOLD") : STR("RELEASE"),
+                    subject, hold);
+    else if (s->step == ERASE || s->step == ERASE_HELD)
+        CLIENT_SEND(c, s->step, NO_PLACE, command, STR("ERASE"), subject);
+    else if (s->step == LOOK || s->step == LOOK_HELD)
+        CLIENT_SEND(c, s->step, NO_PLACE, STR("MGET"), str_of(a), str_of(b), subject);
     else if (s->step == MARK)
         CLIENT_SEND(c, MARK, NO_PLACE, command, STR("MARK"));
     else if (s->step == PURGE)
         CLIENT_SEND(c, PURGE, NO_PLACE, command, STR("PURGE"), str_of(s->mark));
     else
-        CLIENT_SEND(c, s->step, NO_PLACE, command, s->step == ERASE ? STR("ERASE") : STR("KEY"),
-                    subject);
+        CLIENT_SEND(c, s->step, NO_PLACE, command, STR("KEY"), subject);
 }
 
 static void check(struct client *c, enum step step, const struct reply *r)
@@ -73,6 +95,9 @@ static void check(struct client *c, enum step step, const struct reply *r)
     if (step == MARK) (void)snprintf(s->mark, sizeof s->mark, "%lld", (long long)r->integer);
     if (step == KEY_AFTER && str_equal(r->text, str_from(s->key, sizeof s->key)))
         world_violation(w, "subject %s has the key from before its erasure", s->subject);
+    if (step == ERASE_HELD ||
+        (step == LOOK_HELD && (r->items[0].kind != REPLY_BULK || r->items[1].kind != REPLY_BULK)))
+        world_violation(w, "subject %s was erased under a legal hold", s->subject);
     if (step != LOOK) return;
     if (r->items[0].kind == REPLY_BULK || r->items[1].kind == REPLY_BULK)
         world_violation(w, "subject %s has a key after its erasure", s->subject);
@@ -88,18 +113,33 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 
     (void)place;
     if (tag == STEPS) return;
+    if (s->was_held && r->kind == REPLY_ERROR && str_equal(r->text, STR(SUBJECT_IS_HELD))) {
+        world_say(c->host->world, c->host, "n%u has a legal hold on %s", c->node, s->subject);
+        s->step = tag == ERASE_HELD ? LOOK_HELD : WRITE;
+        return;
+    }
+    /* A hold needs format level 4, and a node with a current replica of the metadata. */
+    is_refused |= (tag == HOLD || tag == RELEASE) && r->kind == REPLY_ERROR;
     if (tag == ACROSS || is_refused) client_hang_up(c); /* to select the keyspace again */
     if (tag == ACROSS || is_refused || client_outcome(c, r) != HISTORY_OK) {
         s->step = WRITE;
         return;
     }
     check(c, tag, r);
-    s->step = tag + 1;
+    s->step = tag == RELEASE ? ERASE : tag + 1;
+    if (tag == HOLD) client_hang_up(c);
     if (tag == WRITE && chance_one_in(&c->chance, 2)) s->step = ERASE;
+    if (tag == WRITE) s->was_held = chance_one_in(&c->chance, 8);
+    if (tag == WRITE && s->was_held) s->step = HOLD;
     if (s->step == STEPS || (s->step == MARK && !chance_one_in(&c->chance, 5))) s->step = WRITE;
 }
 
-static void lost(struct client *c) { ((struct state *)c->state)->step = WRITE; }
+static void lost(struct client *c)
+{
+    struct state *s = c->state;
+
+    if (s->step < ERASE_HELD) s->step = WRITE;
+}
 
 const struct workload workload_subjects = {.name = "subjects",
                                            .state_bytes = sizeof(struct state),
