@@ -6,8 +6,9 @@
 #include "model/core/buckets.h"
 #include "model/core/flows.h"
 
-#define ROW_FMT                1
-#define RECORDS_OF_DELETED_MAX 1024
+#define ROW_FMT                 1
+#define RECORDS_OF_DELETED_MAX  1024
+#define EXTERNAL_OF_DELETED_MAX 32 /* of one source, whose users may cause any number */
 
 /* ---- Rows ---- */
 
@@ -365,8 +366,23 @@ static bool has_record_of_deleted(const struct core *c, str source, str label)
     return false;
 }
 
+static u32 count_external_of_deleted(const struct core *c, str source)
+{
+    u32 count, records = 0;
+    const struct core_definition *const *all = core_definitions(c, CORE_KEYSPACE, &count);
+
+    for (u32 i = 0; i < count; i++)
+        records += all[i]->kind == CORE_COPY && str_equal(core_str(&all[i]->owner), source) &&
+                   str_begins(core_str(&all[i]->name), STR(COPY_EXTERNAL));
+    return records;
+}
+
 void core_add_record_of_deleted(struct core_call *call, str source, str label, str cause)
 {
+    if (str_begins(label, STR(COPY_EXTERNAL)) &&
+        !has_record_of_deleted(call->core, source, label) &&
+        count_external_of_deleted(call->core, source) >= EXTERNAL_OF_DELETED_MAX)
+        label = STR(COPY_OVERFLOW);
     if (has_record_of_deleted(call->core, source, label)) return;
     if (count_copy_records(call->core, CORE_KEYSPACE) < RECORDS_OF_DELETED_MAX)
         add_record(call, CORE_KEYSPACE, source, label, cause);

@@ -182,7 +182,7 @@ TEST(definitions, records_without_room_apply_to_each_restored_keyspace)
     for (u32 round = 0; round < 4; round++) {
         u32 source = create_named(&f, "source");
         for (u32 i = 0; i < COPY_RECORDS_MAX; i++) {
-            (void)snprintf(label, sizeof label, COPY_EXTERNAL "%u-%u", round, i);
+            (void)snprintf(label, sizeof label, "copy-%u-%u", round, i);
             record(&f, source, label);
         }
         drop(&f, source);
