@@ -20,7 +20,7 @@ static bool is_excepted(const struct verb_call *call, str name)
 {
     const char *list = ((const struct copies_options *)call->flags)->except;
 
-    for (str rest = list ? str_of(list) : (str){0}; rest.at;)
+    for (str rest = list ? str_of(list) : (str){0}; rest.at && name.len;)
         if (str_equal(str_cut(&rest, ','), name)) return true;
     return false;
 }
@@ -34,7 +34,8 @@ static void read_text(const struct json *j, u32 item, const char *member, char *
 static void add_copy(const struct verb_call *call, const struct json *j, u32 item,
                      struct data_copies *out)
 {
-    struct data_copy c = {.is_excepted = is_excepted(call, json_get_str(j, item, "name"))};
+    struct data_copy c = {.is_excepted = is_excepted(call, json_get_str(j, item, "name")) ||
+                                         is_excepted(call, json_get_str(j, item, "covered-by"))};
 
     read_text(j, item, "name", c.name, sizeof c.name);
     read_text(j, item, "kind", c.kind, sizeof c.kind);

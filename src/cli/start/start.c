@@ -360,7 +360,7 @@ static err open_once(struct running *r, const struct settings *s, const struct e
     bool is_scratch = settings_switch(s, SET_SCRATCH);
     e = node_new(r->env, config, is_scratch ? scratch_services_init(&r->scratch) : features_register(), problem, size, &r->node);
     const char *audited = settings_text(s, SET_AUDIT_DATA);
-    if (!e && audited) audit_follow_data(node_audit(r->node), str_of(audited));
+    if (!e) audit_follow_data(node_audit(r->node), str_of(audited ? audited : ""));
     if (!e) node_pause_sweep(r->node, is_scratch);
     if (!e) recorded_sizes_write(r->env, config);
     if (!e) store_copy_remove(options->dir); /* an interrupted plan's copy would keep deleted rows */

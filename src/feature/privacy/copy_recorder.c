@@ -47,7 +47,7 @@ static bool record_audit_log(struct copy_recorder *r, const struct core *map,
     const struct core_node *self = core_node(map, node_self(r->node)->config.self);
     char label[CORE_TEXT_BYTES_MAX + 1];
 
-    if (!self || !audit_follows_keyspace(node_audit(r->node), core_str(&k->name)) ||
+    if (!self || !audit_has_followed(node_audit(r->node), core_str(&k->name)) ||
         !core_may_serve(map, k, self->id))
         return false;
     (void)snprintf(label, sizeof label, COPY_OF_AUDIT "%.*s/%.*s", STR_ARG(core_str(&k->name)),
@@ -83,7 +83,7 @@ void copy_recorder_turn(struct copy_recorder *r)
     if (r->is_below_level) return;
     bool checks_links = now < r->links_until;
     if (checks_links) r->retry_at = now + RETRY_AFTER;
-    if (!checks_links && !audit_follows_data(node_audit(r->node))) return;
+    if (!checks_links && !audit_has_followed(node_audit(r->node), STR(""))) return;
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
     for (u32 i = 0; i < count; i++) {
         const struct core_keyspace *k = all[i];

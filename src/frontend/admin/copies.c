@@ -3,6 +3,7 @@
 
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/commands.h"
+#include "frontend/admin/restore.h"
 #include "model/consumer/definition.h"
 #include "model/core/flows.h"
 #include "model/core/hidden.h"
@@ -27,6 +28,7 @@ struct copy {
     str name, cause;
     const char *residency; /* NULL: a residency does not cover the copy */
     str view_to_verify;
+    str linked_keyspace;                    /* of a link's record */
     const struct core_keyspace *checked_by; /* of a possible copy */
 };
 
@@ -55,6 +57,11 @@ static void put_copy(const struct report *r, struct copy c)
     json_put_text(out, &first, "made-by", c.cause);
     if (c.residency) json_put_text(out, &first, "residency", str_of(c.residency));
     if (c.view_to_verify.len) json_put_text(out, &first, "verify", c.view_to_verify);
+    if (c.linked_keyspace.len) {
+        buf_clear(&name);
+        buf_printf(&name, COPY_OF_ANY_LINK "%.*s", STR_ARG(c.linked_keyspace));
+        json_put_text(out, &first, "covered-by", buf_str(&name));
+    }
     if (c.checked_by) put_replicas(out, c.checked_by);
     buf_append_u8(out, '}');
     buf_done(&name);
@@ -145,8 +152,7 @@ static void put_audit_log(const struct report *r, const struct core_keyspace *k)
 {
     const struct core_node *self = core_node(r->map, node_self(r->node)->config.self);
 
-    if (core_is_topic(k) || !audit_follows_keyspace(node_audit(r->node), core_str(&k->name)))
-        return;
+    if (core_is_topic(k) || !audit_has_followed(node_audit(r->node), core_str(&k->name))) return;
     bool is_outside = self && !core_may_hold(r->source, self) &&
                       core_may_serve(r->map, k, self->id);
     put_copy(r, (struct copy){.kind = "external",
@@ -222,6 +228,7 @@ static void put_destination(const struct report *r, const struct core_flow *flow
                      .name = core_str(&flow->to),
                      .cause = buf_str(&cause),
                      .residency = "unknown"};
+    if (str_begins(c.name, STR(COPY_OF_LINK))) c.linked_keyspace = core_str(&flow->from);
     str rest = c.name;
     if (str_take_prefix(&rest, STR(COPY_OF_AUDIT)))
         put_recorded_audit_log(r, c, rest);
@@ -284,10 +291,34 @@ void admin_put_copy_records(struct buf *out, const struct core *map, const struc
     mem_free(records.all);
 }
 
+/* --except must be able to name the label. */
+static bool is_valid_label(str label)
+{
+    for (size_t i = 0; i < label.len; i++)
+        if (label.at[i] < ' ' || label.at[i] == ',') return false;
+    return label.len && label.len <= CORE_TEXT_BYTES_MAX;
+}
+
+/* A purge follows a local label, and drops the history and feeds that it finds there. So the
+ * administrator of a keyspace may only confirm a local copy that the cluster knows of. */
+static bool may_record(struct admin_request *r, const struct core *map,
+                       const struct core_keyspace *k, str label)
+{
+    if (str_begins(label, STR(COPY_EXTERNAL)) || admin_may_inherit(r->client)) return true;
+    struct core_flows flows = core_flows_from(map, k);
+    bool is_known = core_has_public_label(k, core_copy_holder(label));
+
+    for (u32 i = 0; i < flows.count; i++)
+        is_known |= flows.all[i].definition && str_equal(core_str(&flows.all[i].to), label);
+    mem_free(flows.all);
+    return is_known;
+}
+
 bool admin_make_copy_record(struct admin_request *r, const struct core *map,
                             struct core_command *cmd)
 {
     const struct core_keyspace *k = admin_find_keyspace(r, map, admin_backup_keyspace);
+    bool is_valid = false;
 
     if (!k) return false;
     cmd->op = CORE_DEFINE;
@@ -297,11 +328,16 @@ bool admin_make_copy_record(struct admin_request *r, const struct core *map,
     cmd->key = admin_param(r->params, "made-by");
     if (core_cluster(map)->version < core_kind(CORE_COPY)->level)
         admin_refuse(r->reply, 409, "VERSION", "copy records need format level 4");
-    else if (!cmd->name.len || size_max(cmd->name.len, cmd->key.len) > CORE_TEXT_BYTES_MAX)
+    else if (!is_valid_label(cmd->name) || cmd->key.len > CORE_TEXT_BYTES_MAX)
         admin_refuse(r->reply, 400, "INVALID",
-                     "give copy=LABEL and made-by=TEXT, each of at most %d bytes",
+                     "give copy=LABEL and made-by=TEXT, each of at most %d bytes; a label has no "
+                     "comma and no control character",
                      CORE_TEXT_BYTES_MAX);
     else
-        return true;
-    return false;
+        is_valid = true;
+    if (is_valid && !may_record(r, map, k, cmd->name)) {
+        cmd->key = STR("a restore without rights on the cluster");
+        cmd->name = STR(COPY_OVERFLOW);
+    }
+    return is_valid;
 }

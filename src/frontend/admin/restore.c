@@ -48,7 +48,7 @@ static const struct core_keyspace *find_keyspace(struct admin_request *r)
     return NULL;
 }
 
-static bool may_inherit(struct admin_client *c)
+bool admin_may_inherit(struct admin_client *c)
 {
     struct access *access = node_access(c->door->node);
     struct auth_request request = auth_verb_request(AUTH_ADMIN_WRITE, (str){0});
@@ -73,7 +73,7 @@ void admin_get_restore(struct admin_request *r)
     json_put_number(out, &first, "level", core_cluster(admin_map(r))->version);
     json_put_number(out, &first, "next-id", core_cluster(admin_map(r))->next_keyspace);
     json_put_bool(out, &first, "authenticated", r->client->principal.is_verified);
-    json_put_bool(out, &first, "may-inherit", may_inherit(r->client));
+    json_put_bool(out, &first, "may-inherit", admin_may_inherit(r->client));
     json_put_bool(out, &first, "lacks-keys", lacks_keys(r, k));
     json_put_bool(out, &first, "guarded", core_is_guarded(k));
     const struct core_node *inside = core_may_serve(admin_map(r), k, r->door->self->config.self)

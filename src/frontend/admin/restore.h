@@ -4,6 +4,8 @@
 #include "frontend/admin/admin_internal.h"
 
 bool admin_may_restore_topics(struct admin_client *c);
+/* Does the client have +admin.write for the whole cluster? */
+bool admin_may_inherit(struct admin_client *c);
 
 void admin_get_restore(struct admin_request *r);
 /* Takes the body of the request over. */

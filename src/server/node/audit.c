@@ -1,5 +1,7 @@
 #include "server/node/audit.h"
 
+#include "base/bytes.h"
+#include "base/crc.h"
 #include "base/escape.h"
 #include "base/mem.h"
 #include "server/node/audit_data.h"
@@ -16,6 +18,8 @@
 #define NAME_BYTES      8192  /* as JSON, of a key; the `what` of its line is short */
 #define REFUSALS_SECOND 100   /* more are counted: who is refused must not fill the disk */
 
+#define AUDITED_FILE "audited"
+
 struct audit {
     struct self *self;
     struct audit_mark latest;
@@ -25,6 +29,7 @@ struct audit {
     u64 lines, lost;
     u64 gap; /* lost lines that the log does not mention yet */
     struct audit_rules data;
+    struct buf audited; /* AUDITED_FILE: the CRC-32C of each keyspace name that a rule has had */
 };
 
 struct audit *audit_new(struct self *self)
@@ -153,6 +158,7 @@ void audit_free(struct audit *a)
     write_left_out(a);
     (void)write_gap(a);
     audit_rules_done(&a->data);
+    buf_done(&a->audited);
     mem_free(a);
 }
 
@@ -185,22 +191,40 @@ void audit_tell(struct audit *a, const struct audit_event *e)
     }
 }
 
+/* A copy record needs a quorum and format level 4, and the log gets key names without either. */
+static void remember_keyspaces(struct audit *a)
+{
+    err e = env_file_read(a->self->env, AUDITED_FILE, MIB, &a->audited);
+
+    if (e || a->audited.len % sizeof(u32)) buf_clear(&a->audited);
+    size_t known = a->audited.len;
+    for (u32 i = 0; i < a->data.count; i++) {
+        str name = a->data.rules[i].keyspace;
+        if (a->data.rules[i].extent != AUDIT_TOPIC && !audit_has_followed(a, name))
+            buf_append_u32(&a->audited, crc32c(name.at, name.len));
+    }
+    if (a->audited.len > known)
+        e = env_file_replace(a->self->env, AUDITED_FILE, buf_str(&a->audited));
+    if (e && e != ERR_NOT_FOUND)
+        env_log(a->self->env, LOG_WARN, "cannot keep the file `" AUDITED_FILE "`: %s", err_text(e));
+}
+
 void audit_follow_data(struct audit *a, str rules)
 {
     bool is_valid = audit_rules_parse(rules, &a->data, &(struct problem){0});
 
     assert(is_valid);
+    remember_keyspaces(a);
     if (rules.len) audit_tell(a, &(struct audit_event){.event = "rules", .what = rules});
 }
 
 bool audit_follows_data(const struct audit *a) { return a && a->data.count; }
 
-bool audit_follows_keyspace(const struct audit *a, str name)
+bool audit_has_followed(const struct audit *a, str name)
 {
-    struct audit_data all_keys = {.keyspace = name}, covered;
-
-    for (u32 i = 0; a && i < a->data.count; i++)
-        if (audit_rule_covers(&a->data.rules[i], &all_keys, &covered)) return true;
+    for (size_t at = 0; a && at < a->audited.len; at += sizeof(u32))
+        if (!name.len || get_u32(buf_bytes(&a->audited) + at) == crc32c(name.at, name.len))
+            return true;
     return false;
 }
 

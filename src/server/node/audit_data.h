@@ -20,11 +20,12 @@ struct audit_client {
     str from;              /* the client's address, if `stream` is NULL */
 };
 
-/* Sets the rules, which must be valid. The node calls this function before the first request. */
+/* Sets the rules, which must be valid. Each start calls this function before the first request,
+ * also without rules. Blocks. */
 void audit_follow_data(struct audit *a, str rules);
 bool audit_follows_data(const struct audit *a);
-/* Does a rule cover any key of the keyspace? */
-bool audit_follows_keyspace(const struct audit *a, str name);
+/* Has a rule of this or an earlier start covered a key of the keyspace? Empty: of any keyspace. */
+bool audit_has_followed(const struct audit *a, str name);
 /* The lines that the node has written, or has failed to write, since its start. */
 u64 audit_line_count(const struct audit *a);
 /* Writes one line for a key or topic that any rule covers. For a prefix or a range, writes one line

@@ -14,6 +14,7 @@ from contextlib import contextmanager
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import marker
 import outside
+import records
 import verdicts
 from forensics import recoverable
 from people import PEOPLE, People, equal, says
@@ -416,6 +417,7 @@ CASES = [
     ("a purge names a stalled subscription, and ends", stalled),
     *marker.CASES,
     *outside.CASES,
+    *records.CASES,
     *verdicts.CASES,
 ]
 
