@@ -23,6 +23,7 @@
 #include "runtime/reactor/reactors.h"
 #include "feature/features.h"
 #include "server/node/audit_data.h"
+#include "server/node/purge_upgrade.h"
 #include "server/self/address.h"
 #include "wire/remedy/remedy.h"
 
@@ -362,7 +363,9 @@ static err open_once(struct running *r, const struct settings *s, const struct e
     const char *audited = settings_text(s, SET_AUDIT_DATA);
     if (!e) audit_follow_data(node_audit(r->node), str_of(audited ? audited : ""));
     if (!e) node_pause_sweep(r->node, is_scratch);
-    if (!e) recorded_sizes_write(r->env, config);
+    /* No earlier release records the sizes. */
+    if (!e && (recorded_sizes_read(r->env, &(struct node_config){0}) || purge_upgrade_store(r->node)))
+        recorded_sizes_write(r->env, config);
     if (!e) store_copy_remove(options->dir); /* an interrupted plan's copy would keep deleted rows */
     if (e) reactors_stop(r->reactors);
     return e;

@@ -1,7 +1,8 @@
 """States in which a verdict could be green although a copy remains, and the limits of a hold."""
 import json
+import random
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from forensics import recoverable
@@ -13,6 +14,7 @@ from lib.protocols import FourProtocols
 from lib.recipes import Site
 from lib.released import released_binary
 from lib.report import expect, wait_until
+from lib.resp import Closed
 
 ARCHIVE = """#!lua name=archive
 redis.register_function('archive', function(keys, args) redis.call('APPEND', 'all', args[1]) end)"""
@@ -152,6 +154,43 @@ def unrecorded_link(directory):
         says(copies(home, "people"), "external:links/people")
 
 
+def orphaned_pages(directory):
+    """The last release accepts the loss of head rows, and keeps their pages."""
+    with Home(directory, nodes=1) as home:
+        new, home.binary = home.binary, released_binary("8547c5c2")
+        client, noise, node = home.begin(), random.Random(1), home.node(1)
+        client.pipeline([("SET", f"{n}{{42}}", noise.randbytes(1000)) for n in range(2000)])
+        for n in range(20):
+            client.must("RPUSH", f"list{n}{{42}}", *[MARKER] * 3000)
+        run_all(home, "subject erase people 44", "subject purge people")  # cuts the log
+        home.stop_all()
+        table = max(Path(node.dir, "store").glob("*.sst"), key=lambda path: path.stat().st_size)
+        with table.open("r+b") as file:
+            file.seek(500_000)
+            file.write(bytes(800_000))
+        home.start()
+        with suppress(Closed):
+            home.connect().call("KEYS", "*")  # meets the damage
+        wait_until(lambda: "accept-loss" in node.log_since_start(), "the advice")
+        home.kill_all()
+        Path(node.dir, "accept-loss").touch()
+        home.start()
+        expect(len(home.connect().must("KEYS", "list*")) < 20, "a head row is lost")
+        home.make_keyspace("ranges", "replicas=1", "partitions=range")
+        intact = [(name, key) for name in ("people", "ranges", "default")
+                  for key in ("", "42", "a{43}", "b{43}", "c{43}")]
+        for name, key in intact:
+            home.connect(name).pipeline([("RPUSH", "{43}", *range(9000)), ("RENAME", "{43}", key)])
+        home.stop_all()
+        home.binary = new
+        home.start()
+        run_all(home, "subject erase people 42", "subject purge people")
+        for name, key in intact:
+            equal(home.connect(name).must("LRANGE", key, 0, -1), [b"%d" % n for n in range(9000)])
+        home.kill_all()
+        equal(recoverable(node.dir, home.master, MARKER.encode()), [])
+
+
 def await_record(home, label):
     wait_until(lambda: label in str(home.ask("/v1/keyspaces?kafka=1")), f"a record of {label}")
 
@@ -262,6 +301,9 @@ def half_upgraded(directory):
         equal(remaining(home), {"copy"})
         home.quorate("subject", "purge", "copy")
         says(home.quorate("subject", "purge", "people"), "unchecked")
+        home.with_keys("backup", home.path("monday"))
+        says(home.refusal("restore", home.path("monday"), "people", "--as", "other", "--keys",
+                          home.keys, "--master-key-file", home.master), "must record the copy")
 
 
 def many_dead_letter_topics(directory):
@@ -312,6 +354,7 @@ CASES = [
     ("verdict: a deleted source keeps its copy records for any restore", deleted_source),
     ("verdict: backups have the copy records of every model", records_in_backups),
     ("verdict: a link of level 3 is named beside a recorded link", unrecorded_link),
+    ("verdict: no page that an earlier release has orphaned survives a purge", orphaned_pages),
     ("verdict: a source that is dropped and restored keeps its copy records", restored_source),
     ("verdict: audit logs and the services of sagas are named", external),
     ("verdict: key names in the audit log of a node outside are a breach", audit_outside),
