@@ -9,8 +9,8 @@
 #include "model/script/script.h"
 
 #define SAGA_LIBRARY_NAME "saga" /* of model/saga/saga.lua */
-#define SAGA_LIBRARY_KEYS                                                                          \
-    "{saga}:" /* only a user with rights on this prefix changes that library */
+/* Only a user with rights on this prefix changes that library. */
+#define SAGA_LIBRARY_KEYS "{saga}:"
 
 err library_check(str value); /* of a row that was read */
 str library_row_text(str key, str value);

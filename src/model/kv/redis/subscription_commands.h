@@ -25,8 +25,8 @@ struct fetch_request { /* Q.FEED FETCH name position [COUNT n] [BLOCK ms] [UNTIL
     u64 count, block_ms;
     bool blocks;
     bool reports_gaps; /* ONGAP FAIL, which links and consumers always have */
-    struct gap_tally
-        expected; /* SCAN n: a link's backfill number, which each partition must have */
+    /* SCAN n: a link's backfill number, which each partition must have. */
+    struct gap_tally expected;
 };
 bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct resp_writer *w);
 
