@@ -349,6 +349,8 @@ enum purge_answer purge_begin(struct node *n, const struct purge_request *reques
     *why = "the directories store.quarantine-* in the node's directory may hold the subjects; "
            "delete them";
     if (has_quarantined_files(n->self.env, "")) return PURGE_REFUSED;
+    *why = "the node could not delete its orphaned pages at its start; restart the node";
+    if (p->has_unswept_pages) return PURGE_REFUSED;
     *why = "another purge is in progress on this node";
     if (is_at_work(p)) return PURGE_BUSY;
     p->request = *request;

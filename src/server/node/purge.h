@@ -38,6 +38,7 @@ struct purge_request {
 };
 
 struct purge {
+    bool has_unswept_pages; /* purge_upgrade.h */
     struct purge_request request;
     enum purge_step step;
     u64 part;    /* the step has dealt with the partitions below this one */

@@ -27,5 +27,6 @@ bool purge_upgrade_store(struct node *n)
     if (e)
         env_log(n->self.env, LOG_WARN,
                 "cannot delete orphaned pages: %s; restart the node before a purge", err_text(e));
+    n->purge.has_unswept_pages = e != OK;
     return !e;
 }

@@ -6,5 +6,5 @@
 struct node;
 
 /* At the first start after an upgrade, before the first iteration. Does nothing without encryption
- * or without subjects. Blocks. False: the failure is logged, and the next start must try again. */
+ * or without subjects. Blocks. False: purges are refused, and the next start must try again. */
 bool purge_upgrade_store(struct node *n);
