@@ -1,5 +1,6 @@
 /* Files of a real RocksDB with a bit flipped, at every kind of block: whoever reads gets all there
  * is, or an error. */
+#include "base/hash.h"
 #include "base/testing/test.h"
 #include "storage/store/kvs_walk.h"
 #include "storage/store/rocks_internal.h"
@@ -287,6 +288,43 @@ TEST(rocks, a_repeated_repair_does_not_undo_later_writes)
         CHECK_OK(k->ops->ingest(k, &(struct kvs_range){STR("\0"), STR("\xff")}, 1, NULL, 0));
         k->ops->close(k);
     }
+    shell(&dir, "rm db.mend/plan"); /* a kill in forget_loss */
+    struct kvs *k = open_rocks(&dir, problem, sizeof problem);
+    CHECK(k && !k->ops->loss(k));
+    CHECK_EQ(count_rows(k, &e), 0);
+    k->ops->close(k);
+    test_dir_remove(&dir);
+}
+
+TEST(rocks, the_rows_between_two_damaged_blocks_stay)
+{
+    enum { COUNT = 200, BYTES = 20000 };
+    static u8 keys[COUNT][4], values[COUNT * BYTES];
+    struct kvs_row rows[COUNT];
+    char problem[512], names[2][32], path[80];
+    struct test_dir dir;
+    err e;
+
+    test_dir_make(&dir);
+    for (u32 i = 0; i < sizeof values; i++) values[i] = (u8)hash64(&i, sizeof i);
+    for (u32 i = 0; i < COUNT; i++) {
+        mem_copy(keys[i], (u8[]){'k', 'e', 'y', (u8)i}, 4);
+        rows[i] = (struct kvs_row){.key = str_from(keys[i], 4), .value = str_from(values + (size_t)i * BYTES, BYTES)};
+    }
+    struct kvs *k = open_rocks(&dir, problem, sizeof problem);
+    CHECK_OK(k->ops->ingest(k, NULL, 0, rows, COUNT));
+    k->ops->close(k);
+    CHECK_EQ(tables(&dir, names, 2), 2); /* a new database has a table */
+    const char *name = names[strcmp(names[0], names[1]) < 0];
+    snprintf(path, sizeof path, "db/%s", name);
+    for (off_t row = 0; row < COUNT; row++) /* a bisection from row 10 probes row 104 first */
+        if (row == 10 || row == 104 || row == 105)
+            flip(test_dir_path(&dir, path), row * BYTES + BYTES * 3 / 4);
+    CHECK(look(&dir, name));
+    k = open_rocks(&dir, problem, sizeof problem);
+    CHECK_OK(k->ops->mend(k));
+    CHECK(count_rows(k, &e) >= COUNT - 10);
+    k->ops->close(k);
     test_dir_remove(&dir);
 }
 
@@ -415,7 +453,8 @@ TEST(rocks, a_manifest_that_cannot_be_read_loses_all_and_is_kept)
     test_dir_remove(&dir);
 }
 
-TEST_MAIN(RUN(rocks, a_repeated_repair_does_not_undo_later_writes),
+TEST_MAIN(RUN(rocks, the_rows_between_two_damaged_blocks_stay),
+          RUN(rocks, a_repeated_repair_does_not_undo_later_writes),
           RUN(rocks, a_flipped_bit_is_an_error_and_costs_no_more_than_its_block),
           RUN(rocks, what_a_killed_process_was_building_is_not_written_over), RUN(rocks, a_kill_while_it_mends_is_no_loss),
           RUN(rocks, each_start_may_find_another_table_that_it_cannot_read), RUN(rocks, the_place_of_the_rows_is_durable_before_their_table_goes), RUN(rocks, a_table_that_the_system_refuses_is_not_damaged), RUN(rocks, a_manifest_that_cannot_be_read_loses_all_and_is_kept))

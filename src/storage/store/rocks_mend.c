@@ -258,6 +258,25 @@ static bool middle_of(str low, str high, struct buf *out)
     return true;
 }
 
+/* Lowers `end` to a readable place near `from`. A bisection alone could meet a second damaged
+ * block, and would then give up all rows between the two blocks. */
+static void approach_damage(struct rocks *r, str from, str limit, struct buf *end)
+{
+    enum { PROBES_MAX = 1024 };
+    struct buf high = {0}, middle = {0};
+
+    buf_append_str(&high, limit);
+    for (u32 i = 0; i < PROBES_MAX && middle_of(from, buf_str(&high), &middle); i++) {
+        buf_clear(&high);
+        buf_append_str(&high, buf_str(&middle));
+        if (!is_readable(r, buf_str(&middle), limit)) continue;
+        buf_clear(end);
+        buf_append_str(end, buf_str(&middle));
+    }
+    buf_done(&high);
+    buf_done(&middle);
+}
+
 /* Where reading can go on behind a place where it cannot; at the latest at `end`. A handful of rows
  * before may be given up, too. */
 static void find_readable(struct rocks *r, str from, str end, struct buf *out)
@@ -266,6 +285,7 @@ static void find_readable(struct rocks *r, str from, str end, struct buf *out)
 
     buf_append_str(&low, from);
     buf_append_str(out, end);
+    approach_damage(r, from, end, out);
     while (middle_of(buf_str(&low), buf_str(out), &middle)) {
         struct buf *to = is_readable(r, buf_str(&middle), end) ? out : &low;
         buf_clear(to);

@@ -122,14 +122,10 @@ static void free_rows(char **files, u32 count)
     mem_free(files);
 }
 
-/* Instead of what a start that was killed before its plan was there has left. */
 static err keep_rows(struct rocks *r, struct kvs_stage *stage)
 {
-    char name[16] = "", prefix[PATH_BYTES], **files = NULL;
-    u32 count = find_rows(r, r->mend->known, &files);
+    char name[16] = "", prefix[PATH_BYTES];
 
-    for (u32 i = 0; i < count; i++) unlink(files[i]);
-    free_rows(files, count);
     if (r->mend->known) snprintf(name, sizeof name, "%u-", r->mend->known);
     snprintf(prefix, sizeof prefix, "%s.mend/%s", r->dir, name);
     return rocks_stage_keep(stage, prefix);
@@ -144,16 +140,22 @@ static void ingested_path(const struct rocks *r, u32 tables, char out[PATH_BYTES
     mend_path(r, name, out);
 }
 
-/* The removal of an earlier plan may have been interrupted. */
-static err remove_stale_marks(const struct rocks *r, const char *dir)
+/* The writing or the removal of an earlier plan may have been interrupted. */
+static err remove_stale_files(const struct rocks *r, const char *dir)
 {
     char path[PATH_BYTES];
+    err e = OK;
 
-    for (u32 tables = r->mend->known + 1; tables <= r->mend->count; tables++) {
-        ingested_path(r, tables, path);
-        if (unlink(path) && errno != ENOENT) return err_from_errno(errno);
+    for (u32 tables = r->mend->known; tables <= r->mend->count; tables++) {
+        char **files = NULL;
+        u32 count = find_rows(r, tables, &files);
+        for (u32 i = 0; i < count; i++)
+            if (unlink(files[i])) e = err_from_errno(errno);
+        free_rows(files, count);
+        ingested_path(r, tables + 1, path);
+        if (unlink(path) && errno != ENOENT) e = err_from_errno(errno);
     }
-    return mend_sync_dir(dir);
+    return e ? e : mend_sync_dir(dir);
 }
 
 /* The rows lie beside it, and then it is there. */
@@ -169,7 +171,7 @@ err mend_make_plan(struct rocks *r)
     mend_path(r, "plan.new", made);
     m->stage = NULL;
     err e = mkdir(dir, 0700) && errno != EEXIST ? err_from_errno(errno) : OK;
-    if (!e) e = remove_stale_marks(r, dir);
+    if (!e) e = remove_stale_files(r, dir);
     if (stage && e) rocks_stage_abort(stage);
     if (stage && !e) e = keep_rows(r, stage);
     write_plan(m);
