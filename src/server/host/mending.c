@@ -31,6 +31,7 @@ struct mending {
     struct owner *owners;
     u32 count, cap;
     u32 level;
+    u32 alone;             /* owners whose lost rows no other node has */
     bool erases_last_copy; /* perhaps, of readable rows */
 };
 
@@ -320,6 +321,17 @@ static void mending_done(struct mending *m)
     mem_free(m->owners);
 }
 
+static err examine(struct mending *m, char *problem, size_t size)
+{
+    mending_done(m);
+    *m = (struct mending){.host = m->host, .level = m->level};
+    find_owners(m);
+    m->alone = judge(m);
+    if (!m->alone || m->host->is_offline || (m->host->accepts_loss && may_go_on(m))) return OK;
+    refuse(m, problem, size);
+    return ERR_NOT_FOUND;
+}
+
 static err repair_store(struct replica_host *host, u32 level, char *problem, size_t size)
 {
     struct mending m = {.host = host, .level = level};
@@ -329,14 +341,11 @@ static err repair_store(struct replica_host *host, u32 level, char *problem, siz
     if (LIKELY(!k->ops->loss(k))) return OK;
     env_log(host->self->env, LOG_ERROR, "store damaged: %s", k->ops->loss(k)->what);
     name_file(host, k->ops->loss(k)->what);
-    find_owners(&m);
-    u32 alone = judge(&m);
-    if (alone && !host->is_offline && !(host->accepts_loss && may_go_on(&m))) {
-        refuse(&m, problem, size);
-        e = ERR_NOT_FOUND;
-    }
-    if (alone && !e && !host->is_offline) say_accepted(&m);
+    e = examine(&m, problem, size);
     if (!e) e = k->ops->mend(k);
+    /* After an interrupted repair, the salvaged checkpoint records were missing until now. */
+    if (!e) e = examine(&m, problem, size);
+    if (!e && m.alone && !host->is_offline) say_accepted(&m);
     if (!e) {
         e = erase_lost(&m);
         if (e == ERR_NO_SPACE && !host->is_offline)
