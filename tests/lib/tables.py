@@ -8,7 +8,6 @@ from lib.patience import administer
 from lib.report import wait_until
 
 CIPHER_HEADER_BYTES = 4096
-FIRST_KEY = "{06S}"  # of slot 0, so no damage in the middle of a table can have held the key
 
 
 def damage_largest_table(node, share=0.5):

@@ -4,6 +4,8 @@
 #include "base/codec.h"
 #include "base/hash.h"
 #include "model/bucket/bucket_internal.h"
+#include "model/kv/segments.h"
+#include "storage/store/gaps.h"
 
 #define STATE_FORMAT 2
 #define LOSS_TICK    STR("loss") /* and the term:u64 */
@@ -61,6 +63,27 @@ static bool decode(const struct entry *e, struct bucket_request *out)
     return e->op == ENTRY_COMMAND && bucket_request_decode(e->body, out) && handlers[out->op].run;
 }
 
+/* In a replay over lost rows (replica/part/lost_rows.c), a request can harm only its own object.
+ * But a commit that has lost its upload would leave an outdated object, and so ends the replay. */
+static enum bucket_status run_over_gaps(struct bucket_call *call, const struct handler *h)
+{
+    const struct bucket_request *r = call->request;
+    struct kv *kv = call->m->kv;
+    bool is_skipped = (r->condition || r->op == BUCKET_APPEND) &&
+                      store_is_unknown(kv->store, kv_keyspace_of(&kv->dbs[BUCKET_OBJECTS], r->name),
+                                       r->name);
+    enum bucket_status status = is_skipped ? BUCKET_NO_OBJECT : h->run(call);
+    bool is_commit = r->op == BUCKET_COMPLETE ||
+                     (status == BUCKET_NOT_PENDING && h->traits & TAKES_BLOB);
+
+    if (status && is_commit && store_has_read_gap(kv->store)) return status;
+    if (is_skipped) store_count_skipped_write(kv->store);
+    if (is_skipped && r->op == BUCKET_COMPLETE) bucket_abort(call);
+    if (status && h->traits & TAKES_BLOB) bucket_abandon_blob(call);
+    store_guard_gaps(kv->store);
+    return status;
+}
+
 static enum bucket_status run(struct bucket_call *call)
 {
     const struct bucket_request *r = call->request;
@@ -69,6 +92,8 @@ static enum bucket_status run(struct bucket_call *call)
     if (bucket_op_is_read(r->op) == call->view.applying) return BUCKET_MALFORMED;
     if (h->traits & NAMES_OBJECT && !bucket_is_object_name(r->name)) return BUCKET_MALFORMED;
     if (h->traits & NEEDS_OPEN && r->epoch <= call->m->state.closed_epoch) return BUCKET_CLOSED;
+    if (h->traits & NAMES_OBJECT && store_unguard_gaps(call->m->kv->store))
+        return run_over_gaps(call, h);
     enum bucket_status status = h->run(call);
     if (status && h->traits & TAKES_BLOB) bucket_abandon_blob(call);
     return status;

@@ -22,6 +22,7 @@
 #include "base/search.h"
 #include "model/kv/head.h"
 #include "model/kv/number.h"
+#include "storage/store/gaps.h"
 
 enum { PIECE_KEYS_MAX = 512, PIECE_KEYS_FEW = PIECE_KEYS_MAX / 4 };
 #define LABELS_KEPT ((u64)1 << 32) /* of a split's lower half, for what is cut there later */
@@ -221,7 +222,9 @@ err pieces_settle(struct kv *kv, struct kv_db *d, str key)
     err e = OK;
 
     if (d->pieces[at].keys > PIECE_KEYS_MAX && (label = label_for(d, at))) {
+        bool was_guarded = store_unguard_gaps(kv->store);
         e = look_over(kv, d, at, &l);
+        if (was_guarded) store_guard_gaps(kv->store);
         if (!e) cut_off(d, at, label, &l);
         buf_done(&fence);
     } else if (d->pieces[at].keys <= PIECE_KEYS_FEW) {

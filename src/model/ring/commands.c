@@ -5,6 +5,7 @@
 #include "model/ring/ring_internal.h"
 #include "model/ring/salvage.h"
 #include "replica/machine/salvage.h"
+#include "storage/store/gaps.h"
 
 enum size { /* rows that it may take away */
             SHORT,
@@ -189,6 +190,7 @@ void ring_run(struct ring_call *c, bool writes)
         return;
     }
     if (row && waits_for_resync(c, row)) {
+        if (!is_of_ring(row->name)) store_count_skipped_write(c->ring->store);
         resp_error(&c->w, "TRYAGAIN this replica has lost rows, and is not resynced yet");
         return;
     }

@@ -2,8 +2,11 @@
  *
  * An entry that reads a gap may compute another result than at first, and any later entry may depend
  * on that result. So the replay ends before the first such entry, and the rest of the log is skipped.
- * The machine repairs its state only afterwards, because the repair also changes what entries read.
- * Each of the two steps is one checkpoint, so an interrupted start continues. */
+ * A machine hides such a read if the entry can harm only keys that are lost anyway.
+ *
+ * The machine repairs its state afterwards, because the repair also changes what entries read. A
+ * machine with sharding has independent keys, and repairs before the replay too: each incomplete key
+ * becomes a gap. Each step is one checkpoint, so an interrupted start continues. */
 #include "replica/part/part_internal.h"
 #include "storage/store/gaps.h"
 
@@ -69,6 +72,7 @@ static err replay(struct part *p, u64 *end)
         p->apply.applied_term = re->pos.term;
         store_trim(p->store);
     }
+    p->loss.skipped_entries += store_skipped_writes(p->store);
     return OK;
 }
 
@@ -81,12 +85,19 @@ static err save(struct part *p)
     return e ? e : reload(p);
 }
 
+static err repair(struct part *p)
+{
+    err e = p->machine->ops->loss.recount ? p->machine->ops->loss.recount(p->machine) : OK;
+
+    return e ? e : save(p);
+}
+
 static void log_skipped(const struct part *p)
 {
     char line[160];
 
     (void)snprintf(line, sizeof line,
-                   "the last %" PRIu64 " log entries are lost, because they may depend on "
+                   "the writes in %" PRIu64 " log entries are lost, because they may depend on "
                    "unreadable rows part=%" PRIu64,
                    p->loss.skipped_entries, p->options.id);
     p->host.log(p->host.context, LOG_ERROR, line);
@@ -100,6 +111,7 @@ err lost_rows_boot(struct part *p)
         return store_has_gaps(p->store) ? store_clear_gaps(p->store) : OK; /* an empty replica */
     p->loss.is_damaged = true;
     err e = reload(p);
+    if (!e && p->machine->ops->sharding) e = repair(p);
     if (!e) e = replay(p, &end);
     if (e == ERR_STALE) {
         e = reload(p);
@@ -107,7 +119,6 @@ err lost_rows_boot(struct part *p)
     }
     if (!e && p->loss.skipped_entries) log_skipped(p);
     if (!e) e = save(p);
-    if (!e && p->machine->ops->loss.recount) e = p->machine->ops->loss.recount(p->machine);
-    if (!e) e = save(p);
+    if (!e) e = repair(p);
     return e ? e : store_clear_gaps(p->store);
 }

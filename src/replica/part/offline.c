@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "replica/part/part_internal.h"
 #include "storage/store/stash.h"
+#include "storage/store/gaps.h"
 
 err part_offline_boot(struct part *p, struct wal *lane, bool keeps_files)
 {
@@ -47,7 +48,14 @@ struct log_pos part_offline_position(const struct part *p)
     return (struct log_pos){p->apply.applied_term, p->apply.applied};
 }
 
-struct part_loss part_offline_loss(const struct part *p) { return p->loss; }
+struct part_loss part_offline_loss(const struct part *p)
+{
+    struct part_loss loss = p->loss;
+
+    if (!loss.skipped_entries) loss.replayed = part_offline_position(p);
+    loss.skipped_entries += store_skipped_writes(p->store); /* of a leaderless replica */
+    return loss;
+}
 
 void part_offline_reconfigure(struct part *p, u64 term, const struct raft_config *members)
 {

@@ -144,7 +144,7 @@ static void tell_replay(struct losses *l, const struct planned_part *p)
     if (p->source->skipped_entries) {
         name_part(l, &p->row);
         TELL(l, "damaged",
-             ": the writes in the last %" PRIu64 " log entries are lost, because they may depend "
+             ": the writes in %" PRIu64 " log entries are lost, because they may depend "
              "on unreadable rows",
              p->source->skipped_entries);
     }
@@ -153,6 +153,20 @@ static void tell_replay(struct losses *l, const struct planned_part *p)
         TELL(l, "damaged",
              ": sessions, functions, history, feeds, subscriptions and privacy marks may be "
              "incomplete");
+    }
+}
+
+/* A node that has started since the damage no longer knows the number of such writes. */
+static void tell_skipped_commands(struct losses *l, const struct planned_part *p)
+{
+    for (u32 i = 0; i < l->plan->replica_count; i++) {
+        const struct reported_replica *r = l->plan->replicas[i];
+        if (r->part != p->row.id || r->machine != REPLICA_RING || !r->is_damaged) continue;
+        name_part(l, &p->row);
+        TELL(l, "damaged",
+             ": the writes that node %u took after its last checkpoint (at least %" PRIu64
+             ") are lost, unless another survivor has them",
+             r->report->node, r->skipped_entries);
     }
 }
 
@@ -189,6 +203,7 @@ static void tell_part(struct losses *l, const struct planned_part *p)
         TELL(l, "damaged", ": the partition continues without its unreadable rows%s",
              effect_of_lost_rows(p));
     }
+    tell_skipped_commands(l, p);
     if (p->source) tell_replay(l, p);
     if (p->source) tell_transactions(l, p);
 }

@@ -35,7 +35,7 @@ static void append_replica(const struct replica_row *row, struct part *p, struct
         .is_damaged = loss.is_damaged || engines_status(m).lacks_data,
         .is_quarantined = row->is_quarantined,
         .has_partial_state = loss.has_partial_state,
-        .position = loss.skipped_entries ? loss.replayed : part_offline_position(p),
+        .position = loss.replayed,
         .skipped_entries = loss.skipped_entries,
         .hlc = machine_clock_hlc(m),
         .open_transactions = txns ? txns->prepared_count + txns->decided_count : 0};

@@ -234,7 +234,7 @@ static err read_through(struct store *s, struct keyspace *ks, struct place at, u
     }
     if (fetches_take_absent(&s->fetches, buf_str(&s->key))) return OK;
     err e = store_ask_kvs(s, s->memory_only, found);
-    if (UNLIKELY(s->gaps.row.len) && !e && !*found)
+    if (UNLIKELY(s->gaps.ranges.count) && !e && !*found && ks->zone == ZONE_HEAD)
         return gaps_note_read(s, buf_str(&s->key), buf_str(&s->key));
     if (e || !*found) return e;
     if (UNLIKELY(s->overflow != NULL) && is_well_above_budget(s))

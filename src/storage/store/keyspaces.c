@@ -113,7 +113,7 @@ static struct keyspace *meet(struct store *s, u8 zone, u32 id)
 {
     assert(!store_is_dropped(s, id)); /* ids are never used again */
     bool none = kvs_has_none(s, zone, id), by_key = s->options.by_key || zone == ZONE_PAGE;
-    struct keyspace *ks = keyspace_new(zone, id, by_key, none && !s->gaps.row.len, s->slabs, &s->memory);
+    struct keyspace *ks = keyspace_new(zone, id, by_key, none && !s->gaps.ranges.count, s->slabs, &s->memory);
     ks->is_resident = s->resident.is_set && zone == ZONE_HEAD && id == s->resident.keyspace;
     insert_table(s, ks);
     return ks;

@@ -146,7 +146,13 @@ void store_tell_lost(const struct store *s, struct buf *out)
     }
     extents_done(&ours);
     if (told > RANGES_TOLD) buf_printf(out, " and %u more ranges", told - RANGES_TOLD);
-    if (!told) buf_append_text(out, "the records of executed requests");
+    struct kvs_range local;
+    struct buf bounds = {0};
+    local_range_put(&bounds, s->options.part, &local);
+    if (meets(loss, local))
+        buf_printf(out, "%sthe records of executed requests, feeds, functions or other state",
+                   told ? ", " : "");
+    buf_done(&bounds);
 }
 
 err store_local_put(struct store *s, u8 kind, str value)

@@ -2,6 +2,7 @@
 #include "storage/store/lost_pages.h"
 
 #include "base/search.h"
+#include "storage/store/gaps.h"
 #include "storage/store/kvs_walk.h"
 #include "storage/store/store_internal.h"
 
@@ -101,7 +102,9 @@ err store_delete_incomplete(struct store *s, struct store_extents *incomplete)
     store_extents_sort(incomplete);
     struct kvs_range *ranges = mem_zalloc_array(incomplete->count, sizeof *ranges);
     for (u32 i = 0; i < incomplete->count; i++) ranges[i] = incomplete->at[i].range;
-    err e = s->kvs->ops->ingest(s->kvs, ranges, incomplete->count, NULL, 0);
+    const struct kvs_loss loss = {.ranges = ranges, .count = incomplete->count};
+    err e = store_has_gaps(s) ? store_add_gaps(s, &loss) : OK;
+    if (!e) e = s->kvs->ops->ingest(s->kvs, ranges, incomplete->count, NULL, 0);
     mem_free(ranges);
     store_evict_clean(s);
     return e;

@@ -15,5 +15,5 @@ void store_add_pages(const struct store *s, u32 keyspace, const struct store_lif
 /* Adds the store's pages outside `referenced`, which this call sorts, to `incomplete`. */
 MUST_USE err store_find_orphaned_pages(struct store *s, struct store_extents *referenced,
                                        struct store_extents *incomplete);
-/* In one atomic and durable step. */
+/* In one atomic and durable step. In a store with gaps (gaps.h), the deleted rows become gaps. */
 MUST_USE err store_delete_incomplete(struct store *s, struct store_extents *incomplete);

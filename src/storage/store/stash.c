@@ -49,6 +49,7 @@ struct stash_writer {
     struct buf key;
     u64 row_count;
     bool has_state;
+    bool lacks_chunk, has_last_chunk;
     err error;
 };
 
@@ -129,6 +130,7 @@ err store_stash_commit(struct stash_writer *w)
         w->error = store_snapshot_chunk(snapshot, &cursor, CHUNK_BYTES, &chunk, &is_last);
         if (chunk.len) add_numbered_row(w, LOCAL_CHUNK, buf_str(&chunk));
     }
+    add_numbered_row(w, LOCAL_CHUNK, STR(""));
     store_snapshot_free(snapshot);
     buf_done(&cursor);
     buf_done(&chunk);
@@ -142,11 +144,31 @@ static void copy_record(void *writer, str sub, str value)
     add_row(writer, LOCAL_RECORD, sub, value);
 }
 
+static void check_chunk(void *writer, str sub, str chunk)
+{
+    struct stash_writer *w = writer;
+    u64 number = sub.len == sizeof number ? get_u64be(sub.at) : 0;
+
+    w->lacks_chunk |= w->row_count && number != w->row_count;
+    w->row_count = number + 1;
+    w->has_last_chunk = !chunk.len;
+}
+
+static void add_gap_of_all_keys(struct stash_writer *w)
+{
+    struct buf row = {0};
+
+    gap_append((struct kvs_range){STR(""), STR("\xff")}, &row);
+    add_row(w, LOCAL_GAPS, STR(""), buf_str(&row));
+    buf_done(&row);
+}
+
 /* The records sort after all other local rows, and before the users' rows. */
 static void copy_records_once(struct stash_writer *w)
 {
     if (!w->error && !w->install->stage) w->error = ERR_CORRUPT; /* the marker is missing */
     if (w->error || w->has_state) return;
+    if (w->lacks_chunk) add_gap_of_all_keys(w);
     add_state(w, STASH_ROWS_RETURNED);
     err e = store_stash_each_record(w->install->store, copy_record, w);
     if (e) w->error = e;
@@ -165,6 +187,7 @@ static void return_chunk(void *writer, str sub, str chunk)
         if (!store_snapshot_local(key, &kind, &sub)) copy_records_once(w);
         if (r.bad || (!w->install->stage && kind > LOCAL_MARKER)) w->error = ERR_CORRUPT;
         if (kind >= LOCAL_STATE) continue; /* of an outdated stash */
+        if (kind == LOCAL_GAPS && w->lacks_chunk) continue;
         str row = str_from(chunk.at + start, chunk.len - reader_left(&r) - start);
         if (!w->error) w->error = store_install_chunk(w->install, row);
     }
@@ -173,8 +196,10 @@ static void return_chunk(void *writer, str sub, str chunk)
 err store_unstash(struct store *s)
 {
     struct stash_writer *w = writer_new(s);
-    err e = store_local_each(s, LOCAL_CHUNK, return_chunk, w);
+    err e = store_local_each(s, LOCAL_CHUNK, check_chunk, w);
 
+    w->lacks_chunk |= !w->has_last_chunk;
+    if (!e) e = store_local_each(s, LOCAL_CHUNK, return_chunk, w);
     if (e) w->error = e;
     copy_records_once(w);
     if (!w->error && store_install_victims(w->install)->count) w->error = ERR_STALE;

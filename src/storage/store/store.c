@@ -77,7 +77,7 @@ void store_free(struct store *s)
     id_set_done(&s->dropped_later);
     life_set_done(&s->lives);
     life_set_done(&s->unswept);
-    buf_done(&s->gaps.row);
+    extents_done(&s->gaps.ranges);
     buf_done(&s->key);
     buf_done(&s->page);
     buf_done(&s->named.key);

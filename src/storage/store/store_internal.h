@@ -60,7 +60,10 @@ void stash_load(struct store *s);
 
 /* ---- gaps.c, loss.c ---- */
 
+enum { LOCAL_GAPS = 0xef }; /* below the kinds of stash.c, so a stash includes the row */
+
 void gaps_load(struct store *s);
+void gap_append(struct kvs_range gap, struct buf *row);
 /* A read depends on the absence of rows in [first, last]. */
 MUST_USE err gaps_note_read(struct store *s, str first, str last);
 MUST_USE err local_rows_delete(struct store *s, u8 first_kind, u8 last_kind); /* durably */
@@ -413,7 +416,8 @@ struct store {
     u8 stash;   /* enum store_stash_state */
 
     struct { /* gaps.c */
-        struct buf row;
+        struct store_extents ranges; /* sorted */
+        u64 skipped_writes;
         bool was_read, is_guarded;
         size_t trimmed_bytes; /* of memory, after the last store_trim */
     } gaps;

@@ -13,7 +13,7 @@ from lib.kafka_txn import Producer, committed_values
 from lib.patience import administer
 from lib.recover import command, losses, recover, reports
 from lib.report import expect, wait_until
-from lib.tables import FIRST_KEY, damage_store, load_beyond_log, restart_with_damage
+from lib.tables import damage_store, load_beyond_log, restart_with_damage
 from lib.topics import equal
 
 EMPTY_LOST = ["--empty-lost"]
@@ -224,7 +224,7 @@ def started_corrupt_survivor(directory):
         rows = load_beyond_log(site)
         survivor = site.node(1)
         site.node(3).kill9()
-        site.await_reply("OK", "SET", FIRST_KEY, "only", keyspace="data")
+        site.await_reply("OK", "SET", "in-log", "only", keyspace="data")
         site.kill_all()
         damage_store(survivor, 0.5)
         for _ in range(2):
@@ -236,7 +236,7 @@ def started_corrupt_survivor(directory):
         site.wait_ready()
         kept = sum(a == b for a, b in zip(site.values("data", rows), rows.values(), strict=True))
         expect(90 <= kept < 100, f"{kept} of 100 keys are left")
-        equal(site.must("GET", FIRST_KEY, keyspace="data"), b"only")
+        equal(site.must("GET", "in-log", keyspace="data"), b"only")
         equal(site.must("DBSIZE", keyspace="data"), kept + 1)
 
 

@@ -9,12 +9,11 @@ from pathlib import Path
 from lib import fillers, topics, walfile
 from lib.cluster import binary, http_get
 from lib.namespaces import mount_tmpfs, must, require_namespaces
-from lib.recover import recover
+from lib.recover import command, recover
 from lib.released import LEVEL_3, released_binary
 from lib.remedies import PATTERNS, follows
 from lib.report import expect, wait_until
 from lib.tables import (
-    FIRST_KEY,
     damage_checkpoint_records,
     damage_largest_table,
     damage_store,
@@ -254,14 +253,14 @@ def lost_rows_beside_a_wiped_replica(site):
 def lost_rows_beside_a_lagging_replica(site):
     load_beyond_log(site)
     site.node(1).terminate()
-    site.await_reply("OK", "SET", FIRST_KEY, "kept", keyspace="data")
+    site.await_reply("OK", "SET", "newer", "kept", keyspace="data")
     site.kill_all()
     restart_with_damage(site, {2: 0.3, 3: 0.7})
     site.diagnosis("INTACT_REPLICAS_MAY_LAG", "data")
     site.consult(site.warning("INTACT_REPLICAS_MAY_LAG"), "--use-damaged")
     recover(site.nodes, "--use-damaged")
     site.wait_ready()
-    site.await_reply(b"kept", "GET", FIRST_KEY, keyspace="data")
+    site.await_reply(b"kept", "GET", "newer", keyspace="data")
 
 
 @follows("WHY_MAJORITY_LOST", nodes=3)
@@ -404,6 +403,7 @@ def damage_on_a_single_node(site):
     damage_tables(node)
     advice = site.refusal("ONLY_STORE_DAMAGED", node)
     site.logged("ONLY_STORE_READABLE", node)
+    expect("unreadable rows" in command(node, "plan"), "the plan is silent")
     Path(node.dir, "accept-loss").touch()
     node.start()
     site.await_reply("OK", "SET", "k", "v")

@@ -4,6 +4,7 @@
 #include "model/kv/origin.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/subject.h"
+#include "storage/store/gaps.h"
 
 static bool get_flush_mode(struct kv_call *c)
 {
@@ -64,6 +65,7 @@ void cmd_dbsize(struct kv_call *c)
 {
     struct kv_db_stats stats;
 
+    if (!kv_ok(c, store_read_all_gaps(c->machine->kv->store))) return;
     kv_db_stats(c->machine->kv, c->db, &stats);
     resp_integer(&c->w, c->machine->kv->has_subjects && c->db == SUBJECT_DB ? 0 : (i64)stats.keys);
 }

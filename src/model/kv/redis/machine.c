@@ -2,7 +2,6 @@
 #include "model/kv/redis/machine.h"
 
 #include "base/mutant.h"
-#include "model/kv/recovery.h"
 #include "model/kv/redis/backup.h"
 #include "model/kv/redis/blocking.h"
 #include "model/kv/redis/streams.h"
@@ -10,6 +9,7 @@
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/growth.h"
 #include "model/kv/redis/cursors.h"
+#include "model/kv/redis/lost_rows.h"
 #include "model/kv/redis/named.h"
 #include "model/kv/redis/origins.h"
 #include "model/kv/redis/private_rows.h"
@@ -23,6 +23,7 @@
 #include "model/kv/cache.h"
 #include "model/kv/history.h"
 #include "model/kv/waiting.h"
+#include "storage/store/gaps.h"
 
 #define TICK_KEYS_MAX   64
 #define FETCH_KEYS_MAX  1024
@@ -103,13 +104,6 @@ static err row_restore(struct machine *m, str key, str value)
 
 static bool has_purged(const struct machine *m) { return kv_machine_of(m)->has_purged; }
 
-static err recount(struct machine *m)
-{
-    err e = kv_recovery_delete_incomplete(kv_of(m));
-
-    return e ? e : kv_recount(kv_of(m));
-}
-
 /* The first command of a row of them that has no row here. */
 static bool name_newer(struct reader *r, u32 count, struct buf *name)
 {
@@ -169,7 +163,9 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
      * another history. */
     bool stops = newer(m, e, &name) && !MUTANT(newer_command_answered);
     buf_done(&name);
-    err failed = stops ? ERR_UNSUPPORTED : kv_apply(m, e, ver, out);
+    if (stops) return ERR_UNSUPPORTED;
+    err failed = UNLIKELY(store_has_gaps(kv_of(m)->store)) ? kv_apply_over_gaps(m, e, ver, out)
+                                                           : kv_apply(m, e, ver, out);
     return LIKELY(!kv_machine_of(m)->indexes) || failed ? failed
                                                         : kv_follow_indexes(kv_machine_of(m));
 }
@@ -694,7 +690,7 @@ static const struct machine_ops kv_ops = {
     .sessions.keeps = keeps,
     .reads.direct = kv_read_direct,
     .reads.versions = versions,
-    .loss.recount = recount,
+    .loss.recount = kv_repair,
     .loss.note = origin_note_loss,
     .loss.note_past = origin_note_past_loss,
     .ahead_us = ahead_us,

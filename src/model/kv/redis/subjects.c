@@ -55,6 +55,39 @@ void subjects_unite(struct kv_machine *left, const struct kv_machine *right)
             left, (struct subject_marks){u64_max(a.erased, b.erased), u64_min(a.purged, b.purged)});
 }
 
+struct record_scan {
+    u64 count, erased;
+};
+
+static bool count_record(void *context, str key, str value)
+{
+    struct record_scan *scan = context;
+    struct subject_record record;
+    struct kv_row row;
+
+    if (!str_begins(key, STR("{")) || !head_decode(value, &row)) return true;
+    scan->count += key.len == SUBJECT_NAME_BYTES - 1 && !row.value.len; /* a legal hold's guard */
+    if (key.len != SUBJECT_NAME_BYTES || !subject_record_decode(row.value, &record)) return true;
+    scan->count++;
+    scan->erased = u64_max(scan->erased, record.mark);
+    return true;
+}
+
+err subjects_repair(struct kv_machine *m)
+{
+    struct record_scan scan = {0};
+    u64 next = 0;
+    err e;
+
+    if (m->kv->has_subjects) return OK;
+    do e = kv_scan_db(m->kv, SUBJECT_DB, next, UINT64_MAX, count_record, &scan, &next);
+    while (!e && next);
+    if (e || !scan.count || scan.count != m->kv->dbs[SUBJECT_DB].keys) return e;
+    m->kv->has_subjects = true;
+    subjects_put_marks(m, (struct subject_marks){.erased = scan.erased});
+    return OK;
+}
+
 /* ---- The reserved database ---- */
 
 static bool is_reserved(str number)

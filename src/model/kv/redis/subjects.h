@@ -31,6 +31,8 @@ bool subjects_is_command(const struct redis_command *cmd); /* a subcommand of Q.
 /* For machine_ops.local_rows. */
 MUST_USE err subjects_restore(struct kv_machine *m, str key, str value);
 void subjects_unite(struct kv_machine *left, const struct kv_machine *right);
+/* After a loss of the partition's row: rebuilds the row from the subjects' records. */
+MUST_USE err subjects_repair(struct kv_machine *m);
 
 /* ---- subject_rows.c: backups ---- */
 
