@@ -215,7 +215,9 @@ static bool may_go_on(const struct mending *m)
 
 static void tell_lost(const struct mending *m, struct buf *b)
 {
-    for (u32 i = 0, told = 0; i < m->count && told < 8; i++) {
+    u32 told = 0;
+
+    for (u32 i = 0; i < m->count && told < 8; i++) {
         if (!m->owners[i].is_alone) continue;
         buf_printf(b, "%spartition %" PRIu64 " (", told++ ? "; " : "", m->owners[i].part);
         if (m->owners[i].keeps)
@@ -224,6 +226,7 @@ static void tell_lost(const struct mending *m, struct buf *b)
             buf_append_text(b, "all data");
         buf_append_text(b, ")");
     }
+    if (m->alone > told) buf_printf(b, "; and %u more partitions", m->alone - told);
 }
 
 static void refuse(const struct mending *m, char *problem, size_t size)

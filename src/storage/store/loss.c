@@ -102,8 +102,11 @@ static void tell_key(str bound, const char *otherwise, struct buf *out)
     }
 }
 
+/* A range that crosses keyspace ids may contain whole databases, whatever the slots of its bounds. */
 static void tell_range(const struct store *s, struct kvs_range r, struct buf *out)
 {
+    if (r.lower.len < HEAD_PREFIX || !str_begins(r.upper, str_from(r.lower.at, HEAD_PREFIX)))
+        r = (struct kvs_range){0};
     if (s->options.by_key) {
         buf_append_text(out, "keys from ");
         tell_key(r.lower, "the first", out);

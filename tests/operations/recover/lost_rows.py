@@ -114,6 +114,22 @@ def interrupted_repair(directory):
         equal(site.must("DBSIZE", keyspace="data"), len(site.scan("data")))
 
 
+def block_of_many_partitions(directory):
+    value = os.urandom(120)
+    with RecoverySite(directory, 1) as site:
+        site.begin()
+        for key in range(100):
+            site.must("SET", key, os.urandom(1000))
+        for number in range(10):
+            site.add_keyspace(f"empty{number}", "partitions=hash:1")
+        site.add_keyspace("last", "partitions=hash:1")
+        site.must("SET", "k", value, keyspace="last")
+        empty_the_log(site)
+        accept_damage(site, value)
+        said = site.node(1).log_since_start()
+        expect("partition 3 (slots 0-16383)" in said and "more partitions" in said, said)
+
+
 def independent_objects(directory):
     def status_of(*request):
         with closing(site.s3_connection()) as connection:
@@ -251,6 +267,7 @@ def lost_checkpoint_record(directory, starts_first, is_encrypted=False):
 
 
 CASES = [
+    ("lost rows of many partitions are all announced", block_of_many_partitions),
     ("writes to lost keys do not end the replay", independent_tail),
     ("writes to lost objects do not end the replay", independent_objects),
     ("an interrupted repair remembers the lost rows", interrupted_repair),
