@@ -14,6 +14,7 @@
 #define PROBE_INTERVAL    (900 * NANOS_MS)
 #define ACKNOWLEDGE_BYTES (128 * KIB)
 #define SCAN_PAUSE_MIN    (50 * NANOS_MS)
+#define SCAN_PROBES_MAX   64
 #define QUIET_SCANS       3 /* unfinished ones in a row, before the cursor reports them */
 #define LOST              "TOOLATE "
 #define SCANS_FAIL        LINK_ERROR "no scan completes: "
@@ -134,14 +135,19 @@ static bool ask_backfill(struct link_runner *r, u32 number, bool restarts, i64 *
 }
 
 /* A cursor that went back in time does not know the source's latest backfill. A scan with that number
- * would get no keys, and the source refuses only lower numbers. */
+ * would get no keys, and the source refuses only lower numbers. Another client can set any number, so
+ * a long search ends the subscription, and the next attempt subscribes again. */
 static bool find_latest_scan(struct link_runner *r, u32 *number)
 {
     i64 state;
 
-    for (*number += !*number; ask_backfill(r, *number, false, &state); ++*number)
+    *number += !*number;
+    for (u32 i = 0; i < SCAN_PROBES_MAX; i++, ++*number) {
+        if (!ask_backfill(r, *number, false, &state)) return false;
         if (state != BACKFILL_BROKEN) return true;
-    return false;
+    }
+    return link_feed_leave(&r->job, &r->link, r->remote) &&
+           job_fail(&r->job, "TRYAGAIN the source's backfill number is far ahead of the link's");
 }
 
 /* Each scan uses up one of a partition's ids for emptied databases, so failing scans slow down. */

@@ -209,7 +209,24 @@ def foreign_backfill(a, b):
     b.quorate("link", "drop", "renumbered")
 
 
+def huge_backfill(a, b):
+    for mode in "mirror", "cache":
+        name = f"huge-{mode}"
+        make_keyspaces(a, b, name)
+        make_link(a, b, name, mode)
+        with a.connect(name) as source, b.connect(name) as copy:
+            source.must("SET", "key", "old")
+            eventually(copy, b"old", "GET", "key")
+            subscription = source.must("Q.FEED", "SUBSCRIPTIONS")[0][0]
+            source.must("Q.FEED", "BACKFILL", subscription, 2**32 - 1)
+            source.must("SET", "key", "new")
+            eventually(copy, b"new", "GET", "key")
+        b.await_state(name, "following")
+        b.quorate("link", "drop", name)
+
+
 CASES = [
+    ("a link recovers from a huge backfill number", huge_backfill),
     ("a cache notices another client's backfill by its number", foreign_backfill),
     ("a cache serves no wrong key after accept-loss on either side", lost_log),
     ("group recover empties a cache, and later leaders keep it", lost_memory),
