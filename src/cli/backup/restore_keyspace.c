@@ -224,25 +224,11 @@ static bool spare_default(struct restore *r, struct restore_task *t)
                         "--no-staging to keep no original");
 }
 
-/* Only the lineage leads a purge or a residency check of the source to a copy under another name. */
-static bool can_track_copy(struct restore *r, const struct restore_task *t)
-{
-    struct core_keyspace row = {0};
-
-    if (!backup_flags(r->call)->as || (r->cluster.has_hidden && r->cluster.may_inherit))
-        return true;
-    if (!restore_row_of(r, t->source.k, &row)) return false;
-    return !(row.settings[CORE_SUBJECTS] || row.settings[CORE_RESIDENCY]) ||
-           restore_fail(r,
-                        "the keyspace has subjects or a residency, so the cluster must record the "
-                        "copy: --as needs format level 4, and +admin.write for all keyspaces");
-}
-
 bool restore_prepare(struct restore *r, struct restore_task *t)
 {
     const struct json *here = &r->call->answer;
 
-    if (!can_track_copy(r, t) || !keyspace_get(r->call, t->into.name)) return false;
+    if (!keyspace_get(r->call, t->into.name)) return false;
     u32 there = keyspace_item(here, 0, t->into.name);
     if (!there) {
         t->is_new = t->gets_settings = true;

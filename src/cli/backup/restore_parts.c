@@ -297,6 +297,18 @@ static bool read_cluster(struct restore *r)
     return restore_cluster_read(r->call, &r->cluster);
 }
 
+/* Only the lineage leads a purge or a residency check to a copy under another name. Any keyspace
+ * may hold protected data, because a consumer may have written the keyspace. */
+static bool can_track_copy(struct restore *r)
+{
+    if (restore_item_name(r->call))
+        return restore_fail(r, "the cluster must record the copy, so --as restores only a whole "
+                               "keyspace: omit --key and --object");
+    if (r->cluster.has_hidden && r->cluster.may_inherit) return true;
+    return restore_fail(r, "the cluster must record the copy: --as needs format level 4, and "
+                           "+admin.write for all keyspaces");
+}
+
 bool restore_parts(struct restore *r)
 {
     if (backup_flags(r->call)->as && !choose_new_name(r)) return false;
@@ -304,6 +316,7 @@ bool restore_parts(struct restore *r)
     if (restore_wants_only(r, "users")) return load_users(r);
     if (restore_wants_only(r, "settings")) return load_settings(r);
     if (!count_erased(r) || !read_cluster(r)) return false;
+    if (backup_flags(r->call)->as && !can_track_copy(r)) return false;
     if (restore_item_name(r->call)) return restore_one_item(r, str_of(r->call->words[1]));
     return is_complete_enough(r) && topics_are_empty(r) && restore(r);
 }

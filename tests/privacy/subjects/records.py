@@ -80,6 +80,24 @@ def scoped_restore(directory):
         equal(home.connect("copy").must("DBSIZE"), 0)
 
 
+def untracked_copies(directory):
+    with started(directory) as home:
+        resident = "replicas=1 datacentres=fra residency=stored"
+        run_all(home, "ks create old replicas=1", f"trigger create t from=people into=old {COPY}",
+                f"topic create events {resident}", f"ks create resident {resident}")
+        write(home, "42")
+        home.with_keys("backup", home.path("monday"), "--datacentre", "fra")
+        run_all(home, "ks create copy replicas=1 subjects=hashtag", "topic create copy",
+                f"{TENANT} keyspace=*copy")
+        home.quorate("user", "set", "tenant", "(+@all -admin.write ~* keyspace=*)")
+        for words in ("people --key user:{42}", "old --user tenant", "topic:events --user tenant",
+                      "resident --one-node --user tenant"):
+            says(home.refusal("restore", home.path("monday"), *words.split(), "--as", "copy",
+                              "--accept-risk", "--keys", home.keys, "--master-key-file",
+                              home.master), "must record the copy")
+        equal(home.connect("copy").must("DBSIZE"), 0)
+
+
 def audit_without_quorum(directory):
     with started(directory, nodes=3) as home:
         run_all(home, "subject erase people 42")
@@ -119,6 +137,7 @@ CASES = [
     ("copy record: a tenant cannot lead a purge into a foreign view", foreign_label),
     ("copy record: a deleted keyspace leaves room for the records of others", full_table),
     ("copy record: a restore by the administrator of a keyspace hides no copy", scoped_restore),
+    ("copy record: no form of restore --as makes an untracked copy", untracked_copies),
     ("copy record: an audit rule that ends without a quorum is remembered", audit_without_quorum),
     ("copy record: one exception covers all links of a keyspace", one_exception),
 ]

@@ -302,7 +302,7 @@ def half_upgraded(directory):
         home.quorate("subject", "purge", "copy")
         says(home.quorate("subject", "purge", "people"), "unchecked")
         home.with_keys("backup", home.path("monday"))
-        says(home.refusal("restore", home.path("monday"), "people", "--as", "other", "--keys",
+        says(home.refusal("restore", home.path("monday"), "default", "--as", "other", "--keys",
                           home.keys, "--master-key-file", home.master), "must record the copy")
 
 
