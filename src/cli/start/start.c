@@ -361,7 +361,7 @@ static err open_once(struct running *r, const struct settings *s, const struct e
     bool is_scratch = settings_switch(s, SET_SCRATCH);
     e = node_new(r->env, config, is_scratch ? scratch_services_init(&r->scratch) : features_register(), problem, size, &r->node);
     const char *audited = settings_text(s, SET_AUDIT_DATA);
-    if (!e) audit_follow_data(node_audit(r->node), str_of(audited ? audited : ""));
+    if (!e) node_audit_data(r->node, audited ? audited : "");
     if (!e) node_pause_sweep(r->node, is_scratch);
     /* No earlier release records the sizes. */
     if (!e && (recorded_sizes_read(r->env, &(struct node_config){0}) || purge_upgrade_store(r->node)))

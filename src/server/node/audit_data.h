@@ -10,6 +10,7 @@
 #define AUDIT_KEY_LINES_MAX 1024
 
 struct audit;
+struct node;
 struct principal;
 struct stream;
 
@@ -21,7 +22,8 @@ struct audit_client {
 };
 
 /* Sets the rules, which must be valid. Each start calls this function before the first request,
- * also without rules. Blocks. */
+ * also without rules. A joining node borrows the rules, and applies them as a member. Blocks. */
+void node_audit_data(struct node *n, const char *rules);
 void audit_follow_data(struct audit *a, str rules);
 bool audit_follows_data(const struct audit *a);
 /* Has a rule of this or an earlier start covered a key of the keyspace? Empty: of any keyspace. */

@@ -1,6 +1,7 @@
 /* A node's beginning and its end: the directory, what it holds, the log, the doors. */
 #include "replica/part/status.h"
 #include "model/script/script.h"
+#include "server/node/audit_data.h"
 #include "server/node/engines.h"
 #include "server/node/models.h"
 #include "server/node/node_state.h"
@@ -174,6 +175,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
         &(struct objects_node){&n->self, n->peers, n->host.parts, node_map(n), n->cluster, node_on_span, n, &n->disks});
     n->reaper = tasks_new(&n->self, n->host.parts, &reaper_task_type, n);
     n->audit = audit_new(&n->self);
+    if (n->audit_rules) audit_follow_data(n->audit, str_of(n->audit_rules));
     access_tell(n->access, audit_on_access, n->audit);
     if (!e) e = disks_open(&n->disks, problem, size);
     if (!e) e = open_doors(n, problem, size);
@@ -183,6 +185,12 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     if (!e) scrub_begin(n);
     if (!e) purge_load(n);
     return e;
+}
+
+void node_audit_data(struct node *n, const char *rules)
+{
+    n->audit_rules = rules;
+    if (n->audit) audit_follow_data(n->audit, str_of(rules));
 }
 
 void node_tell_start(struct node *n)

@@ -55,6 +55,7 @@ struct node {
     struct traces traces;                     /* likewise */
     struct admission admission;               /* likewise */
     struct audit *audit;
+    const char *audit_rules; /* node_audit_data; NULL: not called */
     struct access *access; /* likewise */
     nanos started_at, next_status_at, next_stop_look, next_log_look, next_degraded_scan;
     struct {

@@ -22,7 +22,7 @@ bool purge_upgrade_store(struct node *n)
     bool may_have_subjects = !count;
 
     for (u32 i = 0; i < count; i++) may_have_subjects |= all[i]->settings[CORE_SUBJECTS] != 0;
-    if (!may_have_subjects || !n->self.identity.disk_keys.keys) return true;
+    if (n->joiner || !may_have_subjects || !n->self.identity.disk_keys.keys) return true;
     err e = store_sweep_pages(n->host.kvs, life_of_head);
     if (e)
         env_log(n->self.env, LOG_WARN,

@@ -13,7 +13,7 @@ import canaries
 from calls import WRAPPERS, Context, calls_of, changes_connection
 from canaries import SECRET
 from lib import kafka_wire
-from lib.cluster import ADMIN, LONG_REQUEST_TIMEOUT, binary, run_limited
+from lib.cluster import ADMIN, LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
 from lib.commands import read_table
 from lib.etcd import b64
 from lib.protocols import FourProtocols
@@ -222,6 +222,21 @@ def bad_rules(site):
         expect(done.returncode and text in done.stdout + done.stderr, done)
 
 
+def joining_node(site):
+    with Cluster(f"{site.dir}/joining", 1, LONG_REQUEST_TIMEOUT, users=True) as cluster:
+        log, key = Path(cluster.dir, "audit.log"), Path(cluster.dir, "master.key")
+        key.touch(0o600)
+        key.write_text(os.urandom(32).hex(), encoding="ascii")
+        cluster.flags += ["--master-key-file", str(key)]
+        node = cluster.add_node()
+        node.flags += ["--audit-file", str(log), "--audit-data", "default/theirs:"]
+        cluster.start()
+        with node.client() as client:
+            client.must("AUTH", *ADMIN)
+            client.must("GET", "theirs:1")
+        expect("theirs:1" in log.read_text(encoding="utf-8"), "the read has no line")
+
+
 CASES = [
     ("each Redis command records its audited keys, and no other", every_command),
     ("a command inside another one or in a script is recorded", wrapped_commands),
@@ -233,6 +248,7 @@ CASES = [
     ("a backup is recorded", backup),
     ("each access has a line or is counted as lost, through a kill -9", losses),
     ("rules that could record nothing are refused", bad_rules),
+    ("a joining node records from its first start on", joining_node),
 ]
 
 
