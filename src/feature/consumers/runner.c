@@ -118,7 +118,10 @@ static bool step(struct runner *r)
 
     if (!consumer_find_source(&r->job, &r->consumer, &source)) return false;
     if (!cursor->source) return begin_at(r, source, source_begin);
-    if (consumer_is_inherited(&r->consumer))
+    if (cursor->source == CURSOR_WAS_LOST)
+        ok = job_fail(&r->job, "TOOLATE the cursor is lost; after a skip, the consumer processes "
+                               "the topic again from its oldest record");
+    else if (consumer_is_inherited(&r->consumer))
         ok = begin_at(r, source, r->consumer.kind == CORE_VIEW ? source_begin : source_inherit);
     else if (cursor->source == source)
         ok = process_records(r);

@@ -9,6 +9,7 @@
 #define OFFSET_AT_START   (-1)
 #define TIME_NONE         INT64_MIN
 #define NEVER_VERIFIED    (-1)
+#define CURSOR_WAS_LOST   UINT32_MAX /* as `source`: a recovery has found no cursor */
 
 enum view_build {
     BUILD_NONE,

@@ -46,6 +46,20 @@ static void clamp_state(void *context, u8 *state, size_t len)
     buf_done(&clamped);
 }
 
+static void mark_lost_cursor(struct machine *m, str token, const struct consumer_definition *d)
+{
+    struct buf state = {0};
+    struct cursor c;
+
+    cursor_init(&c);
+    c.source = CURSOR_WAS_LOST;
+    c.served = d->controls.requests;
+    cursor_encode(&c, &state);
+    kv_cursor_create(m, token, buf_str(&state));
+    cursor_done(&c);
+    buf_done(&state);
+}
+
 static void clamp_consumer(struct machine *m, const struct core_definition *entry,
                            const struct consumer_recovery *r)
 {
@@ -57,6 +71,7 @@ static void clamp_consumer(struct machine *m, const struct core_definition *entr
     if (!consumer_parse(entry->text, d, &problem) || !d->is_from_topic) return;
     buf_printf(&token, "%016" PRIx64, d->controls.token);
     kv_cursor_edit(m, buf_str(&token), clamp_state, &clamp);
+    if (r->has_lost_rows && entry->kind == CORE_CONSUMER) mark_lost_cursor(m, buf_str(&token), d);
     buf_done(&token);
 }
 

@@ -40,7 +40,7 @@ static err make_sole_voter(struct offline_node *o, const struct recovery_plan *p
 
 /* No log is replayed across these changes: the other replicas will begin with a snapshot. */
 static void recover_state(const struct recovery_plan *plan, struct part *p, u32 keyspace,
-                          u8 machine)
+                          u8 machine, bool has_lost_rows)
 {
     struct machine *m = part_machine(p);
 
@@ -48,8 +48,9 @@ static void recover_state(const struct recovery_plan *plan, struct part *p, u32 
     case REPLICA_CORE: core_write_rows(plan->map, part_store(p)); break;
     case REPLICA_REDIS:
         kv_end_view_subscriptions(m);
-        consumers_clamp_offsets(m, keyspace,
-                                &(struct consumer_recovery){plan->map, plan, plan_topic_end});
+        consumers_clamp_offsets(
+            m, keyspace,
+            &(struct consumer_recovery){plan->map, plan, plan_topic_end, has_lost_rows});
         break;
     case REPLICA_MVCC: mvcc_recover(m, plan->term, plan->time_us); break;
     case REPLICA_TOPIC: topic_recover(m, plan->term, plan_has_committed, plan); break;
@@ -99,7 +100,8 @@ static err take_source(struct offline_node *o, const struct recovery_plan *plan,
     if (is_split_off) return OK;
     if (!p) return ERR_NOT_FOUND;
     if (!is_reconfigured(plan, p)) {
-        recover_state(plan, p, planned->row.keyspace, planned->source->machine);
+        recover_state(plan, p, planned->row.keyspace, planned->source->machine,
+                      planned->source->is_damaged);
         err e = make_sole_voter(o, plan, p);
         if (e) return e;
     }
@@ -117,7 +119,8 @@ static err create_group(struct offline_node *o, const struct recovery_plan *plan
     struct part *p = offline_find(o, row->id);
     struct span span = routes_span(row);
     if (kv_of(p)) kv_recovery_set_span(kv_of(p), &span);
-    recover_state(plan, p, row->keyspace, replicas_find(&o->host->replicas, row->id)->machine);
+    recover_state(plan, p, row->keyspace, replicas_find(&o->host->replicas, row->id)->machine,
+                  true);
     return make_sole_voter(o, plan, p);
 }
 

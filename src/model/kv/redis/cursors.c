@@ -81,6 +81,14 @@ void kv_cursor_edit(struct machine *m, str name, cursor_edit_fn edit, void *cont
     buf_done(&state);
 }
 
+void kv_cursor_create(struct machine *m, str name, str state)
+{
+    struct kv_machine *target = kv_machine_of(m);
+
+    if (kv_has_key(target->kv, name) && !find_cursor(target, name).version)
+        put_cursor(target, name, 1, state);
+}
+
 err cursors_restore(struct kv_machine *m, str key, str value)
 {
     if (value.len < HEAD_BYTES_OF_ROW) return ERR_CORRUPT;

@@ -25,3 +25,5 @@ void cursors_unite(struct kv_machine *left, const struct kv_machine *right);
  * `edit` must keep the state's length. The version stays. */
 typedef void (*cursor_edit_fn)(void *context, u8 *state, size_t len);
 void kv_cursor_edit(struct machine *m, str name, cursor_edit_fn edit, void *context);
+/* Likewise: creates the cursor, if the name belongs to this partition and has no row. */
+void kv_cursor_create(struct machine *m, str name, str state);
