@@ -27,6 +27,8 @@ struct replica_host {
     struct replicas replicas;                      /* the catalog */
     parts_machine_fn machines[REPLICA_MACHINES];   /* who makes them, by enum replica_machine */
     host_configure_fn configure[REPLICA_MACHINES]; /* NULL: it has none */
+    /* Would `accept-loss` leave a copy of the partition's data wrong? NULL: no. Blocks. */
+    bool (*needs_recovery)(const struct self *self, u64 part);
 
     /* As this start found it. */
     bool accepts_loss; /* an operator goes on with what is left: server/self/directory.h */

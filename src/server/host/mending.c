@@ -204,6 +204,9 @@ static bool may_go_on(const struct mending *m)
         if (o->is_alone && !o->keeps &&
             !can_begin_empty(replicas_find(&m->host->replicas, o->part)))
             return false;
+        if (o->is_alone && m->host->needs_recovery &&
+            m->host->needs_recovery(m->host->self, o->part))
+            return false;
         bool is_founders = o->part == PART_DEFAULT && o->replica == m->host->self->config.self;
         if (o->part == PART_CORE)
             is_core_lost = o->is_alone;
