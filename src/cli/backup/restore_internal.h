@@ -67,5 +67,6 @@ bool restore_keyspace(struct restore *r, struct restore_task *t); /* settings an
 
 /* ---- restore_parts.c ---- */
 
+bool restore_can_track_copy(struct restore *r); /* under another name */
 bool restore_one_item(struct restore *r, str keyspace);
 bool restore_parts(struct restore *r);

@@ -299,7 +299,7 @@ static bool read_cluster(struct restore *r)
 
 /* Only the lineage leads a purge or a residency check to a copy under another name. Any keyspace
  * may hold protected data, because a consumer may have written the keyspace. */
-static bool can_track_copy(struct restore *r)
+bool restore_can_track_copy(struct restore *r)
 {
     if (restore_item_name(r->call))
         return restore_fail(r, "the cluster must record the copy, so --as restores only a whole "
@@ -316,7 +316,7 @@ bool restore_parts(struct restore *r)
     if (restore_wants_only(r, "users")) return load_users(r);
     if (restore_wants_only(r, "settings")) return load_settings(r);
     if (!count_erased(r) || !read_cluster(r)) return false;
-    if (backup_flags(r->call)->as && !can_track_copy(r)) return false;
+    if (backup_flags(r->call)->as && !restore_can_track_copy(r)) return false;
     if (restore_item_name(r->call)) return restore_one_item(r, str_of(r->call->words[1]));
     return is_complete_enough(r) && topics_are_empty(r) && restore(r);
 }

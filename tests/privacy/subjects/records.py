@@ -9,6 +9,8 @@ from marker import write
 from people import equal, says
 from verdicts import COPY, copies, remaining, run_all, started
 
+from lib.cluster import run_limited
+from lib.protocols import FourProtocols
 from lib.report import wait_until
 from lib.resp import Closed
 
@@ -133,7 +135,22 @@ def one_exception(directory):
               {"external:links/people"})
 
 
+def untracked_snapshot(directory):
+    with FourProtocols(directory, 1, ["--datacentre", "fra"]) as site:
+        site.start()
+        run_all(site, "ks create etcd model=etcd replicas=1 datacentres=fra residency=stored",
+                "ks create copy model=etcd replicas=1")
+        site.etcdctl("put", "k", "resident")
+        site.etcdctl("snapshot", "save", f"{directory}/snapshot")
+        for target in ["copy"], ["--as", "copy"]:
+            done = run_limited([site.binary, "restore", f"{directory}/snapshot", *target, "--key",
+                                "k", "--one-node", "--accept-risk", "--node",
+                                f"127.0.0.1:{site.node(1).admin_port}"])
+            says(done.stderr, "must record the copy")
+
+
 CASES = [
+    ("copy record: no etcd snapshot makes an untracked copy", untracked_snapshot),
     ("copy record: a tenant cannot lead a purge into a foreign view", foreign_label),
     ("copy record: a deleted keyspace leaves room for the records of others", full_table),
     ("copy record: a restore by the administrator of a keyspace hides no copy", scoped_restore),
