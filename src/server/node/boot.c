@@ -36,7 +36,7 @@ static bool needs_recovery(const struct self *self, u64 part)
     const struct core_part *p = map ? core_part(map, part) : NULL;
     u32 count = 0;
     const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count) : NULL;
-    bool is_needed = false;
+    bool is_needed = !map && directory_has(self->env, "map"); /* damaged too */
 
     for (u32 i = 0; i < count; i++) {
         str name = core_str(&all[i]->name);

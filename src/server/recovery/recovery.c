@@ -175,6 +175,7 @@ static err replace_files(struct recovery *r, const struct recovery_plan *plan)
     if (!e) e = saved_map_write(&r->self, plan->map);
     if (!e) e = write_members(env, plan);
     if (!e) e = identity_skip_boots(env, own->boot + BOOT_GAP);
+    if (!e) e = remove_file(env, ACCEPT_LOSS); /* the next start would accept another loss */
     return e ? e : remove_file(env, TIMELINE_FENCE_FILE);
 }
 

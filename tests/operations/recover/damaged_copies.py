@@ -6,7 +6,7 @@ from pathlib import Path
 from lost_rows import damage_at, empty_the_log
 from recovery_site import RecoverySite
 
-from lib.recover import recover
+from lib.recover import command
 from lib.report import expect, wait_until
 from lib.topics import equal
 
@@ -19,10 +19,14 @@ def recover_from_damage(site, text):
     site.kill_all()
     damage_at(node, text)
     Path(node.dir, "accept-loss").touch()
-    node.start().wait_dead()
-    expect("recover plan --empty-lost" in node.log_since_start(), node.log_since_start())
-    Path(node.dir, "accept-loss").unlink()
-    recover([node], "--empty-lost")
+    for _ in range(2):  # the second time without a readable map
+        node.start().wait_dead()
+        expect("recover plan --empty-lost" in node.log_since_start(), node.log_since_start())
+        saved_map = Path(node.dir, "map")
+        saved_map.write_bytes(saved_map.read_bytes()[::-1])
+    command(node, "apply", "--empty-lost", "--accept-loss")
+    expect(not Path(node.dir, "accept-loss").exists(), "the next start would accept another loss")
+    node.start()
     site.wait_ready()
 
 
