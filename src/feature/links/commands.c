@@ -337,8 +337,7 @@ static bool serve_hello(struct catalogue_request *r)
         !record_caller(r, &hello))
         return false;
     hex_write(own.side.cluster.bytes, sizeof own.side.cluster.bytes, cluster);
-    own.recoveries = r->job.door->self->identity.timeline.number;
-    resp_array(&r->w, own.recoveries ? 8 : 7);
+    resp_array(&r->w, 7);
     resp_integer(&r->w, LINK_PROTOCOL_VERSION);
     resp_bulk(&r->w, str_from(cluster, sizeof cluster));
     resp_bulk_integer(&r->w, own.side.keyspace);
@@ -346,7 +345,6 @@ static bool serve_hello(struct catalogue_request *r)
     resp_integer(&r->w, own.follows_caller);
     resp_integer(&r->w, own.other_keys);
     resp_integer(&r->w, (i64)r->job.door->config->value_bytes_max);
-    if (own.recoveries) resp_integer(&r->w, own.recoveries);
     return true;
 }
 

@@ -18,6 +18,7 @@
 #define QUIET_SCANS       3 /* unfinished ones in a row, before the cursor reports them */
 #define LOST              "TOOLATE "
 #define SCANS_FAIL        LINK_ERROR "no scan completes: "
+#define RESUBSCRIBES      "the source's backfill number is far ahead of the link's"
 
 static bool fail_malformed(struct job *job)
 {
@@ -119,6 +120,24 @@ bool link_feed_barrier(struct job *job, const struct link *l, struct link_connec
     return ask(l, remote, "BARRIER", &reply) && (take_place(&reply, out) || fail_malformed(job));
 }
 
+/* ---- The source's history ---- */
+
+/* A mirror with a complete copy may have data that its source has lost. */
+static bool has_copy(const struct link *l)
+{
+    return l->definition.mode->kind == CORE_MIRROR &&
+           (l->definition.phase > LINK_STARTING || l->cursor.applied.hlc);
+}
+
+/* Explains a refusal after which a scan could delete the last copy of some keys. Returns false. */
+static bool explain_source_loss(struct job *job)
+{
+    return link_refusal_is(job, "NOFEED") &&
+           job_fail(job,
+                    LINK_ERROR "the source lacks the subscription, and may lack data that the "
+                               "mirror has; promote the mirror, or link it again with replace=yes");
+}
+
 /* ---- Scans ---- */
 
 static bool ask_backfill(struct link_runner *r, u32 number, bool restarts, i64 *state)
@@ -146,8 +165,19 @@ static bool find_latest_scan(struct link_runner *r, u32 *number)
         if (!ask_backfill(r, *number, false, &state)) return false;
         if (state != BACKFILL_BROKEN) return true;
     }
-    return link_feed_leave(&r->job, &r->link, r->remote) &&
-           job_fail(&r->job, "TRYAGAIN the source's backfill number is far ahead of the link's");
+    struct link_cursor next = r->link.cursor;
+    next.stage = LINK_UNSUBSCRIBED;
+    (void)snprintf(next.scan_reason, sizeof next.scan_reason, RESUBSCRIBES);
+    return link_commit(&r->job, &r->link, NULL, &next) &&
+           link_feed_leave(&r->job, &r->link, r->remote) &&
+           job_fail(&r->job, "TRYAGAIN " RESUBSCRIBES);
+}
+
+/* A mirror with a copy replaces only a subscription that find_latest_scan has ended. */
+static bool may_subscribe(const struct link *l)
+{
+    return !has_copy(l) ||
+           (l->cursor.stage == LINK_UNSUBSCRIBED && !strcmp(l->cursor.scan_reason, RESUBSCRIBES));
 }
 
 /* Each scan uses up one of a partition's ids for emptied databases, so failing scans slow down. */
@@ -159,6 +189,8 @@ bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char
     str reply;
 
     if (r->scans && !job_sleep(&r->job, SCAN_PAUSE_MIN << u64_min(r->scans, 8))) return false;
+    if (!may_subscribe(&r->link) && !ask(&r->link, r->remote, "BARRIER", &reply))
+        return explain_source_loss(&r->job);
     bool was_subscribed = r->link.cursor.scan || ask(&r->link, r->remote, "BARRIER", &reply);
     if (!was_subscribed && !link_refusal_is(&r->job, "NOFEED")) return false;
     link_feed_put_subscribe(d->token, d->backlog, records, &list);
@@ -352,6 +384,7 @@ bool link_feed_recover(struct link_runner *r)
     struct buf reason = {0};
 
     if (link_refusal_is(job, LOST) && MUTANT(link_skips_lost_changes)) return skip_loss(r);
+    if (has_copy(&r->link)) (void)explain_source_loss(job);
     if (link_refusal_is(job, KV_FETCH_HAS_GAP))
         (void)link_feed_lose(job, "the source has freed changes that this cluster lacks");
     if (link_refusal_is(job, LOST)) (void)link_feed_lose(job, "the source's backlog was full");

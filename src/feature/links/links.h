@@ -105,7 +105,6 @@ struct link_greeting { /* the reply of Q.LINK HELLO */
     i64 level;
     bool follows_caller; /* that keyspace is a mirror of this one */
     i64 other_keys, value_bytes_max;
-    i64 recoveries; /* how often the cluster has continued from survivors */
 };
 
 enum link_use {

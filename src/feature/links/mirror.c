@@ -150,14 +150,7 @@ static bool step(struct link_runner *r)
     }
     if (r->link.definition.phase == LINK_YIELDED) return switch_await_reverse(r);
     if (needs_new_scan(r)) return begin_scan(r);
-    if (r->link.cursor.stage == LINK_SCANNING ? scan(r) : follow(r)) return true;
-    /* The source may have lost its keys with the subscription. A scan would delete their last copy. */
-    if (link_refusal_is(&r->job, "NOFEED") && link_greeting_of(r->remote)->recoveries)
-        return job_fail(&r->job,
-                        LINK_ERROR "the source lacks the subscription after quorate recover, and "
-                                   "may lack data that the mirror has; promote the mirror, or link "
-                                   "it again with replace=yes");
-    return link_feed_recover(r);
+    return (r->link.cursor.stage == LINK_SCANNING ? scan(r) : follow(r)) || link_feed_recover(r);
 }
 
 static bool stop(struct job *job, struct link *l, const struct link_cursor *next)

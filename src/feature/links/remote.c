@@ -193,8 +193,7 @@ static bool read_greeting(str rest, struct link_greeting *out)
                     resp_take_number(rest, ':', &out->level, &rest) &&
                     resp_take_number(rest, ':', &follows, &rest) &&
                     resp_take_number(rest, ':', &out->other_keys, &rest) &&
-                    resp_take_number(rest, ':', &out->value_bytes_max, &rest) &&
-                    (count < 8 || resp_take_number(rest, ':', &out->recoveries, &rest));
+                    resp_take_number(rest, ':', &out->value_bytes_max, &rest);
 
     out->follows_caller = follows;
     return is_whole;

@@ -250,7 +250,7 @@ def mirror_of_emptied_source(directory):
         wait_until(Path(survivor.dir, "map").exists, "a saved map")
         recover([survivor], "--empty-lost")
         wait_until(
-            lambda: "quorate recover" in far.output("link", "status"), "the link stops", POLL
+            lambda: "lacks the subscription" in far.output("link", "status"), "a failure", POLL
         )
         far.quorate("link", "promote", "default", "--force")
         far.await_reply(b"alive", "GET", "canary")

@@ -225,7 +225,21 @@ def huge_backfill(a, b):
         b.quorate("link", "drop", name)
 
 
+def lost_subscription(a, b):
+    """The mirror cannot tell these commands from damage that takes the same rows."""
+    make_keyspaces(a, b, "orphan")
+    make_link(a, b, "orphan", "mirror")
+    with a.connect("orphan") as source, b.connect("orphan") as mirror:
+        write_and_load(source, mirror, b"v")
+        source.must("Q.FEED", "UNSUBSCRIBE", source.must("Q.FEED", "SUBSCRIPTIONS")[0][0])
+        source.must("FLUSHDB")
+        wait_until(lambda: "lacks the subscription" in b.link("orphan")["error"], "the link fails")
+        equal(mirror.must("DBSIZE"), len(KEYS), "the keys")
+    b.quorate("link", "drop", "orphan")
+
+
 CASES = [
+    ("a mirror keeps its keys when the source lacks the subscription", lost_subscription),
     ("a link recovers from a huge backfill number", huge_backfill),
     ("a cache notices another client's backfill by its number", foreign_backfill),
     ("a cache serves no wrong key after accept-loss on either side", lost_log),
