@@ -52,6 +52,7 @@ void view_begin_again(struct view *v)
                        .ver = v->ver,
                        .seed = v->seed,
                        .old_rules = v->old_rules,
+                       .has_rules_3 = v->has_rules_3,
                        .stream_nodes = v->stream_nodes,
                        .recuts = v->recuts,
                        .ver_before = v->ver_before,

@@ -18,6 +18,7 @@ struct view {
     struct kv *kv;
     bool applying;                /* may write; else a reader, which leaves the store as it is */
     bool old_rules;               /* the entry has apply_ver 1: docs/formats/entry.md */
+    bool has_rules_3;             /* the entry has apply_ver 3; false in a read */
     u64 now_us;                   /* the entry's time, or a reader's */
     u64 ver;                      /* of what is changed */
     u64 seed;                     /* of all chance */

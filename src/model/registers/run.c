@@ -255,7 +255,7 @@ bool runner_run(struct runner *r, struct register_state *s, u64 now_us, const st
     }
     if (!r->keys) r->keys = scratch_new(2 * (size_t)REGISTER_BYTES_MAX, STEPS);
     scratch_name_value_limit(r->keys, "a register holds at most 1 MiB");
-    scratch_use_rules(r->keys, r->old_rules ? ENTRY_APPLY_VER : ENTRY_APPLY_VER_MAX);
+    scratch_use_rules(r->keys, r->old_rules ? ENTRY_APPLY_VER : ENTRY_APPLY_VER_2);
     str key = key_of(&words);
     r->now_us = now_us;
     put_in(r, s, key);

@@ -114,6 +114,7 @@ static void keep(const struct txn_participant *pt, const struct entry *e,
                              .seed = e->seed,
                              .flags = e->flags |
                                       (e->apply_ver < ENTRY_APPLY_VER_2 ? 0 : KV_PREPARED_RULES_2) |
+                                      (e->apply_ver < ENTRY_APPLY_VER_3 ? 0 : KV_PREPARED_RULES_3) |
                                       (p->flags & TXN_WHOLE ? KV_PREPARED_WHOLE : 0),
                              .anchor = p->anchor,
                              .anchor_key = p->anchor_key,

@@ -23,8 +23,9 @@ struct kv_lock {
     str key; /* the holder's */
 };
 
-/* Bits of kv_prepared.flags above those of the entry. */
+/* Bits of kv_prepared.flags that no PREPARE entry has. */
 enum kv_prepared_flags {
+    KV_PREPARED_RULES_3 = BIT(4), /* its PREPARE had apply_ver 3; KV_PREPARED_RULES_2 is set too */
     KV_PREPARED_WHOLE = BIT(6),   /* it locks every key; no other one is prepared beside it */
     KV_PREPARED_RULES_2 = BIT(7), /* its PREPARE had apply_ver 2, and so its commit has */
 };

@@ -10,7 +10,8 @@
  * the cluster's level to allow, so every replica applies an entry by the same rules. */
 #define ENTRY_APPLY_VER     1
 #define ENTRY_APPLY_VER_2   2 /* from level 3 on */
-#define ENTRY_APPLY_VER_MAX ENTRY_APPLY_VER_2
+#define ENTRY_APPLY_VER_3   3 /* from level 4 on */
+#define ENTRY_APPLY_VER_MAX ENTRY_APPLY_VER_3
 
 enum entry_op {
     ENTRY_COMMAND = 1,
@@ -94,7 +95,10 @@ void entry_set_flag(u8 *bytes, u8 flag, bool on); /* likewise */
 u8 entry_apply_ver(const u8 *bytes);
 void entry_set_apply_ver(u8 *bytes, u8 apply_ver);
 /* The newest apply rules that a log may ask for while the cluster works at this level. */
-static inline u8 entry_apply_ver_at(u32 level) { return level >= 3 ? ENTRY_APPLY_VER_2 : ENTRY_APPLY_VER; }
+static inline u8 entry_apply_ver_at(u32 level)
+{
+    return level >= 4 ? ENTRY_APPLY_VER_3 : level == 3 ? ENTRY_APPLY_VER_2 : ENTRY_APPLY_VER;
+}
 
 /* On its way to the leader `first_hlc` is an age: how long ago, by the one clock of its gateway, the request was first sent and
  * may have run. The leader turns it into a time of its log. */

@@ -67,7 +67,7 @@ TEST(newer, what_is_not_known_is_named)
     CHECK(names(o, entry_of(77, 2), "operation 77 of entries"));
     struct rcbuf *later = entry_of(ENTRY_COMMAND, 2);
     later->data[1] = ENTRY_APPLY_VER_MAX + 1;
-    CHECK(names(o, later, "rules 3 of applying entries"));
+    CHECK(names(o, later, "rules 4 of applying entries"));
     one_free(o);
 }
 

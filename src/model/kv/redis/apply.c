@@ -68,6 +68,7 @@ err kv_apply(struct machine *base, const struct entry *e, u64 ver, struct buf *o
     m->script_read = m->has_purged = false;
     view_begin_entry(&v, m->kv, e->hlc, ver, e->seed);
     v.old_rules = e->apply_ver < ENTRY_APPLY_VER_2;
+    v.has_rules_3 = e->apply_ver >= ENTRY_APPLY_VER_3;
     if (!v.old_rules) v.stream_nodes = stream_nodes_of(e->op, e->flags, e->seed);
     if (MUTANT(expiry_by_the_nodes_clock)) v.now_us = u64_max(v.now_us, m->reader_now_us);
     if (may_be_long(m, e)) {

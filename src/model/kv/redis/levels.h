@@ -5,7 +5,7 @@
  *   a new command      `.level = 3` in its row
  *   a new option       a row in `extensions` of levels.c, and kv_is_level_3_word() in its handler
  *   another arity      `.old_arity` in its row
- *   another result     `c->view->old_rules` in its handler */
+ *   another result     `c->view->old_rules` in its handler; from level 4, `has_rules_3` */
 #pragma once
 
 #include "model/kv/redis/command.h"

@@ -317,6 +317,7 @@ static err carry_out(void *context, const struct kv_prepared *p, u64 hlc)
     u64 steps_max = v->steps_max;
 
     v->old_rules = !(p->flags & KV_PREPARED_RULES_2);
+    v->has_rules_3 = p->flags & KV_PREPARED_RULES_3;
     v->now_us = p->now_us;
     v->seed = p->seed;
     v->stream_nodes = v->old_rules ? 0 : stream_nodes_of(ENTRY_PREPARE, p->flags, p->seed);
