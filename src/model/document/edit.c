@@ -159,3 +159,48 @@ err doc_merge(str target, str patch, struct doc_meter *m, struct buf *out)
     while (depth) mem_free(open[--depth].changes);
     return m->is_stopped ? ERR_TOO_BIG : OK;
 }
+
+static int by_match_offset(const void *a, const void *b)
+{
+    const struct doc_match *x = a, *y = b;
+
+    return (x->at > y->at) - (x->at < y->at);
+}
+
+/* The document is copied, and each match is merged in the copy once its last byte is there. */
+err doc_merge_matches(str document, struct doc_matches *matches, str patch, size_t bytes_max,
+                      struct doc_meter *m, struct buf *out)
+{
+    struct {
+        size_t end, out_at;
+    } open[DOC_DEPTH_MAX + 1];
+    struct buf merged = {0};
+    size_t copied = 0;
+    err e = OK;
+
+    if (matches->count > 1)
+        qsort(matches->at, matches->count, sizeof *matches->at, by_match_offset);
+    for (u32 next = 0, depth = 0;
+         (next < matches->count || depth) && !e && out->len <= bytes_max;) {
+        size_t begin = next < matches->count ? matches->at[next].at : document.len;
+        bool closes = depth && open[depth - 1].end <= begin;
+        size_t until = closes ? open[depth - 1].end : begin;
+        buf_append(out, document.at + copied, until - copied);
+        copied = until;
+        if (closes) {
+            size_t at = open[--depth].out_at;
+            buf_clear(&merged);
+            e = doc_merge(str_from(buf_bytes(out) + at, out->len - at), patch, m, &merged);
+            buf_truncate(out, at);
+            buf_append_str(out, buf_str(&merged));
+        } else {
+            assert(depth < ARRAY_LEN(open));
+            open[depth].end = begin + matches->at[next].len;
+            open[depth++].out_at = out->len;
+            while (next < matches->count && matches->at[next].at == begin) next++;
+        }
+    }
+    buf_append(out, document.at + copied, document.len - copied);
+    buf_done(&merged);
+    return e;
+}

@@ -28,3 +28,7 @@ void doc_edits_done(struct doc_edits *e);
 
 /* Appends `target` with a merge patch applied (RFC 7396). An empty target is an absent one. */
 MUST_USE err doc_merge(str target, str patch, struct doc_meter *m, struct buf *out);
+/* Appends `document` with the patch applied to each match, an inner match before an outer one. Sorts
+ * the matches. A result of more than `bytes_max` may be incomplete. */
+MUST_USE err doc_merge_matches(str document, struct doc_matches *matches, str patch,
+                               size_t bytes_max, struct doc_meter *m, struct buf *out);

@@ -32,6 +32,19 @@ static bool replace_matches(struct json_call *j, enum set_mode mode)
     return true;
 }
 
+static bool merge_matches(struct json_call *j)
+{
+    size_t bytes_max = kv_options(j->call->machine->kv)->value_bytes_max;
+
+    for (u32 i = 0; i < j->matches.count; i++)
+        if (!json_values_fit(j, j->matches.at[i].depth)) return false;
+    buf_clear(&j->scratch);
+    return json_ok(j, doc_spend(&j->meter, 64 * (u64)j->matches.count) ? OK : ERR_TOO_BIG) &&
+           json_ok(j, doc_merge_matches(j->row.value, &j->matches, buf_str(&j->values), bytes_max,
+                                        &j->meter, &j->scratch)) &&
+           json_store(j, buf_str(&j->scratch));
+}
+
 /* The path has no match. It can add a member to an object, but no parents of it. */
 static bool add_member(struct json_call *j, enum set_mode mode)
 {
@@ -74,6 +87,8 @@ static bool set(struct json_call *j, const str *args, enum set_mode mode, bool *
     if (!j->found) return json_refuse(j, "ERR new objects must be created at the root");
     if (!json_select(j)) return false;
     if (mode == (j->matches.count ? SET_IF_ABSENT : SET_IF_PRESENT)) return true;
+    if (mode == SET_MERGE && j->matches.count && j->call->view->has_rules_3)
+        return *is_set = merge_matches(j);
     if (!(j->matches.count ? replace_matches(j, mode) : add_member(j, mode))) return false;
     *is_set = j->edits.count > 0;
     return json_save(j, NULL);

@@ -143,7 +143,26 @@ TEST(json, dump_has_the_module_type_of_redisjson)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(json, set_replaces_values_and_adds_one_member),
+TEST(json, merge_changes_nested_matches_from_rules_3_on)
+{
+    const struct exchange set = {"JSON.SET k $ [{`r`:{`r`:{`r`:7},`s`:0}},{`r`:{}}]", "+OK"},
+                          merge = {"JSON.MERGE k $..['r','r'] {`h`:1,`s`:null}", "+OK"};
+    struct kv_fixture f;
+
+    CHECK_ALL(2, set, merge,
+              {"JSON.GET k", "$53 [{`r`:{`r`:{`r`:{`h`:1},`h`:1},`h`:1}},{`r`:{`h`:1}}] "},
+              {"JSON.MERGE k $..r {`r`:2}", "+OK"},
+              {"JSON.GET k", "$41 [{`r`:{`r`:2,`h`:1}},{`r`:{`h`:1,`r`:2}}] "});
+    fixture_init(&f);
+    f.apply_ver = ENTRY_APPLY_VER_2;
+    check(&f, set);
+    check(&f, merge);
+    check(&f, (struct exchange){"JSON.GET k $..h", "$5 [1,1] "});
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(json, merge_changes_nested_matches_from_rules_3_on),
+          RUN(json, set_replaces_values_and_adds_one_member),
           RUN(json, a_write_keeps_the_expiry_and_the_root_deletes_the_key),
           RUN(json, mset_sets_all_or_none), RUN(json, typed_commands_give_null_for_other_types),
           RUN(json, resp3_has_numbers_and_nested_types),
