@@ -2,6 +2,7 @@
 #include "model/kv/images.h"
 
 #include "base/mutant.h"
+#include "base/search.h"
 #include "model/kv/effects.h"
 #include "model/kv/hash.h"
 #include "model/kv/set.h"
@@ -496,16 +497,6 @@ void images_edit_stream(struct value *x, struct stream_id id, str fields)
     if (edit_of(x)) add_entry(&x->edit->added, id, fields);
 }
 
-void images_begin_save(struct value *x) { x->view->kv->images->saving = x->found ? x : NULL; }
-
-void images_end_save(struct value *x)
-{
-    x->view->kv->images->saving = NULL;
-    if (x->edit) images_edit_free(x->edit);
-    x->edit = NULL;
-    buf_clear(&x->journal);
-}
-
 /* ---- Replacements ---- */
 
 struct contents { /* of a whole value; a list has none */
@@ -561,7 +552,8 @@ static int compare_elements(const void *a, const void *b)
     return str_compare(*(const str *)a, *(const str *)b);
 }
 
-/* Adds the elements of `a` that `b` lacks, in their order. Returns their number. */
+/* Adds the elements of `a` that `b` lacks, in their order. Returns their number. Each element of `b`
+ * cancels only one of `a`. */
 static u64 subtract(const struct contents *a, const struct contents *b, struct texts *out)
 {
     u32 count = 0, cap = 0;
@@ -573,13 +565,20 @@ static u64 subtract(const struct contents *a, const struct contents *b, struct t
         sorted[count++] = next_element(&r, b->type);
     }
     qsort(sorted, count, sizeof *sorted, compare_elements);
+    u32 *cancelled = mem_zalloc((count + 1) * sizeof *cancelled); /* at the first of equal ones */
     for (struct reader r = reader_of(buf_str(&a->texts.kept)); reader_left(&r);) {
         str element = next_element(&r, a->type), text;
-        if (bsearch(&element, sorted, count, sizeof element, compare_elements)) continue;
+        u32 at;
+        LOWER_BOUND(at, count, str_compare(sorted[at], element) < 0);
+        if (at + cancelled[at] < count && str_equal(sorted[at + cancelled[at]], element)) {
+            cancelled[at]++;
+            continue;
+        }
         missing++;
         for (struct reader texts = reader_of(element); image_next_text(&texts, &text);)
             add_text(out, text);
     }
+    mem_free(cancelled);
     mem_free(sorted);
     return missing;
 }
@@ -669,6 +668,39 @@ void images_end_replace(struct view *v, struct image_replacement *r, str key, bo
     buf_done(&r->contents.texts.kept);
     buf_done(&r->befores);
     mem_free(r);
+}
+
+/* ---- Saves ---- */
+
+/* A command that names a member twice has added and removed a score that no reader could see. */
+static void drop_intermediate_scores(struct image_edit *edit)
+{
+    struct contents removed = {HEAD_TYPE_ZSET, .texts = edit->removed};
+    struct contents added = {HEAD_TYPE_ZSET, .texts = edit->added};
+
+    if (!edit->removed.bytes || !edit->added.bytes || is_full(&edit->removed) ||
+        is_full(&edit->added))
+        return;
+    edit->removed = edit->added = (struct texts){0};
+    (void)subtract(&removed, &added, &edit->removed);
+    (void)subtract(&added, &removed, &edit->added);
+    buf_done(&removed.texts.kept);
+    buf_done(&added.texts.kept);
+}
+
+void images_begin_save(struct value *x)
+{
+    x->view->kv->images->saving = x->found ? x : NULL;
+    if (x->edit && x->head.type == HEAD_TYPE_ZSET && x->view->has_rules_3)
+        drop_intermediate_scores(x->edit);
+}
+
+void images_end_save(struct value *x)
+{
+    x->view->kv->images->saving = NULL;
+    if (x->edit) images_edit_free(x->edit);
+    x->edit = NULL;
+    buf_clear(&x->journal);
 }
 
 /* ---- Backfills ---- */
