@@ -13,6 +13,7 @@
 #define RUNNING_MAX          64        /* of one keyspace */
 #define BACKGROUND_BYTES_MAX (4 * MIB) /* of the loads that no client waits for */
 #define LEASE_MARGIN         (2 * NANOS_SEC)
+#define EXACT_NUMBERS_LEVEL  4 /* from which a document may have numbers longer than a double */
 #define NOTHING_WAS_DONE     "; nothing was done"
 
 struct queue { /* of a keyspace */
@@ -66,7 +67,7 @@ static bool send_words(struct load *l, const str *words, size_t count)
     }
 }
 
-/* The canonical form rounds numbers, and a write of the hash would send them back so. This makes the
+/* The canonical form respells numbers, and a write of the hash would send them back so. This makes the
  * numbers among the members of a valid object strings. */
 static void quote_numbers(str object, struct buf *out)
 {
@@ -87,26 +88,30 @@ static void quote_numbers(str object, struct buf *out)
 }
 
 /* Why the body is no value of the origin's type. NULL: it is one, and is canonical now. */
-static const char *make_canonical(u8 type, size_t bytes_max, struct buf *body)
+static const char *make_canonical(const struct job *job, u8 type, struct buf *body)
 {
+    const struct core *map = job_map(job);
+    bool keeps_digits = map && core_cluster(map)->version >= EXACT_NUMBERS_LEVEL;
     struct doc_meter meter = {.limit = UINT64_MAX};
     struct doc_problem problem;
     struct buf canonical = {0};
     u32 depth;
 
     if (type == HEAD_TYPE_STRING || type == ORIGIN_TYPE_LINKED) return NULL;
-    err e = doc_parse(buf_str(body), &meter, &canonical, &depth, &problem);
+    err e = (keeps_digits ? doc_parse_exact : doc_parse)(buf_str(body), &meter, &canonical, &depth,
+                                                         &problem);
     if (!e && type == HEAD_TYPE_HASH) {
         struct buf quoted = {0};
         quote_numbers(buf_str(body), &quoted);
         buf_clear(&canonical);
-        e = doc_parse(buf_str(&quoted), &meter, &canonical, &depth, &problem);
+        e = doc_parse_exact(buf_str(&quoted), &meter, &canonical, &depth, &problem);
         buf_done(&quoted);
     }
     buf_done(body);
     *body = canonical;
     if (e) return "the body is not JSON";
-    if (body->len > bytes_max) return "the body is larger than --value-max";
+    if (body->len > job->door->config->value_bytes_max)
+        return "the body is larger than --value-max";
     if (type == HEAD_TYPE_HASH && doc_type_of(buf_str(body)) != DOC_OBJECT)
         return "the body is not a JSON object, which type=hash needs";
     return NULL;
@@ -118,9 +123,7 @@ static bool fill(struct load *l, const struct origin_definition *d, struct origi
     bool is_absent = call->status == 404 || call->status == 410;
     const char *error = is_absent ? NULL : call->error;
 
-    if (call->status == 200)
-        error = make_canonical(d->settings.type, l->job.door->config->value_bytes_max,
-                               &call->response);
+    if (call->status == 200) error = make_canonical(&l->job, d->settings.type, &call->response);
     str words[] = {STR("Q.ORIGIN"), STR("FILL"), l->key, str_of(l->token), STR("ABSENT"), STR("")};
     if (!is_absent) {
         words[4] = error ? STR("FAILED") : STR("FOUND");

@@ -45,6 +45,9 @@ struct doc_problem {
  * ERR_MALFORMED sets *problem. After an error `out` is as before. */
 MUST_USE err doc_parse(str text, struct doc_meter *m, struct buf *out, u32 *depth,
                        struct doc_problem *problem);
+/* The same, but a number keeps its digits if the way through a double would change its value. */
+MUST_USE err doc_parse_exact(str text, struct doc_meter *m, struct buf *out, u32 *depth,
+                             struct doc_problem *problem);
 
 /* Takes a string in `quote` characters from the start of *text, and appends its canonical form
  * without quotes. Returns the problem, or NULL. */
@@ -99,8 +102,8 @@ MUST_USE err doc_print(str value, const struct doc_layout *layout, size_t bytes_
 
 /* Takes a JSON number from the start of *text, and appends its canonical form. An integer that
  * fits into i64 or u64 keeps its digits. Any other number becomes the shortest text of the nearest
- * double, with a '.' or an exponent. Returns the problem, or NULL. */
-const char *doc_parse_number(str *text, struct buf *out);
+ * double, with a '.' or an exponent. `is_exact`: see doc_parse_exact. Returns the problem, or NULL. */
+const char *doc_parse_number(str *text, bool is_exact, struct buf *out);
 void doc_put_float(double finite, struct buf *out);
 double doc_to_double(str number);
 int doc_compare_numbers(str a, str b); /* exact between integers */

@@ -155,7 +155,23 @@ TEST(document, a_layout_leaves_strings_and_empty_containers_alone)
     buf_done(&out);
 }
 
-TEST_MAIN(RUN(document, numbers_have_one_spelling),
+TEST(parse, exact_keeps_only_the_numbers_that_a_double_would_change)
+{
+    const str text = STR("[1.123456789012345678,-123456789012345678901234,1E-999,0e5,15e-1,"
+                         "100000000000000000000000,0.30000000000000004,1.50000000000000000000]");
+    struct doc_meter unlimited = {.limit = UINT64_MAX};
+    struct doc_problem problem;
+    struct buf exact = {0};
+    u32 depth;
+
+    CHECK_OK(doc_parse_exact(text, &unlimited, &exact, &depth, &problem));
+    CHECK(str_equal(buf_str(&exact), STR("[1.123456789012345678,-123456789012345678901234,1e-999,"
+                                         "0.0,1.5,1e23,0.30000000000000004,1.5]")));
+    buf_done(&exact);
+}
+
+TEST_MAIN(RUN(parse, exact_keeps_only_the_numbers_that_a_double_would_change),
+          RUN(document, numbers_have_one_spelling),
           RUN(document, strings_and_containers_have_one_spelling),
           RUN(document, nesting_is_limited),
           RUN(document, integers_stay_exact_and_overflow_is_refused),

@@ -176,7 +176,33 @@ static bool to_short_decimal(str mantissa, struct decimal *d)
     return true;
 }
 
-const char *doc_parse_number(str *text, struct buf *out)
+/* From the first to the last digit of the mantissa that is not 0. */
+static str significant_digits(str number)
+{
+    str digits = {number.at, 0};
+
+    for (size_t i = 0; i < number.len && (number.at[i] | 0x20) != 'e'; i++) {
+        if (number.at[i] < '1') continue;
+        if (!digits.len) digits.at = number.at + i;
+        digits.len = (size_t)(number.at + i + 1 - digits.at);
+    }
+    return digits;
+}
+
+static bool is_rounded(str number, str nearest)
+{
+    str a = significant_digits(number), b = significant_digits(nearest);
+    size_t i = 0, j = 0;
+
+    for (; i < a.len && j < b.len; i++, j++) {
+        i += a.at[i] == '.';
+        j += b.at[j] == '.';
+        if (a.at[i] != b.at[j]) return true;
+    }
+    return i < a.len || j < b.len;
+}
+
+const char *doc_parse_number(str *text, bool is_exact, struct buf *out)
 {
     size_t mantissa_end = 0;
     str number = str_from(text->at, measure(*text, &mantissa_end));
@@ -191,7 +217,13 @@ const char *doc_parse_number(str *text, struct buf *out)
     } else {
         double value = doc_to_double(number);
         if (!isfinite(value)) return "number out of range";
+        size_t at = out->len;
         doc_put_float(value, out);
+        if (is_exact && is_rounded(number, str_from(buf_bytes(out) + at, out->len - at))) {
+            buf_truncate(out, at);
+            buf_append_str(out, number);
+            if (mantissa_end < number.len) buf_bytes(out)[at + mantissa_end] = 'e';
+        }
     }
     *text = str_from(text->at + number.len, text->len - number.len);
     return NULL;

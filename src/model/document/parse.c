@@ -27,6 +27,7 @@ struct parser {
     u32 depth, depth_max;
     struct member *members; /* of all open objects */
     u32 member_count, member_cap;
+    bool is_exact;
     const char *problem;
 };
 
@@ -263,7 +264,7 @@ static void take_scalar(struct parser *p)
     size_t at = p->out->len;
 
     if (p->text.len && doc_is_number(p->text)) {
-        p->problem = doc_parse_number(&p->text, p->out);
+        p->problem = doc_parse_number(&p->text, p->is_exact, p->out);
         if (p->out->len - at > 15) (void)doc_spend(p->meter, FLOAT_COST);
         return;
     }
@@ -308,8 +309,8 @@ static bool reach_next_value(struct parser *p)
     return false;
 }
 
-err doc_parse(str text, struct doc_meter *m, struct buf *out, u32 *depth,
-              struct doc_problem *problem)
+static err parse(str text, bool is_exact, struct doc_meter *m, struct buf *out, u32 *depth,
+                 struct doc_problem *problem)
 {
     struct parser p; /* `open` is filled as it is used */
     size_t before = out->len, left = text.len;
@@ -318,6 +319,7 @@ err doc_parse(str text, struct doc_meter *m, struct buf *out, u32 *depth,
     p.text = text.len ? text : STR("");
     p.out = out;
     p.meter = m;
+    p.is_exact = is_exact;
     p.depth = p.depth_max = p.member_count = p.member_cap = 0;
     p.members = NULL;
     p.problem = NULL;
@@ -336,4 +338,16 @@ err doc_parse(str text, struct doc_meter *m, struct buf *out, u32 *depth,
     buf_truncate(out, before);
     *problem = (struct doc_problem){p.problem, text.len - p.text.len};
     return m->is_stopped ? ERR_TOO_BIG : ERR_MALFORMED;
+}
+
+err doc_parse(str text, struct doc_meter *m, struct buf *out, u32 *depth,
+              struct doc_problem *problem)
+{
+    return parse(text, false, m, out, depth, problem);
+}
+
+err doc_parse_exact(str text, struct doc_meter *m, struct buf *out, u32 *depth,
+                    struct doc_problem *problem)
+{
+    return parse(text, true, m, out, depth, problem);
 }

@@ -15,7 +15,7 @@ static bool is_canonical_json(str text)
     struct doc_problem problem;
     struct buf canonical = {0};
     u32 depth;
-    bool is_equal = !doc_parse(text, &meter, &canonical, &depth, &problem) &&
+    bool is_equal = !doc_parse_exact(text, &meter, &canonical, &depth, &problem) &&
                     str_equal(buf_str(&canonical), text);
 
     buf_done(&canonical);

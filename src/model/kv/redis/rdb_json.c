@@ -33,6 +33,22 @@ void rdb_put_json(struct buf *out, str document)
     rdb_put_len(out, PART_END);
 }
 
+bool rdb_json_needs_restore(str document, struct buf *out)
+{
+    struct doc_meter meter = {.limit = UINT64_MAX};
+    struct doc_problem problem;
+    u32 depth;
+
+    buf_clear(out);
+    if (doc_parse(document, &meter, out, &depth, &problem) || str_equal(buf_str(out), document))
+        return false;
+    buf_clear(out);
+    buf_append_u8(out, RDB_MODULE);
+    rdb_put_json(out, document);
+    rdb_put_footer(out, RDB_MODULE);
+    return true;
+}
+
 struct reading {
     struct doc_meter meter;
     struct rdb_value *value;
@@ -61,7 +77,8 @@ err rdb_json_each(struct rdb_value *v)
         return ERR_MALFORMED;
     if (rdb_read_len(&v->r) != PART_END || v->r.bad) return ERR_MALFORMED;
     buf_clear(canonical);
-    e = doc_parse(text, &reading.meter, canonical, &depth, &problem);
+    e = (v->keeps_digits ? doc_parse_exact : doc_parse)(text, &reading.meter, canonical, &depth,
+                                                        &problem);
     text = buf_str(canonical);
     return e ? e : v->each(v->context, &text, 1);
 }

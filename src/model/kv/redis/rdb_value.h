@@ -17,6 +17,7 @@ struct rdb_value {
     type_element_fn each;                    /* its error ends the walk */
     err (*charge)(void *context, u64 steps); /* of work; NULL: it may take what it takes */
     void *context;
+    bool keeps_digits;                 /* of a document: doc_parse_exact */
     struct buf room[TYPE_TEXTS_MAX];   /* strings that are not in the input as they are */
     struct buf fields, names, pending; /* of a stream: rdb_stream.c */
 };

@@ -189,6 +189,7 @@ static void restore(struct kv_call *c, const struct restore_options *o, const st
         .each = add_element,
         .charge = charge,
         .context = &r,
+        .keeps_digits = c->view->has_rules_3,
     };
     struct image_replacement *replacement = old && c->machine->kv->images
                                                 ? images_begin_replace(c->view, c->db, c->argv[1],

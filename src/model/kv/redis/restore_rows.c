@@ -1,5 +1,6 @@
 #include "model/kv/redis/restore_rows.h"
 
+#include "model/kv/redis/rdb_json.h"
 #include "model/kv/redis/restore_streams.h"
 
 #include <stdio.h>
@@ -113,10 +114,16 @@ static bool restore_string(struct restore_rows *r, const struct backup_row *row)
 
 static bool restore_document(struct restore_rows *r, const struct backup_row *row)
 {
-    const str words[] = {STR("JSON.SET"), row->key, STR("$"), row->value};
+    struct buf payload = {0};
+    bool needs_restore = rdb_json_needs_restore(row->value, &payload);
+    const str set[] = {STR("JSON.SET"), row->key, STR("$"), row->value};
+    const str restore[] = {STR("RESTORE"), row->key, STR("0"), buf_str(&payload), STR("REPLACE")};
 
     if (row->expire_us) restore_end_key_at(r, row->key, row->expire_us);
-    return restore_send_words(r->sink, r->db, words, ARRAY_LEN(words));
+    bool ok = needs_restore ? restore_send_words(r->sink, r->db, restore, ARRAY_LEN(restore))
+                            : restore_send_words(r->sink, r->db, set, ARRAY_LEN(set));
+    buf_done(&payload);
+    return ok;
 }
 
 /* ---- Collections ---- */
