@@ -60,7 +60,7 @@ static void mark_lost_cursor(struct machine *m, str token, const struct consumer
     buf_done(&state);
 }
 
-static void clamp_consumer(struct machine *m, const struct core_definition *entry,
+static void recover_cursor(struct machine *m, const struct core_definition *entry,
                            const struct consumer_recovery *r)
 {
     struct clamp clamp = {.recovery = r, .has_owner = entry->owner.len};
@@ -75,12 +75,12 @@ static void clamp_consumer(struct machine *m, const struct core_definition *entr
     buf_done(&token);
 }
 
-void consumers_clamp_offsets(struct machine *m, u32 keyspace, const struct consumer_recovery *r)
+void consumers_recover_cursors(struct machine *m, u32 keyspace, const struct consumer_recovery *r)
 {
     u32 count;
     const struct core_definition *const *all = core_definitions(r->map, keyspace, &count);
 
     for (u32 i = 0; i < count; i++)
         if (all[i]->kind == CORE_CONSUMER || all[i]->kind == CORE_VIEW)
-            clamp_consumer(m, all[i], r);
+            recover_cursor(m, all[i], r);
 }

@@ -13,4 +13,4 @@ struct consumer_recovery {
 
 /* New records reuse the lost offsets of a topic, and no consumer may skip those records, or
  * silently repeat older records. `m` is a stopped replica of the Redis keyspace. */
-void consumers_clamp_offsets(struct machine *m, u32 keyspace, const struct consumer_recovery *r);
+void consumers_recover_cursors(struct machine *m, u32 keyspace, const struct consumer_recovery *r);

@@ -48,7 +48,7 @@ static void recover_state(const struct recovery_plan *plan, struct part *p, u32 
     case REPLICA_CORE: core_write_rows(plan->map, part_store(p)); break;
     case REPLICA_REDIS:
         kv_end_view_subscriptions(m);
-        consumers_clamp_offsets(
+        consumers_recover_cursors(
             m, keyspace,
             &(struct consumer_recovery){plan->map, plan, plan_topic_end, has_lost_rows});
         break;
