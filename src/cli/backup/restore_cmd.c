@@ -54,8 +54,9 @@ static int restore_snapshot(struct restore *r)
     struct restore_task t = restore_task_of(r, keyspace_item(&r->manifest, 0, str_of(keyspace)));
     progress_begin(&r->progress, "restore", r->totals.bytes);
     bool is_renamed = !json_get(&r->manifest, t.source.k, "number");
-    bool leaves_residency = backup_flags(call)->one_node &&
-                            json_get(&r->manifest, t.source.k, "residency");
+    bool may_ignore_placement = backup_flags(call)->one_node ||
+                                (call->accept_risk && restore_item_name(call));
+    bool leaves_residency = may_ignore_placement && json_get(&r->manifest, t.source.k, "residency");
     bool needs_record = as || (is_renamed && leaves_residency);
     bool ok = restore_cluster_read(call, &r->cluster) &&
               (!needs_record || restore_can_track_copy(r)) &&

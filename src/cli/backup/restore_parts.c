@@ -302,11 +302,12 @@ static bool read_cluster(struct restore *r)
 bool restore_can_track_copy(struct restore *r)
 {
     if (restore_item_name(r->call))
-        return restore_fail(r, "the cluster must record the copy, so --as restores only a whole "
-                               "keyspace: omit --key and --object");
+        return restore_fail(r, "the cluster must record the copy, so only a whole keyspace "
+                               "can get another name: omit --key and --object");
     if (r->cluster.has_hidden && r->cluster.may_inherit) return true;
-    return restore_fail(r, "the cluster must record the copy: --as needs format level 4, and "
-                           "+admin.write for all keyspaces");
+    return restore_fail(r,
+                        "the cluster must record the copy: another name needs format level 4, and "
+                        "+admin.write for all keyspaces");
 }
 
 bool restore_parts(struct restore *r)

@@ -142,9 +142,9 @@ def untracked_snapshot(directory):
                 "ks create copy model=etcd replicas=1")
         site.etcdctl("put", "k", "resident")
         site.etcdctl("snapshot", "save", f"{directory}/snapshot")
-        for target in ["copy"], ["--as", "copy"]:
+        for target in ["copy"], ["copy", "--one-node"], ["--as", "copy"]:
             done = run_limited([site.binary, "restore", f"{directory}/snapshot", *target, "--key",
-                                "k", "--one-node", "--accept-risk", "--node",
+                                "k", "--accept-risk", "--node",
                                 f"127.0.0.1:{site.node(1).admin_port}"])
             says(done.stderr, "must record the copy")
 
