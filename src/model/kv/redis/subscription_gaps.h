@@ -1,25 +1,28 @@
-/* Gaps of a subscription. A reader has a gap if any partition has freed a change after the reader's
- * position. The acknowledged position cannot show that, because each partition begins a subscription
- * at a position of its own. So each partition remembers the last change that it has freed: in memory,
- * and from level 4 on also in a row. */
+/* Detects that a subscription's reader has missed changes.
+ *
+ * A reader has a gap if any partition has deleted a change after the reader's position. The
+ * acknowledged position cannot show a gap, because a subscription starts at a different position in
+ * each partition. So each partition records the last change that it has deleted: in memory, and from
+ * format level 4 on also in a row. */
 #pragma once
 
 #include "model/kv/redis/subscriptions.h"
 
 #define KV_FETCH_HAS_GAP "TOOLATE changes after this position were acknowledged already"
 
-bool subscription_is_builtin(str name); /* its reader is a link or a consumer */
+bool subscription_is_builtin(str name); /* the reader is a link or a consumer */
 
 /* ---- In a partition ---- */
 
-/* Both come before subscription_acknowledge. */
+/* Call these functions before subscription_acknowledge. */
 void gaps_note_acknowledgement(const struct kv_call *c, struct feed_subscription *s,
                                struct change_place upto);
 void gaps_note_restart(const struct kv_call *c, struct feed_subscription *s,
                        struct change_place upto);
 
-struct change_place gaps_stored(const struct feed_subscription *s);      /* zero: no row */
-void gaps_store(struct feed_subscription *s, struct change_place freed); /* only raises the row */
+struct change_place gaps_stored(const struct feed_subscription *s); /* zero: no row */
+void gaps_store(struct feed_subscription *s,
+                struct change_place freed); /* never lowers the position */
 
 /* The trailer follows the partition's reply to a fetch. Frontends of earlier releases ignore it. */
 void gaps_put_trailer(const struct feed_subscription *s, const struct kv *kv,
@@ -27,7 +30,7 @@ void gaps_put_trailer(const struct feed_subscription *s, const struct kv *kv,
 
 /* ---- In the frontend ---- */
 
-struct gap_tally { /* of the replies to one fetch; it begins as fetch_request.expected */
+struct gap_tally { /* of the replies to one fetch; the initial value is fetch_request.expected */
     u32 replies, behind, missed;
     i64 backfill;
     bool has_backfill, backfills_differ;
