@@ -27,7 +27,8 @@ bool ring_has_causes(const struct ring *r, const struct dots *own, const struct 
 enum ring_gaps ring_gaps_of(const struct ring_call *c)
 {
     if (c->argc < 3) return RING_GAPS;
-    if (salvage_has_range(c->ring->lacks)) return RING_GAPS_OWED; /* a replay must drop no news */
+    if (salvage_awaits_resync(c->ring->lacks))
+        return RING_GAPS_OWED; /* a replay must drop no news */
     return str_equal(c->argv[2], STR("closed")) ? RING_NO_GAPS : RING_GAPS_OWED;
 }
 

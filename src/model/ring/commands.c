@@ -2,6 +2,7 @@
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/growth.h"
 #include "model/kv/redis/refusals.h"
+#include "model/ring/replay.h"
 #include "model/ring/ring_internal.h"
 #include "model/ring/salvage.h"
 #include "replica/machine/salvage.h"
@@ -165,11 +166,11 @@ static void refuse_malformed(struct ring_call *c, size_t from)
     buf_append_text(c->w.out, RING_MALFORMED_REPLY);
 }
 
-/* See salvage.h. A command that is replayed without its rows would give its dots another meaning, and
+/* See salvage.h. A command that runs with a shrunken clock would reuse dots, and
  * changes that are sent without the stable dots would not replace older values. */
 static bool waits_for_resync(const struct ring_call *c, const struct row *row)
 {
-    if (LIKELY(!salvage_has_range(c->ring->lacks))) return false;
+    if (LIKELY(!salvage_awaits_resync(c->ring->lacks))) return false;
     if (row->run == ring_pull || row->run == ring_since || row->run == ring_rows)
         return ring_salvage_awaits_rows(&c->ring->base);
     return c->may_write && row->run != ring_merge && row->run != ring_fill &&
@@ -189,7 +190,8 @@ void ring_run(struct ring_call *c, bool writes)
         c->failed = ERR_INVALID;
         return;
     }
-    if (row && waits_for_resync(c, row)) {
+    bool is_replayed = writes && salvage_awaits_replay(c->ring->lacks);
+    if (row && ((is_replayed && !ring_replay_admits(c)) || waits_for_resync(c, row))) {
         if (!is_of_ring(row->name)) store_count_skipped_write(c->ring->store);
         resp_error(&c->w, "TRYAGAIN this replica has lost rows, and is not resynced yet");
         return;

@@ -45,11 +45,13 @@ bool fill_knows(const struct ring *r, str row, struct dots *out)
     const struct fill *f = &r->fill;
     bool is_filled = f->is_open && str_compare(row, buf_str(&f->to)) < 0 &&
                      !MUTANT(ring_late_write_after_fill);
-    bool is_salvaged = r->lacks && !salvage_may_lack(r->lacks, row);
+    bool is_salvaged = salvage_awaits_resync(r->lacks) && !salvage_may_lack(r->lacks, row);
+    bool is_lost = salvage_awaits_replay(r->lacks) && salvage_may_lack(r->lacks, row);
 
-    if (!is_filled && !is_salvaged) return false;
+    if (!is_filled && !is_salvaged && !is_lost) return false;
     dots_copy(out, &r->clock);
     if (is_filled) dots_join(out, &f->clock);
+    if (is_lost) dots_remove(out, &r->stable); /* a logged change restores the whole row */
     if (is_salvaged) dots_join(out, &r->stable);
     return true;
 }

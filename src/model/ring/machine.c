@@ -193,6 +193,7 @@ static err accept_loss(struct ring *r)
 {
     struct ring_call c = {.ring = r};
 
+    if (salvage_awaits_replay(r->lacks)) return OK; /* the entry is about an earlier loss */
     ring_salvage_end(&c);
     r->lacks = 0;
     return c.failed;
@@ -360,6 +361,8 @@ static const struct machine_ops ring_ops = {
     .reads.saw = saw,
     .reads.versions = versions,
     .loss.recount = ring_salvage_begin,
+    .loss.awaits_replay = ring_salvage_awaits_replay,
+    .loss.end_replay = ring_salvage_end_replay,
     .loss.lost = lost,
     .ahead_us = ahead_us,
     .bytes = bytes,

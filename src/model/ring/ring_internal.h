@@ -81,6 +81,9 @@ struct ring {
         u64 *by_place; /* NULL: nothing was written since this process began */
         u64 saw;       /* of what the latest read saw */
     } latest;
+    struct ring_replay { /* replay.h; not stored */
+        bool is_only_replica, renumbers;
+    } replay;
     struct lens *lens;
     struct ring_cleared *cleared; /* cleared.c; NULL: no large key has gone */
     struct ring_totals *totals;   /* totals.c; NULL: no large key was read */

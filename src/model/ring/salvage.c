@@ -93,21 +93,44 @@ static void shrink_clock(struct ring *r, const struct index_scan *index)
     fill_done(&r->fill);
 }
 
-err ring_salvage_begin(struct machine *m)
+static err recount(struct ring *r, bool has_lost)
 {
-    struct ring *r = ring_of(m);
     struct ring_call c = {.ring = r};
-    u64 first, last;
 
-    if (!store_lost_rows(r->store)) return OK;
-    bool has_lost = store_lost_keys(r->store, r->options.keyspace_first, &first, &last);
-    if (has_lost) r->lacks = salvage_widen(r->lacks, first, last);
     recount_rows(&c);
     struct index_scan index = recount_index(&c);
     if (has_lost) shrink_clock(r, &index);
     dots_done(&index.all);
     dots_done(&index.in_lost_range);
     return c.failed;
+}
+
+err ring_salvage_begin(struct machine *m)
+{
+    struct ring *r = ring_of(m);
+    bool took_commands = !salvage_has_range(r->lacks);
+    u64 first, last;
+
+    if (!store_lost_rows(r->store)) return OK;
+    bool has_lost = store_lost_keys(r->store, r->options.keyspace_first, &first, &last);
+    if (has_lost) r->lacks = salvage_widen(r->lacks, first, last);
+    if (has_lost && took_commands) r->lacks &= ~SALVAGE_REPLAYED;
+    return salvage_awaits_replay(r->lacks) ? OK : recount(r, has_lost);
+}
+
+bool ring_salvage_awaits_replay(const struct machine *m)
+{
+    return salvage_awaits_replay(ring_of(m)->lacks);
+}
+
+err ring_salvage_end_replay(struct machine *m)
+{
+    struct ring *r = ring_of(m);
+
+    if (!salvage_awaits_replay(r->lacks)) return OK;
+    r->lacks |= SALVAGE_REPLAYED;
+    r->replay.renumbers = false;
+    return recount(r, true);
 }
 
 bool ring_salvage_awaits_rows(const struct machine *m)

@@ -17,6 +17,9 @@ struct machine;
 struct ring_call;
 
 MUST_USE err ring_salvage_begin(struct machine *m); /* loss.recount */
+/* The clock shrinks only after the replay of the log (replay.h). */
+bool ring_salvage_awaits_replay(const struct machine *m);
+MUST_USE err ring_salvage_end_replay(struct machine *m);
 bool ring_salvage_awaits_rows(const struct machine *m);
 /* Rows that have not come back by now are given up. */
 void ring_salvage_end(struct ring_call *c);

@@ -5,8 +5,8 @@
 
 #define COUNTER_MAX ((u64)1 << 62) /* floors are twice as far, and others may follow */
 
-/* A salvaged replica replays its log without its own commands. */
-static bool knows_own_dots(const struct ring *r) { return !salvage_has_range(r->lacks); }
+/* A salvaged replica may have skipped its own commands. */
+static bool knows_own_dots(const struct ring *r) { return !salvage_awaits_resync(r->lacks); }
 
 bool ring_are_dots(const struct ring *r, const struct dots *dots)
 {

@@ -48,6 +48,10 @@ struct machine_read_hooks {
 struct machine_loss_hooks {
     /* Some rows are lost: recomputes the state's totals from the remaining rows. */
     err (*recount)(struct machine *m);
+    /* After `recount`, perhaps of an earlier start: the replica must apply its whole log at boot, and
+     * then call `end_replay`. NULL: never. */
+    bool (*awaits_replay)(const struct machine *m);
+    err (*end_replay)(struct machine *m);
     /* This replica has lost acknowledged writes that others have. `life` is new each time. A machine
      * whose replicas have a log each needs this hook. */
     void (*lost)(struct machine *m, u64 life);

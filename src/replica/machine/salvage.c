@@ -18,7 +18,9 @@ u64 salvage_widen(u64 lacks, u64 first, u64 last)
         first = u64_min(first, first_of(lacks));
         last = u64_max(last, last_of(lacks));
     }
-    return first << 40 | last << 16 | ((lacks + 4) & 0xfffc) | 2;
+    u64 losses = u64_max((lacks + 4) & 0xfffc, 4); /* the word must not be 0 */
+    return first << 40 | last << 16 | losses |
+           (salvage_awaits_replay(lacks) ? 0 : SALVAGE_REPLAYED);
 }
 
 bool salvage_may_lack(u64 lacks, str row)

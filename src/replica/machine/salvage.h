@@ -17,6 +17,19 @@
 /* An odd word means that anything may be lost. */
 static inline bool salvage_has_range(u64 lacks) { return lacks && !(lacks & 1); }
 
+/* Set in a word with a range, unless the replica has yet to replay its log (loss.awaits_replay). */
+#define SALVAGE_REPLAYED ((u64)2)
+
+static inline bool salvage_awaits_replay(u64 lacks)
+{
+    return salvage_has_range(lacks) && !(lacks & SALVAGE_REPLAYED);
+}
+
+static inline bool salvage_awaits_resync(u64 lacks)
+{
+    return salvage_has_range(lacks) && lacks & SALVAGE_REPLAYED;
+}
+
 /* A new word, whose range covers both the old range and these positions. */
 u64 salvage_widen(u64 lacks, u64 first, u64 last);
 bool salvage_may_lack(u64 lacks, str row);

@@ -1,12 +1,15 @@
-/* The start of a Raft replica that continues although its store has gaps (storage/store/gaps.h).
+/* The start of a replica that continues although it has lost rows.
  *
- * An entry that reads a gap may compute another result than at first, and any later entry may depend
- * on that result. So the replay ends before the first such entry, and the rest of the log is skipped.
- * A machine hides such a read if the entry can harm only keys that are lost anyway.
+ * The store of a Raft replica lists the lost ranges as gaps (storage/store/gaps.h). An entry that reads
+ * a gap may give a different result in the replay, and any later entry may depend on that result. So
+ * the replica skips the first such entry and the rest of the log. A state machine does not report the
+ * read if the entry changes only lost keys.
  *
- * The machine repairs its state afterwards, because the repair also changes what entries read. A
- * machine with sharding has independent keys, and repairs before the replay too: each incomplete key
- * becomes a gap. Each step is one checkpoint, so an interrupted start continues. */
+ * The state machine repairs its state after the replay, because the repair changes what entries read.
+ * A machine with sharding has independent keys, so that machine also repairs before the replay: each
+ * incomplete key becomes a gap. Each step ends with a checkpoint, so an interrupted start continues.
+ *
+ * A leaderless replica has no gaps. Its state machine decides which entries to skip. */
 #include "replica/part/part_internal.h"
 #include "storage/store/gaps.h"
 
@@ -94,19 +97,33 @@ static err repair(struct part *p)
 
 static void log_skipped(const struct part *p)
 {
-    char line[160];
+    char line[200];
 
     (void)snprintf(line, sizeof line,
                    "the writes in %" PRIu64 " log entries are lost, because they may depend on "
-                   "unreadable rows part=%" PRIu64,
-                   p->loss.skipped_entries, p->options.id);
+                   "unreadable rows%s part=%" PRIu64,
+                   p->loss.skipped_entries,
+                   p->options.has_siblings ? ", unless another replica has them" : "",
+                   p->options.id);
     p->host.log(p->host.context, LOG_ERROR, line);
+}
+
+static err replay_leaderless(struct part *p)
+{
+    u64 end = UINT64_MAX;
+    err e = replay(p, &end);
+
+    if (!e && p->loss.skipped_entries) log_skipped(p);
+    if (!e) e = p->machine->ops->loss.end_replay(p->machine);
+    return e ? e : save(p);
 }
 
 err lost_rows_boot(struct part *p)
 {
     u64 end = UINT64_MAX;
 
+    if (p->machine->ops->loss.awaits_replay && p->machine->ops->loss.awaits_replay(p->machine))
+        return replay_leaderless(p);
     if (LIKELY(!p->loss.is_damaged) && !merges_damaged_neighbour(p))
         return store_has_gaps(p->store) ? store_clear_gaps(p->store) : OK; /* an empty replica */
     p->loss.is_damaged = true;

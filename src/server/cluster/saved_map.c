@@ -14,6 +14,7 @@
 #include "model/core/hidden.h"
 #include "security/crypt/keys.h"
 #include "server/cluster/cluster_internal.h"
+#include "server/self/directory.h"
 
 #define FILE_NAME  "map"
 #define FORMAT     1
@@ -117,6 +118,8 @@ void saved_map_open(struct cluster *c)
     }
     buf_done(&bytes);
 }
+
+bool saved_map_exists(const struct self *self) { return directory_has(self->env, FILE_NAME); }
 
 struct core *saved_map_read(const struct self *self)
 {

@@ -12,5 +12,6 @@ struct self;
 u32 saved_map_level(const struct self *self);
 /* Would a restart make a replica of this node forget a fence (fence.h)? */
 bool saved_map_lacks_fence(struct cluster *c);
+bool saved_map_exists(const struct self *self);
 struct core *saved_map_read(const struct self *self); /* NULL: there is no readable file */
 MUST_USE err saved_map_write(const struct self *self, const struct core *map);

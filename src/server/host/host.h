@@ -16,6 +16,12 @@ struct core_keyspace;
 typedef void (*host_configure_fn)(struct machine *m, const struct core *map,
                                   const struct core_keyspace *k);
 
+enum loss_remedy {
+    LOSS_ANY_REMEDY,
+    LOSS_NEEDS_RECOVERY, /* `accept-loss` may leave a copy of the data wrong */
+    LOSS_OF_ALL_MAPS,    /* `quorate recover` cannot run */
+};
+
 struct replica_host {
     struct self *self;
     struct support *support;
@@ -27,8 +33,8 @@ struct replica_host {
     struct replicas replicas;                      /* the catalog */
     parts_machine_fn machines[REPLICA_MACHINES];   /* who makes them, by enum replica_machine */
     host_configure_fn configure[REPLICA_MACHINES]; /* NULL: it has none */
-    /* Would `accept-loss` leave a copy of the partition's data wrong? NULL: no. Blocks. */
-    bool (*needs_recovery)(const struct self *self, u64 part);
+    /* For the partitions (u64 each) whose lost rows no other node has. NULL: any remedy. Blocks. */
+    enum loss_remedy (*loss_remedy)(const struct self *self, str parts);
 
     /* As this start found it. */
     bool accepts_loss; /* an operator goes on with what is left: server/self/directory.h */

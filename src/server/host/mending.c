@@ -31,6 +31,7 @@ struct mending {
     struct owner *owners;
     u32 count, cap;
     u32 level;
+    enum loss_remedy remedy;
     u32 alone;             /* owners whose lost rows no other node has */
     bool erases_last_copy; /* perhaps, of readable rows */
 };
@@ -185,6 +186,18 @@ static u32 judge(struct mending *m)
     return alone;
 }
 
+static enum loss_remedy find_remedy(const struct mending *m)
+{
+    struct buf parts = {0};
+
+    if (!m->alone || !m->host->loss_remedy) return LOSS_ANY_REMEDY;
+    for (u32 i = 0; i < m->count; i++)
+        if (m->owners[i].is_alone) buf_append_u64(&parts, m->owners[i].part);
+    enum loss_remedy remedy = m->host->loss_remedy(m->host->self, buf_str(&parts));
+    buf_done(&parts);
+    return remedy;
+}
+
 /* A replica that has lost its checkpoint knows only the group's founders as members. */
 static bool can_begin_empty(const struct replica_row *row)
 {
@@ -199,13 +212,11 @@ static bool may_go_on(const struct mending *m)
 {
     bool is_core_lost = false, has_unknown = false;
 
+    if (m->remedy == LOSS_NEEDS_RECOVERY) return false;
     for (u32 i = 0; i < m->count; i++) {
         const struct owner *o = &m->owners[i];
         if (o->is_alone && !o->keeps &&
             !can_begin_empty(replicas_find(&m->host->replicas, o->part)))
-            return false;
-        if (o->is_alone && m->host->needs_recovery &&
-            m->host->needs_recovery(m->host->self, o->part))
             return false;
         bool is_founders = o->part == PART_DEFAULT && o->replica == m->host->self->config.self;
         if (o->part == PART_CORE)
@@ -240,8 +251,12 @@ static void refuse(const struct mending *m, char *problem, size_t size)
     buf_append_text(&b, "the store is damaged, and no other node has the lost data of ");
     tell_lost(m, &b);
     buf_printf(&b, REMEDY_ONLY_STORE_DAMAGED, k->ops->loss(m->host->kvs)->what);
-    buf_append_text(&b,
-                    may_go_on(m) ? REMEDY_ONLY_STORE_READABLE : REMEDY_ONLY_COPY_NEEDS_RECOVERY);
+    if (m->remedy == LOSS_OF_ALL_MAPS)
+        buf_printf(&b, "%s%s", REMEDY_ALL_MAPS_LOST,
+                   may_go_on(m) ? REMEDY_ALL_MAPS_LOST_ACCEPT : "");
+    else
+        buf_append_text(&b, may_go_on(m) ? REMEDY_ONLY_STORE_READABLE
+                                         : REMEDY_ONLY_COPY_NEEDS_RECOVERY);
     buf_append_u8(&b, 0);
     snprintf(problem, size, "%s", (const char *)buf_bytes(&b));
     buf_done(&b);
@@ -333,6 +348,7 @@ static err examine(struct mending *m, char *problem, size_t size)
     *m = (struct mending){.host = m->host, .level = m->level};
     find_owners(m);
     m->alone = judge(m);
+    m->remedy = find_remedy(m);
     if (!m->alone || m->host->is_offline || (m->host->accepts_loss && may_go_on(m))) return OK;
     refuse(m, problem, size);
     return ERR_NOT_FOUND;

@@ -1,9 +1,9 @@
 /* A node's beginning and its end: the directory, what it holds, the log, the doors. */
 #include "replica/part/status.h"
-#include "model/core/flows.h"
 #include "model/script/script.h"
 #include "server/cluster/saved_map.h"
 #include "server/node/audit_data.h"
+#include "server/node/damaged_start.h"
 #include "server/node/engines.h"
 #include "server/node/models.h"
 #include "server/node/node_state.h"
@@ -26,26 +26,6 @@ static const struct txn_model *txn_model_of_keyspace(const void *context, u32 ke
     const struct core *map = map_newest(node_map(context));
 
     return node_model_of(map ? core_keyspace(map, keyspace) : NULL)->txn;
-}
-
-/* Only `quorate recover` rebuilds a damaged view, marks a lost cursor, and stops a mirror whose
- * subscription is lost. */
-static bool needs_recovery(const struct self *self, u64 part)
-{
-    struct core *map = saved_map_read(self);
-    const struct core_part *p = map ? core_part(map, part) : NULL;
-    u32 count = 0;
-    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count) : NULL;
-    bool is_needed = !map && directory_has(self->env, "map"); /* damaged too */
-
-    for (u32 i = 0; i < count; i++) {
-        str name = core_str(&all[i]->name);
-        bool is_link = str_begins(name, STR(COPY_OF_LINK)) || str_begins(name, STR(COPY_OF_ANY_LINK));
-        is_needed |= all[i]->kind == CORE_VIEW || all[i]->kind == CORE_CONSUMER ||
-                     (all[i]->kind == CORE_COPY && is_link);
-    }
-    if (map) core_free(map);
-    return is_needed;
 }
 
 static struct machine *core_machine(void *context, struct store *store,
@@ -158,7 +138,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     n->peers = peers_new(&n->self, &handlers);
     n->host = (struct replica_host){.self = &n->self,
                                     .machines = {[REPLICA_CORE] = core_machine},
-                                    .needs_recovery = needs_recovery,
+                                    .loss_remedy = damaged_start_remedy,
                                     .accepts_loss = n->self.config.member_count == 1 &&
                                                     directory_has(n->self.env, ACCEPT_LOSS)};
     node_models_register(&n->host);
@@ -167,6 +147,9 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     n->host.support = support_new(&n->self, &n->host, n->peers);
     n->host.walltime = walltime_new(&n->self, &n->host, n->peers);
     err e = open_state(n, problem, size);
+    struct core *saved = e ? NULL : saved_map_read(&n->self);
+    if (saved) damaged_start_mark_only_replicas(&n->host, saved);
+    core_free(saved);
     if (!e) e = host_open_log(&n->host, problem, size);
     if (e) return e;
     parts_open_annexes(n->host.parts, &n->host);

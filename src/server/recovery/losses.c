@@ -156,17 +156,22 @@ static void tell_replay(struct losses *l, const struct planned_part *p)
     }
 }
 
-/* A node that has started since the damage no longer knows the number of such writes. */
+/* See model/ring/replay.h. A report counts as if the replica were the only one, and a node that has
+ * started since the damage no longer knows the number. */
 static void tell_skipped_commands(struct losses *l, const struct planned_part *p)
 {
     for (u32 i = 0; i < l->plan->replica_count; i++) {
         const struct reported_replica *r = l->plan->replicas[i];
         if (r->part != p->row.id || r->machine != REPLICA_RING || !r->is_damaged) continue;
         name_part(l, &p->row);
-        TELL(l, "damaged",
-             ": the writes that node %u took after its last checkpoint (at least %" PRIu64
-             ") are lost, unless another survivor has them",
-             r->report->node, r->skipped_entries);
+        TELL(
+            l, "damaged",
+            ": of the writes that node %u took after its last checkpoint, those to unreadable keys "
+            "(at least %" PRIu64 ") are lost, and so are all writes after the first of those%s",
+            r->report->node, r->skipped_entries,
+            p->row.member_count > 1
+                ? ", unless another survivor has them"
+                : " only if the node has started since the damage, or the keyspace has had a link");
     }
 }
 

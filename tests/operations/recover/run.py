@@ -8,6 +8,7 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import aftermath
 import damaged_copies
+import leaderless_log
 import lost_rows
 import one_survivor
 import several_survivors
@@ -26,5 +27,5 @@ def in_own_directory(case):
 
 if __name__ == "__main__":
     CASES = one_survivor.CASES + several_survivors.CASES + aftermath.CASES + lost_rows.CASES
-    CASES += damaged_copies.CASES
+    CASES += damaged_copies.CASES + leaderless_log.CASES
     run_cases("recover", [(claim, in_own_directory(case)) for claim, case in CASES])

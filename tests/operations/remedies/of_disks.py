@@ -385,6 +385,27 @@ def lost_checkpoints_on_a_recovered_node(site):
     site.await_reply("OK", "SET", "canary", "alive")
 
 
+@follows("ALL_MAPS_LOST", "ALL_MAPS_LOST_ACCEPT")
+def lost_maps_on_a_single_node(site):
+    node = site.node(1)
+    saved_map = Path(node.dir, "map")
+    while int(Path(walfile.segments(node.dir)[0]).name, 16) == 1:
+        site.await_reply("OK", "SET", "k", os.urandom(1 << 20))
+        site.restart(node)
+    node.terminate()
+    copy = saved_map.read_bytes()
+    damage_checkpoint_records(node)
+    saved_map.write_bytes(copy[::-1])
+    site.refusal("ALL_MAPS_LOST", node)
+    site.logged("ALL_MAPS_LOST_ACCEPT", node)
+    saved_map.write_bytes(copy)
+    command(node, "plan", "--empty-lost")
+    saved_map.write_bytes(copy[::-1])
+    Path(node.dir, "accept-loss").touch()
+    node.start()
+    site.await_reply("OK", "SET", "canary", "alive")
+
+
 @follows("ONLY_COPY_LOST", "ONLY_STORE_DAMAGED", "ONLY_STORE_READABLE")
 def damage_on_a_single_node(site):
     node = site.node(1)
