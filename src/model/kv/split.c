@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "model/txn/prepared.h"
-#include "model/kv/changed.h"
 #include "model/kv/segments.h"
 
 bool kv_can_split(const struct kv *kv, u16 slot, str key)
@@ -73,7 +72,6 @@ static err cut_to(struct kv *kv, const struct span *to, str key, bool is_upper)
     kv->sweep.db = 0;
     kv->sweep.cursor = 0;
     kv_meter_begin(kv);
-    if (!MUTANT(index_keeps_keys_after_split)) kv_note_all_changed(kv);
     return e;
 }
 
@@ -219,6 +217,5 @@ void kv_merge(struct kv *left, const struct kv *right, u64 ver)
     left->sweep.db = 0;
     left->sweep.cursor = 0;
     kv_meter_begin(left);
-    kv_note_all_changed(left);
     kv_own(left, true);
 }

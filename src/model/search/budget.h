@@ -7,6 +7,7 @@
 
 struct search_budget {
     _Atomic u64 bytes_max, bytes;
+    _Atomic u64 unwritten;            /* the memory that checkpoints will need for changes */
     _Atomic u64 building, over_limit; /* indexes of replicas that are in these states */
     _Atomic u64 discarded;            /* times that one went over the limit */
     _Atomic u64 queries, scans, cache_hits;

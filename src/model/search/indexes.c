@@ -1,18 +1,66 @@
-/* See indexes.h. An index takes each changed key as it is in the store now. So it needs to know
- * nothing of commands, and a change that was rolled back does no harm. */
-#include "model/search/indexes.h"
+/* See indexes.h and indexes_internal.h. */
+#include "model/search/indexes_internal.h"
 
-#include "base/mutant.h"
 #include "model/kv/changed.h"
-#include "model/kv/hash.h"
+#include "model/kv/state.h"
 
-#define SLICE_WORK    (512 * KIB) /* in bytes scanned */
-#define DOCUMENT_WORK MIB         /* a document that takes more is read by each query */
-#define KEY_COST      256
-#define BUILD_ROWS    64
-#define REPORT_BYTES  (16 * KIB) /* the budget hears of changes of this size */
+#define REPORT_BYTES (16 * KIB) /* the budget hears of changes of this size */
+/* Each query evaluates all long documents of a table. */
+#define LONG_POSTINGS_MAX 65536
+/* Of a node. Larger checkpoints would delay those of other partitions for seconds. */
+#define UNWRITTEN_MAX (512 * MIB)
 
-/* ---- States and memory ---- */
+/* ---- Freeing ---- */
+
+void indexes_discard(struct search_indexes *x, struct search_table **table,
+                     struct search_documents *documents)
+{
+    struct index_garbage g = {0};
+
+    if (table) {
+        g.table = *table;
+        *table = NULL;
+    }
+    if (documents) {
+        g.documents = *documents;
+        *documents = (struct search_documents){0};
+    }
+    if (!g.table && !g.documents.at) return;
+    x->garbage = mem_grow(x->garbage, x->garbage_count, &x->garbage_cap, sizeof *x->garbage);
+    x->garbage[x->garbage_count++] = g;
+}
+
+bool indexes_free_garbage(struct search_indexes *x, u64 steps)
+{
+    for (u32 i = x->garbage_count; i--;) {
+        struct index_garbage *g = &x->garbage[i];
+        if (g->table && g->table->readers) continue;
+        for (; g->documents.count && steps; steps--)
+            search_document_unref(g->documents.at[--g->documents.count]);
+        if (!steps || (g->table && !search_table_free_some(g->table, steps))) return true;
+        search_documents_done(&g->documents);
+        mem_remove(x->garbage, i, &x->garbage_count, sizeof *x->garbage);
+        return x->garbage_count > 0;
+    }
+    return false;
+}
+
+void donor_pin_unref(struct donor_pin *pin)
+{
+    if (!pin || --pin->refs) return;
+    derived_unpin(&pin->source);
+    mem_free(pin);
+}
+
+void local_index_unref(struct local_index *l)
+{
+    if (--l->refs) return;
+    search_cache_clear(&l->cache);
+    search_schema_unref(l->schema);
+    mem_free(l);
+}
+
+/* ---- States ---- */
 
 static void report(struct search_indexes *x, struct local_index *l, u64 bytes)
 {
@@ -26,103 +74,198 @@ static void count_state(struct search_indexes *x, enum local_state state, u64 by
     if (state == INDEX_OVER_LIMIT) atomic_fetch_add(&x->budget->over_limit, by);
 }
 
-static void set_state(struct search_indexes *x, struct local_index *l, enum local_state state)
+void indexes_set_state(struct search_indexes *x, struct local_index *l, enum local_state state)
 {
     count_state(x, l->state, UINT64_MAX);
     count_state(x, state, 1);
     l->state = state;
-}
-
-static void empty(struct search_indexes *x, struct local_index *l, enum local_state state)
-{
-    search_index_free(l->index);
-    search_cache_clear(&l->cache);
-    report(x, l, 0);
-    l->index = state == INDEX_BUILDING ? search_index_new() : NULL;
     l->cursor = 0;
-    set_state(x, l, state);
+    donor_pin_unref(l->pin);
+    l->pin = NULL;
+    search_cache_clear(&l->cache);
 }
 
-static void keep_within_budget(struct search_indexes *x, struct local_index *l)
+void indexes_reset(struct search_indexes *x, struct local_index *l, enum local_state state)
 {
-    u64 bytes = search_index_stats(l->index).bytes + l->cache.bytes;
-    bool has_grown = bytes > l->reported + REPORT_BYTES;
+    bool is_kept = state == INDEX_BUILDING;
 
-    if (has_grown || bytes + REPORT_BYTES < l->reported) report(x, l, bytes);
-    if (!has_grown || atomic_load(&x->budget->bytes) <= x->budget->bytes_max) return;
-    atomic_fetch_add(&x->budget->discarded, 1);
-    l->failed_bytes = bytes;
-    l->failed_keys = kv_key_count(x->kv);
-    empty(x, l, INDEX_OVER_LIMIT);
+    if (l->stored.id && x->has_rows) buf_append_u32(&x->dropped, l->stored.id);
+    indexes_end_expansion(x, l);
+    indexes_discard(x, &l->table, &l->changes.pairs);
+    indexes_discard(x, &l->frozen, NULL);
+    x->unwritten -= l->changes.cost;
+    l->changes.cost = 0;
+    report(x, l, 0);
+    buf_done(&l->sweep);
+    l->is_trimming = l->has_childs_keys = false;
+    l->residence = RESIDENT;
+    l->table = is_kept ? search_table_new(true) : NULL;
+    l->stored.id = is_kept && x->stores ? ++x->last_id : 0;
+    l->stored.counts = (struct search_counts){0};
+    indexes_set_state(x, l, state);
+}
+
+void indexes_rebuild_all(struct search_indexes *x)
+{
+    for (u32 i = 0; i < x->count; i++) indexes_reset(x, x->at[i], INDEX_BUILDING);
+}
+
+/* ---- Memory ---- */
+
+u64 local_index_bytes(const struct local_index *l)
+{
+    return search_table_bytes(l->table) + search_table_bytes(l->frozen) + l->cache.bytes;
+}
+
+u64 search_indexes_bytes(const struct search_indexes *x)
+{
+    u64 bytes = 0;
+
+    for (u32 i = 0; x && i < x->count; i++) bytes += local_index_bytes(x->at[i]);
+    return bytes;
+}
+
+/* A high estimate, so that a loaded index has room to grow. */
+static u64 bytes_if_loaded(const struct search_counts *c)
+{
+    return 2 * c->bytes + 32 * c->postings;
+}
+
+/* The last quarter of the budget is for the tables of spilled indexes. */
+static bool has_room(const struct search_budget *b, u64 bytes)
+{
+    return b->bytes + bytes <= b->bytes_max / 4 * 3;
+}
+
+static void review_stored(struct search_indexes *x, struct local_index *l, bool has_grown)
+{
+    const struct search_counts *counts = &l->stored.counts;
+
+    if (l->residence != SPILLED) {
+        if (counts->long_ones <= LONG_POSTINGS_MAX && (!has_grown || has_room(x->budget, 0)))
+            return;
+        l->residence = SPILLED;
+        x->is_due = true;
+    } else if (l->state == INDEX_COMPLETE && !l->is_trimming && !l->frozen &&
+               !l->table->is_complete && counts->long_ones <= LONG_POSTINGS_MAX / 2 &&
+               has_room(x->budget, bytes_if_loaded(counts))) {
+        l->residence = LOADING;
+        buf_clear(&l->sweep);
+        report(x, l, bytes_if_loaded(counts));
+    }
 }
 
 /* Another attempt needs clearly more room, or clearly fewer keys. */
 static bool may_fit_now(const struct search_indexes *x, const struct local_index *l)
 {
-    u64 keys = kv_key_count(x->kv);
+    return kv_key_count(x->kv) < l->failed_keys - l->failed_keys / 4 ||
+           x->budget->bytes + 2 * l->failed_bytes < x->budget->bytes_max;
+}
 
-    return keys < l->failed_keys - l->failed_keys / 4 ||
-           atomic_load(&x->budget->bytes) + 2 * l->failed_bytes < x->budget->bytes_max;
+static void review_memory(struct search_indexes *x, struct local_index *l)
+{
+    u64 bytes = local_index_bytes(l);
+
+    if (l->residence == LOADING) bytes = u64_max(bytes, l->reported);
+    bool has_grown = bytes > l->reported + REPORT_BYTES;
+    if (has_grown || bytes + REPORT_BYTES < l->reported) report(x, l, bytes);
+    if (l->stored.id) {
+        review_stored(x, l, has_grown);
+    } else if (l->state == INDEX_OVER_LIMIT) {
+        if (may_fit_now(x, l)) indexes_reset(x, l, INDEX_BUILDING);
+    } else if (has_grown && x->budget->bytes > x->budget->bytes_max) {
+        atomic_fetch_add(&x->budget->discarded, 1);
+        l->failed_bytes = bytes;
+        l->failed_keys = kv_key_count(x->kv);
+        indexes_reset(x, l, INDEX_OVER_LIMIT);
+    }
+}
+
+/* The node's total concerns only replicas that have a noticeable share of that total. */
+void indexes_review_changes(struct search_indexes *x)
+{
+    u64 own = x->unwritten + x->checkpoint.cost;
+    u64 most = u64_min(x->budget->bytes_max, UNWRITTEN_MAX);
+
+    if (own < x->reported || own > x->reported + REPORT_BYTES) {
+        atomic_fetch_add(&x->budget->unwritten, own - x->reported); /* modulo 2^64 */
+        x->reported = own;
+    }
+    u64 all = x->unwritten > most / 256 ? x->budget->unwritten : 0;
+    bool is_current = x->owner.is_behind && !x->checkpoint.is_running && !indexes_are_behind(x);
+    x->has_much_to_write = x->unwritten > most / 4 || all > most / 2;
+    x->owner.is_full = all > most;
+    x->owner.wants_checkpoint = x->has_much_to_write || x->is_due || x->dropped.len || is_current;
+}
+
+void indexes_review(struct search_indexes *x)
+{
+    if (UNLIKELY(x->may_store && !x->stores && !x->has_rows && !x->owner.lacks_space)) {
+        x->stores = true;
+        indexes_rebuild_all(x);
+    }
+    for (u32 i = 0; i < x->count; i++) review_memory(x, x->at[i]);
+    indexes_review_changes(x);
 }
 
 /* ---- Definitions ---- */
 
-void local_index_unref(struct local_index *l)
+struct local_index *indexes_find(const struct search_indexes *x, str definition)
 {
-    if (--l->refs) return;
-    search_index_free(l->index);
-    search_cache_clear(&l->cache);
-    search_schema_unref(l->schema);
-    mem_free(l);
-}
-
-static void drop(struct search_indexes *x, u32 at)
-{
-    struct local_index *l = x->at[at];
-
-    report(x, l, 0);
-    set_state(x, l, INDEX_DROPPED);
-    local_index_unref(l);
-    mem_remove((void *)x->at, at, &x->count, sizeof *x->at);
+    for (u32 i = 0; x && i < x->count; i++)
+        if (str_equal(x->at[i]->schema->definition, definition)) return x->at[i];
+    return NULL;
 }
 
 /* A definition that a newer program wrote may not parse here; queries then say why. */
-static void add(struct search_indexes *x, str definition)
+struct local_index *indexes_add(struct search_indexes *x, str definition, u64 epoch)
 {
     struct problem error = {0};
     struct search_schema *schema = search_schema_new(definition, &error);
 
-    if (!schema) return;
-    struct local_index *l = mem_zalloc(sizeof *l);
-    *l = (struct local_index){.refs = 1, .state = INDEX_DROPPED, .schema = schema};
+    if (!schema) return NULL;
+    struct local_index *l = mem_alloc(sizeof *l);
+    *l = (struct local_index){.refs = 1,
+                              .state = INDEX_DROPPED,
+                              .schema = schema,
+                              .epoch = epoch,
+                              .stored.source = derived_source_of(x->kv->store)};
     search_cache_init(&l->cache);
-    empty(x, l, INDEX_BUILDING);
+    indexes_reset(x, l, INDEX_BUILDING);
     x->at = mem_grow((void *)x->at, x->count, &x->cap, sizeof *x->at);
     x->at[x->count++] = l;
+    kv_track_changes(x->kv, true);
+    return l;
 }
 
-void search_indexes_define(struct search_indexes *x, const str *definitions, u32 count)
+static void drop(struct search_indexes *x, u32 at)
 {
+    indexes_reset(x, x->at[at], INDEX_DROPPED);
+    local_index_unref(x->at[at]);
+    mem_remove((void *)x->at, at, &x->count, sizeof *x->at);
+    kv_track_changes(x->kv, x->count > 0);
+}
+
+/* After a start, the node's map may be older than a stored index. */
+void search_indexes_define(struct search_indexes *x, const struct search_definitions *d)
+{
+    x->epoch = d->epoch;
+    x->may_store |= d->may_store;
     for (u32 i = x->count; i--;) {
-        bool is_wanted = false;
-        for (u32 n = 0; n < count; n++)
-            is_wanted |= str_equal(definitions[n], x->at[i]->schema->definition);
+        bool is_wanted = x->at[i]->epoch > d->epoch;
+        for (u32 n = 0; n < d->count; n++)
+            is_wanted |= str_equal(d->texts[n], x->at[i]->schema->definition);
         if (!is_wanted) drop(x, i);
     }
-    for (u32 n = 0; n < count; n++) {
-        bool exists = false;
-        for (u32 i = 0; i < x->count; i++)
-            exists |= str_equal(definitions[n], x->at[i]->schema->definition);
-        if (!exists) add(x, definitions[n]);
-    }
-    kv_track_changes(x->kv, x->count > 0);
+    for (u32 n = 0; n < d->count; n++)
+        if (!indexes_find(x, d->texts[n])) (void)indexes_add(x, d->texts[n], d->epoch);
 }
 
 enum local_state search_indexes_state(const struct search_indexes *x, str definition)
 {
-    for (u32 i = 0; x && i < x->count; i++)
-        if (str_equal(definition, x->at[i]->schema->definition)) return x->at[i]->state;
-    return INDEX_DROPPED;
+    const struct local_index *l = indexes_find(x, definition);
+
+    return l ? l->state : INDEX_DROPPED;
 }
 
 struct search_indexes *search_indexes_new(struct kv *kv, struct search_budget *budget)
@@ -131,169 +274,21 @@ struct search_indexes *search_indexes_new(struct kv *kv, struct search_budget *b
 
     x->kv = kv;
     x->budget = budget;
+    indexes_attach(x);
     return x;
 }
 
 void search_indexes_free(struct search_indexes *x)
 {
     if (!x) return;
-    search_indexes_define(x, NULL, 0);
+    while (x->count) drop(x, x->count - 1);
+    indexes_detach(x);
+    while (indexes_free_garbage(x, UINT64_MAX)) continue;
+    atomic_fetch_sub(&x->budget->unwritten, x->reported);
+    mem_free(x->garbage);
     mem_free((void *)x->at);
+    buf_done(&x->long_key);
     buf_done(&x->terms);
     search_scratch_done(&x->scratch);
     mem_free(x);
-}
-
-/* ---- Documents ---- */
-
-struct slice { /* of work */
-    struct search_indexes *x;
-    struct view view;
-    struct doc_meter meter;
-    struct search_source source;
-    u64 work;
-    struct local_index *building;
-};
-
-static void begin_slice(struct slice *s, struct search_indexes *x)
-{
-    s->x = x;
-    s->work = 0;
-    s->source.view = &s->view;
-    s->source.meter = &s->meter;
-    s->source.is_open = false;
-    s->source.matches = (struct doc_matches){0};
-    view_begin_read(&s->view, x->kv, 0, 0);
-}
-
-static err end_slice(struct slice *s)
-{
-    struct search_indexes *x = s->x;
-
-    search_source_done(&s->source);
-    view_end(&s->view);
-    if (x->terms.cap > MIB) buf_done(&x->terms);
-    if (x->scratch.text.cap > MIB) buf_done(&x->scratch.text);
-    for (u32 i = 0; i < x->count; i++)
-        if (x->at[i]->index) keep_within_budget(x, x->at[i]);
-    return s->view.failed;
-}
-
-/* When a field of the open hash next expires. A due field that is not removed yet hides nothing
- * from the terms, but the hash may have no other. */
-static u64 stale_time(struct slice *s)
-{
-    u64 first_us = 0;
-
-    if (!s->source.is_open || !(s->source.row.head.flags & HEAD_TIMED)) return 0;
-    err e = hash_first_end(&s->source.hash, &first_us);
-    if (e) s->view.failed = e;
-    return first_us;
-}
-
-static void put(struct slice *s, struct local_index *l, str key, const struct kv_row *row)
-{
-    struct search_indexes *x = s->x;
-
-    s->meter = (struct doc_meter){.limit = DOCUMENT_WORK};
-    search_source_open(&s->source, key, row);
-    enum search_membership m = search_extract(l->schema, &s->source, &x->scratch, &x->terms);
-    struct search_document as = {.expire_us = row->head.expire_us, .stale_us = stale_time(s)};
-    search_source_close(&s->source);
-    x->scratch.is_full = false;
-    s->work += s->meter.total;
-    if (s->meter.is_stopped) as.stale_us = 1;
-    as.is_invalid = m != SEARCH_MEMBER && !s->meter.is_stopped;
-    if (m == SEARCH_FILTERED && !as.stale_us)
-        search_index_remove(l->index, key);
-    else
-        search_index_put(l->index, key,
-                         as.is_invalid || s->meter.is_stopped ? STR("") : buf_str(&x->terms), &as);
-}
-
-static void follow_key(struct slice *s, str key)
-{
-    struct kv_row row;
-    bool is_known = false, found = false;
-
-    s->work += KEY_COST;
-    for (u32 i = 0; i < s->x->count && !s->view.failed; i++) {
-        struct local_index *l = s->x->at[i];
-        if (!l->index || !search_has_prefix_of(l->schema, key)) continue;
-        if (!is_known) found = view_find_any(&s->view, 0, key, &row);
-        is_known = true;
-        if (!MUTANT(query_cache_survives_write)) search_cache_clear(&l->cache);
-        if (found && search_source_fits(l->schema, &row))
-            put(s, l, key, &row);
-        else
-            search_index_remove(l->index, key);
-    }
-}
-
-static void follow(struct slice *s)
-{
-    struct search_indexes *x = s->x;
-    str key;
-
-    if (kv_take_all_changed(x->kv))
-        for (u32 i = 0; i < x->count; i++) empty(x, x->at[i], INDEX_BUILDING);
-    while (s->work < SLICE_WORK && !s->view.failed && kv_take_changed(x->kv, &key))
-        follow_key(s, key);
-}
-
-err search_indexes_follow(struct search_indexes *x)
-{
-    struct slice s;
-
-    if (!kv_has_changed(x->kv)) return OK;
-    begin_slice(&s, x);
-    follow(&s);
-    return end_slice(&s);
-}
-
-/* ---- The build: changes are followed meanwhile, so a key may be put twice ---- */
-
-static bool visit_row(void *context, str key, str value)
-{
-    struct slice *s = context;
-    struct kv_row row;
-
-    s->work += KEY_COST;
-    if (!search_has_prefix_of(s->building->schema, key)) return true;
-    if (!head_decode(value, &row)) s->view.failed = ERR_CORRUPT;
-    if (s->view.failed || !search_source_fits(s->building->schema, &row)) return !s->view.failed;
-    if (row.head.flags & HEAD_PAGES)
-        kv_note_changed(s->x->kv, 0, key); /* a scan cannot read pages */
-    else
-        put(s, s->building, key, &row);
-    return true;
-}
-
-static void build(struct slice *s, struct local_index *l)
-{
-    s->building = l;
-    while (l->state == INDEX_BUILDING && s->work < SLICE_WORK && !s->view.failed) {
-        err e = kv_scan_db(s->x->kv, 0, l->cursor, BUILD_ROWS, visit_row, s, &l->cursor);
-        if (e) s->view.failed = e;
-        s->work += KEY_COST;
-        if (!l->cursor && !s->view.failed) set_state(s->x, l, INDEX_COMPLETE);
-    }
-}
-
-err search_indexes_work(struct search_indexes *x, bool *more)
-{
-    struct slice s;
-    bool has_work = kv_has_changed(x->kv);
-
-    for (u32 i = 0; i < x->count; i++) {
-        struct local_index *l = x->at[i];
-        if (l->state == INDEX_OVER_LIMIT && may_fit_now(x, l)) empty(x, l, INDEX_BUILDING);
-        has_work |= l->state == INDEX_BUILDING;
-    }
-    if (LIKELY(!has_work)) return OK;
-    begin_slice(&s, x);
-    follow(&s);
-    for (u32 i = 0; i < x->count; i++) build(&s, x->at[i]);
-    *more = true;
-    return end_slice(&s);
 }

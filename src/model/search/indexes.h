@@ -1,27 +1,42 @@
 /* The indexes of one replica, over database 0. They follow from the rows, and are no replicated
- * state: each replica builds its own after a start, a snapshot or a split. Until an index is
- * complete, and while it does not fit into the node's budget, queries scan. */
+ * state. From format level 4 on, checkpoints store them. Until an index is complete, queries scan. */
 #pragma once
 
 #include "model/search/budget.h"
-#include "model/search/cache.h"
-#include "model/search/index.h"
 #include "model/search/results.h"
 
 struct search_indexes;
 
-/* From now on the keyspace tracks its changed keys. Both arguments outlive the result. */
+/* Both arguments outlive the result. */
 struct search_indexes *search_indexes_new(struct kv *kv, struct search_budget *budget);
 void search_indexes_free(struct search_indexes *x); /* NULL is accepted */
 
+struct search_definitions { /* of a keyspace */
+    const str *texts;
+    u32 count;
+    u64 epoch;      /* of the cluster map */
+    bool may_store; /* by its format level */
+};
 /* Keeps the indexes that have one of these definitions, drops the others and begins the new ones. */
-void search_indexes_define(struct search_indexes *x, const str *definitions, u32 count);
+void search_indexes_define(struct search_indexes *x, const struct search_definitions *d);
+
+/* Each follows that change of the keyspace's state. */
+MUST_USE err search_indexes_load(struct search_indexes *x); /* kv_state_decode */
+void search_indexes_split(struct search_indexes *x);
+void search_indexes_merge(struct search_indexes *x, const struct kv *right);
 
 /* Both run between entries, and while no read is suspended in the middle of a scan. They do about
- * a millisecond of work at most. The first follows the changes of the latest entry; the second does
- * what is left of that, and builds. An error is the store's. */
-MUST_USE err search_indexes_follow(struct search_indexes *x);
-MUST_USE err search_indexes_work(struct search_indexes *x, bool *more);
+ * a millisecond of work. The first follows the changes of the latest entry; the second does what is
+ * left of that, and builds. A held query is suspended without a snapshot. An error is the store's. */
+MUST_USE err search_indexes_follow(struct search_indexes *x, size_t entry_bytes);
+MUST_USE err search_indexes_work(struct search_indexes *x, bool has_held_query, bool *more);
+
+/* Only an index that is not stored can be over the limit of memory. */
+enum local_state { INDEX_BUILDING, INDEX_COMPLETE, INDEX_OVER_LIMIT, INDEX_DROPPED };
+
+/* In both, `x` may be NULL. INDEX_DROPPED: the replica has no such index. */
+enum local_state search_indexes_state(const struct search_indexes *x, str definition);
+u64 search_indexes_bytes(const struct search_indexes *x); /* in memory */
 
 /* ---- run.c ---- */
 
@@ -52,31 +67,3 @@ struct search_call {
  * void if the view has failed or needs a tick. `x` may be NULL, or lack the index. False: the reply
  * is an error. With a visitor, only an error is replied. */
 bool search_run(struct search_indexes *x, const struct search_call *call, struct resp_writer *w);
-
-/* ---- Between indexes.c and run.c ---- */
-
-enum local_state { INDEX_BUILDING, INDEX_COMPLETE, INDEX_OVER_LIMIT, INDEX_DROPPED };
-
-struct local_index {
-    u32 refs; /* of its owner, and of the queries that use it */
-    enum local_state state;
-    struct search_schema *schema;
-    struct search_index *index; /* NULL over the limit */
-    struct search_cache cache;
-    u64 cursor;                    /* of the build */
-    u64 reported;                  /* bytes, to the budget */
-    u64 failed_bytes, failed_keys; /* its size and the partition's when it went over the limit */
-};
-
-struct search_indexes {
-    struct kv *kv;
-    struct search_budget *budget;
-    struct local_index **at;
-    u32 count, cap;
-    struct buf terms;
-    struct search_scratch scratch;
-};
-
-void local_index_unref(struct local_index *l);
-/* INDEX_DROPPED: the replica has no such index. `x` may be NULL. */
-enum local_state search_indexes_state(const struct search_indexes *x, str definition);

@@ -3,8 +3,9 @@
 
 #include "model/kv/geo.h"
 
-#define SIGN      ((u64)1 << 63)
-#define TERM_COST 256 /* in bytes scanned: stemming, and the tree */
+#define SIGN       ((u64)1 << 63)
+#define TERM_COST  256 /* in bytes scanned: stemming, and the tree */
+#define BRIEF_WORK MIB
 
 u64 search_order_of(double number)
 {
@@ -27,6 +28,8 @@ double search_number_of(u64 order)
 struct extraction {
     const struct search_schema *schema;
     struct search_source *source;
+    struct doc_meter *meter;
+    bool *is_partial; /* NULL: no value may stay raw */
     const struct search_field *field;
     u32 values; /* of the field so far */
     struct buf *terms, *word;
@@ -37,7 +40,7 @@ static void put_term(struct extraction *x, enum search_term_kind kind, str bytes
 {
     u8 head[3] = {(u8)(x->field - x->schema->fields), (u8)kind, (u8)size_min(bytes.len, UINT8_MAX)};
 
-    if (!doc_spend(x->source->meter, TERM_COST + bytes.len)) return;
+    if (!doc_spend(x->meter, TERM_COST + bytes.len)) return;
     buf_append(x->terms, head, sizeof head);
     if (bytes.len >= UINT8_MAX) buf_append_u32(x->terms, (u32)bytes.len);
     buf_append_str(x->terms, bytes);
@@ -59,35 +62,54 @@ static str folded(struct extraction *x, str text, bool keeps_case)
     return buf_str(x->word);
 }
 
-static void put_words(struct extraction *x, str text)
+/* These two take a word or a tag from the text. At its end, text->at becomes NULL. */
+static void put_word(struct extraction *x, str *text)
 {
-    if (x->values > 1) put_term(x, TERM_GAP, STR(""));
-    if (!text.len && field_is(x->field, FIELD_INDEXEMPTY)) put_term(x, TERM_VALUE, text);
-    while (!x->source->meter->is_stopped && search_next_word(&text, x->word)) {
-        str word = buf_str(x->word);
-        if (search_is_stop_word(x->schema, word)) continue;
-        put_term(x, TERM_VALUE, word);
-        str stem = field_is(x->field, FIELD_NOSTEM) ? word : search_stem(x->schema->stemmer, word);
-        if (str_equal(stem, word)) continue;
-        buf_clear(x->word); /* the meter may let another query use the stemmer */
-        buf_append_str(x->word, stem);
-        put_term(x, TERM_STEM, buf_str(x->word));
+    if (!search_next_word(text, x->word)) {
+        *text = (str){0};
+        return;
     }
+    str word = buf_str(x->word);
+    if (!doc_spend(x->meter, 8) || search_is_stop_word(x->schema, word)) return;
+    put_term(x, TERM_VALUE, word);
+    str stem = field_is(x->field, FIELD_NOSTEM) ? word : search_stem(x->schema->stemmer, word);
+    if (str_equal(stem, word)) return;
+    buf_clear(x->word); /* the meter may let another query use the stemmer */
+    buf_append_str(x->word, stem);
+    put_term(x, TERM_STEM, buf_str(x->word));
 }
 
-static void put_tags(struct extraction *x, str text)
+static void put_tag(struct extraction *x, str *text)
 {
     const struct search_field *f = x->field;
+    const u8 *end = f->separator && text->len ? memchr(text->at, f->separator, text->len) : NULL;
+    str tag = end ? str_from(text->at, (size_t)(end - text->at)) : *text;
 
-    for (bool has_more = true; has_more && !x->source->meter->is_stopped;) {
-        const u8 *end = f->separator && text.len ? memchr(text.at, f->separator, text.len) : NULL;
-        str tag = end ? str_from(text.at, (size_t)(end - text.at)) : text;
-        has_more = end != NULL;
-        if (has_more) text = str_from(end + 1, text.len - tag.len - 1);
-        tag = search_trim(tag);
-        if (tag.len || field_is(f, FIELD_INDEXEMPTY))
-            put_term(x, TERM_VALUE, folded(x, tag, field_is(f, FIELD_CASESENSITIVE)));
+    *text = end ? str_from(end + 1, text->len - tag.len - 1) : (str){0};
+    tag = search_trim(tag);
+    if (doc_spend(x->meter, 8) && (tag.len || field_is(f, FIELD_INDEXEMPTY)))
+        put_term(x, TERM_VALUE, folded(x, tag, field_is(f, FIELD_CASESENSITIVE)));
+}
+
+static void put_next(struct extraction *x, str *text)
+{
+    (x->field->type == FIELD_TEXT ? put_word : put_tag)(x, text);
+}
+
+static void put_text(struct extraction *x, str text)
+{
+    if (x->field->type == FIELD_TEXT) {
+        if (x->values > 1) put_term(x, TERM_GAP, STR(""));
+        if (!text.len && field_is(x->field, FIELD_INDEXEMPTY)) put_term(x, TERM_VALUE, text);
     }
+    do {
+        if (x->is_partial && x->meter->total > BRIEF_WORK) {
+            *x->is_partial = true;
+            put_term(x, TERM_RAW, text);
+            return;
+        }
+        put_next(x, &text);
+    } while (text.at && !x->meter->is_stopped);
 }
 
 /* False: the field's type cannot index it. */
@@ -103,14 +125,15 @@ static bool put_value(struct extraction *x, str text)
         put_order(x, search_order_of(number));
         return true;
     }
-    if (!doc_spend(x->source->meter, 4 * text.len)) return true;
+    if (!doc_spend(x->meter, 4 * text.len)) return true;
     if (f->type == FIELD_GEO && !search_parse_point(text, &point)) return false;
     if (x->values == 1 && field_is(f, FIELD_SORTABLE))
         put_term(x, TERM_SORT, folded(x, text, field_is(f, FIELD_UNF)));
     if (field_is(f, FIELD_NOINDEX)) return true;
-    if (f->type == FIELD_GEO) put_order(x, geo_encode(point));
-    if (f->type == FIELD_TAG) put_tags(x, text);
-    if (f->type == FIELD_TEXT) put_words(x, text);
+    if (f->type == FIELD_GEO)
+        put_order(x, geo_encode(point));
+    else
+        put_text(x, text);
     return true;
 }
 
@@ -190,10 +213,23 @@ enum search_membership search_extract(const struct search_schema *schema,
                                       struct search_source *source, struct search_scratch *scratch,
                                       struct buf *terms)
 {
-    struct extraction x = {
-        .schema = schema, .source = source, .terms = terms, .word = &scratch->text};
+    return search_extract_briefly(schema, source, scratch, terms, NULL);
+}
+
+enum search_membership search_extract_briefly(const struct search_schema *schema,
+                                              struct search_source *source,
+                                              struct search_scratch *scratch, struct buf *terms,
+                                              bool *is_partial)
+{
+    struct extraction x = {.schema = schema,
+                           .source = source,
+                           .meter = source->meter,
+                           .is_partial = is_partial,
+                           .terms = terms,
+                           .word = &scratch->text};
     bool is_valid = true;
 
+    if (is_partial) *is_partial = false;
     buf_clear(terms);
     if (schema->filter && !passes_filter(schema, source, scratch)) return SEARCH_FILTERED;
     for (u32 i = 0; i < schema->field_count && is_valid; i++)
@@ -201,6 +237,48 @@ enum search_membership search_extract(const struct search_schema *schema,
     buf_clear(x.word);
     buf_done(&x.decoded);
     return is_valid ? SEARCH_MEMBER : SEARCH_INVALID;
+}
+
+bool search_expand(const struct search_schema *schema, struct search_expansion *e,
+                   struct search_scratch *scratch, u64 *work, u64 work_max)
+{
+    struct doc_meter meter = {.limit = UINT64_MAX, .total = *work};
+    struct extraction x = {
+        .schema = schema, .meter = &meter, .terms = &e->terms, .word = &scratch->text};
+    struct search_term t;
+
+    while (meter.total < work_max) {
+        str before = e->rest;
+        if (e->raw.bytes.at) {
+            x.field = &schema->fields[e->raw.field];
+            put_next(&x, &e->raw.bytes);
+        } else if (!search_next_term(&e->rest, &t)) {
+            break;
+        } else if (t.kind == TERM_RAW) {
+            e->raw = t;
+        } else {
+            buf_append(&e->terms, before.at, before.len - e->rest.len);
+        }
+    }
+    buf_clear(x.word);
+    *work = meter.total;
+    return !e->raw.bytes.at && !e->rest.len;
+}
+
+bool search_terms_are_valid(const struct search_schema *schema, str terms)
+{
+    struct reader r = reader_of(terms);
+
+    while (reader_left(&r)) {
+        u8 field = reader_u8(&r), kind = reader_u8(&r);
+        u32 len = reader_u8(&r);
+        if (len == UINT8_MAX) len = reader_u32(&r);
+        if (!reader_take(&r, len) || field >= schema->field_count || kind > TERM_SORT) return false;
+        enum search_field_type type = schema->fields[field].type;
+        if (kind == TERM_VALUE && (type == FIELD_NUMERIC || type == FIELD_GEO) && len != 8)
+            return false;
+    }
+    return true;
 }
 
 struct search_value search_terms_value(const struct search_schema *schema, str terms,

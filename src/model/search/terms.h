@@ -1,5 +1,5 @@
-/* The terms of a document: all that a query can ask about it. An index keeps them in memory, a scan
- * makes them from the store, and one evaluator decides on both.
+/* The terms of a document: all that a query can ask about it. An index keeps them, a scan makes them from
+ * the key, and one evaluator decides on both.
  *
  *   term   field:u8 | kind:u8 | len:u8, or 255 and len:u32 | bytes        in the order of the fields */
 #pragma once
@@ -10,8 +10,9 @@ enum search_term_kind {
     TERM_VALUE,   /* a word, a tag, a number (search_order_of) or a geohash; these two are u64be */
     TERM_STEM,    /* of the word before it, if that differs */
     TERM_MISSING, /* with INDEXMISSING: the field has no value */
-    TERM_GAP,     /* between two values of a TEXT field. This and the next kind are in no index */
+    TERM_GAP,     /* between two values of a TEXT field. This and the next kinds have no postings */
     TERM_SORT,    /* the first value of a SORTABLE field that is not NUMERIC */
+    TERM_RAW,     /* a value that search_expand has yet to split into words or tags */
 };
 
 struct search_term {
@@ -19,7 +20,9 @@ struct search_term {
     str bytes;
 };
 
-/* Terms are trusted: they never leave the process. */
+/* All other functions trust their terms. */
+bool search_terms_are_valid(const struct search_schema *schema, str terms);
+
 static inline bool search_next_term(str *terms, struct search_term *out)
 {
     const u8 *at = terms->at;
@@ -48,6 +51,21 @@ enum search_membership {
 enum search_membership search_extract(const struct search_schema *schema,
                                       struct search_source *source, struct search_scratch *scratch,
                                       struct buf *terms);
+
+/* The same in a few milliseconds. *is_partial: some terms are TERM_RAW. */
+enum search_membership search_extract_briefly(const struct search_schema *schema,
+                                              struct search_source *source,
+                                              struct search_scratch *scratch, struct buf *terms,
+                                              bool *is_partial);
+
+struct search_expansion {   /* begins with `rest` alone */
+    str rest;               /* of the partial terms, borrowed */
+    struct search_term raw; /* the rest of the current value; bytes.at NULL: none */
+    struct buf terms;       /* the result */
+};
+/* Continues until *work reaches work_max. True: the terms are complete. */
+bool search_expand(const struct search_schema *schema, struct search_expansion *e,
+                   struct search_scratch *scratch, u64 *work, u64 work_max);
 
 /* The first value of a NUMERIC or SORTABLE field. */
 struct search_value search_terms_value(const struct search_schema *schema, str terms,

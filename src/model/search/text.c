@@ -1,6 +1,7 @@
 /* See text.h. This is the only file that uses libstemmer and utf8proc. */
 #include "model/search/text.h"
 
+#include "base/hash.h"
 #include "base/search.h"
 
 #include <libstemmer.h>
@@ -101,6 +102,17 @@ str search_stem(struct search_stemmer *s, str word)
                                         : NULL;
     if (!stem) panic("search: the stemmer is out of memory");
     return str_from(stem, (size_t)sb_stemmer_length(s->snowball));
+}
+
+/* libstemmer has no version number, but its releases have differed in their languages. */
+u64 search_text_fingerprint(void)
+{
+    const char *unicode = utf8proc_unicode_version();
+    u64 hash = hash64(unicode, strlen(unicode));
+
+    for (const char **name = sb_stemmer_list(); *name; name++)
+        hash = hash_mix(hash, hash64(*name, strlen(*name)));
+    return hash;
 }
 
 bool search_is_default_stop_word(str word)

@@ -21,3 +21,6 @@ void search_stemmer_free(struct search_stemmer *s);      /* NULL is accepted */
 str search_stem(struct search_stemmer *s, str word);
 
 bool search_is_default_stop_word(str word);
+
+/* Changes when the libraries may fold or stem a word differently. */
+u64 search_text_fingerprint(void);

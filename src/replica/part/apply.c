@@ -2,6 +2,7 @@
  * then the waiter's answer. A turn applies a bounded amount. */
 #include "replica/machine/parcel.h"
 #include "replica/part/files.h"
+#include "replica/part/derived.h"
 
 #define APPLY_ENTRIES_PER_TURN 512 /* under a millisecond: another partition has something to do, too */
 #define APPLY_BYTES_PER_TURN   (4 * MIB)
@@ -286,7 +287,7 @@ err apply_turn(struct part *p, bool *more)
     if (UNLIKELY(p->apply.applied == 0) && p->apply.target && (!part_gathered(p) || merge_took_rows(p))) return OK;
     while (p->apply.applied < p->apply.target && !read_holds_apply(p) && !cut_holds_apply(p) && !track_holds_apply(p) &&
            !ahead_holds_apply(p)) {
-        if (store_dirty_bytes(p->store) > p->options.dirty_bytes_max ||
+        if (store_dirty_bytes(p->store) > p->options.dirty_bytes_max || derived_holds_apply(p) ||
             (UNLIKELY(p->files.segments) && segments_is_full(p->files.segments))) {
             if (!p->apply.stalled) p->stats.apply_stalls++;
             p->apply.stalled = true; /* until the running checkpoint gives memory back */

@@ -4,9 +4,11 @@
  * The job also waits until the machine's segment files are synced, because its rows list them. */
 #include "replica/part/files.h"
 #include "replica/part/transfers.h"
+#include "replica/part/derived.h"
 
 #define LOG_PAUSE   NANOS_SEC
 #define FILES_PAUSE (200 * NANOS_MS) /* between checkpoints that only a change of files asks for */
+#define DERIVED_PAUSE (10 * NANOS_MS) /* in which a split, a merge or a snapshot can begin */
 #define FORGET_WAIT (5 * NANOS_SEC)   /* for members that are a little behind */
 
 struct local_rows { /* keys and values live in one buffer until the store has copied them */
@@ -175,6 +177,8 @@ static bool is_due(const struct part *p)
     if (p->checkpoint.running || installs || p->now < p->checkpoint.retry_at) return false;
     if (split_holds_checkpoints(p) || store_has_moments(p->store)) return false;
     if (UNLIKELY(p->files.segments) && p->now >= checkpoint_files_due_at(p)) return true;
+    if (derived_wants_checkpoint(p) && !store_checkpoint_running(p->store) && p->now >= p->checkpoint.last_at + DERIVED_PAUSE)
+        return true;
     if (p->apply.applied == p->checkpoint.marker.index) return false;
     if (cut_wants_checkpoint(p) || store_wants_reclaim(p->store)) return true;
     if (p->checkpoint.marker.index < p->checkpoint.at_least && p->apply.applied >= p->checkpoint.at_least) return true;
@@ -235,7 +239,8 @@ void part_forget_log(struct part *p, u64 index)
 
 bool part_has_forgotten_log(const struct part *p)
 {
-    return u64_min(p->checkpoint.marker.index, raft_first(p->raft).index) >= p->checkpoint.forget_to;
+    return u64_min(p->checkpoint.marker.index, raft_first(p->raft).index) >= p->checkpoint.forget_to &&
+           !derived_is_behind(p);
 }
 
 bool part_files_are_checkpointed(const struct part *p)
@@ -319,7 +324,7 @@ err checkpoint_on_job(struct part *p)
         return OK;
     }
     if (e) return e;
-    assert(pos.index > p->checkpoint.marker.index || (p->files.segments && pos.index == p->checkpoint.marker.index));
+    assert(pos.index > p->checkpoint.marker.index || ((p->files.segments || p->machine->ops->derive) && pos.index == p->checkpoint.marker.index));
     assert(pos.index <= raft_durable(p->raft));
     p->checkpoint.marker = pos;
     p->checkpoint.tells_loss = false;

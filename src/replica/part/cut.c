@@ -4,6 +4,7 @@
 #include "replica/machine/backup.h"
 #include "replica/machine/backup_missing.h"
 #include "replica/machine/files.h"
+#include "storage/store/derived.h"
 
 #define WRITE_PATIENCE (60 * NANOS_SEC)  /* from the barrier to its checkpoint */
 #define READ_PATIENCE  (120 * NANOS_SEC) /* from one piece of rows to the next */
@@ -181,6 +182,7 @@ void cut_on_checkpoint(struct part *p, u64 index, bool written)
     }
     p->cut.state = PART_CUT_READY;
     p->cut.rows->snapshot = store_snapshot_new(p->store); /* before anything newer is written */
+    store_snapshot_skip_derived(p->cut.rows->snapshot);
     p->cut.rows->until = p->now + READ_PATIENCE;
 }
 

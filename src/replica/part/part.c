@@ -4,6 +4,7 @@
 #include "replica/part/transfers.h"
 
 #include "storage/store/size.h"
+#include "replica/part/derived.h"
 
 /* Who is alone in a log has rows that no other replica has. Those of a neighbour's directory are
  * not what this one promised. */
@@ -351,7 +352,7 @@ err part_turn(struct part *p, bool *more)
     if (!e) e = read_turn(p);
     if (p->read.walking || p->read.aside.count || read_has_read_much(p)) *more = true;
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
-    if (!e && p->machine->ops->derive && !p->shipping.in.committing) e = p->machine->ops->derive(p->machine, more);
+    if (!e) e = derived_turn(p, more);
     if (!e && UNLIKELY(p->space.has_quota)) e = space_count_usage(p, more);
     if (!e && p->files.segments) e = files_turn(p, more);
     if (!e) e = checkpoint_turn(p);
@@ -375,6 +376,7 @@ nanos part_deadline(const struct part *p)
     nanos at = u64_min(shipping_deadline(p), cut_deadline(p));
     bool wants_checkpoint = (p->checkpoint.wanted || p->checkpoint.pressed) &&
                             p->apply.applied > p->checkpoint.marker.index && !p->checkpoint.running;
+    wants_checkpoint |= !p->checkpoint.running && derived_wants_checkpoint(p);
     bool held = p->apply.applied < p->apply.target && !p->shipping.in.committing; /* by a job, or a neighbour */
     if (UNLIKELY(p->past.bound_us) && held && p->past.due_at > p->now) {
         at = u64_min(at, p->past.due_at);

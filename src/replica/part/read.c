@@ -4,6 +4,7 @@
  * received; without a lease the leader confirms itself by a ReadIndex round (Ongaro 2014 §6.4).
  * WAIT's waiters live here too. */
 #include "replica/part/part_internal.h"
+#include "replica/machine/long_reads.h"
 
 #define BYTES_PER_TURN (4 * MIB) /* of answers, and what the last one has beyond */
 #define LONG_BYTES     (64 * KIB)
@@ -195,6 +196,10 @@ static void set_aside(struct part *p, struct queued *q)
     q->now_us = p->read.walk_us;
     p->read.walking = !q->aside;
     p->read.walk_follows = false;
+    if (q->aside == MACHINE_READ_LATER) {
+        finish(p, q, PART_OVERLOADED, str_from("", 0));
+        return;
+    }
     struct queued *place = q->aside ? fifo_push(&p->read.aside) : fifo_push_front(&p->read.ready);
     *place = *q;
 }

@@ -7,6 +7,7 @@
 #include "server/host/host.h"
 #include "server/host/replica_stash.h"
 #include "server/self/directory.h"
+#include "storage/store/derived.h"
 #include "storage/store/gaps.h"
 #include "storage/store/lost_keys.h"
 #include "storage/store/quarantine.h"
@@ -325,8 +326,9 @@ static err erase_lost(struct mending *m)
         if (o->keeps && !o->is_alone)
             env_log(m->host->self->env, LOG_ERROR,
                     "rows damaged: this replica keeps its readable rows part=%" PRIu64, o->part);
-        if (o->has_gaps) e = store_add_gaps(o->store, k->ops->loss(k));
-        if (!o->has_lost || o->keeps || MUTANT(damaged_rows_kept)) continue;
+        e = store_repair_derived(o->store);
+        if (!e && o->has_gaps) e = store_add_gaps(o->store, k->ops->loss(k));
+        if (e || !o->has_lost || o->keeps || MUTANT(damaged_rows_kept)) continue;
         env_log(m->host->self->env, LOG_ERROR,
                 "rows damaged: some rows cannot be read, so this replica drops all its rows and "
                 "rebuilds them from its log or its leader part=%" PRIu64,

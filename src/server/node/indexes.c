@@ -3,8 +3,10 @@
 
 #include "model/core/definitions.h"
 #include "model/kv/redis/search.h"
+#include "model/search/indexes.h"
 #include "server/node/node_state.h"
 #include "server/self/metric.h"
+#include "storage/store/derived.h"
 #include "wire/json/json.h"
 
 #define MEMORY_PART 4
@@ -26,7 +28,9 @@ void node_configure_indexes(struct machine *m, const struct core *map,
 
     for (u32 i = 0; i < count; i++)
         if (all[i]->kind == CORE_INDEX) texts[indexes++] = all[i]->text;
-    if (kv_machine_kv(m)) kv_machine_define_indexes(m, texts, indexes); /* not of another engine */
+    struct search_definitions d = {texts, indexes, core_cluster(map)->epoch,
+                                   core_cluster(map)->version >= STORE_DERIVED_LEVEL};
+    if (kv_machine_kv(m)) kv_machine_define_indexes(m, &d); /* not of another engine */
     mem_free(texts);
 }
 

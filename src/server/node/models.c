@@ -33,7 +33,7 @@ static struct machine *redis_machine(void *context, struct store *store,
     struct machine *m = kv_machine_new(kv_new(store, &ko));
 
     scripts_share(&n->scripts, m, 0);
-    node_share_index_budget(n, m);
+    if (!n->host.is_offline) node_share_index_budget(n, m);
     return m;
 }
 

@@ -66,8 +66,8 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
          "checkpointed and truncated; at twice a log's share, writes wait, then -OVERLOADED"},
     [LIMIT_MEMORY_INDEXES] =
         {"memory.indexes", "bytes", NODE, MEMORY,
-         "secondary indexes of all replicas on this node; a replica discards the index that grows "
-         "beyond the limit, and its queries scan"},
+         "secondary indexes of all replicas on this node; an index that does not fit is read from "
+         "disk, or below format level 4 discarded, so that its queries scan"},
     [LIMIT_MEMORY_LARGE_REQUESTS] =
         {"memory.large-requests", "bytes", DOOR, MEMORY,
          "received parts of large requests; further large requests wait unread; a request that "

@@ -7,6 +7,7 @@
  *               written    still current: clean; replaced: freed; tombstones: absent
  *               no space   still current: dirty again; replaced: freed
  */
+#include "storage/store/derived_batch.h"
 #include "storage/store/stash.h"
 #include "storage/store/store_internal.h"
 
@@ -40,11 +41,16 @@ static u8 digit_of(const struct sort_item *i, u32 digit)
 static void sort_by_position(struct sort_item *items, size_t count)
 {
     struct sort_item *spare = mem_borrow_array(count, sizeof *spare), *from = items, *to = spare;
+    struct sort_item differing = {0}; /* bits */
 
-    for (u32 digit = 0; digit < SORT_DIGITS && count; digit++) {
+    for (size_t i = 1; i < count; i++) {
+        differing.position |= items[i].position ^ items[0].position;
+        differing.keyspace |= items[i].keyspace ^ items[0].keyspace;
+    }
+    for (u32 digit = 0; digit < SORT_DIGITS; digit++) {
+        if (!digit_of(&differing, digit)) continue;
         size_t place[256] = {0}, before = 0;
         for (size_t i = 0; i < count; i++) place[digit_of(&from[i], digit)]++;
-        if (place[digit_of(&from[0], digit)] == count) continue; /* all alike */
         for (u32 d = 0; d < 256; d++) {
             size_t here = place[d];
             place[d] = before;
@@ -268,11 +274,48 @@ static void make_ranges(struct checkpoint *c, struct store_extents *out)
         extents_add(out, c->deletes.at[i].range.lower, c->deletes.at[i].range.upper, true);
     extents_add_pages(out);
     for (u32 i = 0; i < c->in_order.count; i++) add_life_range(c, i, out);
+    for (u32 i = 0; i < c->derived->dropped.count; i++)
+        extents_add(out, c->derived->dropped.at[i].range.lower, c->derived->dropped.at[i].range.upper, true);
 }
 
 static struct checkpoint *checkpoint_of(struct env_job *job)
 {
     return CONTAINER_OF(job, struct checkpoint, outer.job);
+}
+
+/* In order, and only the last row of each key. */
+static size_t put_derived(struct checkpoint *c, struct kvs_row *rows)
+{
+    struct derived_batch *b = c->derived;
+    struct sort_item *items = mem_borrow_array(b->count, sizeof *items);
+    size_t count = 0;
+
+    for (u32 i = 0; i < b->count; i++) items[i].row = b->rows[i];
+    sort_keys(items, b->count, 0);
+    for (u32 i = 0; i < b->count;) {
+        const struct row *last = items[i].row;
+        for (i++; i < b->count && str_equal(row_user_key(items[i].row), row_user_key(last)); i++)
+            if (items[i].row->index > last->index) last = items[i].row;
+        rows[count++] = (struct kvs_row){.key = {(const u8 *)last, 0}, .form = &b->form};
+        c->bytes_written += row_klen(last) + row_vlen(last);
+    }
+    mem_return_array(items, b->count, sizeof *items);
+    return count;
+}
+
+/* The rows of a split's child may follow the derived rows. */
+static size_t put_local(struct checkpoint *c, struct kvs_row *rows)
+{
+    struct buf derived = {0};
+    size_t count = 0, i = 0;
+
+    qsort(c->local, c->local_count, sizeof *c->local, compare_kvs_rows);
+    store_local_key(c->derived->part, STORE_LOCAL_DERIVED, STR(""), &derived);
+    while (i < c->local_count && str_compare(c->local[i].key, buf_str(&derived)) < 0) rows[count++] = c->local[i++];
+    if (c->derived->count) count += put_derived(c, rows + count);
+    while (i < c->local_count) rows[count++] = c->local[i++];
+    buf_done(&derived);
+    return count;
 }
 
 /* All rows of one, in order. */
@@ -282,10 +325,7 @@ static size_t put_rows(struct checkpoint *c, struct kvs_row *rows)
     struct sort_item *end = items + c->rows.count, *pages = end;
     size_t head_count = sort_rows(c, items, &pages), count = 0;
 
-    if (!MUTANT(checkpoint_without_local_rows)) {
-        qsort(c->local, c->local_count, sizeof *c->local, compare_kvs_rows);
-        for (size_t i = 0; i < c->local_count; i++) rows[count++] = c->local[i];
-    }
+    if (!MUTANT(checkpoint_without_local_rows)) count = put_local(c, rows);
     for (size_t i = 0; i < head_count; i++) rows[count++] = head_to_write(c, items[i].row);
     count += put_pages(c, pages, end, rows + count);
     mem_return_array(items, c->rows.count, sizeof *items);
@@ -297,8 +337,10 @@ static size_t put_rows(struct checkpoint *c, struct kvs_row *rows)
 static void run_checkpoint(struct env_job *job)
 {
     struct kvs *kvs = checkpoint_of(job)->outer.store->kvs; /* the pointer alone: the store is the reactor's */
-    size_t room = 0, count = 0;
+    struct derived_batch *derived = checkpoint_of(job)->derived; /* empty in gathered checkpoints */
 
+    if (derived->writer) derived->writer->write(derived->writer, derived);
+    size_t room = derived->count, count = 0;
     for (struct env_job *j = job; j; j = j->with) {
         if (!MUTANT(pages_outlive_their_value))
             life_set_order(&checkpoint_of(j)->lives, &checkpoint_of(j)->in_order);
@@ -322,6 +364,9 @@ static void run_checkpoint(struct env_job *job)
     for (struct env_job *j = job; j && !e && kvs->ops->reclaim; j = j->with)
         for (u32 i = 0; i < checkpoint_of(j)->reclaims.count; i++)
             kvs->ops->reclaim(kvs, checkpoint_of(j)->reclaims.at[i].range);
+    for (u32 i = 0; i < derived->dropped.count && !e && kvs->ops->reclaim; i++)
+        kvs->ops->reclaim(kvs, derived->dropped.at[i].range);
+    derived_batch_free_rows(derived);
     mem_return_array(rows, room, sizeof *rows);
     mem_free(ranges);
     extents_done(&gone);
@@ -335,8 +380,8 @@ bool store_checkpoint_running(const struct store *s)
 static void copy_local_rows(struct checkpoint *c, const struct store *s,
                             const struct kvs_row *given, size_t count)
 {
-    struct buf key = {0}, value = {0};
-    struct kvs_row *local = mem_zalloc_array(count + 1, sizeof *local);
+    struct buf key = {0}, value = {0}, child_key = {0};
+    struct kvs_row *local = mem_zalloc_array(count + 2, sizeof *local);
     size_t bytes = 0;
 
     for (size_t i = 0; i < count; i++) local[i] = given[i];
@@ -344,6 +389,10 @@ static void copy_local_rows(struct checkpoint *c, const struct store *s,
         store_local_key(s->options.part, LOCAL_EXTENTS, (str){0}, &key);
         store_extents_encode(&s->extents, &value);
         local[count++] = (struct kvs_row){.key = buf_str(&key), .value = buf_str(&value)};
+    }
+    if (s->holds_companion_rows && c->derived->for_child.len) {
+        store_local_key(s->companion, STORE_LOCAL_DERIVED, STR(""), &child_key);
+        local[count++] = (struct kvs_row){.key = buf_str(&child_key), .value = buf_str(&c->derived->for_child)};
     }
     for (size_t i = 0; i < count; i++) bytes += local[i].key.len + local[i].value.len;
     u8 *at = buf_reserve(&c->local_bytes, bytes);
@@ -360,6 +409,7 @@ static void copy_local_rows(struct checkpoint *c, const struct store *s,
         at += k.len + v.len;
     }
     mem_free(local);
+    buf_done(&child_key);
     buf_done(&key);
     buf_done(&value);
 }
@@ -402,6 +452,7 @@ struct store_checkpoint *store_freeze(struct store *s, const struct kvs_row *loc
     c->outer.job.run = run_checkpoint;
     c->form.whole = whole_head;
     c->heads = s->heads;
+    c->derived = derived_batch_new(s);
     copy_local_rows(c, s, local, local_count);
     c->rows = s->current;
     c->generation = s->generation;
@@ -413,7 +464,8 @@ struct store_checkpoint *store_freeze(struct store *s, const struct kvs_row *loc
     c->is_cut = s->is_cut;
     extents_copy(&c->extents, &s->extents);
     c->outer.job.gathers = !c->dropped.count && !c->dropped_ranges.count && !s->companion &&
-                           c->rows.bytes <= GATHERED_BYTES;
+                           c->rows.bytes <= GATHERED_BYTES && !c->derived->writer &&
+                           !c->derived->count && !c->derived->dropped.count;
     s->dropped_ranges = (struct store_extents){0};
     c->reclaims = s->reclaims;
     s->reclaims = (struct store_extents){0};
@@ -440,6 +492,7 @@ void checkpoint_free(struct checkpoint *c)
     extents_done(&c->extents);
     buf_done(&c->local_bytes);
     mem_free(c->local);
+    derived_batch_free(c->derived);
     mem_free(c);
 }
 
@@ -470,5 +523,6 @@ err store_checkpoint_done(struct store_checkpoint *outer)
         s->stats.checkpoint_bytes += c->bytes_written;
     }
     checkpoint_free(c);
+    if (s->derived) s->derived->done(s->derived, !e);
     return e;
 }

@@ -105,6 +105,8 @@ static bool has_row(struct store *s, const struct row *r)
 static bool forget_row(struct store *s, struct keyspace *ks, struct place at)
 {
     if (!at.found) return ks->complete && ks->zone == ZONE_HEAD;
+    if (s->moments.active && !MUTANT(scan_misses_deleted_key))
+        return false; /* a scan of a moment must meet the key */
     struct row *r = table_row(at);
     if (!(r->flags & ROW_NEW) || !(r->flags & ROW_DIRTY) || row_is_frozen(s, r)) return false;
     count_values(s, ks, -is_value(r));

@@ -1,5 +1,6 @@
 /* What an engine could not read when it was opened, as the stores on it see that. */
 #include "base/bytes.h"
+#include "storage/store/derived_batch.h"
 #include "storage/store/lost_keys.h"
 #include "storage/store/store_internal.h"
 
@@ -20,6 +21,31 @@ static void rows_of_users(const struct store *s, struct store_extents *out)
     extents_add_pages(out);
 }
 
+static bool meets_local_rows(const struct store *s, const struct kvs_loss *loss, bool with_derived)
+{
+    struct store_extents local = {0};
+    struct kvs_range all;
+    struct buf bounds = {0};
+    bool is_met = false;
+
+    local_range_put(&bounds, s->options.part, &all);
+    extents_add(&local, all.lower, all.upper, false);
+    if (!with_derived) extents_subtract_derived(&local, s->options.part);
+    for (u32 i = 0; i < local.count; i++) is_met |= meets(loss, local.at[i].range);
+    extents_done(&local);
+    buf_done(&bounds);
+    return is_met;
+}
+
+err store_repair_derived(struct store *s)
+{
+    bool is_damaged = store_lost_rows(s) || meets_local_rows(s, s->kvs->ops->loss(s->kvs), true);
+
+    return is_damaged && !MUTANT(damaged_index_kept)
+               ? local_rows_delete(s, STORE_LOCAL_DERIVED, STORE_LOCAL_DERIVED)
+               : OK;
+}
+
 bool store_lost_rows(const struct store *s)
 {
     return store_meets_loss(s, s->kvs->ops->loss(s->kvs));
@@ -28,15 +54,11 @@ bool store_lost_rows(const struct store *s)
 bool store_meets_loss(const struct store *s, const struct kvs_loss *loss)
 {
     struct store_extents ours;
-    struct kvs_range local;
-    struct buf b = {0};
+    bool lost = loss && (s->broken || meets_local_rows(s, loss, false));
 
-    local_range_put(&b, s->options.part, &local);
-    bool lost = loss && (s->broken || meets(loss, local));
     rows_of_users(s, &ours);
     for (u32 i = 0; i < ours.count && !lost; i++) lost = meets(loss, ours.at[i].range);
     extents_done(&ours);
-    buf_done(&b);
     return lost;
 }
 
@@ -149,13 +171,9 @@ void store_tell_lost(const struct store *s, struct buf *out)
     }
     extents_done(&ours);
     if (told > RANGES_TOLD) buf_printf(out, " and %u more ranges", told - RANGES_TOLD);
-    struct kvs_range local;
-    struct buf bounds = {0};
-    local_range_put(&bounds, s->options.part, &local);
-    if (meets(loss, local))
+    if (meets_local_rows(s, loss, false))
         buf_printf(out, "%sthe records of executed requests, feeds, functions or other state",
                    told ? ", " : "");
-    buf_done(&bounds);
 }
 
 err store_local_put(struct store *s, u8 kind, str value)

@@ -151,6 +151,13 @@ void store_read_past(struct store *s, store_past_fn fn, void *context)
     s->moments.reader = fn ? READER_OF_THE_PAST : 0;
 }
 
+const struct row *moments_old_row(struct store *s, str encoded)
+{
+    const struct old_row *old = find(&s->moments, encoded, s->moments.reader);
+
+    return old ? old->row : NULL;
+}
+
 bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str key, str *value,
                  bool *found)
 {
@@ -163,10 +170,10 @@ bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str k
         buf_done(&encoded);
         return true;
     }
-    const struct old_row *old = find(m, buf_str(&encoded), m->reader);
+    const struct row *old = moments_old_row(s, buf_str(&encoded));
     buf_done(&encoded);
     if (!old) return false;
-    *found = old->row->kind == ROW_VALUE;
-    if (*found) *value = row_value(old->row);
+    *found = old->kind == ROW_VALUE;
+    if (*found) *value = row_value(old);
     return true;
 }

@@ -48,6 +48,14 @@ struct row *row_new(enum row_kind kind, const struct keyspace *ks, u64 position,
     return r;
 }
 
+void row_init(struct row *r, enum row_kind kind, str key, str value)
+{
+    *r = (struct row){.kind = kind & 1, .is_long = row_needs_long(key.len, value.len)};
+    put_lengths(r, key.len, value.len);
+    mem_copy(r->bytes + (row_data(r) - r->bytes), key.at, key.len);
+    put_value(r, value, (str){0});
+}
+
 struct row *row_clone(struct slabs *slabs, const struct row *r)
 {
     size_t bytes = row_block(r);

@@ -52,9 +52,17 @@ static void merge_step(struct merge *m)
     merge_look(m);
 }
 
+/* A row that has changed since the reader's moment is still in the front table, perhaps as a tombstone. */
+static const struct row *front_row(const struct merge *m)
+{
+    const struct row *old = UNLIKELY(m->store->moments.reader) ? moments_old_row(m->store, m->front) : NULL;
+
+    return old ? old : walk_row(&m->walk);
+}
+
 static bool front_is_hidden(const struct merge *m)
 {
-    const struct row *r = walk_row(&m->walk);
+    const struct row *r = front_row(m);
     return r->kind == ROW_TOMBSTONE || (MUTANT(scan_skips_dirty_rows) && (r->flags & ROW_DIRTY));
 }
 
@@ -110,7 +118,7 @@ static err merge_close(struct merge *m)
 
 static str merge_value(const struct merge *m)
 {
-    return front_is_next(m) ? row_value(walk_row(&m->walk)) : kvs_walk_value(&m->below);
+    return front_is_next(m) ? row_value(front_row(m)) : kvs_walk_value(&m->below);
 }
 
 static str user_key_of(str encoded)

@@ -1,8 +1,10 @@
 /* Rows out: the kvs as one checkpoint left it, in chunks [klen:u32 vlen:u32 key value]*. */
+#include "storage/store/derived_batch.h"
 #include "storage/store/store_internal.h"
 
 struct store_snapshot {
     struct kvs *kvs;
+    u64 part;
     bool by_key;
     struct kvs_snapshot *pin;
     struct store_extents ranges;
@@ -12,11 +14,14 @@ struct store_snapshot *store_snapshot_new(struct store *s)
 {
     struct store_snapshot *sn = mem_zalloc(sizeof *sn);
     sn->kvs = s->kvs;
+    sn->part = s->options.part;
     sn->by_key = s->options.by_key;
     sn->pin = s->kvs->ops->snapshot_new(s->kvs);
     store_ranges_init(&sn->ranges, s);
     return sn;
 }
+
+void store_snapshot_skip_derived(struct store_snapshot *sn) { extents_subtract_derived(&sn->ranges, sn->part); }
 
 void store_snapshot_free(struct store_snapshot *sn)
 {

@@ -155,6 +155,7 @@ static inline void row_free(struct slabs *slabs, struct row *r) { slab_free(slab
 
 struct keyspace;
 struct row *row_new(enum row_kind kind, const struct keyspace *ks, u64 position, str key, str head, str body);
+void row_init(struct row *r, enum row_kind kind, str key, str value); /* of no table, in a block of row_bytes */
 struct row *row_clone(struct slabs *slabs, const struct row *r);
 /* Another value, where the block is as large as a new one would be. The bytes are not the row's own. */
 bool row_write(struct row *r, str head, str body);
@@ -453,6 +454,7 @@ struct store {
     /* checkpoint.c */
     struct checkpoint *running; /* its job is submitted or about to be */
     struct store_extents reclaims; /* for the next one */
+    struct derived_owner *derived; /* or NULL */
     bool installing;            /* a stage's job is submitted or about to be, */
     const struct store_extents *coming; /* with the rows of these; NULL: of its whole block */
 
@@ -484,6 +486,7 @@ void store_check(struct store *s); /* asserts every invariant; slow */
 void moments_keep(struct store *s, struct keyspace *ks, struct place at, u64 position, str key);
 /* What the reader at moments.reader sees there; false: what the table has. */
 bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str key, str *value, bool *found);
+const struct row *moments_old_row(struct store *s, str encoded); /* the same for a scan; NULL: what the table has */
 
 /* ---- front.c ---- */
 
@@ -522,6 +525,7 @@ struct checkpoint {
     struct buf local_bytes; /* copies */
     struct kvs_row *local;
     size_t local_count;
+    struct derived_batch *derived;
     u64 rows_written, bytes_written; /* by the job */
 };
 void checkpoint_free(struct checkpoint *c);

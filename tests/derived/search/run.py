@@ -228,18 +228,34 @@ def export_and_import(cluster):
     equal(run_limited([*words, "--verify"]).returncode, 1, "the status of a failed comparison")
 
 
-def memory_limit(cluster):
-    c = connect(Keyspace(cluster, "large", BY_NAME["single"]), cluster.node(1))
+def beyond_memory(cluster):
+    """Few large documents make an index of 36 MB, where 32 MB are allowed."""
+    administer(cluster, "settings", "merge-bytes=0")
+    keyspace = Keyspace(cluster, "large", BY_NAME["single"])
+    c = connect(keyspace, cluster.node(1))
     c.must("FT.CREATE", "tags", "SCHEMA", "t", "TAG", "SORTABLE")
     for n in range(120):
         c.must("HSET", f"doc:{n}", "t", f"{n},{'x' * 150_000}")
-    wait_until(lambda: info(c, "tags")["partitions_over_memory_limit"], "the index is discarded")
-    equal(c.must("FT.SEARCH", "tags", "@t:{77}", "NOCONTENT"), [1, b"doc:77"])
-    wait_until(lambda: "index tags (large) is over the memory limit" in cluster.quorate("status"),
-               "a warning", every=0.2)
-    c.must("DEL", *(f"doc:{n}" for n in range(1, 120)))
-    wait_until(lambda: info(c, "tags")["num_records"] == 2,
-               lambda: f"the index is built again: {info(c, 'tags')}")
+
+    def check(node):
+        client = connect(keyspace, node)
+        scans = node.metric("index_scans_total")
+        equal(client.must("AT", "follower", "FT.SEARCH", "tags", "@t:{77|78}", "NOCONTENT"),
+              [2, b"doc:77", b"doc:78"])
+        equal((count(client, "tags"), node.metric("index_scans_total")), (120, scans))
+
+    node = cluster.node(2)
+    check(node)
+    wait_until(lambda: node.metric("index_bytes") < 20e6, "the index leaves memory")
+    node.kill9()
+    node.start()
+    cluster.wait_ready()
+    check(node)
+    administer(cluster, "group", "split", str(keyspace.groups()[0]["id"]))
+    wait_until(lambda: len(keyspace.groups()) == 2, "a split")
+    wait_until(lambda: not any(n.metric("indexes_building") for n in cluster.nodes), "the builds")
+    for node in cluster.nodes:
+        check(node)
 
 
 def scans_beside_writes(cluster):
@@ -354,7 +370,7 @@ CASES = [
     ("a query reads a past moment", past),
     ("a backup restores documents, indexes and aliases", backup),
     ("a dump file carries documents", export_and_import),
-    ("an index beyond the node's memory is discarded, and queries scan", memory_limit),
+    ("an index beyond the node's memory answers through a kill -9 and a split", beyond_memory),
     ("writes and an index's build go on beside overlapping scans", scans_beside_writes),
     ("a query reads more documents than fit into memory", documents_beyond_memory),
     ("a query's work does not grow with parameters times their uses", many_parameters),

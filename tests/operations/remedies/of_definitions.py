@@ -8,6 +8,7 @@ from pathlib import Path
 
 from lib.proxy import Proxy
 from lib.remedies import Site, follows
+from lib.released import LEVEL_3, released_binary
 from lib.report import expect, wait_until
 
 LARGE = "x" * 150_000
@@ -132,11 +133,15 @@ def restored_data_set(site):
     wait_until(lambda: isinstance(site.redis(*query), int), lambda: site.redis(*query), 0.1)
 
 
-@follows("INDEX_OVER_LIMIT")
+@follows("INDEX_OVER_LIMIT", is_started=False)
 def large_index(site):
     def records():
         info = site.redis("FT.INFO", "tags")
         return re.search(r"num_records', (\d+)|$", str(info))[1]
+    program, site.binary = site.binary, released_binary(LEVEL_3)  # level 4 stores indexes
+    site.begin()
+    site.binary = program
+    site.restart(site.node(1))
     site.must("FT.CREATE", "tags", "SCHEMA", "t", "TAG", "SORTABLE")
     for n in range(240):
         site.await_reply("OK", "HMSET", f"doc:{n}", "t", f"{n},{LARGE}")

@@ -12,7 +12,6 @@
 
 struct auth_user;
 struct rehearsal;
-struct search_budget;
 struct search_indexes;
 struct feed_subscriptions;
 
@@ -38,9 +37,8 @@ struct kv_machine {
     bool is_guarded, lacks_changes;           /* view_guard.h */
     bool has_purged;                          /* by the latest entry: subjects.c */
     struct claims claims;                     /* of a leader; no part of the state */
-    struct search_indexes *indexes;           /* search.h; NULL: none was defined yet */
-    struct search_budget *index_budget;
-    struct script_engine **engine; /* of scripts: a shared one, or own_engine */
+    struct search_indexes *indexes;           /* search.h; NULL: outside a serving node */
+    struct script_engine **engine;            /* of scripts: a shared one, or own_engine */
     struct script_engine *own_engine;
     const char *value_limit; /* of a scratch keyspace: what errors say in place of --value-max */
     bool reads_by_old_rules; /* of a scratch keyspace whose reads decide what a log's entry does */

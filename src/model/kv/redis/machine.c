@@ -23,6 +23,7 @@
 #include "model/kv/cache.h"
 #include "model/kv/history.h"
 #include "model/kv/waiting.h"
+#include "model/search/indexes.h"
 #include "storage/store/gaps.h"
 
 #define TICK_KEYS_MAX   64
@@ -30,13 +31,14 @@
 #define ROW_HEAD_BYTES  64 /* beside key and value */
 
 static struct kv *kv_of(const struct machine *m) { return kv_machine_of(m)->kv; }
+static struct search_indexes *indexes_of(const struct machine *m) { return kv_machine_of(m)->indexes; }
 
 static void machine_free(struct machine *base)
 {
     struct kv_machine *m = kv_machine_of(base);
 
     kv_reads_free(m);
-    kv_free_indexes(m);
+    search_indexes_free(m->indexes);
     subscriptions_free(m);
     kv_free(m->kv);
     buf_done(&m->scratch);
@@ -67,7 +69,8 @@ static err state_decode(struct machine *m, str bytes)
     kv_machine_of(m)->is_guarded = kv_machine_of(m)->lacks_changes = kv_of(m)->is_mirror = false;
     kv_of(m)->records = false; /* until its row is restored */
     kv_of(m)->has_subjects = false;
-    return kv_state_decode(kv_of(m), bytes);
+    err e = kv_state_decode(kv_of(m), bytes);
+    return e || !indexes_of(m) ? e : search_indexes_load(indexes_of(m));
 }
 
 static void rows(struct machine *m, enum machine_rows which, machine_row_fn fn, void *context)
@@ -166,8 +169,8 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     if (stops) return ERR_UNSUPPORTED;
     err failed = UNLIKELY(store_has_gaps(kv_of(m)->store)) ? kv_apply_over_gaps(m, e, ver, out)
                                                            : kv_apply(m, e, ver, out);
-    return LIKELY(!kv_machine_of(m)->indexes) || failed ? failed
-                                                        : kv_follow_indexes(kv_machine_of(m));
+    if (LIKELY(!kv_of(m)->changed.is_on) || failed || kv_machine_of(m)->long_entry) return failed;
+    return search_indexes_follow(indexes_of(m), e->body.len);
 }
 
 /* The common case of kv_covers without a search for the command: it is the one that ran last, and
@@ -543,7 +546,9 @@ static err split(struct machine *m, u16 slot, str key, u32 block_first, u32 bloc
 {
     kv_reads_forget(kv_machine_of(m));
     origin_forget_loss_term(kv_machine_of(m));
-    return kv_split(kv_of(m), slot, key, block_first, block_count, child_state, child_extents);
+    err e = kv_split(kv_of(m), slot, key, block_first, block_count, child_state, child_extents);
+    if (indexes_of(m)) search_indexes_split(indexes_of(m));
+    return e;
 }
 
 static err middle(const struct machine *m, struct buf *key) { return kv_middle(kv_of(m), key); }
@@ -565,6 +570,7 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     subjects_unite(kv_machine_of(left), kv_machine_of(right));
     view_guard_unite(kv_machine_of(left), kv_machine_of(right));
     kv_merge(kv_of(left), kv_of(right), ver);
+    if (indexes_of(left)) search_indexes_merge(indexes_of(left), kv_of(right));
     history_replace(kv_of(left), both);
     kept_unite(&kv_machine_of(left)->kept, &kv_machine_of(right)->kept);
     origin_forget_loss_term(kv_machine_of(left));

@@ -47,17 +47,16 @@ void cmd_ft_aggregate(struct kv_call *c) { run(c); }
 void cmd_ft_tagvals(struct kv_call *c) { run(c); }
 void cmd_ft_info(struct kv_call *c) { run(c); }
 
-void kv_machine_share_budget(struct machine *m, struct search_budget *budget)
-{
-    kv_machine_of(m)->index_budget = budget;
-}
-
-void kv_machine_define_indexes(struct machine *base, const str *definitions, u32 count)
+void kv_machine_share_budget(struct machine *base, struct search_budget *budget)
 {
     struct kv_machine *m = kv_machine_of(base);
 
-    if (!m->indexes && count) m->indexes = search_indexes_new(m->kv, m->index_budget);
-    if (m->indexes) search_indexes_define(m->indexes, definitions, count);
+    m->indexes = search_indexes_new(m->kv, budget);
+}
+
+void kv_machine_define_indexes(struct machine *m, const struct search_definitions *d)
+{
+    search_indexes_define(kv_machine_of(m)->indexes, d);
 }
 
 const char *kv_machine_index_state(const struct machine *m, str definition)
@@ -70,18 +69,11 @@ const char *kv_machine_index_state(const struct machine *m, str definition)
     return names[search_indexes_state(kv_machine_of(m)->indexes, definition)];
 }
 
-err kv_follow_indexes(struct kv_machine *m)
-{
-    return m->long_entry ? OK : search_indexes_follow(m->indexes);
-}
-
 err kv_build_indexes(struct machine *base, bool *more)
 {
     struct kv_machine *m = kv_machine_of(base);
 
     return !m->indexes || m->long_entry || kv_read_blocks_indexes(m)
                ? OK
-               : search_indexes_work(m->indexes, more);
+               : search_indexes_work(m->indexes, kv_read_goes_on(base), more);
 }
-
-void kv_free_indexes(struct kv_machine *m) { search_indexes_free(m->indexes); }

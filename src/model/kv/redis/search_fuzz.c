@@ -93,7 +93,8 @@ static void ask_both_ways(struct keyspace *k, const str *argv, u32 argc)
     str shares[2] = {{0}}, whole;
 
     for (u32 has_index = 0; has_index < 2; has_index++) {
-        kv_machine_define_indexes(k->machine, &argv[1], has_index);
+        kv_machine_define_indexes(
+            k->machine, &(struct search_definitions){.texts = &argv[1], .count = has_index});
         for (bool more = true; more;) {
             more = false;
             err e = kv_build_indexes(k->machine, &more);

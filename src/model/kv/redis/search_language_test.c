@@ -23,7 +23,7 @@ static void check_cases(struct search_fixture *s, const char *format, const char
 
     for (u32 by_scan = 0; by_scan < 2; by_scan++) {
         work_off(s);
-        if (by_scan) kv_machine_define_indexes(s->f.machine, NULL, 0);
+        if (by_scan) drop_index(s);
         for (size_t i = 0; i < count; i++) {
             snprintf(line, sizeof line, "%s %s", format, cases[i][0]);
             expect(s, line, cases[i][1]);

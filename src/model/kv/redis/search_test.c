@@ -203,7 +203,7 @@ static void change_everything(struct search_fixture *s)
 {
     write_line(s, "DEL k999");
     write_line(s, "HSET k998 n 0 t changed");
-    kv_machine_define_indexes(s->f.machine, NULL, 0);
+    drop_index(s);
 }
 
 TEST(search, a_long_query_sees_one_state_while_writes_go_on)

@@ -16,14 +16,11 @@ struct kv_usage kv_machine_usage(const struct machine *base)
     const struct kv_machine *m = kv_machine_of(base);
     struct kv_usage usage = {.history = m->kv->history ? m->kv->history->bytes : 0,
                              .feed = changes_log_bytes(&m->changes),
+                             .indexes = search_indexes_bytes(m->indexes),
                              .scripts = m->kept.bytes,
                              .private_rows = kv_private_bytes(base)};
 
     for (u32 i = 0; m->subscriptions && i < m->subscriptions->count; i++)
         usage.backlogs += changes_log_bytes(&m->subscriptions->all[i]->log);
-    for (u32 i = 0; m->indexes && i < m->indexes->count; i++) {
-        const struct local_index *l = m->indexes->at[i];
-        if (l->index) usage.indexes += search_index_stats(l->index).bytes + l->cache.bytes;
-    }
     return usage;
 }

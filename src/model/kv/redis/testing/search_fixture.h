@@ -13,7 +13,7 @@ struct search_fixture {
     const char *rights; /* of the next queries; NULL: all */
     u64 past_us;        /* likewise; 0: the present */
     u64 later_us;       /* the reader's clock is so far ahead of the log */
-    bool needs_tick;
+    bool needs_tick, may_store;
     void (*meanwhile)(struct search_fixture *s); /* runs once, when a query is set aside */
 };
 
@@ -34,8 +34,13 @@ static inline void define(struct search_fixture *s, const char *arguments)
     words_encode(words.args, words.argc, &s->definition);
     resp_parser_done(&words);
     str definition = buf_str(&s->definition);
-    kv_machine_share_budget(s->f.machine, &s->budget);
-    kv_machine_define_indexes(s->f.machine, &definition, 1);
+    kv_machine_define_indexes(s->f.machine,
+                              &(struct search_definitions){&definition, 1, 1, s->may_store});
+}
+
+static inline void drop_index(struct search_fixture *s)
+{
+    kv_machine_define_indexes(s->f.machine, &(struct search_definitions){.epoch = 1});
 }
 
 static inline void search_init(struct search_fixture *s, const char *arguments)
@@ -43,6 +48,7 @@ static inline void search_init(struct search_fixture *s, const char *arguments)
     *s = (struct search_fixture){.budget.bytes_max = 256 * MIB};
     fixture_init(&s->f);
     s->f.kv->options.walk_rows_max = 100;
+    kv_machine_share_budget(s->f.machine, &s->budget);
     define(s, arguments);
     work_off(s);
 }

@@ -1,0 +1,449 @@
+/* The matches of a request. It first collects the candidates that are in memory; no entry is applied
+ * meanwhile. All the rest runs beside new writes, on the state at which the request began. */
+#include "model/search/run.h"
+
+#include "base/mutant.h"
+#include "base/search.h"
+#include "model/kv/history.h"
+#include "model/kv/state.h"
+
+#include <stdlib.h>
+
+#define DOCUMENT_COST 256 /* in bytes scanned */
+#define DOCUMENT_WORK (4096 * MIB)
+#define SCAN_ROWS     1024
+
+/* Before each document: the limit is for one. */
+static bool goes_on(struct run *r)
+{
+    r->meter.limit = r->meter.total + DOCUMENT_WORK;
+    if (r->call->visitor) r->meter.is_stopped = r->scratch.is_full = false;
+    return !r->view->failed && !r->view->need_tick && !r->results.is_too_big &&
+           doc_spend(&r->meter, DOCUMENT_COST);
+}
+
+static bool has_key(const str *sorted, u32 count, str key)
+{
+    u32 at;
+
+    LOWER_BOUND(at, count, str_compare(sorted[at], key) < 0);
+    return at < count && str_equal(sorted[at], key);
+}
+
+static bool has_changed(const struct run *r, str key)
+{
+    return has_key(r->changed.at, r->changed.count, key);
+}
+
+static bool is_wanted(const struct run *r, str key)
+{
+    const struct search_request *q = &r->request;
+
+    if (q->after.at && str_compare(key, q->after) <= 0) return false;
+    if (q->in_keys && !has_key(q->in_keys, q->in_key_count, key)) return false;
+    return !r->call->rights.len || MUTANT(query_ignores_key_rules) ||
+           r->call->may_read(r->call->context, key);
+}
+
+/* ---- Rows ---- */
+
+static bool open_document(struct run *r, str key)
+{
+    struct kv_row row;
+
+    if (r->source.is_open) return true;
+    mem_arena_reset(&r->rows);
+    if (!view_find(r->view, 0, key, &row) || !search_source_fits(r->request.schema, &row))
+        return false;
+    (void)doc_spend(&r->meter, 4 * DOCUMENT_COST + row.value.len / 8);
+    search_source_open(&r->source, key, &row);
+    return r->source.is_open;
+}
+
+static struct search_value tags_of(struct run *r, str terms, const struct search_field *f)
+{
+    struct search_scratch *scratch = &r->results.scratch;
+    struct search_term t;
+
+    while (search_next_term(&terms, &t))
+        if (t.field == f - r->request.schema->fields && t.kind == TERM_VALUE)
+            search_value_encode(search_string(t.bytes), &scratch->text);
+    str list = search_scratch_copy(scratch, buf_str(&scratch->text));
+    buf_clear(&scratch->text);
+    return search_list(list);
+}
+
+static struct search_value load(struct run *r, const struct search_column *c, str key, str terms)
+{
+    struct search_scratch *scratch = &r->results.scratch;
+    double number;
+
+    if (c->source == COLUMN_KEY) return search_string(key);
+    if (c->source == COLUMN_TERMS) return search_terms_value(r->request.schema, terms, c->field);
+    if (c->source == COLUMN_TAGS) return tags_of(r, terms, c->field);
+    if (c->source == COLUMN_COMPUTED || !open_document(r, key)) return (struct search_value){0};
+    if (c->source == COLUMN_ALL) return search_source_all(&r->source, scratch);
+    struct search_value v = search_source_value(&r->source, &c->place, c->is_typed, scratch);
+    bool is_numeric = c->is_typed && c->field && c->field->type == FIELD_NUMERIC;
+    return is_numeric && search_value_to_number(v, &number) ? search_number(number) : v;
+}
+
+/* The old version of a changed key is readable only until writes go on. */
+static bool is_loaded_late(const struct run *r, const struct search_column *c, str key)
+{
+    return c->is_late && !(r->is_past && has_changed(r, key));
+}
+
+static void add_match(struct run *r, str key, str terms)
+{
+    const struct search_request *q = &r->request;
+
+    (void)doc_spend(&r->meter, 32 * (u64)q->column_count);
+    for (u32 i = 0; i < q->column_count; i++)
+        r->results.row[i] = is_loaded_late(r, &q->columns[i], key)
+                                ? (struct search_value){0}
+                                : load(r, &q->columns[i], key, terms);
+    if (!r->call->visitor) {
+        search_results_add(&r->results);
+        return;
+    }
+    if (!r->meter.is_stopped && !r->results.scratch.is_full)
+        r->call->visitor->visit(r->call->visitor->context, r->results.row);
+    search_scratch_reset(&r->results.scratch);
+    r->results.scratch.is_full = false;
+}
+
+void run_complete_row(void *run)
+{
+    struct run *r = run;
+    struct search_value *row = r->results.row;
+
+    search_source_close(&r->source);
+    for (u32 i = 0; i < r->request.column_count && goes_on(r); i++)
+        if (is_loaded_late(r, &r->request.columns[i], row[0].bytes))
+            row[i] = load(r, &r->request.columns[i], row[0].bytes, STR(""));
+}
+
+/* ---- Candidates ---- */
+
+static void evaluate_key(struct run *r, str key)
+{
+    const struct search_request *q = &r->request;
+
+    r->valid_until_us = 0;
+    if (open_document(r, key) &&
+        search_extract(q->schema, &r->source, &r->scratch, &r->terms) == SEARCH_MEMBER &&
+        search_query_matches(&q->query, q->schema, buf_str(&r->terms), &r->meter))
+        add_match(r, key, buf_str(&r->terms));
+    search_source_close(&r->source);
+}
+
+static bool is_live(struct run *r, const struct search_document *d)
+{
+    if (MUTANT(query_expires_by_own_clock) && d->expire_us && d->expire_us <= r->view->now_us)
+        return false;
+    return view_row_is_live(r->view, &(struct kv_head){.expire_us = d->expire_us});
+}
+
+static bool is_stale(const struct run *r, const struct search_document *d)
+{
+    return d->stale_us && d->stale_us <= r->view->now_us;
+}
+
+static bool may_match(struct run *r, const struct search_document *d)
+{
+    const struct search_request *q = &r->request;
+    str key = search_document_key(d), terms = search_document_terms(d);
+
+    if (!is_stale(r, d) &&
+        (d->is_invalid || !search_query_matches(&q->query, q->schema, terms, &r->meter)))
+        return false;
+    return is_wanted(r, key) && !has_changed(r, key);
+}
+
+static void evaluate_document(struct run *r, const struct search_document *d)
+{
+    if (!may_match(r, d)) return;
+    if (is_stale(r, d)) {
+        evaluate_key(r, search_document_key(d));
+    } else if (is_live(r, d)) {
+        if (d->expire_us) r->valid_until_us = u64_min(r->valid_until_us, d->expire_us);
+        add_match(r, search_document_key(d), search_document_terms(d));
+        search_source_close(&r->source);
+    }
+}
+
+/* ---- Keys that are read from the store ---- */
+
+void key_list_done(struct key_list *keys)
+{
+    mem_free(keys->at);
+    mem_arena_done(&keys->bytes);
+    *keys = (struct key_list){0};
+}
+
+static void add_key(const struct run *r, struct key_list *keys, str key)
+{
+    if (!search_has_prefix_of(r->request.schema, key) || !is_wanted(r, key)) return;
+    u8 *copy = mem_arena_alloc(&keys->bytes, key.len + 1);
+    mem_copy(copy, key.at, key.len);
+    keys->at = mem_grow(keys->at, keys->count, &keys->cap, sizeof *keys->at);
+    keys->at[keys->count++] = str_from(copy, key.len);
+}
+
+static void add_changed(void *run, str key) { add_key(run, &((struct run *)run)->changed, key); }
+
+static int compare_keys(const void *a, const void *b)
+{
+    return str_compare(*(const str *)a, *(const str *)b);
+}
+
+static void evaluate_keys(struct run *r, const struct key_list *keys)
+{
+    for (u32 i = 0; i < keys->count && goes_on(r); i++)
+        if (!i || !str_equal(keys->at[i - 1], keys->at[i])) evaluate_key(r, keys->at[i]);
+}
+
+/* An index is wrong about keys that it has not followed yet, and about those that changed after
+ * the moment of the read. `x` is NULL for a scan. */
+static void find_changed(struct run *r, const struct search_indexes *x)
+{
+    if (x) indexes_each_pending(x, add_changed, r);
+    if (r->is_past && !MUTANT(past_query_trusts_index))
+        history_each_changed(r->view, 0, add_changed, r);
+    if (!r->changed.count) return;
+    qsort(r->changed.at, r->changed.count, sizeof *r->changed.at, compare_keys);
+    r->valid_until_us = 0;
+}
+
+/* Entries trim the history, so a read of the past first evaluates the changed keys. All other keys
+ * were then as they are now. */
+static void let_writes_go_on(struct run *r)
+{
+    struct view *v = r->view;
+
+    v->lets_indexes_change = true;
+    v->scans = r->is_past;
+    evaluate_keys(r, &r->changed);
+    v->scans = r->is_past && !v->failed && v->kv->history->met_damage;
+}
+
+/* ---- By an index ---- */
+
+struct index_read { /* the index as the request found it */
+    struct run *run;
+    struct search_table *table, *frozen; /* with this reader, if the table is incomplete */
+    u32 table_keys;
+    struct stored_index stored, donor; /* id 0: not needed */
+    struct donor_pin *pin;
+    bool has_foreign_keys;
+    u64 matches_max; /* of the stored documents */
+};
+
+static bool is_foreign(const struct index_read *x, str key)
+{
+    return x->has_foreign_keys && !kv_has_key(x->run->view->kv, key);
+}
+
+static bool was_in_table(const struct index_read *x, str key)
+{
+    const struct search_document *d = search_table_find(x->table, key);
+
+    return d && d->number < x->table_keys && !MUTANT(stored_document_not_shadowed);
+}
+
+static bool skips_stored(void *context, str key)
+{
+    const struct index_read *x = context;
+
+    x->run->meter.limit = UINT64_MAX;
+    return is_foreign(x, key) || was_in_table(x, key) || search_table_find(x->frozen, key);
+}
+
+static bool take_stored(void *context, const struct search_document *d)
+{
+    struct index_read *x = context;
+    u64 before = x->run->results.total;
+
+    if (goes_on(x->run)) evaluate_document(x->run, d);
+    x->matches_max -= x->run->results.total - before;
+    return x->matches_max && goes_on(x->run);
+}
+
+/* The replica's own index has each key that has changed since the split or merge and still exists. */
+static bool take_donated(void *context, const struct search_document *d)
+{
+    struct index_read *x = context;
+    struct run *r = x->run;
+    struct search_document *own = NULL;
+
+    if (!goes_on(r) || !may_match(r, d) || !goes_on(r)) return goes_on(r);
+    if (x->stored.id)
+        r->view->failed = stored_get(&x->stored, r->request.schema, search_document_key(d), &own);
+    if (!own) evaluate_key(r, search_document_key(d));
+    search_document_unref(own);
+    return goes_on(r);
+}
+
+static void read_stored(struct index_read *x, const struct stored_index *index,
+                        bool (*take)(void *context, const struct search_document *d))
+{
+    struct run *r = x->run;
+    const struct search_request *q = &r->request;
+    struct stored_search search = {.index = *index,
+                                   .schema = q->schema,
+                                   .query = &q->query,
+                                   .now_us = r->view->now_us,
+                                   .meter = &r->meter,
+                                   .skips = skips_stored,
+                                   .take = take,
+                                   .context = x};
+
+    if (!index->id || !goes_on(r)) return;
+    for (const struct search_column *c = q->columns; c < q->columns + q->column_count; c++)
+        search.needs_all_terms |= c->source == COLUMN_TERMS || c->source == COLUMN_TAGS;
+    r->meter.limit = UINT64_MAX;
+    err e = stored_search(&search);
+    if (e) r->view->failed = e;
+}
+
+static struct index_read begin_read(struct run *r, const struct local_index *l)
+{
+    struct index_read x = {.run = r,
+                           .pin = l->pin,
+                           .has_foreign_keys = l->is_trimming || l->pin,
+                           .matches_max = UINT64_MAX};
+
+    if (l->table->is_complete && !l->pin) {
+        r->valid_until_us = u64_min(r->valid_until_us,
+                                    search_table_next_stale(l->table, r->view->now_us));
+        return x;
+    }
+    if (l->stored.counts.stale || l->pin) r->valid_until_us = 0;
+    x.table = l->table;
+    x.table_keys = l->table->slot_count;
+    x.table->readers++;
+    x.frozen = l->frozen;
+    if (x.frozen) x.frozen->readers++;
+    if (!(x.frozen ? x.frozen : x.table)->is_complete) x.stored = l->stored;
+    if (x.pin) {
+        x.pin->refs++;
+        x.donor = l->donor;
+    }
+    return x;
+}
+
+static void end_read(struct index_read *x)
+{
+    if (x->table) x->table->readers--;
+    if (x->frozen) x->frozen->readers--;
+    donor_pin_unref(x->pin);
+}
+
+static void read_tables(struct index_read *x, struct search_table *table)
+{
+    struct run *r = x->run;
+    const struct search_request *q = &r->request;
+    struct search_documents found = {0};
+
+    r->meter.limit = UINT64_MAX;
+    search_table_candidates(table, q->schema, &q->query, r->view->now_us, &r->meter, &found);
+    u32 newest = found.count;
+    if (x->frozen)
+        search_table_candidates(x->frozen, q->schema, &q->query, r->view->now_us, &r->meter,
+                                &found);
+    let_writes_go_on(r);
+    for (u32 i = 0; i < found.count && goes_on(r); i++) {
+        str key = search_document_key(found.at[i]);
+        if (!is_foreign(x, key) && (i < newest || !was_in_table(x, key)))
+            evaluate_document(r, found.at[i]);
+        search_document_unref(found.at[i]);
+        found.at[i] = NULL;
+    }
+    search_documents_done(&found);
+}
+
+/* The request wants the number of all documents, which the index knows, and the first keys. */
+static bool lists_all(const struct run *r, const struct local_index *l)
+{
+    const struct search_request *q = &r->request;
+
+    return (q->command == FT_SEARCH || q->command == FT_INFO) && q->query.count == 1 &&
+           q->query.nodes[0].kind == QUERY_ALL && !q->steps->key_count && !q->after.at &&
+           !q->in_keys && !r->call->rights.len && !r->call->visitor && !l->stored.counts.expiring &&
+           !l->stored.counts.stale && !l->is_trimming && !l->pin;
+}
+
+/* The index may be dropped or replaced whenever the request is suspended. Its tables stay until
+ * let_writes_go_on, or while they have readers; its stored rows stay only until a checkpoint. */
+bool run_use_index(struct run *r, struct search_indexes *x, struct local_index *l)
+{
+    struct index_read read = begin_read(r, l);
+    struct search_table *table = l->table;
+    u64 documents = l->stored.counts.documents, checkpoints = x->checkpoints;
+    bool is_counted = lists_all(r, l);
+
+    find_changed(r, x);
+    is_counted &= !r->changed.count;
+    if (is_counted)
+        read.matches_max = r->request.steps->limit
+                               ? r->request.steps->offset + r->request.steps->limit
+                               : 0;
+    if (read.matches_max && !r->view->failed) {
+        read_tables(&read, table);
+        read_stored(&read, &read.stored, take_stored);
+        read_stored(&read, &read.donor, take_donated);
+    }
+    if (is_counted) r->results.total = documents;
+    end_read(&read);
+    return !read.stored.id || read.stored.id == l->stored.id || checkpoints == x->checkpoints;
+}
+
+/* ---- By a scan ---- */
+
+struct scan {
+    struct run *run;
+    struct key_list keys;
+};
+
+static bool visit_row(void *context, str key, str value)
+{
+    struct scan *s = context;
+    struct run *r = s->run;
+    struct kv_row row;
+
+    r->view->steps++;
+    if (!head_decode(value, &row))
+        r->view->failed = ERR_CORRUPT;
+    else if (search_source_fits(r->request.schema, &row) && !has_changed(r, key))
+        add_key(r, &s->keys, key);
+    return !r->view->failed;
+}
+
+/* Writes change the meaning of a range-partitioned keyspace's cursors, so that scan goes by keys. */
+void run_scan(struct run *r)
+{
+    const struct kv *kv = r->view->kv;
+    struct scan s = {.run = r};
+    struct buf from = {0};
+    u64 cursor = 0;
+
+    r->view->lets_indexes_change = true; /* or scans would keep the index from being built */
+    find_changed(r, NULL);
+    let_writes_go_on(r);
+    buf_append_str(&from, kv->span.from);
+    for (bool more = true; more && goes_on(r);) {
+        struct buf next = {0};
+        err e = kv->span.by_key ? kv_scan_range(kv, 0, buf_str(&from), kv->span.to, SCAN_ROWS,
+                                                visit_row, &s, &next, &more)
+                                : kv_scan_db(kv, 0, cursor, SCAN_ROWS, visit_row, &s, &cursor);
+        if (e) r->view->failed = e;
+        if (!kv->span.by_key) more = cursor != 0;
+        buf_done(&from);
+        from = next;
+        evaluate_keys(r, &s.keys);
+        key_list_done(&s.keys);
+        view_rest(r->view);
+    }
+    buf_done(&from);
+}
