@@ -4,6 +4,7 @@
 #include "cli/common/machine.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
+#include "wire/json/bytes.h"
 
 #include <stdio.h>
 
@@ -22,11 +23,15 @@ static void say_version(const struct json *j, u32 v, struct buf *out)
     str element = json_get_str(j, v, "element");
 
     buf_printf(out, "  %.*s", STR_ARG(json_get_str(j, v, "type")));
-    if (element.len) buf_printf(out, " %.*s", STR_ARG(element));
-    if (json_get(j, v, "added"))
+    if (element.len) buf_append_u8(out, ' ');
+    buf_append_str(out, element);
+    if (json_get(j, v, "added")) {
         buf_printf(out, ": added %.*s", STR_ARG(json_get_str(j, v, "added")));
-    else
-        buf_printf(out, ": \"%.*s\"", STR_ARG(json_get_str(j, v, "value")));
+    } else {
+        buf_append_text(out, ": \"");
+        buf_append_str(out, json_get_str(j, v, "value"));
+        buf_append_u8(out, '"');
+    }
     buf_printf(out, ", change %lu of node %lu\n", json_get_u64(j, v, "change"),
                json_get_u64(j, v, "node"));
 }
@@ -83,7 +88,7 @@ static void print_json(const struct replica *all, u32 count, bool same)
         buf_append_text(&out, r == all ? "{" : ",{");
         json_put_number(&out, &first, "id", r->node);
         json_put_bool(&out, &first, "has-replica", r->has_replica);
-        json_put_text(&out, &first, "versions", buf_str(&r->text));
+        json_put_bytes(&out, &first, "versions", buf_str(&r->text));
         if (!r->answers) json_put_text(&out, &first, "problem", str_of(r->failure.problem));
         buf_append_u8(&out, '}');
     }

@@ -6,6 +6,7 @@
 #include "model/consumer/commands.h"
 #include "model/consumer/record.h"
 #include "model/kv/redis/subscription_commands.h"
+#include "wire/json/bytes.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -37,17 +38,26 @@ static bool take_text(str *from, str *out)
     return resp_take_bulk(from, &whole, out);
 }
 
+static void put_array(struct json_bytes *w, const void *words)
+{
+    str rest = *(const str *)words, word;
+
+    buf_append_u8(w->out, '[');
+    while (rest.len && take_text(&rest, &word)) {
+        json_bytes_put(w, word);
+        if (rest.len) buf_append_u8(w->out, ',');
+    }
+    buf_append_u8(w->out, ']');
+}
+
 static bool put_words(str *from, i64 count, struct buf *out)
 {
-    str word;
+    str words = *from, word;
 
-    buf_append_text(out, ",\"command\":[");
-    for (i64 i = 0; i < count; i++) {
+    for (i64 i = 0; i < count; i++)
         if (!take_text(from, &word)) return false;
-        if (i) buf_append_u8(out, ',');
-        json_put(out, word);
-    }
-    buf_append_u8(out, ']');
+    words.len -= from->len;
+    json_put_nested_bytes(out, &(bool){false}, "command", &words, put_array);
     return true;
 }
 
@@ -68,11 +78,11 @@ static bool put_line(str *from, struct buf *out)
     json_put_number(out, &first, "ms", place.hlc / 4096 / 1000);
     json_put_number(out, &first, "db", (u64)db);
     json_put_text(out, &first, "event", event);
-    if (key.len) json_put_text(out, &first, "key", key);
+    if (key.len) json_put_bytes(out, &first, "key", key);
     if (parts > 4 && !take_text(from, &kind)) return false;
     if (parts > 4 && str_equal(kind, STR("value"))) {
         if (!take_text(from, &value)) return false;
-        json_put_text(out, &first, "value", value);
+        json_put_bytes(out, &first, "value", value);
     } else if (parts > 4 && str_equal(kind, STR("bytes"))) {
         if (!take_integer(from, &bytes)) return false;
         json_put_number(out, &first, "bytes", (u64)bytes);

@@ -1,5 +1,6 @@
 /* `quorate subject export`: all keys of a subject with their values, as one JSON document. */
 #include "base/hex.h"
+#include "base/utf8.h"
 #include "cli/admin/subject_cmd.h"
 #include "model/consumer/commands.h"
 #include "wire/json/unicode.h"
@@ -27,11 +28,7 @@ static const struct reading {
 /* A string if the bytes are UTF-8, and otherwise {"hex":DIGITS}. */
 static void put_bytes(struct buf *out, str bytes)
 {
-    size_t at = 0;
-
-    for (u32 len = 1; at < bytes.len && len; at += len)
-        len = bytes.at[at] < 0x80 ? 1 : str_utf8(str_from(bytes.at + at, bytes.len - at));
-    if (at == bytes.len) {
+    if (utf8_is_valid(bytes)) {
         json_put_unicode(out, bytes);
         return;
     }

@@ -6,6 +6,7 @@
 #include "base/hex.h"
 #include "algorithms/merkle/proof.h"
 #include "algorithms/merkle/row.h"
+#include "wire/json/bytes.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -153,9 +154,9 @@ static void print_json(const struct proof *p)
         const struct proof_past *past = &p->past;
         const struct ledger_text t = past->is_named ? text_of(past->has_row, past->row)
                                                     : text_of(p->has_row, p->row);
-        json_put_text(&out, &first, "key", behind(past->is_named ? past->key : p->key, KEY_HEAD));
+        json_put_bytes(&out, &first, "key", behind(past->is_named ? past->key : p->key, KEY_HEAD));
         json_put_bool(&out, &first, "exists", t.is_there);
-        if (t.is_there) json_put_text(&out, &first, "value", t.text);
+        if (t.is_there) json_put_bytes(&out, &first, "value", t.text);
         json_put_number(&out, &first, "from", past->is_named ? past->from : t.batch);
         if (past->is_named) json_put_number(&out, &first, "until", past->until);
     }

@@ -15,6 +15,7 @@
 #include "model/core/residency.h"
 #include "model/core/topics.h"
 #include "server/self/rack.h"
+#include "wire/json/bytes.h"
 
 #include <stdio.h>
 
@@ -435,7 +436,7 @@ static void put_op(struct buf *out, const struct core_part *p)
     if (p->op.other) json_put_number(out, &first, "other", p->op.other);
     if (p->op.kind == CORE_OP_SPLIT && !p->is_range)
         json_put_number(out, &first, "slot", p->op.slot);
-    if (p->op.kind == CORE_OP_SPLIT && p->is_range) json_put_text(out, &first, "key", p->op.key);
+    if (p->op.kind == CORE_OP_SPLIT && p->is_range) json_put_bytes(out, &first, "key", p->op.key);
     json_put_number(out, &first, "begun", p->op.begun);
     buf_append_u8(out, '}');
 }
@@ -453,8 +454,8 @@ static void put_group(struct buf *out, const struct core *map, const struct core
     if (k && k->hidden) json_put_bool(out, &first, "hidden", true);
     if (core_is_guarded(k)) json_put_bool(out, &first, "guarded", true);
     if (p->is_range) {
-        json_put_text(out, &first, "from", p->from);
-        json_put_text(out, &first, "to", p->to);
+        json_put_bytes(out, &first, "from", p->from);
+        json_put_bytes(out, &first, "to", p->to);
     } else {
         json_put_number(out, &first, "slot-first", p->slot_first);
         json_put_number(out, &first, "slot-last", p->slot_last);

@@ -4,6 +4,7 @@
 #include "frontend/admin/admin_internal.h"
 #include "server/gateway/engine.h"
 #include "server/node/node_state.h"
+#include "wire/json/bytes.h"
 
 struct list_of { /* versions in JSON */
     struct buf *out;
@@ -18,9 +19,9 @@ static void put_version(void *context, const struct engine_version *v)
     if (l->count++) buf_append_u8(l->out, ',');
     buf_append_u8(l->out, '{');
     json_put_text(l->out, &first, "type", str_of(v->type));
-    if (v->element.len) json_put_text(l->out, &first, "element", v->element);
+    if (v->element.len) json_put_bytes(l->out, &first, "element", v->element);
     if (v->hlc) {
-        json_put_text(l->out, &first, "value", v->value);
+        json_put_bytes(l->out, &first, "value", v->value);
         json_put_number(l->out, &first, "written-us", hlc_us(v->hlc));
     } else {
         buf_append_text(l->out, ",\"added\":");

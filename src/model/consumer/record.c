@@ -2,7 +2,7 @@
 #include "model/consumer/record.h"
 
 #include "replica/machine/entry.h"
-#include "wire/json/json.h"
+#include "wire/json/bytes.h"
 #include "wire/resp/resp.h"
 
 #include <inttypes.h>
@@ -153,39 +153,57 @@ bool rows_next(struct rows *rows, struct row *out)
 
 /* ---- JSON ---- */
 
-static void put_json_pairs(str pairs, struct buf *out)
+static void put_json_pairs(struct json_bytes *w, str pairs, bool has_scores)
 {
     str name, value;
 
-    buf_append_u8(out, '{');
+    buf_append_u8(w->out, '{');
     for (bool is_first = true; take_bulk_pair(&pairs, &name, &value); is_first = false) {
-        if (!is_first) buf_append_u8(out, ',');
-        json_put(out, name);
-        buf_append_u8(out, ':');
-        json_put(out, value);
+        if (!is_first) buf_append_u8(w->out, ',');
+        json_bytes_put(w, name);
+        buf_append_u8(w->out, ':');
+        if (has_scores)
+            json_put(w->out, value);
+        else
+            json_bytes_put(w, value);
     }
-    buf_append_u8(out, '}');
+    buf_append_u8(w->out, '}');
 }
 
-static void put_json_elements(const struct record_image *image, struct buf *out)
+static void put_json_elements(struct json_bytes *w, const struct record_image *image)
 {
     struct rows rows = rows_of(image);
+    struct buf *out = w->out;
     struct row row;
 
     buf_append_u8(out, '[');
     for (bool is_first = true; rows_next(&rows, &row); is_first = false) {
         if (!is_first) buf_append_u8(out, ',');
         if (row.type == HEAD_TYPE_SET) {
-            json_put(out, row.value);
+            json_bytes_put(w, row.value);
             continue;
         }
         buf_append_text(out, "{\"id\":");
         json_put(out, row.entry);
         buf_append_text(out, ",\"fields\":");
-        put_json_pairs(row.pairs, out);
+        put_json_pairs(w, row.pairs, false);
         buf_append_u8(out, '}');
     }
     buf_append_u8(out, ']');
+}
+
+static void put_json_data(struct json_bytes *w, const void *context)
+{
+    const struct record_image *image = context;
+
+    if (image->type == HEAD_TYPE_STRING)
+        json_bytes_put(w, image->data);
+    else if (image->type == HEAD_TYPE_JSON)
+        buf_append_str(w->out, image->data);
+    else if (image->type == HEAD_TYPE_HASH || image->type == HEAD_TYPE_ZSET)
+        put_json_pairs(w, image->data, image->type == HEAD_TYPE_ZSET);
+    else
+        put_json_elements(w, image);
 }
 
 static void put_json_image(const struct record_image *image, struct buf *out)
@@ -199,15 +217,9 @@ static void put_json_image(const struct record_image *image, struct buf *out)
     if (image->omitted) {
         buf_printf(out, ",\"bytes\":%" PRId64, image->omitted);
     } else if (image->type != HEAD_TYPE_LIST) {
-        buf_append_text(out, image_is_one_row(image->type) ? ",\"value\":" : ",\"elements\":");
-        if (image->type == HEAD_TYPE_STRING)
-            json_put(out, image->data);
-        else if (image->type == HEAD_TYPE_JSON)
-            buf_append_str(out, image->data);
-        else if (image->type == HEAD_TYPE_HASH || image->type == HEAD_TYPE_ZSET)
-            put_json_pairs(image->data, out);
-        else
-            put_json_elements(image, out);
+        json_put_nested_bytes(out, &(bool){false},
+                              image_is_one_row(image->type) ? "value" : "elements", image,
+                              put_json_data);
     }
     buf_append_u8(out, '}');
 }
@@ -220,10 +232,7 @@ void record_put_json(const struct record *r, struct buf *out)
         buf_printf(out, "\",\"transaction\":\"%" PRIu64 "-%u", r->place.hlc, r->place.origin);
     buf_printf(out, "\",\"ms\":%" PRId64 ",\"event\":", r->time_ms);
     json_put(out, r->event);
-    if (r->key.at) {
-        buf_append_text(out, ",\"key\":");
-        json_put(out, r->key);
-    }
+    if (r->key.at) json_put_bytes(out, &(bool){false}, "key", r->key);
     if (r->backfill) buf_printf(out, ",\"backfill\":%u", r->backfill);
     buf_append_text(out, ",\"before\":");
     put_json_image(&r->before, out);

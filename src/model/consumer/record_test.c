@@ -89,7 +89,22 @@ TEST(record, of_a_topic_may_lack_its_key_and_its_value)
     buf_done(&position);
 }
 
-TEST_MAIN(RUN(record, of_each_type_has_a_json_form),
+TEST(json, repeats_only_the_binary_members_in_base64)
+{
+    struct buf reply = {0}, json = {0};
+    struct record binary = change_of(&reply, "set", "\xe9", "hash é \x80é", "string é");
+
+    record_put_json(&binary, &json);
+    CHECK(strstr(text_of(&json), "\"key\":\"\\u00e9\",\"key-base64\":\"6Q==\","));
+    CHECK(strstr(text_of(&json),
+                 "{\"é\":\"\\u0080\\u00c3\\u00a9\"},\"value-base64\":{\"w6k=\":\"gMOp\"}}"));
+    CHECK(strstr(text_of(&json), "\"value\":\"é\"}}"));
+    buf_done(&reply);
+    buf_done(&json);
+}
+
+TEST_MAIN(RUN(json, repeats_only_the_binary_members_in_base64),
+          RUN(record, of_each_type_has_a_json_form),
           RUN(record, has_a_row_for_each_value_member_or_entry),
           RUN(record, that_is_cut_short_is_malformed),
           RUN(record, of_a_topic_may_lack_its_key_and_its_value))

@@ -5,7 +5,7 @@
 #include "model/consumer/batch_internal.h"
 
 #include "base/mutant.h"
-#include "wire/json/json.h"
+#include "wire/json/bytes.h"
 
 #include <inttypes.h>
 
@@ -180,8 +180,8 @@ static void put_result(str group, i64 start_ms, i64 end_ms, str totals, struct b
     decimal number;
     i64 count;
 
-    buf_append_text(out, "{\"key\":");
-    json_put(out, group);
+    buf_append_u8(out, '{');
+    json_put_bytes(out, &(bool){true}, "key", group);
     buf_printf(out, ",\"start\":%" PRId64 ",\"end\":%" PRId64, start_ms, end_ms);
     for ((void)resp_take_number(totals, '*', &count, &totals);
          take_bulk_pair(&totals, &name, &value);) {

@@ -2,6 +2,7 @@
  * it, and the partition takes part in two-phase commit. */
 #include "frontend/redis/commands/topic.h"
 
+#include "base/utf8.h"
 #include "frontend/redis/admission.h"
 #include "frontend/redis/commands/acl_log.h"
 #include "frontend/redis/place.h"
@@ -104,14 +105,6 @@ struct addition {
 /* An empty argument is not null. */
 static str bytes_of(str argument) { return argument.at ? argument : STR(""); }
 
-/* Some consumers fail on a header whose name is not. */
-static bool is_utf8(str text)
-{
-    for (u32 len; text.len; text = str_from(text.at + len, text.len - len))
-        if (!(len = text.at[0] < 0x80 ? 1 : str_utf8(text))) return false;
-    return true;
-}
-
 /* False: the error is written. */
 static bool read_options(const str *argv, u32 argc, struct addition *a, struct resp_writer *w)
 {
@@ -120,7 +113,7 @@ static bool read_options(const str *argv, u32 argc, struct addition *a, struct r
             a->part = redis_topic_partition(a->topic, argv[++at], w);
             if (!a->part) return false;
         } else if (str_is_word(argv[at], "header") && at + 2 < argc) {
-            if (!is_utf8(argv[at + 1])) {
+            if (!utf8_is_valid(argv[at + 1])) { /* some consumers would fail */
                 resp_error(w, "ERR the name of a header must be UTF-8");
                 return false;
             }
