@@ -27,6 +27,7 @@ struct walk {
     struct variant *variants;
     u32 variant_count, variant_cap;
     u64 elements;
+    bool keeps_digits;
 };
 
 static bool is_sketch(str string)
@@ -56,6 +57,7 @@ static err add_element(void *context, const str *texts, u32 count)
 
     w->elements++;
     w->found.is_sketch = type == HEAD_TYPE_STRING && is_sketch(texts[0]);
+    w->found.has_variants |= type == HEAD_TYPE_JSON;
     w->found.has_groups |= type == HEAD_TYPE_STREAM &&
                            stream_element_of(texts, count) == STREAM_ELEMENT_GROUP;
     if (type == HEAD_TYPE_HASH && count == 3) {
@@ -75,8 +77,11 @@ static err add_element(void *context, const str *texts, u32 count)
 
 static bool walk_value(struct walk *w, u8 type, str value)
 {
-    struct rdb_value v = {
-        .r = reader_of(value), .bytes_max = SIZE_MAX / 4, .each = add_element, .context = w};
+    struct rdb_value v = {.r = reader_of(value),
+                          .bytes_max = SIZE_MAX / 4,
+                          .each = add_element,
+                          .context = w,
+                          .keeps_digits = w->keeps_digits};
 
     w->digest = value_digest_begin(rdb_head_type(type));
     err e = rdb_value_each(&v, type);
@@ -86,7 +91,7 @@ static bool walk_value(struct walk *w, u8 type, str value)
 
 struct import_digest import_digest_of(u8 type, str value)
 {
-    struct walk w = {0};
+    struct walk w = {.keeps_digits = true};
 
     /* A value that cannot be read gets a digest that matches nothing. */
     w.found.sum = walk_value(&w, type, value) ? w.digest.sum : 1;
@@ -101,11 +106,12 @@ static int by_order(const void *a, const void *b)
     return (x->order > y->order) - (x->order < y->order);
 }
 
-/* A source dumps expired fields until it removes them; the keyspace hides each at its deadline. */
+/* A source dumps expired fields until it removes them; the keyspace hides each at its deadline.
+ * Below format level 4, the keyspace rounds the long numbers of a document. */
 bool import_matches_variant(u8 type, str value, u64 digest)
 {
     struct walk w = {.expired_until_us = env_real_wall_us() + CLOCK_SKEW_US};
-    bool is_read = walk_value(&w, type, value), matches = false;
+    bool is_read = walk_value(&w, type, value), matches = is_read && digest == w.digest.sum;
 
     if (w.variant_count) qsort(w.variants, w.variant_count, sizeof *w.variants, by_order);
     for (u32 i = 0; is_read && !matches && i < w.variant_count; i++) {

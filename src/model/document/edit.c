@@ -189,6 +189,7 @@ err doc_merge_matches(str document, struct doc_matches *matches, str patch, size
         copied = until;
         if (closes) {
             size_t at = open[--depth].out_at;
+            assert(buf_bytes(out));
             buf_clear(&merged);
             e = doc_merge(str_from(buf_bytes(out) + at, out->len - at), patch, m, &merged);
             buf_truncate(out, at);

@@ -181,6 +181,7 @@ static str significant_digits(str number)
 {
     str digits = {number.at, 0};
 
+    assert(number.at);
     for (size_t i = 0; i < number.len && (number.at[i] | 0x20) != 'e'; i++) {
         if (number.at[i] < '1') continue;
         if (!digits.len) digits.at = number.at + i;

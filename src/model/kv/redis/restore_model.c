@@ -34,6 +34,7 @@ static const char *const commands[] = {
     "function|load",
     "script|load",
     "json.set",
+    "restore",
     "q.consumer|restore",
     "q.subject|adopt",
     "q.subject|erased",
