@@ -7,7 +7,7 @@
 #include "server/node/audit_data.h"
 #include "server/self/address.h"
 #include "server/self/metric.h"
-#include "wire/json/json.h"
+#include "wire/json/bytes.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -89,7 +89,8 @@ static bool put_data(struct buf *out, bool *first, const struct audit_data *data
         [AUDIT_PREFIX] = "prefix", [AUDIT_KEY] = "key", [AUDIT_TOPIC] = "topic"};
     str kept = fitting(data->name, NAME_BYTES);
 
-    json_put_text(out, first, members[data->extent], kept);
+    bool has_room = kept.len <= NAME_BYTES / 8; /* for six bytes each, and a copy in base64 */
+    (has_room ? json_put_bytes : json_put_text)(out, first, members[data->extent], kept);
     return kept.len < data->name.len;
 }
 
