@@ -204,6 +204,11 @@ static int build_run(struct verb_call *call)
                                                       : report_verification(call, name, view)));
 }
 
+bool consumer_is_publish_option(const char *row)
+{
+    return !strcmp(row, "snapshot=yes") || !strcmp(row, "tombstones=yes");
+}
+
 int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, const char *topic)
 {
     struct buf from = {0}, publish = {0};
@@ -211,9 +216,12 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
     if (!call_open_redis(call, keyspace)) return 1;
     buf_printf(&from, "from=%s", keyspace);
     buf_printf(&publish, "publish=%s", topic);
-    const str create[] = {STR("Q.CONSUMER"), STR("CREATE"),  STR(PUBLISHER_NAME),
-                          STR("TRIGGER"),    buf_str(&from), buf_str(&publish)};
-    bool ok = *topic ? call_redis(call, MAY_REPEAT, create, ARRAY_LEN(create))
+    str create[8] = {STR("Q.CONSUMER"), STR("CREATE"),  STR(PUBLISHER_NAME),
+                     STR("TRIGGER"),    buf_str(&from), buf_str(&publish)};
+    u32 count = 6;
+    for (u32 i = 0; i < call->row_count && count < ARRAY_LEN(create); i++)
+        if (consumer_is_publish_option(call->rows[i])) create[count++] = str_of(call->rows[i]);
+    bool ok = *topic ? call_redis(call, MAY_REPEAT, create, count)
                      : ask_about(call, "DROP", PUBLISHER_NAME);
     buf_done(&from);
     buf_done(&publish);
@@ -229,9 +237,9 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
 #define NAMED  "NAME [into=KEYSPACE]"
 #define MANUAL "See docs/how-to/derived-data.md."
 
-static const struct verb trigger_verbs[] = {{"create", CREATE_ARGS("[copy=yes] [publish=TOPIC]"),
-                                             "define a trigger, and start it", 1, 1, FLAGS,
-                                             create_run, NULL}};
+static const struct verb trigger_verbs[] = {
+    {"create", CREATE_ARGS("[copy=yes] [publish=TOPIC] [snapshot=yes] [tombstones=yes]"),
+     "define a trigger, and start it", 1, 1, FLAGS, create_run, NULL}};
 
 const struct noun trigger_noun = {
     "trigger",

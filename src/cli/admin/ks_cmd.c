@@ -147,10 +147,12 @@ static int ks_show(struct verb_call *call)
 static int ks_set(struct verb_call *call)
 {
     char path[300];
+    u32 settings = 0;
 
+    for (u32 i = 0; i < call->row_count; i++) settings += !consumer_is_publish_option(call->rows[i]);
     for (u32 i = 0; i < call->row_count; i++) {
         if (strncmp(call->rows[i], "topic=", 6) != 0) continue;
-        if (call->row_count > 1 || call->dry_run) {
+        if (settings > 1 || call->dry_run) {
             (void)call_fail(call, "INVALID", "topic= takes no other setting, and no --dry-run");
             return 2;
         }

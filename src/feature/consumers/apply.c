@@ -2,37 +2,16 @@
  * batch until it has found that record. */
 #include "feature/consumers/runner.h"
 
+#include "frontend/redis/door_state.h"
 #include "model/core/flows.h"
 #include "model/core/topic_settings.h"
-#include "wire/resp/error_texts.h"
-
-#include <stdio.h>
 
 #define FETCH_COUNT_MAX 2000
 #define WINDOWS_AT_ONCE 500
-#define RETRY_PAUSE     NANOS_SEC
-
-/* ---- Errors ---- */
-
-/* An operator can remove the cause, so on-error=skip does not apply. */
-static bool error_is_of_setup(const struct job *job)
-{
-    static const char *const names[] = {"OOM ",
-                                        "NOPERM ",
-                                        "NOAUTH ",
-                                        "FENCED ",
-                                        "READONLY ",
-                                        RESP_TEXT_NO_FUNCTION,
-                                        "ERR there is no ",
-                                        "ERR The user executing the script",
-                                        "ERR the keyspace of this connection was dropped"};
-
-    return job_error_is_among(job, names, ARRAY_LEN(names));
-}
 
 /* ---- Batches ---- */
 
-static bool begin_batch(struct runner *r, struct batch *b)
+bool runner_begin_batch(struct runner *r, struct batch *b)
 {
     const struct consumer *c = &r->consumer;
 
@@ -41,6 +20,8 @@ static bool begin_batch(struct runner *r, struct batch *b)
     b->cursor.stopped_epoch = 0;
     b->now_ms = job_time_ms(&r->job);
     b->is_idle = r->is_idle;
+    b->stored_bytes_max = r->job.door->config->value_bytes_max;
+    b->remembers_skips = consumer_level_has_fmt_2(job_map(&r->job));
     if (c->definition.action != ACTION_PUBLISH) return true;
     const struct core_keyspace *topic = consumer_find_keyspace(&r->job, c->definition.topic, true);
     if (!topic) return false;
@@ -49,13 +30,15 @@ static bool begin_batch(struct runner *r, struct batch *b)
         r->hides_removals = core_derives_from_subjects(map, c->definition.source);
     r->flows_epoch = core_cluster(map)->epoch;
     b->hides_removals = r->hides_removals;
+    b->is_topic_compacted = core_topic_setting(map, topic, CORE_TOPIC_CLEANUP_POLICY) &
+                            CORE_CLEANUP_COMPACT;
     b->topic_partitions = topic->part_count;
     b->topic_bytes_max = (u64)core_topic_setting(job_map(&r->job), topic,
                                                  CORE_TOPIC_MAX_MESSAGE_BYTES);
     return true;
 }
 
-static bool commit_batch(struct runner *r, struct batch *b)
+bool runner_commit_batch(struct runner *r, struct batch *b)
 {
     struct commands effects = {0};
 
@@ -82,7 +65,7 @@ static bool look_up_joins(struct runner *r, u32 count, struct batch *b)
 static bool commit_records(struct runner *r, u32 *count)
 {
     struct batch b;
-    bool ok = begin_batch(r, &b) && look_up_joins(r, *count, &b);
+    bool ok = runner_begin_batch(r, &b) && look_up_joins(r, *count, &b);
 
     for (u32 i = 0; ok && i < *count; i++) {
         ok = batch_add_record(&b, &r->records.at[i]) || job_fail(&r->job, "%s", b.error);
@@ -92,51 +75,11 @@ static bool commit_records(struct runner *r, u32 *count)
     if (ok && r->consumer.definition.window_ms) batch_advance_watermark(&b);
     bool has_news = *count || r->consumer.cursor.error[0] ||
                     b.cursor.watermark_ms != r->consumer.cursor.watermark_ms;
-    if (ok && has_news) ok = commit_batch(r, &b);
+    if (ok && has_news) ok = runner_commit_batch(r, &b);
     if (ok && !has_news && r->consumer.definition.is_from_topic)
         source_pass_all(r, &r->consumer.cursor);
     batch_done(&b);
     return ok;
-}
-
-/* ---- A failing record ---- */
-
-static bool commit_dead_letter(struct runner *r)
-{
-    struct batch b;
-    bool ok = begin_batch(r, &b);
-
-    if (ok) batch_add_dead_letter(&b, &r->records.at[0], r->job.error);
-    ok = ok && commit_batch(r, &b);
-    if (ok) r->skip_at[0] = 0;
-    batch_done(&b);
-    return ok;
-}
-
-static bool handle_failing_record(struct runner *r)
-{
-    struct consumer *c = &r->consumer;
-    const struct record *record = &r->records.at[0];
-    bool is_setup = error_is_of_setup(&r->job);
-    struct buf position = {0};
-    char error[sizeof c->cursor.error], failed_at[sizeof c->cursor.failed_at];
-
-    record_put_position(record, &position);
-    snprintf(failed_at, sizeof failed_at, "%.*s", STR_ARG(buf_str(&position)));
-    buf_done(&position);
-    r->suspects = 0;
-    if ((c->definition.skips_errors && !is_setup) || !strcmp(failed_at, r->skip_at))
-        return commit_dead_letter(r);
-    r->suspects = 1;
-    snprintf(error, sizeof error, "%.280s (key '%.*s')", r->job.error,
-             (int)size_min(record->key.len, 100),
-             record->key.at ? (const char *)record->key.at : "");
-    if (is_setup && !strcmp(error, c->cursor.error) && !c->cursor.stopped_epoch)
-        return job_sleep(&r->job, RETRY_PAUSE);
-    memcpy(c->cursor.error, error, sizeof error);
-    memcpy(c->cursor.failed_at, failed_at, sizeof failed_at);
-    c->cursor.stopped_epoch = is_setup ? 0 : c->epoch;
-    return runner_commit(r, NULL, &c->cursor);
 }
 
 /* ---- The next step ---- */
@@ -177,7 +120,7 @@ bool runner_apply(struct runner *r)
         return true;
     }
     if (!count || job_error_is_transient(&r->job)) return false;
-    if (count == 1) return handle_failing_record(r);
+    if (count == 1) return runner_handle_failing_record(r);
     /* Where failures are frequent, a smaller batch takes fewer attempts for each. */
     r->fetch_count = (u32)u64_min(r->fetch_count, count + 1) / 2 + 1;
     r->suspects = count;
@@ -195,16 +138,55 @@ static bool close_listed(struct runner *r, str listed)
 
     for (str rest = listed; take_bulk_pair(&rest, &key, &score);)
         COMMANDS_ADD(&list, STR("HGETALL"), key);
-    bool ok = begin_batch(r, &b) && job_send(&r->job, r->consumer.keyspace, &list);
+    bool ok = runner_begin_batch(r, &b) && job_send(&r->job, r->consumer.keyspace, &list);
     for (str totals = r->job.replies; ok && take_bulk_pair(&listed, &key, &score);) {
         size_t len = resp_value_length(totals);
         batch_close_window(&b, key, event_time_parse(score, &end_ms) ? end_ms : 0,
                            str_from(totals.at, len));
         totals = str_from(totals.at + len, totals.len - len);
     }
-    ok = ok && commit_batch(r, &b);
+    ok = ok && runner_commit_batch(r, &b);
     commands_done(&list);
     batch_done(&b);
+    return ok;
+}
+
+static bool abandon_listed(struct runner *r, str listed)
+{
+    struct batch b;
+    str key, score;
+    i64 end_ms;
+    bool ok = runner_begin_batch(r, &b) && take_bulk_pair(&listed, &key, &score);
+
+    b.stored_bytes_max = 0;
+    if (ok)
+        batch_abandon_window(&b, key, event_time_parse(score, &end_ms) ? end_ms : 0, r->job.error);
+    ok = ok && runner_commit_batch(r, &b);
+    batch_done(&b);
+    return ok;
+}
+
+static bool close_some(struct runner *r, u32 count_max, bool *has_more)
+{
+    const struct consumer *c = &r->consumer;
+    struct commands list = {0};
+    struct buf key = {0};
+    str listed;
+    i64 count;
+
+    buf_printf(&key, "%.*s" CONSUMER_OPEN_WINDOWS, STR_ARG(c->name));
+    COMMANDS_ADD(&list, STR("ZRANGEBYSCORE"), buf_str(&key), STR("-inf"),
+                 NUMBER_STR(c->cursor.watermark_ms), STR("WITHSCORES"), STR("LIMIT"), STR("0"),
+                 NUMBER_STR(count_max));
+    buf_done(&key);
+    if (!job_send(&r->job, c->keyspace, &list)) return false;
+    if (!resp_take_number(r->job.replies, '*', &count, &listed))
+        return job_reply_is_malformed(&r->job);
+    listed = str_copy(listed);
+    bool ok = !count || close_listed(r, listed) ||
+              (count / 2 == 1 && job_error_is(&r->job, "TOOBIG") && abandon_listed(r, listed));
+    str_free(&listed);
+    if (ok) *has_more = count / 2 == count_max;
     return ok;
 }
 
@@ -214,27 +196,20 @@ bool runner_close_windows(struct runner *r)
 {
     const struct consumer *c = &r->consumer;
     const struct consumer_definition *d = &c->definition;
-    i64 watermark = c->cursor.watermark_ms, count = 0;
+    i64 watermark = c->cursor.watermark_ms;
 
     if (!d->window_ms || watermark <= 0) return true;
     i64 latest_end = watermark -
                      (watermark + (CONSUMER_HOPS_MAX * d->hop_ms - d->window_ms)) % d->hop_ms;
-    while (latest_end > r->closed_until_ms) {
-        struct commands list = {0};
-        struct buf key = {0};
-        str listed;
-        buf_printf(&key, "%.*s" CONSUMER_OPEN_WINDOWS, STR_ARG(c->name));
-        COMMANDS_ADD(&list, STR("ZRANGEBYSCORE"), buf_str(&key), STR("-inf"), NUMBER_STR(watermark),
-                     STR("WITHSCORES"), STR("LIMIT"), STR("0"), NUMBER_STR(WINDOWS_AT_ONCE));
-        buf_done(&key);
-        if (!job_send(&r->job, c->keyspace, &list)) return false;
-        if (!resp_take_number(r->job.replies, '*', &count, &listed))
-            return job_reply_is_malformed(&r->job);
-        listed = str_copy(listed);
-        bool ok = !count || close_listed(r, listed);
-        str_free(&listed);
-        if (!ok) return false;
-        if (count / 2 < WINDOWS_AT_ONCE) r->closed_until_ms = latest_end;
+    bool has_more = latest_end > r->closed_until_ms;
+    for (u32 count = WINDOWS_AT_ONCE; has_more;) {
+        if (close_some(r, count, &has_more))
+            count = (u32)u64_min(2 * (u64)count, WINDOWS_AT_ONCE);
+        else if (count > 1 && job_error_is(&r->job, "TOOBIG"))
+            count /= 2;
+        else
+            return false;
     }
+    r->closed_until_ms = latest_end;
     return true;
 }

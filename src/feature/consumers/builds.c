@@ -1,6 +1,8 @@
 /* Builds a view in its spare database. A backfill adds the source's keys to the subscription, so the
  * view and its spare follow one stream of records and are always at the same position. When the
- * backfill has ended, the runner swaps the spare in, or compares it with the view. */
+ * backfill has ended, the runner swaps the spare in, or compares it with the view.
+ *
+ * The snapshot of a published keyspace is such a backfill, without a spare. */
 #include "feature/consumers/runner.h"
 
 #include "feature/catalogue/guard.h"
@@ -31,8 +33,7 @@ bool view_check_keyspace(struct runner *r)
 
 bool view_begin_build(struct runner *r, struct cursor *next, enum view_build build)
 {
-    next->build = build;
-    next->backfill++;
+    cursor_begin_build(next, build);
     next->error[0] = next->failed_at[0] = 0;
     next->stopped_epoch = 0;
     if (build == BUILD_FIRST) next->place = (struct change_place){0};
@@ -58,6 +59,15 @@ bool view_serve_requests(struct runner *r)
 
 /* ---- The backfill ---- */
 
+static bool begin_again(struct runner *r)
+{
+    struct cursor *cursor = &r->consumer.cursor;
+
+    if (r->consumer.kind == CORE_VIEW) return view_begin_build(r, cursor, cursor->build);
+    cursor_begin_build(cursor, cursor->build);
+    return runner_commit(r, NULL, cursor);
+}
+
 static bool backfill(struct runner *r)
 {
     struct consumer *c = &r->consumer;
@@ -67,15 +77,16 @@ static bool backfill(struct runner *r)
     i64 state;
     str rest;
 
-    commands_add(&list, words, c->cursor.build == BUILD_FIRST ? 5 : 4);
+    commands_add(&list, words, c->kind == CORE_VIEW && c->cursor.build == BUILD_FIRST ? 5 : 4);
     if (!job_send(&r->job, c->cursor.source, &list)) return false;
     if (!resp_take_number(r->job.replies, ':', &state, &rest))
         return job_reply_is_malformed(&r->job);
     if (state == BACKFILL_BROKEN)
-        return view_begin_build(r, &c->cursor, c->cursor.build) &&
-               job_fail(&r->job, "TRYAGAIN the backfill begins again");
+        return begin_again(r) && job_fail(&r->job, "TRYAGAIN the backfill begins again");
     if (state == BACKFILL_UNFINISHED) return true;
-    return r->build.has_end = consumer_read_barrier(&r->job, c, c->cursor.source, &r->build.end);
+    if (!consumer_read_barrier(&r->job, c, c->cursor.source, &r->build.end)) return false;
+    r->build.ended_backfill = c->cursor.backfill;
+    return true;
 }
 
 /* ---- Verification ---- */
@@ -133,21 +144,26 @@ static bool continue_verification(struct runner *r)
 
     if (r->build.database <= VIEW_SPARE_DATABASE) return compare_chunk(r);
     cursor->build = BUILD_NONE;
+    skipped_clear_spare(&cursor->skipped);
     cursor->differences = r->build.differences;
     memcpy(cursor->different_key, r->build.different_key, sizeof cursor->different_key);
     cursor->served.verifications = r->consumer.definition.controls.requests.verifications;
     return runner_commit_with_spare(r, cursor, "CLEAR");
 }
 
-bool view_continue_build(struct runner *r)
+bool runner_continue_build(struct runner *r)
 {
     struct cursor *cursor = &r->consumer.cursor;
 
     if (!cursor->build) return true;
-    if (!r->build.has_end && !backfill(r)) return false;
-    if (!r->build.has_end || change_place_compare(&cursor->place, &r->build.end) < 0) return true;
+    if (r->build.ended_backfill != cursor->backfill && !backfill(r)) return false;
+    if (r->build.ended_backfill != cursor->backfill ||
+        change_place_compare(&cursor->place, &r->build.end) < 0)
+        return true;
     if (cursor->build == BUILD_VERIFY) return continue_verification(r);
     cursor->build = BUILD_NONE;
+    if (r->consumer.kind != CORE_VIEW) return runner_commit(r, NULL, cursor);
+    skipped_swap_in_spare(&cursor->skipped);
     cursor->differences = NEVER_VERIFIED;
     cursor->different_key[0] = 0;
     return runner_commit_with_spare(r, cursor, "SWAP");

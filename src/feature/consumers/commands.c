@@ -8,6 +8,7 @@
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
+#include "model/core/consumer_flows.h"
 #include "model/core/flows.h"
 #include "model/core/hidden.h"
 #include "server/access/tokens.h"
@@ -176,6 +177,12 @@ const char *consumer_conflict(const struct core *map, u32 keyspace, str name,
         return "this keyspace is a view already";
     if (d->type == CONSUMER_VIEW && has_consumers_that_write(map, keyspace))
         return "a view needs a keyspace that no other consumer writes";
+    if ((d->emit_topic.len || d->emit_stream.len) && core_evicts_any_key(map, keyspace))
+        return "emit= needs a keyspace that cannot evict open windows: policy=noeviction, or a "
+               "volatile policy";
+    if ((d->publishes_snapshot || d->publishes_tombstones) && !consumer_level_has_fmt_2(map))
+        return "snapshot= and tombstones= need format level 4; upgrade all nodes, then run "
+               "`quorate version raise`";
     return NULL;
 }
 
@@ -221,6 +228,22 @@ static bool is_repeated(struct catalogue_request *r, const struct consumer_defin
            str_equal(old.options, wanted->options) && str_equal(core_str(&d->owner), r->user);
 }
 
+static bool propose_new(struct catalogue_request *r, struct consumer_definition *d)
+{
+    struct buf text = {0};
+
+    d->has_new_rules = consumer_level_has_fmt_2(job_map(&r->job));
+    consumer_encode_changed(d, &text);
+    struct catalogue_change create = {.keyspace = r->keyspace,
+                                      .kind = d->type == CONSUMER_VIEW ? CORE_VIEW : CORE_CONSUMER,
+                                      .name = r->name,
+                                      .owner = r->user,
+                                      .text = buf_str(&text)};
+    bool ok = catalogue_propose(&r->job, &create);
+    buf_done(&text);
+    return ok;
+}
+
 static bool serve_create(struct catalogue_request *r)
 {
     struct consumer_definition d;
@@ -232,13 +255,7 @@ static bool serve_create(struct catalogue_request *r)
                         CONSUMER_NAME_BYTES_MAX);
     if (!consumer_parse(buf_str(&r->text), &d, &problem))
         return job_fail(&r->job, "ERR %s", problem.text);
-    struct catalogue_change create = {.keyspace = r->keyspace,
-                                      .kind = d.type == CONSUMER_VIEW ? CORE_VIEW : CORE_CONSUMER,
-                                      .name = r->name,
-                                      .owner = r->user,
-                                      .text = buf_str(&r->text)};
-    if (!is_repeated(r, &d) &&
-        (!check_names(r, &d) || !check_target(r, &d) || !catalogue_propose(&r->job, &create)))
+    if (!is_repeated(r, &d) && (!check_names(r, &d) || !check_target(r, &d) || !propose_new(r, &d)))
         return false;
     bool ok = (find_consumer(r, &c) ||
                job_fail(&r->job,

@@ -25,6 +25,10 @@ struct consumer { /* a copy, which survives changes of the map */
 };
 
 static inline bool is_consumer_kind(u8 kind) { return kind == CORE_CONSUMER || kind == CORE_VIEW; }
+static inline bool consumer_level_has_fmt_2(const struct core *map)
+{
+    return map && core_cluster(map)->version >= CONSUMER_FMT_2_LEVEL;
+}
 const struct core_definition *consumer_named(const struct core *map, u32 keyspace, str name);
 void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES]);
 

@@ -103,11 +103,10 @@ static bool process_records(struct runner *r)
 {
     struct consumer *c = &r->consumer;
 
-    if (c->kind == CORE_VIEW &&
-        (!view_check_keyspace(r) || !view_serve_requests(r) || !view_continue_build(r)))
-        return false;
-    return runner_close_windows(r) && source_read(r, !c->cursor.build && !c->cursor.error[0]) &&
-           runner_apply(r) && source_acknowledge(r);
+    if (c->kind == CORE_VIEW && (!view_check_keyspace(r) || !view_serve_requests(r))) return false;
+    return runner_continue_build(r) && runner_close_windows(r) &&
+           source_read(r, !c->cursor.build && !c->cursor.error[0]) && runner_apply(r) &&
+           source_acknowledge(r);
 }
 
 static bool step(struct runner *r)

@@ -14,6 +14,7 @@ struct records { /* one read of the source */
     struct record *at;
     u32 count, cap;
     struct change_place upto; /* of a feed: all changes up to here are among them */
+    struct record whole;      /* if `at` has the parts of one record */
 };
 
 struct lane_state {
@@ -21,8 +22,8 @@ struct lane_state {
     i64 next_offset; /* after the latest read; it may pass transaction markers */
 };
 
-struct build_progress { /* of a view, since this runner last read the cursor */
-    bool has_end;
+struct build_progress {      /* since this runner last read the cursor */
+    u32 ended_backfill;      /* its number; 0: none has ended */
     struct change_place end; /* the spare is complete once the cursor is here */
     u32 database;            /* that a verification is scanning */
     char scan_cursor[24];
@@ -78,11 +79,16 @@ bool source_has_lost_records(const struct runner *r); /* by the latest error */
 bool source_skip_loss(struct runner *r, u32 source, struct cursor *next);
 
 /* apply.c */
+bool runner_begin_batch(struct runner *r, struct batch *b); /* batch_done in any case */
+bool runner_commit_batch(struct runner *r, struct batch *b);
 bool runner_apply(struct runner *r);         /* some or all of r->records */
 bool runner_close_windows(struct runner *r); /* those behind the watermark */
+
+/* failures.c. The first of r->records has failed with r->job.error. */
+bool runner_handle_failing_record(struct runner *r);
 
 /* builds.c */
 bool view_check_keyspace(struct runner *r);
 bool view_begin_build(struct runner *r, struct cursor *next, enum view_build build);
 bool view_serve_requests(struct runner *r);
-bool view_continue_build(struct runner *r);
+bool runner_continue_build(struct runner *r); /* of a view, or a snapshot=yes */

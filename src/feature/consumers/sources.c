@@ -79,6 +79,20 @@ static bool may_fetch(struct runner *r, u32 source)
            job_error_is(&r->job, "TOOLATE");
 }
 
+/* The next parts of the first record replace all records. */
+static void take_parts(struct runner *r)
+{
+    struct records *records = &r->records;
+    struct record part;
+
+    records->whole = records->at[0];
+    records->count = 0;
+    struct record_parts parts = record_parts_of(&records->whole);
+    while (records->count < r->fetch_count && record_parts_next(&parts, &part))
+        if (parts.taken >= r->consumer.cursor.next_part) *add_record(records) = part;
+    records->upto = parts.taken == parts.count ? records->whole.place : r->consumer.cursor.place;
+}
+
 static bool read_feed(struct runner *r, bool may_wait)
 {
     u32 block_ms = !may_wait ? 0 : r->unacknowledged_bytes ? ACKNOWLEDGE_MS : IDLE_BLOCK_MS;
@@ -94,6 +108,7 @@ static bool read_feed(struct runner *r, bool may_wait)
     while (rest.len)
         if (!record_take_change(&rest, add_record(&r->records)))
             return job_reply_is_malformed(&r->job);
+    if (r->records.count && c.cursor.next_part) take_parts(r);
     return r->records.count || job_sleep(&r->job, POLL_MIN);
 }
 
@@ -203,6 +218,7 @@ bool source_begin(struct runner *r, u32 source, struct cursor *next)
     next->lane_count = 0;
     if (r->consumer.definition.is_from_topic) return true;
     cursor_add_lanes(next, 1);
+    if (r->consumer.definition.publishes_snapshot) cursor_begin_build(next, BUILD_FIRST);
     return subscribe(r, source, false) && may_fetch(r, source);
 }
 
@@ -210,6 +226,7 @@ bool source_begin(struct runner *r, u32 source, struct cursor *next)
 bool source_inherit(struct runner *r, u32 source, struct cursor *next)
 {
     next->source = source;
+    if (next->build) cursor_begin_build(next, BUILD_FIRST); /* an unfinished snapshot */
     if (r->consumer.definition.is_from_topic || subscribe(r, source, true)) return true;
     return job_error_is(&r->job, "NOFEED") &&
            job_fail(&r->job,

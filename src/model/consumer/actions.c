@@ -4,8 +4,10 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "model/kv/redis/rdb_json.h"
 
 enum { BATCH_OVERHEAD_BYTES = 128 }; /* of a topic's batch with one record, at most */
+#define FLUSH_KEY "__flush__"        /* a compacted topic takes no record without a key */
 
 static bool put_key(struct batch *b, const struct scope *scope)
 {
@@ -74,8 +76,8 @@ static bool apply_totals(struct batch *b, struct effects *to, const struct scope
     if (totals_read(b, before, amounts, &is_in_group) && is_in_group &&
         !MUTANT(view_never_retracts) && !totals_add(b, to, amounts, -1, 0))
         return false;
-    return totals_read(b, after, amounts, &is_in_group) &&
-           (!is_in_group || totals_add(b, to, amounts, 1, 0));
+    if (!totals_read(b, after, amounts, &is_in_group)) return b->skips_unreadable_rows;
+    return !is_in_group || totals_add(b, to, amounts, 1, 0);
 }
 
 /* ---- top= ---- */
@@ -91,7 +93,7 @@ static bool apply_top(struct batch *b, struct effects *to, const struct scope *b
     if (before->row->type && put_key(b, before))
         COMMANDS_ADD(&to->commands, STR("ZREM"), buf_str(&b->key), member);
     if (!after->row->type || !put_key(b, after)) return true;
-    if (!read_number(b, after, b->definition->top, &score, &found)) return false;
+    if (!read_number(b, after, b->definition->top, &score, &found)) return b->skips_unreadable_rows;
     if (found)
         COMMANDS_ADD(&to->commands, STR("ZADD"), buf_str(&b->key), buf_str(&b->scratch), member);
     return true;
@@ -114,11 +116,19 @@ static void put_with_pairs(struct commands *out, const char *command, str key, s
     buf_append(w.out, pairs.at, pairs.len - rest.len);
 }
 
-static void put_copy(struct commands *out, str key, const struct row *row)
+static void put_document(struct batch *b, struct commands *out, str key, str document)
+{
+    if (b->definition->has_new_rules && rdb_json_needs_restore(document, &b->scratch))
+        COMMANDS_ADD(out, STR("RESTORE"), key, STR("0"), buf_str(&b->scratch), STR("REPLACE"));
+    else
+        COMMANDS_ADD(out, STR("JSON.SET"), key, STR("$"), document);
+}
+
+static void put_copy(struct batch *b, struct commands *out, str key, const struct row *row)
 {
     switch (row->type) {
     case HEAD_TYPE_STRING: COMMANDS_ADD(out, STR("SET"), key, row->value); break;
-    case HEAD_TYPE_JSON: COMMANDS_ADD(out, STR("JSON.SET"), key, STR("$"), row->value); break;
+    case HEAD_TYPE_JSON: put_document(b, out, key, row->value); break;
     case HEAD_TYPE_SET: COMMANDS_ADD(out, STR("SADD"), key, row->value); break;
     case HEAD_TYPE_ZSET: COMMANDS_ADD(out, STR("ZADD"), key, row->score, row->value); break;
     case HEAD_TYPE_HASH: put_with_pairs(out, "HSET", key, (str){0}, row->pairs); break;
@@ -139,7 +149,7 @@ static bool apply_copy(struct batch *b, struct effects *to, const struct scope *
             COMMANDS_ADD(&to->commands, STR("DEL"), buf_str(&b->key));
     }
     if (after->row->type && put_key(b, after))
-        put_copy(&to->commands, buf_str(&b->key), after->row);
+        put_copy(b, &to->commands, buf_str(&b->key), after->row);
     return true;
 }
 
@@ -176,7 +186,7 @@ static bool apply_function(struct batch *b, struct effects *to, const struct sco
                            const struct scope *after)
 {
     static const struct row none;
-    struct scope absent = {after->record, &none, NULL, 0};
+    struct scope absent = {.record = after->record, .row = &none};
     struct buf old = {0}, new = {0};
     bool has_old = before->row->type && put_keys(b, before, &old);
     bool has_new = (after->row->type || !before->row->type) && put_keys(b, after, &new);
@@ -205,35 +215,45 @@ bool action_apply(struct batch *b, struct effects *to, const struct scope *befor
 
 /* ---- publish= ---- */
 
-/* Into b->scratch. A record that would not fit has only the size of `before`, or of both images. */
-static void put_fitting_json(struct batch *b, struct record r)
+static void publish_change(struct batch *b, const struct record *r, str json)
 {
-    struct record_image *const images[] = {&r.before, &r.after};
+    const struct consumer_definition *d = b->definition;
+    struct commands *out = &b->live.commands;
 
-    for (u32 i = 0;; i++) {
-        buf_clear(&b->scratch);
-        record_put_json(&r, &b->scratch);
-        if (i == ARRAY_LEN(images) || !b->topic_bytes_max ||
-            b->scratch.len + r.key.len + BATCH_OVERHEAD_BYTES <= b->topic_bytes_max)
-            return;
-        if (!images[i]->omitted) images[i]->omitted = (i64)images[i]->data.len;
+    COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), d->topic, r->key, json);
+    if (d->publishes_tombstones && !r->after.type)
+        COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), d->topic, r->key, STR(""), STR("TOMBSTONE"));
+}
+
+/* A swap brings keys that have no changes, so a new snapshot follows. */
+static void publish_flush(struct batch *b, str json)
+{
+    for (u32 i = 0; i < b->topic_partitions; i++) {
+        const str words[] = {STR("Q.TOPIC"),
+                             STR("ADD"),
+                             b->definition->topic,
+                             b->is_topic_compacted ? STR(FLUSH_KEY) : STR(""),
+                             json,
+                             STR("PARTITION"),
+                             NUMBER_STR(i),
+                             STR("NOKEY")};
+        commands_add(&b->live.commands, words, ARRAY_LEN(words) - b->is_topic_compacted);
     }
+    if (b->definition->publishes_snapshot) cursor_begin_build(&b->cursor, BUILD_FIRST);
 }
 
 /* Each partition of the keyspace reports a flush, and each partition of the topic gets it once. */
 void action_publish(struct batch *b, const struct record *r)
 {
-    struct commands *out = &b->live.commands;
-    str topic = b->definition->topic;
+    size_t room = b->topic_bytes_max ? b->topic_bytes_max : SIZE_MAX;
 
-    if (record_is_backfill(r)) return;
-    put_fitting_json(b, batch_redact(b, *r));
-    if (r->key.at) {
-        COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), topic, r->key, buf_str(&b->scratch));
-    } else if (!records_share_transaction(r, &b->last_flush) && !MUTANT(flush_is_not_published)) {
-        for (u32 i = 0; i < b->topic_partitions; i++)
-            COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), topic, STR(""), buf_str(&b->scratch),
-                         STR("PARTITION"), NUMBER_STR(i), STR("NOKEY"));
-    }
+    if (record_is_backfill(r) && !b->definition->publishes_snapshot) return;
+    room -= size_min(room, r->key.len + BATCH_OVERHEAD_BYTES);
+    (void)record_put_json_within(batch_redact(b, *r), size_min(room, b->stored_bytes_max),
+                                 &b->scratch);
+    if (r->key.at)
+        publish_change(b, r, buf_str(&b->scratch));
+    else if (!records_share_transaction(r, &b->last_flush) && !MUTANT(flush_is_not_published))
+        publish_flush(b, buf_str(&b->scratch));
     b->last_flush = r->key.at ? (struct record){0} : *r;
 }

@@ -11,11 +11,12 @@
 #include <stdio.h>
 
 #define VIEW_DEAD_LETTERS_MAX "10000" /* no client can trim them */
+#define CUT_KEY_BYTES         64
 
 void batch_init(struct batch *b, const struct consumer_definition *d, str name,
                 const struct cursor *cursor)
 {
-    *b = (struct batch){.definition = d, .name = name};
+    *b = (struct batch){.definition = d, .name = name, .stored_bytes_max = SIZE_MAX};
     cursor_copy(&b->cursor, cursor);
 }
 
@@ -70,6 +71,25 @@ struct record batch_redact(const struct batch *b, struct record r)
     return r;
 }
 
+str batch_stored_json(struct batch *b, const struct record *r)
+{
+    struct record stored = batch_redact(b, *r);
+
+    if (!record_put_json_within(stored, b->stored_bytes_max, &b->scratch) &&
+        r->key.len > CUT_KEY_BYTES) {
+        stored.key_bytes = r->key.len;
+        stored.key.len = CUT_KEY_BYTES;
+        (void)record_put_json_within(stored, b->stored_bytes_max, &b->scratch);
+    }
+    return buf_str(&b->scratch);
+}
+
+static struct scope scope_of(const struct consumer_definition *d, const struct record *r,
+                             const struct row *row)
+{
+    return (struct scope){r, row, NULL, d->prefix.len, d->has_new_rules};
+}
+
 /* A view ignores a write that leaves the value as it was, and a processor a change of its TTL. */
 static bool is_ignored(const struct consumer_definition *d, const struct record *r)
 {
@@ -88,9 +108,10 @@ static bool is_ignored(const struct consumer_definition *d, const struct record 
 static bool put_join_key(const struct consumer_definition *d, const struct record *r,
                          const struct row *row, struct buf *out)
 {
+    struct scope scope = scope_of(d, r, row);
+
     buf_clear(out);
-    return d->join_key.len &&
-           template_expand(d->join_key, &(struct scope){r, row, NULL, d->prefix.len}, out);
+    return d->join_key.len && template_expand(d->join_key, &scope, out);
 }
 
 void batch_put_joins(const struct consumer_definition *d, const struct record *r,
@@ -125,35 +146,70 @@ static struct row take_joined(struct batch *b)
 
 /* ---- Rows ---- */
 
+static const struct row none;
+
+static u64 id_of_row(const struct batch *b, const struct effects *in, const struct record *r,
+                     const struct row *row)
+{
+    return skipped_row_id(in == &b->spare, r->key,
+                          image_is_one_row(row->type) ? STR("") : row->value);
+}
+
 static bool add_rows(struct batch *b, struct effects *to, const struct record *r,
                      const struct row *before, const struct row *after)
 {
     const struct consumer_definition *d = b->definition;
-    struct scope old = {r, before, NULL, d->prefix.len}, new = {r, after, NULL, d->prefix.len};
+    struct scope old = scope_of(d, r, before), new = scope_of(d, r, after);
     struct row joined = {0};
 
+    if (b->cursor.skipped.count && before->type &&
+        skipped_remove(&b->cursor.skipped, id_of_row(b, to, r, before)) &&
+        !MUTANT(view_retracts_skipped_row)) {
+        if (!after->type) return true;
+        old.row = &none;
+    }
     if (after->type && put_join_key(d, r, after, &b->key)) joined = take_joined(b);
     if (d->join_key.len) new.joined = &joined;
     return d->window_ms ? windows_add(b, &new) : action_apply(b, to, &old, &new);
 }
 
-/* A value above the limit was never added, so a built-in action has nothing to retract. */
+/* No backfill can record this value either. */
+static bool is_oversized(const struct record_image *image)
+{
+    return image_is_one_row(image->type) && image->omitted > (i64)IMAGE_BYTES_MAX;
+}
+
+static bool has_members(u8 type) { return type == HEAD_TYPE_SET || type == HEAD_TYPE_ZSET; }
+
+/* An oversized value was never added, so a built-in action has nothing to retract. */
 static bool lacks_old_rows(const struct consumer_definition *d, const struct record *r)
 {
-    bool was_never_added = d->action != ACTION_FUNCTION && image_is_one_row(r->before.type) &&
-                           r->before.omitted > (i64)IMAGE_BYTES_MAX;
+    return r->before.omitted && (d->action == ACTION_FUNCTION || !is_oversized(&r->before));
+}
 
-    return r->before.omitted && !was_never_added;
+/* Only the size of the change, or of its transaction, has kept these rows out of the record. */
+static bool backfill_finds_new_rows(const struct record *r)
+{
+    return r->after.omitted && !is_oversized(&r->after) && r->after.type != HEAD_TYPE_STREAM &&
+           !record_is_backfill(r);
+}
+
+static bool is_key_skipped(const struct cursor *cursor, bool is_in_spare, const struct record *r)
+{
+    return cursor->skipped.count &&
+           skipped_has(&cursor->skipped, skipped_key_id(is_in_spare, r->key));
 }
 
 bool batch_needs_rebuild(const struct consumer_definition *d, const struct cursor *cursor,
                          const struct record *r)
 {
-    bool is_in_view = cursor->build != BUILD_FIRST || r->backfill == cursor->backfill;
-    bool can_be_built = !r->after.omitted || !image_is_one_row(r->before.type);
-
-    return d->type == CONSUMER_VIEW && !MUTANT(view_ignores_flush) &&
-           (record_is_flush(r) || (is_in_view && can_be_built && lacks_old_rows(d, r)));
+    if (d->type != CONSUMER_VIEW || r->whole || MUTANT(view_ignores_flush)) return false;
+    if (record_is_flush(r)) return true;
+    if (cursor->build == BUILD_FIRST && r->backfill != cursor->backfill) return false;
+    if (is_oversized(&r->before) && is_oversized(&r->after)) return false;
+    bool ends_value = r->before.type && r->before.type != r->after.type;
+    return lacks_old_rows(d, r) || backfill_finds_new_rows(r) ||
+           (ends_value && (is_key_skipped(cursor, false, r) || is_key_skipped(cursor, true, r)));
 }
 
 static void note_member(void *context, str field)
@@ -197,14 +253,38 @@ static bool needs_call_without_rows(const struct consumer_definition *d, const s
     return d->type != CONSUMER_PROCESSOR && r->before.type && r->before.type != r->after.type;
 }
 
+/* Whether the target may have an old value for which the record has no rows: a stream that another
+ * type replaces, or a trigger's copy from before a flush or a skipped record. */
+static bool needs_removal_first(struct batch *b, const struct record *r)
+{
+    const struct consumer_definition *d = b->definition;
+    struct scope scope = scope_of(d, r, &none);
+    bool has_new_type = r->before.type != r->after.type;
+
+    if (r->before.type == HEAD_TYPE_STREAM)
+        return r->after.type && has_new_type &&
+               (d->type == CONSUMER_VIEW || d->action == ACTION_COPY);
+    if (d->type != CONSUMER_TRIGGER || d->action != ACTION_COPY) return false;
+    bool may_be_stale = r->before.omitted
+                            ? has_new_type || image_is_one_row(r->before.type)
+                            : d->has_new_rules && !r->before.type &&
+                                  r->after.type != HEAD_TYPE_STRING && !r->is_of_topic;
+    buf_clear(&b->key);
+    return may_be_stale && template_expand(d->keys[0], &scope, &b->key);
+}
+
 static bool add_record(struct batch *b, struct effects *to, struct record r)
 {
-    static const struct row none;
     const struct consumer_definition *d = b->definition;
     bool has_rows = false, is_good = true;
     struct row before, after;
 
-    if (is_ignored(d, &r)) return true;
+    if (is_ignored(d, &r) || is_key_skipped(&b->cursor, to == &b->spare, &r)) return true;
+    if (needs_removal_first(b, &r)) {
+        struct record removal = r;
+        removal.after = r.before = (struct record_image){0};
+        if (!add_rows(b, to, &removal, &none, &none)) return false;
+    }
     if (d->type == CONSUMER_PROCESSOR) r.before = (struct record_image){0};
     if (!is_complete(b, &r)) return false;
     struct rows old = rows_of(&r.before), new = rows_of(&r.after);
@@ -222,21 +302,39 @@ static bool add_record(struct batch *b, struct effects *to, struct record r)
     return is_good;
 }
 
+/* No entry of a stream is ever retracted, and top= and copy= can remove a row that is not there. */
+static bool remember_skip(struct batch *b, struct effects *to, struct record r)
+{
+    enum consumer_action action = b->definition->action;
+    struct rows rows = rows_of(&r.after);
+
+    if (r.after.omitted && has_members(r.after.type))
+        skipped_add(&b->cursor.skipped, skipped_key_id(to == &b->spare, r.key));
+    if (r.after.type == HEAD_TYPE_STREAM || action == ACTION_TOP || action == ACTION_COPY)
+        return true;
+    for (struct row row; rows_next(&rows, &row);)
+        skipped_add(&b->cursor.skipped, id_of_row(b, to, &r, &row));
+    return true;
+}
+
 /* ---- Records ---- */
 
-static bool add_to_databases(struct batch *b, const struct record *r)
+static bool add_to_databases(struct batch *b, const struct record *r,
+                             bool (*add)(struct batch *b, struct effects *to, struct record r))
 {
     const struct cursor *c = &b->cursor;
     bool is_live = c->build != BUILD_FIRST && !record_is_backfill(r);
     bool is_in_spare = c->build && (r->backfill == c->backfill || MUTANT(spare_takes_every_change));
 
     if (record_is_flush(r)) return true;
-    return (!is_live || add_record(b, &b->live, *r)) &&
-           (!is_in_spare || add_record(b, &b->spare, *r));
+    return (!is_live || add(b, &b->live, *r)) && (!is_in_spare || add(b, &b->spare, *r));
 }
 
 static void pass(struct batch *b, const struct record *r)
 {
+    b->is_late = b->is_from_future = false;
+    b->cursor.next_part = r->next_part;
+    if (r->next_part) return;
     if (r->is_of_topic)
         b->cursor.lanes[r->partition].offset = r->offset + 1;
     else
@@ -247,7 +345,7 @@ static void pass(struct batch *b, const struct record *r)
 bool batch_add_record(struct batch *b, const struct record *r)
 {
     pass(b, r);
-    if (b->definition->action != ACTION_PUBLISH) return add_to_databases(b, r);
+    if (b->definition->action != ACTION_PUBLISH) return add_to_databases(b, r, add_record);
     action_publish(b, r);
     return true;
 }
@@ -267,23 +365,34 @@ void batch_put_dead_letter(struct batch *b, const struct record *r, const char *
     resp_bulk_text(&w, "error");
     resp_bulk_text(&w, reason);
     resp_bulk_text(&w, "record");
-    buf_clear(&b->scratch);
-    struct record redacted = batch_redact(b, *r);
-    record_put_json(&redacted, &b->scratch);
-    resp_bulk(&w, buf_str(&b->scratch));
+    resp_bulk(&w, batch_stored_json(b, r));
     b->cursor.dead_letters++;
 }
 
-void batch_add_dead_letter(struct batch *b, const struct record *r, const char *reason)
+bool batch_add_dead_letter(struct batch *b, const struct record *r, const char *reason)
 {
     const struct consumer_definition *d = b->definition;
     struct record retraction = *r;
 
     pass(b, r);
+    batch_put_dead_letter(b, r->whole && image_is_one_row(r->after.type) ? r->whole : r, reason);
+    if (d->type != CONSUMER_VIEW) return true;
+    /* A collection keeps its other rows. */
+    retraction.after = (struct record_image){
+        .type = image_is_one_row(r->after.type) ? 0 : r->after.type};
+    if (d->action != ACTION_FUNCTION && r->before.type &&
+        !add_to_databases(b, &retraction, add_record))
+        return false;
+    return !b->remembers_skips || add_to_databases(b, r, remember_skip);
+}
+
+bool batch_add_readable_rows(struct batch *b, const struct record *r, const char *reason)
+{
     batch_put_dead_letter(b, r, reason);
-    retraction.after = (struct record_image){0};
-    if (d->type == CONSUMER_VIEW && d->action != ACTION_FUNCTION)
-        (void)add_to_databases(b, &retraction);
+    b->skips_unreadable_rows = true;
+    bool ok = batch_add_record(b, r);
+    b->skips_unreadable_rows = false;
+    return ok;
 }
 
 /* ---- The transaction ---- */

@@ -37,8 +37,11 @@ struct batch {
     const bool *is_idle;  /* of each lane; NULL: none is */
     u32 topic_partitions; /* of publish= */
     u64 topic_bytes_max;  /* of a record batch there; 0: no limit */
-    bool hides_removals;  /* the source derives from subjects, so a removal may be an erasure */
-    str joined;           /* the replies to the lookups of batch_put_joins */
+    bool is_topic_compacted;
+    size_t stored_bytes_max; /* of a record as JSON */
+    bool remembers_skips;    /* the format level allows cursor.skipped */
+    bool hides_removals;     /* the source derives from subjects, so a removal may be an erasure */
+    str joined;              /* the replies to the lookups of batch_put_joins */
 
     struct cursor cursor;
     char error[CURSOR_TEXT_BYTES];
@@ -47,20 +50,24 @@ struct batch {
     struct effects live, spare;
     struct commands dead_letters;
     struct record last_flush;
+    bool skips_unreadable_rows;
+    bool is_late, is_from_future; /* a row of the current record */
     struct buf key, scratch;
 };
 
 void batch_init(struct batch *b, const struct consumer_definition *d, str name,
                 const struct cursor *cursor);
 void batch_done(struct batch *b);
-/* A view cannot retract what this record has removed: a flush, or a value too large to record. */
+/* A view cannot follow this record: a flush, or a change too large to record. */
 bool batch_needs_rebuild(const struct consumer_definition *d, const struct cursor *cursor,
                          const struct record *r);
 /* False: the record cannot be processed, and the batch is of no further use. */
 bool batch_add_record(struct batch *b, const struct record *r);
-/* In place of batch_add_record: the record goes to the dead letters. A built-in action still retracts the
- * value before. */
-void batch_add_dead_letter(struct batch *b, const struct record *r, const char *reason);
+/* In place of batch_add_record: the record goes to the dead letters. A view remembers that the new rows
+ * are missing, and its built-in action still retracts the old rows. False as above. */
+bool batch_add_dead_letter(struct batch *b, const struct record *r, const char *reason);
+/* The same for a built-in action of a view, which leaves out only the rows that it cannot read. */
+bool batch_add_readable_rows(struct batch *b, const struct record *r, const char *reason);
 /* The commands begin and end in database 0. */
 void batch_finish(struct batch *b, struct commands *out);
 
@@ -74,4 +81,6 @@ void batch_put_joins(const struct consumer_definition *d, const struct record *r
 void batch_advance_watermark(struct batch *b);
 /* Emits a closed window and removes its state. `totals` is the reply of HGETALL. */
 void batch_close_window(struct batch *b, str key, i64 end_ms, str totals);
+/* In its place, for a result that cannot be emitted: the hash stays, and a dead letter names it. */
+void batch_abandon_window(struct batch *b, str key, i64 end_ms, const char *reason);
 bool event_time_parse(str text, i64 *ms); /* Unix milliseconds, or RFC 3339 */

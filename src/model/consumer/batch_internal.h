@@ -5,6 +5,7 @@
 
 bool batch_fail(struct batch *b, const char *format, ...) PRINTF_LIKE(2, 3); /* returns false */
 str batch_own_key(struct batch *b, const char *suffix);                      /* in b->key */
+str batch_stored_json(struct batch *b, const struct record *r);              /* in b->scratch */
 void batch_put_dead_letter(struct batch *b, const struct record *r, const char *reason);
 
 /* The actions: actions.c. The row of either scope may have type 0. */

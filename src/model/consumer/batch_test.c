@@ -202,7 +202,90 @@ TEST(publish, gives_the_size_of_an_image_that_does_not_fit)
     fixture_drop(&f);
 }
 
-TEST_MAIN(RUN(totals, retract_the_old_row_and_add_the_new_one),
+TEST(skip, of_a_view_leaves_out_only_the_unreadable_rows)
+{
+    fixture_define(&f, CONSUMER_VIEW, "from=a keys=all sum=score");
+    struct record r = change_of(&f.record, "zadd", "z", "-", "zset a 1 b inf c 2");
+    CHECK(batch_add_readable_rows(&f.batch, &r, "why"));
+    CHECK(strstr(effects_of(&f), "Q.CONSUMER ADD all count 2 score 3; SELECT 2; XADD c:dead"));
+    CHECK(add_change(&f, "z", "zset a 1 b inf c 2", "-"));
+    CHECK_EFFECTS(&f, "Q.CONSUMER ADD all count -2 score -3");
+    fixture_drop(&f);
+}
+
+static void reload_cursor(void)
+{
+    struct buf state = {0};
+
+    cursor_encode(&f.batch.cursor, &state);
+    CHECK(cursor_decode(buf_str(&state), &f.batch.cursor));
+    buf_done(&state);
+}
+
+TEST(skip, of_a_part_is_remembered_through_a_swap_until_the_row_leaves)
+{
+    fixture_define(&f, CONSUMER_VIEW, "from=a keys=$member function=f");
+    struct record whole = change_of(&f.record, "backfill", "s", "-", "set a b c"), part;
+    struct record_parts parts = record_parts_of(&whole);
+    f.batch.remembers_skips = true;
+    f.batch.cursor.build = BUILD_FIRST;
+    CHECK(record_parts_next(&parts, &part) && batch_add_record(&f.batch, &part));
+    CHECK(record_parts_next(&parts, &part) && batch_add_dead_letter(&f.batch, &part, "why"));
+    reload_cursor();
+    CHECK(f.batch.cursor.next_part == 3 && !f.batch.cursor.place.hlc);
+    CHECK(record_parts_next(&parts, &part) && batch_add_record(&f.batch, &part));
+    CHECK(!f.batch.cursor.next_part && f.batch.cursor.place.hlc);
+    CHECK(strstr(effects_of(&f), "\"elements\":[\"b\"]"));
+
+    f.batch.cursor.build = BUILD_NONE;
+    skipped_swap_in_spare(&f.batch.cursor.skipped);
+    CHECK(add_change(&f, "s", "set a b c", "-"));
+    CHECK_EFFECTS(&f, "FCALL f 1 a <binary>; FCALL f 1 c <binary>");
+    CHECK_EQ(f.batch.cursor.skipped.count, 0);
+    fixture_drop(&f);
+}
+
+TEST(skip, of_an_entry_keeps_the_copy_of_the_stream)
+{
+    fixture_define(&f, CONSUMER_VIEW, "from=a keys=$key copy=yes");
+    struct record r = change_of(&f.record, "xadd", "x", "stream", "stream 1-1 f v");
+    CHECK(batch_add_dead_letter(&f.batch, &r, "why"));
+    CHECK(!strstr(effects_of(&f), "DEL"));
+    fixture_drop(&f);
+}
+
+TEST(skip, stores_only_the_sizes_of_a_large_record)
+{
+    char key[301] = {0};
+
+    memset(key, 'k', 300);
+    fixture_define(&f, CONSUMER_PROCESSOR, "from=a keys=k count=yes");
+    f.batch.stored_bytes_max = 100;
+    struct record r = change_of(&f.record, "set", key, "-", "string large");
+    CHECK(batch_add_dead_letter(&f.batch, &r, "why"));
+    CHECK(strstr(effects_of(&f),
+                 "\"key-bytes\":300,\"before\":null,\"after\":{\"type\":\"string\",\"bytes\":5}"));
+    fixture_drop(&f);
+}
+
+TEST(publish, follows_a_removal_with_a_tombstone_and_a_flush_with_a_snapshot)
+{
+    fixture_define(&f, CONSUMER_TRIGGER, "from=a publish=t snapshot=yes tombstones=yes");
+    add_of_backfill("backfill", "string 1", 1);
+    CHECK(strstr(effects_of(&f), "\"event\":\"backfill\""));
+    CHECK(add_change(&f, "k", "string 1", "-"));
+    CHECK(strstr(effects_of(&f), "\"after\":null}; Q.TOPIC ADD t k  TOMBSTONE"));
+    CHECK(add_change(&f, NULL, "-", "-"));
+    CHECK(f.batch.cursor.build == BUILD_FIRST && f.batch.cursor.backfill == 1);
+    fixture_drop(&f);
+}
+
+TEST_MAIN(RUN(skip, of_a_view_leaves_out_only_the_unreadable_rows),
+          RUN(skip, of_a_part_is_remembered_through_a_swap_until_the_row_leaves),
+          RUN(skip, of_an_entry_keeps_the_copy_of_the_stream),
+          RUN(skip, stores_only_the_sizes_of_a_large_record),
+          RUN(publish, follows_a_removal_with_a_tombstone_and_a_flush_with_a_snapshot),
+          RUN(totals, retract_the_old_row_and_add_the_new_one),
           RUN(totals, retract_a_row_that_becomes_a_dead_letter_once),
           RUN(build, gives_the_spare_only_what_its_backfill_has_passed),
           RUN(build, fails_at_a_trimmed_stream_and_at_an_omitted_value),

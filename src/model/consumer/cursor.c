@@ -1,7 +1,7 @@
 /* See cursor.h. */
 #include "model/consumer/cursor.h"
 
-enum { FMT = 1, LANE_BYTES = 16 };
+enum { FMT = 1, FMT_WITH_SKIPS = 2, LANE_BYTES = 16 };
 
 void cursor_init(struct cursor *c)
 {
@@ -11,13 +11,19 @@ void cursor_init(struct cursor *c)
 void cursor_done(struct cursor *c)
 {
     mem_free(c->lanes);
+    mem_free(c->skipped.ids);
     cursor_init(c);
 }
 
 void cursor_copy(struct cursor *to, const struct cursor *from)
 {
     mem_free(to->lanes);
+    mem_free(to->skipped.ids);
     *to = *from;
+    to->skipped.cap = from->skipped.count;
+    to->skipped.ids = to->skipped.cap
+                          ? mem_copy_of(from->skipped.ids, to->skipped.cap * sizeof(u64))
+                          : NULL;
     to->lanes = from->lane_count ? mem_copy_of(from->lanes, from->lane_count * sizeof *to->lanes)
                                  : NULL;
 }
@@ -28,6 +34,14 @@ void cursor_add_lanes(struct cursor *c, u32 count)
     c->lanes = mem_resize_array(c->lanes, count, sizeof *c->lanes);
     while (c->lane_count < count)
         c->lanes[c->lane_count++] = (struct lane){OFFSET_AT_START, TIME_NONE};
+}
+
+void cursor_begin_build(struct cursor *c, enum view_build build)
+{
+    c->build = build;
+    c->backfill++;
+    skipped_clear_spare(&c->skipped);
+    if (build == BUILD_FIRST) c->skipped.count = c->next_part = 0;
 }
 
 static void put_text(struct buf *out, const char *text)
@@ -44,9 +58,29 @@ static void read_text(struct reader *r, char *out, size_t size)
     if (!r->bad) mem_copy(out, text.at, text.len);
 }
 
+static bool has_skips(const struct cursor *c) { return c->next_part || c->skipped.count; }
+
+static void put_skips(const struct cursor *c, struct buf *out)
+{
+    buf_append_u32(out, c->next_part);
+    buf_append_u32(out, c->skipped.count);
+    for (u32 i = 0; i < c->skipped.count; i++) buf_append_u64(out, c->skipped.ids[i]);
+}
+
+static void read_skips(struct reader *r, struct cursor *c)
+{
+    c->next_part = reader_u32(r);
+    for (u32 i = 0, count = reader_u32(r); i < count && !r->bad; i++) {
+        u64 id = reader_u64(r);
+        r->bad |= i && id <= c->skipped.ids[i - 1];
+        skipped_add(&c->skipped, id);
+    }
+    r->bad |= !has_skips(c);
+}
+
 void cursor_encode(const struct cursor *c, struct buf *out)
 {
-    buf_append_u8(out, FMT);
+    buf_append_u8(out, has_skips(c) ? FMT_WITH_SKIPS : FMT);
     buf_append_u32(out, c->source);
     change_place_encode(&c->place, out);
     buf_append_u64(out, (u64)c->watermark_ms);
@@ -61,6 +95,7 @@ void cursor_encode(const struct cursor *c, struct buf *out)
     put_text(out, c->error);
     put_text(out, c->failed_at);
     put_text(out, c->different_key);
+    if (has_skips(c)) put_skips(c, out);
     for (u32 i = 0; i < c->lane_count; i++) {
         buf_append_u64(out, (u64)c->lanes[i].offset);
         buf_append_u64(out, (u64)c->lanes[i].time_max_ms);
@@ -70,9 +105,10 @@ void cursor_encode(const struct cursor *c, struct buf *out)
 bool cursor_decode(str state, struct cursor *c)
 {
     struct reader r = reader_of(state);
+    u8 fmt = reader_u8(&r);
 
     cursor_done(c);
-    if (reader_u8(&r) != FMT) return false;
+    if (fmt != FMT && fmt != FMT_WITH_SKIPS) return false;
     c->source = reader_u32(&r);
     c->place = change_place_decode(&r);
     c->watermark_ms = (i64)reader_u64(&r);
@@ -87,6 +123,7 @@ bool cursor_decode(str state, struct cursor *c)
     read_text(&r, c->error, sizeof c->error);
     read_text(&r, c->failed_at, sizeof c->failed_at);
     read_text(&r, c->different_key, sizeof c->different_key);
+    if (fmt == FMT_WITH_SKIPS) read_skips(&r, c);
     cursor_add_lanes(c, (u32)(reader_left(&r) / LANE_BYTES));
     for (u32 i = 0; i < c->lane_count; i++) {
         c->lanes[i].offset = (i64)reader_u64(&r);

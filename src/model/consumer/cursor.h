@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/consumer/definition.h"
+#include "model/consumer/skipped.h"
 #include "model/kv/redis/changes.h"
 
 #define CURSOR_TEXT_BYTES 400
@@ -13,7 +14,7 @@
 
 enum view_build {
     BUILD_NONE,
-    BUILD_FIRST,   /* database 0 is not current, so readers get an error */
+    BUILD_FIRST,   /* database 0 is not current, so readers get an error; or a snapshot=yes */
     BUILD_REPLACE, /* database 0 stays current until the swap */
     BUILD_VERIFY,  /* the same, and the spare is only compared */
     BUILD_KINDS
@@ -37,6 +38,10 @@ struct cursor {
     u32 backfill;    /* the number of the latest build */
     i64 differences; /* keys, at the latest verification */
 
+    /* Of a view, from level 4 on. */
+    u32 next_part;          /* of the record after `place`, from 1; 0: that record is not split */
+    struct skipped skipped; /* owned */
+
     u64 stopped_epoch; /* the version of the definition under which it stopped; 0: it has not */
     char error[CURSOR_TEXT_BYTES];
     char failed_at
@@ -48,5 +53,6 @@ void cursor_init(struct cursor *c);
 void cursor_done(struct cursor *c);
 void cursor_copy(struct cursor *to, const struct cursor *from); /* `to` is initialised */
 void cursor_add_lanes(struct cursor *c, u32 count);             /* up to so many in all */
+void cursor_begin_build(struct cursor *c, enum view_build build);
 void cursor_encode(const struct cursor *c, struct buf *out);
 bool cursor_decode(str state, struct cursor *c); /* `c` is initialised */

@@ -9,7 +9,7 @@
 
 #define IDLE_MS_DEFAULT 60000
 
-enum { FMT = 1 };
+enum { FMT = 1, FMT_NEW_RULES = 2 };
 
 static const char *const type_names[CONSUMER_TYPES] = {
     [CONSUMER_TRIGGER] = "trigger", [CONSUMER_VIEW] = "view", [CONSUMER_PROCESSOR] = "processor"};
@@ -52,9 +52,10 @@ struct consumer_requests consumer_requests_decode(struct reader *r)
     return requests;
 }
 
-static void put_head(enum consumer_type type, const struct consumer_controls *c, struct buf *out)
+static void put_head(u8 fmt, enum consumer_type type, const struct consumer_controls *c,
+                     struct buf *out)
 {
-    buf_append_u8(out, FMT);
+    buf_append_u8(out, fmt);
     buf_append_u8(out, (u8)type);
     buf_append_u8(out, c->is_paused);
     buf_append_u64(out, c->token);
@@ -64,13 +65,13 @@ static void put_head(enum consumer_type type, const struct consumer_controls *c,
 void consumer_encode(enum consumer_type type, u64 token, const str *options, u32 count,
                      struct buf *out)
 {
-    put_head(type, &(struct consumer_controls){.token = token}, out);
+    put_head(FMT, type, &(struct consumer_controls){.token = token}, out);
     options_put(&consumer_options, options, count, out);
 }
 
 void consumer_encode_changed(const struct consumer_definition *d, struct buf *out)
 {
-    put_head(d->type, &d->controls, out);
+    put_head(d->has_new_rules ? FMT_NEW_RULES : FMT, d->type, &d->controls, out);
     buf_append_str(out, d->options);
 }
 
@@ -130,6 +131,20 @@ static bool read_yes(void *target, str value, struct problem *problem)
 {
     (void)target, (void)problem;
     return str_is_word(value, "yes");
+}
+
+static bool read_snapshot(void *target, str value, struct problem *problem)
+{
+    struct consumer_definition *d = target;
+
+    return d->publishes_snapshot = read_yes(target, value, problem);
+}
+
+static bool read_tombstones(void *target, str value, struct problem *problem)
+{
+    struct consumer_definition *d = target;
+
+    return d->publishes_tombstones = read_yes(target, value, problem);
 }
 
 static bool read_sum(void *target, str value, struct problem *problem)
@@ -199,6 +214,8 @@ static const struct option_row rows[] = {
     {"copy", "yes", .read = read_yes, .tags = OF_TRIGGER | OF_VIEW | DOES(ACTION_COPY)},
     {"publish", "the name of a topic", NAME(topic),
      .tags = OF_TRIGGER | NEEDS_KEYSPACE | DOES(ACTION_PUBLISH)},
+    {"snapshot", "yes", .read = read_snapshot, .tags = OF_TRIGGER},
+    {"tombstones", "yes", .read = read_tombstones, .tags = OF_TRIGGER},
     {"window", "a duration such as 500ms, 10s, 1m, 1h or 1d", TIME(window_ms, NANOS_MS),
      .tags = OF_PROCESSOR},
     {"hop", "a duration such as 10s", TIME(hop_ms, NANOS_MS), .tags = OF_WINDOW},
@@ -255,6 +272,8 @@ static bool check_whole(struct consumer_definition *d, u64 given, struct problem
     }
     if (d->type == CONSUMER_VIEW && d->is_from_topic)
         return problem_set(problem, "a view needs a keyspace in from=; a processor reads a topic");
+    if ((d->publishes_snapshot || d->publishes_tombstones) && d->action != ACTION_PUBLISH)
+        return problem_set(problem, "snapshot= and tombstones= need publish=");
     if (d->window_ms && d->action != ACTION_TOTALS)
         return problem_set(problem, "window= needs count= or sum=");
     if (!d->hop_ms) d->hop_ms = d->window_ms;
@@ -278,7 +297,8 @@ bool consumer_parse(str text, struct consumer_definition *d, struct problem *pro
     d->controls.requests = consumer_requests_decode(&r);
     d->options = consumer_options_of(text);
     assert(r.bad || d->options.len == reader_left(&r));
-    r.bad |= fmt != FMT || !type || type >= CONSUMER_TYPES;
+    d->has_new_rules = fmt == FMT_NEW_RULES;
+    r.bad |= (fmt != FMT && !d->has_new_rules) || !type || type >= CONSUMER_TYPES;
     while (!r.bad && options_next(&r, &option))
         if (!read_option(d, option, &given, problem)) return false;
     return r.bad ? problem_set(problem, "the definition has an unknown format")

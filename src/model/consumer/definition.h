@@ -1,7 +1,7 @@
 /* The definition of a consumer: its source, its action, and what an operator has asked of it. It is
  * the text of a catalogue entry (core/definitions.h) in the consumer's target keyspace.
  *
- *   fmt:u8 = 1 | type:u8 | is_paused:u8 | token:u64 | requests | options
+ *   fmt:u8 = 1 or 2 | type:u8 | is_paused:u8 | token:u64 | requests | options
  *   requests rebuilds:u32 | verifications:u32 | skips:u32 | adoptions:u32
  *   option   len:u32 | NAME=VALUE */
 #pragma once
@@ -13,6 +13,7 @@
 #define CONSUMER_SUMS_MAX       16
 #define CONSUMER_FIELDS_MAX     64
 #define CONSUMER_HOPS_MAX       100 /* windows that one record may fall into */
+#define CONSUMER_FMT_2_LEVEL    4   /* of definitions and cursors */
 
 enum consumer_type { CONSUMER_TRIGGER = 1, CONSUMER_VIEW, CONSUMER_PROCESSOR, CONSUMER_TYPES };
 enum consumer_action {
@@ -42,6 +43,9 @@ struct consumer_definition {
     enum consumer_type type;
     struct consumer_controls controls;
     str options; /* as stored */
+    /* Format 2. An older consumer keeps its rules: a view must retract a number as it has added it,
+     * and the owner may lack the rights for DEL and RESTORE. */
+    bool has_new_rules;
 
     bool is_from_topic;
     str source, prefix; /* a keyspace or a topic */
@@ -56,6 +60,7 @@ struct consumer_definition {
     str sums[CONSUMER_SUMS_MAX];
     u32 sum_count;
     bool skips_errors;
+    bool publishes_snapshot, publishes_tombstones;
 
     i64 window_ms, hop_ms, grace_ms, idle_ms;
     str time_field;

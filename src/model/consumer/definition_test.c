@@ -50,6 +50,7 @@ TEST(definition, that_is_wrong_gets_a_sentence_about_the_option)
         {CONSUMER_VIEW, "from=a keys=k count=yes backlog=1kb", "backlog= takes"},
         {CONSUMER_TRIGGER, "from=a keys=k count=yes", "a trigger has no option 'count'"},
         {CONSUMER_TRIGGER, "from=a keys=k publish=t", "takes no keys="},
+        {CONSUMER_TRIGGER, "from=a keys=$key copy=yes snapshot=yes", "need publish="},
         {CONSUMER_TRIGGER, "from=topic:t publish=t", "publish= needs a keyspace"},
         {CONSUMER_PROCESSOR, "from=a keys=k count=yes grace=1s", "grace= needs window="},
         {CONSUMER_PROCESSOR, "from=a keys=k function=f window=1s", "window= needs count="},

@@ -91,6 +91,8 @@ void function_put_record(const struct scope *before, const struct scope *after, 
     map_put_text(&m, STR("event"), r->event);
     map_put_text(&m, STR("key"), r->key);
     if (type) map_put_text(&m, STR("type"), str_of(image_type_name(type)));
+    if (before->row->type && before->row->type != type)
+        map_put_text(&m, STR("before_type"), str_of(image_type_name(before->row->type)));
     map_put_text(&m, STR("entry"), after->row->entry);
     map_put_row(&m, STR("before"), before->row);
     map_put_row(&m, STR("after"), after->row);

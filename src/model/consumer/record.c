@@ -151,6 +151,42 @@ bool rows_next(struct rows *rows, struct row *out)
     return has_row;
 }
 
+struct record_parts record_parts_of(const struct record *whole)
+{
+    struct record_parts parts = {whole, rows_of(&whole->before), rows_of(&whole->after),
+                                 .count = whole->after.omitted > 0};
+    struct rows old = parts.old, new = parts.new;
+
+    for (struct row row; rows_next(&old, &row) || rows_next(&new, &row);) parts.count++;
+    return parts;
+}
+
+static bool take_row_data(struct rows *rows, str *out)
+{
+    struct row row;
+
+    *out = rows->rest;
+    if (!rows_next(rows, &row)) return false;
+    if (!image_is_one_row(row.type)) out->len -= rows->rest.len;
+    return true;
+}
+
+bool record_parts_next(struct record_parts *parts, struct record *out)
+{
+    if (parts->taken == parts->count) return false;
+    *out = *parts->whole;
+    out->whole = parts->whole;
+    parts->taken++;
+    out->next_part = parts->taken < parts->count ? parts->taken + 1 : 0;
+    if (take_row_data(&parts->old, &out->before.data)) {
+        out->after = (struct record_image){0};
+    } else {
+        out->before = (struct record_image){0};
+        (void)take_row_data(&parts->new, &out->after.data);
+    }
+    return true;
+}
+
 /* ---- JSON ---- */
 
 static void put_json_pairs(struct json_bytes *w, str pairs, bool has_scores)
@@ -233,10 +269,26 @@ void record_put_json(const struct record *r, struct buf *out)
     buf_printf(out, "\",\"ms\":%" PRId64 ",\"event\":", r->time_ms);
     json_put(out, r->event);
     if (r->key.at) json_put_bytes(out, &(bool){false}, "key", r->key);
+    if (r->key_bytes) buf_printf(out, ",\"key-bytes\":%zu", r->key_bytes);
     if (r->backfill) buf_printf(out, ",\"backfill\":%u", r->backfill);
     buf_append_text(out, ",\"before\":");
     put_json_image(&r->before, out);
     buf_append_text(out, ",\"after\":");
     put_json_image(&r->after, out);
     buf_append_u8(out, '}');
+}
+
+bool record_put_json_within(struct record r, size_t bytes_max, struct buf *out)
+{
+    struct record_image *const images[] = {&r.before, &r.after};
+
+    for (u32 i = 0;; i++) {
+        bool is_last = i == ARRAY_LEN(images);
+        if (is_last || r.after.type != HEAD_TYPE_STRING || r.after.data.len <= bytes_max) {
+            buf_clear(out);
+            record_put_json(&r, out);
+            if (is_last || out->len <= bytes_max) return out->len <= bytes_max;
+        }
+        if (!images[i]->omitted) images[i]->omitted = (i64)images[i]->data.len;
+    }
 }

@@ -23,6 +23,9 @@ struct record {
     bool is_of_topic;
     u32 partition;
     i64 offset, time_ms;
+    size_t key_bytes;           /* of a key that is cut; else 0 */
+    const struct record *whole; /* of which this is a part; else NULL */
+    u32 next_part;              /* 0: this is the last */
 };
 
 /* Each takes one record from the start of *rest. False: it is malformed. */
@@ -34,6 +37,9 @@ static inline bool record_is_flush(const struct record *r) { return !r->is_of_to
 bool records_share_transaction(const struct record *a, const struct record *b);
 void record_put_position(const struct record *r, struct buf *out);
 void record_put_json(const struct record *r, struct buf *out); /* one object, no line end */
+/* Replaces `out`. Above `bytes_max`, `before` and then `after` have only their size. False: the text
+ * is still longer. */
+bool record_put_json_within(struct record r, size_t bytes_max, struct buf *out);
 
 const char *image_type_name(u8 type);
 static inline bool image_is_one_row(u8 type)
@@ -55,3 +61,12 @@ struct rows {
 struct rows rows_of(const struct record_image *image);
 bool rows_next(struct rows *rows, struct row *out);
 bool take_bulk_pair(str *rest, str *name, str *value);
+
+/* A change as several: each part retracts one row, or adds one row or an omitted image. */
+struct record_parts {
+    const struct record *whole;
+    struct rows old, new;
+    u32 taken, count;
+};
+struct record_parts record_parts_of(const struct record *whole);
+bool record_parts_next(struct record_parts *parts, struct record *out);

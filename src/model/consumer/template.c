@@ -41,13 +41,14 @@ static bool put_member(str value, str path, struct buf *out)
     return true;
 }
 
-static bool put_member_of_text(str text, str path, struct buf *out)
+static bool put_member_of_text(str text, str path, bool keeps_digits, struct buf *out)
 {
     struct doc_meter meter = {.limit = UINT64_MAX};
     struct doc_problem problem;
     struct buf document = {0};
     u32 depth;
-    bool found = !doc_parse(text, &meter, &document, &depth, &problem) &&
+    bool found = !(keeps_digits ? doc_parse_exact : doc_parse)(text, &meter, &document, &depth,
+                                                               &problem) &&
                  put_member(buf_str(&document), path, out);
 
     buf_done(&document);
@@ -60,7 +61,7 @@ static bool put_text(str text, struct buf *out)
     return text.at;
 }
 
-static bool put_field(const struct row *row, str name, struct buf *out)
+static bool put_field(const struct row *row, str name, bool keeps_digits, struct buf *out)
 {
     bool is_member = row->type == HEAD_TYPE_SET || row->type == HEAD_TYPE_ZSET;
     str field, value;
@@ -71,7 +72,7 @@ static bool put_field(const struct row *row, str name, struct buf *out)
     name = field_name_of(name);
     if (row->type == HEAD_TYPE_JSON) return put_member(row->value, name, out);
     if (row->type == HEAD_TYPE_STRING)
-        return put_member_of_text(row->value, name, out) ||
+        return put_member_of_text(row->value, name, keeps_digits, out) ||
                (str_equal(name, STR("value")) && put_text(row->value, out));
     for (str pairs = row->pairs; take_bulk_pair(&pairs, &field, &value);)
         if (str_equal(field, name)) return put_text(value, out);
@@ -87,8 +88,8 @@ bool scope_put_field(const struct scope *scope, str name, struct buf *out)
     if (str_equal(name, STR("suffix")))
         return key.at && put_text(skip(key, size_min(key.len, scope->prefix_len)), out);
     if (scope->joined && str_begins(name, joined))
-        return put_field(scope->joined, skip(name, joined.len), out);
-    return put_field(scope->row, name, out);
+        return put_field(scope->joined, skip(name, joined.len), scope->keeps_digits, out);
+    return put_field(scope->row, name, scope->keeps_digits, out);
 }
 
 /* ---- Templates ---- */

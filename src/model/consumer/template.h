@@ -14,6 +14,7 @@ struct scope {
     const struct record *record;
     const struct row *row, *joined; /* `joined` may be NULL */
     size_t prefix_len;
+    bool keeps_digits; /* of the numbers in a string with JSON text: doc_parse_exact */
 };
 
 /* Appends the value. False: there is none; JSON's null, arrays and objects count as none. */

@@ -11,7 +11,7 @@ static void check(str template, const struct row *row)
     struct record record = {.key = STR("prefix:suffix")};
     struct buf key = {0};
 
-    if (template_expand(template, &(struct scope){&record, row, row, 7}, &key)) {
+    if (template_expand(template, &(struct scope){&record, row, row, 7, true}, &key)) {
         assert(!template.len || template_is_valid(template));
         assert(template_may_begin_with(template, buf_str(&key)));
     }

@@ -13,7 +13,8 @@ static void check_expands(const char *template, const char *image, const char *e
     struct row row;
 
     CHECK(rows_next(&rows, &row) && template_is_valid(str_of(template)));
-    bool found = template_expand(str_of(template), &(struct scope){&r, &row, &joined, 6}, &out);
+    bool found = template_expand(str_of(template), &(struct scope){&r, &row, &joined, 6, true},
+                                 &out);
     CHECK_EQ(found, expected != NULL);
     if (expected) CHECK_TEXT(&out, expected);
     buf_done(&bytes);

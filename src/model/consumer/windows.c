@@ -121,10 +121,11 @@ static bool read_event_time(struct batch *b, const struct scope *scope, i64 *ms)
 
 static void put_late(struct batch *b, const struct record *r)
 {
-    buf_clear(&b->scratch);
-    record_put_json(r, &b->scratch);
+    if (b->is_late) return;
+    b->is_late = true;
+    str json = batch_stored_json(b, r);
     COMMANDS_ADD(&b->live.commands, STR("XADD"), batch_own_key(b, CONSUMER_LATE_RECORDS), STR("*"),
-                 STR("record"), buf_str(&b->scratch));
+                 STR("record"), json);
     b->cursor.late_records++;
 }
 
@@ -154,7 +155,10 @@ bool windows_add(struct batch *b, const struct scope *scope)
     }
     if (!read_event_time(b, scope, &time_ms)) return false;
     if (time_ms - AHEAD_MS_MAX > b->now_ms) {
-        batch_put_dead_letter(b, scope->record, "ERR the event time is over an hour in the future");
+        if (!b->is_from_future)
+            batch_put_dead_letter(b, scope->record,
+                                  "ERR the event time is over an hour in the future");
+        b->is_from_future = true;
         return true;
     }
     size_t group_len = b->key.len;
@@ -213,4 +217,11 @@ void batch_close_window(struct batch *b, str key, i64 end_ms, str totals)
         COMMANDS_ADD(out, STR("XADD"), d->emit_stream, STR("*"), STR("result"),
                      buf_str(&b->scratch));
     COMMANDS_ADD(out, STR("DEL"), key);
+}
+
+void batch_abandon_window(struct batch *b, str key, i64 end_ms, const char *reason)
+{
+    COMMANDS_ADD(&b->live.commands, STR("ZREM"), batch_own_key(b, CONSUMER_OPEN_WINDOWS), key);
+    batch_put_dead_letter(
+        b, &(struct record){.event = STR("window"), .key = key, .time_ms = end_ms}, reason);
 }

@@ -6,6 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import combinations
+import failures
 import feeds
 import reports
 import topics
@@ -22,7 +23,7 @@ def body(suite):
                       tls=True, users=True) as cluster:
         cluster.start()
         administer(cluster, "settings", "merge-bytes=0")
-        modules = (feeds, views, topics, combinations, reports)
+        modules = (feeds, views, topics, combinations, reports, failures)
         for claim, case in suite.selected(each for module in modules for each in module.CASES):
             with suite.case(claim):
                 cluster.make_whole()

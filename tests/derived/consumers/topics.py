@@ -21,6 +21,7 @@ from common import (
     split_one,
 )
 
+from lib.changes import parse_change, read_topic, read_values, replay
 from lib.report import expect, wait_until
 
 START = 1_700_000_000_000
@@ -139,7 +140,37 @@ def published_keyspace(cluster):
     equal(c.must("Q.CONSUMER", "LIST"), [])
 
 
+def snapshot_and_tombstones(cluster):
+    cluster.create_topic("table", configs={"cleanup.policy": "compact"})
+    space = keyspace(cluster, "table")
+    c = Roaming(space)
+    c.pipeline([("MSET", *(word for i in range(200) for word in (f"{n}:{i}", "v" * 200)))
+                for n in range(20)])
+    c.must("SADD", "set", *range(20000))
+    cluster.quorate("ks", "set", "table", "topic=table", "snapshot=yes", "tombstones=yes")
+    for n, node in enumerate(cluster.nodes):
+        restart(cluster, node)
+        c.pipeline([("DEL", f"{n}:0"), ("SET", f"{n}:1", "new"), ("SREM", "set", n)])
+
+    def await_copy():
+        await_idle(c, "topic")
+        wait_until(
+            lambda: (
+                replay(parse_change(value) for _, value in read_topic(c, "table") if value)
+                == read_values(c)
+            ),
+            "the topic has the keyspace",
+        )
+    await_copy()
+    equal([key for key, value in read_topic(c, "table") if value is None], [b"0:0", b"1:0", b"2:0"])
+    c.pipeline([("FLUSHDB",), ("SET", "last", 1)])
+    await_copy()
+    cluster.quorate("ks", "set", "table", "topic=")
+
+
 CASES = [
+    ("topics: a compacted topic gets a snapshot, tombstones and a flush, through kills",
+     snapshot_and_tombstones),
     ("topics: windows over kcat's out-of-order records are exact and emitted once, through kills",
      windows_from_kcat),
     ("topics: idle partitions do not hold the watermark", idle_partitions),

@@ -1,0 +1,135 @@
+"""Records and settings at which a consumer could stick or miscount."""
+import json
+
+from common import (
+    Roaming,
+    await_idle,
+    await_state,
+    connect,
+    create,
+    equal,
+    hashes,
+    keyspace,
+    load_function,
+    pairs,
+    restart,
+)
+
+from lib.changes import read_topic
+from lib.patience import administer
+from lib.report import wait_until
+
+COUNT_GOOD_ROWS = """
+if record.before then redis.call('DECR', keys[1]) end
+if record.after and record.after:find('^bad') then error('a failing row') end
+if record.after then redis.call('INCR', keys[1]) end"""
+
+
+def view_of(cluster, name, *options):
+    source, view = (Roaming(keyspace(cluster, f"{name}-{n}", "single")) for n in range(2))
+    load_function(view, "count", COUNT_GOOD_ROWS)
+    view.must("Q.CONSUMER", "CREATE", "v", "VIEW", f"from={name}-0", "on-error=skip", *options)
+    await_idle(view, "v")
+    return source, view
+
+
+def large_records(cluster):
+    cluster.create_topic("large", configs={"max.message.bytes": "4000000"})
+    c = connect(keyspace(cluster, "large", "single"))
+    create(c, "p", "PROCESSOR", "from=topic:large", "keys=n:$page", "count=yes")
+    for count, record in enumerate([("k", bytes(3_000_000)), (bytes(3_000_000), "v")]):
+        c.must("Q.TOPIC", "ADD", "large", *record)
+        await_state(c, "p", "stopped", dead_letters=count)
+        c.must("Q.CONSUMER", "SKIP", "p")
+        await_idle(c, "p")
+    first, second = (json.loads(pairs(fields)[b"record"])
+                     for _, fields in c.must("XRANGE", "p:dead", "-", "+"))
+    equal((first["after"]["bytes"], second["key-bytes"]), (3_000_000, 3_000_000))
+
+
+def skipped_rows(cluster):
+    source, view = view_of(cluster, "rows", "keys=n", "function=count")
+    source.pipeline([("SET", "k", "good"), ("SET", "k", "bad"), ("SET", "other", "good"),
+                     ("SADD", "s", *(f"bad{n}" if n % 10 == 0 else n for n in range(200)))])
+    for node in cluster.nodes:
+        restart(cluster, node)
+    equal(view.must("GET", "n"), b"181")
+    view.must("Q.CONSUMER", "VERIFY", "v")
+    await_state(view, "v", "running", differences=0)
+    source.must("SREM", "s", "bad0", 1)
+    view.must("Q.CONSUMER", "REBUILD", "v")
+    await_idle(view, "v")
+    source.pipeline([("DEL", "s"), ("SET", "k", "good")])
+    equal(view.must("GET", "n"), b"2")
+
+
+def total_out_of_range(cluster):
+    source, view = view_of(cluster, "range", "keys=all", "sum=value")
+    for words in (("SET", "a", "9e26"), ("SET", "b", "9e26"), ("SET", "c", 1), ("DEL", "b", "a")):
+        source.must(*words)
+    equal(hashes(view), {"all": {"count": "1", "value": "1"}})
+    for words in (("SET", "a", "-9e26"), ("SET", "b", "9e26"), ("SET", "d", "9e26"), ("DEL", "a")):
+        source.must(*words)
+        await_idle(view, "v")
+    source.must("DEL", "b", "d")
+    equal(hashes(view), {"all": {"count": "1", "value": "1"}})
+
+
+def large_sets(cluster):
+    """A backfill takes half of the backlog at most."""
+    source, view = view_of(cluster, "sets", "keys=all", "count=yes", "backlog=4mb")
+    members = [str(n).ljust(10000) for n in range(300)]
+    for words, count in ((("SADD", "fits", *members[:150]), 150), (("SADD", "huge", *members), 150),
+                         (("SREM", "huge", members[0]), 150), (("SREM", "fits", members[0]), 149),
+                         (("DEL", "huge"), 149), (("SADD", "huge", 1), 150)):
+        source.must(*words)
+        equal(hashes(view), {"all": {"count": str(count)}}, f"after {words[:2]}, the view")
+
+
+def copies_of_large_values(cluster):
+    c = connect(keyspace(cluster, "copied", "single"))
+    create(c, "t", "TRIGGER", "from=copied/in:", "keys=out:$suffix", "copy=yes", "on-error=skip")
+    c.pipeline(
+        [
+            ("SADD", "in:set", "a" * 600_000),
+            ("SADD", "in:set", "b" * 600_000),
+            ("DEL", "in:set"),
+            ("HSET", "in:hash", "a", 1, "b", 2),
+            ("HSET", "in:hash", "a", "x" * 1_100_000),
+            ("HDEL", "in:hash", "a"),
+        ]
+    )
+    await_state(c, "t", "running", processed=6)
+    equal((c.must("EXISTS", "out:set"), c.must("HGETALL", "out:hash")), (0, [b"b", b"2"]))
+
+
+def windows(cluster):
+    cluster.create_topic("small", configs={"max.message.bytes": "2000"})
+    source, target, other = (connect(keyspace(cluster, f"open-{n}", "single")) for n in range(3))
+    create(target, "p", "PROCESSOR", "from=open-0", "keys=$group", "count=yes", "window=1m",
+           "time=at", "emit=topic:small")
+    source.pipeline([("HSET", n, "group", group, "at", 1)
+                     for n, group in enumerate(["a", "a", "m" * 3000, "z"])])
+    await_state(target, "p", "running", processed=4)
+    for client, name in ((target, "open-1"), (other, "open-2")):
+        client.pipeline([("SET", n, "x" * 5000) for n in range(40)])
+        administer(cluster, "ks", "set", name, "maxmemory=64kb", "policy=allkeys-lru")
+    wait_until(lambda: other.must("DBSIZE") < 40, "an ordinary keyspace evicts")
+    equal(target.must("DEL", *range(40)), 40, "the number of keys beside the windows")
+    source.must("HSET", "next", "group", "a", "at", 60000)
+    wait_until(lambda: len(read_topic(source, "small")) == 2, "the results")
+    equal([(key, json.loads(value)["count"]) for key, value in read_topic(source, "small")],
+          [(b"a", 2), (b"z", 1)])
+    equal(
+        (target.must("XLEN", "p:dead"), target.must("HGET", "m" * 3000 + ":0", "count")), (1, b"1")
+    )
+
+
+CASES = [
+    ("failures: SKIP passes a value or a key whose JSON is too large to store", large_records),
+    ("failures: no skipped row is retracted, through kills and builds", skipped_rows),
+    ("failures: a total out of range leaves no trace in a view", total_out_of_range),
+    ("failures: a view has all members of a large set, or none", large_sets),
+    ("failures: a trigger's copy follows an unrecorded value", copies_of_large_values),
+    ("failures: no open window is evicted, and a large result holds up no other", windows),
+]
