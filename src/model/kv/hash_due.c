@@ -131,8 +131,7 @@ static err settle(struct value *x, const struct kv_row *row, bool *left)
     if (e || !due) return e;
     if (!v->applying) {
         e = hash_count_due(x, kv_time_us(v->kv), &then);
-        v->need_tick |= due !=
-                        then; /* as a key that has expired by one clock and not by the other */
+        if (due != then) view_meet_unlogged_expiry(v);
         return e;
     }
     if (!view_removes_expired(v, x->key)) return OK;

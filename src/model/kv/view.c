@@ -193,7 +193,7 @@ bool view_row_is_live(struct view *v, const struct kv_head *head)
     /* The reader's clock says gone, the log does not say so yet. Answering either would let the
      * next reader, on another node or with another clock, see the key go or come back. */
     if (MUTANT(expiry_by_the_readers_clock)) return false;
-    v->need_tick = true;
+    view_meet_unlogged_expiry(v);
     return false;
 }
 

@@ -47,8 +47,16 @@ struct view {
     bool scans;                   /* it walks over rows: nothing may be applied while it rests */
     bool lets_indexes_change;     /* while it is suspended: model/search */
     bool need_tick; /* a reader met a key that expires between the kv's clock and its own */
-    err failed;     /* the store's: what was seen since is worth nothing */
+    bool hides_expired, has_hidden; /* ENTRY_HIDES_EXPIRED; has_hidden then replaces need_tick */
+    err failed;                     /* the store's: what was seen since is worth nothing */
 };
+
+/* A key or a field has expired by the reader's clock, but not by the log's. */
+static inline void view_meet_unlogged_expiry(struct view *v)
+{
+    v->has_hidden |= v->hides_expired;
+    v->need_tick |= !v->hides_expired;
+}
 
 /* A committed entry's, as version `ver`, which grows from call to call. */
 void view_begin_entry(struct view *v, struct kv *kv, u64 hlc, u64 ver, u64 seed);

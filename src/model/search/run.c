@@ -105,7 +105,7 @@ static bool compute(struct search_indexes *x, struct local_index *l, const struc
     (void)store_overflow_to(r.view->kv->store, NULL);
     if (!is_good) resp_error(w, "TRYAGAIN the index was replaced during the query");
     is_good = is_good && (call->visitor || !search_reply_failure(&r.results, w));
-    *until_us = r.view->failed || r.view->need_tick ? 0 : r.valid_until_us;
+    *until_us = r.view->failed || r.view->need_tick || r.view->has_hidden ? 0 : r.valid_until_us;
     search_source_done(&r.source);
     search_results_done(&r.results);
     search_request_done(&r.request);

@@ -60,6 +60,7 @@ enum entry_flags {
     ENTRY_PAST = BIT(4), /* a read's alone: of the state at `hlc`, which is a time here: none is added to it */
     ENTRY_ON_DISK = BIT(5), /* a DECIDE's: it commits only on disk, also with durability=memory */
     ENTRY_NO_SPACE = BIT(6), /* the leader's, from level 4: a script that adds data is rolled back */
+    ENTRY_HIDES_EXPIRED = BIT(7), /* a read's alone, never encoded: the reader's clock decides, without a TICK */
 };
 
 struct session_id {

@@ -264,7 +264,8 @@ static void to_leader(struct part *p, struct queued *q)
 }
 
 /* Keys whose time is over by our clock but not by the log's: only the leader may say so, and see to it that they do not come
- * back. Levels that may lag see the log's time. */
+ * back. The levels `local` and `stale` promise no order, so they hide such keys (ENTRY_HIDES_EXPIRED), and read a feed at the
+ * log's time. */
 static err serve(struct part *p, struct queued *q, bool *goes_on)
 {
     u64 clock_us = machine_time_us(p->machine), common_us = stamp_common_us(p);
@@ -275,7 +276,8 @@ static err serve(struct part *p, struct queued *q, bool *goes_on)
         return OK;
     }
     err e = read_state(p, q, u64_max(common_us, clock_us), &result);
-    if (!e && result == READ_NEEDS_TICK && q->req.level.kind != LEVEL_FOLLOWER) e = read_state(p, q, clock_us, &result);
+    bool is_unordered = q->req.level.kind == LEVEL_LOCAL || q->req.level.kind == LEVEL_STALE;
+    if (!e && result == READ_NEEDS_TICK && is_unordered) e = read_state(p, q, clock_us, &result);
     if (e) return e;
     p->stats.reads_near++;
     if (q->req.level.kind == LEVEL_STALE) p->follow.refresh |= age_of_state(p, env_mono(p->env)) > FRESH_ENOUGH;

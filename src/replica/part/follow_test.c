@@ -46,9 +46,11 @@ static u64 clock_of(const struct machine *m)
 static err read_index(struct machine *m, const struct entry *e, u64 now_us, u64 seed, struct buf *out, bool *need_tick)
 {
     struct fixture *x = of_machine(m);
-    (void)e, (void)seed;
+    bool has_expired = x->expires && now_us > hlc_us(x->clock_hlc);
+    (void)seed;
 
-    *need_tick = x->expires && now_us > hlc_us(x->clock_hlc);
+    *need_tick = has_expired && !(e->flags & ENTRY_HIDES_EXPIRED);
+    if (has_expired && !*need_tick) buf_printf(out, "hidden ");
     if (!*need_tick) buf_printf(out, "%llu ", (unsigned long long)x->p.apply.applied);
     return OK;
 }
@@ -376,9 +378,12 @@ TEST(follow, only_the_leader_may_say_that_a_key_is_over)
     answer_round(x, x->round, 10);
     turn_after(x, NANOS_MS);
     CHECK_EQ(x->refused, 1);
-    ask(x, "local"); /* by the log's time it is there */
+    ask(x, "session");
     turn_after(x, 0);
-    CHECK_STR(buf_str(&x->replies), "10 ");
+    CHECK_EQ(x->refused, 2);
+    ask(x, "local");
+    turn_after(x, 0);
+    CHECK_STR(buf_str(&x->replies), "hidden 10 ");
     fixture_free(x);
 }
 

@@ -123,6 +123,7 @@ err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *r
     *result = READ_OUT_OF_ORDER;
     if (q->req.after && !session_has_run(p->sessions, &e.session, q->req.after)) return OK;
     buf_clear(reply);
+    if (q->req.level.kind == LEVEL_LOCAL || q->req.level.kind == LEVEL_STALE) e.flags |= ENTRY_HIDES_EXPIRED;
     if (q->req.kind == PART_VERSIONS)
         failed = ops->reads.versions ? ops->reads.versions(p->machine, &e, now_us, reply) : ERR_UNSUPPORTED;
     else

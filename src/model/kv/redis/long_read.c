@@ -104,6 +104,7 @@ static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 
     l->call = kv_call_of(m, &l->view, e, &l->reply);
     view_begin_read(&l->view, m->kv, now_us, seed);
     l->view.old_rules = m->reads_by_old_rules;
+    l->view.hides_expired = e->flags & ENTRY_HIDES_EXPIRED;
     l->view.rest = rest;
     l->view.rest_at = kv_options(m->kv)->walk_rows_max;
     l->view.scans = m->kv->past != 0; /* what is kept of it must not go on */

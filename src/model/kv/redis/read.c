@@ -25,6 +25,7 @@ static err read_inline(struct kv_machine *m, const struct entry *e, u64 now_us, 
 
     view_begin_read(&v, m->kv, now_us, seed);
     v.old_rules = m->reads_by_old_rules;
+    v.hides_expired = e->flags & ENTRY_HIDES_EXPIRED;
     if (kv_may_be_long(m, e)) {
         v.rest = give_up;
         v.rest_at = u64_min(options->walk_rows_max, INLINE_STEPS);
