@@ -1,5 +1,6 @@
 /* Q.FEED: how much is kept of what changes, and what it was behind a place. */
 #include "model/kv/redis/changes_rows.h"
+#include "model/kv/redis/mirror.h"
 
 #include "security/auth/auth.h"
 #include "base/mutant.h"
@@ -135,6 +136,7 @@ static bool read_entry(void *context, const struct changes_entry *e)
         if (!f->left || f->w.out->len > READ_BYTES) return false;
         f->upto = at;
         if (!is_ours(f->call, &x)) continue; /* the other half of a split has it, too */
+        if (!mirror_translate_change(f->call->machine->kv, &x)) continue;
         hide_foreign_command(f->call, &x, length);
         reply_change(&f->w, &at, &x);
         f->count++;

@@ -3,6 +3,8 @@
 
 #include "model/kv/effects.h"
 #include "model/kv/redis/call.h"
+#include "model/kv/redis/changes_rows.h"
+#include "model/kv/state.h"
 
 /* A script is judged by the commands that it calls. */
 bool mirror_refuses_command(struct kv_call *c)
@@ -15,6 +17,16 @@ bool mirror_refuses_command(struct kv_call *c)
     if (!(cmd->flags & CMD_WRITE) || !changes_keys || is_exempt) return false;
     resp_error(&c->w, KV_MIRROR_IS_READ_ONLY "; nothing was done");
     return true;
+}
+
+bool mirror_translate_change(const struct kv *kv, struct change *x)
+{
+    bool is_effect = str_equal(x->event, STR("q.link|apply"));
+
+    if (is_effect) x->event = STR(MIRROR_EVENT);
+    if (is_effect && x->holds != HOLDS_VALUE) x->holds = HOLDS_NOTHING;
+    if (kv->is_mirror && str_equal(x->event, STR("q.consumer|spare"))) x->event = STR("swapdb");
+    return !x->db || !(is_effect || kv->is_mirror);
 }
 
 /* APPLY key database fragment... */

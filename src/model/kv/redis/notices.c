@@ -4,6 +4,7 @@
 
 #include "model/kv/notes.h"
 #include "model/kv/redis/changes.h"
+#include "model/kv/redis/mirror.h"
 #include "model/kv/state.h"
 #include "replica/machine/feed.h"
 #include "replica/machine/notices.h"
@@ -123,17 +124,22 @@ static const struct rule *rule_of(const struct redis_command *cmd)
 
 /* ---- telling ---- */
 
-static void tell(struct kv_call *c, u32 class, str event, u8 db, str key)
+static void publish(struct kv_call *c, u32 class, str event, u8 db, str key)
 {
     struct feed *feed = c->machine->kv->feed;
     struct notice n = {db, event, key};
     struct buf subject = {0};
 
-    if (class != NOTICE_NEW) changes_note(c, event, db, key);
-    if (!feed_wants(feed, FEED_NOTICE)) return;
+    if (!feed_wants(feed, FEED_NOTICE) || (db && c->machine->kv->is_mirror)) return; /* a scan */
     notice_encode(&n, &subject);
     feed_add(feed, &(struct feed_event){FEED_NOTICE, class, buf_str(&subject)});
     buf_done(&subject);
+}
+
+static void tell(struct kv_call *c, u32 class, str event, u8 db, str key)
+{
+    if (class != NOTICE_NEW) changes_note(c, event, db, key);
+    publish(c, class, event, db, key);
 }
 
 static void tell_word(struct kv_call *c, u32 class, const char *event, const struct note *n)
@@ -180,6 +186,8 @@ static void tell_each(struct kv_call *c, const struct rule *r, const struct note
         if (r->form == SET_TIMED && n->ends) tell_word(c, NOTICE_GENERIC, "expire", n);
     } else if (c->command) { /* Redis tells nobody */
         changes_note(c, str_of(c->command->name), n->db, n->key);
+        if (c->command->run == cmd_q_link_apply)
+            publish(c, NOTICE_GENERIC, STR(MIRROR_EVENT), n->db, n->key);
     }
 }
 
