@@ -3,8 +3,10 @@
 
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/object_rights.h"
 #include "frontend/redis/rights.h"
 #include "model/kv/redis/call.h"
+#include "model/kv/redis/subscription_commands.h"
 
 /* A pipeline goes on after an error, so a refused SELECT, MULTI or WATCH would change the meaning of
  * the commands behind it. A refused renewal would cost a lock. */
@@ -20,13 +22,24 @@ static bool is_counted(const struct redis_command *cmd)
     return false;
 }
 
+/* A link's requests for changes. The loads and writes of a cache are requests of tenants. */
+static bool follows_feed(const struct call *call)
+{
+    bool is_of_link = call->argc > 2 ? str_begins(call->argv[2], STR(LINK_SUBSCRIPTION_PREFIX))
+                                     : call->command->run == cmd_q_feed_subscriptions;
+
+    return is_of_link && str_is_word(call->argv[0], "q.feed") &&
+           redis_user_has(call, (struct data_need){.command = "q.link|hello"});
+}
+
 bool redis_quota_applies(const struct call *call)
 {
     const struct client *c = call->client;
     bool has_quota = call->has_user_quota || c->admission.seat || quota_is_set(c->keyspace->quota);
     bool will_fail = redis_transaction_is_open(c) && c->tx->dirty;
 
-    return has_quota && !c->is_internal && !will_fail && is_counted(call->command);
+    return has_quota && !c->is_internal && !will_fail && is_counted(call->command) &&
+           !follows_feed(call);
 }
 
 static bool is_in_transaction_over_keyspaces(const struct client *c)

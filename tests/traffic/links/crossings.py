@@ -176,7 +176,41 @@ def restored_cache(a, b):
         eventually(edge, [b"own"], "KEYS", "*")
 
 
+def quota_at_source(a, b):
+    """The tenant's transaction uses up the quota of many minutes at each node."""
+    make_keyspaces(a, b, "rationed")
+    a.quorate("ks", "set", "rationed", "max-requests=3")
+    for node in range(len(a.nodes)):
+        with a.connect("rationed", node) as tenant:
+            tenant.pipeline([("MULTI",), *[("SET", "k", "v")] * 3000, ("EXEC",)])
+    make_link(a, b, "rationed", "mirror")
+    with b.connect("rationed") as mirror:
+        eventually(mirror, b"v", "GET", "k")
+    b.quorate("link", "drop", "rationed")
+
+
+def events_of_mirror(a, b):
+    a.make_keyspace("announced")
+    b.make_keyspace("announced", "partitions=hash:1", "notify=KA")
+    with a.connect("announced") as source, b.connect("announced") as mirror, \
+            b.connect("announced") as listener:
+        source.must("SET", "scanned", "v")
+        mirror.must("Q.FEED", "BEGIN")
+        listener.must("PSUBSCRIBE", "__keyspace*")
+        make_link(a, b, "announced", "mirror")
+        for words in ("HSET", "h", "f", "v"), ("SET", "s", "v"), ("DEL", "h"):
+            source.must(*words)
+        events = [listener.receive()[3] for _ in range(3)]
+        expect(events == [b"restore", b"restore", b"del"], f"the notifications are {events}")
+        changes = [change[2:] for change in mirror.must("Q.FEED", "READ", 0)[1]]
+        expect(changes == [[b"swapdb", b""], [b"restore", b"h"],
+                           [b"restore", b"s", b"value", b"v"], [b"del", b"h"]], f"{changes}")
+    b.quorate("link", "drop", "announced")
+
+
 CASES = [
+    ("a tenant's quota does not stop its mirror", quota_at_source),
+    ("a mirror announces its changes as restore and del", events_of_mirror),
     ("a mirror equals its source after the random commands of tests/crossing/differential",
      random_commands),
     ("a mirror has indexes and a history of its own", index_and_history),
