@@ -176,6 +176,14 @@ bool sketch_definition(struct planner *p, const struct spec_object *o)
     return false;
 }
 
+/* The drop of these links needs consent. NULL: any other definition. */
+static const char *risk_of_drop(u8 kind)
+{
+    if (kind == CORE_MIRROR)
+        return "dropping it would let the mirror take writes beside its source";
+    return kind == CORE_HUB ? "dropping it would keep unsent writes from the hub for good" : NULL;
+}
+
 void drop_definition(struct planner *p, const struct spec_object *d)
 {
     static const char *const commands[SPEC_KINDS] = {
@@ -183,12 +191,16 @@ void drop_definition(struct planner *p, const struct spec_object *d)
         [SPEC_ALIAS] = "FT.ALIASDEL",        [SPEC_TRIGGER] = "Q.CONSUMER DROP",
         [SPEC_VIEW] = "Q.CONSUMER DROP",     [SPEC_PROCESSOR] = "Q.CONSUMER DROP",
         [SPEC_ORIGIN] = "Q.ORIGIN DROP",     [SPEC_LINK] = "Q.LINK DROP"};
-    str words[3];
+    u8 link_kind = d->id.kind == SPEC_LINK ? define(p, d).kind : 0;
+    const char *risk = risk_of_drop(link_kind);
+    str words[4];
     u32 count = 0;
 
     for (str rest = str_of(commands[d->id.kind]); rest.len;) words[count++] = str_next_word(&rest);
     if (d->id.name.len) words[count++] = d->id.name;
+    if (link_kind == CORE_HUB) words[count++] = STR("FORCE");
     (void)step_begin(p, d, SPEC_DROP);
+    if (risk && !plan_has_consent(p, d, 0, d->id.keyspace, str_of(risk))) return;
     step_command(p, words, count);
     if (d->id.kind == SPEC_FUNCTION) return;
     struct core_command cmd = define(p, d);

@@ -46,6 +46,8 @@ void step_command(struct planner *p, const str *words, u32 count);
  * drop. False: that needs --accept-loss. */
 bool step_may_delete_data(struct planner *p, const struct spec_object *o, struct spec_id holder,
                           const char *setting);
+/* False: --accept-loss lacks `name`, and the plan fails with the text `risk`. */
+bool plan_has_consent(struct planner *p, const struct spec_object *o, u32 line, str name, str risk);
 
 void form_put(struct buf *body, str name, str value);
 

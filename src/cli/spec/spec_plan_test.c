@@ -161,6 +161,20 @@ TEST(plan, needs_consent_for_a_setting_that_deletes_keys_or_history)
                ACCEPT("a"));
 }
 
+#define LINK(mode) "links: {l: {from: 'redis://h:1/a', mode: " mode "}}"
+
+TEST(plan, needs_consent_to_prune_a_mirror_or_an_edge)
+{
+    const char *edge = "  a: {consistency: eventual, " LINK("merge") "}\n";
+    const char *unlinked = "keyspaces: {a: {consistency: eventual}}\n";
+
+    CHECK_PLAN("  a: {" LINK("mirror") "}\n", "keyspaces: {a: }\n",
+               "8: link l of a: dropping it would let the mirror", PRUNE);
+    CHECK_PLAN("  a: {" LINK("cache") "}\n", "keyspaces: {a: }\n", "Q.LINK DROP l\n", PRUNE);
+    CHECK_PLAN(edge, unlinked, "8: link l of a: dropping it would keep unsent", PRUNE);
+    CHECK_PLAN(edge, unlinked, "Q.LINK DROP l FORCE\n", PRUNE, ACCEPT("a"));
+}
+
 TEST(plan, needs_consent_for_a_setting_that_deletes_records)
 {
     CHECK_PLAIN(TOPIC("retention.ms: -1"), "topics: {t: }\n",
@@ -294,6 +308,7 @@ TEST_MAIN(RUN(plan, compares_meanings_and_not_spellings),
           RUN(plan, judges_each_step_after_those_before_it), RUN(plan, never_drops_and_creates),
           RUN(plan, prunes_only_listed_sections_and_with_consent),
           RUN(plan, needs_consent_for_a_setting_that_deletes_keys_or_history),
+          RUN(plan, needs_consent_to_prune_a_mirror_or_an_edge),
           RUN(plan, needs_consent_for_a_setting_that_deletes_records),
           RUN(plan, weakens_only_what_the_file_states),
           RUN(plan, keeps_a_pause_that_the_file_omits), RUN(plan, removes_each_kind_of_old_rule),

@@ -184,6 +184,15 @@ void step_command(struct planner *p, const str *words, u32 count)
     add_request(p, (struct spec_request){.words = kept, .word_count = count});
 }
 
+bool plan_has_consent(struct planner *p, const struct spec_object *o, u32 line, str name, str risk)
+{
+    for (u32 i = 0; i < p->options->loss_count; i++)
+        if (str_equal(name, str_of(p->options->losses[i]))) return true;
+    return p->options->accepts_any_loss ||
+           plan_fail(p, o, line, "%.*s; confirm with --accept-loss %.*s", STR_ARG(risk),
+                     STR_ARG(name));
+}
+
 /* An empty keyspace or topic is no exception: a client could write to it just before the step. */
 bool step_may_delete_data(struct planner *p, const struct spec_object *o, struct spec_id holder,
                           const char *setting)
@@ -193,11 +202,8 @@ bool step_may_delete_data(struct planner *p, const struct spec_object *o, struct
                            STR_ARG(holder.name));
 
     latest(p)->deletes_data = true;
-    for (u32 i = 0; i < p->options->loss_count; i++)
-        if (str_equal(name, str_of(p->options->losses[i]))) return true;
-    return p->options->accepts_any_loss ||
-           plan_fail(p, o, f ? f->line : 0,
-                     "%s%s would delete data; confirm with --accept-loss %.*s",
-                     setting ? "the new value of " : "dropping it", setting ? setting : "",
-                     STR_ARG(name));
+    return plan_has_consent(p, o, f ? f->line : 0, name,
+                            plan_printf(p, "%s%s would delete data",
+                                        setting ? "the new value of " : "dropping it",
+                                        setting ? setting : ""));
 }
