@@ -80,6 +80,17 @@ enum bucket_status bucket_watch(struct bucket_call *call)
     return BUCKET_OK;
 }
 
+/* A cursor has the position of some change. Any other position is from before a rollback. */
+static bool has_position(const struct bucket_changes *c, u64 wanted)
+{
+    struct reader r = reader_of(buf_str(&c->names));
+    u64 position = c->floor;
+
+    if (wanted >= c->last) return wanted == c->last;
+    while (position < wanted && !r.bad) take_change(&r, &position);
+    return position == wanted;
+}
+
 /* After a split, both halves have all earlier names. */
 enum bucket_status bucket_list_changes(struct bucket_call *call)
 {
@@ -89,7 +100,7 @@ enum bucket_status bucket_list_changes(struct bucket_call *call)
     if (call->view.now_us + WATCH_US / 2 >= c->watched_until_us) return BUCKET_NOT_WATCHED;
     call->reply.number = c->last;
     bucket_continue_in_next_partition(call);
-    if (after < c->floor || after > c->last) return BUCKET_CHANGES_LOST;
+    if (!has_position(c, after)) return BUCKET_CHANGES_LOST;
     for (struct reader r = reader_of(buf_str(&c->names));
          after < c->last && reader_left(&r) && !r.bad;) {
         str name = take_change(&r, &position);

@@ -707,6 +707,11 @@ TEST(bucket, changes_name_each_written_object_while_they_are_watched)
     CHECK_EQ(commit(3), BUCKET_OK);
     CHECK_STR(changes_after(f, "", end), "k");
 
+    u64 rolled_back = f->reply.number + 1;
+    f->now_us += 1000;
+    put("d", 5, "x");
+    CHECK_STR(changes_after(f, "", rolled_back), "lost");
+
     end = f->reply.number;
     f->now_us += (u64)49 * 3600 * 1000000;
     put("c", 4, "x");
