@@ -1,5 +1,6 @@
 /* `quorate link`: the Q.LINK commands. */
 
+#include "base/escape.h"
 #include "cli/common/commands.h"
 #include "cli/common/listing.h"
 #include "cli/common/verb_redis.h"
@@ -139,6 +140,62 @@ static bool await_switch(struct verb_call *call, const char *name)
     return false;
 }
 
+static bool ask_missing(struct verb_call *call, const char *name)
+{
+    return cli_redis_ask(&call->redis, MAY_REPEAT,
+                         WORDS(STR("Q.LINK"), STR("SWITCH"), str_of(name), STR("check=yes")));
+}
+
+/* A line for each name in the reply, or the elements of a JSON array. */
+static void put_missing(const struct verb_call *call, bool as_json, struct buf *out)
+{
+    str rest = STR(""), whole, name;
+    i64 count;
+
+    (void)resp_take_number(call_reply(call), '*', &count, &rest);
+    while (rest.len && resp_take_bulk(&rest, &whole, &name)) {
+        if (as_json) {
+            json_put(out, name);
+            buf_append_text(out, rest.len ? "," : "");
+        } else {
+            buf_append_text(out, "this side lacks the source's ");
+            escape_append(out, name);
+            buf_append_u8(out, '\n');
+        }
+    }
+}
+
+static bool check_switch(struct verb_call *call, const char *name)
+{
+    struct buf text = {0};
+
+    if (!ask_missing(call, name)) return call_fail_request(call);
+    if (call->json) buf_append_text(&text, "{\"missing\":[");
+    put_missing(call, call->json, &text);
+    if (call->json) buf_append_text(&text, "]}\n");
+    if (!text.len)
+        buf_append_text(&text, "this side has the source's functions, indexes and users\n");
+    printf("%.*s", STR_ARG(buf_str(&text)));
+    buf_done(&text);
+    return true;
+}
+
+/* Missing names refuse no switch, because the two clusters may differ on purpose. */
+static bool begin_switch(struct verb_call *call, const char *name)
+{
+    struct buf warnings = {0};
+
+    if (ask_missing(call, name))
+        put_missing(call, false, &warnings);
+    else
+        buf_printf(&warnings, "functions, indexes and users are not compared: %s\n",
+                   call->redis.problem);
+    bool ok = ask_verb(call, STR(""));
+    if (ok && warnings.len) (void)fprintf(stderr, "%.*s", STR_ARG(buf_str(&warnings)));
+    buf_done(&warnings);
+    return ok;
+}
+
 static int switch_run(struct verb_call *call)
 {
     const char *name = call->words[0];
@@ -146,7 +203,9 @@ static int switch_run(struct verb_call *call)
     if (!open_redis(call)) return 1;
     if (call->row_count && !strcmp(call->rows[0], "cancel=yes"))
         return !(ask_verb(call, STR("")) && call_report(call, name, "still a mirror"));
-    return !(ask_verb(call, STR("")) && await_switch(call, name) &&
+    if (call->row_count == 1 && !strcmp(call->rows[0], "check=yes"))
+        return !check_switch(call, name);
+    return !(begin_switch(call, name) && await_switch(call, name) &&
              call_report(call, name, "switched: this side takes the writes"));
 }
 
@@ -187,7 +246,7 @@ static const struct verb verbs[] = {
      1, 1, WITH_ROWS, create_run, NULL},
     {"status", "[NAME]", "show the state, lag, unsent changes and last contact of each link", 0, 1,
      VERB_TELLS, status_run, NULL},
-    {"switch", "NAME " BACK " [cancel=yes]",
+    {"switch", "NAME " BACK " [cancel=yes] [check=yes]",
      "exchange the roles of a mirror and its source, and lose nothing", 1, 1, WITH_ROWS, switch_run,
      NULL},
     {"promote", "NAME", "make a mirror writable after the loss of its source", 1, 1, VERB_TELLS,

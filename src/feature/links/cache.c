@@ -146,13 +146,14 @@ static bool follow(struct link_runner *r)
 {
     struct link *l = &r->link;
     struct change_place upto;
-    str records;
+    struct buf records = {0};
     u64 count = 0;
 
     if (l->definition.phase == LINK_STARTING) return link_define(&r->job, l, LINK_ACTIVE);
-    if (!link_feed_fetch(r, r->state, l->cursor.place, true, &upto, &records) ||
-        !invalidate(r, records, &count))
-        return false;
+    bool ok = link_feed_fetch(r, r->state, l->cursor.place, true, &upto, &records) &&
+              invalidate(r, buf_str(&records), &count);
+    buf_done(&records);
+    if (!ok) return false;
     links_of(r->job.door)->stats.changes += count;
     struct link_cursor next = link_feed_advance(r, r->state, upto, count);
     return link_commit(&r->job, l, NULL, &next);

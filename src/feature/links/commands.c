@@ -7,6 +7,7 @@
 #include "feature/catalogue/propose.h"
 #include "feature/catalogue/request.h"
 #include "feature/links/cache.h"
+#include "feature/links/compare.h"
 #include "feature/links/feature.h"
 #include "feature/links/merge.h"
 #include "frontend/redis/dispatch.h"
@@ -138,8 +139,19 @@ static bool await_start(struct job *job, struct link *l)
                          "status`");
 }
 
+/* The map of a node that has just started may still have a dropped link, whose cursor is stopped. */
+static bool check_repeated(struct job *job, const struct link *l, struct link *old)
+{
+    if (!str_equal(old->definition.options, l->definition.options) ||
+        old->definition.phase > LINK_ACTIVE)
+        return job_fail(job, "ERR a link with this name has other options, or is ending");
+    return link_read_cursor(job, old) &&
+           (old->cursor.stage != LINK_STOPPED ||
+            job_fail(job, "TRYAGAIN another command has changed the link; try again"));
+}
+
 /* `old` has the name of `l`, and is NULL if no link has. */
-static bool create(struct job *job, struct link *l, const struct link *old)
+static bool create(struct job *job, struct link *l, struct link *old)
 {
     const struct link_mode *mode = l->definition.mode;
     struct link_greeting source;
@@ -148,10 +160,7 @@ static bool create(struct job *job, struct link *l, const struct link *old)
     if (mode->is_dialed) return job_fail(job, "ERR an edge creates its link, with mode=merge");
     if (old && (old->keyspace != l->keyspace || old->definition.mode != mode))
         return job_fail(job, "ERR another link has this name");
-    if (old && old->owner.len)
-        return (str_equal(old->definition.options, l->definition.options) &&
-                old->definition.phase <= LINK_ACTIVE) ||
-               job_fail(job, "ERR a link with this name has other options, or is ending");
+    if (old && old->owner.len) return check_repeated(job, l, old);
     l->epoch = old ? old->epoch : 0;
     if (!link_check_new(job, l, &source) ||
         (mode->check_source && !mode->check_source(job, &source)))
@@ -263,6 +272,7 @@ static bool end_and_leave(struct catalogue_request *r, struct link *l)
     if ((phase == LINK_SWITCHING || phase == LINK_YIELDED) && !is_forced)
         return job_fail(&r->job, "ERR a switch is under way, and both sides might take writes "
                                  "after a drop; wait, or use FORCE");
+    if (!is_forced && mode->check_drop && !mode->check_drop(&r->job, l)) return false;
     if (!link_end(&r->job, l)) return false;
     if (!mode->leave) return true;
     struct link_connection *remote = link_connect(&r->job, l, LINK_FOR_UPKEEP);
@@ -296,7 +306,7 @@ void door_q_link_drop(struct call *call)
     if (is_forced) buf_append_u8(&r->text, 1);
 }
 
-/* ---- HELLO version mode cluster keyspace ---- */
+/* ---- HELLO version mode cluster keyspace [DIGEST key...] ---- */
 
 struct link_hello {
     const struct link_mode *mode;
@@ -358,8 +368,11 @@ void door_q_link_hello(struct call *call)
                     LINK_PROTOCOL_VERSION);
     } else if (!hello.mode || hello.mode->is_dialed) {
         resp_error(&call->w, "ERR this cluster has no such mode of a link");
-    } else if (!link_read_side(call->argv[4], call->argv[5], &hello.caller)) {
+    } else if (!link_read_side(call->argv[4], call->argv[5], &hello.caller) ||
+               (call->argc > 6 && !str_is_word(call->argv[6], "digest"))) {
         resp_error(&call->w, "ERR syntax error");
+    } else if (call->argc > 6) {
+        compare_serve_digests(call, call->argv + 7, call->argc - 7);
     } else {
         call->client->settings.has_level = true;
         call->client->settings.level = (struct level){0};

@@ -17,6 +17,8 @@
 #define SCAN_PROBES_MAX   64
 #define QUIET_SCANS       3 /* unfinished ones in a row, before the cursor reports them */
 #define LOST              "TOOLATE "
+#define DELIVERY_LEVEL    4
+#define ROLLED_BACK       "the source has returned to an earlier state"
 #define SCANS_FAIL        LINK_ERROR "no scan completes: "
 #define RESUBSCRIBES      "the source's backfill number is far ahead of the link's"
 
@@ -132,10 +134,60 @@ static bool has_copy(const struct link *l)
 /* Explains a refusal after which a scan could delete the last copy of some keys. Returns false. */
 static bool explain_source_loss(struct job *job)
 {
-    return link_refusal_is(job, "NOFEED") &&
+    bool is_rolled_back = job_error_is(job, LOST ROLLED_BACK);
+
+    return (is_rolled_back || link_refusal_is(job, "NOFEED")) &&
            job_fail(job,
-                    LINK_ERROR "the source lacks the subscription, and may lack data that the "
-                               "mirror has; promote the mirror, or link it again with replace=yes");
+                    LINK_ERROR "%s, and may lack data that the mirror has; promote the mirror with "
+                               "--force, or link it again with replace=yes",
+                    is_rolled_back ? ROLLED_BACK : "the source lacks the subscription");
+}
+
+static bool logs_deliveries(const struct link_connection *remote)
+{
+    return link_greeting_of(remote)->level >= DELIVERY_LEVEL;
+}
+
+/* A source that has returned to a lower format level refuses the option itself. */
+static bool deliver(struct job *job, const struct link *l, struct link_connection *remote,
+                    struct change_place upto)
+{
+    struct link_id id = link_id_of(l->definition.token);
+    char previous[CHANGE_PLACE_TEXT], next[CHANGE_PLACE_TEXT];
+    struct commands list = {0};
+    str reply;
+
+    COMMANDS_ADD(&list, STR("Q.FEED"), STR("ACK"), str_of(id.text), STR("0"), STR("DELIVERED"),
+                 change_place_print(&l->cursor.delivered, previous),
+                 change_place_print(&upto, next));
+    if (link_send(remote, &list, l->definition.timeout, &reply)) return true;
+    bool is_downgraded = !logs_deliveries(remote) && link_refusal_is(job, "ERR");
+    return (is_downgraded || link_refusal_is(job, KV_IS_ROLLED_BACK)) &&
+           link_feed_lose(job, ROLLED_BACK);
+}
+
+bool link_feed_check_history(struct job *job, const struct link *l, struct link_connection *remote)
+{
+    str reply;
+    bool is_intact = l->cursor.delivered.hlc ? deliver(job, l, remote, l->cursor.delivered)
+                                             : ask(l, remote, "BARRIER", &reply);
+
+    return is_intact || explain_source_loss(job);
+}
+
+/* A mirror logs each batch before it applies the batch. A cache holds no only copy, so it saves the
+ * round trip until it is about to report that it has caught up. */
+static bool log_delivery(struct link_runner *r, struct link_feed *f, struct change_place upto)
+{
+    const struct link *l = &r->link;
+
+    if (f->is_delivered || (l->definition.mode->kind != CORE_MIRROR && !f->barrier_ms)) return true;
+    if (logs_deliveries(r->remote) || l->cursor.delivered.hlc) {
+        if (!deliver(&r->job, l, r->remote, upto)) return false;
+        f->delivered = upto;
+        f->is_delivered = true;
+    }
+    return true;
 }
 
 /* ---- Scans ---- */
@@ -189,8 +241,10 @@ bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char
     str reply;
 
     if (r->scans && !job_sleep(&r->job, SCAN_PAUSE_MIN << u64_min(r->scans, 8))) return false;
-    if (!may_subscribe(&r->link) && !ask(&r->link, r->remote, "BARRIER", &reply))
-        return explain_source_loss(&r->job);
+    if (may_subscribe(&r->link))
+        r->link.cursor.delivered = (struct change_place){0};
+    else if (!link_feed_check_history(&r->job, &r->link, r->remote))
+        return false;
     bool was_subscribed = r->link.cursor.scan || ask(&r->link, r->remote, "BARRIER", &reply);
     if (!was_subscribed && !link_refusal_is(&r->job, "NOFEED")) return false;
     link_feed_put_subscribe(d->token, d->backlog, records, &list);
@@ -281,6 +335,7 @@ struct link_cursor link_feed_advance(struct link_runner *r, struct link_feed *f,
 
     next.place = place;
     if (next.stage == LINK_FOLLOWING) next.applied = place;
+    if (change_place_compare(&f->delivered, &next.delivered) > 0) next.delivered = f->delivered;
     next.changes += changes;
     next.contact_ms = f->contact_ms;
     next.unsent_bytes = f->unsent_bytes;
@@ -331,18 +386,20 @@ static bool fetch_once(struct link_runner *r, struct link_feed *f, struct change
 }
 
 bool link_feed_fetch(struct link_runner *r, struct link_feed *f, struct change_place after,
-                     bool may_wait, struct change_place *upto, str *records)
+                     bool may_wait, struct change_place *upto, struct buf *records)
 {
     i64 count;
+    str reply;
 
     if (!after.hlc) after.nth = 1; /* a fetch from position 0 reports no gap */
     if (!f->probed_at || job_now(&r->job) >= f->probed_at + PROBE_INTERVAL) {
+        may_wait &= f->probed_at != 0; /* a new connection looks for a rollback at once */
         if (!probe(r, f)) return false;
         may_wait &= r->link.cursor.current_ms && !r->link.cursor.error[0]; /* report at once */
     }
     f->fetch_count = f->fetch_count ? (u32)u64_min(f->fetch_count + 1, FETCH_COUNT_MAX)
                                     : FETCH_COUNT_MAX;
-    while (!fetch_once(r, f, after, may_wait, records)) {
+    while (!fetch_once(r, f, after, may_wait, &reply)) {
         if (!f->omits_scan && link_refusal_is(&r->job, "ERR syntax error")) {
             f->omits_scan = true;
             continue;
@@ -353,11 +410,13 @@ bool link_feed_fetch(struct link_runner *r, struct link_feed *f, struct change_p
         f->fetch_count /= 2;
     }
     f->contact_ms = job_time_ms(&r->job);
-    if (!resp_take_number(*records, '*', &count, records) || !take_place(records, upto) ||
-        !resp_take_number(*records, '*', &count, records))
+    if (!resp_take_number(reply, '*', &count, &reply) || !take_place(&reply, upto) ||
+        !resp_take_number(reply, '*', &count, &reply))
         return fail_malformed(&r->job);
-    f->unacknowledged_bytes += records->len;
-    return true;
+    buf_append_str(records, reply);
+    f->unacknowledged_bytes += reply.len;
+    f->is_delivered &= !reply.len;
+    return log_delivery(r, f, *upto);
 }
 
 /* ---- Losses ---- */

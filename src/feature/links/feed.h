@@ -6,8 +6,9 @@
 
 struct link_feed { /* in the state of a runner; it begins as zeros */
     u32 fetch_count;
-    bool omits_scan; /* the source's node is of a release without FETCH ... SCAN */
-    struct change_place acknowledged;
+    bool omits_scan;   /* the source's node is of a release without FETCH ... SCAN */
+    bool is_delivered; /* this connection has logged `delivered`, and has fetched no later record */
+    struct change_place delivered, acknowledged;
     size_t unacknowledged_bytes;
     nanos acknowledged_at, probed_at;
     i64 contact_ms;
@@ -36,6 +37,9 @@ bool link_feed_leave(struct job *job, const struct link *l, struct link_connecti
 bool link_feed_barrier(struct job *job, const struct link *l, struct link_connection *remote,
                        struct change_place *out);
 
+/* Fails if the source may have lost changes that the mirror has. */
+bool link_feed_check_history(struct job *job, const struct link *l, struct link_connection *remote);
+
 /* ---- For a runner ---- */
 
 /* At LINK_UNSUBSCRIBED: subscribes, and makes *next the cursor of a new scan. */
@@ -43,10 +47,10 @@ bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char
                           struct link_cursor *next);
 /* Begins or continues the cursor's backfill. */
 bool link_feed_backfill(struct link_runner *r, bool *is_done);
-/* The records after `after`, which are valid until the next request to the source. It also
- * acknowledges the cursor and measures the lag, when those are due. */
+/* Appends the records after `after`. It also logs their delivery, acknowledges the cursor and
+ * measures the lag, when those are due. */
 bool link_feed_fetch(struct link_runner *r, struct link_feed *f, struct change_place after,
-                     bool may_wait, struct change_place *upto, str *records);
+                     bool may_wait, struct change_place *upto, struct buf *records);
 /* The runner's cursor, moved to `place` by so many changes. */
 struct link_cursor link_feed_advance(struct link_runner *r, struct link_feed *f,
                                      struct change_place place, u64 changes);

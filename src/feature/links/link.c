@@ -1,7 +1,9 @@
 /* A link of the catalogue as a job sees it, and its cursor.
  *
  *   cursor  fmt:u8 = 1 | stage:u8 | scan:u32 | place | applied | contact_ms:u64 | current_ms:u64 |
- *           unsent_bytes:u64 | changes:u64 | other_keys:u64 | len:u16 | error | len:u16 | reason */
+ *           unsent_bytes:u64 | changes:u64 | other_keys:u64 | len:u16 | error | len:u16 | reason
+ *
+ * Format 2, of level 4, ends with the delivered position. */
 #include "feature/links/links.h"
 
 #include "base/mutant.h"
@@ -12,7 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { CURSOR_FMT = 1 };
+enum { CURSOR_FMT = 1, CURSOR_FMT_DELIVERED };
 
 struct link_id link_id_of(u64 token)
 {
@@ -168,7 +170,7 @@ static void put_text(struct buf *out, const char *text)
 
 static void encode_cursor(const struct link_cursor *c, struct buf *out)
 {
-    buf_append_u8(out, CURSOR_FMT);
+    buf_append_u8(out, c->delivered.hlc ? CURSOR_FMT_DELIVERED : CURSOR_FMT);
     buf_append_u8(out, (u8)c->stage);
     buf_append_u32(out, c->scan);
     change_place_encode(&c->place, out);
@@ -180,6 +182,7 @@ static void encode_cursor(const struct link_cursor *c, struct buf *out)
     buf_append_u64(out, c->other_keys);
     put_text(out, c->error);
     put_text(out, c->scan_reason);
+    if (c->delivered.hlc) change_place_encode(&c->delivered, out);
 }
 
 static void read_text(struct reader *r, char out[JOB_ERROR_BYTES])
@@ -205,7 +208,9 @@ static bool decode_cursor(str state, struct link_cursor *c)
     c->other_keys = reader_u64(&r);
     read_text(&r, c->error);
     read_text(&r, c->scan_reason);
-    return !reader_end(&r) && fmt == CURSOR_FMT && stage < LINK_STAGES;
+    if (fmt == CURSOR_FMT_DELIVERED) c->delivered = change_place_decode(&r);
+    return !reader_end(&r) && fmt >= CURSOR_FMT && fmt <= CURSOR_FMT_DELIVERED &&
+           stage < LINK_STAGES;
 }
 
 bool link_read_cursor(struct job *job, struct link *l)

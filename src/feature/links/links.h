@@ -47,8 +47,9 @@ struct link_cursor {
     enum link_stage stage;
     u32 scan; /* the number of the latest backfill */
     struct change_place place;
-    struct change_place applied; /* what clients see: during a scan, the place before it */
-    i64 contact_ms;              /* the latest answer of the other cluster; 0: none */
+    struct change_place applied;   /* what clients see: during a scan, the place before it */
+    struct change_place delivered; /* which the source has logged (subscription_gaps.h); 0: none */
+    i64 contact_ms;                /* the latest answer of the other cluster; 0: none */
     i64 current_ms; /* every write that the source had completed by then is applied; 0: unknown */
     u64 unsent_bytes, changes;
     u64 other_keys; /* of the source, in databases that are not mirrored */
@@ -120,6 +121,9 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
 void link_release(struct link_connection *c);
 const struct link_greeting *link_greeting_of(const struct link_connection *c);
 bool link_greet(struct link_connection *c, const struct link *l); /* again */
+/* Begins a Q.LINK HELLO. The caller writes `more` further arguments. */
+struct resp_writer link_begin_hello(struct job *job, const struct link *l, size_t more,
+                                    struct commands *out);
 /* Every address is silent, or has another keyspace. A source that refuses the link is not lost. */
 bool link_check_source_is_lost(struct job *job, const struct link *l);
 
@@ -145,6 +149,7 @@ struct link_runner {
     u32 failures;                   /* in a row */
     u32 scans;                      /* that have begun since one was completed */
     u32 slow_sends;                 /* large requests of a merge that have failed in a row */
+    bool is_compared;               /* a switch has found the keys of both sides equal */
 };
 
 struct link_runner *link_runner_start(struct redis_door *d, const struct core *map,
@@ -177,6 +182,8 @@ struct link_mode {
     bool (*step)(struct link_runner *r);
     /* Commits `next`, whose stage is LINK_STOPPED. Optional: link_commit does. */
     bool (*stop)(struct job *job, struct link *l, const struct link_cursor *next);
+    /* Whether a drop without FORCE may go on. Optional. */
+    bool (*check_drop)(struct job *job, struct link *l);
     /* After a drop: removes what the link has left in the other cluster. Optional. */
     bool (*leave)(struct job *job, const struct link *l, struct link_connection *remote);
 

@@ -11,6 +11,8 @@
 #define ROUND_PAUSE         (200 * NANOS_MS) /* after a round that has transferred nothing */
 #define REPORT_INTERVAL     NANOS_SEC
 #define QUIET_FAILED_ROUNDS 10 /* of a partition, before the cursor reports them */
+#define DROP_PATIENCE       (5 * NANOS_SEC)
+#define FORGOTTEN           LINK_ERROR "the hub has changes of an earlier link of this keyspace"
 #define DOUBLINGS_MAX       8
 #define PIPELINE_MAX        16
 #define PIPELINE_BYTES      MIB
@@ -74,10 +76,8 @@ static bool check_history(struct job *job, const struct link *l, struct link_con
              job_fail(job, "NOQUORUM no replica of a partition answers");
         dots_meet(&own.report.any, &theirs);
         if (own.report.any.count)
-            ok = job_fail(job,
-                          LINK_ERROR "the hub has changes of an earlier link of this keyspace, "
-                                     "which has ended: export the keys that you need, drop the "
-                                     "link and the keyspace, and link a new keyspace");
+            ok = job_fail(job, FORGOTTEN ", which has ended: copy the keys that you need, drop the "
+                                         "link and the keyspace, and link a new keyspace");
         ring_survey_done(&own);
     }
     dots_done(&theirs);
@@ -114,6 +114,27 @@ static bool attend(struct link_runner *r)
     if (tell_hub(job, &r->link, r->remote, "ATTEND", &reply)) return true;
     return link_refusal_is(job, MERGE_NO_LINK) && check_history(job, &r->link, r->remote) &&
            tell_hub(job, &r->link, r->remote, "JOIN", &reply);
+}
+
+/* A keyspace cannot be linked to its hub again, so unsent changes would never get there. If the hub has
+ * forgotten the edge, a drop loses nothing more. */
+static bool check_drop(struct job *job, struct link *l)
+{
+    nanos deadline = job_now(job) + DROP_PATIENCE;
+
+    if (l->definition.phase != LINK_ACTIVE) return true;
+    if (link_read_cursor(job, l) && str_begins(str_of(l->cursor.error), STR(FORGOTTEN)))
+        return true;
+    for (u32 i = 0; i < merge_partition_count(job, l->keyspace);) {
+        struct ring_survey survey;
+        bool is_sent = merge_survey(job, l->keyspace, l->made, i, &survey) && !survey.unsent;
+        ring_survey_done(&survey);
+        i += is_sent;
+        if (!is_sent && (job_now(job) >= deadline || !job_sleep(job, ROUND_PAUSE)))
+            return job_fail(job, "ERR the hub may lack writes of this edge, and would never get "
+                                 "them after a drop; stop the writers and wait, or use FORCE");
+    }
+    return true;
 }
 
 static bool leave(struct job *job, const struct link *l, struct link_connection *hub)
@@ -299,5 +320,6 @@ const struct link_mode link_mode_merge = {.name = "merge",
                                           .check_keyspace = merge_check_keyspace,
                                           .check_data = check_data,
                                           .step = step,
+                                          .check_drop = check_drop,
                                           .leave = leave,
                                           .count_unsent = merge_count_unsent};

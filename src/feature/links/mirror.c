@@ -88,7 +88,7 @@ static bool begin_scan(struct link_runner *r)
     struct mirror *m = r->state;
     struct link_cursor next;
 
-    m->has_scan_end = m->is_checked = false;
+    m->has_scan_end = m->has_drain_end = m->is_checked = false;
     return link_send_guard(&r->job, &r->link) &&
            link_feed_begin_scan(r, &m->feed, "EFFECTS", &next) &&
            link_commit_spare(&r->job, &r->link, "CLEAR", &next);

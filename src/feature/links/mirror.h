@@ -15,6 +15,7 @@ struct mirror { /* the state of its runner */
     bool is_checked; /* by mirror_check_complete, since then */
     bool has_scan_end, has_drain_end;
     struct change_place scan_end, drain_end;
+    struct comparison *comparison; /* during compare_values */
 };
 
 /* Fails as link_feed_lose does if a partition has accepted a loss. */

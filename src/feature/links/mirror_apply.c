@@ -5,6 +5,7 @@
 #include "feature/links/mirror.h"
 
 #include "base/mutant.h"
+#include "feature/links/compare.h"
 #include "frontend/redis/door_state.h"
 #include "model/kv/effects.h"
 #include "model/kv/redis/cursors.h"
@@ -103,6 +104,7 @@ static bool add_record(struct batch *b, struct unit *u, const struct link_record
     if (str_equal(record->event, STR(EFFECT_EVENT_OVERSIZED)))
         return link_feed_lose(&r->job, TOO_LARGE);
     if (begins_unit(b, u, record) && !add_unit(b, u)) return false;
+    compare_note_change(((struct mirror *)r->state)->comparison, record->key);
     add_fragment(u, record, is_scanning(r) ? VIEW_SPARE_DATABASE : 0);
     return true;
 }
@@ -129,15 +131,14 @@ static bool apply(struct batch *b, str records, struct change_place upto)
 static bool fetch(struct link_runner *r, bool may_wait, struct buf *all, struct change_place *upto)
 {
     struct mirror *m = r->state;
-    str records;
+    size_t before;
 
     *upto = r->link.cursor.place;
     do {
         if (all->len > RECORDS_BYTES_MAX) return link_feed_lose(&r->job, TOO_LARGE);
-        if (!link_feed_fetch(r, &m->feed, *upto, may_wait && !all->len, upto, &records))
-            return false;
-        buf_append_str(all, records);
-    } while (upto->nth != CHANGE_PLACE_LAST && records.len >= CUT_REPLY_BYTES);
+        before = all->len;
+        if (!link_feed_fetch(r, &m->feed, *upto, may_wait && !before, upto, all)) return false;
+    } while (upto->nth != CHANGE_PLACE_LAST && all->len - before >= CUT_REPLY_BYTES);
     m->has_backlog = all->len > SMALL_FETCH_BYTES;
     return true;
 }

@@ -217,19 +217,31 @@ static bool check_greeting(struct link_connection *c, const struct link *l)
                     (long long)c->greeting.level);
 }
 
+struct resp_writer link_begin_hello(struct job *job, const struct link *l, size_t more,
+                                    struct commands *out)
+{
+    struct link_side own = link_local_side(job_map(job), l->keyspace);
+    struct resp_writer w = commands_begin(out, 6 + more);
+    char cluster[2 * sizeof own.cluster.bytes];
+
+    hex_write(own.cluster.bytes, sizeof own.cluster.bytes, cluster);
+    resp_bulk_text(&w, "Q.LINK");
+    resp_bulk_text(&w, "HELLO");
+    resp_bulk_integer(&w, LINK_PROTOCOL_VERSION);
+    resp_bulk_text(&w, l->definition.mode->name);
+    resp_bulk(&w, str_from(cluster, sizeof cluster));
+    resp_bulk_integer(&w, own.keyspace);
+    return w;
+}
+
 bool link_greet(struct link_connection *c, const struct link *l)
 {
     const struct link_definition *d = &l->definition;
-    struct link_side own = link_local_side(job_map(c->job), l->keyspace);
-    char cluster[2 * sizeof own.cluster.bytes];
     struct commands list = {0};
     str replies;
 
-    hex_write(own.cluster.bytes, sizeof own.cluster.bytes, cluster);
     COMMANDS_ADD(&list, STR("SELECT"), d->from.keyspace);
-    COMMANDS_ADD(&list, STR("Q.LINK"), STR("HELLO"), NUMBER_STR(LINK_PROTOCOL_VERSION),
-                 str_of(d->mode->name), str_from(cluster, sizeof cluster),
-                 NUMBER_STR(own.keyspace));
+    (void)link_begin_hello(c->job, l, 0, &list);
     if (c->pooled.key.variant) COMMANDS_ADD(&list, STR("HELLO"), STR("3"));
     c->pooled.is_reusable = false;
     if (!link_send(c, &list, d->timeout, &replies)) return false;

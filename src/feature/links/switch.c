@@ -2,7 +2,7 @@
  *
  * A switch is durable state on both sides, and the mirror's runner drives it:
  *
- *   1. The mirror's definition becomes LINK_SWITCHING.
+ *   1. The mirror's definition becomes LINK_SWITCHING, and the runner compares the sides.
  *   2. Q.LINK YIELD defines the reverse link at the source, whose guard makes the source read-only.
  *   3. The mirror follows up to a barrier taken after that, and commits LINK_DRAINED.
  *   4. It subscribes the reverse link to its own changes, and only then ends its own link.
@@ -18,6 +18,7 @@
 #include "base/mutant.h"
 #include "base/options.h"
 #include "feature/catalogue/request.h"
+#include "feature/links/compare.h"
 #include "feature/links/feature.h"
 #include "frontend/redis/dispatch.h"
 #include "server/host/parts.h"
@@ -69,13 +70,12 @@ static u32 put_reverse_options(const struct link_definition *d, struct buf *out)
 }
 
 static bool send_yield(struct job *job, const struct link *l, struct link_connection *remote,
-                       const char *what)
+                       const char *what, str *reply)
 {
     struct link_side own = link_local_side(job_map(job), l->keyspace);
     u64 token = reverse_token(&l->definition);
     struct buf options = {0}, ids = {0};
     struct commands list = {0};
-    str reply;
 
     struct resp_writer w = commands_begin(&list, 8 + put_reverse_options(&l->definition, &options));
     hex_append(&ids, &token, sizeof token);
@@ -91,7 +91,7 @@ static bool send_yield(struct job *job, const struct link *l, struct link_connec
     buf_append_str(w.out, buf_str(&options));
     buf_done(&options);
     buf_done(&ids);
-    return link_send(remote, &list, l->definition.timeout + YIELD_TIMEOUT, &reply);
+    return link_send(remote, &list, l->definition.timeout + YIELD_TIMEOUT, reply);
 }
 
 /* Under a steady load every fetch is large, although the mirror keeps up. */
@@ -102,6 +102,15 @@ static bool has_nearly_caught_up(struct link_runner *r)
     return !m->has_backlog || job_time_ms(&r->job) - r->link.cursor.current_ms < FREEZE_LAG_MS;
 }
 
+/* A source that has yielded was compared by an earlier runner, and its clients wait. */
+static bool compare_once(struct link_runner *r)
+{
+    if (!r->is_compared)
+        r->is_compared = link_greet(r->remote, &r->link) &&
+                         (link_greeting_of(r->remote)->follows_caller || compare_values(r));
+    return r->is_compared;
+}
+
 /* The source stays writable until the mirror has nearly caught up. The cursor keeps an error until
  * this step succeeds. */
 bool switch_step(struct link_runner *r)
@@ -109,8 +118,9 @@ bool switch_step(struct link_runner *r)
     struct mirror *m = r->state;
     struct link *l = &r->link;
 
+    if (!compare_once(r)) return false;
     if (!m->has_drain_end && has_nearly_caught_up(r)) {
-        if (!send_yield(&r->job, l, r->remote, "FREEZE") ||
+        if (!send_yield(&r->job, l, r->remote, "FREEZE", &(str){0}) ||
             !link_feed_barrier(&r->job, l, r->remote, &m->drain_end))
             return false;
         m->has_drain_end = true;
@@ -123,7 +133,8 @@ bool switch_step(struct link_runner *r)
         return true;
     struct link_cursor next = l->cursor;
     next.stage = LINK_DRAINED;
-    return mirror_check_complete(r) && link_commit(&r->job, l, NULL, &next);
+    return mirror_check_complete(r) && compare_key_counts(r) &&
+           link_commit(&r->job, l, NULL, &next);
 }
 
 /* The guard waits for the mirror's last transaction, which the subscription must not record. */
@@ -136,7 +147,7 @@ bool switch_subscribe_reverse(struct job *job, const struct link *l)
     return job_send(job, l->keyspace, &list);
 }
 
-/* ---- SWITCH name [back=URL] [back-credentials=NAME], or SWITCH name cancel=yes ---- */
+/* ---- SWITCH name [back=URL] [back-credentials=NAME], or SWITCH name cancel=yes|check=yes ---- */
 
 static bool has_same_name(str a, str b)
 {
@@ -177,7 +188,7 @@ static bool ask_source(struct job *job, const struct link *l, const char *what)
                         "ERR a switch needs back=URL, by which the source reaches this keyspace");
     for (u32 i = 0; !ok && i < CHECK_ATTEMPTS && (!i || link_refusal_is(job, "ELSEWHERE")); i++) {
         struct link_connection *remote = link_connect(job, l, LINK_FOR_UPKEEP);
-        ok = remote && send_yield(job, l, remote, what);
+        ok = remote && send_yield(job, l, remote, what, &(str){0});
         link_release(remote);
     }
     return ok;
@@ -200,7 +211,16 @@ static bool check_same_switch(struct job *job, const struct link_definition *pen
            job_fail(job, "ERR a switch with other options is under way; cancel=yes ends it");
 }
 
-static bool begin_switch(struct catalogue_request *r, const struct link *l)
+static bool check_history(struct job *job, struct link *l)
+{
+    struct link_connection *remote = link_connect(job, l, LINK_FOR_UPKEEP);
+    bool ok = remote && link_read_cursor(job, l) && link_feed_check_history(job, l, remote);
+
+    link_release(remote);
+    return ok;
+}
+
+static bool begin_switch(struct catalogue_request *r, struct link *l)
 {
     bool is_pending = l->definition.phase == LINK_SWITCHING;
     struct link changed;
@@ -209,7 +229,7 @@ static bool begin_switch(struct catalogue_request *r, const struct link *l)
         return job_fail(&r->job, "ERR the link is ending, or the previous switch is not complete");
     bool ok = with_options(&r->job, l, buf_str(&r->text), &changed) &&
               (is_pending ? check_same_switch(&r->job, &l->definition, &changed.definition)
-                          : ask_source(&r->job, &changed, "CHECK") &&
+                          : ask_source(&r->job, &changed, "CHECK") && check_history(&r->job, l) &&
                                 link_define(&r->job, &changed, LINK_SWITCHING));
     link_done(&changed);
     return ok;
@@ -244,8 +264,30 @@ static bool serve_switch(struct catalogue_request *r)
     return ok;
 }
 
+static bool serve_missing(struct catalogue_request *r)
+{
+    struct link l;
+    struct link_connection *remote = link_find(r, &l) && check_is_mirror(&r->job, &l)
+                                         ? link_connect(&r->job, &l, LINK_FOR_UPKEEP)
+                                         : NULL;
+    str names;
+    bool ok = remote && send_yield(&r->job, &l, remote, "NAMES", &names) &&
+              compare_reply_missing(r, l.keyspace, names);
+
+    if (!ok && link_refusal_is(&r->job, "ERR syntax error"))
+        (void)job_fail(&r->job, "ERR the source runs an earlier release, which has neither digests "
+                                "nor a list of names");
+    link_release(remote);
+    link_done(&l);
+    return ok;
+}
+
 void door_q_link_switch(struct call *call)
 {
+    if (call->argc == 4 && str_equal(call->argv[3], STR("check=yes"))) {
+        (void)catalogue_request_start(call, serve_missing);
+        return;
+    }
     if (call->argc == 4 && str_equal(call->argv[3], STR("cancel=yes"))) {
         (void)catalogue_request_start(call, serve_cancel_switch);
         return;
@@ -261,7 +303,7 @@ void door_q_link_switch(struct call *call)
                 &catalogue_request_start(call, serve_switch)->text);
 }
 
-/* ---- The source: YIELD name token cancels cluster keyspace CHECK|FREEZE|CANCEL option... ---- */
+/* ---- The source: YIELD name token cancels cluster keyspace CHECK|FREEZE|CANCEL|NAMES option... ---- */
 
 static bool ask_own_feed(struct job *job, const struct link *reverse, const char *verb)
 {
@@ -410,7 +452,8 @@ void door_q_link_yield(struct call *call)
     bool (*serve)(struct catalogue_request * r) = str_is_word(what, "check")    ? serve_check
                                                   : str_is_word(what, "freeze") ? serve_freeze
                                                   : str_is_word(what, "cancel") ? serve_cancel
-                                                                                : NULL;
+                                                  : str_is_word(what, "names") ? compare_serve_names
+                                                                               : NULL;
     struct link_definition d = {0};
     struct buf options = {0};
     i64 cancels;

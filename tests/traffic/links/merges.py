@@ -90,6 +90,7 @@ def exact_sums(hub, edge):
             for counter in counters:
                 counter.goes_on("writes while the link is cut")
         expect(edge.link("sums")["unsent-changes"] > 0, f"no unsent changes: {edge.link('sums')}")
+        edge.refuses("the hub may lack writes", "link", "drop", "sums")
         heal(proxies)
         hub.nodes[2].kill9()
         for counter in counters:

@@ -9,6 +9,7 @@ import crossings
 import losses
 import merges
 import mirrors
+import rollbacks
 import switches
 from common import NODES, Side
 
@@ -28,7 +29,7 @@ def body(suite):
             os.environ.pop("QUORATE_PASSWORD", None)
             side.add_users()
         for claim, case in (mirrors.CASES + switches.CASES + caches.CASES + crossings.CASES +
-                            losses.CASES + merges.CASES):
+                            losses.CASES + rollbacks.CASES + merges.CASES):
             if suite.wants(claim):
                 with suite.case(claim):
                     a.make_whole()

@@ -126,6 +126,7 @@ static const struct extension extensions[] = {
 
 struct command_need command_need_of(const struct redis_command *cmd, const str *argv, u32 argc)
 {
+    if (argc > 4 && !strcmp(cmd->name, "q.feed|ack")) return (struct command_need){4, argv[4]};
     for (const struct extension *x = extensions; x < extensions + ARRAY_LEN(extensions); x++) {
         if (x->command[0] != cmd->name[0] || strcmp(x->command, cmd->name)) continue;
         u32 at = x->find ? x->find(argv, argc) : find_option(x, argv, argc);

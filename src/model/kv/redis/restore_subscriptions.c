@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
+#include "model/kv/redis/subscription_gaps.h"
 #include "model/kv/redis/cursors.h"
 #include "model/kv/redis/restore_rows.h"
 #include "model/kv/state.h"
@@ -37,12 +38,12 @@ static bool is_piece(const struct row_name *name) { return name->row.len > 1; }
 
 static str entries_of(str piece) { return str_from(piece.at + 1, piece.len - 1); }
 
-/* A backup leaves the last freed position out, because a restore may reset the reader. */
+/* A backup leaves the freed and the delivered position out, because a restore may reset the reader. */
 bool is_row_of_feed_state(str key)
 {
     struct row_name name;
 
-    if (read_row_name(key, &name) && str_equal(name.row, SUBSCRIPTION_FREED_KEY)) return false;
+    if (read_row_name(key, &name) && gaps_is_row(name.row)) return false;
     return key.len && (key.at[0] == SUBSCRIPTION_ROW_LETTER || key.at[0] == CURSOR_ROW_LETTER);
 }
 

@@ -166,12 +166,33 @@ void cmd_q_feed_unsubscribe(struct kv_call *c)
 
 /* ---- Progress ---- */
 
+/* DELIVERED previous next. False: the error is written. */
+static bool deliver(struct kv_call *c, struct feed_subscription *s)
+{
+    struct change_place stored = gaps_delivered(s), previous, next;
+
+    if (c->argc != 7 || !str_is_word(c->argv[4], "delivered")) {
+        command_reply_arity(&c->w, c->command);
+        return false;
+    }
+    if (!kv_read_position(c->argv[5], &previous, &c->w) ||
+        !kv_read_position(c->argv[6], &next, &c->w))
+        return false;
+    if (change_place_compare(&stored, &previous) < 0 && !MUTANT(link_misses_source_rollback)) {
+        resp_error(&c->w, KV_IS_ROLLED_BACK);
+        return false;
+    }
+    gaps_deliver(s, next);
+    return true;
+}
+
 void cmd_q_feed_ack(struct kv_call *c)
 {
     struct feed_subscription *s = kv_get_subscription(c);
     struct change_place place;
 
     if (!s || !may_read(c, s, AUTH_PREFIX) || !kv_read_position(c->argv[3], &place, &c->w)) return;
+    if (c->argc > 4 && !deliver(c, s)) return;
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
     if (change_place_compare(&place, &end) > 0) place = end;
     gaps_note_acknowledgement(c, s, place);

@@ -25,6 +25,52 @@ static bool precedes(struct change_place a, struct change_place b)
     return change_place_compare(&a, &b) < 0;
 }
 
+/* ---- Rows ---- */
+
+bool gaps_is_row(str key)
+{
+    return str_equal(key, SUBSCRIPTION_FREED_KEY) || str_equal(key, SUBSCRIPTION_DELIVERED_KEY);
+}
+
+static struct change_place read_row(const struct feed_subscription *s, str key)
+{
+    str row;
+
+    if (!kept_find(&s->log.rows, key, &row)) return (struct change_place){0};
+    struct reader r = reader_of(row);
+    return change_place_decode(&r);
+}
+
+static void raise_row(struct feed_subscription *s, str key, struct change_place place)
+{
+    struct buf row = {0};
+
+    if (!precedes(read_row(s, key), place)) return;
+    change_place_encode(&place, &row);
+    kept_put(&s->log.rows, key, buf_str(&row));
+    buf_done(&row);
+}
+
+struct change_place gaps_stored(const struct feed_subscription *s)
+{
+    return read_row(s, SUBSCRIPTION_FREED_KEY);
+}
+
+void gaps_store(struct feed_subscription *s, struct change_place freed)
+{
+    raise_row(s, SUBSCRIPTION_FREED_KEY, freed);
+}
+
+struct change_place gaps_delivered(const struct feed_subscription *s)
+{
+    return read_row(s, SUBSCRIPTION_DELIVERED_KEY);
+}
+
+void gaps_deliver(struct feed_subscription *s, struct change_place upto)
+{
+    raise_row(s, SUBSCRIPTION_DELIVERED_KEY, upto);
+}
+
 /* ---- The last freed change ---- */
 
 struct change_search {
@@ -54,25 +100,6 @@ static struct change_place find_last(const struct feed_subscription *s, const st
 {
     (void)changes_visit(&s->log, kv, &search.after, search_entry, &search);
     return search.last;
-}
-
-struct change_place gaps_stored(const struct feed_subscription *s)
-{
-    str row;
-
-    if (!kept_find(&s->log.rows, SUBSCRIPTION_FREED_KEY, &row)) return (struct change_place){0};
-    struct reader r = reader_of(row);
-    return change_place_decode(&r);
-}
-
-void gaps_store(struct feed_subscription *s, struct change_place freed)
-{
-    struct buf row = {0};
-
-    if (!precedes(gaps_stored(s), freed)) return;
-    change_place_encode(&freed, &row);
-    kept_put(&s->log.rows, SUBSCRIPTION_FREED_KEY, buf_str(&row));
-    buf_done(&row);
 }
 
 void gaps_note_acknowledgement(const struct kv_call *c, struct feed_subscription *s,

@@ -2,6 +2,7 @@
  *
  *   key 'i' | name_len:u8 | name | 'b'     the settings and the progress, as `encode` writes them
  *   key 'i' | name_len:u8 | name | 'c'...  the rows of its log
+ *   key 'i' | name_len:u8 | name | 'd'     the position up to which a link may have the changes
  *   key 'i' | name_len:u8 | name | 'm'     the position of the last freed change
  *   key 'i' | name_len:u8 | name | 'p'...  pieces that a restore has staged */
 #include "model/kv/redis/subscriptions.h"
@@ -444,7 +445,7 @@ err subscriptions_restore(struct kv_machine *m, str key, str value)
     struct feed_subscription *s = find_or_add(m, name);
     bool is_settings = str_equal(rest, SUBSCRIPTION_SETTINGS_KEY);
     bool is_staged = rest.at[0] == SUBSCRIPTION_STAGED_LETTER && changes_piece_is_whole(value);
-    bool is_opaque = is_staged || str_equal(rest, SUBSCRIPTION_FREED_KEY);
+    bool is_opaque = is_staged || gaps_is_row(rest);
     err e = is_opaque     ? OK
             : is_settings ? subscription_decode(value, s)
                           : changes_log_restore(&s->log, rest, value);
@@ -483,6 +484,7 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
 {
     struct kept staged = {0}, others = {0};
     struct change_place freed = gaps_stored(s);
+    struct change_place delivered[] = {gaps_delivered(s), gaps_delivered(other)};
 
     kept_replace(&staged, &s->log.rows, SUBSCRIPTION_STAGED_LETTER);
     kept_replace(&others, &other->log.rows, SUBSCRIPTION_STAGED_LETTER);
@@ -493,6 +495,7 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
     if (others.bytes) changes_log_set_limits(&s->log, s->log.bytes_max + others.bytes, s->log.gone);
     kept_done(&staged);
     kept_done(&others);
+    gaps_deliver(s, delivered[change_place_compare(&delivered[0], &delivered[1]) > 0]); /* least */
     gaps_store(s, freed);
     gaps_store(s, gaps_stored(other));
     if (change_place_compare(&other->freed, &s->freed) > 0) s->freed = other->freed;

@@ -16,6 +16,7 @@ struct redis_command;
 #define SUBSCRIPTION_ROW_LETTER     'i'
 #define SUBSCRIPTION_SETTINGS_KEY   STR("b")   /* among the rows of its log, and before them */
 #define SUBSCRIPTION_FREED_KEY      STR("m")   /* likewise: subscription_gaps.h */
+#define SUBSCRIPTION_DELIVERED_KEY  STR("d")   /* likewise */
 #define SUBSCRIPTION_HAS_LOSS       UINT64_MAX /* as `gone` of the log: link_loss.c */
 #define SUBSCRIPTION_STAGED_LETTER  'p'        /* likewise, after them: restore_subscriptions.c */
 #define KV_BACKLOG_IS_FULL          "OVERLOADED limit=feed.backlog"

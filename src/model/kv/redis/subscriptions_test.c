@@ -57,6 +57,22 @@ TEST(subscriptions, are_idempotent_and_refuse_other_settings)
     end();
 }
 
+TEST(subscriptions, refuse_a_reader_with_a_later_delivery)
+{
+    subscribe(&f, "");
+    CHECK_STR(apply(&f, "Q.FEED ACK s 0 DELIVERED 0 5-0-0"), "+OK\r\n");
+    CHECK_STR(apply(&f, "Q.FEED ACK s 0 DELIVERED 0 4-0-0"), "+OK\r\n");
+    CHECK(contains(apply(&f, "Q.FEED ACK s 0 DELIVERED 0"), "wrong number"));
+    restart_from(&f, &disk);
+    split_rows(&f, &g);
+    CHECK_STR(apply(&g, "Q.FEED ACK s 0 DELIVERED 5-0-0 7-0-0"), "+OK\r\n");
+    CHECK_STR(apply(&f, "Q.FEED ACK s 0 DELIVERED 7-0-0 8-0-0"), "-" KV_IS_ROLLED_BACK "\r\n");
+    merge_rows(&f, &g);
+    CHECK_STR(apply(&f, "Q.FEED ACK s 0 DELIVERED 7-0-0 8-0-0"), "-" KV_IS_ROLLED_BACK "\r\n");
+    CHECK_STR(apply(&f, "Q.FEED ACK s 0 DELIVERED 5-0-0 8-0-0"), "+OK\r\n");
+    end();
+}
+
 TEST(subscriptions, leave_no_row_and_begin_empty_again)
 {
     subscribe(&f, "");
@@ -517,6 +533,7 @@ TEST(images, have_no_intermediate_scores_from_rules_3_on)
 
 TEST_MAIN(RUN(images, have_no_intermediate_scores_from_rules_3_on),
           RUN(subscriptions, are_idempotent_and_refuse_other_settings),
+          RUN(subscriptions, refuse_a_reader_with_a_later_delivery),
           RUN(subscriptions, leave_no_row_and_begin_empty_again),
           RUN(subscriptions, retain_changes_until_they_are_acknowledged),
           RUN(subscriptions, accept_no_acknowledgement_of_the_future),

@@ -22,7 +22,8 @@
 enum { REDIS_PORT = 6379, PEER_PORT = 7379, ADMIN_PORT = 8379, S3_PORT = 9379 };
 
 static const struct link_scenario *const scenarios[] = {
-    &link_scenario_mirror, &link_scenario_cache, &link_scenario_objects, &link_scenario_merge};
+    &link_scenario_mirror, &link_scenario_cache, &link_scenario_objects, &link_scenario_merge,
+    &link_scenario_rollback};
 
 static struct prng *chance_of(const struct pair *p) { return world_chance(p->world, CHANCE_FAULT); }
 
@@ -430,6 +431,7 @@ void sim_links_print_coverage(const u64 covered[LINKS_COVERED_COUNT])
         [LINKS_COVERED_KILLS] = "kills",
         [LINKS_COVERED_RESHAPES] = "splits or merges asked",
         [LINKS_COVERED_LOSSES] = "lost positions",
+        [LINKS_COVERED_ROLLBACKS] = "rollbacks",
         [LINKS_COVERED_SWITCHES] = "switches",
         [LINKS_COVERED_MIRROR_READS] = "reads of mirrored keyspaces",
         [LINKS_COVERED_CACHE_READS] = "reads of caches",

@@ -35,7 +35,7 @@ struct link_scenario { /* a row of pair.c's table */
 };
 
 extern const struct link_scenario link_scenario_mirror, link_scenario_cache, link_scenario_objects,
-    link_scenario_merge;
+    link_scenario_merge, link_scenario_rollback;
 
 struct pair {
     struct world *world;
