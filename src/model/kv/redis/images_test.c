@@ -159,7 +159,10 @@ TEST(images, of_a_sorted_set_balance_if_one_command_names_a_member_twice)
     begin("");
     apply(&f, "ZADD w 1 a");
     skip_records();
+    f.apply_ver = ENTRY_APPLY_VER_2;
     CHECK_RECORDS("ZADD w 2 a 3 a", "zadd w [zset 0 [a 1 a 2]] [zset 0 [a 2 a 3]] 0");
+    f.apply_ver = ENTRY_APPLY_VER_3;
+    CHECK_RECORDS("ZADD w 2 a 3 a 2 a 5 b 6 b", "zadd w [zset 0 [a 3]] [zset 0 [a 2 b 6]] 0");
     end();
 }
 

@@ -518,21 +518,7 @@ TEST(subscriptions, place_new_changes_after_a_backup_from_a_later_time)
     end();
 }
 
-TEST(images, have_no_intermediate_scores_from_rules_3_on)
-{
-    subscribe(&f, "");
-    apply(&f, "ZADD z 1 a");
-    acknowledge_all();
-    apply(&f, "ZADD z 2 a 1 a 2 a 5 b 6 b");
-    CHECK_FETCHES(&f, &reader, "zadd z [zset 0 [a 1]] [zset 0 [a 2 b 6]] 0");
-    f.apply_ver = ENTRY_APPLY_VER_2;
-    apply(&f, "ZADD z 3 a 4 a");
-    CHECK_FETCHES(&f, &reader, "zadd z [zset 0 [a 2 a 3]] [zset 0 [a 3 a 4]] 0");
-    end();
-}
-
-TEST_MAIN(RUN(images, have_no_intermediate_scores_from_rules_3_on),
-          RUN(subscriptions, are_idempotent_and_refuse_other_settings),
+TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, refuse_a_reader_with_a_later_delivery),
           RUN(subscriptions, leave_no_row_and_begin_empty_again),
           RUN(subscriptions, retain_changes_until_they_are_acknowledged),
