@@ -153,7 +153,7 @@ TEST(images, of_sorted_sets_have_the_old_and_the_new_scores)
     }
 }
 
-/* A score that the same command replaces again is in both images, so sums over them stay right. */
+/* A score that the same command replaces again is in both images, or from rules 3 on in neither. */
 TEST(images, of_a_sorted_set_balance_if_one_command_names_a_member_twice)
 {
     begin("");
