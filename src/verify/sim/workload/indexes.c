@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 enum { DOCUMENTS = 6, NUMBERS = 20, TEXT = 64 };
+enum { PADDING = 12000 }; /* of one document of each client, so that indexes outgrow small nodes */
 enum { TAG_WRITE, TAG_DEFINE, TAG_SEARCH, TAG_SUM };
 
 struct state {
@@ -35,13 +36,13 @@ static str key_of(const struct client *c, u32 document, char out[TEXT])
     return str_of(out);
 }
 
-static str new_text(struct client *c, u32 document, char out[TEXT])
+static str new_text(struct client *c, u32 document, char out[TEXT + PADDING])
 {
     struct state *s = c->state;
 
     s->written[document] = 1 + (u32)prng_below(&c->chance, NUMBERS);
-    snprintf(out, TEXT, "{\"owner\":\"c%ug%u\",\"n\":%u}", c->number, s->generation,
-             s->written[document]);
+    snprintf(out, TEXT + PADDING, "{\"owner\":\"c%ug%u\",\"n\":%u,\"pad\":\"%0*u\"}", c->number,
+             s->generation, s->written[document], document ? 1 : PADDING, 0u);
     return str_of(out);
 }
 
@@ -50,7 +51,7 @@ static void send_write(struct client *c)
     struct state *s = c->state;
     u32 a = (u32)prng_below(&c->chance, DOCUMENTS), b = (a + 1) % DOCUMENTS,
         dice = (u32)prng_below(&c->chance, 10);
-    char keys[2][TEXT], texts[2][TEXT];
+    char keys[2][TEXT], texts[2][TEXT + PADDING];
     str key = key_of(c, a, keys[0]);
 
     s->is_writing = true;
@@ -103,7 +104,8 @@ static void turn(struct client *c)
         s->lacks_index = false;
         CLIENT_SEND(c, TAG_DEFINE, NO_PLACE, STR("FT.CREATE"), STR("documents"), STR("ON"),
                     STR("JSON"), STR("SCHEMA"), STR("$.owner"), STR("AS"), STR("owner"), STR("TAG"),
-                    STR("$.n"), STR("AS"), STR("n"), STR("NUMERIC"));
+                    STR("$.n"), STR("AS"), STR("n"), STR("NUMERIC"), STR("$.pad"), STR("TAG"),
+                    STR("SORTABLE"));
     } else if (chance_one_in(&c->chance, 300)) {
         CLIENT_SEND(c, TAG_DEFINE, NO_PLACE, STR("FT.DROPINDEX"), STR("documents"));
     } else if (chance_one_in(&c->chance, 2)) {
