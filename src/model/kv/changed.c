@@ -31,11 +31,22 @@ static bool is_latest(const struct kv *kv, str key)
 void kv_note_changed(struct kv *kv, u8 db, str key)
 {
     if (db || kv->changed.is_all || is_latest(kv, key)) return;
+    kv->changed.is_first_new &= kv->changed.keys.len > 0;
     buf_append_u32(&kv->changed.keys, (u32)key.len);
     buf_append_str(&kv->changed.keys, key);
     kv->changed.latest_len = key.len;
     if (kv->changed.keys.len > KEYS_BYTES_MAX) kv_note_all_changed(kv);
 }
+
+/* An earlier note of the same key may let the reader see the new row. */
+void kv_note_created(struct kv *kv, u8 db, str key)
+{
+    if (kv->changed.keys.len) return;
+    kv_note_changed(kv, db, key);
+    kv->changed.is_first_new = true;
+}
+
+bool kv_next_change_is_new(const struct kv *kv) { return kv->changed.is_first_new; }
 
 bool kv_has_changed(const struct kv *kv) { return kv->changed.is_all || kv->changed.keys.len; }
 
@@ -58,6 +69,7 @@ bool kv_take_changed(struct kv *kv, str *key)
         return false;
     }
     *key = str_from(buf_bytes(keys) + 4, get_u32(buf_bytes(keys)));
+    kv->changed.is_first_new = false;
     buf_consume(keys, 4 + key->len);
     return true;
 }

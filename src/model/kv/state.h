@@ -81,7 +81,7 @@ struct kv {
         u64 cursor, keys; /* so many are */
     } meter;
     struct {
-        bool is_on, is_all;
+        bool is_on, is_all, is_first_new;
         struct buf keys;
         size_t latest_len;
     } changed;              /* changed.c */

@@ -321,6 +321,7 @@ void view_put_value(struct view *v, u8 db, str key, const struct kv_row *old,
     kv_count(v->kv, d, key, (struct kv_change){!old, expires, bytes});
     if (!old) d->created_ver = v->ver;
     if (UNLIKELY(kv_tells(v->kv))) note_value(v, db, key, old, as);
+    if (UNLIKELY(v->kv->changed.is_on) && !old) kv_note_created(v->kv, db, key);
     note_change(v, db, key);
     if (UNLIKELY(v->notes_uses) && !old) kv_note_use(v, db, key, true);
     write_row(v, db, key, &row.head, head, body);

@@ -51,11 +51,12 @@ static err find_older(const struct local_index *l, str key, struct search_docume
     return stored_get(&l->stored, l->schema, key, out);
 }
 
-err indexes_put(struct search_indexes *x, struct local_index *l, struct search_document *d)
+err indexes_put(struct search_indexes *x, struct local_index *l, struct search_document *d,
+                bool is_new)
 {
     struct search_document *in_table = search_table_find(l->table, search_document_key(d));
     struct search_document *older = NULL;
-    err e = in_table ? OK : find_older(l, search_document_key(d), &older);
+    err e = in_table || is_new ? OK : find_older(l, search_document_key(d), &older);
     struct search_document *old = in_table ? in_table : older;
 
     if (!MUTANT(query_cache_survives_write)) search_cache_clear(&l->cache);

@@ -124,9 +124,9 @@ u64 local_index_bytes(const struct local_index *l);
 
 /* ---- changes.c ---- */
 
-/* Takes the reference to `d`. */
-MUST_USE err indexes_put(struct search_indexes *x, struct local_index *l,
-                         struct search_document *d);
+/* Takes the reference to `d`. `is_new` saves a read: the index has no such key. */
+MUST_USE err indexes_put(struct search_indexes *x, struct local_index *l, struct search_document *d,
+                         bool is_new);
 
 /* ---- upkeep.c ---- */
 

@@ -265,9 +265,10 @@ static bool take_stored(void *context, const struct search_document *d)
     struct index_read *x = context;
     u64 before = x->run->results.total;
 
-    if (goes_on(x->run)) evaluate_document(x->run, d);
+    if (!goes_on(x->run)) return false;
+    evaluate_document(x->run, d);
     x->matches_max -= x->run->results.total - before;
-    return x->matches_max && goes_on(x->run);
+    return x->matches_max && !x->run->view->failed;
 }
 
 /* The replica's own index has each key that has changed since the split or merge and still exists. */

@@ -24,6 +24,7 @@ struct slice { /* of work */
     struct doc_meter meter;
     struct search_source source;
     u64 work, work_max;
+    bool is_new_key; /* no index has the key that is being followed */
     struct local_index *building;
 };
 
@@ -31,6 +32,7 @@ static void begin_slice(struct slice *s, struct search_indexes *x, u64 work_max)
 {
     s->x = x;
     s->work = 0;
+    s->is_new_key = false;
     s->work_max = work_max;
     s->source.view = &s->view;
     s->source.meter = &s->meter;
@@ -132,7 +134,7 @@ static void put(struct slice *s, struct local_index *l, struct search_document *
         search_document_unref(d);
         d = instead;
     }
-    check(s, indexes_put(s->x, l, d));
+    check(s, indexes_put(s->x, l, d, s->is_new_key));
     s->work += l->table->is_complete ? 0 : GET_COST;
     s->work += (s->x->unwritten - u64_min(unwritten, s->x->unwritten)) / 8;
 }
@@ -216,8 +218,11 @@ static void follow(struct slice *s)
     while (goes_on(s) && !x->owner.is_full) {
         for (u32 i = 0; x->expanding && i < x->count; i++)
             if (x->at[i]->partial) expand(s, x->at[i]);
+        bool is_new = kv_next_change_is_new(x->kv);
         if (x->expanding || !take_key(x, &key)) return;
+        s->is_new_key = is_new;
         follow_key(s, key);
+        s->is_new_key = false;
     }
 }
 
