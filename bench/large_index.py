@@ -26,8 +26,7 @@ ASKED = 1000  # customers, spread evenly over the index
 CREATE = "FT.CREATE orders SCHEMA customer TAG state TAG total NUMERIC note TEXT"
 # The unused parameter keeps the query cache from answering.
 QUERY = ("FT.SEARCH", "orders", f"@customer:{{{RANDOM}x0}}", "PARAMS", "2", "unused", RANDOM)
-ROWS = {"load": "documents loaded a second", "rate": "queries a second",
-        "cpu": "CPU of a query, µs", "memory": "peak memory, MB",
+ROWS = {"rate": "queries a second", "cpu": "CPU of a query, µs", "memory": "peak memory, MB",
         "first": "first query after a `kill -9`, once the node is ready, ms"}
 
 
@@ -37,15 +36,13 @@ def order(n: int, size: int) -> str:
             f"note 'shoes w{n % 5000}'\r\n")
 
 
-def load(cluster: Cluster, size: int) -> float:
+def load(cluster: Cluster, size: int) -> None:
     with cluster.leader().client() as client:
         client.must(*CREATE.split())
-    began = time.monotonic()
     for at in range(0, size, 100_000):
         subprocess.run(["redis-cli", "-p", str(cluster.leader().redis_port), "--pipe"],
                        input="".join(order(n, size) for n in range(at, at + 100_000)),
                        text=True, check=True, stdout=subprocess.DEVNULL)
-    return size / (time.monotonic() - began)
 
 
 def first_query_after_kill(cluster: Cluster) -> float:
@@ -67,10 +64,10 @@ def measure_all(options: argparse.Namespace) -> dict[str, list[float]]:
           Cluster(f"{directory}/small", 1, flags) as small,
           Cluster(f"{directory}/large", 1, flags) as large):
         clusters = (small, large)
-        figures: dict[str, list[float]] = {"load": []}
+        figures: dict[str, list[float]] = {}
         for cluster, size in zip(clusters, SIZES, strict=True):
             cluster.start()
-            figures["load"].append(load(cluster, size))
+            load(cluster, size)
         rounds = [[measure(cluster, QUERY, 50_000, ASKED) for cluster in clusters]
                   for _ in range(2 * options.rounds)][options.rounds:]  # after a warm-up
         for i, name in enumerate(("rate", "cpu")):
