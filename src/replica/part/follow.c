@@ -247,7 +247,8 @@ static enum verdict judge(struct part *p, struct queued *q)
 static void to_leader_here(struct part *p, struct queued *q)
 {
     submit_unqueue(p, &q->req);
-    q->target = p->apply.applied;
+    /* Behind a walk, a read waits for the committed entries, as in submit.c. */
+    q->target = p->read.walking ? u64_max(p->apply.target, p->apply.applied) : p->apply.applied;
     q->read_round = 0;
     q->confirmed = false;
     q->ceiling = raft_last(p->raft).index;
@@ -347,7 +348,7 @@ static err look_at(struct part *p, struct queued *q, bool leads, bool *goes_on)
         *(struct queued *)fifo_push(&p->follow.reads) = *q;
         return OK;
     }
-    if (leads && !p->read.walking) {
+    if (leads && !follow_holds_apply(p)) {
         to_leader_here(p, q);
         return OK;
     }

@@ -113,6 +113,25 @@ static void confirm_round(void)
     read_on_confirmed(&w.p, &done);
 }
 
+TEST(read, a_leader_read_does_not_restart_the_walk_of_a_local_read)
+{
+    world_open();
+    fifo_init(&w.p.follow.reads, sizeof(struct queued));
+    (void)fifo_push(&w.p.follow.reads);
+    w.rests = w.p.read.walking = w.p.read.walk_follows = true;
+    ask("lease");
+    CHECK_OK(read_turn(&w.p));
+    CHECK(w.rests);
+    CHECK_EQ(w.runs, 0);
+
+    fifo_pop(&w.p.follow.reads);
+    w.rests = w.p.read.walking = false;
+    CHECK_OK(read_turn(&w.p));
+    CHECK_EQ(w.answers, 1);
+    fifo_done(&w.p.follow.reads);
+    world_close();
+}
+
 TEST(read, a_lease_read_asks_nobody)
 {
     world_open();
@@ -237,7 +256,8 @@ TEST(read, a_follower_refuses_to_give_a_read_index)
     world_close();
 }
 
-TEST_MAIN(RUN(read, a_lease_read_asks_nobody), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),
+TEST_MAIN(RUN(read, a_lease_read_asks_nobody),
+          RUN(read, a_leader_read_does_not_restart_the_walk_of_a_local_read), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),
           RUN(read, long_answers_are_made_in_several_turns), RUN(read, behind_a_long_answer_what_nobody_waits_for_does_not_run),
           RUN(read, one_that_takes_too_long_is_forgotten),
           RUN(read, nothing_is_applied_while_a_read_waits_for_its_round),
