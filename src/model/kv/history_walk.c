@@ -6,7 +6,8 @@
 
 #define LOOKS_PER_ROW                                                                              \
     16 /* at names that have changed since, but not since then; as the store does with deleted rows */
-#define LOOKS_MIN 1024
+#define LOOKS_MIN   1024
+#define LOOKS_AHEAD 16 /* of the store's rows: the next scan would look at further names again */
 
 struct walk {
     const struct kv *kv;
@@ -32,8 +33,12 @@ static void look(struct walk *w)
 {
     const struct history *h = w->kv->history;
     struct past_place place;
+    u64 allowed = u64_min(w->looks, LOOKS_AHEAD), left = allowed;
 
-    w->found = past_next(&h->index, w->kv->past, &w->from, buf_str(&w->end), &w->looks, &place);
+    w->found = PAST_END;
+    if (h->newest < w->kv->past) return; /* nothing has changed since */
+    w->found = past_next(&h->index, w->kv->past, &w->from, buf_str(&w->end), &left, &place);
+    w->looks -= allowed - left;
     if (w->found == PAST_END) return;
     bool is_there = old_row_at(h, place, &w->old);
     assert(is_there); /* the index was made from it */
@@ -73,9 +78,8 @@ static bool tell_old(struct walk *w, const struct store_spot *before)
         if (order > 0 || (order == 0 && w->found == PAST_ROW)) return true;
         if (w->found == PAST_ROW) {
             if (w->old.what == OLD_ROW && !tell(w, &at, w->old.bytes)) return false;
-        } else if (may_stop(w, &at)) {
-            return stop(w, &at);
-        } else {
+        } else if (!w->looks) {
+            if (may_stop(w, &at)) return stop(w, &at);
             w->looks = LOOKS_MIN;
         }
         look(w);
