@@ -148,7 +148,9 @@ static bool reads_keys(const struct call *call)
 {
     const struct redis_command *cmd = call->command;
 
-    if (cmd->serve == door_exec) return call->client->tx && call->client->tx->command_count;
+    if (cmd->serve == door_exec)
+        return call->client->tx &&
+               (call->client->tx->command_count || call->client->tx->query_count);
     if (cmd->serve)
         return cmd->serve == door_at || cmd->serve == door_q_explain ||
                cmd->serve == door_q_session_call || cmd->serve == door_time;

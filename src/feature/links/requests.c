@@ -12,7 +12,7 @@ bool link_uses_keys(const struct call *call)
     const struct redis_command *cmd = call->command;
     const struct transaction *t = call->client->tx;
 
-    if (redis_ends_transaction(cmd)) return t && (t->command_count || t->thinker);
+    if (redis_ends_transaction(cmd)) return t && (t->command_count || t->query_count || t->thinker);
     if (cmd->serve)
         return cmd->serve == door_at || cmd->serve == door_q_explain ||
                cmd->serve == door_q_session_call || redis_command_has(cmd, COMMAND_READS_KEYS);

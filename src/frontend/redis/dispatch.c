@@ -17,6 +17,7 @@
 #include "frontend/redis/commands/fetch.h"
 #include "frontend/redis/commands/indexes.h"
 #include "frontend/redis/commands/pubsub.h"
+#include "frontend/redis/commands/queued_queries.h"
 #include "frontend/redis/commands/search.h"
 #include "frontend/redis/commands/thinking.h"
 #include "frontend/redis/commands/transaction.h"
@@ -352,7 +353,8 @@ static bool check_call(struct call *call)
     if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);
     if (UNLIKELY(redis_client_only_listens(call->client)) && !is_for_listeners(call->command))
         return refuse_listener(call);
-    if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))
+    if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client) &&
+        !redis_is_query(call->command))
         return refuse_with(call, "ERR Command not allowed inside a transaction");
     if (UNLIKELY(routes_fresh(call->door->routes, call->client->keyspace)->checks_commands))
         return check_policies(call, CALL_PARSED) == POLICY_RUN;

@@ -33,6 +33,7 @@ struct gather {
     bool again;  /* a partition was split or merged: what others said may be half of it, or twice */
     bool enough; /* nor would more replies change its own */
     bool names_differ;
+    bool is_step; /* redis_gather_step */
     u64 failed_part;
     struct buf error; /* the first one */
     struct gather_ask asks[GATHER_WIDTH];
@@ -123,12 +124,12 @@ static void finish_gather(struct gather *g)
     struct slot *s = g->slot;
     struct buf out;
     struct resp_writer w = {&out, g->result.proto};
-    bool goes_on = !g->failed && !g->rule->finish;
+    bool goes_on = g->is_step || (!g->failed && !g->rule->finish);
 
     buf_init(&out, 0);
     if (g->failed)
         reply_failure(g, &w);
-    else if (goes_on)
+    else if (!g->rule->finish)
         buf_append_str(&out, buf_str(&g->result.items));
     else
         g->rule->finish(&g->result, &w);
@@ -318,16 +319,27 @@ static struct gather *gather_new(struct slot *s, const struct gather_rule *rule)
     return g;
 }
 
-void redis_gather_until(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry,
-                        nanos deadline)
+static void ask_all(struct gather *g, struct rcbuf *entry, nanos deadline)
 {
-    struct gather *g = gather_new(s, rule);
-
     buf_append_str(&g->entry, rcbuf_str(entry));
-    s->req.kind = rule->kind;
+    g->slot->req.kind = g->rule->kind;
     rcbuf_unref(entry);
     g->deadline = deadline;
     ask_more(g);
+}
+
+void redis_gather_until(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry,
+                        nanos deadline)
+{
+    ask_all(gather_new(s, rule), entry, deadline);
+}
+
+void redis_gather_step(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry)
+{
+    struct gather *g = gather_new(s, rule);
+
+    g->is_step = true;
+    ask_all(g, entry, deadline_of(s->client));
 }
 
 void redis_gather(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry)

@@ -42,6 +42,8 @@ void redis_gather(struct slot *s, const struct gather_rule *rule, struct rcbuf *
 /* The same for a BLOCK, which each partition answers by the deadline. */
 void redis_gather_until(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry,
                         nanos deadline);
+/* Like redis_gather, but the slot's own `finish` gets the reply, even if that is an error. */
+void redis_gather_step(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry);
 /* WAIT in these partitions, GATHER_WIDTH at most. */
 void redis_gather_wait(struct slot *s, const struct gather_rule *rule,
                        const struct gather_target *targets, u32 count, u32 replicas,

@@ -19,7 +19,7 @@ static bool goes_on(struct run *r)
     r->meter.limit = r->meter.total + DOCUMENT_WORK;
     if (r->call->visitor) r->meter.is_stopped = r->scratch.is_full = false;
     return !r->view->failed && !r->view->need_tick && !r->results.is_too_big &&
-           doc_spend(&r->meter, DOCUMENT_COST);
+           !run_is_too_broad(r) && doc_spend(&r->meter, DOCUMENT_COST);
 }
 
 static bool has_key(const str *sorted, u32 count, str key)
@@ -126,13 +126,44 @@ void run_complete_row(void *run)
 
 /* ---- Candidates ---- */
 
+/* Each field is extracted alone, so a value of the wrong type ends only its own field's terms. */
+static void extract_valid_values(struct run *r)
+{
+    const struct search_schema *schema = r->request.schema;
+    struct search_schema single = *schema;
+    struct buf terms = {0};
+    struct search_term t;
+
+    single.filter = NULL;
+    single.field_count = 1;
+    buf_clear(&r->terms);
+    for (u32 i = 0; i < schema->field_count; i++) {
+        single.fields = &schema->fields[i];
+        (void)search_extract(&single, &r->source, &r->scratch, &terms);
+        for (str rest = buf_str(&terms); rest.len; (void)search_next_term(&rest, &t))
+            buf_bytes(&terms)[terms.len - rest.len] = (u8)i;
+        buf_append_str(&r->terms, buf_str(&terms));
+    }
+    buf_done(&terms);
+}
+
+/* False: the request leaves the open document out. */
+static bool extract(struct run *r)
+{
+    enum search_membership m = search_extract(r->request.schema, &r->source, &r->scratch,
+                                              &r->terms);
+
+    if (m != SEARCH_INVALID || !r->request.cursor.kind) return m == SEARCH_MEMBER;
+    extract_valid_values(r);
+    return true;
+}
+
 static void evaluate_key(struct run *r, str key)
 {
     const struct search_request *q = &r->request;
 
     r->valid_until_us = 0;
-    if (open_document(r, key) &&
-        search_extract(q->schema, &r->source, &r->scratch, &r->terms) == SEARCH_MEMBER &&
+    if (open_document(r, key) && extract(r) &&
         search_query_matches(&q->query, q->schema, buf_str(&r->terms), &r->meter))
         add_match(r, key, buf_str(&r->terms));
     search_source_close(&r->source);
@@ -155,6 +186,7 @@ static bool may_match(struct run *r, const struct search_document *d)
     const struct search_request *q = &r->request;
     str key = search_document_key(d), terms = search_document_terms(d);
 
+    r->candidates++;
     if (!is_stale(r, d) &&
         (d->is_invalid || !search_query_matches(&q->query, q->schema, terms, &r->meter)))
         return false;
@@ -226,6 +258,17 @@ static void let_writes_go_on(struct run *r)
     v->scans = r->is_past;
     evaluate_keys(r, &r->changed);
     v->scans = r->is_past && !v->failed && v->kv->history->met_damage;
+}
+
+void run_named_keys(struct run *r)
+{
+    struct key_list keys = {0};
+
+    for (u32 i = 0; i < r->request.in_key_count; i++)
+        if (kv_has_key(r->view->kv, r->request.in_keys[i]))
+            add_key(r, &keys, r->request.in_keys[i]);
+    evaluate_keys(r, &keys);
+    key_list_done(&keys);
 }
 
 /* ---- By an index ---- */
@@ -404,6 +447,7 @@ bool run_use_index(struct run *r, struct search_indexes *x, struct local_index *
 
 struct scan {
     struct run *run;
+    struct key_walker *walker;
     struct key_list keys;
 };
 
@@ -414,6 +458,12 @@ static bool visit_row(void *context, str key, str value)
     struct kv_row row;
 
     r->view->steps++;
+    if (r->call->rights.len && r->view->kv->span.by_key &&
+        r->call->may_read(r->call->context, key)) {
+        buf_clear(&s->walker->after_readable);
+        buf_append_str(&s->walker->after_readable, key);
+        buf_append_u8(&s->walker->after_readable, 0);
+    }
     if (!head_decode(value, &row))
         r->view->failed = ERR_CORRUPT;
     else if (search_source_fits(r->request.schema, &row) && !has_changed(r, key))
@@ -422,29 +472,41 @@ static bool visit_row(void *context, str key, str value)
 }
 
 /* Writes change the meaning of a range-partitioned keyspace's cursors, so that scan goes by keys. */
-void run_scan(struct run *r)
+bool run_walk(struct run *r, struct key_walker *walker, u64 rows)
 {
     const struct kv *kv = r->view->kv;
-    struct scan s = {.run = r};
-    struct buf from = {0};
-    u64 cursor = 0;
+    struct scan s = {.run = r, .walker = walker};
+    struct buf next = {0};
+    bool more = false;
+
+    if (!goes_on(r)) return false;
+    err e = kv->span.by_key
+                ? kv_scan_range(kv, 0, buf_str(&walker->from), kv->span.to, rows, visit_row, &s,
+                                &next, &more)
+                : kv_scan_db(kv, 0, walker->position, rows, visit_row, &s, &walker->position);
+    if (e) r->view->failed = e;
+    buf_done(&walker->from);
+    walker->from = next;
+    evaluate_keys(r, &s.keys);
+    key_list_done(&s.keys);
+    view_rest(r->view);
+    return more || walker->position;
+}
+
+void key_walker_done(struct key_walker *walker)
+{
+    buf_done(&walker->from);
+    buf_done(&walker->after_readable);
+}
+
+void run_scan(struct run *r)
+{
+    struct key_walker walker = {0};
 
     r->view->lets_indexes_change = true; /* or scans would keep the index from being built */
     find_changed(r, NULL);
     let_writes_go_on(r);
-    buf_append_str(&from, kv->span.from);
-    for (bool more = true; more && goes_on(r);) {
-        struct buf next = {0};
-        err e = kv->span.by_key ? kv_scan_range(kv, 0, buf_str(&from), kv->span.to, SCAN_ROWS,
-                                                visit_row, &s, &next, &more)
-                                : kv_scan_db(kv, 0, cursor, SCAN_ROWS, visit_row, &s, &cursor);
-        if (e) r->view->failed = e;
-        if (!kv->span.by_key) more = cursor != 0;
-        buf_done(&from);
-        from = next;
-        evaluate_keys(r, &s.keys);
-        key_list_done(&s.keys);
-        view_rest(r->view);
-    }
-    buf_done(&from);
+    buf_append_str(&walker.from, r->view->kv->span.from);
+    while (run_walk(r, &walker, SCAN_ROWS)) continue;
+    key_walker_done(&walker);
 }

@@ -238,7 +238,9 @@ static bool plan_search(struct search_request *r, str query, struct search_words
 {
     struct search_options o = {0};
 
-    request_add_step(r, STEP_SORT, w->error)->limit = DEFAULT_LIMIT;
+    request_add_step(r, STEP_SORT, w->error)->limit = search_cursor_is_page(&r->cursor)
+                                                          ? SEARCH_NO_LIMIT
+                                                          : DEFAULT_LIMIT;
     r->has_content = true;
     while (words_left(w))
         if (!take_search_option(r, &o, w)) return false;
@@ -277,7 +279,9 @@ static bool plan(struct search_request *r, struct search_words *w)
         request_add_step(r, STEP_SORT, w->error)->limit = 0;
         return search_query_parse(&r->query, STR("*"), &r->options, w->error);
     }
-    if (!words_next(w, "the command", &first) || !find_parameters(r, *w)) return false;
+    if (!words_next(w, "the command", &first) || !search_cursor_take(w, &r->cursor) ||
+        !find_parameters(r, *w))
+        return false;
     if (r->command == FT_SEARCH) return plan_search(r, first, w);
     if (r->command == FT_TAGVALS ? !plan_tag_values(r, first, w->error)
                                  : !request_take_pipeline(r, w))

@@ -4,6 +4,7 @@
  * and runs the rest. Both make the plan from the same arguments. */
 #pragma once
 
+#include "model/search/cursor.h"
 #include "model/search/query.h"
 
 #define SEARCH_COLUMNS_MAX 300
@@ -79,6 +80,7 @@ struct search_request {
     str *in_keys; /* sorted; NULL: any key */
     u32 in_key_count;
     str after; /* only greater keys match; .at NULL: all */
+    struct search_cursor cursor;
 
     struct search_column *columns;
     u32 column_count, column_cap;

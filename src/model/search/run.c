@@ -63,20 +63,21 @@ static bool estimates_total(const struct search_call *call, const struct local_i
            kv_key_count(kv) > COUNTED_KEYS_MAX;
 }
 
-/* False: the index was replaced meanwhile. */
-static bool find_matches(struct run *r, struct search_indexes *x, struct local_index *l)
+/* Returns an error, or NULL. */
+static const char *find_matches(struct run *r, struct search_indexes *x, struct local_index *l)
 {
+    if (r->request.cursor.kind) return run_page(r, x, is_usable(l, r->view->kv) ? l : NULL);
     if (estimates_total(r->call, l)) {
         r->results.total = l->stored.counts.documents;
-        return true;
+        return NULL;
     }
     if (is_usable(l, r->view->kv)) {
         r->valid_until_us = UINT64_MAX;
-        return run_use_index(r, x, l);
+        return run_use_index(r, x, l) ? NULL : "TRYAGAIN the index was replaced during the query";
     }
     run_scan(r);
     if (l && !r->view->failed) atomic_fetch_add(&x->budget->scans, 1);
-    return true;
+    return NULL;
 }
 
 /* `l` may be NULL. False: an error is replied. *until_us: how long the share may be cached. */
@@ -100,11 +101,12 @@ static bool compute(struct search_indexes *x, struct local_index *l, const struc
     r.results.meter = &r.meter;
     r.view->scans = true;
     (void)store_overflow_to(r.view->kv->store, &r.rows);
-    bool is_good = find_matches(&r, x, l);
+    const char *failure = find_matches(&r, x, l);
     search_results_encode(&r.results, run_complete_row, &r, share);
     (void)store_overflow_to(r.view->kv->store, NULL);
-    if (!is_good) resp_error(w, "TRYAGAIN the index was replaced during the query");
-    is_good = is_good && (call->visitor || !search_reply_failure(&r.results, w));
+    if (r.next_cursor.len) search_page_end(share, buf_str(&r.next_cursor));
+    if (failure) resp_error(w, failure);
+    bool is_good = !failure && (call->visitor || !search_reply_failure(&r.results, w));
     *until_us = r.view->failed || r.view->need_tick || r.view->has_hidden ? 0 : r.valid_until_us;
     search_source_done(&r.source);
     search_results_done(&r.results);
@@ -113,6 +115,7 @@ static bool compute(struct search_indexes *x, struct local_index *l, const struc
     key_list_done(&r.changed);
     mem_arena_done(&r.rows);
     buf_done(&r.terms);
+    buf_done(&r.next_cursor);
     return is_good;
 }
 

@@ -21,6 +21,12 @@ def python(place):
     return [f"{place}/bin/python", f"{HERE}/om.py"]
 
 
+def redis_py(place):
+    install([sys.executable, "-m", "venv", place])
+    install([f"{place}/bin/pip", "install", "-q", "--no-compile", "redis==7.1.0"])
+    return [f"{place}/bin/python", f"{HERE}/pipelines.py"]
+
+
 def node(place):
     install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", place,
              "redis-om@0.4.7"])
@@ -50,8 +56,10 @@ def body(suite):
     flags = LONG_REQUEST_TIMEOUT
     with Cluster(os.path.join(suite.dir, "cluster"), flags=flags, tls=True, users=True) as cluster:
         cluster.start()
-        for name, make in (("python", python), ("node", node)):
-            if suite.wants(claim := f"Redis OM for {name} saves and queries through kills"):
+        for name, library, make in (("python", "Redis OM for python", python),
+                                    ("node", "Redis OM for node", node),
+                                    ("redis-py", "ft().pipeline() of redis-py", redis_py)):
+            if suite.wants(claim := f"{library} saves and queries through kills"):
                 with suite.case(claim):
                     program = make(os.path.join(suite.dir, name))
                     through_kills(cluster, cluster.authority.ca, f"app-{name}", program)

@@ -127,7 +127,11 @@ def definitions(cluster):
     a.must("FT.ALTER", "current", "SCHEMA", "ADD", "$.t", "AS", "t", "TAG")
     equal(b.must("FT.SEARCH", "current", "@t:{x}", "NOCONTENT"), [1, b"doc:3"])
     equal((info(b, "current")["index_name"], info(b, "current")["num_docs"]), (b"first", 20))
-    refused(b.pipeline([("MULTI",), ("FT.SEARCH", "first", "*"), ("EXEC",)])[1], "transaction")
+    query = ("FT.SEARCH", "first", "@t:{x}", "NOCONTENT")
+    equal(b.pipeline([("MULTI",), query, ("FT.INFO", "absent"), query, ("EXEC",)])[-1],
+          [[1, b"doc:3"], "Unknown index name", [1, b"doc:3"]])
+    for other in ("DEL", "doc:3"), ("SELECT", 1):
+        refused(b.pipeline([("MULTI",), query, other, ("EXEC",)])[2], "transaction")
     refused(b.call("EVAL", "return redis.call('FT.SEARCH', 'first', '*')", 0), "not allowed")
     a.must("FT.DROPINDEX", "first")
     refused(b.call("FT.SEARCH", "current", "*"), "no such index")

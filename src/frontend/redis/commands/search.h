@@ -13,6 +13,16 @@ struct slot;
 /* Answers at once or pushes a slot. */
 void redis_search_submit(const struct call *call, const struct entry *header);
 
+struct search_slot { /* the first member of a query's slot state */
+    enum search_command command;
+    size_t words_at; /* the rest of the slot's bytes is the query's */
+};
+
+/* Runs a query on an existing slot, whose `finish` gets the reply. `argv` may lie in the slot's
+ * bytes. False sets the error. */
+bool redis_search_continue(struct slot *s, const str *argv, u32 argc, struct problem *error);
+size_t redis_search_bytes_max(const struct client *c); /* of a reply */
+
 /* ---- Shared with indexes.c ---- */
 
 /* By its name or an alias. NULL sets the error, which is `absent` if only the name is unknown. */

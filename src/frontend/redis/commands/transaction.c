@@ -14,6 +14,7 @@
 #include "replica/part/status.h"
 #include "frontend/redis/commands/connection.h"
 #include "frontend/redis/commands/fence.h"
+#include "frontend/redis/commands/queued_queries.h"
 #include "frontend/redis/commands/thinking.h"
 #include "frontend/redis/commands/topic.h"
 #include "frontend/redis/dispatch.h"
@@ -274,17 +275,22 @@ void redis_transaction_queue(struct call *call)
     struct client *c = call->client;
     struct transaction *t = c->tx;
     const struct redis_command *cmd = call->command;
+    const char *refusal = redis_queries_refusal(t, cmd);
 
-    if (cmd->serve == door_q_topic_add) {
+    if (cmd->serve == door_q_topic_add && !refusal) {
         redis_transaction_queue_record(call);
         return;
     }
     struct resp_writer w = redis_reply_begin(c);
     struct place p = {.verdict = PLACE_HERE};
     struct outcome busy;
-    if (cmd->run && !redis_together_never(c)) p = redis_place(c, cmd, call->argv, call->argc);
+    if (cmd->run && !redis_is_query(cmd) && !redis_together_never(c))
+        p = redis_place(c, cmd, call->argv, call->argc);
     if (p.verdict == PLACE_APART && redis_together_may(c)) p.verdict = PLACE_HERE;
-    if (p.verdict != PLACE_HERE) {
+    if (refusal) {
+        resp_error(&w, refusal);
+        t->dirty = true;
+    } else if (p.verdict != PLACE_HERE) {
         redis_place_refuse(c, &p, &w);
         t->dirty = true;
     } else if (cmd->flags & CMD_DENYOOM && lacks_memory(&p)) {
@@ -298,7 +304,11 @@ void redis_transaction_queue(struct call *call)
         t->dirty = true;
     } else {
         redis_audit_queue(call);
-        if (cmd->run) {
+        if (redis_is_query(cmd)) {
+            entry_encode_command(0, call->argv, call->argc, &t->locals);
+            t->query_count++;
+            add_step(c, cmd, STEP_QUERY);
+        } else if (cmd->run) {
             redis_transaction_add(c, cmd, call->argv, call->argc);
         } else {
             t->publishes |= (cmd->flags & CMD_PUBSUB) != 0;
@@ -458,7 +468,7 @@ static void exec_here(struct call *call, const struct transaction *t)
 {
     struct client *c = call->client;
 
-    if (!t->publishes) {
+    if (!t->publishes && !t->query_count) {
         run_locals(c, t, NULL, &call->w);
         size_t from = call->door->reply.from;
         redis_calls_count_inner(call->door, buf_str(&t->numbers),
@@ -469,6 +479,11 @@ static void exec_here(struct call *call, const struct transaction *t)
     call->later = true;
     struct slot *s = redis_slot_push(c, call->request_bytes);
     buf_append_str(&redis_calls_more(s)->inner, buf_str(&t->numbers));
+    if (t->query_count) {
+        redis_queries_follow(s, t);
+        s->finish(s, &(struct gateway_reply){.bytes = STR("*0\r\n")});
+        return;
+    }
     struct counted *counted = counted_new(s);
     struct buf out = {0};
     struct resp_writer w = {&out, c->settings.proto};
@@ -628,7 +643,7 @@ static void exec_submit(struct call *call, struct transaction *t, str records)
     }
     struct slot *s = redis_slot_push(c, t->commands.len + t->watches.len + records.len);
     buf_append_str(&redis_calls_more(s)->inner, buf_str(&t->numbers));
-    if (!together) redis_calls_entry_tells(s);
+    if (!together && !t->query_count) redis_calls_entry_tells(s);
     /* What it watched was the leader's word, so is this. */
     if (!level_is_linearizable(s->req.level)) s->req.level = (struct level){0};
     if (t->local_count) {
@@ -636,6 +651,7 @@ static void exec_submit(struct call *call, struct transaction *t, str records)
         s->finish = finish_exec;
         redis_slot_decide(s); /* its SELECT and the like: how what follows is understood */
     }
+    if (t->query_count) redis_queries_follow(s, t);
     s->must_end |= t->publishes;
     call->later = true;
     if (together) {

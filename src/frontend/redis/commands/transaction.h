@@ -11,7 +11,7 @@ struct redis_command;
 struct redis_door;
 struct thinker;
 
-enum { STEP_DATA = 'd', STEP_LOCAL = 'l', STEP_RECORD = 'r' /* Q.TOPIC ADD */ };
+enum { STEP_DATA = 'd', STEP_LOCAL = 'l', STEP_QUERY = 'q', STEP_RECORD = 'r' /* Q.TOPIC ADD */ };
 
 struct transaction {
     bool open;  /* between MULTI and EXEC; otherwise only keys are watched */
@@ -24,14 +24,14 @@ struct transaction {
     struct buf admitted_topics; /* likewise: the keyspace of each topic that has a quota, u32 */
     u32 home; /* the connection's keyspace, while it queues commands for another one; 0: it never did */
     struct buf keyspaces; /* then: that of each command for one, u32 */
-    u32 watch_count, command_count, local_count, record_count;
+    u32 watch_count, command_count, local_count, record_count, query_count;
     struct buf watches;  /* watch.c: as in docs/formats/entry.md */
     struct buf commands; /* likewise */
     struct buf steps;    /* per queued command a STEP_ byte */
-    struct buf locals;   /* the door's own among them and the records, in the form of commands */
-    struct buf numbers;  /* per queued command its redis_call_number, u16 */
-    struct buf audited;  /* audit_commands.c: lines for the audit log, written at EXEC */
-    size_t bytes;        /* of those seven; part of the door's room */
+    struct buf locals; /* the door's own among them, queries and records, in the form of commands */
+    struct buf numbers;      /* per queued command its redis_call_number, u16 */
+    struct buf audited;      /* audit_commands.c: lines for the audit log, written at EXEC */
+    size_t bytes;            /* of those seven; part of the door's room */
     struct thinker *thinker; /* owned: thinking.h; NULL: no Q.TXN */
 };
 

@@ -157,6 +157,10 @@ static bool get_scan_options(struct kv_call *c, struct walk *k, i64 *count)
             k->typed = true;
             k->type = type_named(c->argv[i + 1]);
             continue;
+        } else if (i + 1 < c->argc && str_is_word(option, "access") && !c->view->applying &&
+                   !c->by_script) {
+            k->access = AUTH_READ; /* never in an entry, which older programs apply too */
+            if (str_is_word(c->argv[i + 1], "read")) continue;
         }
         kv_reply_syntax_error(c);
         return false;
