@@ -15,11 +15,14 @@ static struct sql_index *decode_info(struct resp_reply r, str table_name)
     struct problem error = {0};
     struct buf definition = {0};
     str name = table_name;
+    bool has_invalid = false;
 
     for (u64 pairs = resp_reply_array(&r) / 2; pairs; pairs--) {
         str member = resp_reply_string(&r);
         if (str_equal(member, STR("index_name"))) {
             name = resp_reply_string(&r);
+        } else if (str_equal(member, STR("hash_indexing_failures"))) {
+            has_invalid = resp_reply_integer(&r) != 0;
         } else if (str_equal(member, STR("definition"))) {
             for (u64 left = resp_reply_array(&r); left; left--)
                 words_encode((str[]){resp_reply_string(&r)}, 1, &definition);
@@ -30,7 +33,10 @@ static struct sql_index *decode_info(struct resp_reply r, str table_name)
     struct search_schema *schema = r.is_bad ? NULL
                                             : search_schema_new(buf_str(&definition), &error);
     buf_done(&definition);
-    return schema ? sql_index_new(table_name, name, schema) : NULL;
+    if (!schema) return NULL;
+    struct sql_index *x = sql_index_new(table_name, name, schema);
+    x->has_invalid = has_invalid;
+    return x;
 }
 
 /* NULL: there is no such index, or the client has an error. */

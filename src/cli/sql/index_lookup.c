@@ -1,10 +1,9 @@
-/* Reads the rows of named keys without the index. FT.SEARCH with INKEYS would visit every document
- * in every partition, for each row of a join. The price is that the client must decide whether a
+/* Reads the rows of named keys without the index. FT.SEARCH with INKEYS would visit
+ * every partition, for each row of a join. The price is that the client must decide whether a
  * key is a document of the index, by the rules of model/search/terms.c. */
 #include "cli/sql/index_table.h"
 
 #include "cli/sql/key_scan.h"
-#include "model/kv/geo.h"
 #include "model/search/terms.h"
 
 /* ---- JSON ---- */
@@ -18,7 +17,7 @@ static bool is_json_member(const struct search_schema *schema, str key, str docu
 
     search_source_open(&source, key,
                        &(struct kv_row){.head = {.type = HEAD_TYPE_JSON}, .value = document});
-    bool is_member = search_extract(schema, &source, &scratch, &terms) == SEARCH_MEMBER;
+    bool is_member = search_extract(schema, &source, &scratch, &terms) != SEARCH_FILTERED;
     search_source_done(&source);
     search_scratch_done(&scratch);
     buf_done(&terms);
@@ -47,15 +46,6 @@ static void decode_json(struct sql_key_read *read, struct resp_reply *r, struct 
 
 /* ---- Hashes ---- */
 
-static bool is_indexable(const struct search_field *f, str text)
-{
-    struct geo_point point;
-    double number;
-
-    if (f->type == FIELD_NUMERIC) return search_parse_number(text, &number);
-    return f->type != FIELD_GEO || search_parse_point(text, &point);
-}
-
 /* A hash that has none of the fields is a document too, and only HLEN shows that it exists. */
 static void request_hash(const struct sql_key_read *read, struct sql_batch *b)
 {
@@ -72,7 +62,6 @@ static void request_hash(const struct sql_key_read *read, struct sql_batch *b)
 static void decode_hash(struct sql_key_read *read, struct resp_reply *r, struct sql_rows *rows)
 {
     const struct search_schema *schema = sql_index_of(read->table)->schema;
-    bool is_member = true;
 
     if (!resp_reply_integer(&r[1]) || !search_has_prefix_of(schema, read->key)) return;
     if (resp_reply_array(r) != schema->field_count) r->is_bad = true;
@@ -80,21 +69,19 @@ static void decode_hash(struct sql_key_read *read, struct resp_reply *r, struct 
     for (u32 i = 0; i < schema->field_count; i++) {
         if (resp_reply_null(r)) continue;
         str text = resp_reply_string(r);
-        is_member = is_member && is_indexable(&schema->fields[i], text);
         row[SQL_FIRST_FIELD_COLUMN + i] = sql_index_hash_value(&schema->fields[i], text);
     }
-    if (!is_member) rows->count--;
 }
 
 struct sql_scan *sql_index_lookup_new(const struct sql_index *x, struct sql_client *client,
                                       const struct sql_filter *filter)
 {
-    static const struct sql_key_reader json = {request_json, decode_json};
-    static const struct sql_key_reader hash = {request_hash, decode_hash};
+    static const struct sql_key_reader json = {request_json, decode_json, false};
+    static const struct sql_key_reader hash = {request_hash, decode_hash, false};
     /* The evaluator of FILTER reads a hash from a replica's store. */
     bool needs_node = sql_index_has_argument(x, filter) ||
                       (x->schema->filter && !x->schema->on_json);
 
-    if (needs_node || !sql_filter_strings(filter, SQL_KEY_COLUMN, UINT32_MAX)) return NULL;
+    if (needs_node) return NULL;
     return sql_key_scan_new(x->schema->on_json ? &json : &hash, STR(""), &x->table, client, filter);
 }

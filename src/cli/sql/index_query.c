@@ -86,3 +86,27 @@ void sql_index_put_query(const struct sql_index *x, const struct sql_filter *fil
     }
     if (out->len == begin) buf_append_u8(out, '*');
 }
+
+void sql_index_begin_request(const struct sql_index *x, const char *command, str query, str cursor,
+                             u32 count, struct sql_batch *b)
+{
+    sql_batch_clear(b);
+    sql_batch_begin(b, command);
+    sql_batch_add(b, x->name);
+    sql_batch_add(b, query);
+    if (cursor.len) {
+        sql_batch_add_text(b, "SCAN");
+        sql_batch_add(b, cursor);
+        sql_batch_add_number(b, count);
+    }
+    sql_batch_add_text(b, "DIALECT");
+    sql_batch_add_number(b, 2);
+}
+
+bool sql_index_take_cursor(struct resp_reply *r, struct buf *cursor)
+{
+    if (resp_reply_array(r) != 2) return false;
+    buf_clear(cursor);
+    buf_append_str(cursor, resp_reply_string(r));
+    return !r->is_bad && cursor->len;
+}

@@ -1,6 +1,7 @@
 /* The columns of a document. A NUMERIC column is always a number that the index has for the
  * document, or NULL. SQL orders text after all numbers, so the text of an array would satisfy
- * `n > 5` although the index does not return its document. */
+ * `n > 5` although the index does not return its document. For the same reason, a TAG column is
+ * NULL for a number or an object. */
 #include "cli/sql/index_table.h"
 
 struct sql_value sql_index_hash_value(const struct search_field *field, str text)
@@ -8,16 +9,17 @@ struct sql_value sql_index_hash_value(const struct search_field *field, str text
     return field->type == FIELD_NUMERIC ? sql_number(text) : sql_string(text);
 }
 
+/* As in the terms of a document, no number counts after a value of the wrong type. */
 static struct sql_value first_number(str document, const struct doc_matches *matches)
 {
     struct doc_item item;
 
     for (u32 i = 0; i < matches->count; i++) {
         str value = doc_match_value(document, &matches->at[i]);
-        if (doc_is_number(value)) return sql_number(value);
-        if (doc_type_of(value) != DOC_ARRAY) continue;
+        if (doc_type_of(value) == DOC_NULL) continue;
+        if (doc_type_of(value) != DOC_ARRAY) return sql_number(value);
         for (struct doc_items items = doc_items_of(value); doc_next_item(&items, &item);)
-            if (doc_is_number(item.value)) return sql_number(item.value);
+            if (doc_type_of(item.value) != DOC_NULL) return sql_number(item.value);
     }
     return (struct sql_value){0};
 }
@@ -42,6 +44,8 @@ static struct sql_value text_of(const struct search_field *f, str document,
         put_array(document, matches, &text);
     else if (doc_type_of(value) == DOC_STRING)
         doc_unescape(doc_inside(value), &text);
+    else if (f->type == FIELD_TAG && (doc_is_number(value) || doc_type_of(value) == DOC_OBJECT))
+        return (struct sql_value){0};
     else
         return doc_type_of(value) == DOC_NULL ? (struct sql_value){0} : sql_string(value);
     value = sql_copy(strings, buf_str(&text));
@@ -76,7 +80,7 @@ bool sql_index_parse_document(str text, struct sql_rows *rows, str *out)
     struct doc_problem problem;
     struct buf canonical = {0};
     u32 depth;
-    bool ok = doc_parse(text, &meter, &canonical, &depth, &problem) == OK;
+    bool ok = doc_parse_exact(text, &meter, &canonical, &depth, &problem) == OK;
 
     if (ok) *out = sql_copy(&rows->strings, buf_str(&canonical));
     buf_done(&canonical);

@@ -5,7 +5,9 @@
 static struct sql_scan *scan_index(const struct sql_table *table, struct sql_client *client,
                                    const struct sql_filter *filter)
 {
-    struct sql_scan *lookup = sql_index_lookup_new(sql_index_of(table), client, filter);
+    struct sql_scan *lookup = sql_filter_strings(filter, SQL_KEY_COLUMN, UINT32_MAX)
+                                  ? sql_index_lookup_new(sql_index_of(table), client, filter)
+                                  : NULL;
 
     return lookup ? lookup : sql_index_scan_new(sql_index_of(table), client, filter);
 }

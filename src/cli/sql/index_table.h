@@ -13,6 +13,7 @@ struct sql_index {
     struct sql_table table;
     str name; /* of the index itself, also if the table has the name of an alias */
     struct search_schema *schema;
+    bool has_invalid;        /* FT.INFO has counted documents with a value of the wrong type */
     struct mem_arena memory; /* of the names and the columns */
 };
 
@@ -40,6 +41,12 @@ void sql_index_free(struct sql_index *x); /* NULL is accepted */
 void sql_index_put_query(const struct sql_index *x, const struct sql_filter *filter,
                          struct buf *out);
 
+/* Clears the batch, and adds a request up to its options. An empty cursor: without SCAN. */
+void sql_index_begin_request(const struct sql_index *x, const char *command, str query, str cursor,
+                             u32 count, struct sql_batch *b);
+/* Leaves *r at the result of a page. False: the reply is no page. */
+bool sql_index_take_cursor(struct resp_reply *r, struct buf *cursor);
+
 /* ---- index_row.c ---- */
 
 /* The value of a field that has this text in a hash. */
@@ -56,6 +63,7 @@ void sql_index_fill_json_row(const struct sql_index *x, const struct sql_filter 
 /* By FT.SEARCH. */
 struct sql_scan *sql_index_scan_new(const struct sql_index *x, struct sql_client *client,
                                     const struct sql_filter *filter);
-/* By reading the keys that the filter names. NULL: the filter or the index does not allow that. */
+/* By reading the keys that the filter names, or else all keys. NULL: only a node can evaluate
+ * the argument or the FILTER of the index. */
 struct sql_scan *sql_index_lookup_new(const struct sql_index *x, struct sql_client *client,
                                       const struct sql_filter *filter);

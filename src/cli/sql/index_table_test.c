@@ -1,6 +1,7 @@
 #include "cli/sql/index_table.h"
 
 #include "base/testing/test.h"
+#include "cli/sql/summary.h"
 
 static struct sql_index *index_of(const char *words)
 {
@@ -78,7 +79,48 @@ TEST(index_table, a_row_has_the_values_of_its_paths)
     sql_index_free(x);
 }
 
+static bool is_summary(const char *definition, const char *statement)
+{
+    struct sql_index *x = index_of(definition);
+    struct sql_summary_plan plan = {0};
+    bool matches = sql_summary_parse(str_of(statement), x, &plan);
+
+    buf_done(&plan.query);
+    sql_index_free(x);
+    return matches;
+}
+
+TEST(index_table, only_plain_aggregates_with_exact_conditions_go_to_the_nodes)
+{
+    const char *hash = "SCHEMA n NUMERIC s TAG null NUMERIC key NUMERIC u NUMERIC NOINDEX";
+    static const char *const others[] = {
+        "SELECT sum(n) + 1 FROM t",
+        "SELECT sum(DISTINCT n) FROM t",
+        "SELECT sum(s) FROM t",
+        "SELECT count(null) FROM t",
+        "SELECT max(key) FROM t",
+        "SELECT max(n, 1) FROM t",
+        "SELECT max(n), s FROM t",
+        "SELECT sum(n) OVER () FROM t",
+        "SELECT sum(n) FROM t, t",
+        "SELECT sum(n) FROM t('a')",
+        "SELECT sum(n) FROM t LIMIT 0",
+        "SELECT sum(n) FROM t GROUP BY s",
+        "SELECT sum(n) FROM t WHERE n > 1.5",
+        "SELECT sum(n) FROM t WHERE n <> 1",
+        "SELECT sum(n) FROM t WHERE n > 1 OR n < 0",
+        "SELECT sum(n) FROM t WHERE u > 1",
+        "SELECT sum(n) FROM t WHERE n = 9007199254740992",
+        "SELECT sum(n) FROM t WHERE n > --1\n2",
+    };
+
+    CHECK(is_summary(hash, "select COUNT(*), avg(N) AS a, min(u) FROM T WHERE n>=-1 AND n < 9;"));
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) CHECK(!is_summary(hash, others[i]));
+    CHECK(!is_summary("ON JSON SCHEMA $.n AS n NUMERIC", "SELECT sum(n) FROM t WHERE n > 1"));
+}
+
 TEST_MAIN(RUN(index_table, a_query_escapes_names_and_tags),
+          RUN(index_table, only_plain_aggregates_with_exact_conditions_go_to_the_nodes),
           RUN(index_table, a_query_names_only_a_tag_that_every_equal_value_has),
           RUN(index_table, columns_have_distinct_names),
           RUN(index_table, a_row_has_the_values_of_its_paths))

@@ -24,6 +24,7 @@ struct key_scan {
     const struct sql_filter *filter;
     struct sql_client *client;
     str type;
+    bool only_lists; /* SCAN alone gives the rows, and applies the key rules */
 
     struct sql_batch listing;       /* the latest SCAN */
     struct sql_key_read listed;     /* the cursor and COUNT of the next SCAN */
@@ -97,6 +98,10 @@ static void request_listing(struct key_scan *s)
         sql_batch_add_text(b, "TYPE");
         sql_batch_add(b, s->type);
     }
+    if (s->only_lists) {
+        sql_batch_add_text(b, "ACCESS");
+        sql_batch_add_text(b, "READ");
+    }
     buf_done(&pattern);
 }
 
@@ -160,6 +165,10 @@ static bool list_keys(struct key_scan *s)
     if (!sql_client_read(s->client, &s->listing)) return false;
     struct resp_reply whole = sql_batch_reply(&s->listing, 0), r = whole;
     if (shrinks_page(&s->listed, r)) return true;
+    if (s->only_lists && resp_reply_is_error(r, "ERR")) { /* an older node lacks ACCESS */
+        s->only_lists = false;
+        return true;
+    }
     if (resp_reply_array(&r) != 2 || !sql_key_set_cursor(&s->listed, resp_reply_string(&r)))
         return sql_client_reject(s->client, whole);
     for (u64 left = resp_reply_array(&r); left; left--) add_key(s, resp_reply_string(&r));
@@ -251,6 +260,10 @@ static bool next_rows(struct sql_scan *base, struct sql_rows *rows)
     struct key_scan *s = CONTAINER_OF(base, struct key_scan, base);
 
     if (s->read.has_more) return read_later_page(s, rows);
+    if (s->only_lists && s->key_at < s->key_count) {
+        sql_rows_add(rows)[SQL_KEY_COLUMN] = sql_string(s->keys[s->key_at++]);
+        return true;
+    }
     if (s->key_at < s->key_count) return read_next_key(s, rows);
     if (s->listed.has_more) return list_keys(s);
     base->is_done = true;
@@ -283,6 +296,7 @@ struct sql_scan *sql_key_scan_new(const struct sql_key_reader *reader, str type,
         .filter = filter,
         .client = client,
         .type = type,
+        .only_lists = !keys && reader->has_one_row && filter->used_columns <= BIT(SQL_KEY_COLUMN),
         .listed = {.has_more = !keys, .cursor = "0", .page_size = SCAN_COUNT_FIRST},
         .pipeline_keys = PIPELINE_KEYS_FIRST};
     if (keys) add_distinct_keys(s, keys);

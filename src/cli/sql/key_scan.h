@@ -28,6 +28,7 @@ struct sql_key_reader {
     void (*request)(const struct sql_key_read *read, struct sql_batch *batch);
     /* Adds the rows of the replies, none of which is an error. */
     void (*decode)(struct sql_key_read *read, struct resp_reply *replies, struct sql_rows *rows);
+    bool has_one_row; /* for each key of the scan's type */
 };
 
 /* `type` is the TYPE option of SCAN, or empty. */

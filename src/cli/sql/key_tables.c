@@ -324,14 +324,14 @@ static struct sql_scan *scan_table(const struct sql_table *base, struct sql_clie
     }
 
 static const struct key_table tables[] = {
-    {TABLE("keys", keys_columns), NULL, {request_key, decode_key}},
-    {TABLE("strings", value_columns), "string", {request_string, decode_value}},
-    {TABLE("hashes", hash_columns), "hash", {request_hash, decode_hash}},
-    {TABLE("lists", list_columns), "list", {request_list, decode_list}},
-    {TABLE("sets", set_columns), "set", {request_set, decode_set}},
-    {TABLE("zsets", zset_columns), "zset", {request_zset, decode_zset}},
-    {TABLE("streams", stream_columns), "stream", {request_stream, decode_stream}},
-    {TABLE("documents", value_columns), "ReJSON-RL", {request_document, decode_value}},
+    {TABLE("keys", keys_columns), NULL, {request_key, decode_key, true}},
+    {TABLE("strings", value_columns), "string", {request_string, decode_value, true}},
+    {TABLE("hashes", hash_columns), "hash", {request_hash, decode_hash, false}},
+    {TABLE("lists", list_columns), "list", {request_list, decode_list, false}},
+    {TABLE("sets", set_columns), "set", {request_set, decode_set, false}},
+    {TABLE("zsets", zset_columns), "zset", {request_zset, decode_zset, false}},
+    {TABLE("streams", stream_columns), "stream", {request_stream, decode_stream, false}},
+    {TABLE("documents", value_columns), "ReJSON-RL", {request_document, decode_value, true}},
 };
 
 const struct sql_table *sql_key_table(u32 index)

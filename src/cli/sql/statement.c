@@ -3,6 +3,7 @@
 #include "cli/sql/catalog.h"
 #include "cli/sql/key_tables.h"
 #include "cli/sql/sandbox.h"
+#include "cli/sql/summary.h"
 #include "cli/sql/virtual_table.h"
 
 #include <sqlite3.h>
@@ -117,6 +118,15 @@ static bool write_rows(struct execution *e)
     return !problem_is_set(e->error);
 }
 
+static bool write_result(struct execution *e)
+{
+    struct sql_value row[SQL_AGGREGATES_MAX];
+
+    if (e->index_count == 1 && sql_summarize(e->request->text, e->indexes[0], &e->client, row))
+        return sql_writer_add_row(&e->writer, row);
+    return !problem_is_set(e->error) && write_rows(e);
+}
+
 static bool confirm_indexes(struct execution *e)
 {
     for (u32 i = 0; i < e->index_count; i++)
@@ -140,7 +150,7 @@ bool sql_run(const struct sql_request *request, struct sql_spool *out, struct pr
         .error = error,
         .context = {.client = &e.client, .has_collate = mentions_collate(request->text)}};
     bool ok = sql_client_open(&e.client, &request->client, error) && open_database(&e) &&
-              prepare(&e) && write_header(&e, out) && write_rows(&e) && confirm_indexes(&e) &&
+              prepare(&e) && write_header(&e, out) && write_result(&e) && confirm_indexes(&e) &&
               sql_writer_end(&e.writer,
                              &(struct sql_summary){e.client.timestamp, e.client.request_count,
                                                    e.context.rows_read});

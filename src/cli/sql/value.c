@@ -19,13 +19,28 @@ struct sql_value sql_string(str bytes)
     return (struct sql_value){.type = sql_is_text(bytes) ? SQL_TEXT : SQL_BLOB, .bytes = bytes};
 }
 
+/* Unlike str_to_i64, SQLite accepts a plus and leading zeros. */
+static bool parse_integer(str text, i64 *out)
+{
+    bool is_negative = str_begins(text, STR("-"));
+    size_t at = is_negative || str_begins(text, STR("+"));
+
+    for (*out = 0; at < text.len; at++) {
+        int digit = text.at[at] - '0';
+        if (digit < 0 || digit > 9 || __builtin_mul_overflow(*out, 10, out) ||
+            __builtin_add_overflow(*out, is_negative ? -digit : digit, out))
+            return false;
+    }
+    return true;
+}
+
 struct sql_value sql_number(str text)
 {
     i64 integer;
     double real;
 
-    if (str_to_i64(text, &integer)) return sql_integer(integer);
     if (!search_parse_number(text, &real)) return (struct sql_value){0};
+    if (parse_integer(text, &integer)) return sql_integer(integer);
     return fabs(real) < 0x1p63 && real == trunc(real) ? sql_integer((i64)real) : sql_real(real);
 }
 

@@ -91,7 +91,8 @@ class Dataset:
         self.add_key("hash", ("HSET", key, *(word for pair in fields.items() for word in pair)))
         for field, value in fields.items():
             self.insert("hashes", key, field, value)
-        if key.startswith(b"order:") and fields.get("n") != "many":
+        if key.startswith(b"order:"):
+            total = None if total == "many" else total
             for table in ["orders", "large_orders"][:1 + (qty > 2)]:
                 self.insert(table, key, fields.get("state"), total if "n" in fields else None,
                             fields.get("note"), fields.get("code"), qty)
@@ -99,7 +100,7 @@ class Dataset:
     def add_document(self, key):
         pick, texts = self.rng.choice, [word.decode() for word in WORDS[:-1]]
         document = self.some({
-            "state": pick([*texts, True, None, ["paid"], ["open", "paid"]]),
+            "state": pick([*texts, True, None, 5, ["paid"], ["open", "paid"]]),
             "n": pick([*NUMBERS, None, [], [100, 1], [None, 2], "5"]),
             "note": pick(texts),
             "codes": self.rng.sample(texts, self.rng.randrange(3)),
@@ -107,8 +108,10 @@ class Dataset:
         self.add_key("ReJSON-RL", ("JSON.SET", key, "$", compact(document)))
         self.insert("documents", key, compact(document))
         state, total, note = (document.get(name) for name in ("state", "n", "note"))
-        if not key.startswith(b"cart:") or isinstance(total, str):
+        if not key.startswith(b"cart:"):
             return
+        total = None if isinstance(total, str) else total
+        state = None if state == 5 else state
         if isinstance(total, list):
             total = next((n for n in total if n is not None), None)
         if state is not None:

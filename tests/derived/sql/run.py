@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import linear
 import model
 from fixture import PASSWORD, Shop, add_user, equal, failure_of, parse
 
@@ -87,8 +88,8 @@ def pushdown(cluster):
                 *(("XADD", "x", f"{ms}-0", "f", "v") for ms in (1, 2, 3))])
     shop.client.must("FT.ALIASADD", "current", "accounts")
     for source, count, rows_read in [
-        ("accounts", ACCOUNTS, ACCOUNTS),
-        ("ACCOUNTS WHERE balance < 100", 1, 1),
+        ("accounts", ACCOUNTS, 0),
+        ("ACCOUNTS WHERE balance < 99.5", 1, 1),
         ("current WHERE branch IN ('b1', 'b2')", 12, 12),
         ("accounts WHERE branch = 'B1'", 0, 6),
         ("accounts WHERE branch = 'b3' AND balance >= 100", 5, 5),
@@ -308,7 +309,7 @@ def formats(cluster):
     statement = "SELECT key, value FROM strings ORDER BY CAST(key AS BLOB)"
     equal(shop.rows(statement), [[model.stored(value)] * 2 for value in values])
 
-    text = shop.output("-", "--csv", stdin=b"-- a comment\n" + statement.encode()).decode()
+    text = shop.output("-", "--exact-csv", stdin=b"-- a comment\n" + statement.encode()).decode()
     header, *rows = csv.reader(io.StringIO(text, newline=""))
     equal(header, ["key", "value"])
     equal([[bytes.fromhex(v[2:]) if v.startswith("\\x") else v.encode() for v in row]
@@ -319,6 +320,9 @@ def formats(cluster):
     equal(len(lines), len(values) + 2, "the number of lines")
     expect(all(line.isprintable() for line in lines), "the table has a control character")
     equal(lines[-2].split(), ["x'fffe'"] * 2)
+
+    numbers = [2**63 - 1, 2**63 - 2, -2**63, 5, 5.0, 0.3, 0.1 + 0.2, 2.0**63]
+    equal(repr(shop.rows("SELECT " + ", ".join(map(repr, numbers)))), repr([numbers]))
 
     with open("/dev/full", "wb") as full:
         process = shop.start(statement, stdout=full)
@@ -436,6 +440,11 @@ CASES = [
     ("random statements equal sqlite3, with and without pushdown, in key ranges",
      lambda cluster: random_statements(cluster, "range", STATEMENTS // 4)),
     ("conditions reach the nodes, which return only their rows", pushdown),
+    ("aggregates at the nodes are exact, and count invalid documents", linear.aggregates),
+    ("a large table is read by cursor, by slots", lambda c: linear.large_table(c, "hash")),
+    ("a large table is read by cursor, by keys", lambda c: linear.large_table(c, "range")),
+    ("a cursor by slots survives a split", lambda c: linear.cursors(c, "hash")),
+    ("a cursor by keys survives a split, and hides keys", lambda c: linear.cursors(c, "range")),
     ("a statement reads the past, and fails without output when the history ends", snapshots),
     ("a keyspace without history needs --no-snapshot", no_snapshot),
     ("a statement fails if its index changes", changed_index),
@@ -450,6 +459,9 @@ CASES = [
 
 
 def body(suite):
+    if suite.wants(claim := "statements work at each step of an upgrade"):
+        with suite.case(claim):
+            linear.during_upgrade(os.path.join(suite.dir, "upgrade"))
     flags = ["--memory", "256MB", "--value-max", "1MB", *LONG_REQUEST_TIMEOUT]
     with Cluster(os.path.join(suite.dir, "cluster"), flags=flags, tls=True) as cluster:
         cluster.start()
