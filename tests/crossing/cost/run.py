@@ -2,10 +2,11 @@
 """A command that is O(1) or O(log n) in Redis takes at most 3 times as many steps at 100,000
 elements as at 1,000, in every configuration. A step is a row that a node's store reads, scans or
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
-three configurations run, and the proxy, the object cache and subjects are left out.
+three configurations run, and the proxy, the object cache, subjects and search are left out.
 
     tests/crossing/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [links]
-                               [services] [object-cache] [proxy] [subjects] [CONFIGURATION...]"""
+                               [services] [object-cache] [proxy] [subjects] [search] [spilled]
+                               [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -20,6 +21,7 @@ import link_api
 import origin_api
 import proxy_api
 import s3_api
+import search_api
 import subject_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
 from known import KNOWN, is_crdt
@@ -35,7 +37,7 @@ from lib.s3 import S3Cluster
 
 IS_LONG = bool(os.environ.get("LONG"))
 SHORT_CONFIGURATIONS = ("history-hash", "eventual", "registers")
-LONG_PROTOCOLS = ("object-cache", "proxy", "subjects")
+LONG_PROTOCOLS = ("object-cache", "proxy", "subjects", "search", "spilled")
 SMALL, LARGE, RATIO = 1000, 100_000 if IS_LONG else 10_000, 3
 REQUEST_STEPS = 2  # for the request and its reply, so that a deeper tree alone does not fail
 FEW_STEPS = 90  # a known case is over only below this: background work may inflate its baseline
@@ -224,6 +226,9 @@ PROTOCOLS = {
                      link_api.BucketLinkCluster, link_api.check_objects),
     "subjects": ("subjects: an export and an erasure are linear, and their pages constant", Cluster,
                  subject_api.check),
+    "search": ("search and SQL: the cost grows no faster than the job", Cluster, search_api.check),
+    "spilled": ("search and SQL on a spilled index: the cost grows no faster than the job",
+                search_api.SmallCluster, search_api.check),
     "services": ("services: a renewal stays constant", Cluster, proxy_api.check_registry),
     "proxy": ("the proxy: a request stays constant beside many services and connections",
               proxy_api.TrustingCluster, proxy_api.check_proxy),
