@@ -2,6 +2,9 @@
 #include "model/search/query.h"
 
 #include "base/glob.h"
+#include "base/search.h"
+
+#include <stdlib.h>
 
 /* `terms` begins after a word that may be the phrase's first. */
 static bool continues_phrase(struct reader words, u8 field, str terms, struct doc_meter *meter)
@@ -64,6 +67,65 @@ static bool condition_holds(const struct search_schema *s, const struct query_no
     return false;
 }
 
+/* ---- Lists of single values: in postfix order `a b OR c OR` ---- */
+
+static u32 offset_in_list(u32 item) { return item ? 2 * item - 1 : 0; }
+
+static bool fits_list(const struct query_node *first, const struct query_node *n)
+{
+    bool is_single = n->kind == QUERY_WORD ? !n->stem.at
+                                           : n->kind == QUERY_RANGE && n->low == n->high;
+
+    return is_single && n->kind == first->kind && n->field == first->field &&
+           n->text_bits == first->text_bits;
+}
+
+static int compare_items(const void *a, const void *b)
+{
+    const struct query_node *x = a, *y = b;
+
+    return x->kind == QUERY_WORD ? str_compare(x->text, y->text)
+                                 : (x->low > y->low) - (x->low < y->low);
+}
+
+void search_query_sort_lists(struct search_query *q)
+{
+    for (u32 at = 0, count; at < q->count; at += 2 * count - 1) {
+        struct query_node *list = &q->nodes[at];
+        count = 1;
+        while (at + 2 * count < q->count && fits_list(list, list) &&
+               fits_list(list, &list[offset_in_list(count)]) &&
+               list[offset_in_list(count) + 1].kind == QUERY_OR)
+            count++;
+        if (count == 1) continue;
+        struct query_node *items = mem_zalloc_array(count, sizeof *items);
+        for (u32 i = 0; i < count; i++) items[i] = list[offset_in_list(i)];
+        qsort(items, count, sizeof *items, compare_items);
+        for (u32 i = 0; i < count; i++) {
+            items[i].begin = at + offset_in_list(i);
+            list[offset_in_list(i)] = items[i];
+        }
+        list->list_count = count;
+        mem_free(items);
+    }
+}
+
+static bool list_holds(const struct search_schema *s, const struct query_node *list, str terms,
+                       struct doc_meter *meter)
+{
+    struct search_term t;
+    u32 at;
+
+    while (search_next_term(&terms, &t) && doc_spend(meter, 32)) {
+        if (t.kind != TERM_VALUE || !query_looks_in(s, list, t.field)) continue;
+        struct query_node value = {.text = t.bytes};
+        if (list->kind == QUERY_RANGE) value.low = get_u64be(t.bytes.at);
+        LOWER_BOUND(at, list->list_count, compare_items(&list[offset_in_list(at)], &value) < 0);
+        if (at < list->list_count && !compare_items(&list[offset_in_list(at)], &value)) return true;
+    }
+    return false;
+}
+
 bool search_query_matches(const struct search_query *q, const struct search_schema *s, str terms,
                           struct doc_meter *meter)
 {
@@ -73,7 +135,8 @@ bool search_query_matches(const struct search_query *q, const struct search_sche
     for (const struct query_node *n = q->nodes; n < q->nodes + q->count; n++) {
         if (n->kind > QUERY_NOT) {
             assert(count < ARRAY_LEN(stack));
-            stack[count++] = condition_holds(s, n, terms, meter);
+            stack[count++] = (n->list_count ? list_holds : condition_holds)(s, n, terms, meter);
+            if (n->list_count) n += offset_in_list(n->list_count) - 1;
             continue;
         }
         assert(count >= (n->kind == QUERY_NOT ? 1 : 2));

@@ -83,7 +83,7 @@ static void visit_condition(struct plan *p, const struct query_node *n)
 
 struct plan_estimate {
     u64 count;
-    bool is_chosen;
+    bool is_negated, is_chosen;
 };
 
 static u32 left_of(const struct search_query *q, u32 at) { return q->nodes[at - 1].begin - 1; }
@@ -94,8 +94,13 @@ u64 plan_estimate(struct plan *p)
 
     if (!p->estimates) p->estimates = mem_zalloc_array(q->count, sizeof *p->estimates);
     struct plan_estimate *e = p->estimates;
+    for (u32 i = q->count, negated_from = q->count; i--;) {
+        e[i].is_negated = i >= negated_from;
+        if (!e[i].is_negated && q->nodes[i].kind == QUERY_NOT) negated_from = q->nodes[i].begin;
+    }
     for (u32 i = 0; i < q->count; i++) {
         enum query_kind kind = q->nodes[i].kind;
+        if (e[i].is_negated) continue;
         p->count = 0;
         if (kind == QUERY_AND)
             p->count = u64_min(e[left_of(q, i)].count, e[i - 1].count);

@@ -323,6 +323,7 @@ bool search_query_parse(struct search_query *q, str text, const struct query_opt
     }
     if (!pop_down_to(&y, 1)) return false;
     if (y.waiting_count) return parser_refuse(&y.p, "expected ')'");
+    search_query_sort_lists(q);
     return q->count || parser_emit(&y.p, (struct query_node){.kind = QUERY_NONE});
 }
 

@@ -27,9 +27,10 @@ enum query_kind {
 
 struct query_node {
     enum query_kind kind;
-    u32 begin;     /* the first node of its subtree */
-    u8 field;      /* unless text_bits is set */
-    u64 text_bits; /* the TEXT fields to look in */
+    u32 begin;      /* the first node of its subtree */
+    u32 list_count; /* of the alternatives that begin here (search_query_sort_lists); or 0 */
+    u8 field;       /* unless text_bits is set */
+    u64 text_bits;  /* the TEXT fields to look in */
     union {
         struct {
             str text, stem; /* stem.at NULL: only the word itself matches */
@@ -93,6 +94,9 @@ static inline bool query_looks_in(const struct search_schema *s, const struct qu
 {
     return n->text_bits ? (s->fields[field].text_bit & n->text_bits) != 0 : field == n->field;
 }
+
+/* Sorts each list such as `@t:{a|b|c}` or `@n==1|@n==2`, so that a match needs a binary search. */
+void search_query_sort_lists(struct search_query *q);
 
 /* False also when the meter stops. */
 bool search_query_matches(const struct search_query *q, const struct search_schema *s, str terms,
