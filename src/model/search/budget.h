@@ -11,4 +11,5 @@ struct search_budget {
     _Atomic u64 building, over_limit; /* indexes of replicas that are in these states */
     _Atomic u64 discarded;            /* times that one went over the limit */
     _Atomic u64 queries, scans, cache_hits;
+    _Atomic u64 work; /* of queries and of following keys, in bytes scanned */
 };

@@ -18,7 +18,7 @@ struct search_document {
 
     /* The rest is immutable, so a query or a worker can hold a document while its key changes. */
     u32 key_len, terms_len, postings;
-    bool is_invalid; /* SEARCH_INVALID: it is only counted */
+    bool is_invalid; /* SEARCH_INVALID: only a request with a cursor finds it */
     bool is_deleted; /* it hides a stored version */
     u64 expire_us;   /* of the key; 0: never */
     /* From this time on the terms may be wrong, and a query reads the key from the store. 0: never. */

@@ -126,36 +126,13 @@ void run_complete_row(void *run)
 
 /* ---- Candidates ---- */
 
-/* Each field is extracted alone, so a value of the wrong type ends only its own field's terms. */
-static void extract_valid_values(struct run *r)
-{
-    const struct search_schema *schema = r->request.schema;
-    struct search_schema single = *schema;
-    struct buf terms = {0};
-    struct search_term t;
-
-    single.filter = NULL;
-    single.field_count = 1;
-    buf_clear(&r->terms);
-    for (u32 i = 0; i < schema->field_count; i++) {
-        single.fields = &schema->fields[i];
-        (void)search_extract(&single, &r->source, &r->scratch, &terms);
-        for (str rest = buf_str(&terms); rest.len; (void)search_next_term(&rest, &t))
-            buf_bytes(&terms)[terms.len - rest.len] = (u8)i;
-        buf_append_str(&r->terms, buf_str(&terms));
-    }
-    buf_done(&terms);
-}
-
 /* False: the request leaves the open document out. */
 static bool extract(struct run *r)
 {
     enum search_membership m = search_extract(r->request.schema, &r->source, &r->scratch,
                                               &r->terms);
 
-    if (m != SEARCH_INVALID || !r->request.cursor.kind) return m == SEARCH_MEMBER;
-    extract_valid_values(r);
-    return true;
+    return m == SEARCH_MEMBER || (m == SEARCH_INVALID && r->request.cursor.kind);
 }
 
 static void evaluate_key(struct run *r, str key)
@@ -185,10 +162,11 @@ static bool may_match(struct run *r, const struct search_document *d)
 {
     const struct search_request *q = &r->request;
     str key = search_document_key(d), terms = search_document_terms(d);
+    bool takes_invalid = q->cursor.kind && !MUTANT(page_omits_invalid_documents);
 
     r->candidates++;
-    if (!is_stale(r, d) &&
-        (d->is_invalid || !search_query_matches(&q->query, q->schema, terms, &r->meter)))
+    if (!is_stale(r, d) && ((d->is_invalid && !takes_invalid) ||
+                            !search_query_matches(&q->query, q->schema, terms, &r->meter)))
         return false;
     return is_wanted(r, key) && !has_changed(r, key);
 }
@@ -196,7 +174,7 @@ static bool may_match(struct run *r, const struct search_document *d)
 static void evaluate_document(struct run *r, const struct search_document *d)
 {
     if (!may_match(r, d)) return;
-    if (is_stale(r, d)) {
+    if (is_stale(r, d) || d->is_invalid) {
         evaluate_key(r, search_document_key(d));
     } else if (is_live(r, d)) {
         if (d->expire_us) r->valid_until_us = u64_min(r->valid_until_us, d->expire_us);
@@ -414,8 +392,8 @@ static bool lists_all(const struct run *r, const struct local_index *l)
 
     return (q->command == FT_SEARCH || q->command == FT_INFO) && q->query.count == 1 &&
            q->query.nodes[0].kind == QUERY_ALL && !q->steps->key_count && !q->after.at &&
-           !q->in_keys && !r->call->rights.len && !r->call->visitor && !l->stored.counts.expiring &&
-           !l->stored.counts.stale && !l->is_trimming && !l->pin;
+           !q->in_keys && !q->cursor.kind && !r->call->rights.len && !r->call->visitor &&
+           !l->stored.counts.expiring && !l->stored.counts.stale && !l->is_trimming && !l->pin;
 }
 
 /* The index may be dropped or replaced whenever the request is suspended. Its tables stay until

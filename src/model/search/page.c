@@ -2,7 +2,6 @@
  * query has few candidates. Otherwise the partition's keys are read in pages. */
 #include "model/search/run.h"
 
-#include "base/mutant.h"
 #include "model/kv/state.h"
 
 /* Writes wait for a page, which therefore needs no list of the keys that changed since its moment. */
@@ -10,17 +9,14 @@
 #define PAGE_WORK  (32 * MIB)
 #define BATCH_ROWS 128
 
-/* An index has no terms of an invalid document. */
 static bool index_may_answer(const struct run *r, const struct local_index *l)
 {
     const struct search_request *q = &r->request;
 
     if (!l) return false;
-    bool has_invalid = l->stored.counts.invalid || (l->pin && l->donor.counts.invalid);
     bool wants_all = q->query.count == 1 && q->query.nodes[0].kind == QUERY_ALL &&
                      !r->call->rights.len;
-    return (!has_invalid || MUTANT(page_omits_invalid_documents)) &&
-           !(wants_all && l->stored.counts.documents > q->cursor.count);
+    return !(wants_all && l->stored.counts.documents > q->cursor.count);
 }
 
 /* False: the results are empty again. */

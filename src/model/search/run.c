@@ -108,6 +108,7 @@ static bool compute(struct search_indexes *x, struct local_index *l, const struc
     if (failure) resp_error(w, failure);
     bool is_good = !failure && (call->visitor || !search_reply_failure(&r.results, w));
     *until_us = r.view->failed || r.view->need_tick || r.view->has_hidden ? 0 : r.valid_until_us;
+    if (x) atomic_fetch_add(&x->budget->work, r.meter.total);
     search_source_done(&r.source);
     search_results_done(&r.results);
     search_request_done(&r.request);

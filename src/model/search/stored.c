@@ -50,6 +50,8 @@ struct writer {
 
 static bool has_times(const struct search_document *d) { return d->expire_us || d->stale_us; }
 
+static bool is_plain(const struct search_document *d) { return !has_times(d) && !d->is_invalid; }
+
 static str posting_key(const struct writer *w, const struct search_term *t)
 {
     struct posting_prefix prefix = posting_prefix_of(w->id, t, true);
@@ -68,7 +70,7 @@ static str stale_key(const struct writer *w, u64 stale_us)
     return posting_key(w, &(struct search_term){FIELD_STALE_AT, TERM_VALUE, {time, sizeof time}});
 }
 
-static void replace_field(const struct writer *w, str old, str new, bool is_timed)
+static void replace_field(const struct writer *w, str old, str new, bool are_plain)
 {
     struct search_term t;
     u32 count = 0;
@@ -78,7 +80,7 @@ static void replace_field(const struct writer *w, str old, str new, bool is_time
     for (str rest = new; count < 2 && search_next_term(&rest, &t);) count += t.kind < TERM_GAP;
     while (search_next_term(&new, &t)) {
         u8 flags = count == 1 ? POSTING_IS_ALONE : 0;
-        if (!is_timed && t.bytes.len < POSTING_TERM_MAX) flags |= POSTING_IS_PLAIN;
+        if (are_plain && t.bytes.len < POSTING_TERM_MAX) flags |= POSTING_IS_PLAIN;
         if (t.kind < TERM_GAP) derived_put(w->batch, posting_key(w, &t), str_from(&flags, 1));
     }
 }
@@ -107,12 +109,12 @@ void stored_write(struct derived_batch *b, u32 id, const struct search_document 
     struct writer w = {b, id, search_document_key(new), scratch};
     struct field_pairs f = {.old_rest = old ? search_document_terms(old) : STR(""),
                             .new_rest = search_document_terms(new)};
-    bool keeps_flags = old && has_times(old) == has_times(new);
+    bool keeps_flags = old && is_plain(old) == is_plain(new);
 
     if (!old && new->is_deleted) return;
     while (search_next_field(&f))
         if (!keeps_flags || !str_equal(f.old, f.new))
-            replace_field(&w, f.old, f.new, has_times(new));
+            replace_field(&w, f.old, f.new, is_plain(new));
     if (old && old->stale_us) derived_delete(b, stale_key(&w, old->stale_us));
     if (new->stale_us) derived_put(b, stale_key(&w, new->stale_us), STR("\0"));
     write_document(&w, new);

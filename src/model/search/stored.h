@@ -52,7 +52,7 @@ MUST_USE err stored_search(const struct stored_search *call);
 /* ---- Between stored.c and stored_search.c ---- */
 
 enum posting_flags {
-    POSTING_IS_PLAIN = BIT(0), /* the term is whole, and nothing of the document expires */
+    POSTING_IS_PLAIN = BIT(0), /* the term is whole, and the document is valid and never expires */
     POSTING_IS_ALONE = BIT(1), /* the document has no other posting in this field */
 };
 

@@ -232,8 +232,7 @@ enum search_membership search_extract_briefly(const struct search_schema *schema
     if (is_partial) *is_partial = false;
     buf_clear(terms);
     if (schema->filter && !passes_filter(schema, source, scratch)) return SEARCH_FILTERED;
-    for (u32 i = 0; i < schema->field_count && is_valid; i++)
-        is_valid = put_field(&x, &schema->fields[i]);
+    for (u32 i = 0; i < schema->field_count; i++) is_valid &= put_field(&x, &schema->fields[i]);
     buf_clear(x.word);
     buf_done(&x.decoded);
     return is_valid ? SEARCH_MEMBER : SEARCH_INVALID;

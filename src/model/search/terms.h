@@ -44,7 +44,7 @@ double search_number_of(u64 order);
 enum search_membership {
     SEARCH_MEMBER,
     SEARCH_FILTERED, /* the index's FILTER rejects it */
-    SEARCH_INVALID,  /* a field has a value that its type cannot index */
+    SEARCH_INVALID,  /* a field has a value that its type cannot index; the terms are of the rest */
 };
 
 /* Replaces *terms. The result means nothing if the source's meter has stopped or its view failed. */

@@ -155,10 +155,10 @@ static struct search_document *extract(struct slice *s, const struct local_index
     search_source_close(&s->source);
     x->scratch.is_full = false;
     s->work += s->meter.total;
-    *is_partial &= !as.is_invalid && !s->meter.is_stopped;
+    *is_partial &= !s->meter.is_stopped;
     if (s->meter.is_stopped) return unindexed(key);
     if (m == SEARCH_FILTERED && !as.stale_us) return search_document_deleted(key);
-    return search_document_new(key, as.is_invalid ? STR("") : buf_str(&x->terms), &as);
+    return search_document_new(key, buf_str(&x->terms), &as);
 }
 
 static void follow_row(struct slice *s, struct local_index *l, str key, const struct kv_row *row)
@@ -219,11 +219,12 @@ static void follow(struct slice *s)
         for (u32 i = 0; x->expanding && i < x->count; i++)
             if (x->at[i]->partial) expand(s, x->at[i]);
         bool is_new = kv_next_change_is_new(x->kv);
-        if (x->expanding || !take_key(x, &key)) return;
+        if (x->expanding || !take_key(x, &key)) break;
         s->is_new_key = is_new;
         follow_key(s, key);
         s->is_new_key = false;
     }
+    atomic_fetch_add(&x->budget->work, s->work);
 }
 
 err search_indexes_follow(struct search_indexes *x, size_t entry_bytes)

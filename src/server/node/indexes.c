@@ -48,6 +48,8 @@ void node_index_metrics(const struct node *n, struct buf *out)
                    b->queries);
     metric_counter(out, "index_scans_total",
                    "Queries that scanned because the index was incomplete or discarded.", b->scans);
+    metric_counter(out, "index_work_total",
+                   "Estimated work of queries and index updates, in bytes scanned.", b->work);
     metric_counter(out, "index_cache_hits_total", "Queries that the query cache answered.",
                    b->cache_hits);
 }
