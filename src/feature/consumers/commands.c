@@ -8,7 +8,6 @@
 #include "feature/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
-#include "model/core/consumer_flows.h"
 #include "model/core/flows.h"
 #include "model/core/hidden.h"
 #include "server/access/tokens.h"
@@ -177,9 +176,6 @@ const char *consumer_conflict(const struct core *map, u32 keyspace, str name,
         return "this keyspace is a view already";
     if (d->type == CONSUMER_VIEW && has_consumers_that_write(map, keyspace))
         return "a view needs a keyspace that no other consumer writes";
-    if ((d->emit_topic.len || d->emit_stream.len) && core_evicts_any_key(map, keyspace))
-        return "emit= needs a keyspace that cannot evict open windows: policy=noeviction, or a "
-               "volatile policy";
     if ((d->publishes_snapshot || d->publishes_tombstones) && !consumer_level_has_fmt_2(map))
         return "snapshot= and tombstones= need format level 4; upgrade all nodes, then run "
                "`quorate version raise`";

@@ -2,8 +2,6 @@
 #include "model/core/consumer_flows.h"
 
 #include "base/options.h"
-#include "model/core/core.h"
-#include "replica/machine/cache.h"
 
 struct consumer_place consumer_place_parse(str value)
 {
@@ -33,7 +31,6 @@ struct consumer_flows consumer_flows_of(str text)
         if (str_is_word(name, "from") && !place.is_topic) flows.source = place.name;
         if (str_is_word(name, "join")) flows.joined = str_cut(&value, '/');
         if (str_is_word(name, "from") && place.is_topic) flows.source_topic = place.name;
-        flows.emits_windows |= str_is_word(name, "emit");
         flows.publishes |= str_is_word(name, "publish");
         if (str_is_word(name, "publish") || (str_is_word(name, "emit") && place.is_topic)) {
             flows.writes_topic = true;
@@ -41,12 +38,4 @@ struct consumer_flows consumer_flows_of(str text)
         }
     }
     return flows;
-}
-
-bool core_evicts_any_key(const struct core *c, u32 keyspace)
-{
-    const struct core_keyspace *k = core_keyspace(c, keyspace);
-
-    return k && k->settings[CORE_MAXMEMORY] && k->settings[CORE_POLICY] != CACHE_NOEVICTION &&
-           !cache_is_volatile((u8)k->settings[CORE_POLICY]);
 }

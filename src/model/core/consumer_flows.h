@@ -17,11 +17,6 @@ struct consumer_flows {
     str source, joined;      /* names of keyspaces; empty: none */
     str source_topic, topic; /* that the consumer reads, and writes */
     bool writes_topic;
-    bool emits_windows;
     bool publishes; /* then the consumer writes no keys but its dead letters */
 };
 struct consumer_flows consumer_flows_of(str text); /* also of a malformed text */
-
-/* Whether the keyspace's settings evict keys without a TTL, such as open windows. */
-struct core;
-bool core_evicts_any_key(const struct core *c, u32 keyspace);

@@ -2,7 +2,6 @@
 #include "model/core/definition_kinds.h"
 
 #include "base/problem.h"
-#include "model/core/consumer_flows.h"
 #include "model/core/definitions.h"
 
 _Static_assert(CORE_DATASET == 11, "the numbers of kinds are stored");
@@ -64,9 +63,6 @@ bool core_may_evict(const struct core *c, u32 keyspace)
         const struct core_kind *kind = &kinds[all[i]->kind];
         if (kind->eviction == KIND_STOPS_EVICTION ||
             (kind->eviction == KIND_EVICTS_IF_ACTIVE && !all[i]->owner.len))
-            return false;
-        if (all[i]->kind == CORE_CONSUMER && core_evicts_any_key(c, keyspace) &&
-            consumer_flows_of(all[i]->text).emits_windows)
             return false;
     }
     return true;

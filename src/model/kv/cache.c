@@ -24,6 +24,7 @@ void kv_cache_free(struct kv *kv)
     if (!kv->cache) return;
     forget_candidates(kv->cache);
     ages_done(&kv->cache->ages);
+    buf_done(&kv->cache->pinned_windows);
     mem_free(kv->cache);
     kv->cache = NULL;
 }

@@ -38,6 +38,7 @@ struct kv_cache {
      * other from being named twice. */
     u8 under_way[UNDER_WAY];
     u32 under_way_count;
+    struct buf pinned_windows; /* the arguments of each kv_pin_windows */
 };
 
 /* From now on; all zero: it is none. */
@@ -58,6 +59,9 @@ bool kv_use_count(struct view *v, u8 db, str key, u8 *out);
 
 /* ---- what goes: victims.c ---- */
 
+/* Never evicts the key `list`, or a hash without a TTL whose key begins with `prefix` and ends with a
+ * colon and a multiple of `hop_ms`. The list may be in another partition, so only the name decides. */
+void kv_pin_windows(struct kv_cache *c, str list, str prefix, u64 hop_ms);
 /* The body of an EVICT entry: keys that free so many bytes, but no more than that count. None: no key
  * may go. `is_first`: no such entry is under way. */
 MUST_USE err kv_find_victims(struct kv *kv, u64 now_us, const struct victims *wanted, bool is_first,

@@ -87,6 +87,36 @@ static bool draw_place(struct kv *kv, bool expiring, struct draw *out)
     return true;
 }
 
+/* ---- open windows ---- */
+
+void kv_pin_windows(struct kv_cache *c, str list, str prefix, u64 hop_ms)
+{
+    buf_append_u32(&c->pinned_windows, (u32)list.len);
+    buf_append_str(&c->pinned_windows, list);
+    buf_append_u32(&c->pinned_windows, (u32)prefix.len);
+    buf_append_str(&c->pinned_windows, prefix);
+    buf_append_u64(&c->pinned_windows, hop_ms);
+}
+
+static bool is_pinned_window(const struct kv_cache *c, u8 db, str key, const struct kv_head *head)
+{
+    i64 start_ms = 0;
+
+    if (LIKELY(!c->pinned_windows.len) || db || head->expire_us || !key.len) return false;
+    const u8 *colon = head->type == HEAD_TYPE_HASH ? memrchr(key.at, ':', key.len) : NULL;
+    bool has_start =
+        colon && str_to_i64(str_from(colon + 1, key.len - (size_t)(colon + 1 - key.at)), &start_ms);
+    for (struct reader r = reader_of(buf_str(&c->pinned_windows)); reader_left(&r);) {
+        str list = reader_str(&r, reader_u32(&r));
+        str prefix = reader_str(&r, reader_u32(&r));
+        i64 hop_ms = (i64)reader_u64(&r);
+        if (str_equal(key, list) ||
+            (has_start && str_begins(key, prefix) && hop_ms && !(start_ms % hop_ms)))
+            return true;
+    }
+    return false;
+}
+
 /* ---- candidates ---- */
 
 struct looking {
@@ -143,6 +173,7 @@ static bool look_at(void *context, str key, str value)
         return false;
     }
     if (cache_is_volatile(c->set.policy) && !row.head.expire_us) return ++l->seen < ROWS_MAX;
+    if (is_pinned_window(c, l->db, key, &row.head)) return ++l->seen < ROWS_MAX;
     u64 hash = kv_use_hash(l->db, key);
     if (!c->under_way[hash % UNDER_WAY]) {
         struct candidate new = {.hash = hash, .mod_ver = row.head.mod_ver, .db = l->db};

@@ -15,6 +15,7 @@
 #include "model/topic/participant.h"
 #include "server/node/indexes.h"
 #include "server/node/node_state.h"
+#include "server/node/open_windows.h"
 #include "server/node/topic_settings.h"
 
 #define WALK_ROWS_PER_TURN 10000 /* about 2 ms */
@@ -35,6 +36,13 @@ static struct machine *redis_machine(void *context, struct store *store,
     scripts_share(&n->scripts, m, 0);
     if (!n->host.is_offline) node_share_index_budget(n, m);
     return m;
+}
+
+static void configure_redis(struct machine *m, const struct core *map,
+                            const struct core_keyspace *k)
+{
+    node_configure_indexes(m, map, k);
+    node_pin_open_windows(m, map, k);
 }
 
 static struct machine *mvcc_machine(void *context, struct store *store,
@@ -71,7 +79,7 @@ static struct machine *bucket_machine(void *context, struct store *store,
 
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, .backup = &kv_backup_format,
-                       .configure = node_configure_indexes},
+                       .configure = configure_redis},
     [REPLICA_MVCC] = {mvcc_machine, .backup = &mvcc_backup_format},
     [REPLICA_TOPIC] = {topic_machine, &topic_txn_model, &topic_backup_format,
                        .configure = node_configure_topic},

@@ -105,17 +105,17 @@ def copies_of_large_values(cluster):
 
 def windows(cluster):
     cluster.create_topic("small", configs={"max.message.bytes": "2000"})
-    source, target, other = (connect(keyspace(cluster, f"open-{n}", "single")) for n in range(3))
+    source, target = (connect(keyspace(cluster, f"open-{n}", "single")) for n in range(2))
+    administer(cluster, "ks", "set", "open-1", "maxmemory=64kb", "policy=allkeys-random")
     create(target, "p", "PROCESSOR", "from=open-0", "keys=$group", "count=yes", "window=1m",
            "time=at", "emit=topic:small")
     source.pipeline([("HSET", n, "group", group, "at", 1)
                      for n, group in enumerate(["a", "a", "m" * 3000, "z"])])
     await_state(target, "p", "running", processed=4)
-    for client, name in ((target, "open-1"), (other, "open-2")):
-        client.pipeline([("SET", n, "x" * 5000) for n in range(40)])
-        administer(cluster, "ks", "set", name, "maxmemory=64kb", "policy=allkeys-lru")
-    wait_until(lambda: other.must("DBSIZE") < 40, "an ordinary keyspace evicts")
-    equal(target.must("DEL", *range(40)), 40, "the number of keys beside the windows")
+    for n in range(1, 200):
+        target.must("HSET", f"user:{n}", "text", "x" * 5000)
+    wait_until(lambda: target.must("DBSIZE") < 40, "the other keys are evicted")
+    administer(cluster, "ks", "set", "open-1", "maxmemory=0")
     source.must("HSET", "next", "group", "a", "at", 60000)
     wait_until(lambda: len(read_topic(source, "small")) == 2, "the results")
     equal([(key, json.loads(value)["count"]) for key, value in read_topic(source, "small")],
