@@ -32,20 +32,28 @@ static bool error_is_of_record(const struct job *job)
 
 /* ---- Skipping ---- */
 
-/* If the transaction is too large, the dead letter has only the sizes of the values. */
+/* If the transaction is too large, the dead letter has only the sizes of the values. A record can
+ * name any key, so an earlier result may occupy the key of the dead letters. */
 static bool commit_dead_letter(struct runner *r, const char *reason,
                                bool (*add)(struct batch *b, const struct record *r,
                                            const char *reason))
 {
-    for (bool is_brief = false;; is_brief = true) {
+    for (bool is_brief = false, is_diverted = false;;) {
         struct batch b;
         bool ok = runner_begin_batch(r, &b);
         if (is_brief) b.stored_bytes_max = 0;
+        b.diverts_letters = is_diverted;
         ok = ok && (add(&b, &r->records.at[0], reason) || job_fail(&r->job, "%s", b.error)) &&
              runner_commit_batch(r, &b);
         batch_done(&b);
         if (ok && !r->consumer.cursor.next_part) r->skip_at[0] = 0;
-        if (ok || is_brief || !job_error_is(&r->job, "TOOBIG")) return ok;
+        if (ok) return true;
+        if (!is_brief && job_error_is(&r->job, "TOOBIG"))
+            is_brief = true;
+        else if (!is_diverted && job_error_is(&r->job, "WRONGTYPE"))
+            is_diverted = true;
+        else
+            return false;
     }
 }
 

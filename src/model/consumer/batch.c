@@ -439,7 +439,7 @@ void batch_finish(struct batch *b, struct commands *out)
 {
     const struct consumer_definition *d = b->definition;
     /* A published keyspace would publish its own dead letters. */
-    bool is_aside = d->type == CONSUMER_VIEW || d->action == ACTION_PUBLISH;
+    bool is_aside = d->type == CONSUMER_VIEW || d->action == ACTION_PUBLISH || b->diverts_letters;
 
     put_effects(b, 0, &b->live, out);
     put_effects(b, VIEW_SPARE_DATABASE, &b->spare, out);

@@ -41,6 +41,7 @@ struct batch {
     size_t stored_bytes_max; /* of a record as JSON */
     bool remembers_skips;    /* the format level allows cursor.skipped */
     bool hides_removals;     /* the source derives from subjects, so a removal may be an erasure */
+    bool diverts_letters;    /* to database 2, because NAME:dead has another type */
     str joined;              /* the replies to the lookups of batch_put_joins */
 
     struct cursor cursor;

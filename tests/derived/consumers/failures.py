@@ -47,6 +47,15 @@ def large_records(cluster):
     equal((first["after"]["bytes"], second["key-bytes"]), (3_000_000, 3_000_000))
 
 
+def occupied_dead_letters(cluster):
+    source, target = (connect(keyspace(cluster, f"occupied-{n}", "single")) for n in range(2))
+    create(target, "p", "PROCESSOR", "from=occupied-0", "keys=$group", "sum=n", "on-error=skip")
+    source.pipeline([("HSET", key, "group", group, "n", n)
+                     for key, (group, n) in enumerate([("p:dead", 1), ("a", "x"), ("a", 5)])])
+    await_state(target, "p", "running", processed=3, dead_letters=1)
+    equal(target.pipeline([("HGET", "a", "n"), ("SELECT", 2), ("XLEN", "p:dead")]), [b"5", "OK", 1])
+
+
 def skipped_rows(cluster):
     source, view = view_of(cluster, "rows", "keys=n", "function=count")
     source.pipeline([("SET", "k", "good"), ("SET", "k", "bad"), ("SET", "other", "good"),
@@ -127,6 +136,7 @@ def windows(cluster):
 
 CASES = [
     ("failures: SKIP passes a value or a key whose JSON is too large to store", large_records),
+    ("failures: a result at the key of the dead letters blocks no skip", occupied_dead_letters),
     ("failures: no skipped row is retracted, through kills and builds", skipped_rows),
     ("failures: a total out of range leaves no trace in a view", total_out_of_range),
     ("failures: a view has all members of a large set, or none", large_sets),
