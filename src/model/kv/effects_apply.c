@@ -34,7 +34,8 @@ static bool read_head(struct reader *r, u8 db, struct kv_head *out)
 
 static err put_flat(const struct target *t, const struct kv_head *head, str bytes)
 {
-    if (head->flags & HEAD_PAGES || !effect_flat_is_valid(head, bytes)) return ERR_MALFORMED;
+    if (head->flags & HEAD_PAGES || !effect_flat_is_valid(head, bytes, t->view->has_rules_3))
+        return ERR_MALFORMED;
     view_put_value(t->view, t->db, t->key, t->old, head, bytes, (str){0});
     return t->view->failed;
 }

@@ -9,13 +9,14 @@
 
 /* ---- Values without trees ---- */
 
-static bool is_canonical_json(str text)
+static bool is_canonical_json(str text, bool keeps_digits)
 {
     struct doc_meter meter = {.limit = UINT64_MAX};
     struct doc_problem problem;
     struct buf canonical = {0};
     u32 depth;
-    bool is_equal = !doc_parse_exact(text, &meter, &canonical, &depth, &problem) &&
+    bool is_equal = !(keeps_digits ? doc_parse_exact : doc_parse)(text, &meter, &canonical, &depth,
+                                                                  &problem) &&
                     str_equal(buf_str(&canonical), text);
 
     buf_done(&canonical);
@@ -83,14 +84,14 @@ static bool is_flat_zset(struct reader *r, u32 count, str *names)
 }
 
 /* Walks keep the offsets of flat texts in 16 bits. */
-bool effect_flat_is_valid(const struct kv_head *head, str bytes)
+bool effect_flat_is_valid(const struct kv_head *head, str bytes, bool keeps_digits)
 {
     struct reader r = reader_of(bytes);
     str names[VALUE_FLAT_LEN];
 
     if (head->type == HEAD_TYPE_STRING)
         return !(head->flags & HEAD_INTEGER) || head_flags_of(bytes) & HEAD_INTEGER;
-    if (head->type == HEAD_TYPE_JSON) return is_canonical_json(bytes);
+    if (head->type == HEAD_TYPE_JSON) return is_canonical_json(bytes, keeps_digits);
     if (head->count > VALUE_FLAT_LEN || bytes.len > UINT16_MAX) return false;
     if (head->type == HEAD_TYPE_STREAM) return effect_flat_stream_is_valid(head->count, bytes);
     bool has_all = head->type == HEAD_TYPE_LIST   ? is_flat_list(&r, head->count)

@@ -15,7 +15,7 @@ struct effect_element {
 };
 
 /* A string, a JSON document, or a collection without trees. */
-bool effect_flat_is_valid(const struct kv_head *head, str bytes);
+bool effect_flat_is_valid(const struct kv_head *head, str bytes, bool keeps_digits);
 
 /* Whether the elements of this tree have weights, or are named by other elements. */
 bool effect_tree_has_relations(u8 type, u8 tree);

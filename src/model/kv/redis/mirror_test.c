@@ -176,6 +176,32 @@ TEST(mirror, damaged_effects_corrupt_no_string_or_document)
                      "JSON.DEL copy $.b.c", "JSON.GET copy INDENT 1"));
 }
 
+static void try_longer_number(str effect)
+{
+    struct buf longer = {0};
+
+    buf_append_str(&longer, effect);
+    buf_append_text(&longer, "00000000000000000000001");
+    mirror.apply_ver = ENTRY_APPLY_VER_2;
+    CHECK(!applies("long", buf_str(&longer)));
+    mirror.apply_ver = ENTRY_APPLY_VER_3;
+    CHECK(applies("long", buf_str(&longer)));
+    buf_done(&longer);
+}
+
+TEST(mirror, accepts_a_long_number_from_rules_3_on)
+{
+    fixture_init(&source);
+    fixture_init(&mirror);
+    (void)snprintf(place, sizeof place, "0");
+    apply(&source, "Q.FEED SUBSCRIBE s \"\" RECORD EFFECTS");
+    apply(&source, "JSON.SET k $ 0.5");
+    follow_source(try_longer_number);
+    CHECK_STR(apply(&mirror, "JSON.GET long"), "$26\r\n0.500000000000000000000001\r\n");
+    fixture_done(&source);
+    fixture_done(&mirror);
+}
+
 TEST(mirror, damaged_effects_corrupt_no_list)
 {
     check_type(LINES("RPUSH k a b c", GROW("'RPUSH', 'k', e"), "LSET k 1 d", "LTRIM k 1 -2"),
@@ -274,6 +300,7 @@ TEST(mirror, gets_the_change_of_a_value_that_a_scan_has_copied_in_part)
 }
 
 TEST_MAIN(RUN(mirror, damaged_effects_corrupt_no_string_or_document),
+          RUN(mirror, accepts_a_long_number_from_rules_3_on),
           RUN(mirror, damaged_effects_corrupt_no_list), RUN(mirror, damaged_effects_corrupt_no_set),
           RUN(mirror, damaged_effects_corrupt_no_sorted_set),
           RUN(mirror, damaged_effects_corrupt_no_hash),
