@@ -60,16 +60,24 @@ static bool tell_hub(struct job *job, const struct link *l, struct link_connecti
     return link_send(hub, &list, l->definition.timeout, reply);
 }
 
-/* While they had no link, both sides may have dropped what a merge of their common changes needs. */
-static bool check_history(struct job *job, const struct link *l, struct link_connection *hub)
+/* The changes that any replica of the hub has. */
+static bool read_hub_dots(struct job *job, const struct link *l, struct link_connection *hub,
+                          struct dots *out)
 {
-    struct dots theirs = {0};
     str reply, whole, bytes;
 
     if (!tell_hub(job, l, hub, "CHECK", &reply)) return false;
     if (!resp_take_bulk(&reply, &whole, &bytes)) return job_reply_is_malformed(job);
     struct reader r = reader_of(bytes);
-    bool ok = !dots_decode(&r, &theirs) || job_reply_is_malformed(job);
+    return !dots_decode(&r, out) || job_reply_is_malformed(job);
+}
+
+/* While they had no link, both sides may have dropped what a merge of their common changes needs. */
+static bool check_history(struct job *job, const struct link *l, struct link_connection *hub)
+{
+    struct dots theirs = {0};
+    bool ok = read_hub_dots(job, l, hub, &theirs);
+
     for (u32 i = 0; ok && i < merge_partition_count(job, l->keyspace); i++) {
         struct ring_survey own;
         ok = merge_survey(job, l->keyspace, 0, i, &own) ||
@@ -116,6 +124,30 @@ static bool attend(struct link_runner *r)
            tell_hub(job, &r->link, r->remote, "JOIN", &reply);
 }
 
+/* A change counts as unsent until all replicas and all other edges of the hub have reported the change.
+ * Some of those may be offline, so the hub is asked about such changes. */
+static bool hub_has_all_changes(struct job *job, const struct link *l)
+{
+    struct dots unconfirmed = {0}, theirs = {0};
+    bool ok = true;
+
+    for (u32 i = 0; ok && i < merge_partition_count(job, l->keyspace); i++) {
+        struct ring_survey own;
+        ok = merge_survey(job, l->keyspace, l->made, i, &own);
+        if (own.unsent || !dots_covers(&own.clock, &own.report.any))
+            dots_join(&unconfirmed, &own.report.any);
+        ring_survey_done(&own);
+    }
+    if (ok && unconfirmed.count) {
+        struct link_connection *hub = link_connect(job, l, LINK_FOR_UPKEEP);
+        ok = hub && read_hub_dots(job, l, hub, &theirs) && dots_covers(&theirs, &unconfirmed);
+        link_release(hub);
+    }
+    dots_done(&unconfirmed);
+    dots_done(&theirs);
+    return ok;
+}
+
 /* A keyspace cannot be linked to its hub again, so unsent changes would never get there. If the hub has
  * forgotten the edge, a drop loses nothing more. */
 static bool check_drop(struct job *job, struct link *l)
@@ -125,12 +157,8 @@ static bool check_drop(struct job *job, struct link *l)
     if (l->definition.phase != LINK_ACTIVE) return true;
     if (link_read_cursor(job, l) && str_begins(str_of(l->cursor.error), STR(FORGOTTEN)))
         return true;
-    for (u32 i = 0; i < merge_partition_count(job, l->keyspace);) {
-        struct ring_survey survey;
-        bool is_sent = merge_survey(job, l->keyspace, l->made, i, &survey) && !survey.unsent;
-        ring_survey_done(&survey);
-        i += is_sent;
-        if (!is_sent && (job_now(job) >= deadline || !job_sleep(job, ROUND_PAUSE)))
+    while (!hub_has_all_changes(job, l)) {
+        if (job_now(job) >= deadline || !job_sleep(job, ROUND_PAUSE))
             return job_fail(job, "ERR the hub may lack writes of this edge, and would never get "
                                  "them after a drop; stop the writers and wait, or use FORCE");
     }

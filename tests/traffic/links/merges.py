@@ -150,6 +150,17 @@ def forgotten_edge(hub, edge):
         equal((far.must("GET", "n"), near.must("GET", "n")), (None, b"101"), "the counters")
 
 
+def drop_beside_offline_replica(hub, edge):
+    for side in (hub, edge):
+        side.make_keyspace("sent", *EVENTUAL)
+    with relays(hub), hub.connect("sent") as far, edge.connect("sent") as near:
+        make_link(hub, edge, "sent")
+        hub.nodes[2].kill9()
+        near.must("SET", "k", "v")
+        eventually(far, b"v", "GET", "k")
+        edge.quorate("link", "drop", "sent")
+
+
 def disk_quota(hub, edge):
     for side in (hub, edge):
         side.make_keyspace("capped", "consistency=eventual", "partitions=hash:1")
@@ -194,6 +205,7 @@ CASES = [
     ("merge: an edge that was cut off converges to exact sums, through kills", exact_sums),
     ("merge: both sides' keys arrive, also large ones, and expired keys are swept", existing_data),
     ("merge: an edge that the hub has forgotten is refused, and keeps its data", forgotten_edge),
+    ("merge: a drop needs no force while a node of the hub is down", drop_beside_offline_replica),
     ("merge: changes wait while the receiver is above its disk quota", disk_quota),
     ("merge: other layouts, causal keyspaces and narrow users are refused", refusals),
 ]
