@@ -164,14 +164,15 @@ static void tell_skipped_commands(struct losses *l, const struct planned_part *p
         const struct reported_replica *r = l->plan->replicas[i];
         if (r->part != p->row.id || r->machine != REPLICA_RING || !r->is_damaged) continue;
         name_part(l, &p->row);
-        TELL(
-            l, "damaged",
-            ": of the writes that node %u took after its last checkpoint, those to unreadable keys "
-            "(at least %" PRIu64 ") are lost, and so are all writes after the first of those%s",
-            r->report->node, r->skipped_entries,
-            p->row.member_count > 1
-                ? ", unless another survivor has them"
-                : " only if the node has started since the damage, or the keyspace has had a link");
+        TELL(l, "damaged",
+             ": of the writes that node %u took after its last checkpoint, those to the damaged "
+             "range "
+             "(at least %" PRIu64 ") are lost, so a readable key in that range may have an older "
+             "value; all writes after the first such write are lost too%s",
+             r->report->node, r->skipped_entries,
+             p->row.member_count > 1
+                 ? ", unless another survivor has them"
+                 : " if the node has started since the damage, or the keyspace has had a link");
     }
 }
 
