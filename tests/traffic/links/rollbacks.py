@@ -80,6 +80,15 @@ def wrong_value(shared, _):
         equal(mirror.must("GET", "{k}:one"), b"again", "the value")
 
 
+def cancel_at_wrong_value(shared, _):
+    with altered_mirror(shared, b"right", b"wrong") as (source, mirror):
+        wait_until(lambda: "differs" in str(mirror.must("Q.LINK", "STATUS")), "the link's error")
+        mirror.must("Q.LINK", "SWITCH", "default", "cancel=yes")
+        source.must("SET", "later", 1)
+        eventually(mirror, b"1", "GET", "later")
+        mirror.must("Q.LINK", "DROP", "default")
+
+
 def missing_key(shared, _):
     with altered_mirror(shared, b"{k}:one", b"{k}:two") as (_, mirror):
         eventually(mirror, "OK", "SET", "first", 1)
@@ -111,6 +120,7 @@ CASES = [
     ("a cache empties itself when its source returns to a cold copy",
      lambda a, _: rolled_back_source(a, "cache")),
     ("a switch waits while a value of the mirror differs", wrong_value),
+    ("a switch that has found a difference can be cancelled", cancel_at_wrong_value),
     ("a switch copies a key that the mirror lacks", missing_key),
     ("a switch names the missing functions, indexes and users", missing_names),
 ]
