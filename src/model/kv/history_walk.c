@@ -172,7 +172,7 @@ static void each_changed_in(struct view *v, const struct kv_place *p, machine_ke
         w.looks = LOOKS_MIN;
         look(&w);
         if (w.found == PAST_ROW) fn(context, store_spot_of_head(w.old.name).key);
-        v->steps += LOOKS_MIN - w.looks;
+        v->steps += 8 * (u64)(LOOKS_MIN - w.looks); /* a seek takes as long as eight rows */
         view_rest(v);
     } while (w.found != PAST_END && !v->failed);
     done(&w);

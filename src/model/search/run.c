@@ -5,8 +5,9 @@
 #include "model/kv/changed.h"
 #include "model/kv/state.h"
 
-#define BYTES_PER_STEP   64
-#define COUNTED_KEYS_MAX 1000000 /* FT.INFO reads no more keys or stored documents */
+#define BYTES_PER_STEP    64
+#define SHORT_QUERY_STEPS 1024
+#define COUNTED_KEYS_MAX  1000000 /* FT.INFO reads no more keys or stored documents */
 
 static bool charge(struct doc_meter *m, u64 bytes)
 {
@@ -170,6 +171,10 @@ bool search_run(struct search_indexes *x, const struct search_call *call, struct
     struct search_stats stats = stats_of(l, call);
     struct buf share = {0};
 
+    if (x) x->owner.has_query = true;
+    /* A query that joins the queue loses its work so far, and writes have waited for that work. */
+    if (x && x->owner.has_waiting_queries)
+        call->view->rest_at = u64_min(call->view->rest_at, SHORT_QUERY_STEPS);
     if (l) l->refs++;
     bool is_good = l ? run_with_index(x, l, call, &share, w) : run_without_index(call, &share, w);
     if (is_good && !call->visitor) {

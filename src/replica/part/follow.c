@@ -374,7 +374,9 @@ err follow_turn(struct part *p)
     bool leads = leads_now(p);
     learn_commit(p);
     note_applied(p);
-    for (size_t n = p->follow.reads.count; n > 0 && !goes_on; n--) {
+    /* Entries are applied between two long reads. */
+    size_t most = follow_holds_apply(p) ? 1 : SIZE_MAX;
+    for (size_t n = size_min(p->follow.reads.count, most); n > 0 && !goes_on; n--) {
         struct queued q = *(struct queued *)fifo_first(&p->follow.reads);
         fifo_pop(&p->follow.reads);
         waits_for_rows |= fetch_holds_read(p, &q); /* those behind it keep their order */

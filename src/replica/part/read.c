@@ -4,7 +4,7 @@
  * received; without a lease the leader confirms itself by a ReadIndex round (Ongaro 2014 §6.4).
  * WAIT's waiters live here too. */
 #include "replica/part/part_internal.h"
-#include "replica/machine/long_reads.h"
+#include "replica/part/queries.h"
 
 #define BYTES_PER_TURN (4 * MIB) /* of answers, and what the last one has beyond */
 #define LONG_BYTES     (64 * KIB)
@@ -193,15 +193,13 @@ static void set_aside(struct part *p, struct queued *q)
     const struct machine_ops *ops = p->machine->ops;
 
     if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
-    q->aside = ops->long_reads->set_aside(p->machine);
+    if (queries_defer(p, q)) return;
+    u64 number = ops->long_reads->set_aside(p->machine);
+    if (number) q->aside = number;
     q->now_us = p->read.walk_us;
-    p->read.walking = !q->aside;
+    p->read.walking = !number;
     p->read.walk_follows = false;
-    if (q->aside == MACHINE_READ_LATER) {
-        finish(p, q, PART_OVERLOADED, str_from("", 0));
-        return;
-    }
-    struct queued *place = q->aside ? fifo_push(&p->read.aside) : fifo_push_front(&p->read.ready);
+    struct queued *place = number ? fifo_push(&p->read.aside) : fifo_push_front(&p->read.ready);
     *place = *q;
 }
 
@@ -248,7 +246,7 @@ static err run_aside(struct part *p)
 {
     const struct machine_ops *ops = p->machine->ops;
     struct buf *reply = &p->read.reply;
-    bool need_tick, ended;
+    bool need_tick, ended, admits = queries_may_admit(p);
 
     for (size_t n = p->read.aside.count; n; n--) {
         struct queued q = *(struct queued *)fifo_first(&p->read.aside);
@@ -256,6 +254,15 @@ static err run_aside(struct part *p)
         if (p->now >= q.req.deadline) {
             ops->long_reads->drop(p->machine, q.aside);
             finish(p, &q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
+            continue;
+        }
+        if (q.aside == QUERY_WAITS && admits) {
+            queries_admit(p, &q);
+            admits = false;
+            continue;
+        }
+        if (q.aside == QUERY_WAITS || queries_hold_apply(p)) {
+            *(struct queued *)fifo_push(&p->read.aside) = q;
             continue;
         }
         buf_clear(reply);

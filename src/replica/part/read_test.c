@@ -2,12 +2,16 @@
  * leader; the machine answers as long as the test says. */
 #include "replica/part/part_internal.h"
 #include "algorithms/raft/testing/raft_fixture.h"
+#include "storage/store/derived.h"
 
 static struct world {
     struct fixture f;
     struct part p;
     struct env env;
+    struct kvs_image *image;
+    struct kvs *kvs;
     u32 answers, runs;
+    bool is_long; /* each read rests once */
     size_t answer_bytes;
     bool rests; /* the read has not come to its end */
     struct buf frame; /* the latest one sent to a peer */
@@ -24,6 +28,7 @@ static err read_ok(struct machine *m, const struct entry *e, u64 now_us, u64 see
     (void)m, (void)e, (void)now_us, (void)seed;
     *need_tick = false;
     w.runs++;
+    if (w.is_long) w.rests = !w.rests;
     memset(buf_reserve(out, w.answer_bytes), 'x', w.answer_bytes);
     buf_extend(out, w.answer_bytes);
     return OK;
@@ -69,6 +74,9 @@ static void world_open(void)
     become_settled_leader(&w.f);
     w.env.ops = &env_ops;
     p->env = &w.env;
+    w.image = kvs_image_new();
+    w.kvs = kvs_memory_open(w.image);
+    p->store = store_new(w.kvs, &(struct store_options){.part = 7, .memory_bytes_max = MIB});
     p->machine = &machine;
     p->raft = w.f.r;
     p->options = (struct part_options){.id = 7, .self = 1, .boot = 1, .replica = 1, .queue_bytes_max = MIB};
@@ -88,6 +96,9 @@ static void world_close(void)
     fifo_done(&p->read.waits);
     buf_done(&p->read.reply);
     buf_done(&w.frame);
+    store_free(p->store);
+    w.kvs->ops->close(w.kvs);
+    kvs_image_free(w.image);
     fixture_done(&w.f);
 }
 
@@ -129,6 +140,26 @@ TEST(read, a_leader_read_does_not_restart_the_walk_of_a_local_read)
     CHECK_OK(read_turn(&w.p));
     CHECK_EQ(w.answers, 1);
     fifo_done(&w.p.follow.reads);
+    world_close();
+}
+
+TEST(read, entries_are_applied_between_two_long_queries)
+{
+    struct derived_owner indexes = {.has_query = true};
+
+    world_open();
+    store_set_derived(w.p.store, &indexes);
+    fifo_init(&w.p.read.aside, sizeof(struct queued));
+    w.is_long = true;
+    for (u32 i = 0; i < 30; i++) ask("lease");
+    w.p.apply.target++;
+    for (u32 i = 0; i <= 30; i++) {
+        do CHECK_OK(read_turn(&w.p));
+        while (read_holds_apply(&w.p));
+        CHECK_EQ(w.answers, i);
+    }
+    CHECK_EQ(w.runs, 3 * 30); /* each query began only twice */
+    fifo_done(&w.p.read.aside);
     world_close();
 }
 
@@ -256,7 +287,8 @@ TEST(read, a_follower_refuses_to_give_a_read_index)
     world_close();
 }
 
-TEST_MAIN(RUN(read, a_lease_read_asks_nobody),
+TEST_MAIN(RUN(read, entries_are_applied_between_two_long_queries),
+          RUN(read, a_lease_read_asks_nobody),
           RUN(read, a_leader_read_does_not_restart_the_walk_of_a_local_read), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),
           RUN(read, long_answers_are_made_in_several_turns), RUN(read, behind_a_long_answer_what_nobody_waits_for_does_not_run),
           RUN(read, one_that_takes_too_long_is_forgotten),

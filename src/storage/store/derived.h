@@ -22,8 +22,13 @@ struct derived_owner {
     bool wants_checkpoint; /* also if no entry was applied since the last checkpoint */
     bool is_full;          /* entries must wait for a checkpoint */
     bool is_behind;        /* the stored rows may show data that the last checkpoint lacks */
-    /* The replica sets this. */
+    bool has_query;        /* the machine's latest long read is a query, which may begin again */
+    bool awaits_space;     /* it has deleted its rows on a full disk */
+    /* The replica sets these. */
+    bool has_waiting_queries;
     bool lacks_space;
+    u64 free_bytes; /* of the disk, while the owner awaits space; 0: unknown */
+    nanos measure_at;
 };
 
 void store_set_derived(struct store *s, struct derived_owner *o); /* NULL: none */
@@ -59,6 +64,8 @@ MUST_USE err derived_get(const struct derived_source *source, str key, struct bu
  * becomes the key at which to continue, or empty at the end. */
 MUST_USE err derived_scan(const struct derived_source *source, struct buf *from, str to,
                           store_visit_fn visit, void *context);
+
+bool store_has_free_moment(const struct store *s); /* store_moment would succeed */
 
 /* For a backup. */
 void store_snapshot_skip_derived(struct store_snapshot *sn);

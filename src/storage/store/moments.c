@@ -4,6 +4,7 @@
  *
  * A moment is a number. A row here was valid up to its `until`, the latest moment by then: a reader wants the first one
  * that is not before its own, or, if there is none, what the tables have. */
+#include "storage/store/derived.h"
 #include "storage/store/store_internal.h"
 
 #include "base/hash.h"
@@ -114,11 +115,16 @@ void moments_keep(struct store *s, struct keyspace *ks, struct place at, u64 pos
 
 /* ---- readers ---- */
 
+bool store_has_free_moment(const struct store *s)
+{
+    return s->moments.in_a_row < MOMENTS_IN_A_ROW && s->moments.bytes < KEPT_BYTES_MAX;
+}
+
 u64 store_moment(struct store *s)
 {
     struct moments *m = &s->moments;
 
-    if (m->in_a_row >= MOMENTS_IN_A_ROW || m->bytes >= KEPT_BYTES_MAX) return 0;
+    if (!store_has_free_moment(s)) return 0;
     m->in_a_row++;
     m->active++;
     return ++m->latest;

@@ -10,8 +10,6 @@
 #include "replica/machine/long_reads.h"
 #include "storage/store/derived.h"
 
-#define ASIDE_MAX 8
-
 struct long_read {
     struct list link; /* in the machine's aside */
     u64 number, moment;
@@ -98,6 +96,8 @@ static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 
         m->long_read->machine = m;
     }
     struct long_read *l = m->long_read;
+    struct derived_owner *indexes = store_derived(m->kv->store);
+    if (indexes) indexes->has_query = false;
     buf_clear(&l->body);
     buf_append_str(&l->body, e->body);
     buf_clear(&l->reply);
@@ -189,17 +189,9 @@ u64 kv_read_set_aside(struct machine *base)
 {
     struct kv_machine *m = kv_machine_of(base);
     struct long_read *l = m->long_read;
-    const struct derived_owner *indexes = store_derived(m->kv->store);
-    bool is_query = l->view.lets_indexes_change;
 
-    if (l->view.scans) return 0;
-    /* No checkpoint begins while queries overlap. */
-    u32 most = is_query && indexes && indexes->wants_checkpoint ? 1 : ASIDE_MAX;
-    l->moment = m->aside_count < most ? store_moment(m->kv->store) : 0;
-    if (!l->moment && is_query) {
-        kv_read_forget(base);
-        return MACHINE_READ_LATER;
-    }
+    if (l->view.scans || m->aside_count == MACHINE_ASIDE_MAX) return 0;
+    l->moment = store_moment(m->kv->store);
     if (!l->moment) return 0;
     store_hold(m->kv->store, false); /* the moment does */
     m->long_read = NULL;

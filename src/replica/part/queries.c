@@ -1,0 +1,72 @@
+/* See queries.h. */
+#include "replica/part/queries.h"
+
+#include "replica/machine/long_reads.h"
+#include "replica/part/derived.h"
+#include "storage/store/derived.h"
+
+static size_t count(struct fifo *reads, u64 aside)
+{
+    size_t found = 0;
+
+    for (size_t i = 0; i < reads->count; i++)
+        found += ((const struct queued *)fifo_at(reads, i))->aside == aside;
+    return found;
+}
+
+static bool has_free_snapshot(struct part *p)
+{
+    return p->read.aside.count - count(&p->read.aside, QUERY_WAITS) < MACHINE_ASIDE_MAX &&
+           store_has_free_moment(p->store);
+}
+
+/* Beside a running checkpoint one query may run, or a long build would exclude all queries. */
+static bool delays_checkpoint(const struct part *p)
+{
+    bool is_stalled = p->apply.stalled && p->apply.applied < p->apply.target;
+
+    if (!derived_wants_checkpoint(p) && !is_stalled) return false;
+    return store_has_moments(p->store) || (!p->checkpoint.running && !p->checkpoint.no_space);
+}
+
+static bool has_room(struct part *p)
+{
+    return has_free_snapshot(p) && !delays_checkpoint(p) && !count(&p->read.ready, QUERY_ADMITTED);
+}
+
+bool queries_hold_apply(const struct part *p)
+{
+    const struct derived_owner *o = store_derived(p->store);
+
+    return p->read.walking && o && o->has_query;
+}
+
+bool queries_defer(struct part *p, struct queued *q)
+{
+    if (!queries_hold_apply(p)) return false;
+    bool is_admitted = q->aside == QUERY_ADMITTED;
+    bool goes_on = is_admitted ? has_free_snapshot(p)
+                               : p->apply.applied >= p->apply.target &&
+                                     !count(&p->read.aside, QUERY_WAITS) && has_room(p);
+    q->aside = goes_on ? QUERY_ADMITTED : QUERY_WAITS;
+    store_derived(p->store)->has_waiting_queries = !goes_on || count(&p->read.aside, QUERY_WAITS);
+    if (goes_on) return false;
+    p->read.walking = false;
+    machine_read_forget(p->machine);
+    *(struct queued *)(is_admitted ? fifo_push_front : fifo_push)(&p->read.aside) = *q;
+    return true;
+}
+
+/* A replica changes its reactor only with an empty read.aside. Its queries then queue up again. */
+bool queries_may_admit(struct part *p)
+{
+    return p->read.no_more || (!p->read.walking && has_room(p));
+}
+
+void queries_admit(struct part *p, struct queued *q)
+{
+    q->aside = p->read.no_more ? 0 : QUERY_ADMITTED;
+    q->target = p->apply.applied;
+    q->ceiling = u64_max(q->ceiling, q->target);
+    read_admit(p, q);
+}
