@@ -16,7 +16,9 @@
 #define BUILD_ROWS     64
 #define FREED_STEPS    8192
 #define KEYS_BYTES_MAX (128 * MIB) /* each stored posting of a document repeats the key */
-#define SMALL_BUILD    (256 * KIB) /* the cost of changes that need no checkpoint of their own */
+#define TERMS_BYTES_MAX                                                                            \
+    (32 * MIB)                  /* beside two values; a row must fit into a message between nodes */
+#define SMALL_BUILD (256 * KIB) /* the cost of changes that need no checkpoint of their own */
 
 struct slice { /* of work */
     struct search_indexes *x;
@@ -129,7 +131,8 @@ static void put(struct slice *s, struct local_index *l, struct search_document *
 {
     u64 unwritten = s->x->unwritten;
 
-    if ((u64)d->postings * d->key_len > KEYS_BYTES_MAX) {
+    if ((u64)d->postings * d->key_len > KEYS_BYTES_MAX ||
+        d->terms_len > TERMS_BYTES_MAX + 2 * kv_options(s->x->kv)->value_bytes_max) {
         struct search_document *instead = unindexed(search_document_key(d));
         search_document_unref(d);
         d = instead;

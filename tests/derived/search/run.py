@@ -301,6 +301,48 @@ def documents_beyond_memory(cluster):
     expect(max(grown) < 64 * 1024, f"a query of 300 MB raised the nodes' peaks by {grown} KiB")
 
 
+def many_queries(cluster):
+    """A partition runs eight queries at a time. The others wait while the state changes."""
+    keyspace = Keyspace(cluster, "crowded", BY_NAME["single"])
+    c = connect(keyspace, cluster.node(1))
+    c.must("FT.CREATE", "numbers", *NUMBERS)
+    fill(c, 4000)
+
+    def query_between_writes(n):
+        key, client = f"doc:own{n}", connect(keyspace, cluster.nodes[n % 3])
+        level = ("AT", "follower") if n % 2 else ()
+        search = (*level, "FT.SEARCH", "numbers", f"@n:[0 inf] | @n:[-{n} -{n}]", "LIMIT", 0, 0)
+        commands = [("JSON.SET", key, "$", json.dumps({"n": -n})), search, ("DEL", key), search]
+        return client.pipeline(commands)
+
+    with ThreadPoolExecutor(30) as pool:
+        equal(list(pool.map(query_between_writes, range(1, 31))), [["OK", [4001], 1, [4000]]] * 30)
+
+
+def huge_document(cluster):
+    """The terms of this hash exceed the largest message between two nodes."""
+    flags = ["--memory", "1GB", "--value-max", "256KB", *LONG_REQUEST_TIMEOUT]
+    fields = [f"f{n}" for n in range(200)]
+    with Cluster(os.path.join(cluster.dir, "huge"), 1, flags, tls=True, users=True) as small:
+        small.start()
+        small.make_keyspace("huge", "partitions=hash:1", "replicas=1")
+        keyspace = Keyspace(small, "huge", BY_NAME["single"], exists=True)
+        c = connect(keyspace, small.node(1))
+        c.pipeline([("HSET", "doc", field, "tag," + "x" * 230_000) for field in fields])
+        c.must("FT.CREATE", "i", "SCHEMA",
+               *(word for field in fields for word in (field, "TAG", "CASESENSITIVE")))
+        wait_until(lambda: not info(c, "i")["indexing"], "a build")
+        administer(small, "settings", "merge-bytes=0")
+        group = keyspace.groups()[0]["id"]
+        administer(small, "group", "split", str(group), "at=16383")  # truncates the log
+        wait_until(lambda: len(keyspace.groups()) == 2, "a split")
+        wait_until(small.add_node().start().is_ready, "node 2 joins")
+        administer(small, "ks", "set", "huge", "replicas=2", "--accept-risk")
+        wait_until(lambda: c.pipeline([("SET", "{doc}", 1), ("WAIT", 1, 100)])[1] == 1,
+                   "a second replica")
+        equal(count(c, "i", "@f39:{tag}"), 1)
+
+
 def one_node(cluster):
     return single_node(cluster.dir, "--reactors", "1")
 
@@ -376,6 +418,8 @@ CASES = [
     ("a dump file carries documents", export_and_import),
     ("an index beyond the node's memory answers through a kill -9 and a split", beyond_memory),
     ("writes and an index's build go on beside overlapping scans", scans_beside_writes),
+    ("each of 30 concurrent queries sees its connection's earlier writes only", many_queries),
+    ("a snapshot carries a partition with a huge document", huge_document),
     ("a query reads more documents than fit into memory", documents_beyond_memory),
     ("a query's work does not grow with parameters times their uses", many_parameters),
     ("an expression does not copy a parameter for each use", repeated_parameter),
