@@ -71,6 +71,7 @@ static void freeze_changes(struct search_indexes *x)
         x->checkpoint.changes[i] = l->changes;
         l->changes = (struct index_changes){0};
         l->has_childs_keys = false;
+        x->checkpoint.has_build |= l->state == INDEX_BUILDING;
         if (l->residence != SPILLED) continue;
         l->frozen = l->table;
         l->table = search_table_new(false);
@@ -140,10 +141,11 @@ static void on_done(struct derived_owner *o, bool is_written)
     if (is_written) {
         x->has_rows = x->checkpoint.has_rows;
         o->is_behind = x->checkpoint.is_behind;
+        if (x->has_rows && !x->checkpoint.has_build && !o->is_behind) x->tried_space = 0;
     } else if (x->has_rows) {
         bool was_storing = x->stores;
         x->stores = false;
-        x->is_due = true;
+        x->is_due = o->awaits_space = true;
         if (was_storing) indexes_rebuild_all(x);
     }
     end_checkpoint(x);
@@ -253,6 +255,7 @@ err search_indexes_load(struct search_indexes *x)
     bool is_usable = found && manifest_decode(buf_str(&row), &m) && describes(&m, x->kv);
     x->may_store |= found;
     x->stores = x->may_store;
+    x->owner.awaits_space = false;
     x->last_id = (u32)u64_max(x->last_id, m.last_id);
     (void)kv_take_all_changed(x->kv);
     indexes_rebuild_all(x);

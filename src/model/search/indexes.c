@@ -198,9 +198,17 @@ void indexes_review_changes(struct search_indexes *x)
     x->owner.wants_checkpoint = x->has_much_to_write || x->is_due || x->dropped.len || is_current;
 }
 
+/* Each failed attempt makes the node refuse writes, so the next attempt needs clearly more space. */
+static bool has_disk_space(const struct search_indexes *x)
+{
+    return !x->owner.lacks_space && x->owner.free_bytes >= x->tried_space + x->tried_space / 2;
+}
+
 void indexes_review(struct search_indexes *x)
 {
-    if (UNLIKELY(x->may_store && !x->stores && !x->has_rows && !x->owner.lacks_space)) {
+    if (UNLIKELY(x->may_store && !x->stores && !x->has_rows && has_disk_space(x))) {
+        x->tried_space = x->owner.free_bytes;
+        x->owner.awaits_space = false;
         x->stores = true;
         indexes_rebuild_all(x);
     }
@@ -241,6 +249,7 @@ struct local_index *indexes_add(struct search_indexes *x, str definition, u64 ep
 static void drop(struct search_indexes *x, u32 at)
 {
     indexes_reset(x, x->at[at], INDEX_DROPPED);
+    x->tried_space = 0;
     local_index_unref(x->at[at]);
     mem_remove((void *)x->at, at, &x->count, sizeof *x->at);
     kv_track_changes(x->kv, x->count > 0);

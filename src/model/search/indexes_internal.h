@@ -72,6 +72,8 @@ struct search_indexes {
     u64 epoch;      /* of the latest definitions */
     bool may_store; /* by the format level */
     bool stores;    /* false also after a checkpoint found no space */
+    /* Free bytes at the start of an attempt to store again; 0 once the attempt has succeeded. */
+    u64 tried_space;
     u32 last_id;
     u64 unwritten; /* the cost of all changes outside the running checkpoint */
     u64 reported;  /* of all changes, to the budget */
@@ -98,7 +100,7 @@ struct search_indexes {
         struct buf pending; /* the pending keys of both halves, as in a manifest */
     } split;
     struct {
-        bool is_running, has_rows, is_behind, has_split;
+        bool is_running, has_rows, is_behind, has_split, has_build;
         struct index_changes *changes;
         u32 count;
         u64 cost;

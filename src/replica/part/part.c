@@ -473,7 +473,7 @@ bool part_meets_others(const struct part *p)
 bool part_is_by_itself(const struct part *p)
 {
     if (part_meets_others(p) || p->shipping.out || p->cut.state != PART_CUT_NONE) return false;
-    if (catch_up_is_active(p) || p->files.segments) return false;
+    if (catch_up_is_active(p) || p->files.segments || derived_awaits_space(p)) return false;
     return !p->track && !feed_wants(&p->feed, FEED_NOTICE) && !members_is_silent(p) && !part_is_damaged(p);
 }
 

@@ -489,7 +489,27 @@ TEST(stored, a_query_of_the_past_runs_beside_writes)
     world_done(&w);
 }
 
-TEST_MAIN(RUN(stored, answers_as_a_scan_and_leaves_no_row_behind),
+TEST(stored, an_index_that_filled_the_disk_twice_waits_for_more_space)
+{
+    struct world w;
+    struct replica *r = filled(&w, 64 * MIB);
+
+    owner_of(r)->free_bytes = 100 * MIB;
+    for (u32 i = 0; i < 2; i++) {
+        fail_checkpoint(r);
+        checkpoint(r, NULL);
+        work_off(&r->s);
+    }
+    settle(r);
+    CHECK_EQ(stored_rows(r), 0);
+    owner_of(r)->free_bytes = 150 * MIB;
+    settle(r);
+    CHECK(stored_rows(r) > 0);
+    world_done(&w);
+}
+
+TEST_MAIN(RUN(stored, an_index_that_filled_the_disk_twice_waits_for_more_space),
+          RUN(stored, answers_as_a_scan_and_leaves_no_row_behind),
           RUN(stored, no_query_scans_after_a_restart_a_split_or_a_merge),
           RUN(stored, an_index_that_fits_returns_into_memory),
           RUN(stored, only_a_current_map_drops_an_index),
