@@ -350,6 +350,43 @@ def purge(directory):
             expect("cannot be" not in node.log_since_start(), f"node {node.id} reads all its files")
 
 
+def indexes(directory):
+    """Only an index has the word in lower case. Long articles spill the index, and stay pending."""
+    text = " ".join(f"w{n % 50}" for n in range(9000))
+    with People(directory, nodes=1) as cluster:
+        def traces(*words):
+            return [bool(recoverable(cluster.node(1).dir, cluster.master, word.encode()))
+                    for word in words]
+
+        def groups():
+            return cluster.ask("/v1/groups?keyspace=people")["groups"]
+
+        def write_articles(subject):
+            client.pipeline([("HSET", f"{n}{{{subject}}}", "name", f"{subject}WORD", "text", text)
+                             for n in range(10)])
+
+        cluster.flags += ["--checkpoint-every", "1s"]
+        client = cluster.begin()
+        administer(cluster, "settings", "merge-bytes=0")
+        client.must("FT.CREATE", "resident", "SCHEMA", "name", "TAG")
+        client.must("FT.CREATE", "spilled", "SCHEMA", "name", "TAG", "text", "TEXT", "NOSTEM")
+        slot = client.must("CLUSTER", "KEYSLOT", ANN)
+        write_articles(BOB)
+        for verb, words, count in (("split", [f"at={slot}"], 3), ("merge", [], 2)):
+            write_articles(ANN)
+            wait_until(lambda: traces(f"{ANN}word") == [True], "an index is stored", every=1)
+            write_articles(ANN)
+            administer(cluster, "group", verb, str(groups()[slot // 8192]["id"]), *words)
+            wait_until(lambda c=count: len(groups()) == c, f"a {verb}")
+            cluster.quorate("subject", "erase", "people", ANN)
+            says(cluster.quorate("subject", "purge", "people"), "purged on all nodes")
+            cluster.kill_all()
+            equal(traces(ANN, f"{BOB}word"), [False, True])
+            cluster.start()
+            client = cluster.connect()
+            equal(client.must("FT.SEARCH", "spilled", "w7", "LIMIT", 0, 0), [10])
+
+
 def holds(directory):
     with People(os.path.join(directory, "old"), nodes=1) as old:
         old.begin().must("MSET", f"name:{{{ANN}}}", 1, f"name:{{{BOB}}}", 2)
@@ -412,6 +449,7 @@ CASES = [
     ("a crash at any step of a purge loses nothing of any keyspace", crashes),
     ("nodes purge without ever having restarted, also with two reactors", first_start),
     ("after a purge the remaining keys open nothing of the subject in any directory", purge),
+    ("no stored index keeps a purged subject, also just after a split or a merge", indexes),
     ("a legal hold refuses an erasure, also after a restart and a restore", holds),
     ("a large subject is exported and erased in pages", large),
     ("a purge names a stalled subscription, and ends", stalled),
