@@ -80,6 +80,7 @@ static bool index_add(struct history *h, const struct old_row *row, struct past_
 
     if (last > row->until) (void)past_add(&h->damaged, row->name, last, place);
     h->newest = u64_max(h->newest, row->until);
+    h->disorder = u64_max(h->disorder, h->newest - row->until);
     return past_add(&h->index, row->name, row->until, place);
 }
 

@@ -23,6 +23,7 @@ struct history {
     struct past damaged;
     bool met_damage; /* by the read in progress */
     u64 newest;      /* the greatest `until` of all rows */
+    u64 disorder;    /* no row has an `until` more than this below that of an earlier row */
     struct keep_past set;
     u64 bytes;      /* that it takes, of set.bytes_max */
     u64 floor;      /* moments before it cannot be asked for */

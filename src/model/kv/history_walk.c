@@ -159,29 +159,40 @@ err history_scan_keys(const struct kv *kv, u32 keyspace, str from, str to, u64 c
     return e;
 }
 
-static void each_changed_in(struct view *v, const struct kv_place *p, machine_key_fn fn,
-                            void *context)
+/* Whether the row is what a key of the database was at the reader's moment. */
+static bool is_old_head(const struct kv *kv, u8 db, const struct old_row *row, struct past_place at,
+                        struct buf *name)
 {
-    struct walk w = {.kv = v->kv};
-    bool by_key = v->kv->span.by_key, is_last = by_key ? !p->to.len : p->last == SLOTS - 1;
+    str key = store_spot_of_head(row->name).key;
+    struct past_place first;
 
-    past_head(p->keyspace, by_key ? 0 : (u64)p->first << 48, p->from, &w.from);
-    past_head(p->keyspace + is_last, by_key || is_last ? 0 : (u64)(p->last + 1) << 48, p->to,
-              &w.end);
-    do {
-        w.looks = LOOKS_MIN;
-        look(&w);
-        if (w.found == PAST_ROW) fn(context, store_spot_of_head(w.old.name).key);
-        v->steps += 8 * (u64)(LOOKS_MIN - w.looks); /* a seek takes as long as eight rows */
-        view_rest(v);
-    } while (w.found != PAST_END && !v->failed);
-    done(&w);
+    if (row->until < kv->past || !kv_has_key(kv, key)) return false;
+    buf_clear(name);
+    store_head_name(kv->store, kv_keyspace_of(&kv->dbs[db], key), key, name);
+    return past_find(&kv->history->index, buf_str(name), kv->past, &first) &&
+           first.piece == at.piece && first.at == at.at;
 }
 
+/* From the newest piece backwards, so that a recent moment costs little in a long history. */
 void history_each_changed(struct view *v, u8 db, machine_key_fn fn, void *context)
 {
-    struct kv_place p;
+    const struct kv *kv = v->kv;
+    struct buf name = {0};
+    struct old_row row;
+    str entries;
 
-    for (u32 at = 0; !v->failed && kv_db_place(v->kv, db, &at, &p);)
-        each_changed_in(v, &p, fn, context);
+    if (v->failed) return;
+    bool has_more = kv->history->newest >= kv->past;
+    for (u64 piece = kv->history->log.latest_number;
+         has_more && !v->failed && kept_log_find(&kv->history->log, piece, &entries); piece--) {
+        for (struct reader r = reader_of(entries); old_row_next(&r, &row);) {
+            if (row.what == OLD_LIFE) continue;
+            struct past_place at = {piece, (u32)(row.all.at - entries.at)};
+            if (is_old_head(kv, db, &row, at, &name)) fn(context, store_spot_of_head(row.name).key);
+            has_more &= row.until + kv->history->disorder >= kv->past;
+            v->steps += row.until + kv->history->disorder >= kv->past;
+        }
+        view_rest(v);
+    }
+    buf_done(&name);
 }

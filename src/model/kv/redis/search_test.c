@@ -180,6 +180,30 @@ TEST(search, the_past_has_keys_that_have_changed_since)
     search_done(&s);
 }
 
+static void count_key(void *count, str key) { *(u32 *)count += key.len > 0; }
+
+TEST(search, a_past_moment_costs_only_the_changes_since)
+{
+    struct search_fixture s;
+    struct view view;
+    u32 changed = 0;
+
+    search_init(&s, SCHEMA);
+    keep(&s.f, HOUR_US, 64 * MIB);
+    fill(&s, 10000);
+    u64 then = s.f.now_us;
+    fill(&s, 1500);
+    fill(&s, 500);
+    CHECK_EQ(history_enter(s.f.kv, hlc_from_us(then)), HISTORY_HAS_IT);
+    view_begin_read(&view, s.f.kv, 0, 0);
+    history_each_changed(&view, 0, count_key, &changed);
+    CHECK_EQ(changed, 1500);
+    CHECK(view.steps < 2100);
+    view_end(&view);
+    history_leave(s.f.kv);
+    search_done(&s);
+}
+
 TEST(search, waits_for_a_prepared_transaction)
 {
     struct search_fixture s;
@@ -273,6 +297,7 @@ TEST_MAIN(RUN(search, follows_every_way_to_change_a_key),
           RUN(search, scans_while_the_index_is_built_or_too_large),
           RUN(search, a_split_takes_keys_out_of_the_index),
           RUN(search, the_past_has_keys_that_have_changed_since),
+          RUN(search, a_past_moment_costs_only_the_changes_since),
           RUN(search, waits_for_a_prepared_transaction),
           RUN(search, a_long_query_sees_one_state_while_writes_go_on),
           RUN(search, a_document_too_large_for_one_turn_is_found),
