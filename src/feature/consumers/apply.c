@@ -19,6 +19,7 @@ bool runner_begin_batch(struct runner *r, struct batch *b)
     b->cursor.error[0] = b->cursor.failed_at[0] = 0;
     b->cursor.stopped_epoch = 0;
     b->now_ms = job_time_ms(&r->job);
+    b->skipped = r->records.skipped;
     b->is_idle = r->is_idle;
     b->stored_bytes_max = r->job.door->config->value_bytes_max;
     b->remembers_skips = consumer_level_has_fmt_2(job_map(&r->job));
@@ -61,6 +62,21 @@ static bool look_up_joins(struct runner *r, u32 count, struct batch *b)
     return true;
 }
 
+static bool look_up_skips(struct runner *r)
+{
+    const struct consumer *c = &r->consumer;
+    struct skipped_ids *ids = &r->records.skipped;
+    struct commands list = {0};
+
+    ids->count = 0;
+    for (u32 i = 0; i < r->records.count; i++)
+        skipped_ids_collect(ids, &c->cursor.skipped, &r->records.at[i]);
+    if (!ids->count) return true;
+    skipped_ids_put_lookup(ids, c->definition.controls.token, &list);
+    return job_send(&r->job, c->keyspace, &list) &&
+           (skipped_ids_keep_found(ids, r->job.replies) || job_reply_is_malformed(&r->job));
+}
+
 /* On failure, *count is the number of records among which the cause may be. */
 static bool commit_records(struct runner *r, u32 *count)
 {
@@ -92,7 +108,9 @@ static u32 choose_count(const struct runner *r)
                             : r->records.count;
 
     for (u32 i = 0; i < count; i++)
-        if (batch_needs_rebuild(&r->consumer.definition, &r->consumer.cursor, &at[i])) count = i;
+        if (batch_needs_rebuild(&r->consumer.definition, &r->consumer.cursor, &r->records.skipped,
+                                &at[i]))
+            count = i;
     u32 whole = count;
     while (whole && whole < r->records.count &&
            records_share_transaction(&at[whole - 1], &at[whole]))
@@ -108,8 +126,8 @@ static bool rebuild(struct runner *r)
 
 bool runner_apply(struct runner *r)
 {
+    if (!look_up_skips(r)) return false;
     u32 count = choose_count(r);
-
     if (r->records.count && !count) return rebuild(r);
     r->lag_ms = count ? job_time_ms(&r->job) - r->records.at[0].time_ms : 0;
     if (commit_records(r, &count)) {

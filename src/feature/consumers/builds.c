@@ -57,6 +57,16 @@ bool view_serve_requests(struct runner *r)
     return true;
 }
 
+bool view_delete_old_skips(struct runner *r)
+{
+    struct consumer *c = &r->consumer;
+    struct commands effects = {0};
+
+    if (!c->cursor.skipped.has_garbage) return true;
+    skipped_put_cleanup(&c->cursor.skipped, c->definition.controls.token, &effects);
+    return runner_commit(r, &effects, &c->cursor);
+}
+
 /* ---- The backfill ---- */
 
 static bool begin_again(struct runner *r)
@@ -144,7 +154,7 @@ static bool continue_verification(struct runner *r)
 
     if (r->build.database <= VIEW_SPARE_DATABASE) return compare_chunk(r);
     cursor->build = BUILD_NONE;
-    skipped_clear_spare(&cursor->skipped);
+    skipped_clear(&cursor->skipped, true);
     cursor->differences = r->build.differences;
     memcpy(cursor->different_key, r->build.different_key, sizeof cursor->different_key);
     cursor->served.verifications = r->consumer.definition.controls.requests.verifications;

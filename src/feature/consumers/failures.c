@@ -2,7 +2,6 @@
  * the rows that fail, because later changes retract the record's other rows. */
 #include "feature/consumers/runner.h"
 
-#include "frontend/redis/door_state.h"
 #include "wire/resp/error_texts.h"
 
 #include <stdio.h>
@@ -94,19 +93,6 @@ static bool skip_record(struct runner *r)
            view_begin_build(r, &c->cursor, BUILD_FIRST);
 }
 
-/* The cursor is one argument of a command. */
-static bool check_room_for_skip(struct runner *r)
-{
-    u32 count = r->consumer.cursor.skipped.count;
-
-    return count < u64_min(SKIPPED_ROWS_MAX,
-                           r->job.door->config->value_bytes_max / (2 * sizeof(u64))) ||
-           job_fail(&r->job,
-                    "TOOBIG the view cannot skip more than %u rows; correct the cause, and rebuild "
-                    "the view: %s",
-                    count, r->job.error);
-}
-
 /* ---- The decision ---- */
 
 bool runner_handle_failing_record(struct runner *r)
@@ -122,7 +108,7 @@ bool runner_handle_failing_record(struct runner *r)
     r->suspects = 0;
     bool skips = ((c->definition.skips_errors || record->whole) && error_is_of_record(&r->job)) ||
                  !strcmp(failed_at, r->skip_at);
-    if (skips && check_room_for_skip(r)) return skip_record(r);
+    if (skips) return skip_record(r);
     bool is_setup = error_is_of_setup(&r->job);
     r->suspects = 1;
     snprintf(error, sizeof error, "%.280s (key '%.*s')", r->job.error,

@@ -104,7 +104,7 @@ static bool process_records(struct runner *r)
     struct consumer *c = &r->consumer;
 
     if (c->kind == CORE_VIEW && (!view_check_keyspace(r) || !view_serve_requests(r))) return false;
-    return runner_continue_build(r) && runner_close_windows(r) &&
+    return runner_continue_build(r) && view_delete_old_skips(r) && runner_close_windows(r) &&
            source_read(r, !c->cursor.build && !c->cursor.error[0]) && runner_apply(r) &&
            source_acknowledge(r);
 }
@@ -215,6 +215,7 @@ void runner_stop(struct runner *r)
     consumer_done(&r->consumer);
     buf_done(&r->records.bytes);
     mem_free(r->records.at);
+    mem_free(r->records.skipped.at);
     mem_free(r->lanes);
     mem_free(r->is_idle);
     mem_free(r);

@@ -13,8 +13,9 @@ struct records { /* one read of the source */
     struct buf bytes;
     struct record *at;
     u32 count, cap;
-    struct change_place upto; /* of a feed: all changes up to here are among them */
-    struct record whole;      /* if `at` has the parts of one record */
+    struct change_place upto;   /* of a feed: all changes up to here are among them */
+    struct record whole;        /* if `at` has the parts of one record */
+    struct skipped_ids skipped; /* their old rows and keys that the view has skipped */
 };
 
 struct lane_state {
@@ -91,4 +92,5 @@ bool runner_handle_failing_record(struct runner *r);
 bool view_check_keyspace(struct runner *r);
 bool view_begin_build(struct runner *r, struct cursor *next, enum view_build build);
 bool view_serve_requests(struct runner *r);
+bool view_delete_old_skips(struct runner *r);
 bool runner_continue_build(struct runner *r); /* of a view, or a snapshot=yes */

@@ -2,7 +2,9 @@
 #include "frontend/redis/jobs.h"
 
 #include "base/fiber.h"
+#include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "model/consumer/skipped.h"
 #include "model/kv/redis/call.h"
 #include "server/access/tokens.h"
 #include "wire/resp/errors.h"
@@ -264,6 +266,13 @@ bool job_send(struct job *job, u32 keyspace, struct commands *commands)
     return !find_error(job);
 }
 
+/* Among the jobs with a user, only a view's runner selects this database of its home. */
+static bool is_at_skipped_rows(const struct client *c)
+{
+    return c->job->home == c->keyspace->id &&
+           (redis_transaction_is_open(c) ? c->tx->db : c->settings.db) == VIEW_SKIPPED_DATABASE;
+}
+
 /* A consumer's owner needs rights for the data that it reads and writes, not for the bookkeeping. */
 bool job_is_exempt(const struct client *c, const struct redis_command *cmd)
 {
@@ -271,5 +280,5 @@ bool job_is_exempt(const struct client *c, const struct redis_command *cmd)
     if (cmd->flags & CMD_INTERNAL) return cmd->run != cmd_q_consumer_add;
     if (!strncmp(cmd->name, "q.feed|", 7)) return cmd->run != cmd_q_feed_fetch;
     return cmd->serve == door_multi || cmd->serve == door_exec || cmd->serve == door_select ||
-           cmd->run == cmd_dbsize;
+           cmd->run == cmd_dbsize || is_at_skipped_rows(c);
 }

@@ -37,6 +37,8 @@ void batch_done(struct batch *b)
     effects_done(&b->live);
     effects_done(&b->spare);
     commands_done(&b->dead_letters);
+    commands_done(&b->skips);
+    mem_free(b->is_forgotten);
     cursor_done(&b->cursor);
     buf_done(&b->key);
     buf_done(&b->scratch);
@@ -148,11 +150,18 @@ static struct row take_joined(struct batch *b)
 
 static const struct row none;
 
-static u64 id_of_row(const struct batch *b, const struct effects *in, const struct record *r,
-                     const struct row *row)
+/* False: the row is not skipped. */
+static bool forget_skip(struct batch *b, const struct effects *in, str key, const struct row *row)
 {
-    return skipped_row_id(in == &b->spare, r->key,
-                          image_is_one_row(row->type) ? STR("") : row->value);
+    u32 index;
+
+    if (!b->skipped.count || !row->type) return false;
+    u64 id = skipped_id(&b->cursor.skipped, in == &b->spare, key, row);
+    if (!b->is_forgotten) b->is_forgotten = mem_zalloc(b->skipped.count * sizeof(bool));
+    if (!skipped_ids_find(&b->skipped, id, &index) || b->is_forgotten[index]) return false;
+    b->is_forgotten[index] = true;
+    skipped_put_remove(&b->cursor.skipped, b->definition->controls.token, id, &b->skips);
+    return true;
 }
 
 static bool add_rows(struct batch *b, struct effects *to, const struct record *r,
@@ -162,9 +171,7 @@ static bool add_rows(struct batch *b, struct effects *to, const struct record *r
     struct scope old = scope_of(d, r, before), new = scope_of(d, r, after);
     struct row joined = {0};
 
-    if (b->cursor.skipped.count && before->type &&
-        skipped_remove(&b->cursor.skipped, id_of_row(b, to, r, before)) &&
-        !MUTANT(view_retracts_skipped_row)) {
+    if (forget_skip(b, to, r->key, before) && !MUTANT(view_retracts_skipped_row)) {
         if (!after->type) return true;
         old.row = &none;
     }
@@ -194,14 +201,16 @@ static bool backfill_finds_new_rows(const struct record *r)
            !record_is_backfill(r);
 }
 
-static bool is_key_skipped(const struct cursor *cursor, bool is_in_spare, const struct record *r)
+static bool is_key_skipped(const struct cursor *cursor, const struct skipped_ids *skipped,
+                           bool is_in_spare, const struct record *r)
 {
-    return cursor->skipped.count &&
-           skipped_has(&cursor->skipped, skipped_key_id(is_in_spare, r->key));
+    return skipped->count &&
+           skipped_ids_find(skipped, skipped_id(&cursor->skipped, is_in_spare, r->key, NULL),
+                            &(u32){0});
 }
 
 bool batch_needs_rebuild(const struct consumer_definition *d, const struct cursor *cursor,
-                         const struct record *r)
+                         const struct skipped_ids *skipped, const struct record *r)
 {
     if (d->type != CONSUMER_VIEW || r->whole || MUTANT(view_ignores_flush)) return false;
     if (record_is_flush(r)) return true;
@@ -209,7 +218,8 @@ bool batch_needs_rebuild(const struct consumer_definition *d, const struct curso
     if (is_oversized(&r->before) && is_oversized(&r->after)) return false;
     bool ends_value = r->before.type && r->before.type != r->after.type;
     return lacks_old_rows(d, r) || backfill_finds_new_rows(r) ||
-           (ends_value && (is_key_skipped(cursor, false, r) || is_key_skipped(cursor, true, r)));
+           (ends_value && (is_key_skipped(cursor, skipped, false, r) ||
+                           is_key_skipped(cursor, skipped, true, r)));
 }
 
 static void note_member(void *context, str field)
@@ -279,7 +289,8 @@ static bool add_record(struct batch *b, struct effects *to, struct record r)
     bool has_rows = false, is_good = true;
     struct row before, after;
 
-    if (is_ignored(d, &r) || is_key_skipped(&b->cursor, to == &b->spare, &r)) return true;
+    if (is_ignored(d, &r) || is_key_skipped(&b->cursor, &b->skipped, to == &b->spare, &r))
+        return true;
     if (needs_removal_first(b, &r)) {
         struct record removal = r;
         removal.after = r.before = (struct record_image){0};
@@ -307,13 +318,15 @@ static bool remember_skip(struct batch *b, struct effects *to, struct record r)
 {
     enum consumer_action action = b->definition->action;
     struct rows rows = rows_of(&r.after);
+    struct skipped *s = &b->cursor.skipped;
+    u64 token = b->definition->controls.token;
 
     if (r.after.omitted && has_members(r.after.type))
-        skipped_add(&b->cursor.skipped, skipped_key_id(to == &b->spare, r.key));
+        skipped_put_add(s, token, skipped_id(s, to == &b->spare, r.key, NULL), &b->skips);
     if (r.after.type == HEAD_TYPE_STREAM || action == ACTION_TOP || action == ACTION_COPY)
         return true;
     for (struct row row; rows_next(&rows, &row);)
-        skipped_add(&b->cursor.skipped, id_of_row(b, to, &r, &row));
+        skipped_put_add(s, token, skipped_id(s, to == &b->spare, r.key, &row), &b->skips);
     return true;
 }
 
@@ -444,4 +457,5 @@ void batch_finish(struct batch *b, struct commands *out)
     put_effects(b, 0, &b->live, out);
     put_effects(b, VIEW_SPARE_DATABASE, &b->spare, out);
     put_in_database(is_aside ? VIEW_DEAD_LETTER_DATABASE : 0, &b->dead_letters, out);
+    put_in_database(VIEW_SKIPPED_DATABASE, &b->skips, out);
 }

@@ -43,13 +43,15 @@ struct batch {
     bool hides_removals;     /* the source derives from subjects, so a removal may be an erasure */
     bool diverts_letters;    /* to database 2, because NAME:dead has another type */
     str joined;              /* the replies to the lookups of batch_put_joins */
+    struct skipped_ids skipped; /* borrowed: the result of the lookup for the records */
 
     struct cursor cursor;
     char error[CURSOR_TEXT_BYTES];
 
     /* Private to this folder. */
     struct effects live, spare;
-    struct commands dead_letters;
+    struct commands dead_letters, skips;
+    bool *is_forgotten; /* for each id of `skipped`; NULL: none is */
     struct record last_flush;
     bool skips_unreadable_rows;
     bool is_late, is_from_future; /* a row of the current record */
@@ -61,11 +63,12 @@ void batch_init(struct batch *b, const struct consumer_definition *d, str name,
 void batch_done(struct batch *b);
 /* A view cannot follow this record: a flush, or a change too large to record. */
 bool batch_needs_rebuild(const struct consumer_definition *d, const struct cursor *cursor,
-                         const struct record *r);
+                         const struct skipped_ids *skipped, const struct record *r);
 /* False: the record cannot be processed, and the batch is of no further use. */
 bool batch_add_record(struct batch *b, const struct record *r);
 /* In place of batch_add_record: the record goes to the dead letters. A view remembers that the new rows
- * are missing, and its built-in action still retracts the old rows. False as above. */
+ * are missing, and its built-in action still retracts the old rows. No later change of the key may be
+ * in the batch. False as above. */
 bool batch_add_dead_letter(struct batch *b, const struct record *r, const char *reason);
 /* The same for a built-in action of a view, which leaves out only the rows that it cannot read. */
 bool batch_add_readable_rows(struct batch *b, const struct record *r, const char *reason);

@@ -152,16 +152,16 @@ TEST(build, begins_again_if_a_view_cannot_retract_the_old_rows)
 {
     fixture_define(&f, CONSUMER_VIEW, SPEND);
     struct record r = change_of(&f.record, "del", "o:1", "set a", "-");
-    CHECK(!batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
+    CHECK(!batch_needs_rebuild(&f.definition, &f.batch.cursor, &f.batch.skipped, &r));
     r.before.omitted = 2 * MIB;
-    CHECK(batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
+    CHECK(batch_needs_rebuild(&f.definition, &f.batch.cursor, &f.batch.skipped, &r));
     r.after = r.before;
-    CHECK(batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
+    CHECK(batch_needs_rebuild(&f.definition, &f.batch.cursor, &f.batch.skipped, &r));
     r.after = (struct record_image){0};
     struct cursor building = {.build = BUILD_FIRST, .backfill = 1}; /* it has not passed the key */
-    CHECK(!batch_needs_rebuild(&f.definition, &building, &r));
+    CHECK(!batch_needs_rebuild(&f.definition, &building, &f.batch.skipped, &r));
     r.before.type = HEAD_TYPE_HASH; /* it was never added */
-    CHECK(!batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
+    CHECK(!batch_needs_rebuild(&f.definition, &f.batch.cursor, &f.batch.skipped, &r));
     fixture_drop(&f);
 }
 
@@ -239,9 +239,24 @@ TEST(skip, of_a_part_is_remembered_through_a_swap_until_the_row_leaves)
 
     f.batch.cursor.build = BUILD_NONE;
     skipped_swap_in_spare(&f.batch.cursor.skipped);
-    CHECK(add_change(&f, "s", "set a b c", "-"));
-    CHECK_EFFECTS(&f, "FCALL f 1 a <binary>; FCALL f 1 c <binary>");
-    CHECK_EQ(f.batch.cursor.skipped.count, 0);
+    reload_cursor();
+    CHECK_EQ(f.batch.cursor.skipped.counts[f.batch.cursor.skipped.live], 1);
+    u64 id = skipped_id(&f.batch.cursor.skipped, false, STR("s"),
+                        &(struct row){HEAD_TYPE_SET, .value = STR("b")});
+    char expected[200];
+    snprintf(expected, sizeof expected, "SADD skipped:{0000000000000001}:%03x %lld;",
+             (u32)(id >> 55), (long long)id);
+    CHECK(strstr(text_of(&f.printed), expected));
+    f.batch.skipped = (struct skipped_ids){&id, .count = 1};
+    CHECK(add_change(&f, "s", "set a b", "set"));
+    CHECK(add_change(&f, "s", "set", "set b"));
+    CHECK(add_change(&f, "s", "set b", "set"));
+    snprintf(expected, sizeof expected,
+             "FCALL f 1 a <binary>; FCALL f 1 b <binary>; FCALL f 1 b <binary>; "
+             "SELECT 3; SREM skipped:{0000000000000001}:%03x %lld; SELECT 0",
+             (u32)(id >> 55), (long long)id);
+    CHECK_EFFECTS(&f, expected);
+    CHECK_EQ(f.batch.cursor.skipped.counts[1], 0);
     fixture_drop(&f);
 }
 

@@ -11,19 +11,13 @@ void cursor_init(struct cursor *c)
 void cursor_done(struct cursor *c)
 {
     mem_free(c->lanes);
-    mem_free(c->skipped.ids);
     cursor_init(c);
 }
 
 void cursor_copy(struct cursor *to, const struct cursor *from)
 {
     mem_free(to->lanes);
-    mem_free(to->skipped.ids);
     *to = *from;
-    to->skipped.cap = from->skipped.count;
-    to->skipped.ids = to->skipped.cap
-                          ? mem_copy_of(from->skipped.ids, to->skipped.cap * sizeof(u64))
-                          : NULL;
     to->lanes = from->lane_count ? mem_copy_of(from->lanes, from->lane_count * sizeof *to->lanes)
                                  : NULL;
 }
@@ -40,8 +34,10 @@ void cursor_begin_build(struct cursor *c, enum view_build build)
 {
     c->build = build;
     c->backfill++;
-    skipped_clear_spare(&c->skipped);
-    if (build == BUILD_FIRST) c->skipped.count = c->next_part = 0;
+    skipped_clear(&c->skipped, true);
+    if (build != BUILD_FIRST) return;
+    skipped_clear(&c->skipped, false);
+    c->next_part = 0;
 }
 
 static void put_text(struct buf *out, const char *text)
@@ -58,24 +54,29 @@ static void read_text(struct reader *r, char *out, size_t size)
     if (!r->bad) mem_copy(out, text.at, text.len);
 }
 
-static bool has_skips(const struct cursor *c) { return c->next_part || c->skipped.count; }
+static bool has_skips(const struct cursor *c)
+{
+    return c->next_part || c->skipped.counts[0] || c->skipped.counts[1] || c->skipped.has_garbage;
+}
 
 static void put_skips(const struct cursor *c, struct buf *out)
 {
     buf_append_u32(out, c->next_part);
-    buf_append_u32(out, c->skipped.count);
-    for (u32 i = 0; i < c->skipped.count; i++) buf_append_u64(out, c->skipped.ids[i]);
+    buf_append_u64(out, c->skipped.counts[0]);
+    buf_append_u64(out, c->skipped.counts[1]);
+    buf_append_u8(out, c->skipped.live);
+    buf_append_u8(out, c->skipped.has_garbage);
 }
 
 static void read_skips(struct reader *r, struct cursor *c)
 {
     c->next_part = reader_u32(r);
-    for (u32 i = 0, count = reader_u32(r); i < count && !r->bad; i++) {
-        u64 id = reader_u64(r);
-        r->bad |= i && id <= c->skipped.ids[i - 1];
-        skipped_add(&c->skipped, id);
-    }
-    r->bad |= !has_skips(c);
+    c->skipped.counts[0] = reader_u64(r);
+    c->skipped.counts[1] = reader_u64(r);
+    c->skipped.live = reader_u8(r);
+    u8 has_garbage = reader_u8(r);
+    c->skipped.has_garbage = has_garbage;
+    r->bad |= c->skipped.live > 1 || has_garbage > 1 || !has_skips(c);
 }
 
 void cursor_encode(const struct cursor *c, struct buf *out)

@@ -39,8 +39,8 @@ struct cursor {
     i64 differences; /* keys, at the latest verification */
 
     /* Of a view, from level 4 on. */
-    u32 next_part;          /* of the record after `place`, from 1; 0: that record is not split */
-    struct skipped skipped; /* owned */
+    u32 next_part; /* of the record after `place`, from 1; 0: that record is not split */
+    struct skipped skipped;
 
     u64 stopped_epoch; /* the version of the definition under which it stopped; 0: it has not */
     char error[CURSOR_TEXT_BYTES];

@@ -2,6 +2,7 @@
 import json
 
 from common import (
+    LONG,
     Roaming,
     await_idle,
     await_state,
@@ -72,6 +73,36 @@ def skipped_rows(cluster):
     equal(view.must("GET", "n"), b"2")
 
 
+def many_skipped_rows(cluster):
+    """The owner has no right to the sets of skipped rows, and each call spans partitions."""
+    count = 17000 if LONG else 200
+    source, space = connect(keyspace(cluster, "many-0", "single")), keyspace(cluster, "many-1")
+    view = Roaming(space)
+    view.must("ACL", "SETUSER", "counter", "on", ">password", "~in:*", "~n*", "~v:dead", "+@all",
+              "-@set", "-del")
+    load_function(view, "count", COUNT_GOOD_ROWS)
+    create(connect(space, user="counter"), "v", "VIEW", "from=many-0/in:", "keys=n", "keys=n$key",
+           "function=count", "on-error=skip")
+    await_idle(view, "v")
+
+    def stored_rows():
+        keys = view.pipeline([("SELECT", 3), ("KEYS", "*"), ("SELECT", 0)])[1]
+        sizes = view.pipeline([("SELECT", 3), *(("SCARD", key) for key in keys), ("SELECT", 0)])
+        return sum(sizes[1:-1])
+    for end in range(100, count + 1, 100):
+        source.pipeline([("SET", f"in:{n}", "bad") for n in range(end - 100, end)])
+        await_state(view, "v", "running", dead_letters=end)
+    source.must("MSET", *(word for n in range(10) for word in (f"in:{n}", "good")))
+    source.must("DEL", *(f"in:{n}" for n in range(5, count - 5)))
+    equal((view.must("GET", "n"), stored_rows()), (b"5", 5))
+    view.must("Q.CONSUMER", "REBUILD", "v")
+    await_state(view, "v", "running", dead_letters=count + 5)
+    source.must("DEL", "in:0", f"in:{count - 1}")
+    equal((view.must("GET", "n"), stored_rows()), (b"4", 4))
+    view.must("Q.CONSUMER", "DROP", "v")
+    equal(stored_rows(), 0)
+
+
 def total_out_of_range(cluster):
     source, view = view_of(cluster, "range", "keys=all", "sum=value")
     for words in (("SET", "a", "9e26"), ("SET", "b", "9e26"), ("SET", "c", 1), ("DEL", "b", "a")):
@@ -138,6 +169,7 @@ CASES = [
     ("failures: SKIP passes a value or a key whose JSON is too large to store", large_records),
     ("failures: a result at the key of the dead letters blocks no skip", occupied_dead_letters),
     ("failures: no skipped row is retracted, through kills and builds", skipped_rows),
+    ("failures: a view stores any number of skipped rows", many_skipped_rows),
     ("failures: a total out of range leaves no trace in a view", total_out_of_range),
     ("failures: a view has all members of a large set, or none", large_sets),
     ("failures: a trigger's copy follows an unrecorded value", copies_of_large_values),
