@@ -7,6 +7,8 @@
 #include "model/kv/state.h"
 #include "model/search/manifest.h"
 
+#define PENDING_BYTES_MAX (16 * MIB) /* a row must fit into a message between nodes */
+
 static void append_key(void *keys, str key)
 {
     buf_append_u32(keys, (u32)key.len);
@@ -29,10 +31,11 @@ static void put_manifests(struct search_indexes *x, struct derived_batch *b)
 
     buf_append_str(&pending, buf_str(&x->split.pending));
     if (!MUTANT(index_forgets_pending_keys)) indexes_each_pending(x, append_key, &pending);
+    bool fits = pending.len <= PENDING_BYTES_MAX; /* otherwise a reader builds the indexes again */
     manifest_encode(&(struct manifest){.applied_ver = x->kv->applied_ver,
-                                       .generation = x->kv->generation,
+                                       .generation = fits ? x->kv->generation : UINT64_MAX,
                                        .last_id = x->last_id,
-                                       .pending = buf_str(&pending)},
+                                       .pending = fits ? buf_str(&pending) : STR("")},
                     &row);
     for (u32 i = 0; i < x->count; i++) {
         const struct local_index *l = x->at[i];

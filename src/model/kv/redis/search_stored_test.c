@@ -2,6 +2,7 @@
 #include "model/kv/redis/testing/search_fixture.h"
 
 #include "base/prng.h"
+#include "model/kv/changed.h"
 #include "model/kv/redis/testing/history_fixture.h"
 #include "storage/store/derived.h"
 
@@ -447,6 +448,22 @@ TEST(stored, a_long_document_may_change_while_it_is_indexed)
     world_done(&w);
 }
 
+TEST(stored, too_many_pending_keys_invalidate_the_manifest)
+{
+    static const u8 key[60000];
+    struct world w;
+    struct replica *r = filled(&w, MIB);
+
+    write_key(r, "HSET", 1, "t new");
+    for (size_t i = 0; i < 300; i++) kv_note_changed(r->s.f.kv, 0, str_from(key, sizeof key - i));
+    checkpoint(r, NULL);
+    restart(r);
+    CHECK_EQ(r->s.budget.building, 1);
+    settle(r);
+    expect(&r->s, "FT.SEARCH @t:{new} NOCONTENT", "1 k1");
+    world_done(&w);
+}
+
 TEST(stored, damage_in_an_index_loses_no_data)
 {
     u32 cases = 0;
@@ -515,5 +532,6 @@ TEST_MAIN(RUN(stored, an_index_that_filled_the_disk_twice_waits_for_more_space),
           RUN(stored, only_a_current_map_drops_an_index),
           RUN(stored, a_checkpoint_without_the_indexes_invalidates_them),
           RUN(stored, a_long_document_may_change_while_it_is_indexed),
+          RUN(stored, too_many_pending_keys_invalidate_the_manifest),
           RUN(stored, damage_in_an_index_loses_no_data),
           RUN(stored, a_query_of_the_past_runs_beside_writes))
