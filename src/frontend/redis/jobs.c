@@ -280,5 +280,6 @@ bool job_is_exempt(const struct client *c, const struct redis_command *cmd)
     if (cmd->flags & CMD_INTERNAL) return cmd->run != cmd_q_consumer_add;
     if (!strncmp(cmd->name, "q.feed|", 7)) return cmd->run != cmd_q_feed_fetch;
     return cmd->serve == door_multi || cmd->serve == door_exec || cmd->serve == door_select ||
-           cmd->run == cmd_dbsize || is_at_skipped_rows(c);
+           cmd->run == cmd_dbsize ||
+           ((cmd->categories & ACL_SET || cmd->run == cmd_del) && is_at_skipped_rows(c));
 }
