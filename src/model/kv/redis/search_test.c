@@ -244,6 +244,29 @@ TEST(search, a_long_query_sees_one_state_while_writes_go_on)
     search_done(&s);
 }
 
+static void replace_keys(struct search_fixture *s)
+{
+    char line[64];
+
+    for (u32 i = 0; i < 100; i++) {
+        snprintf(line, sizeof line, "RENAME k%u new%u", i, i);
+        write_line(s, line);
+    }
+}
+
+TEST(search, a_scan_sees_one_state_while_writes_go_on)
+{
+    struct search_fixture s;
+
+    search_init(&s, SCHEMA);
+    drop_index(&s);
+    fill(&s, 3000);
+    s.meanwhile = replace_keys;
+    expect(&s, "FT.SEARCH '@n:[0 99]' LIMIT 99 5 NOCONTENT", "100 k99");
+    CHECK(!s.meanwhile);
+    search_done(&s);
+}
+
 TEST(search, a_document_too_large_for_one_turn_is_found)
 {
     struct search_fixture s;
@@ -300,6 +323,7 @@ TEST_MAIN(RUN(search, follows_every_way_to_change_a_key),
           RUN(search, a_past_moment_costs_only_the_changes_since),
           RUN(search, waits_for_a_prepared_transaction),
           RUN(search, a_long_query_sees_one_state_while_writes_go_on),
+          RUN(search, a_scan_sees_one_state_while_writes_go_on),
           RUN(search, a_document_too_large_for_one_turn_is_found),
           RUN(search, counts_equal_a_model_through_random_changes),
           RUN(search, a_build_finds_a_hash_that_has_pages))
