@@ -167,7 +167,7 @@ static bool run_without_index(const struct search_call *call, struct buf *share,
 
 bool search_run(struct search_indexes *x, const struct search_call *call, struct resp_writer *w)
 {
-    struct local_index *l = indexes_find(x, call->definition);
+    struct local_index *l = x ? indexes_find(x, call->definition) : NULL;
     struct search_stats stats = stats_of(l, call);
     struct buf share = {0};
 
