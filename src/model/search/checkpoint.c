@@ -258,7 +258,7 @@ err search_indexes_load(struct search_indexes *x)
     bool is_usable = found && manifest_decode(buf_str(&row), &m) && describes(&m, x->kv);
     x->may_store |= found;
     x->stores = x->may_store;
-    x->owner.awaits_space = false;
+    x->owner.awaits_space = x->owner.is_idle = false;
     x->last_id = (u32)u64_max(x->last_id, m.last_id);
     (void)kv_take_all_changed(x->kv);
     indexes_rebuild_all(x);

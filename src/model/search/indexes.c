@@ -242,6 +242,7 @@ struct local_index *indexes_add(struct search_indexes *x, str definition, u64 ep
     indexes_reset(x, l, INDEX_BUILDING);
     x->at = mem_grow((void *)x->at, x->count, &x->cap, sizeof *x->at);
     x->at[x->count++] = l;
+    x->owner.is_idle = false;
     kv_track_changes(x->kv, true);
     return l;
 }

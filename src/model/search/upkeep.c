@@ -322,6 +322,7 @@ err search_indexes_work(struct search_indexes *x, bool has_held_query, bool *mor
     bool has_work = indexes_have_pending(x) && !x->owner.is_full;
     for (u32 i = 0; i < x->count; i++)
         has_work |= may_sweep(x, x->at[i]) || may_build(x, x->at[i], has_held_query);
+    x->owner.is_idle = !x->count && !x->garbage_count && !x->has_rows && !x->owner.awaits_space;
     if (LIKELY(!has_work)) return OK;
     begin_slice(&s, x, SLICE_WORK);
     follow(&s);

@@ -19,7 +19,7 @@ err derived_turn(struct part *p, bool *more)
 {
     struct derived_owner *o = store_derived(p->store);
 
-    if (!p->machine->ops->derive || p->shipping.in.committing) return OK;
+    if (LIKELY(o && o->is_idle) || !p->machine->ops->derive || p->shipping.in.committing) return OK;
     if (o) report_space(p, o);
     return p->machine->ops->derive(p->machine, more);
 }

@@ -298,7 +298,7 @@ static err run_reached(struct part *p, u64 applied, bool lease)
 
     if (!may_run(p) || !read_may_begin(p)) return OK;
     /* The machine has one unfinished walk. Two queues that took turns would restart each other for ever. */
-    if (follow_holds_apply(p) && p->follow.reads.count) return OK;
+    if (p->follow.reads.count && follow_holds_apply(p)) return OK;
     while ((q = fifo_first(&p->read.ready)) && q->target <= applied && !read_has_read_much(p)) {
         bool round = needs_round(q, lease);
         if (round && (!q->read_round || q->read_round > p->read.confirmed_round)) return OK;

@@ -20,6 +20,7 @@ struct derived_owner {
 
     /* The owner sets these. */
     bool wants_checkpoint; /* also if no entry was applied since the last checkpoint */
+    bool is_idle;          /* the owner has nothing to derive, and needs no turns */
     bool is_full;          /* entries must wait for a checkpoint */
     bool is_behind;        /* the stored rows may show data that the last checkpoint lacks */
     bool has_query;        /* the machine's latest long read is a query, which may begin again */
