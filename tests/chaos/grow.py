@@ -123,13 +123,19 @@ class Benchmark:
         while not self.stopping:
             node = next(n for n in self.cluster.nodes if n.serving())
             words = ["redis-benchmark", "-p", str(node.redis_port), "--user", KEYSPACE, "-a", "-", "--cluster", "-t",
-                     "set,get", "-n", "3000", "-c", "6", "-r", "1000", "-d", "100", "--csv"]
+                     "set,get", "-n", "600", "-c", "6", "-r", "1000", "-d", "100", "--csv"]
             # Not DIE_WITH_PARENT: that signal follows this thread, which ends before the child does.
             done = subprocess.run(words, capture_output=True, text=True, timeout=WATCHDOG, check=False)
             self.runs += 1
             if done.returncode:
                 self.failed += 1
                 self.said = (done.stdout + done.stderr)[-300:]
+
+    def wait_for_next_run(self):
+        """A run keeps the nodes that led at its start. If a write to one of them fails, redis-benchmark waits for
+        the reply for ever."""
+        runs = self.runs
+        wait_until(lambda: self.runs > runs, "redis-benchmark ends its run")
 
     def stop(self):
         self.stopping = True
@@ -214,6 +220,7 @@ def grow_and_shrink(suite, short, seed):
                 cluster.drain(leaving)
                 phase(f"node {leaving} drained", [n for n in living() if n.id != leaving], 1 / (len(living()) - 1))
                 wait_until(lambda: all(c.target[0] != leaving for c in load.clients), "clients have gone elsewhere")
+                benchmark.wait_for_next_run()
                 cluster.node(leaving).terminate()
                 administer(cluster, "node", "remove", str(leaving))
         finally:
