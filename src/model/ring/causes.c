@@ -103,6 +103,7 @@ void ring_see(struct ring_call *c)
     bool must_be_closed = str_equal(c->argv[2], STR("closed"));
     bool lacks_seen = !dots_covers(&r->clock, &seen) && !MUTANT(ring_session_forgets);
     bool is_behind = lacks_seen || (must_be_closed && !ring_is_closed(r));
+    if (r->replay.deltas_from) is_behind = false; /* the replay skips and counts the command */
     dots_done(&seen);
     buf_append_u64(c->w.out, ring_told_fence(r));
     buf_append_u8(c->w.out, is_behind);

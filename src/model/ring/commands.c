@@ -6,7 +6,6 @@
 #include "model/ring/ring_internal.h"
 #include "model/ring/salvage.h"
 #include "replica/machine/salvage.h"
-#include "storage/store/gaps.h"
 
 enum size { /* rows that it may take away */
             SHORT,
@@ -192,8 +191,10 @@ void ring_run(struct ring_call *c, bool writes)
     }
     bool is_replayed = writes && salvage_awaits_replay(c->ring->lacks);
     if (row && ((is_replayed && !ring_replay_admits(c)) || waits_for_resync(c, row))) {
-        if (!is_of_ring(row->name)) store_count_skipped_write(c->ring->store);
-        resp_error(&c->w, "TRYAGAIN this replica has lost rows, and is not resynced yet");
+        if ((is_replayed || c->ring->replay.deltas_from) && !is_of_ring(row->name))
+            ring_replay_skip_write(c);
+        else
+            resp_error(&c->w, "TRYAGAIN this replica has lost rows, and is not resynced yet");
         return;
     }
     c->is_long = writes && row && !c->work && may_take_long(c, row);

@@ -2,7 +2,6 @@
 #include "model/ring/link_exchange.h"
 
 #include "base/hash.h"
-#include "model/ring/replay.h"
 
 #define DOTS_MAX   10000       /* of one transfer */
 #define PAGE_BYTES (256 * KIB) /* with one more value, a page still fits into a client's request */
@@ -150,12 +149,12 @@ static bool take_receivers_clock(struct ring_exchange *x, str reply)
 {
     struct dots *has = &x->sides[other(x->side)].survey.clock;
     struct ring_clock now = {0};
-    u64 had = ring_count_changes(has);
+    u64 had = dots_count(has);
 
     if (ring_clock_decode(reply, &now)) return false;
     dots_meet(&now.dots, &x->sides[x->side].survey.clock);
     dots_join(has, &now.dots);
-    x->moved += ring_count_changes(has) - had;
+    x->moved += dots_count(has) - had;
     dots_done(&now.dots);
     end_transfer(x);
     return true;

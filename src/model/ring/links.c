@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "model/ring/news_internal.h"
-#include "model/ring/replay.h"
 
 #define HOLD_US ((u64)10 * 1000000)
 
@@ -234,7 +233,7 @@ static u64 count_unsent(const struct ring *r, const struct ring_link *l)
     if (!l || !l->latest.time_us) return r->indexed;
     dots_copy(&unsent, &r->clock);
     dots_remove(&unsent, &l->latest.all);
-    u64 count = ring_count_changes(&unsent);
+    u64 count = dots_count(&unsent);
     dots_done(&unsent);
     return count;
 }

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "model/ring/replay.h"
 #include "model/ring/salvage.h"
 #include "replica/machine/salvage.h"
 #include "replica/machine/spread.h"
@@ -48,6 +49,7 @@ static void machine_free(struct machine *m)
     dots_done(&r->settled);
     dots_done(&r->owed);
     dots_done(&r->expected);
+    dots_done(&r->replay.missing);
     fill_done(&r->fill);
     merkle_done(&r->sums.tree);
     buf_done(&r->scratch);
@@ -193,7 +195,8 @@ static err accept_loss(struct ring *r)
 {
     struct ring_call c = {.ring = r};
 
-    if (salvage_awaits_replay(r->lacks)) return OK; /* the entry is about an earlier loss */
+    if (salvage_awaits_replay(r->lacks) || r->replay.deltas_from)
+        return OK; /* the entry is about an earlier loss */
     ring_salvage_end(&c);
     r->lacks = 0;
     return c.failed;
@@ -215,6 +218,7 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     if (salvage_is_accepted(e)) return accept_loss(r);
     if (e->op == ENTRY_TICK && entry_tells_ahead(e->body, &ahead))
         stamped_of(m)->ahead_us = u64_min(ahead, hlc_us(r->hlc));
+    if (e->op == ENTRY_TICK && r->replay.deltas_from) return ring_replay_merge_deltas(r, e);
     if (e->op == ENTRY_TICK || e->op == ENTRY_EVICT) return OK; /* they have no chance in them */
     meet_term(r, e);
     told.hlc -= u64_min(told.hlc, hlc_from_us(ahead_us(m)));
@@ -362,7 +366,7 @@ static const struct machine_ops ring_ops = {
     .reads.versions = versions,
     .loss.recount = ring_salvage_begin,
     .loss.awaits_replay = ring_salvage_awaits_replay,
-    .loss.end_replay = ring_salvage_end_replay,
+    .loss.end_replay = ring_replay_end,
     .loss.lost = lost,
     .ahead_us = ahead_us,
     .bytes = bytes,

@@ -13,7 +13,6 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "model/ring/replay.h"
 #include "model/ring/salvage.h"
 
 #include <stdlib.h>
@@ -218,7 +217,6 @@ static int join_element(struct ring_call *c, const struct news *n, str row,
     }
     removals_of(c, row, &gone);
     bool is_filled = fill_knows(c->ring, row, &known), had = leaf_exists(&mine.leaf);
-    ring_replay_remove_seen(c->ring, &mine.leaf, theirs, &n->clock);
     leaf_join(&mine.leaf, is_filled ? &known : &c->ring->clock, &gone, theirs, &n->clock);
     dots_join(&c->ring->clock, own);
     leaf_forget_later(&mine.leaf, &c->ring->clock);

@@ -5,7 +5,6 @@
 #include "model/ring/news_internal.h"
 
 #include "base/mutant.h"
-#include "model/ring/replay.h"
 
 #define ROWS_AT_ONCE 500
 #define MANY         1000
@@ -228,7 +227,6 @@ void removals_join(struct ring_call *c, const struct ring_item *i)
             if (is_of_all(i->row)) count_key(c->ring, &k, str_from(row.at, prefix));
             bool is_value = row.at[prefix] != RING_ABOUT;
             k.was |= is_value && ring_shows(row.at[prefix], &e.leaf);
-            ring_replay_remove_seen(c->ring, &e.leaf, &(struct leaf){0}, &seen);
             leaf_remove_seen(&e.leaf, &seen);
             bool is_left = is_value && ring_shows(row.at[prefix], &e.leaf);
             k.is |= is_left;

@@ -3,16 +3,11 @@
 
 #include "model/ring/news_internal.h"
 #include "model/ring/salvage.h"
+#include "replica/machine/logged_deltas.h"
 #include "replica/machine/salvage.h"
+#include "storage/store/gaps.h"
 
-/* No actor makes so many dots. A renumbered counter less this offset is at most the original. */
-#define RENUMBERED ((u64)1 << 48)
-
-void ring_replay_as_only_replica(struct machine *m) { ring_of(m)->replay.is_only_replica = true; }
-
-u64 ring_count_changes(const struct dots *dots) { return dots_count(dots) % RENUMBERED; }
-
-/* ---- Commands ---- */
+#define LOG_ACTOR 1 /* of the dots in replay.missing */
 
 static bool is_one_of(const struct ring_call *c, const char *const *names)
 {
@@ -54,16 +49,6 @@ static bool has_dependent_keys(const struct ring *r)
            (r->expecting && salvage_may_lack(r->lacks, STR("\xff\xff\xff\xff\xff\xff\xff\xff")));
 }
 
-static void skip_original_dots(struct ring *r)
-{
-    u64 last = dots_last(&r->clock, r->actor);
-    struct dot_run used = {r->actor, last + 1, last + RENUMBERED};
-
-    if (last >= RENUMBERED) return;
-    dots_add_run(&r->clock, used);
-    dots_add_run(&r->stable, used); /* the index has none of these dots */
-}
-
 /* Among strings without TTLs, a plain SET has made exactly one dot. The index entry puts that dot into
  * the lost range. */
 static bool skip_plain_set(struct ring_call *c)
@@ -85,62 +70,51 @@ bool ring_replay_admits(struct ring_call *c)
     static const char *const without_dots[] = {"ring.merge", "ring.see",  "ring.forget",
                                                "ring.fence", "ring.lost", "ring.link",
                                                "ring.whole", NULL};
-    /* Lost rows make none of these commands write a wrong value. */
-    static const char *const blind[] = {"set",      "setex",    "psetex",    "mset",
-                                        "msetex",   "del",      "unlink",    "flushdb",
-                                        "flushall", "function", "ring.fill", NULL};
     struct ring *r = c->ring;
-    bool is_lost = !is_one_of(c, without_dots) && may_read_lost_key(c);
-    bool is_exact = !is_lost && !has_dependent_keys(r);
 
-    if (r->replay.is_only_replica && !r->newest_link) {
-        r->replay.renumbers |= !is_exact;
-        if (r->replay.renumbers) skip_original_dots(r);
-        return !is_lost || is_one_of(c, blind);
+    if (!has_dependent_keys(r)) {
+        if (is_one_of(c, without_dots) || !may_read_lost_key(c)) return true;
+        bool predates_deltas = c->entry->apply_ver < ENTRY_APPLY_VER_3;
+        if (predates_deltas && skip_plain_set(c)) return false;
     }
-    if (is_exact) return true;
-    if (!has_dependent_keys(r) && skip_plain_set(c)) return false;
+    r->replay.deltas_from = r->latest.applying;
     ring_note(c, ring_salvage_end_replay(&r->base));
     return !c->failed;
 }
 
-/* ---- Changes of other replicas ---- */
-
-/* The original counter may be higher, so a value also stays beside an older value. The original
- * itself has the same timestamp, and the join drops the original. */
-static bool is_removed(const struct leaf_register *mine, const struct leaf *theirs,
-                       const struct dots *seen)
+/* The session table stores the reply, and a client that retries must not repeat the write. */
+void ring_replay_skip_write(struct ring_call *c)
 {
-    if (mine->dot.counter <= RENUMBERED) return false;
-    for (u32 i = 0; i < theirs->register_count; i++)
-        if (theirs->registers[i].hlc <= mine->hlc) return false;
-    return dots_last(seen, mine->dot.actor) >= mine->dot.counter - RENUMBERED;
+    dots_add(&c->ring->replay.missing, (struct dot){LOG_ACTOR, c->ring->latest.applying});
+    resp_error(&c->w, "UNKNOWN this replica has lost rows, and the write may have taken effect");
 }
 
-/* See leaf.h: an odd `floor_at` precedes the actor's first increment. */
-static void adopt_floor(struct leaf_amount *mine, const struct leaf_amount *theirs)
+err ring_replay_merge_deltas(struct ring *r, const struct entry *tick)
 {
-    if (mine->dot.actor != theirs->dot.actor || mine->dot.counter <= RENUMBERED) return;
-    if (leaf_amount_is_gone(mine) || !theirs->floor_by.actor) return;
-    if (leaf_amount_is_gone(theirs) && mine->hlc == theirs->hlc) {
-        *mine = *theirs;
-    } else if (mine->floor_at % 2 && theirs->floor_at + 2 * RENUMBERED > mine->floor_at &&
-               mine->floor_at > 2 * RENUMBERED) {
-        mine->floor_at = 0; /* the join takes their floor */
+    struct ring_call c = {.ring = r, .entry = tick, .may_write = true};
+    struct reader in = reader_of(tick->body);
+    struct dots replaced = {0};
+
+    if (!str_begins(tick->body, LOGGED_DELTAS)) return OK;
+    reader_str(&in, LOGGED_DELTAS.len);
+    for (struct logged_delta d; !c.failed && logged_delta_next(&in, &d);) {
+        if (d.index < r->replay.deltas_from) continue;
+        ring_join_news(&c, d.news, RING_GAPS);
+        u64 first = u64_max(d.first, r->replay.deltas_from);
+        dots_add_run(&replaced, (struct dot_run){LOG_ACTOR, first, d.index});
     }
+    if (!c.failed) dots_remove(&r->replay.missing, &replaced);
+    dots_done(&replaced);
+    return c.failed == ERR_MALFORMED ? OK : c.failed; /* the writes count as lost */
 }
 
-void ring_replay_remove_seen(const struct ring *r, struct leaf *mine, const struct leaf *theirs,
-                             const struct dots *seen)
+err ring_replay_end(struct machine *m)
 {
-    u32 kept = 0;
+    struct ring *r = ring_of(m);
 
-    if (LIKELY(!r->replay.renumbers)) return;
-    for (u32 i = 0; i < mine->register_count; i++)
-        if (!is_removed(&mine->registers[i], theirs, seen))
-            mine->registers[kept++] = mine->registers[i];
-    mine->register_count = kept;
-    for (u32 i = 0; i < mine->amount_count; i++)
-        for (u32 k = 0; k < theirs->amount_count; k++)
-            adopt_floor(&mine->amounts[i], &theirs->amounts[k]);
+    for (u64 left = dots_count(&r->replay.missing); left; left--)
+        store_count_skipped_write(r->store);
+    dots_done(&r->replay.missing);
+    r->replay.deltas_from = 0;
+    return ring_salvage_end_replay(m);
 }

@@ -81,8 +81,9 @@ struct ring {
         u64 *by_place; /* NULL: nothing was written since this process began */
         u64 saw;       /* of what the latest read saw */
     } latest;
-    struct ring_replay { /* replay.h; not stored */
-        bool is_only_replica, renumbers;
+    struct ring_replay {     /* replay.h; not stored */
+        u64 deltas_from;     /* the first log index whose command did not run; 0: none */
+        struct dots missing; /* the log indexes of the skipped writes that no delta has replaced */
     } replay;
     struct lens *lens;
     struct ring_cleared *cleared; /* cleared.c; NULL: no large key has gone */

@@ -129,7 +129,6 @@ err ring_salvage_end_replay(struct machine *m)
 
     if (!salvage_awaits_replay(r->lacks)) return OK;
     r->lacks |= SALVAGE_REPLAYED;
-    r->replay.renumbers = false;
     return recount(r, true);
 }
 

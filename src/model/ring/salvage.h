@@ -17,7 +17,7 @@ struct machine;
 struct ring_call;
 
 MUST_USE err ring_salvage_begin(struct machine *m); /* loss.recount */
-/* The clock shrinks only after the replay of the log (replay.h). */
+/* The clock shrinks only when no more commands of the log run (replay.h). */
 bool ring_salvage_awaits_replay(const struct machine *m);
 MUST_USE err ring_salvage_end_replay(struct machine *m);
 bool ring_salvage_awaits_rows(const struct machine *m);

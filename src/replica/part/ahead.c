@@ -2,6 +2,7 @@
  * (docs/design/ring.md). A crash may take it back here, and then they bring it. Nobody is told of it before: who asked hears of it when the entry is
  * on this disk, and a reader when all that he saw is. */
 #include "replica/machine/spread.h"
+#include "replica/part/deltas.h"
 #include "replica/part/part_internal.h"
 
 void part_set_ahead(struct part *p, bool ahead)
@@ -37,7 +38,7 @@ bool ahead_holds_write(struct part *p, const struct part_answer *a)
 {
     struct part_answer early = *a;
 
-    if (!ahead_holds(p, a, a->index)) return false;
+    if (!ahead_holds(p, a, deltas_note_answer(p, a))) return false;
     early.status = PART_SPREAD;
     early.cost = NULL;
     if (can_spread(p, a)) p->host.answer(p->host.context, &early);

@@ -113,8 +113,9 @@ static err replay_leaderless(struct part *p)
     u64 end = UINT64_MAX;
     err e = replay(p, &end);
 
-    if (!e && p->loss.skipped_entries) log_skipped(p);
     if (!e) e = p->machine->ops->loss.end_replay(p->machine);
+    p->loss.skipped_entries = store_skipped_writes(p->store);
+    if (!e && p->loss.skipped_entries) log_skipped(p);
     return e ? e : save(p);
 }
 

@@ -4,7 +4,6 @@
 #include "base/bytes.h"
 #include "replica/part/part_internal.h"
 #include "storage/store/stash.h"
-#include "storage/store/gaps.h"
 
 err part_offline_boot(struct part *p, struct wal *lane, bool keeps_files)
 {
@@ -53,7 +52,6 @@ struct part_loss part_offline_loss(const struct part *p)
     struct part_loss loss = p->loss;
 
     if (!loss.skipped_entries) loss.replayed = part_offline_position(p);
-    loss.skipped_entries += store_skipped_writes(p->store); /* of a leaderless replica */
     return loss;
 }
 

@@ -4,6 +4,7 @@
 #include "replica/part/transfers.h"
 
 #include "storage/store/size.h"
+#include "replica/part/deltas.h"
 #include "replica/part/derived.h"
 
 /* Who is alone in a log has rows that no other replica has. Those of a neighbour's directory are
@@ -346,6 +347,7 @@ err part_turn(struct part *p, bool *more)
     fetch_for_entries(p);
     fetch_submit(p);
     if (!e && !p->shipping.in.committing) e = apply_turn(p, more);
+    if (UNLIKELY(p->deltas.tick == DELTAS_PENDING) && !e) deltas_propose(p, more);
     if (UNLIKELY(p->work.entry)) return e ? e : turn_beside_work(p);
     bool held = read_holds_apply(p);
     if (!e && !p->shipping.in.committing) e = follow_turn(p); /* before: what the leader answers itself goes on there */

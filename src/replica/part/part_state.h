@@ -170,6 +170,11 @@ struct part {
         u64 bytes;
     } ahead;
 
+    struct {       /* deltas.c */
+        u64 tick;  /* the index that answers to writes wait for, or DELTAS_PENDING */
+        u64 first; /* of the next logged delta; 0: no write has been answered at level 4 */
+    } deltas;
+
     struct { /* apply.c */
         u64 applied, applied_term;
         u64 released; /* by raft: entries up to here are known to be committed */

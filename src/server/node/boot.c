@@ -147,9 +147,6 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     n->host.support = support_new(&n->self, &n->host, n->peers);
     n->host.walltime = walltime_new(&n->self, &n->host, n->peers);
     err e = open_state(n, problem, size);
-    struct core *saved = e ? NULL : saved_map_read(&n->self);
-    if (saved) damaged_start_mark_only_replicas(&n->host, saved);
-    core_free(saved);
     if (!e) e = host_open_log(&n->host, problem, size);
     if (e) return e;
     parts_open_annexes(n->host.parts, &n->host);

@@ -3,7 +3,6 @@
 
 #include "model/core/flows.h"
 #include "server/cluster/saved_map.h"
-#include "server/engine/ring/copies.h"
 
 /* Only `quorate recover` rebuilds a damaged view, marks a lost cursor, and stops a mirror whose
  * subscription is lost. */
@@ -38,16 +37,4 @@ enum loss_remedy damaged_start_remedy(const struct self *self, str parts)
     }
     core_free(map);
     return remedy;
-}
-
-void damaged_start_mark_only_replicas(struct replica_host *host, const struct core *map)
-{
-    for (u32 i = 0; i < host->replicas.count; i++) {
-        const struct replica_row *row = &host->replicas.rows[i];
-        const struct partition *h = parts_find(host->parts, row->part);
-        const struct core_part *p = map ? core_part(map, row->part) : NULL;
-        bool is_only = !map || (p && p->member_count == 1 && p->members[0].replica == row->replica);
-        if (is_only && row->machine == REPLICA_RING && h && h->part)
-            copies_mark_only_replica(part_machine(h->part));
-    }
 }

@@ -156,23 +156,23 @@ static void tell_replay(struct losses *l, const struct planned_part *p)
     }
 }
 
-/* See model/ring/replay.h. A report counts as if the replica were the only one, and a node that has
- * started since the damage no longer knows the number. */
+/* See model/ring/replay.h. A node that has started since the damage no longer knows the number. */
 static void tell_skipped_commands(struct losses *l, const struct planned_part *p)
 {
     for (u32 i = 0; i < l->plan->replica_count; i++) {
         const struct reported_replica *r = l->plan->replicas[i];
         if (r->part != p->row.id || r->machine != REPLICA_RING || !r->is_damaged) continue;
         name_part(l, &p->row);
+        buf_printf(&l->text, ": node %u keeps the writes that it took after its last checkpoint",
+                   r->report->node);
+        if (!r->skipped_entries) {
+            TELL(l, "damaged", ", unless an earlier start has reported their loss");
+            continue;
+        }
         TELL(l, "damaged",
-             ": of the writes that node %u took after its last checkpoint, those to the damaged "
-             "range "
-             "(at least %" PRIu64 ") are lost, so a readable key in that range may have an older "
-             "value; all writes after the first such write are lost too%s",
-             r->report->node, r->skipped_entries,
-             p->row.member_count > 1
-                 ? ", unless another survivor has them"
-                 : " if the node has started since the damage, or the keyspace has had a link");
+             ", except for up to %" PRIu64 " writes%s; from the first write to the damaged range, "
+             "each write needs a logged delta, and a log below format level 4 has none",
+             r->skipped_entries, p->row.member_count > 1 ? " that another survivor may have" : "");
     }
 }
 

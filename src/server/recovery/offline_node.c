@@ -5,7 +5,6 @@
 #include "replica/part/status.h"
 #include "server/host/mending.h"
 #include "server/host/replica_stash.h"
-#include "server/node/damaged_start.h"
 #include "server/node/engines.h"
 #include "server/node/models.h"
 #include "server/node/node_state.h"
@@ -337,7 +336,7 @@ static err settle_all(struct offline_node *o)
     return e;
 }
 
-err offline_replay(struct offline_node *o, const struct core *map)
+err offline_replay(struct offline_node *o)
 {
     struct part_host calls = {.context = o,
                               .replica = find_replica,
@@ -354,7 +353,6 @@ err offline_replay(struct offline_node *o, const struct core *map)
         e = mending_end(o->host); /* a report needs to know the damage */
     if (!e) e = replay_stashes(o->host->parts);
     if (e) return e;
-    damaged_start_mark_only_replicas(o->host, map);
     segment_pool_keep_in_memory(parts_segment_pool(o->host->parts));
     e = wal_inspect(self->env, "wal/r0", "witness", self->identity.disk_keys.keys, on_unit,
                     on_frame, on_damage, o);

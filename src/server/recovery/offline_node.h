@@ -21,8 +21,8 @@ struct offline_node {
 void offline_init(struct offline_node *o, struct recovery *r, bool is_dry_run);
 void offline_done(struct offline_node *o);
 
-/* Opens the store, and applies all entries of the log. `map` is the plan's, or NULL for a report. */
-MUST_USE err offline_replay(struct offline_node *o, const struct core *map);
+/* Opens the store, and applies all entries of the log. */
+MUST_USE err offline_replay(struct offline_node *o);
 /* Runs the replica until its changes are durable. The upper half of a split is open afterwards. */
 MUST_USE err offline_settle(struct offline_node *o, struct part *p);
 struct part *offline_find(struct offline_node *o, u64 part); /* NULL: not open, or merged away */

@@ -186,7 +186,7 @@ static err change_store(struct recovery *r, const struct recovery_plan *plan)
     struct offline_node o;
 
     offline_init(&o, r, false);
-    err e = offline_replay(&o, plan->map);
+    err e = offline_replay(&o);
     if (!e) e = offline_reconfigure(&o, plan);
     offline_done(&o);
     return e;

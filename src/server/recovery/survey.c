@@ -122,7 +122,7 @@ bool recovery_survey(struct recovery *r, struct buf *file)
     struct buf report = {0};
 
     offline_init(&o, r, true);
-    err e = offline_replay(&o, NULL);
+    err e = offline_replay(&o);
     const struct core *map = e ? NULL : newest_map(&o, saved);
     if (map) e = adopt_children(&o, map);
     if (!e) append_report(&o, map, &report);

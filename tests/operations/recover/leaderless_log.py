@@ -61,17 +61,19 @@ def only_replica(directory, setting, is_offline=True):
         increment(site, 4)
 
 
-def unsent_writes(directory):
+def unsent_writes(directory, setting):
     with RecoverySite(directory) as site:
-        text = load(site, "consistency=eventual", "write=1")
+        text = load(site, setting, "write=1")
         site.node(2).kill9()
         site.node(3).kill9()
-        site.await_reply("OK", "SET", "k50", "v", keyspace="data")
+        site.await_reply("OK", "SET", "k50", "5", keyspace="data")
+        site.await_reply(6, "INCR", "k50", keyspace="data")
         increment(site, 1)
         site.kill_all()
         damage_at(site.node(1), text)
         site.start()
         await_counters(site, b"1")
+        site.await_reply(b"6", "GET", "k50", keyspace="data")
 
 
 CASES = [
@@ -86,5 +88,11 @@ CASES = [
         "leaderless log: the last replica replays",
         partial(only_replica, setting="consistency=eventual", is_offline=False),
     ),
-    ("leaderless log: unsent writes outlive a resync", unsent_writes),
+    *[
+        (
+            f"leaderless log: unsent writes with {setting} outlive a resync",
+            partial(unsent_writes, setting=setting),
+        )
+        for setting in ("consistency=eventual", "consistency=causal")
+    ],
 ]

@@ -6,7 +6,6 @@
 #include "model/ring/restore.h"
 #include "model/ring/ring.h"
 #include "server/engine/ring/inspect.h"
-#include "model/ring/replay.h"
 
 #define MAP_WAITS (500 * NANOS_MS) /* until a newer map is here, at most */
 
@@ -485,8 +484,6 @@ static struct machine *make_machine(void *self, struct store *store,
     mem_copy(o.cluster, s->identity.cluster_id, sizeof o.cluster);
     return ring_machine_new(store, &o);
 }
-
-void copies_mark_only_replica(struct machine *m) { ring_replay_as_only_replica(m); }
 
 static struct gateway *reach(struct engine *e, node_id node)
 {

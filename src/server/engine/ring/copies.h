@@ -11,5 +11,3 @@ extern const struct engine_ops copies_engine;
  * that a replica which is in sync may lack the write. Only the writes of the last `known_for` have a
  * coordinator that can still report them, so any earlier write may have been weak. `e` may be NULL. */
 bool copies_has_recent_weak_write(const struct engine *e, nanos known_for);
-/* Before the boot of a replica whose partition has no other member: model/ring/replay.h. */
-void copies_mark_only_replica(struct machine *m);

@@ -10,7 +10,6 @@
 
 #include "replica/part/status.h"
 #include "model/ring/ring.h"
-#include "model/ring/replay.h"
 
 #define SAMPLE_EVERY  NANOS_SEC
 #define REPORT_AFTER  (2 * NANOS_SEC) /* a healthy replica has the sample by then */
@@ -72,8 +71,7 @@ static struct gateway_lag lag_of(const struct copies *c, const struct copy *at,
     lag.has_all = !is_replaying(c) && dots_covers(&at->said, &missing);
     lag.is_in_sync = lag.has_all || (confirmed_at > at->behind_at && !is_lagging(c, at));
     dots_remove(&missing, &at->said);
-    if (is_lagging(c, at))
-        lag.changes = at->said_at ? ring_count_changes(&missing) : stats->indexed;
+    if (is_lagging(c, at)) lag.changes = at->said_at ? dots_count(&missing) : stats->indexed;
     lag.age = lag.changes ? c->set.front->self->now - at->sampled_at : 0;
     dots_done(&missing);
     return lag;
