@@ -1,4 +1,4 @@
-/* One version of a key, as an index has it. */
+/* One version of a key, in an index. */
 #pragma once
 
 #include "base/hash_table.h"
@@ -13,13 +13,13 @@ struct search_document {
     struct hash_link link;
     u32 refs, seen_by;
     u32 number;  /* in its table */
-    u32 change;  /* its place among the index's unwritten changes, if it is there */
+    u32 change;  /* the place among the index's unwritten changes, if any */
     u64 read_at; /* notes of changes before this place of the queue are included */
 
     /* The rest is immutable, so a query or a worker can hold a document while its key changes. */
     u32 key_len, terms_len, postings;
-    bool is_invalid; /* SEARCH_INVALID: only a request with a cursor finds it */
-    bool is_deleted; /* it hides a stored version */
+    bool is_invalid; /* SEARCH_INVALID: matches only a request with a cursor */
+    bool is_deleted; /* hides a stored version */
     u64 expire_us;   /* of the key; 0: never */
     /* From this time on the terms may be wrong, and a query reads the key from the store. 0: never. */
     u64 stale_us;

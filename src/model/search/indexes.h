@@ -1,4 +1,4 @@
-/* The indexes of one replica, over database 0. They follow from the rows, and are no replicated
+/* The indexes of one replica, over database 0. Indexes follow from the rows, and are no replicated
  * state. From format level 4 on, checkpoints store them. Until an index is complete, queries scan. */
 #pragma once
 
@@ -25,7 +25,7 @@ MUST_USE err search_indexes_load(struct search_indexes *x); /* kv_state_decode *
 void search_indexes_split(struct search_indexes *x);
 void search_indexes_merge(struct search_indexes *x, const struct kv *right);
 
-/* Both run between entries, and while no read is suspended in the middle of a scan. They do about
+/* Both run between entries, and while no read is suspended in the middle of a scan. Each does about
  * a millisecond of work. The first follows the changes of the latest entry; the second does what is
  * left of that, and builds. A held query is suspended without a snapshot. An error is the store's. */
 MUST_USE err search_indexes_follow(struct search_indexes *x, size_t entry_bytes);

@@ -31,7 +31,7 @@ struct index_changes {
 
 /* The newest version of a key is in `table`, else in `frozen`, else in the store. */
 struct local_index {
-    u32 refs; /* of its owner, and of the queries that use it */
+    u32 refs; /* of the replica, and of running queries */
     enum local_state state;
     struct search_schema *schema;
     u64 epoch; /* of a cluster map that has the definition */
@@ -47,7 +47,7 @@ struct local_index {
     /* During the build after a split or a merge: the index of the keys' former partition. */
     struct donor_pin *pin; /* NULL: there is none */
     struct stored_index donor;
-    bool is_trimming;     /* it still has keys that a split gave away */
+    bool is_trimming;     /* the index still has keys that a split gave away */
     bool has_childs_keys; /* all of them, until the checkpoint of that split begins */
     struct buf sweep;     /* the cursor of trimming or loading */
 
@@ -55,7 +55,7 @@ struct local_index {
     struct search_expansion expansion;
 
     u64 reported;                  /* bytes, to the budget */
-    u64 failed_bytes, failed_keys; /* its size and the partition's when it went over the limit */
+    u64 failed_bytes, failed_keys; /* of the index and the partition, at the limit */
 };
 
 struct index_garbage { /* is freed in steps */

@@ -1,4 +1,4 @@
-/* The matches of a request. It first collects the candidates that are in memory; no entry is applied
+/* The matches of a request. The request first collects the candidates that are in memory; no entry is applied
  * meanwhile. All the rest runs beside new writes, on the state at which the request began. */
 #include "model/search/run.h"
 
@@ -7,13 +7,11 @@
 #include "model/kv/history.h"
 #include "model/kv/state.h"
 
-#include <stdlib.h>
-
 #define DOCUMENT_COST 256 /* in bytes scanned */
 #define DOCUMENT_WORK (4096 * MIB)
 #define SCAN_ROWS     1024
 
-/* Before each document: the limit is for one. */
+/* Renews the limit of work before each document. */
 static bool goes_on(struct run *r)
 {
     r->meter.limit = r->meter.total + DOCUMENT_WORK;
@@ -28,11 +26,6 @@ static bool has_key(const str *sorted, u32 count, str key)
 
     LOWER_BOUND(at, count, str_compare(sorted[at], key) < 0);
     return at < count && str_equal(sorted[at], key);
-}
-
-static bool has_changed(const struct run *r, str key)
-{
-    return has_key(r->changed.at, r->changed.count, key);
 }
 
 static bool is_wanted(const struct run *r, str key)
@@ -88,21 +81,14 @@ static struct search_value load(struct run *r, const struct search_column *c, st
     return is_numeric && search_value_to_number(v, &number) ? search_number(number) : v;
 }
 
-/* The old version of a changed key is readable only until writes go on. */
-static bool is_loaded_late(const struct run *r, const struct search_column *c, str key)
-{
-    return c->is_late && !(r->is_past && has_changed(r, key));
-}
-
 static void add_match(struct run *r, str key, str terms)
 {
     const struct search_request *q = &r->request;
 
     (void)doc_spend(&r->meter, 32 * (u64)q->column_count);
     for (u32 i = 0; i < q->column_count; i++)
-        r->results.row[i] = is_loaded_late(r, &q->columns[i], key)
-                                ? (struct search_value){0}
-                                : load(r, &q->columns[i], key, terms);
+        r->results.row[i] = q->columns[i].is_late ? (struct search_value){0}
+                                                  : load(r, &q->columns[i], key, terms);
     if (!r->call->visitor) {
         search_results_add(&r->results);
         return;
@@ -120,7 +106,7 @@ void run_complete_row(void *run)
 
     search_source_close(&r->source);
     for (u32 i = 0; i < r->request.column_count && goes_on(r); i++)
-        if (is_loaded_late(r, &r->request.columns[i], row[0].bytes))
+        if (r->request.columns[i].is_late)
             row[i] = load(r, &r->request.columns[i], row[0].bytes, STR(""));
 }
 
@@ -168,7 +154,7 @@ static bool may_match(struct run *r, const struct search_document *d)
     if (!is_stale(r, d) && ((d->is_invalid && !takes_invalid) ||
                             !search_query_matches(&q->query, q->schema, terms, &r->meter)))
         return false;
-    return is_wanted(r, key) && !has_changed(r, key);
+    return is_wanted(r, key) && !search_keys_has(&r->changed, key);
 }
 
 static void evaluate_document(struct run *r, const struct search_document *d)
@@ -185,79 +171,48 @@ static void evaluate_document(struct run *r, const struct search_document *d)
 
 /* ---- Keys that are read from the store ---- */
 
-void key_list_done(struct key_list *keys)
+static void add_key(const struct run *r, struct search_keys *keys, str key)
 {
-    mem_free(keys->at);
-    mem_arena_done(&keys->bytes);
-    *keys = (struct key_list){0};
-}
-
-static void add_key(const struct run *r, struct key_list *keys, str key)
-{
-    if (!search_has_prefix_of(r->request.schema, key) || !is_wanted(r, key)) return;
-    u8 *copy = mem_arena_alloc(&keys->bytes, key.len + 1);
-    mem_copy(copy, key.at, key.len);
-    keys->at = mem_grow(keys->at, keys->count, &keys->cap, sizeof *keys->at);
-    keys->at[keys->count++] = str_from(copy, key.len);
+    if (search_has_prefix_of(r->request.schema, key) && is_wanted(r, key))
+        search_keys_add(keys, key);
 }
 
 static void add_changed(void *run, str key) { add_key(run, &((struct run *)run)->changed, key); }
 
-static int compare_keys(const void *a, const void *b)
+static void evaluate_keys(struct run *r, const struct search_keys *keys)
 {
-    return str_compare(*(const str *)a, *(const str *)b);
+    for (u32 i = 0; i < keys->count && goes_on(r); i++) evaluate_key(r, keys->at[i]);
 }
 
-static void evaluate_keys(struct run *r, const struct key_list *keys)
+/* A history that apply rules 1 have damaged can track only one reader. */
+void run_let_writes_go_on(struct run *r)
 {
-    for (u32 i = 0; i < keys->count && goes_on(r); i++)
-        if (!i || !str_equal(keys->at[i - 1], keys->at[i])) evaluate_key(r, keys->at[i]);
-}
-
-/* An index is wrong about keys that it has not followed yet, and about those that changed after
- * the moment of the read. `x` is NULL for a scan. */
-static void find_changed(struct run *r, const struct search_indexes *x)
-{
-    if (x) indexes_each_pending(x, add_changed, r);
-    if (r->is_past && !MUTANT(past_query_trusts_index))
-        history_each_changed(r->view, 0, add_changed, r);
-    if (!r->changed.count) return;
-    qsort(r->changed.at, r->changed.count, sizeof *r->changed.at, compare_keys);
-    r->valid_until_us = 0;
-}
-
-/* Entries trim the history, so a read of the past first evaluates the changed keys. All other keys
- * were then as they are now. */
-static void let_writes_go_on(struct run *r)
-{
-    struct view *v = r->view;
-
-    v->lets_indexes_change = true;
-    v->scans = r->is_past;
-    evaluate_keys(r, &r->changed);
-    v->scans = r->is_past && !v->failed && v->kv->history->met_damage;
+    r->view->lets_indexes_change = true;
+    r->view->scans = r->is_past && kv_history_is_damaged(r->view->kv);
 }
 
 void run_named_keys(struct run *r)
 {
-    struct key_list keys = {0};
+    struct search_keys keys = {0};
 
+    run_let_writes_go_on(r);
     for (u32 i = 0; i < r->request.in_key_count; i++)
         if (kv_has_key(r->view->kv, r->request.in_keys[i]))
             add_key(r, &keys, r->request.in_keys[i]);
     evaluate_keys(r, &keys);
-    key_list_done(&keys);
+    search_keys_done(&keys);
 }
 
 /* ---- By an index ---- */
 
-struct index_read { /* the index as the request found it */
+struct index_read { /* the index at the start of the request */
     struct run *run;
     struct search_table *table, *frozen; /* with this reader, if the table is incomplete */
     u32 table_keys;
     struct stored_index stored, donor; /* id 0: not needed */
     struct donor_pin *pin;
     bool has_foreign_keys;
+    bool is_counted; /* the index's count of documents is the request's total */
     u64 matches_max; /* of the stored documents */
 };
 
@@ -321,7 +276,7 @@ static void read_stored(struct index_read *x, const struct stored_index *index,
                                    .take = take,
                                    .context = x};
 
-    if (!index->id || !goes_on(r)) return;
+    if (!index->id || !x->matches_max || !goes_on(r)) return;
     for (const struct search_column *c = q->columns; c < q->columns + q->column_count; c++)
         search.needs_all_terms |= c->source == COLUMN_TERMS || c->source == COLUMN_TAGS;
     r->meter.limit = UINT64_MAX;
@@ -362,6 +317,19 @@ static void end_read(struct index_read *x)
     donor_pin_unref(x->pin);
 }
 
+/* An index is wrong about its pending keys, and about keys that changed after the read's moment. */
+static void read_changed(struct index_read *x)
+{
+    struct run *r = x->run;
+
+    if (r->is_past && !MUTANT(past_query_trusts_index))
+        history_each_changed(r->view, 0, add_changed, r);
+    if (!r->changed.count) return;
+    x->is_counted = false;
+    x->matches_max = UINT64_MAX;
+    evaluate_keys(r, &r->changed);
+}
+
 static void read_tables(struct index_read *x, struct search_table *table)
 {
     struct run *r = x->run;
@@ -374,8 +342,9 @@ static void read_tables(struct index_read *x, struct search_table *table)
     if (x->frozen)
         search_table_candidates(x->frozen, q->schema, &q->query, r->view->now_us, &r->meter,
                                 &found);
-    let_writes_go_on(r);
-    for (u32 i = 0; i < found.count && goes_on(r); i++) {
+    run_let_writes_go_on(r);
+    read_changed(x);
+    for (u32 i = 0; i < found.count && x->matches_max && goes_on(r); i++) {
         str key = search_document_key(found.at[i]);
         if (!is_foreign(x, key) && (i < newest || !was_in_table(x, key)))
             evaluate_document(r, found.at[i]);
@@ -396,27 +365,26 @@ static bool lists_all(const struct run *r, const struct local_index *l)
            !l->stored.counts.expiring && !l->stored.counts.stale && !l->is_trimming && !l->pin;
 }
 
-/* The index may be dropped or replaced whenever the request is suspended. Its tables stay until
- * let_writes_go_on, or while they have readers; its stored rows stay only until a checkpoint. */
+/* The index may be dropped or replaced whenever the request is suspended. The tables stay until
+ * run_let_writes_go_on, or while they have readers; the stored rows stay only until a checkpoint. */
 bool run_use_index(struct run *r, struct search_indexes *x, struct local_index *l)
 {
     struct index_read read = begin_read(r, l);
     struct search_table *table = l->table;
     u64 documents = l->stored.counts.documents, checkpoints = x->checkpoints;
-    bool is_counted = lists_all(r, l);
 
-    find_changed(r, x);
-    is_counted &= !r->changed.count;
-    if (is_counted)
+    indexes_each_pending(x, add_changed, r);
+    read.is_counted = lists_all(r, l);
+    if (read.is_counted)
         read.matches_max = r->request.steps->limit
                                ? r->request.steps->offset + r->request.steps->limit
                                : 0;
-    if (read.matches_max && !r->view->failed) {
+    if (read.matches_max || r->changed.count || r->is_past) {
         read_tables(&read, table);
         read_stored(&read, &read.stored, take_stored);
         read_stored(&read, &read.donor, take_donated);
     }
-    if (is_counted) r->results.total = documents;
+    if (read.is_counted) r->results.total = documents;
     end_read(&read);
     return !read.stored.id || read.stored.id == l->stored.id || checkpoints == x->checkpoints;
 }
@@ -426,7 +394,7 @@ bool run_use_index(struct run *r, struct search_indexes *x, struct local_index *
 struct scan {
     struct run *run;
     struct key_walker *walker;
-    struct key_list keys;
+    struct search_keys keys;
 };
 
 static bool visit_row(void *context, str key, str value)
@@ -444,7 +412,7 @@ static bool visit_row(void *context, str key, str value)
     }
     if (!head_decode(value, &row))
         r->view->failed = ERR_CORRUPT;
-    else if (search_source_fits(r->request.schema, &row) && !has_changed(r, key))
+    else if (search_source_fits(r->request.schema, &row))
         add_key(r, &s->keys, key);
     return !r->view->failed;
 }
@@ -466,7 +434,7 @@ bool run_walk(struct run *r, struct key_walker *walker, u64 rows)
     buf_done(&walker->from);
     walker->from = next;
     evaluate_keys(r, &s.keys);
-    key_list_done(&s.keys);
+    search_keys_done(&s.keys);
     view_rest(r->view);
     return more || walker->position;
 }
@@ -481,9 +449,7 @@ void run_scan(struct run *r)
 {
     struct key_walker walker = {0};
 
-    r->view->lets_indexes_change = true; /* or scans would keep the index from being built */
-    find_changed(r, NULL);
-    let_writes_go_on(r);
+    run_let_writes_go_on(r);
     buf_append_str(&walker.from, r->view->kv->span.from);
     while (run_walk(r, &walker, SCAN_ROWS)) continue;
     key_walker_done(&walker);

@@ -59,7 +59,7 @@ static bool estimates_total(const struct search_call *call, const struct local_i
 {
     const struct kv *kv = call->view->kv;
 
-    return call->command == FT_INFO && l && l->stored.id && !call->rights.len && !kv->past &&
+    return call->command == FT_INFO && l && l->stored.id &&
            !(l->state == INDEX_COMPLETE && l->table->is_complete) &&
            kv_key_count(kv) > COUNTED_KEYS_MAX;
 }
@@ -69,7 +69,7 @@ static const char *find_matches(struct run *r, struct search_indexes *x, struct 
 {
     if (r->request.cursor.kind) return run_page(r, x, is_usable(l, r->view->kv) ? l : NULL);
     if (estimates_total(r->call, l)) {
-        r->results.total = l->stored.counts.documents;
+        r->results.total = r->call->rights.len ? 0 : l->stored.counts.documents;
         return NULL;
     }
     if (is_usable(l, r->view->kv)) {
@@ -114,7 +114,7 @@ static bool compute(struct search_indexes *x, struct local_index *l, const struc
     search_results_done(&r.results);
     search_request_done(&r.request);
     search_scratch_done(&r.scratch);
-    key_list_done(&r.changed);
+    search_keys_done(&r.changed);
     mem_arena_done(&r.rows);
     buf_done(&r.terms);
     buf_done(&r.next_cursor);

@@ -2,12 +2,7 @@
 #pragma once
 
 #include "model/search/indexes_internal.h"
-
-struct key_list {
-    str *at;
-    u32 count, cap;
-    struct mem_arena bytes;
-};
+#include "model/search/keys.h"
 
 struct run {
     const struct search_call *call;
@@ -18,11 +13,10 @@ struct run {
     struct search_source source;
     struct buf terms;
     struct search_scratch scratch; /* of search_extract */
-    struct key_list
-        changed;           /* sorted: keys that are read from the store, whatever the index says */
-    struct mem_arena rows; /* of the open document, if the store has no room for them */
+    struct search_keys changed;    /* keys that are read from the store, whatever the index says */
+    struct mem_arena rows;         /* of the open document, if the store has no room for them */
     bool is_past;
-    u64 valid_until_us;             /* of the share; 0: it is not cached */
+    u64 valid_until_us;             /* of the share; 0: not cached */
     u64 candidates, candidates_max; /* of an index; a maximum of 0: any number */
     struct buf next_cursor;
 };
@@ -30,7 +24,8 @@ struct run {
 struct key_walker { /* through the partition's keys, by `from` if they lie in key order */
     u64 position;
     struct buf from;
-    struct buf after_readable; /* with key rules: the successor of the last key that they allow */
+    struct buf
+        after_readable; /* with key rules: the successor of the last key that the rules allow */
 };
 
 /* For a user with key rules, only the matches count: the other keys are secret. */
@@ -44,11 +39,12 @@ static inline bool run_is_too_broad(const struct run *r)
 /* Each adds all matches to the results. False: the index was replaced meanwhile. */
 bool run_use_index(struct run *r, struct search_indexes *x, struct local_index *l);
 void run_scan(struct run *r);
-void run_named_keys(struct run *r); /* those of INKEYS */
+void run_named_keys(struct run *r); /* the keys of INKEYS */
 /* Adds the matches among the next rows. False: the partition has no more, or the run has failed. */
 bool run_walk(struct run *r, struct key_walker *walker, u64 rows);
 void key_walker_done(struct key_walker *walker);
 /* For a request with a cursor. `l` is a usable index, or NULL. Returns an error, or NULL. */
 const char *run_page(struct run *r, struct search_indexes *x, struct local_index *l);
 void run_complete_row(void *run); /* for search_results_encode */
-void key_list_done(struct key_list *keys);
+/* From here on, entries are applied whenever the request is suspended. */
+void run_let_writes_go_on(struct run *r);

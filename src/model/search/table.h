@@ -9,7 +9,7 @@
 #include "model/search/query.h"
 
 struct document_slot {
-    struct search_document *document; /* NULL: it is free */
+    struct search_document *document; /* NULL: the slot is free */
     u32 next_free;                    /* number + 1; 0: none */
 };
 

@@ -1,7 +1,7 @@
-/* Derived rows: data that a replica computes from its other rows, such as an index. They are local
- * rows of one kind, so a snapshot carries them, but replicas may differ in them. They bypass the
- * front table: their owner buffers its changes, and each checkpoint writes those changes in its own
- * atomic step. The loss of a derived row is no loss of data. */
+/* Derived rows: data that a replica computes from other rows, such as an index. A snapshot carries
+ * derived rows, but the rows may differ between replicas. Derived rows bypass the front table: the
+ * owner buffers the changes, and each checkpoint writes the changes in its own atomic step. The loss
+ * of a derived row is no loss of data. */
 #pragma once
 
 #include "storage/store/store.h"
@@ -24,7 +24,7 @@ struct derived_owner {
     bool is_full;          /* entries must wait for a checkpoint */
     bool is_behind;        /* the stored rows may show data that the last checkpoint lacks */
     bool has_query;        /* the machine's latest long read is a query, which may begin again */
-    bool awaits_space;     /* it has deleted its rows on a full disk */
+    bool awaits_space;     /* the owner has deleted its rows on a full disk */
     /* The replica sets these. */
     bool has_waiting_queries;
     bool lacks_space;

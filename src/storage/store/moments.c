@@ -7,6 +7,7 @@
 #include "storage/store/derived.h"
 #include "storage/store/store_internal.h"
 
+#include "base/arena.h"
 #include "base/hash.h"
 
 #define MOMENTS_IN_A_ROW 16         /* then checkpoints and tidying have their turn */
@@ -174,6 +175,11 @@ bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str k
     buf_bytes(&encoded)[0] = ks->zone;
     if (m->past && m->past(m->past_context, buf_str(&encoded), value, found)) {
         buf_done(&encoded);
+        if (*found && s->overflow) { /* writes move and free the history's bytes */
+            u8 *copy = mem_arena_alloc(s->overflow, value->len + 1);
+            mem_copy(copy, value->at, value->len);
+            value->at = copy;
+        }
         return true;
     }
     const struct row *old = moments_old_row(s, buf_str(&encoded));

@@ -4,7 +4,9 @@
 
 #include "base/assert.h"
 #include "base/fiber.h"
+#include "model/kv/history.h"
 #include "model/kv/redis/covers.h"
+#include "model/kv/redis/past.h"
 #include "model/kv/redis/scripts.h"
 #include "model/kv/state.h"
 #include "replica/machine/long_reads.h"
@@ -13,6 +15,7 @@
 struct long_read {
     struct list link; /* in the machine's aside */
     u64 number, moment;
+    u64 past; /* kv.past when the read began */
     struct fiber *fiber;
     struct kv_machine *machine;
     struct kv_call call;
@@ -107,7 +110,8 @@ static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 
     l->view.hides_expired = e->flags & ENTRY_HIDES_EXPIRED;
     l->view.rest = rest;
     l->view.rest_at = kv_options(m->kv)->walk_rows_max;
-    l->view.scans = m->kv->past != 0; /* what is kept of it must not go on */
+    l->past = m->kv->past;
+    l->view.scans = l->past != 0; /* the read may borrow rows from the history */
     fiber_begin(l->fiber, run, l);
     return l;
 }
@@ -219,6 +223,24 @@ static void end_aside(struct kv_machine *m, struct long_read *l)
     free_read(l);
 }
 
+/* False: the history no longer has the read's moment. */
+static bool go_on_in_history(struct long_read *l)
+{
+    struct kv *kv = l->machine->kv;
+
+    if (kv_history_is_damaged(kv) ||
+        history_enter(kv, l->past - hlc_from_us(kv->ahead_us)) != HISTORY_HAS_IT)
+        return false;
+    go_on(l);
+    history_leave(kv);
+    if (!l->rests && l->failed == ERR_CORRUPT) {
+        l->failed = OK;
+        buf_clear(&l->reply);
+        kv_past_reply_damaged(&l->call.w);
+    }
+    return true;
+}
+
 err kv_read_on(struct machine *base, u64 aside, struct buf *out, bool *need_tick, bool *ended)
 {
     struct kv_machine *m = kv_machine_of(base);
@@ -226,7 +248,12 @@ err kv_read_on(struct machine *base, u64 aside, struct buf *out, bool *need_tick
 
     *need_tick = *ended = false;
     if (!l) return ERR_STALE;
-    go_on(l);
+    if (!l->past) {
+        go_on(l);
+    } else if (!go_on_in_history(l)) {
+        kv_read_drop(base, aside);
+        return ERR_STALE;
+    }
     *ended = !l->rests;
     if (l->rests) return OK;
     err failed = finish(l, out, need_tick);

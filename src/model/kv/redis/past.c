@@ -43,9 +43,14 @@ err kv_past_leave(struct machine *base, const struct entry *e, err failed, struc
     history_leave(kv);
     if (LIKELY(!is_damaged) || kv_read_goes_on(base)) return failed;
     buf_truncate(out, from);
-    resp_error(&w, "NOHISTORY the history of a key that this reads is damaged at that moment; ask "
-                   "for a later one");
+    kv_past_reply_damaged(&w);
     return OK;
+}
+
+void kv_past_reply_damaged(struct resp_writer *w)
+{
+    resp_error(w, "NOHISTORY the history of a key that this reads is damaged at that moment; ask "
+                  "for a later one");
 }
 
 bool kv_past_has(const struct redis_command *cmd)

@@ -11,6 +11,7 @@ bool kv_past_enter(struct machine *m, const struct entry *e, struct buf *out, bo
  * damaged history, an error replaces the reply, and the node goes on. */
 MUST_USE err kv_past_leave(struct machine *m, const struct entry *e, err failed, struct buf *out,
                            size_t from);
+void kv_past_reply_damaged(struct resp_writer *w);
 
 /* Is all that a command tells kept in rows? */
 bool kv_past_has(const struct redis_command *cmd);

@@ -53,10 +53,10 @@ TEST(search_page, writes_go_on_while_a_page_passes_hidden_keys)
         s.past_us = is_past ? s.f.now_us : 0;
         apply(&s.f, "DEL k000 k900");
         s.meanwhile = delete_key;
-        CHECK_STR(next_cursor(&s, STR("kk001")), "kk700");
+        CHECK(str_equal(next_cursor(&s, STR("kk001")), STR("kk700\0")));
         CHECK(!s.meanwhile);
-        CHECK(str_equal(next_cursor(&s, STR("kk001")), str_of(is_past ? "kk700" : "kk701")));
-        CHECK(str_equal(next_cursor(&s, STR("kk702")), str_of(is_past ? "kk900" : "0")));
+        CHECK(str_equal(next_cursor(&s, STR("kk001")), is_past ? STR("kk700\0") : STR("kk701\0")));
+        CHECK(str_equal(next_cursor(&s, STR("kk702")), is_past ? STR("kk900\0") : STR("0")));
         search_done(&s);
     }
 }

@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "model/kv/changed.h"
+#include "model/kv/history.h"
 #include "model/kv/redis/testing/history_fixture.h"
 #include "storage/store/derived.h"
 
@@ -488,22 +489,42 @@ TEST(stored, damage_in_an_index_loses_no_data)
     }
 }
 
+static void write_at_each_pause(struct search_fixture *s)
+{
+    for (u32 i = 0; i < 5; i++)
+        write_document(CONTAINER_OF(s, struct replica, s), (u32)s->f.ver % KEYS);
+    work_off(s);
+    s->meanwhile = write_at_each_pause;
+}
+
+static void lose_history(struct search_fixture *s) { history_forget(s->f.kv); }
+
 TEST(stored, a_query_of_the_past_runs_beside_writes)
 {
-    struct world w;
-    struct replica *r = filled(&w, 64 * KIB);
+    const char *query = "FT.SEARCH @n>5 LIMIT 0 400";
 
-    keep(&r->s.f, HOUR_US, 64 * MIB);
-    w.ver = r->s.f.ver;
-    write_document(r, 0);
-    r->s.past_us = r->s.f.now_us;
-    disturb(&r->s);
-    for (u32 i = 0; i < 3; i++) {
-        u64 before = w.ver;
-        compare(r, "FT.SEARCH @n>5 LIMIT 0 400", true);
-        CHECK(w.ver > before);
+    for (u32 seed = 0; seed < 4; seed++) {
+        struct world w;
+        struct replica *r = world_init(&w, seed, seed < 2 ? 64 * KIB : 64 * MIB);
+        keep(&r->s.f, HOUR_US, 64 * MIB);
+        w.ver = r->s.f.ver;
+        for (u32 i = 0; i < KEYS; i++) write_document(r, i);
+        settle(r);
+        str then = str_copy(ask(&r->s, query));
+        r->s.past_us = r->s.f.now_us + 1;
+        disturb(&r->s);
+        for (u32 i = 0; i < 3; i++) {
+            u64 before = w.ver;
+            if (i == 2) drop_index(&r->s);
+            r->s.meanwhile = write_at_each_pause;
+            CHECK(str_equal(ask(&r->s, query), then));
+            CHECK(w.ver > before + 50);
+        }
+        r->s.meanwhile = lose_history;
+        expect(&r->s, query, "cancelled");
+        str_free(&then);
+        world_done(&w);
     }
-    world_done(&w);
 }
 
 TEST(stored, an_index_that_filled_the_disk_twice_waits_for_more_space)

@@ -77,10 +77,17 @@ static inline void read_to_end(struct search_fixture *s)
     do CHECK_OK(m->ops->read(m, &e, s->f.now_us + s->later_us, 7, &s->reply, &s->needs_tick));
     while (m->ops->long_reads->goes_on(m) &&
            !(s->meanwhile && (aside = m->ops->long_reads->set_aside(m))));
-    if (aside) s->meanwhile(s);
-    if (aside) s->meanwhile = NULL;
-    for (bool ended = !aside; !ended;)
-        CHECK_OK(m->ops->long_reads->resume(m, aside, &s->reply, &s->needs_tick, &ended));
+    for (bool ended = !aside; !ended;) {
+        void (*meanwhile)(struct search_fixture *) = s->meanwhile;
+        s->meanwhile = NULL; /* the function may set itself again */
+        if (meanwhile) meanwhile(s);
+        err failed = m->ops->long_reads->resume(m, aside, &s->reply, &s->needs_tick, &ended);
+        if (failed == ERR_STALE) {
+            buf_append_text(&s->reply, "-cancelled\r\n");
+            break;
+        }
+        CHECK_OK(failed);
+    }
     buf_done(&body);
 }
 
