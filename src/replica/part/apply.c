@@ -91,7 +91,8 @@ static bool is_ready(struct part *p, const struct raft_entry *re)
     if (re->kind != RAFT_COMMAND || LIKELY(!entry_is_partitions(entry_op(rcbuf_str(re->data))))) return true;
     if (entry_decode(rcbuf_str(re->data), &e)) return true;
     if (e.op <= ENTRY_MERGE_CANCEL && !part_gathered(p)) return false;
-    if (e.op == ENTRY_SPLIT) return split_is_ready(p);
+    p->split.waits = e.op == ENTRY_SPLIT && !split_is_ready(p);
+    if (p->split.waits) return false;
     return e.op != ENTRY_MERGE || merge_is_ready(p, &e);
 }
 

@@ -14,6 +14,7 @@
  * A `local` read may wait until the state advances (machine_ops.reads.waits), which makes it a long poll. A follower with such
  * reads keeps asking rounds, and the leader announces commits at once to a follower that has asked lately. */
 #include "replica/part/part_internal.h"
+#include "replica/part/queries.h"
 
 #include <stdio.h>
 
@@ -59,13 +60,15 @@ static bool leads_now(struct part *p)
 }
 
 /* By our clock, which may be slow by its drift. */
-static nanos age_of_state(const struct part *p, nanos now)
+static nanos age_since(const struct part *p, nanos fresh_at, nanos now)
 {
-    if (!p->follow.fresh_at) return NANOS_NEVER;
-    nanos age = now - u64_min(now, p->follow.fresh_at);
+    if (!fresh_at) return NANOS_NEVER;
+    nanos age = now - u64_min(now, fresh_at);
     u32 drift = p->options.raft.drift_ppm;
     return MUTANT(stale_bound_ignores_drift) ? age : age + age / (1000000 - drift) * drift;
 }
+
+static nanos age_of_state(const struct part *p, nanos now) { return age_since(p, p->follow.fresh_at, now); }
 
 /* ---- rounds ---- */
 
@@ -193,7 +196,7 @@ void follow_admit(struct part *p, struct part_request *req)
 
 static struct cost cost_of(struct part *p, const struct queued *q)
 {
-    nanos now = env_mono(p->env), age = age_of_state(p, now);
+    nanos now = env_mono(p->env), age = age_since(p, q->is_near ? q->fresh_at : p->follow.fresh_at, now);
     struct cost c = part_cost(p, q->req.level, p->apply.applied);
 
     c.waited_us = part_us(q->arrived, now);
@@ -202,7 +205,7 @@ static struct cost cost_of(struct part *p, const struct queued *q)
     return c;
 }
 
-static void answer(struct part *p, struct queued *q, enum part_status status, str reply)
+void follow_answer(struct part *p, struct queued *q, enum part_status status, str reply)
 {
     struct cost c = {0};
 
@@ -216,7 +219,7 @@ static void answer_stale(struct part *p, struct queued *q)
     nanos age = age_of_state(p, env_mono(p->env));
     struct outcome o = {.kind = OUTCOME_STALE, .number = age == NANOS_NEVER ? OUTCOME_AGE_UNKNOWN : age / NANOS_MS, .bound = q->req.level.ms};
 
-    answer(p, q, PART_STALE, part_tell(p, &o));
+    follow_answer(p, q, PART_STALE, part_tell(p, &o));
 }
 
 enum verdict { SERVE, WAIT, LEADER, TOO_OLD };
@@ -250,18 +253,18 @@ static void to_leader_here(struct part *p, struct queued *q)
     /* Behind a walk, a read waits for the committed entries, as in submit.c. */
     q->target = p->read.walking ? u64_max(p->apply.target, p->apply.applied) : p->apply.applied;
     q->read_round = 0;
-    q->confirmed = false;
+    q->confirmed = q->is_near = false;
     q->ceiling = raft_last(p->raft).index;
     read_admit(p, q);
 }
 
 /* It may be this one, without a lease for the moment: whoever were told that it is not would ask it again at once. */
-static void to_leader(struct part *p, struct queued *q)
+void follow_to_leader(struct part *p, struct queued *q)
 {
     if (raft_is_leader(p->raft))
         to_leader_here(p, q);
     else
-        answer(p, q, PART_NOT_LEADER, str_from("", 0));
+        follow_answer(p, q, PART_NOT_LEADER, str_from("", 0));
 }
 
 /* Keys whose time is over by our clock but not by the log's: only the leader may say so, and see to it that they do not come
@@ -273,7 +276,7 @@ static err serve(struct part *p, struct queued *q, bool *goes_on)
     enum read_result result;
 
     if (!common_us && q->req.level.kind == LEVEL_FOLLOWER && !p->read.walking) { /* what has expired is not known here */
-        to_leader(p, q);
+        follow_to_leader(p, q);
         return OK;
     }
     err e = read_state(p, q, u64_max(common_us, clock_us), &result);
@@ -283,17 +286,20 @@ static err serve(struct part *p, struct queued *q, bool *goes_on)
     p->stats.reads_near++;
     if (q->req.level.kind == LEVEL_STALE) p->follow.refresh |= age_of_state(p, env_mono(p->env)) > FRESH_ENOUGH;
     switch (result) {
-    case READ_DONE: answer(p, q, PART_DONE, buf_str(&p->read.reply)); break;
-    case READ_WRONG_PLACE: answer(p, q, PART_WRONG_PLACE, str_from("", 0)); break;
+    case READ_DONE: follow_answer(p, q, PART_DONE, buf_str(&p->read.reply)); break;
+    case READ_WRONG_PLACE: follow_answer(p, q, PART_WRONG_PLACE, str_from("", 0)); break;
     case READ_PARKED:
         submit_unqueue(p, &q->req);
         files_park_read(p, q);
         break;
     case READ_GOES_ON:
+        q->is_near = queries_hold_apply(p);
+        q->fresh_at = p->follow.fresh_at;
+        if (q->is_near && read_set_aside(p, q)) break;
         p->read.walk_follows = *goes_on = true;
         *(struct queued *)fifo_push_front(&p->follow.reads) = *q;
         break;
-    default: to_leader(p, q); break;
+    default: follow_to_leader(p, q); break;
     }
     return OK;
 }
@@ -304,9 +310,9 @@ static void expire(struct part *p, struct queued *q)
     if (follow_holds_apply(p)) {
         p->read.walking = false;
         machine_read_forget(p->machine);
-        answer(p, q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
+        follow_answer(p, q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
     } else {
-        answer(p, q, PART_EXPIRED, str_from("", 0));
+        follow_answer(p, q, PART_EXPIRED, str_from("", 0));
     }
 }
 
@@ -339,7 +345,7 @@ static err look_at(struct part *p, struct queued *q, bool leads, bool *goes_on)
         return OK;
     }
     if (is_outside(p) || is_left_behind(p)) {
-        answer(p, q, PART_NOT_LEADER, str_from("", 0));
+        follow_answer(p, q, PART_NOT_LEADER, str_from("", 0));
         return OK;
     }
     q->is_long_poll = p->now < long_poll_end(q) && is_long_poll(p, q);
@@ -355,7 +361,7 @@ static err look_at(struct part *p, struct queued *q, bool leads, bool *goes_on)
     switch (judge(p, q)) {
     case SERVE: return serve(p, q, goes_on);
     case WAIT: *(struct queued *)fifo_push(&p->follow.reads) = *q; break;
-    case LEADER: answer(p, q, PART_NOT_LEADER, str_from("", 0)); break;
+    case LEADER: follow_answer(p, q, PART_NOT_LEADER, str_from("", 0)); break;
     case TOO_OLD: answer_stale(p, q); break;
     }
     return OK;
@@ -394,7 +400,7 @@ void follow_refuse_all(struct part *p, enum part_status status)
     for (struct queued *first; (first = fifo_first(&p->follow.reads));) {
         struct queued q = *first;
         fifo_pop(&p->follow.reads);
-        answer(p, &q, status, str_from("", 0));
+        follow_answer(p, &q, status, str_from("", 0));
     }
 }
 

@@ -1,5 +1,6 @@
 #include "base/testing/test.h"
 #include "replica/part/part_internal.h"
+#include "storage/store/derived.h"
 
 /* Replica 1, on node 1, of a group that node 2 leads, and only what follow.c touches. The state machine answers a read with the
  * index that is applied, and 'e' behind it if the read met what is over by the wall clock. */
@@ -11,6 +12,7 @@ struct fixture {
     nanos now;
     u64 wall_us, clock_hlc;
     bool expires; /* what is read is over by the wall clock */
+    bool is_long; /* the next read is suspended */
     struct buf frame, replies;
     u32 questions, answers, refused, stale, expired;
     u64 round; /* of the latest question */
@@ -57,7 +59,7 @@ static err read_index(struct machine *m, const struct entry *e, u64 now_us, u64 
 
 static bool goes_on(const struct machine *m)
 {
-    return (void)m, false;
+    return of_machine(m)->is_long;
 }
 
 static void forget(struct machine *m)
@@ -94,12 +96,28 @@ static void take_answer(void *context, const struct part_answer *a)
     x->expired += a->status == PART_EXPIRED;
 }
 
-static u64 never_aside(struct machine *m) { return (void)m, 0; }
+static u64 set_aside(struct machine *m)
+{
+    of_machine(m)->is_long = false;
+    return of_machine(m)->p.apply.applied;
+}
+
+static err resume(struct machine *m, u64 aside, struct buf *out, bool *need_tick, bool *ended)
+{
+    *need_tick = false;
+    *ended = of_machine(m)->p.apply.applied > aside;
+    buf_printf(out, "%llu ", (unsigned long long)aside);
+    return OK;
+}
+
+static void drop(struct machine *m, u64 aside) { (void)m, (void)aside; }
 
 static const struct machine_long_reads_ops long_reads_ops = {
     .goes_on = goes_on,
     .forget = forget,
-    .set_aside = never_aside,
+    .set_aside = set_aside,
+    .resume = resume,
+    .drop = drop,
 };
 
 static const struct machine_ops machine_ops = {
@@ -230,6 +248,33 @@ TEST(follow, reads_share_a_question_and_wait_until_its_answer_is_applied)
     CHECK_EQ(x->questions, 1);
     CHECK_EQ(x->cost.stale_us, 0);
     CHECK_EQ(x->cost.trips, 1);
+    fixture_free(x);
+}
+
+TEST(follow, entries_and_reads_pass_a_long_query)
+{
+    struct fixture *x = fixture_new();
+    struct kvs_image *image = kvs_image_new();
+    struct kvs *kvs = kvs_memory_open(image);
+
+    x->p.store = store_new(kvs, &(struct store_options){.part = 7, .memory_bytes_max = MIB});
+    store_set_derived(x->p.store, &(struct derived_owner){.has_query = true});
+    fifo_init(&x->p.read.aside, sizeof(struct queued));
+    x->is_long = true;
+    ask(x, "local");
+    turn_after(x, 0);
+    CHECK_OK(read_turn(&x->p));
+    CHECK(!read_holds_apply(&x->p));
+
+    apply_to(x, 11);
+    ask(x, "local");
+    turn_after(x, 0);
+    CHECK_OK(read_turn(&x->p));
+    CHECK_STR(buf_str(&x->replies), "11 10 ");
+    fifo_done(&x->p.read.aside);
+    store_free(x->p.store);
+    kvs->ops->close(kvs);
+    kvs_image_free(image);
     fixture_free(x);
 }
 
@@ -409,6 +454,7 @@ TEST(follow, a_read_is_over_at_its_deadline)
 }
 
 TEST_MAIN(RUN(follow, reads_share_a_question_and_wait_until_its_answer_is_applied),
+          RUN(follow, entries_and_reads_pass_a_long_query),
           RUN(follow, an_answer_is_for_reads_that_came_before_its_question),
           RUN(follow, a_question_is_repeated_and_goes_to_a_new_leader_under_its_number),
           RUN(follow, who_waits_too_long_is_sent_to_the_leader),

@@ -6,6 +6,7 @@
 #include "storage/store/size.h"
 #include "replica/part/deltas.h"
 #include "replica/part/derived.h"
+#include "replica/part/queries.h"
 
 /* Who is alone in a log has rows that no other replica has. Those of a neighbour's directory are
  * not what this one promised. */
@@ -445,6 +446,7 @@ const struct part_stats *part_stats(struct part *p)
 {
     p->stats.sessions = session_count(p->sessions);
     p->stats.client_sessions = session_clients(p->sessions);
+    p->stats.queries = queries_running(p);
     p->stats.waits = waits_count(p);
     p->stats.reply_bytes = session_large_bytes(p->sessions);
     p->stats.wait_bytes = waits_bytes(p);

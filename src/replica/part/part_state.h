@@ -97,6 +97,9 @@ struct queued { /* submit.c: requests not yet proposed or read */
     u64 read_round;    /* reads: needs this ReadIndex confirmation; 0: the lease is enough */
     bool confirmed;    /* reads: by such a round, not by the lease */
     bool is_long_poll; /* reads: at the last look it waited for a later state */
+    u8 query;          /* reads: enum query_state (queries.h) */
+    bool is_near;      /* reads: a query of follow.c, */
+    nanos fresh_at;    /* with follow.fresh_at of its state */
     u64 aside;         /* reads: the machine's number of one that goes on beside writes, */
     u64 now_us;        /* which began at this time */
     u8 fetches;        /* reads: so often fetch.c has asked for its rows, */
@@ -365,6 +368,7 @@ struct part {
         u64 child, at;
         struct buf rows; /* its local rows: kind:u8 | sub_len:u32 | value_len:u32 | sub | value */
         bool made_here, is_durable;
+        bool waits; /* the next entry is a split that cannot be applied yet */
     } split;
 
     struct {                      /* merge.c */

@@ -5,12 +5,12 @@
 #include "replica/part/derived.h"
 #include "storage/store/derived.h"
 
-static size_t count(struct fifo *reads, u64 aside)
+static size_t count(struct fifo *reads, enum query_state state)
 {
     size_t found = 0;
 
     for (size_t i = 0; i < reads->count; i++)
-        found += ((const struct queued *)fifo_at(reads, i))->aside == aside;
+        found += ((const struct queued *)fifo_at(reads, i))->query == state;
     return found;
 }
 
@@ -20,19 +20,31 @@ static bool has_free_snapshot(struct part *p)
            store_has_free_moment(p->store);
 }
 
+static bool is_stalled(const struct part *p)
+{
+    return (p->apply.stalled || cut_holds_apply(p)) && p->apply.applied < p->apply.target;
+}
+
+/* Each step of a split or a merge needs a store without readers, and writes wait for those steps. */
+static bool is_resharding(const struct part *p)
+{
+    return p->split.waits || p->split.child || (p->merge.waits && !p->merge.lost_right);
+}
+
 /* Beside a running checkpoint one query may run, or a long build would exclude all queries. */
 static bool delays_checkpoint(const struct part *p)
 {
-    bool is_stalled = p->apply.stalled && p->apply.applied < p->apply.target;
-
-    if (!derived_wants_checkpoint(p) && !is_stalled) return false;
+    if (!derived_wants_checkpoint(p) && !is_stalled(p)) return false;
     return store_has_moments(p->store) || (!p->checkpoint.running && !p->checkpoint.no_space);
 }
 
 static bool has_room(struct part *p)
 {
-    return has_free_snapshot(p) && !delays_checkpoint(p) && !count(&p->read.ready, QUERY_ADMITTED);
+    return has_free_snapshot(p) && !delays_checkpoint(p) && !queries_stall_writes(p) &&
+           !count(&p->read.ready, QUERY_ADMITTED) && !count(&p->follow.reads, QUERY_ADMITTED);
 }
+
+u64 queries_running(struct part *p) { return count(&p->read.aside, QUERY_ADMITTED); }
 
 bool queries_hold_apply(const struct part *p)
 {
@@ -44,13 +56,14 @@ bool queries_hold_apply(const struct part *p)
 bool queries_defer(struct part *p, struct queued *q)
 {
     if (!queries_hold_apply(p)) return false;
-    bool is_admitted = q->aside == QUERY_ADMITTED;
+    bool is_admitted = q->query == QUERY_ADMITTED;
     bool goes_on = is_admitted ? has_free_snapshot(p)
                                : p->apply.applied >= p->apply.target &&
                                      !count(&p->read.aside, QUERY_WAITS) && has_room(p);
-    q->aside = goes_on ? QUERY_ADMITTED : QUERY_WAITS;
+    q->query = goes_on ? QUERY_ADMITTED : QUERY_WAITS;
     store_derived(p->store)->has_waiting_queries = !goes_on || count(&p->read.aside, QUERY_WAITS);
     if (goes_on) return false;
+    p->stats.queries_deferred++;
     p->read.walking = false;
     machine_read_forget(p->machine);
     *(struct queued *)(is_admitted ? fifo_push_front : fifo_push)(&p->read.aside) = *q;
@@ -65,8 +78,27 @@ bool queries_may_admit(struct part *p)
 
 void queries_admit(struct part *p, struct queued *q)
 {
-    q->aside = p->read.no_more ? 0 : QUERY_ADMITTED;
+    q->query = p->read.no_more ? QUERY_NONE : QUERY_ADMITTED;
+    if (q->is_near) {
+        *(struct queued *)fifo_push(&p->follow.reads) = *q;
+        return;
+    }
     q->target = p->apply.applied;
     q->ceiling = u64_max(q->ceiling, q->target);
     read_admit(p, q);
+}
+
+bool queries_stall_writes(const struct part *p)
+{
+    return (is_stalled(p) || is_resharding(p)) && !p->checkpoint.running && !p->checkpoint.no_space;
+}
+
+void queries_preempt(struct part *p)
+{
+    for (size_t i = 0; i < p->read.aside.count; i++) {
+        struct queued *q = fifo_at(&p->read.aside, i);
+        if (q->query != QUERY_ADMITTED) continue;
+        p->machine->ops->long_reads->drop(p->machine, q->aside);
+        q->query = QUERY_WAITS;
+    }
 }

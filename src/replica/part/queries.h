@@ -1,16 +1,28 @@
-/* Admission of a leader's long queries. A query holds back entries while it collects candidates,
- * and checkpoints until it ends. So queries begin one at a time, in arrival order, and entries are
- * applied between any two. A query's connection sends nothing behind it, so any later state will do. */
+/* Admission of long queries. A query holds back entries while it collects candidates, and checkpoints
+ * until it ends. So queries begin one at a time, in arrival order, and entries are applied between
+ * any two. A query's connection sends nothing behind the query, so any later state will do. */
 #pragma once
 
 #include "replica/part/part_internal.h"
 
-/* Values of queued.aside. A waiting query is in read.aside, but the machine has forgotten it. */
-#define QUERY_WAITS    UINT64_MAX
-#define QUERY_ADMITTED (UINT64_MAX - 1)
+enum query_state {
+    QUERY_NONE,  /* not known to be a long query */
+    QUERY_WAITS, /* in read.aside; the machine has forgotten the query */
+    QUERY_ADMITTED,
+};
 
+u64 queries_running(struct part *p);
 bool queries_hold_apply(const struct part *p);
 /* For the read that the machine has just suspended. True: the read now waits. */
 bool queries_defer(struct part *p, struct queued *q);
 bool queries_may_admit(struct part *p);
 void queries_admit(struct part *p, struct queued *q);
+/* Writes wait for a checkpoint, a split or a merge, which waits for the running queries. */
+bool queries_stall_writes(const struct part *p);
+void queries_preempt(struct part *p); /* the running queries wait, and will begin again */
+
+/* read.c: moves the suspended read to read.aside. False: the read has to continue in place. */
+bool read_set_aside(struct part *p, struct queued *q);
+/* follow.c: the end of a query with is_near. */
+void follow_answer(struct part *p, struct queued *q, enum part_status status, str reply);
+void follow_to_leader(struct part *p, struct queued *q);

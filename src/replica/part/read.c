@@ -187,20 +187,23 @@ static void read_behind_loss(struct part *p, struct queued *q)
     read_admit(p, q);
 }
 
-/* Beside writes, or else at the front, and then nothing is applied before it has ended. */
-static void set_aside(struct part *p, struct queued *q)
+bool read_set_aside(struct part *p, struct queued *q)
 {
-    const struct machine_ops *ops = p->machine->ops;
-
-    if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
-    if (queries_defer(p, q)) return;
-    u64 number = ops->long_reads->set_aside(p->machine);
-    if (number) q->aside = number;
+    if (queries_defer(p, q)) return true;
+    q->aside = p->machine->ops->long_reads->set_aside(p->machine);
+    if (!q->aside) return false;
     q->now_us = p->read.walk_us;
-    p->read.walking = !number;
+    p->read.walking = false;
+    *(struct queued *)fifo_push(&p->read.aside) = *q;
+    return true;
+}
+
+/* Beside writes, or else at the front, and then nothing is applied before it has ended. */
+static void suspend(struct part *p, struct queued *q)
+{
+    if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
     p->read.walk_follows = false;
-    struct queued *place = number ? fifo_push(&p->read.aside) : fifo_push_front(&p->read.ready);
-    *place = *q;
+    if (!read_set_aside(p, q)) *(struct queued *)fifo_push_front(&p->read.ready) = *q;
 }
 
 /* Run one read on the applied state and answer it. A key whose time ran out after the last applied
@@ -230,7 +233,7 @@ static err run_read(struct part *p, struct queued *q)
         finish(p, q, PART_DONE, buf_str(&p->read.reply));
         if (p->read.reply.cap > MIB) buf_done(&p->read.reply);
         break;
-    case READ_GOES_ON: set_aside(p, q); break;
+    case READ_GOES_ON: suspend(p, q); break;
     case READ_NEEDS_TICK: read_behind_tick(p, q, now_us); break;
     case READ_WRONG_PLACE: finish(p, q, PART_WRONG_PLACE, str_from("", 0)); break;
     case READ_OUT_OF_ORDER: finish(p, q, PART_OUT_OF_ORDER, str_from("", 0)); break;
@@ -241,27 +244,42 @@ static err run_read(struct part *p, struct queued *q)
     return OK;
 }
 
-/* Each of those that rest, a piece further. It was known that we lead when they began, and that is the state they see. */
+static void finish_aside(struct part *p, struct queued *q, enum part_status status, str reply)
+{
+    p->machine->ops->long_reads->drop(p->machine, q->aside);
+    (q->is_near ? follow_answer : finish)(p, q, status, reply);
+}
+
+static void expire_aside(struct part *p, struct queued *q)
+{
+    if (q->query == QUERY_WAITS)
+        finish_aside(p, q, PART_EXPIRED, STR("partition.queries"));
+    else
+        finish_aside(p, q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
+}
+
+/* Continues each suspended read, on the state that its consistency level allowed when the read began. */
 static err run_aside(struct part *p)
 {
     const struct machine_ops *ops = p->machine->ops;
     struct buf *reply = &p->read.reply;
-    bool need_tick, ended, admits = queries_may_admit(p);
+    bool need_tick, ended;
 
+    if (queries_stall_writes(p)) queries_preempt(p);
+    bool admits = queries_may_admit(p);
     for (size_t n = p->read.aside.count; n; n--) {
         struct queued q = *(struct queued *)fifo_first(&p->read.aside);
         fifo_pop(&p->read.aside);
         if (p->now >= q.req.deadline) {
-            ops->long_reads->drop(p->machine, q.aside);
-            finish(p, &q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
+            expire_aside(p, &q);
             continue;
         }
-        if (q.aside == QUERY_WAITS && admits) {
+        if (q.query == QUERY_WAITS && admits) {
             queries_admit(p, &q);
             admits = false;
             continue;
         }
-        if (q.aside == QUERY_WAITS || queries_hold_apply(p)) {
+        if (q.query == QUERY_WAITS || queries_hold_apply(p)) {
             *(struct queued *)fifo_push(&p->read.aside) = q;
             continue;
         }
@@ -269,13 +287,15 @@ static err run_aside(struct part *p)
         err e = ops->long_reads->resume(p->machine, q.aside, reply, &need_tick, &ended);
         if (e && e != ERR_STALE) return e;
         if (e)
-            finish(p, &q, PART_NOT_LEADER, str_from("", 0)); /* whoever asked asks again */
+            finish_aside(p, &q, PART_NOT_LEADER, str_from("", 0)); /* whoever asked asks again */
         else if (!ended)
             *(struct queued *)fifo_push(&p->read.aside) = q;
+        else if (need_tick && q.is_near)
+            follow_to_leader(p, &q);
         else if (need_tick)
             read_behind_tick(p, &q, q.now_us);
         else
-            finish(p, &q, PART_DONE, buf_str(reply));
+            finish_aside(p, &q, PART_DONE, buf_str(reply));
     }
     if (reply->cap > MIB) buf_done(reply);
     return OK;
@@ -363,14 +383,7 @@ void read_on_confirmed(struct part *p, const struct raft_read_done *done)
     p->read.confirmed_round = u64_max(p->read.confirmed_round, done->context);
 }
 
-void read_on_leadership_end(struct part *p)
-{
-    if (raft_is_leader(p->raft)) return;
-    p->read.confirmed_round = p->read.next_round;
-    reads_refuse_all(p, PART_NOT_LEADER);
-}
-
-void reads_refuse_all(struct part *p, enum part_status status)
+static void refuse(struct part *p, enum part_status status, bool keeps_near)
 {
     struct queued *q;
 
@@ -383,17 +396,28 @@ void reads_refuse_all(struct part *p, enum part_status status)
         fifo_pop(&p->read.ready);
         finish(p, &read, status, str_from("", 0));
     }
-    while ((q = fifo_first(&p->read.aside))) {
-        struct queued read = *q;
+    for (size_t n = p->read.aside.count; n; n--) {
+        struct queued read = *(struct queued *)fifo_first(&p->read.aside);
         fifo_pop(&p->read.aside);
-        p->machine->ops->long_reads->drop(p->machine, read.aside);
-        finish(p, &read, status, str_from("", 0));
+        if (read.is_near && keeps_near)
+            *(struct queued *)fifo_push(&p->read.aside) = read;
+        else
+            finish_aside(p, &read, status, str_from("", 0));
     }
     while ((q = fifo_first(&p->read.waits))) {
         struct queued wait = *q;
         fifo_pop(&p->read.waits);
         part_answer(p, &wait.req.from, status, 0, str_from("", 0));
     }
+}
+
+void reads_refuse_all(struct part *p, enum part_status status) { refuse(p, status, false); }
+
+void read_on_leadership_end(struct part *p)
+{
+    if (raft_is_leader(p->raft)) return;
+    p->read.confirmed_round = p->read.next_round;
+    refuse(p, PART_NOT_LEADER, true);
 }
 
 static void expire_reads(struct part *p)
@@ -451,7 +475,7 @@ err read_turn(struct part *p)
 {
     if (!raft_is_leader(p->raft)) {
         read_on_leadership_end(p);
-        return OK;
+        return p->read.aside.count ? run_aside(p) : OK;
     }
     wait_turn(p);
     err e = p->read.aside.count ? run_aside(p) : OK;

@@ -12,6 +12,7 @@ static struct world {
     struct kvs *kvs;
     u32 answers, runs;
     bool is_long; /* each read rests once */
+    bool has_snapshots, is_aside, aside_ends;
     size_t answer_bytes;
     bool rests; /* the read has not come to its end */
     struct buf frame; /* the latest one sent to a peer */
@@ -49,12 +50,29 @@ static struct buf *begin_frame(void *context, node_id to, const struct frame *f)
 
 static void end_frame(void *context) { (void)context; }
 
-static u64 never_aside(struct machine *m) { return (void)m, 0; }
+static u64 set_aside(struct machine *m)
+{
+    if (w.has_snapshots) forget(m);
+    return w.is_aside = w.has_snapshots;
+}
+
+static err resume(struct machine *m, u64 aside, struct buf *out, bool *need_tick, bool *ended)
+{
+    (void)m, (void)aside, (void)out;
+    CHECK(w.is_aside);
+    *need_tick = false;
+    *ended = w.aside_ends;
+    return OK;
+}
+
+static void drop(struct machine *m, u64 aside) { (void)m, (void)aside, w.is_aside = false; }
 
 static const struct machine_long_reads_ops long_reads_ops = {
     .goes_on = goes_on,
     .forget = forget,
-    .set_aside = never_aside,
+    .set_aside = set_aside,
+    .resume = resume,
+    .drop = drop,
 };
 
 static const struct machine_ops machine_ops = {
@@ -140,6 +158,36 @@ TEST(read, a_leader_read_does_not_restart_the_walk_of_a_local_read)
     CHECK_OK(read_turn(&w.p));
     CHECK_EQ(w.answers, 1);
     fifo_done(&w.p.follow.reads);
+    world_close();
+}
+
+TEST(read, a_query_begins_again_when_writes_wait_for_a_checkpoint)
+{
+    struct derived_owner indexes = {.has_query = true};
+
+    world_open();
+    store_set_derived(w.p.store, &indexes);
+    fifo_init(&w.p.read.aside, sizeof(struct queued));
+    w.is_long = w.has_snapshots = true;
+    ask("lease");
+    CHECK_OK(read_turn(&w.p));
+    CHECK(w.is_aside);
+
+    w.p.apply.target++;
+    w.p.apply.stalled = true;
+    CHECK_OK(read_turn(&w.p));
+    CHECK(!w.is_aside);
+
+    w.p.apply.stalled = false;
+    w.p.split.waits = true;
+    CHECK_OK(read_turn(&w.p));
+    CHECK(!w.is_aside);
+
+    w.p.checkpoint.running = &(struct store_checkpoint){0};
+    w.aside_ends = true;
+    for (u32 i = 0; i < 2; i++) CHECK_OK(read_turn(&w.p));
+    CHECK_EQ(w.answers, 1);
+    fifo_done(&w.p.read.aside);
     world_close();
 }
 
@@ -287,7 +335,8 @@ TEST(read, a_follower_refuses_to_give_a_read_index)
     world_close();
 }
 
-TEST_MAIN(RUN(read, entries_are_applied_between_two_long_queries),
+TEST_MAIN(RUN(read, a_query_begins_again_when_writes_wait_for_a_checkpoint),
+          RUN(read, entries_are_applied_between_two_long_queries),
           RUN(read, a_lease_read_asks_nobody),
           RUN(read, a_leader_read_does_not_restart_the_walk_of_a_local_read), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),
           RUN(read, long_answers_are_made_in_several_turns), RUN(read, behind_a_long_answer_what_nobody_waits_for_does_not_run),

@@ -3,6 +3,7 @@
  * connection resumes at the first unacknowledged chunk; a restarted receiver asks for chunk 0
  * again. Source: Ongaro 2014 §5; the install rules answer RELIABILITY group E (stale, mixed, torn
  * installs). */
+#include "replica/part/queries.h"
 #include "replica/part/transfers.h"
 
 #include <inttypes.h>
@@ -394,6 +395,7 @@ static void incoming_turn(struct part *p)
         incoming_refuse(p);
         return;
     }
+    queries_preempt(p);
     if (work_forget(p)) p->failed = ERR_START_AGAIN; /* what it cannot take back is not to be installed over */
     struct wal_frame f = {.type = WAL_SNAP_BEGIN,
                           .part = p->options.id,

@@ -185,6 +185,7 @@ bool split_holds_checkpoints(const struct part *p) { return p->split.child && p-
 void split_forget(struct part *p)
 {
     p->split.child = 0;
+    p->split.waits = false;
     buf_done(&p->split.rows);
 }
 

@@ -66,6 +66,7 @@ struct part_stats {
     u64 held_bytes, held_full;     /* answers that wait until copies of clients are void: track.c */
     u64 reply_bytes, replies_full; /* of those kept whatever their length */
     u64 memory_waits, memory_refused; /* writes, for a limit of memory */
+    u64 queries, queries_deferred;    /* that run beside writes, and that had to wait: queries.h */
     u64 frames_not_ours; /* for another replica, or of one that the members do not know so */
     u64 config_index, config_changes;
     u32 voters, outgoing, learners, learners_caught_up; /* outgoing: a change is under way */

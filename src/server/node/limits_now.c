@@ -5,6 +5,7 @@
 
 #include "model/core/core.h"
 #include "model/kv/redis/machine.h"
+#include "replica/machine/long_reads.h"
 #include "replica/part/session.h"
 #include "model/script/script.h"
 #include "server/node/indexes.h"
@@ -48,6 +49,7 @@ static void see_replica(struct partition *h, size_t value_bytes_max, struct limi
     most(out, LIMIT_PARTITION_REPLIES, value_bytes_max + MIB, s->reply_bytes, s->replies_full);
     most(out, LIMIT_KEYSPACE_MEMORY, part_cache(h->part)->bytes_max, part_used_bytes(h->part), s->memory_waits + s->memory_refused);
     most(out, LIMIT_PARTITION_DIRTY, o->dirty_bytes_max, store_dirty_bytes(h->store), s->apply_stalls);
+    most(out, LIMIT_PARTITION_QUERIES, MACHINE_ASIDE_MAX, s->queries, s->queries_deferred);
     most(out, LIMIT_PARTITION_SESSIONS, SESSION_CLIENTS_MAX, s->client_sessions, 0);
     most(out, LIMIT_RAFT_TAIL, o->raft.tail_bytes_max, raft_tail_bytes(r), s->tail_full);
     most(out, LIMIT_RAFT_UNCOMMITTED, o->raft.uncommitted_bytes_max, p.uncommitted_bytes, s->uncommitted_full);

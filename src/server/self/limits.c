@@ -138,6 +138,9 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
         {"partition.dirty-bytes", "bytes", GROUP, MEMORY,
          "rows of one partition changed since its checkpoint; applying waits for the next "
          "checkpoint; a single command, script or transaction that changes more gets -TOOBIG"},
+    [LIMIT_PARTITION_QUERIES] = {"partition.queries", "requests", GROUP, FIXED,
+                                 "long queries that run in one replica; further queries wait, "
+                                 "then -OVERLOADED"},
     [LIMIT_PARTITION_WAITS] = {"partition.waits", "bytes", GROUP, FIXED,
                                "clients blocked (as by BLPOP) on one partition that this node "
                                "leads; a further client gets -OVERLOADED"},
