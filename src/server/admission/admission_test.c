@@ -6,6 +6,7 @@
 #include "base/testing/test.h"
 #include "server/gateway/routes.h"
 #include "server/self/self.h"
+#include "server/gateway/on_demand.h"
 
 #include <stdio.h>
 
@@ -56,6 +57,10 @@ const struct core *map_newest(const struct map *m) { return (void)m, NULL; }
 node_id map_core_leader(const struct map *m) { return (void)m, 0; }
 node_id partition_leader(const struct partition *h) { return (void)h, 0; }
 u64 parts_changes(const struct parts *ps) { return (void)ps, 0; }
+struct partition *gateway_on_demand(const struct map *m, u64 part)
+{
+    return (void)m, (void)part, NULL;
+}
 struct partition *parts_way(struct parts *ps, u64 id) { return (void)ps, (void)id, &partition; }
 enum limit_id gateway_full(const struct gateway *g) { return (void)g, LIMIT_NONE; }
 nanos gateway_answered_at(const struct gateway *g) { return (void)g, 0; }

@@ -20,6 +20,7 @@
 #include "server/gateway/engine.h"
 #include "server/gateway/routes.h"
 #include "server/self/founder.h"
+#include "server/gateway/on_demand.h"
 
 #define PASS_EVERY  (20 * NANOS_MS) /* while the map keeps changing */
 #define SAVE_AFTER  (500 * NANOS_MS)
@@ -283,16 +284,6 @@ static bool comes_by_split(struct cluster *c, const struct core_part *p)
     return false;
 }
 
-static struct partition *keep_way(struct cluster *c, const struct core_part *p)
-{
-    struct partition *h = parts_find(c->parts, p->id);
-
-    if (!h) h = parts_add_remote(c->parts, p->id);
-    if (!h->gateway) h->gateway = gateway_new(c->self, c->peers, c->parts, c->map, h);
-    if (p->leader) h->leader_hint = core_part_leader_node(p);
-    return h;
-}
-
 /* The map that a start finds in its own store is mostly older than the catalog. Clients are served
  * by it until the newest is here: a partition refuses what it does not have. */
 static void keep_ways(struct cluster *c, const struct core *map)
@@ -300,8 +291,7 @@ static void keep_ways(struct cluster *c, const struct core *map)
     u32 count;
     const struct core_part *const *parts = core_parts(map, &count);
 
-    for (u32 i = 0; i < count; i++)
-        if (!parts[i]->is_chunk_group) keep_way(c, parts[i]);
+    for (u32 i = 0; i < count; i++) (void)gateway_on_demand(c->map, parts[i]->id);
     c->placement.next_at = c->now + PASS_EVERY;
 }
 
@@ -344,7 +334,7 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
 {
     if (p->is_chunk_group) return; /* a chunk group has no replicas: server/objects */
     const struct core_member *m = member_here(c, p);
-    struct partition *h = keep_way(c, p);
+    struct partition *h = gateway_on_demand(c->map, p->id);
 
     if (h->part) {
         const struct replica_row *row = replicas_find(c->replicas, p->id);

@@ -7,6 +7,7 @@
 #include "model/core/hidden.h"
 #include "model/core/topics.h"
 #include "replica/machine/entry.h"
+#include "server/gateway/on_demand.h"
 
 struct routes *routes_new(const struct map *map, struct parts *parts)
 {
@@ -126,7 +127,7 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
 static struct partition *find(const struct routes *r, u64 part)
 {
     struct partition *h = parts_way(r->parts, part);
-    return h && h->gateway ? h : NULL;
+    return h && h->gateway ? h : gateway_on_demand(r->map, part);
 }
 
 void routes_refresh(struct routes *r, struct keyspace_routes *k)

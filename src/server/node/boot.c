@@ -81,7 +81,7 @@ static struct partition *open_way(struct node *n, u64 part)
     struct partition *h = parts_find(n->host.parts, part);
 
     if (!h) h = parts_add_remote(n->host.parts, part);
-    h->gateway = gateway_new(&n->self, n->peers, n->host.parts, node_map(n), h);
+    if (!h->gateway) h->gateway = gateway_new(&n->self, n->peers, n->host.parts, node_map(n), h);
     return h;
 }
 

@@ -16,6 +16,7 @@
 #include "frontend/redis/dispatch.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
+#include "server/gateway/on_demand.h"
 
 #include <stdio.h>
 
@@ -252,6 +253,10 @@ void peers_end(struct peers *p)
     frame_end(&f->frames, f->frame_at);
 }
 u64 parts_changes(const struct parts *ps) { return ((struct fixture *)(void *)ps)->parts_changes; }
+struct partition *gateway_on_demand(const struct map *m, u64 part)
+{
+    return (void)m, (void)part, NULL;
+}
 struct partition *parts_way(struct parts *ps, u64 id)
 {
     struct fixture *f = (struct fixture *)(void *)ps;

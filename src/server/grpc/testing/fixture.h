@@ -7,6 +7,7 @@
 #include "server/grpc/server.h"
 #include "server/self/self.h"
 #include "wire/etcd/messages.h"
+#include "server/gateway/on_demand.h"
 
 #define FIXTURE_BUDGET (16 * MIB)
 
@@ -19,6 +20,10 @@ const struct core *map_newest(const struct map *m) { return (void)m, NULL; }
 node_id map_core_leader(const struct map *m) { return (void)m, 0; }
 node_id partition_leader(const struct partition *h) { return (void)h, 0; }
 u64 parts_changes(const struct parts *ps) { return (void)ps, 0; }
+struct partition *gateway_on_demand(const struct map *m, u64 part)
+{
+    return (void)m, (void)part, NULL;
+}
 struct partition *parts_way(struct parts *ps, u64 id)
 {
     return (void)ps, (void)id, &fixture_partition;
