@@ -70,7 +70,8 @@ static bool look_up_skips(struct runner *r)
 
     ids->count = 0;
     for (u32 i = 0; i < r->records.count; i++)
-        skipped_ids_collect(ids, &c->cursor.skipped, &r->records.at[i]);
+        if (batch_uses_skips(&c->definition, &r->records.at[i]))
+            skipped_ids_collect(ids, &c->cursor.skipped, &r->records.at[i]);
     if (!ids->count) return true;
     skipped_ids_put_lookup(ids, c->definition.controls.token, &list);
     return job_send(&r->job, c->keyspace, &list) &&
@@ -126,9 +127,12 @@ static bool rebuild(struct runner *r)
 
 bool runner_apply(struct runner *r)
 {
-    if (!look_up_skips(r)) return false;
+    bool needs_rebuild = false;
+
+    if (!runner_look_up_erasures(r) || !look_up_skips(r)) return false;
+    if (r->consumer.kind == CORE_VIEW && !view_check_erasures(r, &needs_rebuild)) return false;
     u32 count = choose_count(r);
-    if (r->records.count && !count) return rebuild(r);
+    if (needs_rebuild || (r->records.count && !count)) return rebuild(r);
     r->lag_ms = count ? job_time_ms(&r->job) - r->records.at[0].time_ms : 0;
     if (commit_records(r, &count)) {
         r->records_committed += count;

@@ -75,7 +75,8 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
     if (c->kind == CORE_VIEW && job_map(job)) /* otherwise the leaders remove the guard */
         (void)catalogue_send_guard(job, c->keyspace,
                                    redis_policies_guard(job_map(job), c->keyspace));
-    if (c->kind == CORE_VIEW && consumer_level_has_fmt_2(job_map(job))) {
+    bool may_have_skips = c->kind == CORE_VIEW || c->definition.action == ACTION_FUNCTION;
+    if (may_have_skips && consumer_level_has_fmt_2(job_map(job))) {
         skipped_put_cleanup(&(struct skipped){0}, c->definition.controls.token, &list);
         (void)job_send(job, c->keyspace, &list); /* otherwise the sets stay as ordinary keys */
     }

@@ -85,6 +85,10 @@ bool runner_commit_batch(struct runner *r, struct batch *b);
 bool runner_apply(struct runner *r);         /* some or all of r->records */
 bool runner_close_windows(struct runner *r); /* those behind the watermark */
 
+/* erasures.c. Both functions examine r->records. */
+bool runner_look_up_erasures(struct runner *r); /* sets is_erased */
+bool view_check_erasures(struct runner *r, bool *needs_rebuild);
+
 /* failures.c. The first of r->records has failed with r->job.error. */
 bool runner_handle_failing_record(struct runner *r);
 

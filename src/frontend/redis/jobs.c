@@ -266,7 +266,7 @@ bool job_send(struct job *job, u32 keyspace, struct commands *commands)
     return !find_error(job);
 }
 
-/* Among the jobs with a user, only a view's runner selects this database of its home. */
+/* Among the jobs with a user, only a consumer's runner selects this database of its home. */
 static bool is_at_skipped_rows(const struct client *c)
 {
     return c->job->home == c->keyspace->id &&
@@ -280,6 +280,6 @@ bool job_is_exempt(const struct client *c, const struct redis_command *cmd)
     if (cmd->flags & CMD_INTERNAL) return cmd->run != cmd_q_consumer_add;
     if (!strncmp(cmd->name, "q.feed|", 7)) return cmd->run != cmd_q_feed_fetch;
     return cmd->serve == door_multi || cmd->serve == door_exec || cmd->serve == door_select ||
-           cmd->run == cmd_dbsize ||
+           cmd->run == cmd_dbsize || cmd->run == cmd_q_subject_mark ||
            ((cmd->categories & ACL_SET || cmd->run == cmd_del) && is_at_skipped_rows(c));
 }

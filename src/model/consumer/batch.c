@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #define VIEW_DEAD_LETTERS_MAX "10000" /* no client can trim them */
+#define ERASED_REASON         "ERR the subject is erased, and the error could quote its values"
 #define CUT_KEY_BYTES         64
 
 void batch_init(struct batch *b, const struct consumer_definition *d, str name,
@@ -38,6 +39,7 @@ void batch_done(struct batch *b)
     effects_done(&b->spare);
     commands_done(&b->dead_letters);
     commands_done(&b->skips);
+    new_skips_done(&b->new_skips);
     mem_free(b->is_forgotten);
     cursor_done(&b->cursor);
     buf_done(&b->key);
@@ -65,11 +67,12 @@ str batch_own_key(struct batch *b, const char *suffix)
 struct record batch_redact(const struct batch *b, struct record r)
 {
     bool is_removal = !image_is_one_row(r.after.type) && !r.after.data.len;
-    bool may_be_erasure = str_begins(r.event, STR("q.subject|")) ||
+    bool may_be_erasure = r.is_erased || str_begins(r.event, STR("q.subject|")) ||
                           (b->hides_removals && is_removal);
 
     if (may_be_erasure && !r.before.omitted && !MUTANT(erasure_publishes_values))
         r.before.omitted = (i64)r.before.data.len;
+    if (r.is_erased && !r.after.omitted) r.after.omitted = (i64)r.after.data.len;
     return r;
 }
 
@@ -92,7 +95,8 @@ static struct scope scope_of(const struct consumer_definition *d, const struct r
     return (struct scope){r, row, NULL, d->prefix.len, d->has_new_rules};
 }
 
-/* A view ignores a write that leaves the value as it was, and a processor a change of its TTL. */
+/* A view ignores a write that leaves the value as it was. A processor ignores a change of the TTL,
+ * and an erased record. */
 static bool is_ignored(const struct consumer_definition *d, const struct record *r)
 {
     bool is_unchanged = image_is_one_row(r->after.type) && r->before.type == r->after.type &&
@@ -102,7 +106,8 @@ static bool is_ignored(const struct consumer_definition *d, const struct record 
                         memmem(r->event.at, r->event.len, "persist", 7) ||
                         memmem(r->event.at, r->event.len, "getex", 5);
 
-    return d->type == CONSUMER_VIEW ? is_unchanged : d->type == CONSUMER_PROCESSOR && is_about_ttl;
+    if (d->type == CONSUMER_PROCESSOR) return is_about_ttl || r->is_erased;
+    return d->type == CONSUMER_VIEW && is_unchanged;
 }
 
 /* ---- Joins ---- */
@@ -150,13 +155,30 @@ static struct row take_joined(struct batch *b)
 
 static const struct row none;
 
+/* A trigger can miss the removal of a skipped row, as in a flush. The id must not hide a later row. */
+bool batch_uses_skips(const struct consumer_definition *d, const struct record *r)
+{
+    return d->type == CONSUMER_VIEW || r->is_erased;
+}
+
+/* No entry of a stream is ever retracted, and top= and copy= can remove a row that is not there. */
+static void remember_row(struct batch *b, const struct effects *in, str key, const struct row *row)
+{
+    enum consumer_action action = b->definition->action;
+
+    if (row->type != HEAD_TYPE_STREAM && action != ACTION_TOP && action != ACTION_COPY)
+        new_skips_add(&b->new_skips, skipped_id(&b->cursor.skipped, in == &b->spare, key, row));
+}
+
 /* False: the row is not skipped. */
 static bool forget_skip(struct batch *b, const struct effects *in, str key, const struct row *row)
 {
     u32 index;
 
-    if (!b->skipped.count || !row->type) return false;
+    if ((!b->skipped.count && !b->new_skips.ids.count) || !row->type) return false;
     u64 id = skipped_id(&b->cursor.skipped, in == &b->spare, key, row);
+    if (new_skips_remove(&b->new_skips, id)) return true;
+    if (!b->skipped.count) return false;
     if (!b->is_forgotten) b->is_forgotten = mem_zalloc(b->skipped.count * sizeof(bool));
     if (!skipped_ids_find(&b->skipped, id, &index) || b->is_forgotten[index]) return false;
     b->is_forgotten[index] = true;
@@ -171,9 +193,15 @@ static bool add_rows(struct batch *b, struct effects *to, const struct record *r
     struct scope old = scope_of(d, r, before), new = scope_of(d, r, after);
     struct row joined = {0};
 
-    if (forget_skip(b, to, r->key, before) && !MUTANT(view_retracts_skipped_row)) {
+    if (batch_uses_skips(d, r) && forget_skip(b, to, r->key, before) &&
+        !MUTANT(view_retracts_skipped_row)) {
         if (!after->type) return true;
         old.row = &none;
+    }
+    if (r->is_erased && after->type) {
+        remember_row(b, to, r->key, after);
+        if (!old.row->type) return true;
+        new.row = &none;
     }
     if (after->type && put_join_key(d, r, after, &b->key)) joined = take_joined(b);
     if (d->join_key.len) new.joined = &joined;
@@ -313,20 +341,13 @@ static bool add_record(struct batch *b, struct effects *to, struct record r)
     return is_good;
 }
 
-/* No entry of a stream is ever retracted, and top= and copy= can remove a row that is not there. */
 static bool remember_skip(struct batch *b, struct effects *to, struct record r)
 {
-    enum consumer_action action = b->definition->action;
     struct rows rows = rows_of(&r.after);
-    struct skipped *s = &b->cursor.skipped;
-    u64 token = b->definition->controls.token;
 
     if (r.after.omitted && has_members(r.after.type))
-        skipped_put_add(s, token, skipped_id(s, to == &b->spare, r.key, NULL), &b->skips);
-    if (r.after.type == HEAD_TYPE_STREAM || action == ACTION_TOP || action == ACTION_COPY)
-        return true;
-    for (struct row row; rows_next(&rows, &row);)
-        skipped_put_add(s, token, skipped_id(s, to == &b->spare, r.key, &row), &b->skips);
+        new_skips_add(&b->new_skips, skipped_id(&b->cursor.skipped, to == &b->spare, r.key, NULL));
+    for (struct row row; rows_next(&rows, &row);) remember_row(b, to, r.key, &row);
     return true;
 }
 
@@ -376,7 +397,7 @@ void batch_put_dead_letter(struct batch *b, const struct record *r, const char *
     }
     resp_bulk_text(&w, "*");
     resp_bulk_text(&w, "error");
-    resp_bulk_text(&w, reason);
+    resp_bulk_text(&w, r->is_erased ? ERASED_REASON : reason);
     resp_bulk_text(&w, "record");
     resp_bulk(&w, batch_stored_json(b, r));
     b->cursor.dead_letters++;
@@ -457,5 +478,6 @@ void batch_finish(struct batch *b, struct commands *out)
     put_effects(b, 0, &b->live, out);
     put_effects(b, VIEW_SPARE_DATABASE, &b->spare, out);
     put_in_database(is_aside ? VIEW_DEAD_LETTER_DATABASE : 0, &b->dead_letters, out);
+    new_skips_put(&b->new_skips, &b->cursor.skipped, d->controls.token, &b->skips);
     put_in_database(VIEW_SKIPPED_DATABASE, &b->skips, out);
 }

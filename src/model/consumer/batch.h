@@ -51,6 +51,7 @@ struct batch {
     /* Private to this folder. */
     struct effects live, spare;
     struct commands dead_letters, skips;
+    struct new_skips new_skips;
     bool *is_forgotten; /* for each id of `skipped`; NULL: none is */
     struct record last_flush;
     bool skips_unreadable_rows;
@@ -61,6 +62,8 @@ struct batch {
 void batch_init(struct batch *b, const struct consumer_definition *d, str name,
                 const struct cursor *cursor);
 void batch_done(struct batch *b);
+/* Whether `skipped` needs the ids of this record. */
+bool batch_uses_skips(const struct consumer_definition *d, const struct record *r);
 /* A view cannot follow this record: a flush, or a change too large to record. */
 bool batch_needs_rebuild(const struct consumer_definition *d, const struct cursor *cursor,
                          const struct skipped_ids *skipped, const struct record *r);

@@ -260,6 +260,38 @@ TEST(skip, of_a_part_is_remembered_through_a_swap_until_the_row_leaves)
     fixture_drop(&f);
 }
 
+static void add_erased(const char *before, const char *after)
+{
+    struct record r = change_of(&f.record, "set", "{a}", before, after);
+
+    r.is_erased = true;
+    CHECK(batch_add_record(&f.batch, &r));
+}
+
+TEST(erasure, retracts_only_the_row_that_was_added_earlier)
+{
+    fixture_define(&f, CONSUMER_VIEW, "from=a keys=$value function=f");
+    add_erased("string added", "string queued");
+    add_erased("string queued", "string last");
+    add_erased("string last", "-");
+    CHECK_EFFECTS(&f, "FCALL f 1 added <binary>");
+    add_erased("-", "set a b");
+    CHECK(!strstr(effects_of(&f), "FCALL"));
+    CHECK_EQ(f.batch.cursor.skipped.counts[0], 2);
+    fixture_drop(&f);
+}
+
+TEST(erasure, leaves_no_value_in_a_topic_or_a_dead_letter)
+{
+    fixture_define(&f, CONSUMER_TRIGGER, "from=a publish=t");
+    add_erased("string secret", "hash f secret");
+    struct record r = change_of(&f.record, "set", "{a}", "string secret", "string secret");
+    r.is_erased = true;
+    CHECK(batch_add_dead_letter(&f.batch, &r, "ERR secret"));
+    CHECK(!strstr(effects_of(&f), "secret"));
+    fixture_drop(&f);
+}
+
 TEST(skip, of_an_entry_keeps_the_copy_of_the_stream)
 {
     fixture_define(&f, CONSUMER_VIEW, "from=a keys=$key copy=yes");
@@ -297,6 +329,8 @@ TEST(publish, follows_a_removal_with_a_tombstone_and_a_flush_with_a_snapshot)
 
 TEST_MAIN(RUN(skip, of_a_view_leaves_out_only_the_unreadable_rows),
           RUN(skip, of_a_part_is_remembered_through_a_swap_until_the_row_leaves),
+          RUN(erasure, retracts_only_the_row_that_was_added_earlier),
+          RUN(erasure, leaves_no_value_in_a_topic_or_a_dead_letter),
           RUN(skip, of_an_entry_keeps_the_copy_of_the_stream),
           RUN(skip, stores_only_the_sizes_of_a_large_record),
           RUN(publish, follows_a_removal_with_a_tombstone_and_a_flush_with_a_snapshot),

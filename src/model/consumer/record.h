@@ -19,7 +19,8 @@ struct record {
     str event;
     str key; /* at NULL: a flush, or a topic's record without a key */
     struct record_image before, after;
-    u32 backfill; /* that has passed the key */
+    u32 backfill;   /* that has passed the key */
+    bool is_erased; /* the key's subject was erased at or after this change */
     bool is_of_topic;
     u32 partition;
     i64 offset, time_ms;

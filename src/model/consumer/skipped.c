@@ -63,7 +63,7 @@ static void put_deletion(u64 token, u32 set, struct commands *out)
         resp_bulk(&w, key_of(token, set << SHARD_BITS | i, text));
 }
 
-void skipped_put_add(struct skipped *s, u64 token, u64 id, struct commands *out)
+static void put_add(struct skipped *s, u64 token, u64 id, struct commands *out)
 {
     char text[KEY_BYTES];
 
@@ -87,6 +87,38 @@ void skipped_put_cleanup(struct skipped *s, u64 token, struct commands *out)
         if (!s->counts[set]) put_deletion(token, set, out);
     COMMANDS_ADD(out, STR("SELECT"), STR("0"));
     s->has_garbage = false;
+}
+
+/* ---- New ids. The hash of a link is the id ---- */
+
+void new_skips_add(struct new_skips *n, u64 id)
+{
+    if (!hash_table_find(&n->ids, id))
+        hash_table_add(&n->ids, mem_zalloc(sizeof(struct hash_link)), id);
+}
+
+bool new_skips_remove(struct new_skips *n, u64 id)
+{
+    struct hash_link *link = hash_table_find(&n->ids, id);
+
+    if (!link) return false;
+    hash_table_remove(&n->ids, link);
+    mem_free(link);
+    return true;
+}
+
+void new_skips_put(const struct new_skips *n, struct skipped *s, u64 token, struct commands *out)
+{
+    for (u32 i = 0; i < n->ids.cap; i++)
+        for (const struct hash_link *link = n->ids.buckets[i]; link; link = link->next)
+            put_add(s, token, link->hash, out);
+}
+
+void new_skips_done(struct new_skips *n)
+{
+    for (u32 i = 0; i < n->ids.cap; i++)
+        while (n->ids.buckets[i]) (void)new_skips_remove(n, n->ids.buckets[i]->hash);
+    hash_table_done(&n->ids);
 }
 
 /* ---- Lookups ---- */

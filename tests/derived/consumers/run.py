@@ -6,6 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import combinations
+import erasures
 import failures
 import feeds
 import reports
@@ -23,7 +24,7 @@ def body(suite):
                       tls=True, users=True) as cluster:
         cluster.start()
         administer(cluster, "settings", "merge-bytes=0")
-        modules = (feeds, views, topics, combinations, reports, failures)
+        modules = (feeds, views, topics, combinations, reports, failures, erasures)
         for claim, case in suite.selected(each for module in modules for each in module.CASES):
             with suite.case(claim):
                 cluster.make_whole()
