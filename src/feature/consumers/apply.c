@@ -3,6 +3,7 @@
 #include "feature/consumers/runner.h"
 
 #include "frontend/redis/door_state.h"
+#include "model/consumer/tombstones.h"
 #include "model/core/flows.h"
 #include "model/core/topic_settings.h"
 
@@ -101,7 +102,16 @@ static bool commit_records(struct runner *r, u32 *count)
 
 /* ---- The next step ---- */
 
-/* A batch ends before a record that needs a rebuild, and between two transactions if it can. */
+/* Each partition reports a flush, and the first report is enough. */
+static bool needs_sweep(const struct runner *r, u32 index)
+{
+    const struct consumer_definition *d = &r->consumer.definition;
+
+    return index < r->records.count && tombstones_are_due(d, &r->records.at[index]) &&
+           !(index && tombstones_are_due(d, &r->records.at[index - 1]));
+}
+
+/* A batch ends before a record that needs a rebuild or a sweep, and between two transactions if it can. */
 static u32 choose_count(const struct runner *r)
 {
     const struct record *at = r->records.at;
@@ -109,7 +119,8 @@ static u32 choose_count(const struct runner *r)
                             : r->records.count;
 
     for (u32 i = 0; i < count; i++)
-        if (batch_needs_rebuild(&r->consumer.definition, &r->consumer.cursor, &r->records.skipped,
+        if ((i && needs_sweep(r, i)) ||
+            batch_needs_rebuild(&r->consumer.definition, &r->consumer.cursor, &r->records.skipped,
                                 &at[i]))
             count = i;
     u32 whole = count;
@@ -129,6 +140,7 @@ bool runner_apply(struct runner *r)
 {
     bool needs_rebuild = false;
 
+    if (needs_sweep(r, 0) && !runner_sweep_topic(r)) return false;
     if (!runner_look_up_erasures(r) || !look_up_skips(r)) return false;
     if (r->consumer.kind == CORE_VIEW && !view_check_erasures(r, &needs_rebuild)) return false;
     u32 count = choose_count(r);

@@ -216,6 +216,7 @@ void runner_stop(struct runner *r)
     buf_done(&r->records.bytes);
     mem_free(r->records.at);
     mem_free(r->records.skipped.at);
+    mem_free(r->sweep.offsets);
     mem_free(r->lanes);
     mem_free(r->is_idle);
     mem_free(r);

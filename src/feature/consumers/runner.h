@@ -9,6 +9,8 @@
 #include "model/consumer/batch.h"
 #include "server/tasks/runners.h"
 
+#define OUT_OF_RANGE "ERR the offset is out of range: the partition starts at "
+
 struct records { /* one read of the source */
     struct buf bytes;
     struct record *at;
@@ -32,6 +34,11 @@ struct build_progress {      /* since this runner last read the cursor */
     char different_key[CURSOR_TEXT_BYTES / 4];
 };
 
+struct sweep { /* of a published topic */
+    u32 topic, count;
+    i64 *offsets; /* of each partition: the keys of all earlier records have tombstones */
+};
+
 struct runner {
     struct job job;
     struct consumer consumer;
@@ -51,6 +58,7 @@ struct runner {
     u64 flows_epoch;
     struct records records;
     struct build_progress build;
+    struct sweep sweep;
     nanos acknowledged_at;
     size_t unacknowledged_bytes;
     struct lane_state *lanes; /* of a topic, as the next two */
@@ -91,6 +99,9 @@ bool view_check_erasures(struct runner *r, bool *needs_rebuild);
 
 /* failures.c. The first of r->records has failed with r->job.error. */
 bool runner_handle_failing_record(struct runner *r);
+
+/* sweep.c. The first of r->records is a flush. */
+bool runner_sweep_topic(struct runner *r);
 
 /* builds.c */
 bool view_check_keyspace(struct runner *r);

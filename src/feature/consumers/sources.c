@@ -13,7 +13,6 @@
 #define LANES_AT_ONCE     32
 #define POLL_MIN          NANOS_MS
 #define POLL_MAX          (100 * NANOS_MS)
-#define OUT_OF_RANGE      "ERR the offset is out of range: the partition starts at "
 
 static struct record *add_record(struct records *records)
 {

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "model/consumer/tombstones.h"
 #include "model/kv/redis/rdb_json.h"
 
 enum { BATCH_OVERHEAD_BYTES = 128 }; /* of a topic's batch with one record, at most */
@@ -219,8 +220,10 @@ static void publish_change(struct batch *b, const struct record *r, str json)
 {
     const struct consumer_definition *d = b->definition;
     struct commands *out = &b->live.commands;
+    const str words[] = {STR("Q.TOPIC"), STR("ADD"),           d->topic, r->key, json,
+                         STR("HEADER"),  STR(KEYSPACE_HEADER), d->source};
 
-    COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), d->topic, r->key, json);
+    commands_add(out, words, d->publishes_tombstones ? 8 : 5);
     if (d->publishes_tombstones && !r->after.type)
         COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), d->topic, r->key, STR(""), STR("TOMBSTONE"));
 }
@@ -249,6 +252,8 @@ void action_publish(struct batch *b, const struct record *r)
 
     if (record_is_backfill(r) && !b->definition->publishes_snapshot) return;
     room -= size_min(room, r->key.len + BATCH_OVERHEAD_BYTES);
+    if (b->definition->publishes_tombstones)
+        room -= size_min(room, sizeof KEYSPACE_HEADER + b->definition->source.len);
     (void)record_put_json_within(batch_redact(b, *r), size_min(room, b->stored_bytes_max),
                                  &b->scratch);
     if (r->key.at)

@@ -321,7 +321,7 @@ TEST(publish, follows_a_removal_with_a_tombstone_and_a_flush_with_a_snapshot)
     add_of_backfill("backfill", "string 1", 1);
     CHECK(strstr(effects_of(&f), "\"event\":\"backfill\""));
     CHECK(add_change(&f, "k", "string 1", "-"));
-    CHECK(strstr(effects_of(&f), "\"after\":null}; Q.TOPIC ADD t k  TOMBSTONE"));
+    CHECK(strstr(effects_of(&f), "\"after\":null} HEADER keyspace a; Q.TOPIC ADD t k  TOMBSTONE"));
     CHECK(add_change(&f, NULL, "-", "-"));
     CHECK(f.batch.cursor.build == BUILD_FIRST && f.batch.cursor.backfill == 1);
     fixture_drop(&f);

@@ -94,12 +94,10 @@ bool record_take_change(str *rest, struct record *out)
 
 bool record_take_message(str *rest, u32 partition, struct record *out)
 {
-    str headers;
-
     *out = (struct record){.event = STR("record"), .is_of_topic = true, .partition = partition};
     if (!take_array_of(rest, 5) || !take_integer(rest, &out->offset) ||
         !take_integer(rest, &out->time_ms) || !take_nullable(rest, &out->key) ||
-        !take_nullable(rest, &out->after.data) || !take_elements(rest, &headers))
+        !take_nullable(rest, &out->after.data) || !take_elements(rest, &out->headers))
         return false;
     out->after.type = out->after.data.at ? HEAD_TYPE_STRING : 0;
     return true;

@@ -24,6 +24,7 @@ struct record {
     bool is_of_topic;
     u32 partition;
     i64 offset, time_ms;
+    str headers;                /* names and values in RESP */
     size_t key_bytes;           /* of a key that is cut; else 0 */
     const struct record *whole; /* of which this is a part; else NULL */
     u32 next_part;              /* 0: this is the last */

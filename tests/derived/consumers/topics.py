@@ -164,13 +164,39 @@ def snapshot_and_tombstones(cluster):
     await_copy()
     equal([key for key, value in read_topic(c, "table") if value is None], [b"0:0", b"1:0", b"2:0"])
     c.pipeline([("FLUSHDB",), ("SET", "last", 1)])
+    for node in cluster.nodes:
+        restart(cluster, node)
     await_copy()
+    equal(compacted_keys(c, "table", 1), {b"last", b"__flush__"})
     cluster.quorate("ks", "set", "table", "topic=")
+
+
+def compacted_keys(client, topic, partitions):
+    return {key for partition in range(partitions)
+            for key, value in dict(read_topic(client, topic, partition)).items() if key and value}
+
+
+def flush_in_a_shared_topic(cluster):
+    cluster.create_topic("shared", partitions=3)
+    first, second = (connect(keyspace(cluster, f"shared-{kind}", kind))
+                     for kind in ("hash", "single"))
+    for kind in ("hash", "single"):
+        cluster.quorate("ks", "set", f"shared-{kind}", "topic=shared", "tombstones=yes")
+    first.must("Q.TOPIC", "ADD", "shared", "produced", 1)
+    second.pipeline([("MULTI",), ("MSET", "gone", 1, "second", 1), ("FLUSHDB",),
+                     ("SET", "second", 2), ("EXEC",)])
+    for number, flush in enumerate(("FLUSHDB", "FLUSHALL")):
+        first.pipeline([*(("SET", n % 20, n) for n in range(50)), (flush,), ("SET", number, 1)])
+        wanted = {b"produced", b"second", b"%d" % number}
+        await_idle(first, "topic")
+        wait_until(lambda wanted=wanted: compacted_keys(first, "shared", 3) == wanted,
+                   lambda: f"tombstones: {compacted_keys(first, 'shared', 3)}")
 
 
 CASES = [
     ("topics: a compacted topic gets a snapshot, tombstones and a flush, through kills",
      snapshot_and_tombstones),
+    ("topics: a flush writes tombstones for the keys of its own keyspace", flush_in_a_shared_topic),
     ("topics: windows over kcat's out-of-order records are exact and emitted once, through kills",
      windows_from_kcat),
     ("topics: idle partitions do not hold the watermark", idle_partitions),

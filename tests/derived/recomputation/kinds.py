@@ -121,8 +121,8 @@ def of_snapshot(source, target):
     records = read_topic(target, "changes-snapshot")
     return (
         replay(parse_change(value) for _, value in records if value)
-        | {"tombstones": [key for key, value in records if value is None]},
-        source.values | {"tombstones": [c.key for c in source.changes if c.key and not c.after]},
+        | {"compacted": {key for key, value in dict(records).items() if key and value}},
+        source.values | {"compacted": set(source.values)},
     )
 
 
