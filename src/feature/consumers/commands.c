@@ -58,7 +58,7 @@ static void remove_restored_subscription(struct job *job, const struct consumer 
 
 /* The dropped cursor fences a runner that has not heard of the change. The leaders of the source
  * remove the subscription. */
-static bool remove_consumer(struct job *job, const struct consumer *c)
+static bool remove_consumer(struct job *job, struct consumer *c)
 {
     struct catalogue_change undefine = define(c);
     struct commands list = {0};
@@ -66,6 +66,9 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
     undefine.removes = true;
     if (!catalogue_propose(job, &undefine)) return false;
     if (!c->owner.len || consumer_is_inherited(c)) remove_restored_subscription(job, c);
+    bool may_have_skips = c->kind == CORE_VIEW ||
+                          (c->definition.action == ACTION_FUNCTION &&
+                           consumer_read_cursor(job, c) && c->cursor.skipped.counts[0]);
     COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->token), STR("0"), STR(""));
     if (!job_send(job, c->keyspace, &list))
         return job_fail(job,
@@ -75,7 +78,6 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
     if (c->kind == CORE_VIEW && job_map(job)) /* otherwise the leaders remove the guard */
         (void)catalogue_send_guard(job, c->keyspace,
                                    redis_policies_guard(job_map(job), c->keyspace));
-    bool may_have_skips = c->kind == CORE_VIEW || c->definition.action == ACTION_FUNCTION;
     if (may_have_skips && consumer_level_has_fmt_2(job_map(job))) {
         skipped_put_cleanup(&(struct skipped){0}, c->definition.controls.token, &list);
         (void)job_send(job, c->keyspace, &list); /* otherwise the sets stay as ordinary keys */

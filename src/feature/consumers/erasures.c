@@ -4,19 +4,35 @@
 
 #include "model/kv/subject.h"
 
-/* *mark stays 0 if no record can be erased. */
-static bool read_latest_mark(struct runner *r, i64 *mark)
+/* The keyspace that erases the subjects of the source's keys; 0: none. A topic cannot retract a value,
+ * so a publisher also looks behind views that copy keys with their hash tags. */
+static u32 find_subjects(const struct core *map, const struct consumer *c)
 {
-    const struct core *map = job_map(&r->job);
+    const struct core_keyspace *k = core_keyspace(map, c->cursor.source);
+    struct consumer_definition d;
+    struct problem problem;
+    u32 steps; /* restored views may form a cycle */
+
+    for (core_keyspaces(map, &steps); k && steps; steps--) {
+        if (k->settings[CORE_SUBJECTS]) return k->id;
+        const struct core_definition *view = core_view_of(map, k->id);
+        if (c->definition.action != ACTION_PUBLISH || !view ||
+            !consumer_parse(view->text, &d, &problem) || d.action != ACTION_COPY ||
+            !consumer_keeps_hash_tags(&d))
+            break;
+        k = core_keyspace_named(map, d.source);
+    }
+    return 0;
+}
+
+static bool read_latest_mark(struct job *job, u32 keyspace, i64 *mark)
+{
     struct commands list = {0};
     str rest;
 
-    if (!r->records.count || !consumer_level_has_fmt_2(map)) return true;
-    const struct core_keyspace *source = core_keyspace(map, r->consumer.cursor.source);
-    if (!source || !source->settings[CORE_SUBJECTS]) return true;
     COMMANDS_ADD(&list, STR("Q.SUBJECT"), STR("MARK"));
-    return job_send(&r->job, source->id, &list) &&
-           (resp_take_number(r->job.replies, ':', mark, &rest) || job_reply_is_malformed(&r->job));
+    return job_send(job, keyspace, &list) &&
+           (resp_take_number(job->replies, ':', mark, &rest) || job_reply_is_malformed(job));
 }
 
 static bool may_be_erased(const struct record *record, u64 mark)
@@ -40,14 +56,16 @@ bool runner_look_up_erasures(struct runner *r)
     struct subject_record subject;
     i64 mark = 0;
 
-    if (!read_latest_mark(r, &mark)) return false;
+    if (!records->count || !consumer_level_has_fmt_2(job_map(&r->job))) return true;
+    u32 keyspace = find_subjects(job_map(&r->job), &r->consumer);
+    if (keyspace && !read_latest_mark(&r->job, keyspace, &mark)) return false;
     for (u32 i = 0; mark && i < records->count; i++) {
         if (!may_be_erased(&records->at[i], (u64)mark)) continue;
         struct subject_name name = subject_name_of(subject_of(records->at[i].key));
         COMMANDS_ADD(&list, STR("Q.SUBJECT"), STR("RECORD"), subject_name_str(&name));
     }
     if (!list.count) return true;
-    if (!job_send(&r->job, r->consumer.cursor.source, &list)) return false;
+    if (!job_send(&r->job, keyspace, &list)) return false;
     str rest = r->job.replies;
     for (struct record *record = records->at; record < records->at + records->count; record++) {
         if (!may_be_erased(record, (u64)mark)) continue;

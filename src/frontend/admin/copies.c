@@ -69,8 +69,6 @@ static void put_copy(const struct report *r, struct copy c)
 
 /* ---- Erasure ---- */
 
-static bool has_byte(str text, char byte) { return text.len && memchr(text.at, byte, text.len); }
-
 /* Does each result have the hash tag of its source key, and data of no other key? A function may
  * write keys that keys= does not declare. */
 static bool keeps_hash_tags(const struct core_definition *definition, bool must_copy)
@@ -82,13 +80,7 @@ static bool keeps_hash_tags(const struct core_definition *definition, bool must_
         !consumer_parse(definition->text, &d, &problem) || d.is_from_topic || d.window_ms ||
         d.join_key.len || d.action == ACTION_FUNCTION || (must_copy && d.action != ACTION_COPY))
         return false;
-    for (u32 i = 0; i < d.key_count; i++) {
-        str field = d.keys[i], literal = str_cut(&field, '$');
-        bool has_tag = str_equal(field, STR("key")) ||
-                       (str_equal(field, STR("suffix")) && !has_byte(d.prefix, '{'));
-        if (!has_tag || has_byte(literal, '{')) return false;
-    }
-    return d.key_count > 0;
+    return consumer_keeps_hash_tags(&d);
 }
 
 /* Every step from the source to `k` must keep the hash tags. */

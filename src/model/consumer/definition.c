@@ -348,3 +348,16 @@ bool consumer_may_write(const struct consumer_definition *d, str name, str prefi
         return true;
     return d->action != ACTION_PUBLISH && own_key_begins_with(name, CONSUMER_DEAD_LETTERS, prefix);
 }
+
+static bool has_brace(str text) { return text.len && memchr(text.at, '{', text.len); }
+
+bool consumer_keeps_hash_tags(const struct consumer_definition *d)
+{
+    for (u32 i = 0; i < d->key_count; i++) {
+        str field = d->keys[i], literal = str_cut(&field, '$');
+        bool has_tag = str_equal(field, STR("key")) ||
+                       (str_equal(field, STR("suffix")) && !has_brace(d->prefix));
+        if (!has_tag || has_brace(literal)) return false;
+    }
+    return d->key_count > 0;
+}

@@ -87,6 +87,8 @@ bool consumer_each_field(const struct consumer_definition *d, void (*fn)(void *c
                          void *context);
 /* May the consumer `name` write a key that begins with `prefix`? A function is judged by its KEYS. */
 bool consumer_may_write(const struct consumer_definition *d, str name, str prefix);
+/* Does each key of keys= have the hash tag of the source key? */
+bool consumer_keeps_hash_tags(const struct consumer_definition *d);
 
 /* The keys that a consumer keeps beside its results are its name and one of these. */
 #define CONSUMER_DEAD_LETTERS ":dead"

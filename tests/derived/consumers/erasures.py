@@ -72,6 +72,23 @@ def queued_changes(cluster):
     expect("secret" not in repr(read_topic(source, "queued")), "the topic has an erased value")
 
 
+def published_view(cluster):
+    cluster.create_topic("copied")
+    source = Roaming(keyspace(cluster, "copied", "single", "subjects=hashtag"))
+    view = Roaming(keyspace(cluster, "copied-view", "single"))
+    view.must("Q.CONSUMER", "CREATE", "v", "VIEW", "from=copied", "keys=copy:$key", "copy=yes")
+    await_idle(view, "v")
+    view.must("Q.CONSUMER", "CREATE", "c", "TRIGGER", "from=copied-view", "publish=copied")
+    pause(cluster, [view])
+    source.pipeline([("SET", "{a}", "secret"), ("SET", "{b}", "kept")])
+    equal(view.must("DBSIZE"), 2)
+    source.must("Q.SUBJECT", "ERASE", "a")
+    view.must("Q.CONSUMER", "RESUME", "c")
+    wait_until(lambda: len(read_topic(source, "copied")) == 3, "the deletion")
+    text = repr(read_topic(source, "copied"))
+    expect("kept" in text and "secret" not in text, text)
+
+
 def survivor_of_pages(cluster):
     source = Roaming(keyspace(cluster, "paged", "single", "subjects=hashtag"))
     view = Roaming(keyspace(cluster, "paged-view", "single"))
@@ -90,5 +107,6 @@ def survivor_of_pages(cluster):
 
 CASES = [
     ("erasures: no consumer writes a value that was queued before", queued_changes),
+    ("erasures: the publisher of a copying view leaves out a queued value", published_view),
     ("erasures: a view has a key that was written between two pages", survivor_of_pages),
 ]
