@@ -59,8 +59,7 @@ def start_consumers(cluster, mode, settings):
         )
         options = [*kind.options.split(), f"on-error={mode}"]
         load_function(target, "f", FUNCTION.replace("IS_VIEW", str(kind.type == "view").lower()))
-        if ((kind.type == "view" and settings[-1].endswith("lru"))
-                or ("emit=" in kind.options and "allkeys" in settings[-1])):
+        if kind.type == "view" and settings[-1].endswith("lru"):
             refused(target.call("Q.CONSUMER", "CREATE", "c", kind.type, *options), "evict")
         else:
             create(target, "c", kind.type, *options)
