@@ -299,6 +299,21 @@ const struct stored_kind stored_kinds[] = {
          "A purge of the source deletes those of a view, and fails while another consumer has any.",
      .flows = "As the keys."},
 
+    {.name = "skipped-rows",
+     .what = "A 64-bit hash of the key and member of each row that a view or a trigger must not "
+             "retract.",
+     IN_WITH(REDIS, RAFT, BIT(CORE_CONSUMER) | BIT(CORE_VIEW)),
+     .place = STORED_WITH_MAIN_DATA,
+     .measure = measure_presence,
+     .bytes = AMONG_KEYS,
+     .freed_by = "The next change of the row, the build of a view, and `consumer drop`.",
+     .backup = STORED_BACKUP_WITH_MAIN_DATA,
+     .restore = "With the keys. After ADOPT, the build of a view replaces the hashes.",
+     .scrub = STORE_SCRUB,
+     .erase = "The erasure of a row removes the hash. A purge treats the keyspace as for the "
+              "consumer's results.",
+     .flows = "As the keys."},
+
     {.name = "cached-keys",
      .what = "The copies of a cache, and the writes that its origin has not confirmed.",
      IN_WITH(REDIS, RAFT, BIT(CORE_ORIGIN) | BIT(CORE_CACHE_LINK)),

@@ -1,7 +1,9 @@
 """Records and settings at which a consumer could stick or miscount."""
 import json
+import os
 
 from common import (
+    BY_NAME,
     LONG,
     Roaming,
     await_idle,
@@ -17,6 +19,7 @@ from common import (
 )
 
 from lib.changes import read_topic
+from lib.keyspaces import Keyspace
 from lib.patience import administer
 from lib.report import wait_until
 
@@ -73,6 +76,38 @@ def skipped_rows(cluster):
     equal(view.must("GET", "n"), b"2")
 
 
+def stored_rows(view):
+    keys = view.pipeline([("SELECT", 3), ("KEYS", "*"), ("SELECT", 0)])[1]
+    sizes = view.pipeline([("SELECT", 3), *(("SCARD", key) for key in keys), ("SELECT", 0)])
+    return sum(sizes[1:-1])
+
+
+def skipped_rows_in_operation(cluster):
+    source = Roaming(keyspace(cluster, "kept-0", "single", "subjects=hashtag"))
+    view = Roaming(keyspace(cluster, "kept-1"))
+    load_function(view, "count", COUNT_GOOD_ROWS)
+    source.must("MSET", "good", 1, *(word for tag in "abcd" for word in (f"{{{tag}}}", "bad")))
+    view.must("Q.CONSUMER", "CREATE", "v", "VIEW", "from=kept-0", "keys=n", "function=count",
+              "on-error=skip")
+    equal((view.must("GET", "n"), stored_rows(view)), (b"1", 4))
+    folder = os.path.join(cluster.dir, "kept-backup")
+    cluster.quorate("backup", folder, "--accept-risk")
+    source.must("Q.SUBJECT", "ERASE", "a")
+    equal((view.must("GET", "n"), stored_rows(view)), (b"1", 3), "after an erasure")
+
+    administer(cluster, "ks", "drop", "kept-1", "--yes")
+    cluster.quorate("restore", folder, "kept-1")
+    view = Roaming(Keyspace(cluster, "kept-1", BY_NAME["hash"], exists=True))
+    view.must("Q.CONSUMER", "ADOPT", "v")
+    equal((view.must("GET", "n"), stored_rows(view)), (b"1", 3), "after a restore")
+
+    administer(cluster, "ks", "set", "kept-1", "maxmemory=1", "policy=noeviction")
+    source.must("DEL", "{b}")
+    equal((view.must("GET", "n"), stored_rows(view)), (b"1", 2), "in a full keyspace")
+    view.must("Q.CONSUMER", "DROP", "v")
+    equal(stored_rows(view), 0)
+
+
 def many_skipped_rows(cluster):
     """The owner has no right to the sets of skipped rows, and each call spans partitions."""
     count = 17000 if LONG else 200
@@ -84,23 +119,18 @@ def many_skipped_rows(cluster):
     create(connect(space, user="counter"), "v", "VIEW", "from=many-0/in:", "keys=n", "keys=n$key",
            "function=count", "on-error=skip")
     await_idle(view, "v")
-
-    def stored_rows():
-        keys = view.pipeline([("SELECT", 3), ("KEYS", "*"), ("SELECT", 0)])[1]
-        sizes = view.pipeline([("SELECT", 3), *(("SCARD", key) for key in keys), ("SELECT", 0)])
-        return sum(sizes[1:-1])
     for end in range(100, count + 1, 100):
         source.pipeline([("SET", f"in:{n}", "bad") for n in range(end - 100, end)])
         await_state(view, "v", "running", dead_letters=end)
     source.must("MSET", *(word for n in range(10) for word in (f"in:{n}", "good")))
     source.must("DEL", *(f"in:{n}" for n in range(5, count - 5)))
-    equal((view.must("GET", "n"), stored_rows()), (b"5", 5))
+    equal((view.must("GET", "n"), stored_rows(view)), (b"5", 5))
     view.must("Q.CONSUMER", "REBUILD", "v")
     await_state(view, "v", "running", dead_letters=count + 5)
     source.must("DEL", "in:0", f"in:{count - 1}")
-    equal((view.must("GET", "n"), stored_rows()), (b"4", 4))
+    equal((view.must("GET", "n"), stored_rows(view)), (b"4", 4))
     view.must("Q.CONSUMER", "DROP", "v")
-    equal(stored_rows(), 0)
+    equal(stored_rows(view), 0)
 
 
 def total_out_of_range(cluster):
@@ -170,6 +200,7 @@ CASES = [
     ("failures: a result at the key of the dead letters blocks no skip", occupied_dead_letters),
     ("failures: no skipped row is retracted, through kills and builds", skipped_rows),
     ("failures: a view stores any number of skipped rows", many_skipped_rows),
+    ("failures: skipped rows follow an erasure, a restore and a quota", skipped_rows_in_operation),
     ("failures: a total out of range leaves no trace in a view", total_out_of_range),
     ("failures: a view has all members of a large set, or none", large_sets),
     ("failures: a trigger's copy follows an unrecorded value", copies_of_large_values),

@@ -186,6 +186,24 @@ class Totals(Load):
         persist(lambda: self.call("XLEN", "sum:dead") == len(self.items), "each dead letter")
 
 
+class Skips(Load):
+    """A view whose total has room for one row. The view must not retract any other row."""
+
+    kinds, settings, also_needs = ("skipped-rows",), ("partitions=hash:1",), ("keys",)
+
+    def create(self):
+        super().create()
+        self.call(*"Q.CONSUMER CREATE v view from=keys/skip: keys=all sum=value".split(),
+                  "on-error=skip")
+
+    def put(self, number):
+        self.site.must("SET", f"skip:{number}", f"9.{number:04}e26", keyspace="keys")
+        self.site.must("SET", "skip:changing", f"9.{number:04}e26", keyspace="keys")
+
+    def has(self, _number):
+        return self.call("HGET", "all", "count") == b"1"
+
+
 class Mirror(Load):
     kinds, settings, mode = ("linked-keys",), ("partitions=hash:1",), "mirror"
 
@@ -276,5 +294,5 @@ class Edge(Copies):
         return self.has(number)
 
 
-LOADS = [Keys, Plain, Eventual, Sloppy, Registers, Ledger, Private, Totals, Mirror, Cache, Etcd,
-         Topic, Copies, Coded, Edge]
+LOADS = [Keys, Plain, Eventual, Sloppy, Registers, Ledger, Private, Totals, Skips, Mirror, Cache,
+         Etcd, Topic, Copies, Coded, Edge]

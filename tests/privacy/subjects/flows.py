@@ -22,7 +22,7 @@ FLOWS = [
          "$T !backups:$T", ["ks erase $T --yes"]),
     Flow("stream", "", [KEYSPACE, "view create v from=$S/log: into=$T keys=$note count=yes"],
          "!$T !backups:$T", ["view rebuild v into=$T", "ks erase $T --yes"]),
-    Flow("skipped", "dead-letters", [KEYSPACE, f"view create v {FAILING}"],
+    Flow("skipped", "dead-letters skipped-rows", [KEYSPACE, f"view create v {FAILING}"],
          "$T !backups:$T", ["ks erase $T --yes"]),
     Flow("trigger", "CORE_CONSUMER", [f"{KEYSPACE} subjects=hashtag", f"trigger create t {COPY}"],
          "!$T dead-letters:$T", ["subject erase $T early --yes", "subject erase $T late --yes"]),

@@ -26,6 +26,7 @@ const struct drill_load drill_loads[] = {
     {"indexes", .features = "indexes"},
     {"consumer-results", .features = "consumers"},
     {"dead-letters", .features = "consumers"},
+    {"skipped-rows", .features = "consumers"},
     {"cached-keys", .features = "origins"},
     {"linked-keys", .features = "links"},
     {"cached-objects", .features = "links,s3"},
