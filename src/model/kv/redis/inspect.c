@@ -65,6 +65,20 @@ void cmd_memory_help(struct kv_call *c)
 
 /* --- a digest --- */
 
+struct digest_walk {
+    struct value *value;
+    struct value_digest *digest;
+};
+
+/* A long read can pause after each element. An entry has paid for all elements in advance. */
+static err digest_element(void *context, const str *texts, u32 count)
+{
+    const struct digest_walk *w = context;
+    err e = value_digest_add(w->digest, texts, count);
+
+    return e || !w->value->view->rest ? e : value_charge(w->value, 1);
+}
+
 static err digest_row(struct kv_call *c, str key, const struct kv_row *row, u64 *out)
 {
     u8 type = row->head.type;
@@ -78,7 +92,7 @@ static err digest_row(struct kv_call *c, str key, const struct kv_row *row, u64 
     }
     err e = value_open(&x, c->view, c->db, key, row, type);
     if (e) return e;
-    e = type_of(type)->each(&x, 0, value_digest_add, &d);
+    e = type_of(type)->each(&x, 0, digest_element, &(struct digest_walk){&x, &d});
     value_close(&x);
     *out = d.sum;
     return e;

@@ -38,7 +38,9 @@ bool kv_may_be_long(struct kv_machine *m, const struct entry *e)
 {
     if (e->op != ENTRY_COMMAND || !kv_options(m->kv)->walk_rows_max) return false;
     const struct redis_command *cmd = kv_command_named(m, kv_first_word(e));
-    return cmd && !(cmd->flags & (CMD_FAST | CMD_CONTAINER)) && !(cmd->categories & ACL_SCRIPTING);
+    if (!cmd || cmd->flags & CMD_FAST) return false;
+    if (cmd->flags & CMD_CONTAINER) return !strcmp(cmd->name, "object"); /* for DIGEST */
+    return !(cmd->categories & ACL_SCRIPTING);
 }
 
 static void run(void *context)

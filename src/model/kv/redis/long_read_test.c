@@ -39,8 +39,8 @@ static void read_resting(struct kv_fixture *f, const char *line, str whole)
 
 TEST(long_read, answers_as_if_it_had_not_rested)
 {
-    static const char *const lines[] = {"HGETALL h", "SMEMBERS s", "SINTER s other", "HVALS h",
-                                        "LRANGE l 0 -1"};
+    static const char *const lines[] = {"HGETALL h", "SMEMBERS s",    "SINTER s other",
+                                        "HVALS h",   "LRANGE l 0 -1", "OBJECT DIGEST l"};
     struct kv_fixture f;
 
     fixture_init(&f);
