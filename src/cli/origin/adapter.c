@@ -171,8 +171,12 @@ static struct job_request *on_head(struct job_server *s, const struct http_head 
         refuse(x, 428, "the origin needs conditional=yes, which protects other programs' changes");
     if (!is_write && !str_equal(head->method, STR("GET")))
         refuse(x, 501, "the methods are GET, PATCH and DELETE");
-    if (!read_key(head->target, &x->key))
-        refuse(x, 400, "the path must end with a key without zero bytes, and have no query");
+    if (!read_key(head->target, &x->key)) {
+        /* No row has such a key, and failed loads would open the node's circuit breaker. */
+        bool is_absent = !is_write && x->key.len && memchr(buf_bytes(&x->key), 0, x->key.len);
+        refuse(x, is_absent ? 404 : 400,
+               "the path must end with a key without zero bytes, and have no query");
+    }
     if (is_write && !read_number(http_fields_get(head->fields, VERSION_FIELD), x->version))
         refuse(x, 400, "a write needs " VERSION_FIELD);
     if (is_patch && !(read_number(http_fields_get(head->fields, "Quorate-Series"), x->series) &&

@@ -84,7 +84,8 @@ static bool ensure_connected(struct postgres *pg)
     if (!is_connected(pg)) return pg_fail(pg, "", "%s", PQerrorMessage(pg->conn));
     return pg_run(pg,
                   "SET statement_timeout = '60s'; SET client_min_messages = warning; "
-                  "SET datestyle = 'ISO'; SET timezone = 'UTC'; SET bytea_output = 'hex'",
+                  "SET datestyle = 'ISO'; SET timezone = 'UTC'; SET bytea_output = 'hex'; "
+                  "SET extra_float_digits = 3",
                   0, NULL);
 }
 
@@ -101,7 +102,7 @@ static const char find_table_sql[] =
     "AND i.indpred IS NULL)";
 
 /* A notification is `WRITER KEY`. WRITER is the keyspace whose adapter writes that very row, or empty.
- * The function spells dates, times and bytes as the adapter's session does. It must not
+ * The function spells dates, times, floats and bytes as the adapter's session does. It must not
  * fail the application's writes after a change of the table. Adapters may start together. */
 static const char install_sql[] =
     "SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
@@ -111,7 +112,8 @@ static const char install_sql[] =
     "  series numeric(20) NOT NULL, version numeric(20) NOT NULL, digests bytea NOT NULL, "
     "  PRIMARY KEY (relation, key, keyspace));"
     "CREATE OR REPLACE FUNCTION quorate_notify() RETURNS trigger LANGUAGE plpgsql "
-    "SET datestyle = 'ISO' SET timezone = 'UTC' SET bytea_output = 'hex' AS $$ "
+    "SET datestyle = 'ISO' SET timezone = 'UTC' SET bytea_output = 'hex' "
+    "SET extra_float_digits = 3 AS $$ "
     "DECLARE keys text[]; key text; "
     "BEGIN "
     "  BEGIN "
@@ -277,7 +279,9 @@ void postgres_serve(struct postgres *pg, const struct postgres_table *t,
     out->status = is_refusal(pg) && request->method != POSTGRES_GET ? 422 : 503;
     if (!strcmp(pg->sqlstate, CONFLICT)) out->status = 412;
     buf_append_text(&out->body, pg->error);
-    if (out->status != 503 && !pg_retire_version(pg, t, request, out)) out->status = 503;
+    /* A key outside the server's encoding has no version, and no attempt can store that key. */
+    if (out->status != 503 && !pg_retire_version(pg, t, request, out) && !is_invalid_value(pg))
+        out->status = 503;
     if (out->status == 204) buf_clear(&out->body);
 }
 

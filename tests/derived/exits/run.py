@@ -25,6 +25,7 @@ from lib.changes import (
     replay,
 )
 from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster
+from lib.postgres import Postgres, adapter
 from lib.report import expect, run, wait_until
 from lib.single import command
 
@@ -212,6 +213,86 @@ def origin_of_objects(s):
     equal([written[text.decode()].encode() for text in TEXTS], TEXTS)
 
 
+@contextlib.contextmanager
+def cached_table(s, name, columns):
+    """The server's settings would round floats and escape bytes."""
+    space, port = keyspace(s.cluster, name, "single", "replicas=1"), s.origin.server_port + 1
+    with Postgres() as database:
+        database.sql(f"CREATE TABLE products ({columns});"
+                     "ALTER DATABASE postgres SET extra_float_digits = 0;"
+                     "ALTER DATABASE postgres SET bytea_output = 'escape'")
+        with adapter(s, database, space, port=port):
+            s.quorate("origin", "set", name, f"url=http://127.0.0.1:{port}/$suffix", "type=hash",
+                      "prefix=product:", "write=through", "conditional=yes", "timeout=60s")
+            yield database, space.connect(s.node)
+
+
+def reloaded(client, key, field):
+    client.must("Q.INVALIDATE", key)
+    return client.must("HGET", key, field)
+
+
+def postgres_bytes(s):
+    """PostgreSQL's text is UTF-8 without zero bytes, so other texts must be refused."""
+    with cached_table(s, "texts", "id text PRIMARY KEY, t text, b bytea") as (database, c):
+        for sample in SAMPLES:
+            is_text = sample.decode(errors="ignore").encode() == sample and b"\0" not in sample
+            for key, field, value, is_valid in (
+                (b"product:row", "b", b"\\x" + sample.hex().encode(), True),
+                (b"product:row", "t", sample, is_text),
+                (b"product:k" + sample, "t", b"value", is_text),
+            ):
+                reply = c.call("HSET", key, field, value)
+                equal(isinstance(reply, int), is_valid, f"the reply {reply!r} to {sample!r}")
+                if is_valid:
+                    equal(reloaded(c, key, field), value)
+            equal(c.must("EXISTS", b"product:k" + sample), is_text)
+            stored = database.sql("SELECT encode(b, 'hex'), b = convert_to(t, 'UTF8'), "
+                                  "'k'::bytea || b IN (SELECT convert_to(id, 'UTF8') FROM products)"
+                                  " FROM products WHERE id = 'row'")
+            equal(stored, f"{sample.hex()}|{'t|t' if is_text else 'f|f'}\n")
+
+
+def postgres_numbers(s):
+    columns = "id float8 PRIMARY KEY, n numeric, i bigint, f float8, j json, b jsonb"
+    with cached_table(s, "numbers", columns) as (database, c):
+        for field, parse, values in (("n", bytes, NUMBERS), ("i", int, [2**63 - 1, -2**63]),
+                                     ("f", float, SCORES), ("j", bytes, [DOCUMENT]),
+                                     ("b", exact_json, [DOCUMENT])):
+            for value in values:
+                c.must("HSET", "product:1", field, value)
+                equal(parse(reloaded(c, "product:1", field)), parse(value))
+        key = f"product:{SCORES[0]}"
+        equal(c.must("EXISTS", key), 0)
+        database.sql(f"UPDATE products SET id = {SCORES[0]}")
+        wait_until(lambda: c.must("HGET", key, "n") == NUMBERS[-1], "the key is invalidated")
+
+
+def links(s):
+    """The first mirror gets the values as changes, and the second mirror by a scan."""
+    source, url = s.keyspace("linked"), f"redis://127.0.0.1:{s.node.redis_port}"
+
+    def link(name, mode):
+        target = s.keyspace(name, "hash")
+        s.quorate("link", "create", name, f"mode={mode}", f"from={url}/linked")
+        wait_until(lambda: target.call("GET", "absent") is None, f"{name} is ready")
+        return target
+
+    following = link("following", "mirror")
+    values = s.fill(source)
+    cache = link("caching", "cache")
+    equal(cache.must("EXISTS", *values), len(values))
+    same(read_values(cache), values)
+    scanning = link("scanning", "mirror")
+    source.must("JSON.NUMINCRBY", "{s}json", "$.seen", 1)
+    for key, value in STRINGS.items():
+        source.must("APPEND", key, value)
+    source.must("SET", "last", 1)
+    for mirror in following, scanning:
+        wait_until(lambda m=mirror: m.must("GET", "last"), "the mirror catches up")
+        same(read_values(mirror), read_values(source))
+
+
 def saga_calls(s):
     address, requests = s.calls
     steps = [{"name": "a", "do": f"http://{address}/", "limit_ms": 3600000}]
@@ -320,6 +401,9 @@ CASES = [
     ("the keys, sums and late records of a processor's windows", windows),
     ("an origin of strings", origin_of_strings),
     ("an origin of documents or hashes", origin_of_objects),
+    ("bytes in a PostgreSQL table", postgres_bytes),
+    ("numbers in a PostgreSQL table", postgres_numbers),
+    ("mirrors and a cache", links),
     ("the HTTP calls of a saga", saga_calls),
     ("the versions of a key in the admin API and in why-divergent", versions),
     ("the boundaries of groups", boundaries),
@@ -333,10 +417,12 @@ CASES = [
 def body(suite):
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster(os.path.join(suite.dir, "cluster"), nodes=1,
-                                              flags=LONG_REQUEST_TIMEOUT, extra_ports=1))
+                                              flags=LONG_REQUEST_TIMEOUT, extra_ports=2))
         origin = stack.enter_context(Origin(EXTRA_PORT + cluster.offset))
         calls = stack.enter_context(service())
-        cluster.flags += ["--origin-http", f"127.0.0.1:{origin.server_port}",
+        cluster.flags += ["--origin-http",
+                          f"127.0.0.1:{origin.server_port},127.0.0.1:{origin.server_port + 1}",
+                          "--link-to", f"127.0.0.1:{cluster.node(1).redis_port}",
                           "--saga-http", calls[0], "--audit-data", "audited",
                           "--audit-file", os.path.join(cluster.dir, "audit")]
         cluster.start()
