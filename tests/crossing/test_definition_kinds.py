@@ -31,8 +31,10 @@ def read_rows():
 
 
 # A schedule is in no keyspace of users; operations/backups tests it. No command creates a copy
-# record, and a hold needs subjects; privacy/subjects tests both.
-ROWS = [row for row in read_rows() if row.kind not in ("CORE_SCHEDULE", "CORE_COPY", "CORE_HOLD")]
+# record, and a hold needs subjects; privacy/subjects tests both. Only a switch records a former
+# source; traffic/links tests that kind.
+ROWS = [row for row in read_rows()
+        if row.kind not in ("CORE_SCHEDULE", "CORE_COPY", "CORE_HOLD", "CORE_FORMER_SOURCE")]
 RECIPES = {value.kind: value for path in Path(ROOT, "src").rglob("test_recipes.py")
            for value in runpy.run_path(str(path)).values()
            if isinstance(value, type) and issubclass(value, Recipe) and value.kind}

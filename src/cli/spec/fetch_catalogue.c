@@ -145,6 +145,7 @@ static enum spec_outcome fetch_links(struct spec_client *c, str keyspace, struct
 
     if (outcome) return outcome;
     for (str rest = index_info_elements(reply_of(c)), status; index_info_next(&rest, &status);) {
+        if (str_equal(index_info_text(status, "mode"), STR("fence"))) continue; /* only a report */
         struct spec_object *o = spec_fetched(out, SPEC_LINK, index_info_text(status, "into"),
                                              index_info_text(status, "name"));
         take_status(out, o, status);

@@ -142,14 +142,37 @@ static bool invalidate(struct link_runner *r, str records, u64 *count)
     return ok;
 }
 
+/* A load can have a write whose delivery the source has not logged yet, so the feed would not show
+ * the loss of that write. A rollback restarts the source's nodes and ends all connections. So a new
+ * connection keeps the keys only if its node was running when the link last caught up. An eighth of
+ * the time covers the drift of the clocks. */
+static bool flush_if_source_restarted(struct link_runner *r)
+{
+    const struct link_cursor *cursor = &r->link.cursor;
+    struct commands list = {0};
+    struct resp_writer w = link_begin_hello(&r->job, &r->link, 1, &list);
+    i64 uptime_ms;
+    str reply;
+
+    resp_bulk_text(&w, "UPTIME");
+    if (!link_send(r->remote, &list, r->link.definition.timeout, &reply))
+        return link_hello_has_no_options(&r->job);
+    if (!resp_take_number(reply, ':', &uptime_ms, &reply)) return job_reply_is_malformed(&r->job);
+    i64 lag_ms = job_time_ms(&r->job) -
+                 (cursor->current_ms ? cursor->current_ms : cursor->contact_ms);
+    return uptime_ms > lag_ms + lag_ms / 8 || flush(r);
+}
+
 static bool follow(struct link_runner *r)
 {
     struct link *l = &r->link;
+    const struct link_feed *feed = r->state;
     struct change_place upto;
     struct buf records = {0};
     u64 count = 0;
 
     if (l->definition.phase == LINK_STARTING) return link_define(&r->job, l, LINK_ACTIVE);
+    if (!feed->contact_ms && !flush_if_source_restarted(r)) return false;
     bool ok = link_feed_fetch(r, r->state, l->cursor.place, true, &upto, &records) &&
               invalidate(r, buf_str(&records), &count);
     buf_done(&records);

@@ -41,7 +41,7 @@ static bool may_create(const struct call *call)
 static bool may_control(const struct call *call)
 {
     const struct core *map = routes_map(call->door->routes);
-    const struct core_definition *d = map ? link_named(map, call->argv[2]) : NULL;
+    const struct core_definition *d = map ? link_or_record_named(map, call->argv[2]) : NULL;
     const struct core_keyspace *k = d ? core_keyspace(map, core_definition_keyspace(d->id)) : NULL;
 
     return !k || may_write(call, core_str(&k->name));

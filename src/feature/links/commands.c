@@ -9,6 +9,7 @@
 #include "feature/links/cache.h"
 #include "feature/links/compare.h"
 #include "feature/links/feature.h"
+#include "feature/links/fence.h"
 #include "feature/links/merge.h"
 #include "frontend/redis/dispatch.h"
 #include "model/core/buckets.h"
@@ -269,6 +270,7 @@ static bool end_and_leave(struct catalogue_request *r, struct link *l)
     enum link_phase phase = l->definition.phase;
     bool is_forced = r->text.len;
 
+    if (!is_forced && !fence_check_absent(&r->job, l)) return false;
     if ((phase == LINK_SWITCHING || phase == LINK_YIELDED) && !is_forced)
         return job_fail(&r->job, "ERR a switch is under way, and both sides might take writes "
                                  "after a drop; wait, or use FORCE");
@@ -285,10 +287,12 @@ static bool end_and_leave(struct catalogue_request *r, struct link *l)
     return true;
 }
 
-/* The reply is OK, or the name of the subscription or the edge that remains in the other cluster. */
+/* The reply is OK, or the name of the subscription or the edge that remains in the other cluster.
+ * Only FORCE removes the record of a former source. */
 static bool serve_drop(struct catalogue_request *r)
 {
-    const struct core_definition *d = link_named(job_map(&r->job), r->name);
+    const struct core_definition *d = (r->text.len ? link_or_record_named
+                                                   : link_named)(job_map(&r->job), r->name);
     struct link l;
     bool is_valid = link_find(r, &l);
     bool ok = is_valid && l.owner.len ? end_and_leave(r, &l) : d && remove_inactive(&r->job, d);
@@ -306,7 +310,7 @@ void door_q_link_drop(struct call *call)
     if (is_forced) buf_append_u8(&r->text, 1);
 }
 
-/* ---- HELLO version mode cluster keyspace [DIGEST key...] ---- */
+/* ---- HELLO version mode cluster keyspace [DIGEST key... | SWITCHED token | UPTIME] ---- */
 
 struct link_hello {
     const struct link_mode *mode;
@@ -358,6 +362,22 @@ static bool serve_hello(struct catalogue_request *r)
     return true;
 }
 
+static void serve_hello_option(struct call *call)
+{
+    str option = call->argv[6];
+
+    if (str_is_word(option, "digest"))
+        compare_serve_digests(call, call->argv + 7, call->argc - 7);
+    else if (str_is_word(option, "switched") && call->argc == 8)
+        fence_serve_state(call, call->argv[7]);
+    else if (str_is_word(option, "uptime") && call->argc == 7)
+        resp_integer(
+            &call->w,
+            (i64)((env_mono(call->door->env) - links_of(call->door)->started_at) / NANOS_MS));
+    else
+        resp_error(&call->w, "ERR syntax error");
+}
+
 /* From here on the connection's reads are linearizable, whatever the keyspace's default. */
 void door_q_link_hello(struct call *call)
 {
@@ -368,11 +388,10 @@ void door_q_link_hello(struct call *call)
                     LINK_PROTOCOL_VERSION);
     } else if (!hello.mode || hello.mode->is_dialed) {
         resp_error(&call->w, "ERR this cluster has no such mode of a link");
-    } else if (!link_read_side(call->argv[4], call->argv[5], &hello.caller) ||
-               (call->argc > 6 && !str_is_word(call->argv[6], "digest"))) {
+    } else if (!link_read_side(call->argv[4], call->argv[5], &hello.caller)) {
         resp_error(&call->w, "ERR syntax error");
     } else if (call->argc > 6) {
-        compare_serve_digests(call, call->argv + 7, call->argc - 7);
+        serve_hello_option(call);
     } else {
         call->client->settings.has_level = true;
         call->client->settings.level = (struct level){0};

@@ -13,7 +13,7 @@
 
 #define SCAN_COUNT     1000
 #define REQUEST_KEYS   1000
-#define REQUEST_BYTES  (16 * MIB) /* of keys and values; a larger value is not compared */
+#define REQUEST_BYTES  (16 * MIB) /* of keys and values; a larger value goes alone */
 #define SUSPECTS_MAX   1000       /* then the scan waits */
 #define SUSPECT_PAUSE  (100 * NANOS_MS)
 #define CLOCK_PATIENCE (3 * NANOS_SEC)
@@ -94,26 +94,23 @@ void compare_serve_digests(struct call *call, const str *keys, u32 count)
     for (u32 i = 0; i < count; i++) resp_bulk(&(struct resp_writer){&r->text, 2}, keys[i]);
 }
 
-static bool ask_source(struct link_runner *r, str keys, u32 count, str *reply)
+/* The source may take timeout= for each REQUEST_BYTES of `bytes`. */
+static bool ask_source(struct link_runner *r, str keys, u32 count, u64 bytes, str *reply)
 {
     struct commands list = {0};
     struct resp_writer w = link_begin_hello(&r->job, &r->link, 1 + (size_t)count, &list);
 
     resp_bulk_text(&w, "DIGEST");
     buf_append_str(w.out, keys);
-    return link_send(r->remote, &list, r->link.definition.timeout, reply);
-}
-
-static bool source_has_no_digests(const struct link_runner *r)
-{
-    return link_refusal_is(&r->job, "ERR wrong number of arguments");
+    return link_send(r->remote, &list, r->link.definition.timeout * (1 + bytes / REQUEST_BYTES),
+                     reply);
 }
 
 bool compare_key_counts(struct link_runner *r)
 {
     str theirs;
 
-    if (!ask_source(r, STR(""), 0, &theirs)) return source_has_no_digests(r);
+    if (!ask_source(r, STR(""), 0, 0, &theirs)) return link_hello_has_no_options(&r->job);
     return ask_key_count(&r->job, r->link.keyspace) &&
            (str_equal(theirs, r->job.replies) ||
             link_feed_lose(&r->job, "the copy has diverged in its number of keys"));
@@ -137,7 +134,7 @@ static struct suspect *find_suspect(const struct comparison *c, str key)
 
 static void add_suspect(struct comparison *c, str key, u64 bytes)
 {
-    if (bytes > REQUEST_BYTES || find_suspect(c, key)) return;
+    if (find_suspect(c, key)) return;
     struct suspect *s = mem_zalloc(sizeof *s);
     s->key = str_copy(key);
     s->bytes = bytes;
@@ -170,13 +167,13 @@ static bool compare_some(struct comparison *c, struct list **next)
     u32 count = 0;
 
     for (struct list *at = *next; at != &c->suspects && count < REQUEST_KEYS; at = at->next) {
+        if (count && bytes + suspect_at(at)->bytes > REQUEST_BYTES) break;
         bytes += suspect_at(at)->bytes;
-        if (bytes > REQUEST_BYTES) break;
         resp_bulk(&(struct resp_writer){&keys, 2}, suspect_at(at)->key);
         count++;
     }
     bool ok = put_digests(&r->job, r->link.keyspace, buf_str(&keys), &ours) &&
-              ask_source(r, buf_str(&keys), count, &reply) &&
+              ask_source(r, buf_str(&keys), count, bytes, &reply) &&
               ((resp_take_bulk(&reply, &whole, &theirs) && theirs.len == ours.len) ||
                job_reply_is_malformed(&r->job));
     for (size_t at = 0; ok && at < theirs.len; at += sizeof(u64)) {
@@ -283,5 +280,5 @@ bool compare_values(struct link_runner *r)
     LIST_EACH_SAFE(at, &c.suspects) clear_suspect(&c, suspect_at(at));
     hash_table_done(&c.by_key);
     buf_done(&cursor);
-    return ok || source_has_no_digests(r);
+    return ok || link_hello_has_no_options(&r->job);
 }

@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "feature/catalogue/guard.h"
 #include "feature/catalogue/propose.h"
+#include "feature/links/fence.h"
 #include "model/core/buckets.h"
 
 #include <inttypes.h>
@@ -35,17 +36,32 @@ const struct core_definition *link_next(const struct core *map, const struct cor
         if (d && keyspaces[k]->id < core_definition_keyspace(d->id)) continue;
         const struct core_definition *const *all = core_definitions(map, keyspaces[k]->id, &count);
         for (u32 i = 0; i < count; i++)
-            if (core_is_link(all[i]->kind) && (!d || all[i]->id > d->id)) return all[i];
+            if ((core_is_link(all[i]->kind) || all[i]->kind == CORE_FORMER_SOURCE) &&
+                (!d || all[i]->id > d->id))
+                return all[i];
     }
     return NULL;
 }
 
-const struct core_definition *link_named(const struct core *map, str name)
+static const struct core_definition *find_named(const struct core *map, str name, bool is_link)
 {
     const struct core_definition *d = link_next(map, NULL);
 
-    while (d && !str_equal(core_str(&d->name), name)) d = link_next(map, d);
+    while (d && (core_is_link(d->kind) != is_link || !str_equal(core_str(&d->name), name)))
+        d = link_next(map, d);
     return d;
+}
+
+const struct core_definition *link_named(const struct core *map, str name)
+{
+    return find_named(map, name, true);
+}
+
+const struct core_definition *link_or_record_named(const struct core *map, str name)
+{
+    const struct core_definition *d = link_named(map, name);
+
+    return d ? d : find_named(map, name, false);
 }
 
 struct link_side link_local_side(const struct core *map, u32 keyspace)
@@ -75,6 +91,8 @@ bool link_init_stored(struct link *l, const struct core *map, const struct core_
 
     l->epoch = d->changed;
     l->made = d->made;
+    l->is_record = d->kind == CORE_FORMER_SOURCE;
+    if (l->is_record) return link_parse(fence_decode_record(l->text, l), &l->definition, &problem);
     l->is_restored = link_is_restored(d);
     return is_valid && l->definition.mode->kind == d->kind;
 }

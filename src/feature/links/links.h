@@ -24,6 +24,7 @@ struct link_stats {
 struct links { /* of a node */
     struct redis_door *redis;
     struct link_stats stats;
+    nanos started_at;
     struct outbound_pool remote; /* remote.c, as the next one */
     struct list credential_reads;
 };
@@ -64,6 +65,8 @@ struct link { /* a copy, which survives changes of the map */
     str name, owner, text; /* owned */
     struct link_definition definition;
     bool is_restored;
+    bool is_record; /* of a former source (fence.h); the cursor then has only an error */
+    u64 lineage;    /* of that source */
 
     i64 version; /* of the cursor; 0: there is none yet */
     struct link_cursor cursor;
@@ -74,9 +77,12 @@ struct link_id { /* of a cursor, and of a subscription */
 };
 struct link_id link_id_of(u64 token);
 
-/* The links of all keyspaces. NULL asks for the first, and follows the last. */
+/* The links and the records of former sources in all keyspaces. NULL asks for the first, and follows
+ * the last. */
 const struct core_definition *link_next(const struct core *map, const struct core_definition *d);
 const struct core_definition *link_named(const struct core *map, str name); /* or NULL */
+/* The link, or else the record of a former source, or NULL. */
+const struct core_definition *link_or_record_named(const struct core *map, str name);
 
 /* False: the text cannot be parsed. link_done in any case. */
 bool link_init_stored(struct link *l, const struct core *map, const struct core_definition *d);
@@ -110,6 +116,7 @@ struct link_greeting { /* the reply of Q.LINK HELLO */
 
 enum link_use {
     LINK_FOR_UPKEEP,
+    LINK_FOR_FENCE,        /* no handshake, because a restore changes the ids */
     LINK_FOR_CLIENT,       /* it fails at once while the circuit breakers are open */
     LINK_FOR_RESP3_CLIENT, /* the same, and replies are in RESP3 */
 };
@@ -120,10 +127,13 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
 /* `c` may be NULL. One that has not failed waits for the next job of its link. */
 void link_release(struct link_connection *c);
 const struct link_greeting *link_greeting_of(const struct link_connection *c);
-bool link_greet(struct link_connection *c, const struct link *l); /* again */
+bool link_greet(struct link_connection *c, const struct link *l);  /* again */
+bool link_select(struct link_connection *c, const struct link *l); /* the keyspace of from= */
 /* Begins a Q.LINK HELLO. The caller writes `more` further arguments. */
 struct resp_writer link_begin_hello(struct job *job, const struct link *l, size_t more,
                                     struct commands *out);
+/* After a failure of such a request: does the other cluster run an earlier release? */
+bool link_hello_has_no_options(const struct job *job);
 /* Every address is silent, or has another keyspace. A source that refuses the link is not lost. */
 bool link_check_source_is_lost(struct job *job, const struct link *l);
 
@@ -220,4 +230,5 @@ bool link_uses_keys(const struct call *call);
 
 /* ---- status.c ---- */
 
+bool link_is_listed(const struct link *l); /* the record of a former source: only with a conflict */
 void link_put_status(const struct link_runner *r, const struct core *map, struct buf *out);

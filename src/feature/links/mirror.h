@@ -28,6 +28,10 @@ bool mirror_follow(struct link_runner *r, bool may_wait);
 
 /* ---- switch.c ---- */
 
+u64 switch_reverse_token(const struct link_definition *d);
+/* Sends Q.LINK YIELD with the reverse link of `l`. */
+bool switch_send_yield(struct job *job, const struct link *l, struct link_connection *remote,
+                       const char *what, str *reply);
 bool switch_step(struct link_runner *r);          /* in LINK_SWITCHING, after each mirror_follow */
 bool switch_await_reverse(struct link_runner *r); /* in LINK_YIELDED */
 /* At LINK_DRAINED: begins to record this keyspace's changes for the former source. */

@@ -234,6 +234,19 @@ struct resp_writer link_begin_hello(struct job *job, const struct link *l, size_
     return w;
 }
 
+bool link_hello_has_no_options(const struct job *job)
+{
+    return link_refusal_is(job, "ERR wrong number of arguments");
+}
+
+bool link_select(struct link_connection *c, const struct link *l)
+{
+    struct commands list = {0};
+
+    COMMANDS_ADD(&list, STR("SELECT"), l->definition.from.keyspace);
+    return link_send(c, &list, l->definition.timeout, &(str){0});
+}
+
 bool link_greet(struct link_connection *c, const struct link *l)
 {
     const struct link_definition *d = &l->definition;
@@ -316,13 +329,13 @@ static struct link_connection *open_connection(struct job *job, const struct lin
     return c;
 }
 
-static struct link_connection *dial(struct job *job, const struct link *l, bool is_resp3,
+static struct link_connection *dial(struct job *job, const struct link *l, enum link_use use,
                                     struct allowed_address *address, const struct login *login)
 {
     struct link_connection *c = open_connection(job, l, l->definition.from.by_tls, address, login);
 
-    c->pooled.key.variant = is_resp3;
-    bool is_greeted = link_greet(c, l);
+    c->pooled.key.variant = use == LINK_FOR_RESP3_CLIENT;
+    bool is_greeted = use == LINK_FOR_FENCE ? link_select(c, l) : link_greet(c, l);
     if (resp_client_is_open(&c->pooled.resp)) breaker_note(&address->breaker, true, job_now(job));
     if (is_greeted) return c;
     link_release(c);
@@ -354,7 +367,7 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
 
     assert(!l->is_restored);
     if (idle) return give_to(job, idle);
-    if (use != LINK_FOR_UPKEEP && links_of(job->door)->remote.count >= CONNECTIONS_MAX) {
+    if (use >= LINK_FOR_CLIENT && links_of(job->door)->remote.count >= CONNECTIONS_MAX) {
         (void)job_fail(job,
                        "OVERLOADED limit=link.connections this node has %d connections to "
                        "other clusters",
@@ -364,8 +377,8 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
     if (order_addresses(job, &d->from, addresses) && read_login(job, d->credentials, &login)) {
         (void)job_fail(job, LINK_ERROR "the latest connections to the other cluster have failed");
         for (u32 i = 0; !c && i < d->from.address_count && !job->is_cancelled; i++)
-            if (use == LINK_FOR_UPKEEP || breaker_lets(&addresses[i]->breaker, job_now(job)))
-                c = dial(job, l, is_resp3, addresses[i], &login);
+            if (use < LINK_FOR_CLIENT || breaker_lets(&addresses[i]->breaker, job_now(job)))
+                c = dial(job, l, use, addresses[i], &login);
     }
     free_read(login.file);
     return c;

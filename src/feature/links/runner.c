@@ -3,6 +3,7 @@
 #include "feature/links/links.h"
 
 #include "base/escape.h"
+#include "feature/links/fence.h"
 #include "frontend/redis/door_state.h"
 
 #include <stdio.h>
@@ -32,6 +33,7 @@ static void run_until_failure(struct link_runner *r)
 
     if (!link_read_cursor(&r->job, l)) return;
     while (l->definition.phase < LINK_ENDING && l->cursor.stage < LINK_DRAINED) {
+        if (!fence_check_absent(&r->job, l)) return;
         bool dials = !r->remote && !l->definition.mode->is_dialed && !l->definition.mode->probe;
         if (dials && !(r->remote = link_connect(&r->job, l, LINK_FOR_UPKEEP))) return;
         if (!l->definition.mode->step(r)) return;
@@ -108,6 +110,8 @@ struct link_runner *link_runner_start(struct redis_door *d, const struct core *m
         r->job.run = remove_if_cancelled;
     else if (!r->link.owner.len)
         return r;
+    else if (r->link.is_record)
+        r->job.run = fence_run;
     r->state = mem_zalloc(r->link.definition.mode->state_bytes + 1);
     job_start(d, &r->job);
     return r;

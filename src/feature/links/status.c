@@ -4,6 +4,7 @@
 #include "feature/catalogue/request.h"
 #include "feature/catalogue/status.h"
 #include "feature/links/feature.h"
+#include "feature/links/fence.h"
 #include "frontend/redis/dispatch.h"
 
 static const char *state_of(const struct link *l, bool is_failing)
@@ -20,6 +21,13 @@ static const char *state_of(const struct link *l, bool is_failing)
     }
 }
 
+bool link_is_listed(const struct link *l) { return !l->is_record || l->cursor.error[0]; }
+
+static const char *mode_of(const struct link *l)
+{
+    return l->is_record ? FENCE_MODE : l->definition.mode->name;
+}
+
 void link_put_status(const struct link_runner *r, const struct core *map, struct buf *out)
 {
     const struct link *l = &r->link;
@@ -27,10 +35,10 @@ void link_put_status(const struct link_runner *r, const struct core *map, struct
     const struct definition_status status = {
         .keyspace = l->keyspace,
         .name = l->name,
-        .type = str_of(l->definition.mode ? l->definition.mode->name : "link"),
+        .type = str_of(l->definition.mode ? mode_of(l) : "link"),
         .state = str_of(l->cursor.other_keys && !is_failing ? "partial" : state_of(l, is_failing))};
 
-    catalogue_put_status(map, &status, out);
+    if (link_is_listed(l)) catalogue_put_status(map, &status, out);
 }
 
 /* ---- STATUS [name] ---- */
@@ -62,7 +70,7 @@ static void put_link(struct catalogue_request *r, struct link *l, bool is_valid,
 {
     const struct link_cursor *cursor = &l->cursor;
     char place[CHANGE_PLACE_TEXT];
-    bool is_read = is_valid ? !l->owner.len || link_read_cursor(&r->job, l)
+    bool is_read = is_valid ? l->is_record || !l->owner.len || link_read_cursor(&r->job, l)
                             : job_fail(&r->job, "ERR the link's definition is invalid");
     u64 unsent = is_valid && l->definition.mode->count_unsent
                      ? l->definition.mode->count_unsent(&r->job, l)
@@ -73,7 +81,7 @@ static void put_link(struct catalogue_request *r, struct link *l, bool is_valid,
 
     resp_map(w, 16);
     put_text(w, "name", l->name);
-    put_text(w, "mode", str_of(is_valid ? l->definition.mode->name : ""));
+    put_text(w, "mode", str_of(is_valid ? mode_of(l) : ""));
     put_text(w, "from", is_valid ? l->definition.from.text : STR(""));
     put_text(w, "into", k ? core_str(&k->name) : STR(""));
     put_text(w, "state", str_of(state_of(l, error[0])));
@@ -104,7 +112,10 @@ static bool serve_status(struct catalogue_request *r)
         if (r->name.len && !str_equal(core_str(&d->name), r->name)) continue;
         all = mem_grow(all, count, &cap, sizeof *all);
         all[count].is_valid = link_init_stored(&all[count].link, map, d);
-        count++;
+        if (link_is_listed(&all[count].link))
+            count++;
+        else
+            link_done(&all[count].link);
     }
     resp_array(&r->w, count);
     for (u32 i = 0; i < count; i++) {

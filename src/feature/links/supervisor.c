@@ -19,7 +19,7 @@ struct supervisor {
 static bool selects(struct runners *set, const struct core_definition *d, u64 partition)
 {
     (void)set, (void)partition;
-    return core_is_link(d->kind);
+    return core_is_link(d->kind) || d->kind == CORE_FORMER_SOURCE;
 }
 
 static struct definition_runner *start(struct runners *set, const struct core *map,
@@ -58,6 +58,7 @@ static void *supervisor_new(struct node *n, u32 kind)
     struct links *links = &s->links;
 
     links->redis = node_door(n, &redis_door_ops);
+    links->started_at = env_mono(links->redis->env);
     link_remote_init(links, kind);
     runners_init(&s->runners, node_self(n), node_parts(n), links->redis->routes, &type);
     return s;
@@ -120,6 +121,7 @@ void links_put_metrics(const void *service, struct buf *out)
     for (const struct definition_runner *at = NULL; (at = runners_next(&s->runners, at));) {
         const struct link_runner *r = CONTAINER_OF(at, struct link_runner, base);
         const struct link_cursor *cursor = &r->link.cursor;
+        if (!link_is_listed(&r->link)) continue;
         count++;
         failing += link_runner_is_failing(r);
         unsent += cursor->unsent_bytes;

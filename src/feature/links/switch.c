@@ -4,7 +4,8 @@
  *
  *   1. The mirror's definition becomes LINK_SWITCHING, and the runner compares the sides.
  *   2. Q.LINK YIELD defines the reverse link at the source, whose guard makes the source read-only.
- *   3. The mirror follows up to a barrier taken after that, and commits LINK_DRAINED.
+ *   3. The mirror follows up to a barrier taken after that, records the source (fence.h), and commits
+ *      LINK_DRAINED.
  *   4. It subscribes the reverse link to its own changes, and only then ends its own link.
  *   5. The reverse link finds that subscription, and follows it without a scan.
  *
@@ -20,6 +21,7 @@
 #include "feature/catalogue/request.h"
 #include "feature/links/compare.h"
 #include "feature/links/feature.h"
+#include "feature/links/fence.h"
 #include "frontend/redis/dispatch.h"
 #include "server/host/parts.h"
 #include "server/node/node_calls.h"
@@ -30,7 +32,7 @@
 #define DRAIN_PATIENCE (3 * NANOS_SEC)
 #define TOO_LATE       "the source has yielded, so the switch cannot be cancelled"
 
-static u64 reverse_token(const struct link_definition *d) { return d->token + 1 + d->cancels; }
+u64 switch_reverse_token(const struct link_definition *d) { return d->token + 1 + d->cancels; }
 static u64 former_token(const struct link_definition *reverse)
 {
     return reverse->token - 1 - reverse->cancels;
@@ -69,11 +71,11 @@ static u32 put_reverse_options(const struct link_definition *d, struct buf *out)
     return count;
 }
 
-static bool send_yield(struct job *job, const struct link *l, struct link_connection *remote,
+bool switch_send_yield(struct job *job, const struct link *l, struct link_connection *remote,
                        const char *what, str *reply)
 {
     struct link_side own = link_local_side(job_map(job), l->keyspace);
-    u64 token = reverse_token(&l->definition);
+    u64 token = switch_reverse_token(&l->definition);
     struct buf options = {0}, ids = {0};
     struct commands list = {0};
 
@@ -120,7 +122,7 @@ bool switch_step(struct link_runner *r)
 
     if (!compare_once(r)) return false;
     if (!m->has_drain_end && has_nearly_caught_up(r)) {
-        if (!send_yield(&r->job, l, r->remote, "FREEZE", &(str){0}) ||
+        if (!switch_send_yield(&r->job, l, r->remote, "FREEZE", &(str){0}) ||
             !link_feed_barrier(&r->job, l, r->remote, &m->drain_end))
             return false;
         m->has_drain_end = true;
@@ -133,7 +135,7 @@ bool switch_step(struct link_runner *r)
         return true;
     struct link_cursor next = l->cursor;
     next.stage = LINK_DRAINED;
-    return mirror_check_complete(r) && compare_key_counts(r) &&
+    return mirror_check_complete(r) && compare_key_counts(r) && fence_record_source(r) &&
            link_commit(&r->job, l, NULL, &next);
 }
 
@@ -143,7 +145,8 @@ bool switch_subscribe_reverse(struct job *job, const struct link *l)
     struct commands list = {0};
 
     if (!link_send_guard(job, l)) return false;
-    link_feed_put_subscribe(reverse_token(&l->definition), l->definition.backlog, "EFFECTS", &list);
+    link_feed_put_subscribe(switch_reverse_token(&l->definition), l->definition.backlog, "EFFECTS",
+                            &list);
     return job_send(job, l->keyspace, &list);
 }
 
@@ -188,7 +191,7 @@ static bool ask_source(struct job *job, const struct link *l, const char *what)
                         "ERR a switch needs back=URL, by which the source reaches this keyspace");
     for (u32 i = 0; !ok && i < CHECK_ATTEMPTS && (!i || link_refusal_is(job, "ELSEWHERE")); i++) {
         struct link_connection *remote = link_connect(job, l, LINK_FOR_UPKEEP);
-        ok = remote && send_yield(job, l, remote, what, &(str){0});
+        ok = remote && switch_send_yield(job, l, remote, what, &(str){0});
         link_release(remote);
     }
     return ok;
@@ -271,7 +274,7 @@ static bool serve_missing(struct catalogue_request *r)
                                          ? link_connect(&r->job, &l, LINK_FOR_UPKEEP)
                                          : NULL;
     str names;
-    bool ok = remote && send_yield(&r->job, &l, remote, "NAMES", &names) &&
+    bool ok = remote && switch_send_yield(&r->job, &l, remote, "NAMES", &names) &&
               compare_reply_missing(r, l.keyspace, names);
 
     if (!ok && link_refusal_is(&r->job, "ERR syntax error"))
@@ -303,7 +306,7 @@ void door_q_link_switch(struct call *call)
                 &catalogue_request_start(call, serve_switch)->text);
 }
 
-/* ---- The source: YIELD name token cancels cluster keyspace CHECK|FREEZE|CANCEL|NAMES option... ---- */
+/* ---- The source: YIELD name token cancels cluster keyspace what option... ---- */
 
 static bool ask_own_feed(struct job *job, const struct link *reverse, const char *verb)
 {
@@ -446,12 +449,30 @@ static bool serve_freeze(struct catalogue_request *r)
     return ok;
 }
 
+static bool serve_fence(struct catalogue_request *r)
+{
+    struct link reverse, fence = {0};
+    struct buf option = {0};
+    enum link_phase phase;
+
+    options_put(NULL, (const str[]){STR("replace=no")}, 1, &option);
+    bool ok = open_reverse(r, &reverse, &phase) && may_change_catalogue(&r->job) &&
+              check_own_credentials(&r->job, &reverse) &&
+              with_options(&r->job, &reverse, buf_str(&option), &fence) &&
+              fence_establish(&r->job, &fence);
+    buf_done(&option);
+    link_done(&fence);
+    link_done(&reverse);
+    return ok;
+}
+
 void door_q_link_yield(struct call *call)
 {
     str what = call->argv[7];
     bool (*serve)(struct catalogue_request * r) = str_is_word(what, "check")    ? serve_check
                                                   : str_is_word(what, "freeze") ? serve_freeze
                                                   : str_is_word(what, "cancel") ? serve_cancel
+                                                  : str_is_word(what, "fence")  ? serve_fence
                                                   : str_is_word(what, "names") ? compare_serve_names
                                                                                : NULL;
     struct link_definition d = {0};
@@ -507,6 +528,7 @@ static bool promote(struct catalogue_request *r, struct link *l)
     enum link_phase phase = l->definition.phase;
     char place[CHANGE_PLACE_TEXT];
 
+    if (!is_forced && !fence_check_absent(&r->job, l)) return false;
     if (!is_forced && (phase == LINK_SWITCHING || phase == LINK_YIELDED))
         return job_fail(&r->job, "ERR a switch is under way, so the other side may become writable "
                                  "too; if it is lost for good, use FORCE");

@@ -168,7 +168,7 @@ static err put_definitions(struct node *n, u64 group, struct buf *out, u32 *rows
     u8 type = backup_format_of_model(core_keyspace(map, p->keyspace))->definition_type;
     for (u8 kind = 1; kind < CORE_DEFINITION_KINDS; kind++) {
         for (u32 i = 0; i < count; i++) {
-            if (all[i]->kind != kind || kind == CORE_COPY || !type) continue;
+            if (all[i]->kind != kind || kind == CORE_COPY || kind == CORE_FORMER_SOURCE || !type) continue;
             backup_row_encode(&(struct backup_row){type, kind, 0, core_str(&all[i]->name), all[i]->text}, out);
             ++*rows;
         }

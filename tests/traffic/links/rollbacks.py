@@ -47,28 +47,78 @@ def rolled_back_source(shared, mode):
 
 
 @contextlib.contextmanager
-def altered_mirror(shared, old, new):
-    """A relay replaces bytes in the link's traffic while the source sets two keys."""
+def relayed(shared, alter):
+    """Yields two clusters and their addresses. A relay alters the traffic of the first address."""
     directory, offset = tempfile.mkdtemp(dir=shared.dir), free_offset(2, 1)
     a, b = (Cluster(os.path.join(directory, str(i)), 1, LONG_REQUEST_TIMEOUT, offset + i)
             for i in range(2))
-    relay = Proxy(EXTRA_PORT + offset, ("127.0.0.1", a.node(1).redis_port),
-                  lambda data: data.replace(old, new))
+    relay = Proxy(EXTRA_PORT + offset, ("127.0.0.1", a.node(1).redis_port), alter)
     forth, back = f"127.0.0.1:{EXTRA_PORT + offset}", f"127.0.0.1:{b.node(1).redis_port}"
     with a, b, contextlib.closing(relay):
         for side in a, b:
             side.flags += ["--link-to", f"{forth},{back}"]
             side.start()
-        with a.node(1).client() as source, b.node(1).client() as mirror:
-            source.pipeline([("SET", f"filler:{i}", i) for i in range(3000)])
-            b.quorate("link", "create", "default", "mode=mirror", f"from=redis://{forth}/default",
-                      f"back=redis://{back}/default")
-            eventually(mirror, 3000, "DBSIZE")
-            source.must("MSET", "{k}:one", "right", "{k}:two", "right")
-            eventually(mirror, 1, "EXISTS", "{k}:two")
-            new = old
-            mirror.must("Q.LINK", "SWITCH", "default")
-            yield source, mirror
+        yield a, b, forth, back
+
+
+def load_before_rollback(shared, _):
+    """The relay drops each request that would log a delivery."""
+    is_dropping = False
+    with relayed(shared, lambda data: b"" if is_dropping and b"DELIVERED" in data else data) \
+            as (a, b, forth, _), b.node(1).client() as cache:
+        node, copy = a.node(1), os.path.join(a.dir, "copy")
+        with node.client() as source:
+            source.must("MSET", "{k}:changed", "good", "{k}:deleted", "good")
+        b.quorate("link", "create", "default", "mode=cache", f"from=redis://{forth}/default",
+                  "offline=serve", "timeout=60s")
+        eventually(cache, None, "GET", "absent")
+        is_dropping = True
+        node.terminate()
+        shutil.copytree(node.dir, copy)
+        a.start()
+        with node.client() as source:
+            source.must("SET", "{k}:changed", "undone")
+            source.must("DEL", "{k}:deleted")
+        eventually(cache, [b"undone", None], "MGET", "{k}:changed", "{k}:deleted")
+        node.kill9()
+        node.wipe()
+        os.rename(copy, node.dir)
+        is_dropping = False
+        a.start()
+        eventually(cache, [b"good", b"good"], "MGET", "{k}:changed", "{k}:deleted")
+
+
+def wrong_large_value(shared, _):
+    with relayed(shared, lambda data: data.replace(b"right", b"wrong")) as (a, b, forth, back), \
+            a.node(1).client() as source, b.node(1).client() as mirror:
+        for _ in range(18):
+            source.must("RPUSH", "large", *["x" * 1024] * 1024)
+        b.quorate("link", "create", "default", "mode=mirror", f"from=redis://{forth}/default")
+        eventually(mirror, 1, "DBSIZE")
+        source.must("RPUSH", "large", "right")
+        eventually(mirror, b"wrong", "LINDEX", "large", -1)
+        mirror.must("Q.LINK", "SWITCH", "default", f"back=redis://{back}/default")
+        wait_until(lambda: "differs" in str(mirror.must("Q.LINK", "STATUS")), "the link's error")
+        mirror.must("Q.LINK", "SWITCH", "default", "cancel=yes")
+        source.must("LSET", "large", -1, "equal")
+        eventually(mirror, b"equal", "LINDEX", "large", -1)
+        b.quorate("link", "switch", "default")
+
+
+@contextlib.contextmanager
+def altered_mirror(shared, old, new):
+    """A relay replaces bytes in the link's traffic while the source sets two keys."""
+    with relayed(shared, lambda data: data.replace(old, new)) as (a, b, forth, back), \
+            a.node(1).client() as source, b.node(1).client() as mirror:
+        source.pipeline([("SET", f"filler:{i}", i) for i in range(3000)])
+        b.quorate("link", "create", "default", "mode=mirror", f"from=redis://{forth}/default",
+                  f"back=redis://{back}/default")
+        eventually(mirror, 3000, "DBSIZE")
+        source.must("MSET", "{k}:one", "right", "{k}:two", "right")
+        eventually(mirror, 1, "EXISTS", "{k}:two")
+        new = old
+        mirror.must("Q.LINK", "SWITCH", "default")
+        yield source, mirror
 
 
 def wrong_value(shared, _):
@@ -119,6 +169,8 @@ CASES = [
      lambda a, _: rolled_back_source(a, "mirror")),
     ("a cache empties itself when its source returns to a cold copy",
      lambda a, _: rolled_back_source(a, "cache")),
+    ("a cache drops what it loaded just before a rollback", load_before_rollback),
+    ("a switch compares a value over 16 MiB", wrong_large_value),
     ("a switch waits while a value of the mirror differs", wrong_value),
     ("a switch that has found a difference can be cancelled", cancel_at_wrong_value),
     ("a switch copies a key that the mirror lacks", missing_key),

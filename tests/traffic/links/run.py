@@ -6,6 +6,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import caches
 import crossings
+import fences
 import losses
 import merges
 import mirrors
@@ -29,7 +30,7 @@ def body(suite):
             os.environ.pop("QUORATE_PASSWORD", None)
             side.add_users()
         for claim, case in (mirrors.CASES + switches.CASES + caches.CASES + crossings.CASES +
-                            losses.CASES + rollbacks.CASES + merges.CASES):
+                            losses.CASES + rollbacks.CASES + fences.CASES + merges.CASES):
             if suite.wants(claim):
                 with suite.case(claim):
                     a.make_whole()

@@ -158,7 +158,8 @@ static void run_round(struct actor *a)
     write_keys(a, actor_below(a, 4));
     act_on_disks(a, actor_below(a, 2) ? COPY_RUNNING : COPY_STOPPED);
     write_keys(a, actor_below(a, 10));
-    require_equal_sides(a);
+    /* A cache also loads writes that its link has not fetched yet. */
+    if (s->is_mirror || actor_below(a, 2)) require_equal_sides(a);
     struct values had = read_keys(a, FOLLOWER);
     act_on_disks(a, GO_BACK);
     write_keys(a, actor_below(a, 4));
