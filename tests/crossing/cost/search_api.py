@@ -10,7 +10,9 @@ from lib.report import expect, wait_until
 DOCUMENTS = 5000
 WORK_PER_STEP = 1024
 REQUEST_STEPS = 20  # also hides the few seeks of a spilled index
-DISK_FACTOR = 3  # only the larger index spills
+TENFOLD = 13  # with room for a deeper tree
+# Only the larger index spills, and then these requests pay for a seek or a row of the store.
+DISK_FACTOR, FROM_DISK = 3, ("hits", "alternatives with a hit each", "SQL, a list")
 Requests = dict[str, Callable[[], object]]
 
 
@@ -117,15 +119,15 @@ def check(cluster: Cluster, steps: Callable[[], float], _sizes: object, ratio: f
     resident_bytes = node.metric("index_bytes")
     base = {name: cost(request) for name, request in (small.constant() | small.linear()).items()}
     # The index answers for the smaller table, and the larger table is read in pages.
-    base["SQL, a sum at the nodes"] = base["a page of a cursor"] * DOCUMENTS / 1000
+    for name in "SQL, a sum at the nodes", "SQL, all rows":
+        base[name] = base["a page of a cursor"] * DOCUMENTS / 1000
     large, lines, faults = Scale(cluster, 10), [], []
-    tenfold = 10
     if isinstance(cluster, SmallCluster):
-        tenfold = 10 * DISK_FACTOR
+        base |= {name: base[name] * DISK_FACTOR for name in FROM_DISK}
         wait_until(lambda: node.metric("index_bytes") < 5 * resident_bytes, "the index spills")
-    for growth, requests in (1, large.constant()), (tenfold, large.linear()):
+    for growth, requests in (ratio, large.constant()), (TENFOLD, large.linear()):
         for name, request in requests.items():
-            allowed = base[name] * growth * ratio
+            allowed = base[name] * growth
             found = cost(request)
             lines.append(f"{name}: {base[name]:.0f} steps, then {found:.0f}")
             if found > allowed:

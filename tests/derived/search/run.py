@@ -319,6 +319,33 @@ def many_queries(cluster):
         equal(list(pool.map(query_between_writes, range(1, 31))), [["OK", [4001], 1, [4000]]] * 30)
 
 
+def queries_beside_splits(cluster):
+    administer(cluster, "settings", "merge-bytes=0")
+    keyspace = Keyspace(cluster, "splitting", BY_NAME["single"])
+    c = connect(keyspace, cluster.node(1))
+    c.must("FT.CREATE", "numbers", *NUMBERS)
+    fill(c, 3000)
+    is_over = threading.Event()
+
+    def repeat(node, level):
+        client = connect(keyspace, node)
+        while not is_over.is_set():
+            client.must("JSON.SET", "doc:1", "$.n", 1)  # clears the query cache
+            equal(client.call("AT", level, "FT.SEARCH", "numbers", "@n>0", "LIMIT", 0, 0), [2999])
+
+    with ThreadPoolExecutor(6) as pool:
+        clients = [pool.submit(repeat, node, level)
+                   for node in cluster.nodes for level in ("lease", "follower")]
+        try:
+            for groups in range(2, 6):
+                administer(cluster, "group", "split", str(keyspace.groups()[-1]["id"]))
+                wait_until(lambda n=groups: len(keyspace.groups()) == n, "a split")
+        finally:
+            is_over.set()
+    for client in clients:
+        client.result()
+
+
 def huge_document(cluster):
     """The terms of this hash exceed the largest message between two nodes."""
     flags = ["--memory", "1GB", "--value-max", "256KB", *LONG_REQUEST_TIMEOUT]
@@ -419,6 +446,7 @@ CASES = [
     ("an index beyond the node's memory answers through a kill -9 and a split", beyond_memory),
     ("writes and an index's build go on beside overlapping scans", scans_beside_writes),
     ("each of 30 concurrent queries sees its connection's earlier writes only", many_queries),
+    ("no query or write fails beside splits", queries_beside_splits),
     ("a snapshot carries a partition with a huge document", huge_document),
     ("a query reads more documents than fit into memory", documents_beyond_memory),
     ("a query's work does not grow with parameters times their uses", many_parameters),
