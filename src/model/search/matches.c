@@ -10,6 +10,7 @@
 #define DOCUMENT_COST 256 /* in bytes scanned */
 #define DOCUMENT_WORK (4096 * MIB)
 #define SCAN_ROWS     1024
+#define COPIED_BYTES  (2 * KIB) /* a scan reads a longer row again */
 
 /* Renews the limit of work before each document. */
 static bool goes_on(struct run *r)
@@ -40,6 +41,12 @@ static bool is_wanted(const struct run *r, str key)
 
 /* ---- Rows ---- */
 
+static void open_row(struct run *r, str key, const struct kv_row *row)
+{
+    (void)doc_spend(&r->meter, 4 * DOCUMENT_COST + row->value.len / 8);
+    search_source_open(&r->source, key, row);
+}
+
 static bool open_document(struct run *r, str key)
 {
     struct kv_row row;
@@ -48,8 +55,7 @@ static bool open_document(struct run *r, str key)
     mem_arena_reset(&r->rows);
     if (!view_find(r->view, 0, key, &row) || !search_source_fits(r->request.schema, &row))
         return false;
-    (void)doc_spend(&r->meter, 4 * DOCUMENT_COST + row.value.len / 8);
-    search_source_open(&r->source, key, &row);
+    open_row(r, key, &row);
     return r->source.is_open;
 }
 
@@ -171,10 +177,14 @@ static void evaluate_document(struct run *r, const struct search_document *d)
 
 /* ---- Keys that are read from the store ---- */
 
+static bool is_covered(const struct run *r, str key)
+{
+    return search_has_prefix_of(r->request.schema, key) && is_wanted(r, key);
+}
+
 static void add_key(const struct run *r, struct search_keys *keys, str key)
 {
-    if (search_has_prefix_of(r->request.schema, key) && is_wanted(r, key))
-        search_keys_add(keys, key);
+    if (is_covered(r, key)) search_keys_add(keys, key);
 }
 
 static void add_changed(void *run, str key) { add_key(run, &((struct run *)run)->changed, key); }
@@ -184,11 +194,16 @@ static void evaluate_keys(struct run *r, const struct search_keys *keys)
     for (u32 i = 0; i < keys->count && goes_on(r); i++) evaluate_key(r, keys->at[i]);
 }
 
-/* A history that apply rules 1 have damaged can track only one reader. */
+/* Only point reads notice such damage, and the history tracks only one reader. */
+static bool has_damaged_history(const struct run *r)
+{
+    return r->is_past && kv_history_is_damaged(r->view->kv);
+}
+
 void run_let_writes_go_on(struct run *r)
 {
     r->view->lets_indexes_change = true;
-    r->view->scans = r->is_past && kv_history_is_damaged(r->view->kv);
+    r->view->scans = has_damaged_history(r);
 }
 
 void run_named_keys(struct run *r)
@@ -394,8 +409,34 @@ bool run_use_index(struct run *r, struct search_indexes *x, struct local_index *
 struct scan {
     struct run *run;
     struct key_walker *walker;
-    struct search_keys keys;
+    struct buf rows; /* key and row, each with a u32 length; an empty row was not copied */
 };
+
+/* The request must not be suspended during the store's scan. The copy saves a point read. */
+static void copy_row(struct scan *s, str key, str bytes, const struct kv_head *head)
+{
+    if (bytes.len > COPIED_BYTES || head->flags & (HEAD_PAGES | HEAD_TIMED | HEAD_PARTIAL))
+        bytes.len = 0;
+    buf_append_u32(&s->rows, (u32)key.len);
+    buf_append_str(&s->rows, key);
+    buf_append_u32(&s->rows, (u32)bytes.len);
+    buf_append_str(&s->rows, bytes);
+}
+
+static void evaluate_rows(struct run *r, str rows)
+{
+    struct kv_row row;
+
+    for (struct reader in = reader_of(rows); reader_left(&in) && goes_on(r);) {
+        str key = reader_str(&in, reader_u32(&in));
+        str bytes = reader_str(&in, reader_u32(&in));
+        if (bytes.len && !has_damaged_history(r) && head_decode(bytes, &row)) {
+            if (!view_row_is_live(r->view, &row.head)) continue;
+            open_row(r, key, &row);
+        }
+        evaluate_key(r, key);
+    }
+}
 
 static bool visit_row(void *context, str key, str value)
 {
@@ -412,8 +453,8 @@ static bool visit_row(void *context, str key, str value)
     }
     if (!head_decode(value, &row))
         r->view->failed = ERR_CORRUPT;
-    else if (search_source_fits(r->request.schema, &row))
-        add_key(r, &s->keys, key);
+    else if (search_source_fits(r->request.schema, &row) && is_covered(r, key))
+        copy_row(s, key, value, &row.head);
     return !r->view->failed;
 }
 
@@ -433,8 +474,8 @@ bool run_walk(struct run *r, struct key_walker *walker, u64 rows)
     if (e) r->view->failed = e;
     buf_done(&walker->from);
     walker->from = next;
-    evaluate_keys(r, &s.keys);
-    search_keys_done(&s.keys);
+    evaluate_rows(r, buf_str(&s.rows));
+    buf_done(&s.rows);
     view_rest(r->view);
     return more || walker->position;
 }
