@@ -70,8 +70,14 @@ bool runner_look_up_erasures(struct runner *r)
     for (struct record *record = records->at; record < records->at + records->count; record++) {
         if (!may_be_erased(record, (u64)mark)) continue;
         if (!take_subject_record(&rest, &subject)) return job_reply_is_malformed(&r->job);
-        record->is_erased = record->place.hlc <= subject.mark;
-        if (record->whole) records->whole.is_erased = record->is_erased;
+        /* The mark may be ahead of the clock, and so cover a write that followed the erasure. */
+        record->is_marked = record->place.hlc <= subject.mark;
+        record->is_erased = record->is_marked &&
+                            (record->place.hlc < subject.erased_at || !record->after.type);
+        if (record->whole) {
+            records->whole.is_marked = record->is_marked;
+            records->whole.is_erased = record->is_erased;
+        }
         /* The view and its spare differ until the deletions arrive, so take a new barrier. */
         if (record->is_erased && record_is_backfill(record)) r->build.ended_backfill = 0;
     }

@@ -158,7 +158,7 @@ static const struct row none;
 /* A trigger can miss the removal of a skipped row, as in a flush. The id must not hide a later row. */
 bool batch_uses_skips(const struct consumer_definition *d, const struct record *r)
 {
-    return d->type == CONSUMER_VIEW || r->is_erased;
+    return d->type == CONSUMER_VIEW || r->is_marked;
 }
 
 /* No entry of a stream is ever retracted, and top= and copy= can remove a row that is not there. */

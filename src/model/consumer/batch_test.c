@@ -264,7 +264,7 @@ static void add_erased(const char *before, const char *after)
 {
     struct record r = change_of(&f.record, "set", "{a}", before, after);
 
-    r.is_erased = true;
+    r.is_erased = r.is_marked = true;
     CHECK(batch_add_record(&f.batch, &r));
 }
 
@@ -286,7 +286,7 @@ TEST(erasure, leaves_no_value_in_a_topic_or_a_dead_letter)
     fixture_define(&f, CONSUMER_TRIGGER, "from=a publish=t");
     add_erased("string secret", "hash f secret");
     struct record r = change_of(&f.record, "set", "{a}", "string secret", "string secret");
-    r.is_erased = true;
+    r.is_erased = r.is_marked = true;
     CHECK(batch_add_dead_letter(&f.batch, &r, "ERR secret"));
     CHECK(!strstr(effects_of(&f), "secret"));
     fixture_drop(&f);

@@ -21,6 +21,7 @@ struct record {
     struct record_image before, after;
     u32 backfill;   /* that has passed the key */
     bool is_erased; /* the key's subject was erased at or after this change */
+    bool is_marked; /* `before` may be the value of an erased record */
     bool is_of_topic;
     u32 partition;
     i64 offset, time_ms;
