@@ -39,7 +39,8 @@ MUST_USE enum s3_error s3_forward_form(struct s3_source *file, str tags, str *et
 /* `found` is the result of finding the bucket. A request of a link must have reached its source. */
 MUST_USE enum s3_error s3_check_link_source(struct s3_call *call, enum s3_error found);
 s3_handler s3_link_changes, s3_link_list;
-void s3_add_record(struct s3_call *call); /* of the latest s3_ask */
+void s3_add_record(struct s3_call *call);            /* of the latest s3_ask */
+void s3_report_pending_change(struct s3_call *call); /* after a fetch has read the record */
 
 /* ---- copy.c ---- */
 

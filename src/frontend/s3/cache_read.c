@@ -8,6 +8,9 @@
 #include "base/mutant.h"
 #include "server/objects/writer.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #define RESULT_HEADER   "x-quorate-cache"
 #define WAIT_MAX        (20 * NANOS_SEC) /* for another reader's fill */
 #define POLL_MAX        (50 * NANOS_MS)
@@ -174,9 +177,16 @@ static enum s3_error fetch(struct cached_read *r)
 {
     struct remote_call *remote = &r->remote;
     struct buf record = {0};
-    enum s3_error error = remote_ask(
-        remote, &(struct remote_request){
-                    .method = STR("GET"), .key = r->name, .query = STR("quorate-link=fetch")});
+    char after[17];
+
+    (void)snprintf(after, sizeof after, "%016" PRIx64,
+                   object_cache_position(r->cache, r->call->co, r->name));
+    struct http_field field = {STR(CACHE_AFTER_HEADER), str_of(after)};
+    enum s3_error error = remote_ask(remote,
+                                     &(struct remote_request){.method = STR("GET"),
+                                                              .key = r->name,
+                                                              .query = STR("quorate-link=fetch"),
+                                                              .fields = {&field, 1}});
 
     if (error) return error;
     bool is_valid = base64_decode(http_fields_get(remote->fields, CACHE_RECORD_HEADER),
@@ -207,7 +217,8 @@ static bool may_store(const struct cached_read *r)
             !http_fields_get(headers, S3_ENCRYPTION_HEADER).at);
 }
 
-/* The fetch begins after the lease is stored, so each later change removes the lease or the copy. */
+/* The fetch begins after the lease is stored, so each later change removes the lease or the copy.
+ * A change that the cursor lacks is not stored: a rollback of the source could hide that change. */
 static enum s3_error fill(struct cached_read *r)
 {
     struct buf piece = {0};
@@ -216,22 +227,25 @@ static enum s3_error fill(struct cached_read *r)
     r->renew_at = coroutine_now(r->call->co) + (nanos)CACHE_RENEW_US * 1000;
     set_result(r, "miss");
     enum s3_error error = fetch(r);
+    bool is_pending = http_fields_get(r->remote.fields, CACHE_PENDING_HEADER).at;
     if (!error && !may_store(r)) {
         remote_done(&r->remote);
         end_lease_as(r, CACHE_PASS);
         return pass(r);
     }
     if (!error) error = reserve(r);
-    if (error == S3_NO_KEY) end_lease_as(r, CACHE_ABSENT);
-    if (error && error != S3_NO_KEY) remove_entry(r);
+    if (error == S3_NO_KEY && !is_pending)
+        end_lease_as(r, CACHE_ABSENT);
+    else if (error || is_pending)
+        remove_entry(r);
     if (error) return error;
-    if (!object_cache_begin_fill(r->cache, r->object.size)) {
+    if (!is_pending && !object_cache_begin_fill(r->cache, r->object.size)) {
         remote_done(&r->remote);
         remove_entry(r);
         return pass(r);
     }
     respond(r);
-    store(r);
+    if (!is_pending) store(r);
     for (; r->is_sending && !r->remote_error; buf_clear(&piece)) receive(r, &piece);
     buf_done(&piece);
     return r->remote_error;

@@ -3,6 +3,7 @@
 #include "base/base64.h"
 #include "frontend/s3/cache.h"
 
+#include "base/hex.h"
 #include "model/core/buckets.h"
 
 #define LIST_REQUEST_BYTES_MAX (32 * KIB)
@@ -48,6 +49,24 @@ void s3_add_record(struct s3_call *call)
     buf_done(&text);
 }
 
+void s3_report_pending_change(struct s3_call *call)
+{
+    struct bucket_request list = {.op = BUCKET_LIST_CHANGES, .name = call->request.key};
+    struct bucket_answer answer = {0};
+    u8 after[sizeof(u64)];
+
+    if (!hex_read(s3_header(call, CACHE_AFTER_HEADER), after, sizeof after)) return;
+    list.number = get_u64be(after);
+    bool is_pending = bucket_ask(call->co, call->bucket, &list, &answer) != BUCKET_OK;
+    struct reader names = reader_of(answer.reply.list);
+    for (str name; !is_pending && cache_name_next(&names, &name);)
+        is_pending = str_equal(name, list.name);
+    bucket_answer_done(&answer);
+    if (!is_pending) return;
+    s3_add_field(call, STR(CACHE_PENDING_HEADER), STR("1"));
+    call->common_fields = call->field_count; /* also for a 404 */
+}
+
 /* A cache that missed the changes of some names would keep their objects for ever. */
 static enum s3_error read_request(struct s3_call *call, size_t bytes_max, str *out)
 {
@@ -89,20 +108,6 @@ enum s3_error s3_link_list(struct s3_call *call)
 
 /* ---- LinkChanges ---- */
 
-/* Leaves `cursor` at the last position that begins at or before `name`. */
-static u64 position_at(struct reader *cursor, str name)
-{
-    struct cache_position p;
-    u64 position = UINT64_MAX; /* which no partition has */
-
-    for (struct reader before = *cursor, r = before;
-         cache_position_next(&r, &p) && str_compare(p.from, name) <= 0; before = r) {
-        position = p.position;
-        *cursor = before;
-    }
-    return position;
-}
-
 static enum bucket_status ask_changes(struct s3_call *call, str from, u64 after)
 {
     struct bucket_request list = {.op = BUCKET_LIST_CHANGES, .name = from, .number = after};
@@ -122,7 +127,7 @@ static enum s3_error gather(struct s3_call *call, str given, struct buf *cursor,
     struct reader positions = reader_of(given);
 
     for (str from = STR("");; from = s3_keep(call, reply->next)) {
-        enum bucket_status status = ask_changes(call, from, position_at(&positions, from));
+        enum bucket_status status = ask_changes(call, from, cache_position_at(&positions, from));
         if (status && status != BUCKET_CHANGES_LOST) return s3_error_of(status);
         *is_lost |= status || names->len + reply->list.len > CACHE_NAMES_BYTES_MAX;
         if (!*is_lost) buf_append_str(names, reply->list);

@@ -86,6 +86,8 @@ void object_cache_close(struct object_cache *c); /* NULL is accepted */
 /* True: an entry of c->generation that is read after this call has every change that the source had
  * completed stale= before the call. The call waits for a second at most. */
 bool object_cache_await_fresh(struct object_cache *c, struct coroutine *co);
+/* The position of `name` in the stored cursor; UINT64_MAX: unknown. */
+u64 object_cache_position(struct object_cache *c, struct coroutine *co, str name);
 
 /* ---- entries.c ---- */
 

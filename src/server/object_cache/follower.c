@@ -51,8 +51,18 @@ static bool read_progress(struct round *r)
     if (!cache_progress_decode(r->stored.reply.record, &r->progress) ||
         r->progress.token != link->token)
         r->progress = (struct cache_progress){.token = link->token};
-    adopt_progress(r->cache, &r->progress);
     return true;
+}
+
+u64 object_cache_position(struct object_cache *c, struct coroutine *co, str name)
+{
+    struct round r = {.cache = c, .co = co};
+
+    (void)read_progress(&r);
+    struct reader cursor = reader_of(r.progress.cursor);
+    u64 position = cache_position_at(&cursor, name);
+    bucket_answer_done(&r.stored);
+    return position;
 }
 
 static bool write_progress(struct round *r)
@@ -113,6 +123,7 @@ static bool catch_up(struct round *r)
     struct cache_changes changes;
 
     if (!read_progress(r)) return false;
+    adopt_progress(r->cache, &r->progress);
     if (!cache_fetch_changes(&r->remote, r->progress.cursor, &changes)) {
         memcpy(r->cache->error, r->remote.error, sizeof r->cache->error);
         return false;

@@ -81,6 +81,19 @@ static void changes_fields(struct codec c, struct cache_changes *changes)
     codec_require(c, changes->source.bucket && changes->cursor.len <= CACHE_CURSOR_BYTES_MAX);
 }
 
+u64 cache_position_at(struct reader *cursor, str name)
+{
+    struct cache_position p;
+    u64 position = UINT64_MAX; /* which no partition has */
+
+    for (struct reader before = *cursor, r = before;
+         cache_position_next(&r, &p) && str_compare(p.from, name) <= 0; before = r) {
+        position = p.position;
+        *cursor = before;
+    }
+    return position;
+}
+
 void cache_changes_append(const struct cache_changes *changes, struct buf *out)
 {
     struct cache_changes copy = *changes;

@@ -7,6 +7,8 @@
 
 #define CACHE_SOURCE_HEADER    "x-quorate-source" /* names the bucket that a request is meant for */
 #define CACHE_RECORD_HEADER    "x-quorate-record" /* of a fetch: the object's record, in base64 */
+#define CACHE_AFTER_HEADER     "x-quorate-after"  /* of a fetch: the position of the name */
+#define CACHE_PENDING_HEADER   "x-quorate-pending" /* the name has changed after that position */
 #define CACHE_CURSOR_BYTES_MAX MIB
 #define CACHE_NAMES_BYTES_MAX  (4 * MIB) /* of one reply; more names count as lost */
 
@@ -49,6 +51,8 @@ struct cache_position {
 };
 void cache_position_append(struct cache_position position, struct buf *out);
 bool cache_position_next(struct reader *r, struct cache_position *out);
+/* Leaves `cursor` at the last position that begins at or before `name`. */
+u64 cache_position_at(struct reader *cursor, str name);
 
 struct cache_changes { /* the reply of LinkChanges */
     struct cache_source source;

@@ -153,6 +153,22 @@ def offline(pair):
         await_hit(s3, cache, "k", b"new")
 
 
+def undelivered_change(pair):
+    """If the source lost such a change, no invalidation would ever remove the entry."""
+    origin, bucket = pair.source.s3(), pair.source.bucket("undelivered")
+    origin.put_object(Bucket=bucket, Key="deleted")
+    cache = pair.link(bucket, "stale=1m")
+
+    def invalidations():
+        return sum(node.metric("link_object_invalidations_total") for node in pair.edge.nodes)
+
+    for key, change in ("created", origin.put_object), ("deleted", origin.delete_object):
+        before = invalidations()
+        change(Bucket=bucket, Key=key)
+        wait_until(lambda k=key: pair.result(cache, k) == "hit", f"{key} is a hit")
+        expect(invalidations() > before, f"{key} was stored before its change was delivered")
+
+
 def lost_changes(pair):
     edge, origin, s3 = pair.edge, pair.source.s3(), pair.edge.s3()
     bucket = pair.source.bucket("lost")
@@ -233,6 +249,7 @@ def unconfirmed_writes(pair):
 
 
 CASES = [
+    ("a change that the cursor lacks is not stored", undelivered_change),
     ("a write that the source has not confirmed is no success", unconfirmed_writes),
     ("an invalidation cancels a fill under way", cancelled_fill),
     ("no hit is older than its bound, through kill -9 on both sides", bounded_age),
