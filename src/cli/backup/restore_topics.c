@@ -108,9 +108,10 @@ static bool plan_replicas(struct verb_call *call, const struct json *manifest, u
     u64 assigned = json_get_u64(manifest, k, "assigned-replicas"), up;
     bool accepts_fewer = call->accept_risk || json_get_true(manifest, k, "accepted-risk");
 
-    /* min.insync.replicas was at most a majority of each partition's replicas. */
-    plan->replicas = u64_max(json_get_u64(manifest, k, "replicas"),
-                             min_insync ? 2 * (min_insync - 1) : 0);
+    /* Without assigned-replicas, min.insync.replicas was at most a majority of each partition. */
+    u64 implied = min_insync ? 2 * (min_insync - 1) : 0;
+    if (json_get(manifest, k, "assigned-replicas")) implied = u64_min(implied, assigned);
+    plan->replicas = u64_max(json_get_u64(manifest, k, "replicas"), implied);
     if (!restore_count_nodes_up(call, &up)) return false;
     bool lacks_nodes = up < plan->replicas &&
                        !(plan->is_import && json_get_true(manifest, k, "accepted-risk"));
@@ -167,7 +168,8 @@ static bool plan_settings(struct verb_call *call, str topic, struct topic_plan *
     i64 replicas = plan->replicas ? (i64)plan->replicas
                                   : value_of(&call->answer, defaults, CORE_OF_CLUSTER,
                                              CORE_TOPIC_DEFAULT_REPLICATION_FACTOR);
-    if (config->values[CORE_TOPIC_MIN_INSYNC_REPLICAS] > replicas / 2 + 1)
+    if ((!plan->is_import || !plan->replicas) &&
+        config->values[CORE_TOPIC_MIN_INSYNC_REPLICAS] > replicas / 2 + 1)
         adjust(plan, topic, CORE_TOPIC_MIN_INSYNC_REPLICAS, replicas / 2 + 1);
     return true;
 }

@@ -35,8 +35,7 @@ bool runner_begin_batch(struct runner *r, struct batch *b)
     b->is_topic_compacted = core_topic_setting(map, topic, CORE_TOPIC_CLEANUP_POLICY) &
                             CORE_CLEANUP_COMPACT;
     b->topic_partitions = topic->part_count;
-    b->topic_bytes_max = (u64)core_topic_setting(job_map(&r->job), topic,
-                                                 CORE_TOPIC_MAX_MESSAGE_BYTES);
+    b->topic_bytes_max = core_topic_batch_bytes_max(job_map(&r->job), topic);
     return true;
 }
 

@@ -73,7 +73,9 @@ static void put_replication(struct buf *out, bool *first, const struct core *map
 
     for (u32 i = 0; i < topic->part_count; i++)
         assigned = u64_max(assigned, topic->parts[i]->assigned_count);
-    if (assigned) json_put_number(out, first, "assigned-replicas", assigned);
+    bool exceeds_majority = (u64)core_topic_setting(map, topic, CORE_TOPIC_MIN_INSYNC_REPLICAS) >
+                            topic->settings[CORE_REPLICAS] / 2 + 1;
+    if (assigned || exceeds_majority) json_put_number(out, first, "assigned-replicas", assigned);
     if (topic->settings[CORE_REPLICAS] > core_nodes_up_for_voters(map, topic))
         json_put_bool(out, first, "accepted-risk", true);
 }

@@ -185,6 +185,14 @@ node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p)
     return 0;
 }
 
+bool kafka_is_in_sync(struct kafka_frontend *f, const struct core_part *p, node_id leader,
+                      const struct core_member *m)
+{
+    return m->role == CORE_VOTER && !core_member_is_lost(kafka_map(f), m) &&
+           kafka_node_is_alive(f, m->node) &&
+           !degraded_is_reported(node_peers(f->node), leader, p->id, m->node);
+}
+
 struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p)
 {
     struct kafka_frontend *f = call->frontend;
@@ -205,8 +213,7 @@ struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct 
         out.replicas[out.replica_count++] = (i32)nodes[i];
         if (!kafka_node_is_alive(f, nodes[i]))
             out.offline[out.offline_count++] = (i32)nodes[i];
-        else if (m && m->role == CORE_VOTER &&
-                 !degraded_is_reported(node_peers(f->node), leader.node, p->id, nodes[i]))
+        else if (m && kafka_is_in_sync(f, p, leader.node, m))
             out.in_sync[out.in_sync_count++] = (i32)nodes[i];
     }
     return out;

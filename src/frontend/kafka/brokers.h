@@ -36,6 +36,9 @@ struct kafka_leader kafka_leader_of(struct kafka_frontend *f, const struct core_
  * no Kafka listener: then it is the first living broker, which forwards. 0: there is none. */
 node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p);
 
+bool kafka_is_in_sync(struct kafka_frontend *f, const struct core_part *p, node_id leader,
+                      const struct core_member *m);
+
 /* A partition as Metadata and DescribeTopicPartitions describe it. */
 struct kafka_placement {
     enum kafka_error error; /* KAFKA_NONE or KAFKA_LEADER_NOT_AVAILABLE */

@@ -149,7 +149,7 @@ static void send_lines(struct log_topic *t, str lines)
         t->failures++;
         return;
     }
-    size_t bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_MESSAGE_BYTES);
+    size_t bytes_max = core_topic_batch_bytes_max(map, k);
     add_lines(t, lines, size_min(bytes_max, BATCH_BYTES_MAX), &builder);
     if (!builder.records.len) return;
     t->gateway = partition->gateway;

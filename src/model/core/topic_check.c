@@ -223,6 +223,12 @@ static bool take_settings(struct check *k, enum core_topic_scope scope)
                 k, CORE_TOPIC_NEEDS_LEVEL,
                 "%s needs format level %u: upgrade every node, then run quorate version raise",
                 info->names[scope], info->level);
+        if (k->core->cluster.version < 4 &&
+            core_topic_value_needs_level_4(s, k->change->set.values[s]))
+            return refuse(k, CORE_TOPIC_BAD_SETTING,
+                          "this value of %s needs format level 4: upgrade every node, then run "
+                          "quorate version raise",
+                          info->names[scope]);
         core_topic_config_put(config, s, k->change->set.values[s]);
     }
     return true;
@@ -256,7 +262,7 @@ static bool check_min_insync(struct check *k, u32 replicas)
 {
     i64 wanted = k->decision->config.values[CORE_TOPIC_MIN_INSYNC_REPLICAS];
 
-    return wanted <= replicas / 2 + 1 ||
+    return k->core->cluster.version >= 4 || wanted <= replicas / 2 + 1 ||
            refuse(
                k, CORE_TOPIC_BAD_SETTING,
                "min.insync.replicas=%lld is more than a majority of %u replica%s, and a majority "

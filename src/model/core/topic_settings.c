@@ -15,22 +15,17 @@ static const char *const boolean_words[] = {"false", "true", NULL};
 static const char *const cleanup_words[] = {"delete", "compact", NULL};
 static const char *const timestamp_words[] = {"CreateTime", "LogAppendTime", NULL};
 static const char *const durability_words[] = {"disk", "memory", NULL};
-static const char *const compression_words[] = {"producer", NULL};
-static const char *const no_words[] = {NULL};
+static const char *const compression_words[] = {"producer", "uncompressed", "gzip", "snappy",
+                                                "lz4",      "zstd",         NULL};
+static const char *const replica_words[] = {"*", NULL};
 
 #define BOOLEAN(value)                                                                             \
     .type = CORE_TYPE_BOOLEAN, .normal = (value), .most = 1, .words = boolean_words
-#define INT(value, a, b) .type = CORE_TYPE_INT, .normal = (value), .least = (a), .most = (b)
-#define LONG(value, a)   .type = CORE_TYPE_LONG, .normal = (value), .least = (a), .most = INT64_MAX
-#define WORD(list)       .type = CORE_TYPE_WORD, .most = ARRAY_LEN(list) - 2, .words = (list)
-/* Only Kafka's default is accepted. */
-#define FIXED(kind, value, why)                                                                    \
-    .type = (kind), .normal = (value), .least = (value), .most = (value), .limit = (why)
-#define ALWAYS_FALSE(why) FIXED(CORE_TYPE_BOOLEAN, 0, why), .words = boolean_words
-
-#define AS_SENT "batches are stored as the producer compressed them"
-#define NO_THROTTLE                                                                                \
-    "the cluster settings moves-per-node and moves-at-once pace the copying of replicas"
+#define INT(value, a, b)  .type = CORE_TYPE_INT, .normal = (value), .least = (a), .most = (b)
+#define LONG(value, a)    .type = CORE_TYPE_LONG, .normal = (value), .least = (a), .most = INT64_MAX
+#define WORD(list)        .type = CORE_TYPE_WORD, .most = ARRAY_LEN(list) - 2, .words = (list)
+#define REPLICAS          .type = CORE_TYPE_LIST, .most = 1, .words = replica_words
+#define ALWAYS_FALSE(why) .type = CORE_TYPE_BOOLEAN, .words = boolean_words, .limit = (why)
 
 static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
     [CORE_TOPIC_CLEANUP_POLICY] = {{"cleanup.policy", "log.cleanup.policy"},
@@ -39,13 +34,13 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                    .most = CORE_CLEANUP_DELETE | CORE_CLEANUP_COMPACT,
                                    .words = cleanup_words},
     [CORE_TOPIC_RETENTION_MS] = {{"retention.ms", "log.retention.ms"}, LONG(7 * DAY_MS, -1)},
-    [CORE_TOPIC_RETENTION_BYTES] = {{"retention.bytes", "log.retention.bytes"}, LONG(-1, -1)},
+    [CORE_TOPIC_RETENTION_BYTES] = {{"retention.bytes", "log.retention.bytes"},
+                                    LONG(-1, INT64_MIN)},
     [CORE_TOPIC_SEGMENT_BYTES] = {{"segment.bytes", "log.segment.bytes"},
                                   INT(1 << 30, 1024, INT32_MAX)},
     [CORE_TOPIC_SEGMENT_MS] = {{"segment.ms", "log.roll.ms"}, LONG(7 * DAY_MS, 1)},
     [CORE_TOPIC_MAX_MESSAGE_BYTES] = {{"max.message.bytes", "message.max.bytes"},
-                                      INT((1 << 20) + 12, 0, 16 << 20),
-                                      .limit = "a batch is one entry of the replicated log"},
+                                      INT((1 << 20) + 12, 0, INT32_MAX)},
     [CORE_TOPIC_LOG_APPEND_TIME] = {{"message.timestamp.type", "log.message.timestamp.type"},
                                     WORD(timestamp_words)},
     [CORE_TOPIC_TIMESTAMP_BEFORE_MAX_MS] = {{"message.timestamp.before.max.ms",
@@ -68,9 +63,7 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                             .normal = MILLION / 2,
                                             .most = MILLION},
     [CORE_TOPIC_MIN_INSYNC_REPLICAS] = {{"min.insync.replicas", "min.insync.replicas"},
-                                        INT(2, 1, CORE_VOTERS_MAX / 2 + 1),
-                                        .limit =
-                                            "a majority of the replicas acknowledges a record"},
+                                        INT(2, 1, INT32_MAX)},
     [CORE_TOPIC_DURABILITY] = {{"quorate.durability"}, WORD(durability_words)},
     [CORE_TOPIC_MAX_DECOMPRESSED_BYTES] = {{"max.decompressed.message.bytes",
                                             "max.decompressed.message.bytes"},
@@ -79,25 +72,21 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
     [CORE_TOPIC_FLUSH_MESSAGES] = {{"flush.messages"}, LONG(INT64_MAX, 1)},
     [CORE_TOPIC_FLUSH_MS] = {{"flush.ms"}, LONG(INT64_MAX, 0)},
     [CORE_TOPIC_COMPRESSION_TYPE] = {{"compression.type", "compression.type"},
-                                     WORD(compression_words),
-                                     .limit = AS_SENT},
+                                     WORD(compression_words)},
     [CORE_TOPIC_GZIP_LEVEL] = {{"compression.gzip.level"}, INT(-1, -1, 9)},
     [CORE_TOPIC_LZ4_LEVEL] = {{"compression.lz4.level"}, INT(9, 1, 17)},
     [CORE_TOPIC_ZSTD_LEVEL] = {{"compression.zstd.level"}, INT(3, -131072, 22)},
     [CORE_TOPIC_UNCLEAN_ELECTION] = {{"unclean.leader.election.enable",
                                       "unclean.leader.election.enable"},
-                                     ALWAYS_FALSE("a leader always has every acknowledged record")},
+                                     BOOLEAN(0)},
     [CORE_TOPIC_FILE_DELETE_DELAY_MS] = {{"file.delete.delay.ms"}, LONG(60000, 0)},
     [CORE_TOPIC_INDEX_INTERVAL_BYTES] = {{"index.interval.bytes"}, INT(4096, 0, INT32_MAX)},
     [CORE_TOPIC_SEGMENT_INDEX_BYTES] = {{"segment.index.bytes"}, INT(10 << 20, 4, INT32_MAX)},
     [CORE_TOPIC_SEGMENT_JITTER_MS] = {{"segment.jitter.ms"}, LONG(0, 0)},
     [CORE_TOPIC_PREALLOCATE] = {{"preallocate"}, BOOLEAN(0)},
-    [CORE_TOPIC_LEADER_THROTTLED_REPLICAS] = {{"leader.replication.throttled.replicas"},
-                                              FIXED(CORE_TYPE_LIST, 0, NO_THROTTLE),
-                                              .words = no_words},
+    [CORE_TOPIC_LEADER_THROTTLED_REPLICAS] = {{"leader.replication.throttled.replicas"}, REPLICAS},
     [CORE_TOPIC_FOLLOWER_THROTTLED_REPLICAS] = {{"follower.replication.throttled.replicas"},
-                                                FIXED(CORE_TYPE_LIST, 0, NO_THROTTLE),
-                                                .words = no_words},
+                                                REPLICAS},
     [CORE_TOPIC_REMOTE_STORAGE] = {{"remote.storage.enable"},
                                    ALWAYS_FALSE("there is no tiered storage")},
     [CORE_TOPIC_REMOTE_COPY_DISABLE] = {{"remote.log.copy.disable"}, BOOLEAN(0)},
@@ -151,6 +140,20 @@ const struct core_topic_setting_info *core_topic_setting_info(enum core_topic_se
     return &settings[s];
 }
 
+bool core_topic_value_needs_level_4(enum core_topic_setting s, i64 value)
+{
+    switch (s) {
+    case CORE_TOPIC_RETENTION_BYTES: return value < -1;
+    case CORE_TOPIC_MAX_MESSAGE_BYTES: return value > CORE_TOPIC_BATCH_BYTES_MAX;
+    case CORE_TOPIC_MIN_INSYNC_REPLICAS: return value > CORE_VOTERS_MAX / 2 + 1;
+    case CORE_TOPIC_COMPRESSION_TYPE:
+    case CORE_TOPIC_UNCLEAN_ELECTION:
+    case CORE_TOPIC_LEADER_THROTTLED_REPLICAS:
+    case CORE_TOPIC_FOLLOWER_THROTTLED_REPLICAS: return value != 0;
+    default: return false;
+    }
+}
+
 enum core_topic_setting core_topic_setting_named(enum core_topic_scope scope, str name)
 {
     u32 s = 0;
@@ -191,14 +194,27 @@ static bool parse_word(const char *const *words, str text, i64 *out)
     return false;
 }
 
+/* PARTITION:BROKER. No broker has a throttle rate, so any list of replicas is stored as "*". */
+static bool is_replica(str text)
+{
+    const u8 *colon = memchr(text.at, ':', text.len);
+    size_t len = colon ? (size_t)(colon - text.at) : 0;
+    i64 partition, broker;
+
+    return colon && str_to_i64(str_from(text.at, len), &partition) && partition >= 0 &&
+           str_to_i64(str_from(colon + 1, text.len - len - 1), &broker) && broker >= 0;
+}
+
 static bool parse_list(const char *const *words, str text, i64 *out)
 {
     *out = 0;
     while (text.len) {
         const u8 *comma = memchr(text.at, ',', text.len);
         size_t len = comma ? (size_t)(comma - text.at) : text.len, skip = comma ? len + 1 : len;
-        i64 word;
-        if (!parse_word(words, trim(str_from(text.at, len)), &word)) return false;
+        str item = trim(str_from(text.at, len));
+        i64 word = 0;
+        if (!parse_word(words, item, &word) && !(words == replica_words && is_replica(item)))
+            return false;
         *out |= (i64)1 << word;
         text = str_from(text.at + skip, text.len - skip);
     }
@@ -229,13 +245,18 @@ static void describe(enum core_topic_setting s, struct buf *out)
     const struct core_topic_setting_info *info = &settings[s];
 
     if (info->least == info->most) {
-        buf_append_text(out, info->type == CORE_TYPE_LIST ? "empty" : "");
         core_topic_setting_print(s, info->least, out);
     } else if (info->type == CORE_TYPE_RATIO) {
         buf_append_text(out, "a number from 0 to 1");
+    } else if (info->words == replica_words) {
+        buf_append_text(out, "* or a list of PARTITION:BROKER");
     } else if (info->words) {
-        buf_printf(out, "%s or %s%s", info->words[0], info->words[1],
-                   info->type == CORE_TYPE_LIST ? ", or both with a comma" : "");
+        buf_append_text(out, info->words[0]);
+        for (u32 i = 1; info->words[i]; i++)
+            buf_printf(out, "%s%s", info->words[i + 1] ? ", " : " or ", info->words[i]);
+        if (info->type == CORE_TYPE_LIST) buf_append_text(out, ", or both with a comma");
+    } else if (info->least == INT64_MIN) {
+        buf_append_text(out, "a whole number");
     } else if (info->most == INT64_MAX) {
         buf_printf(out, "a whole number of at least %lld", (long long)info->least);
     } else {

@@ -26,10 +26,10 @@ enum core_topic_setting {
     CORE_TOPIC_MIN_INSYNC_REPLICAS,
     CORE_TOPIC_DURABILITY,             /* quorate.durability: 0 disk, 1 memory */
     CORE_TOPIC_MAX_DECOMPRESSED_BYTES, /* of a record in a compressed batch */
-    /* Every accepted value of these holds without any action. */
+    /* Except for compression, every accepted value of these holds without any action. */
     CORE_TOPIC_FLUSH_MESSAGES,
     CORE_TOPIC_FLUSH_MS,
-    CORE_TOPIC_COMPRESSION_TYPE,
+    CORE_TOPIC_COMPRESSION_TYPE, /* 0: the producer's; else 1 + the codec's number in a batch */
     CORE_TOPIC_GZIP_LEVEL,
     CORE_TOPIC_LZ4_LEVEL,
     CORE_TOPIC_ZSTD_LEVEL,
@@ -80,6 +80,14 @@ enum core_cleanup { CORE_CLEANUP_DELETE = BIT(0), CORE_CLEANUP_COMPACT = BIT(1) 
 i64 core_topic_setting(const struct core *c, const struct core_keyspace *k,
                        enum core_topic_setting s);
 
+/* The largest batch. A batch is one entry of the replicated log, whatever max.message.bytes says. */
+#define CORE_TOPIC_BATCH_BYTES_MAX (16 << 20)
+static inline size_t core_topic_batch_bytes_max(const struct core *c, const struct core_keyspace *k)
+{
+    return size_min((size_t)core_topic_setting(c, k, CORE_TOPIC_MAX_MESSAGE_BYTES),
+                    CORE_TOPIC_BATCH_BYTES_MAX);
+}
+
 /* The age at which retention deletes a record, at least 1; 0: it deletes none by age. */
 static inline u64 core_topic_lifetime_ms(const struct core *c, const struct core_keyspace *k)
 {
@@ -124,6 +132,8 @@ struct core_topic_setting_info {
     const char *limit; /* why the range is narrower than Kafka's; NULL: it is not */
 };
 const struct core_topic_setting_info *core_topic_setting_info(enum core_topic_setting s);
+
+bool core_topic_value_needs_level_4(enum core_topic_setting s, i64 value);
 
 /* CORE_TOPIC_SETTINGS: there is none of that name. */
 enum core_topic_setting core_topic_setting_named(enum core_topic_scope scope, str name);

@@ -315,9 +315,30 @@ TEST(topics, settings_are_written_as_in_kafka)
     CHECK(reads_as("preallocate", "FALSE", "false"));
     CHECK(reads_as("remote.storage.enable", "true",
                    "remote.storage.enable must be false, because there is no tiered storage"));
-    CHECK(reads_as("compression.type", "zstd",
-                   "compression.type must be producer, because batches are stored as the producer "
-                   "compressed them"));
+    CHECK(reads_as("compression.type", "zstd", "zstd"));
+    CHECK(reads_as("compression.type", "none",
+                   "compression.type must be producer, uncompressed, gzip, snappy, lz4 or zstd"));
+    CHECK(reads_as("leader.replication.throttled.replicas", "0:1, 1:2", "*"));
+}
+
+TEST(topics, take_all_values_of_kafka_from_level_4_on)
+{
+    const struct core_topic_config values[] = {
+        config(CORE_TOPIC_COMPRESSION_TYPE, 5), config(CORE_TOPIC_MIN_INSYNC_REPLICAS, 3),
+        config(CORE_TOPIC_UNCLEAN_ELECTION, 1), config(CORE_TOPIC_MAX_MESSAGE_BYTES, INT32_MAX),
+        config(CORE_TOPIC_RETENTION_BYTES, -2), config(CORE_TOPIC_LEADER_THROTTLED_REPLICAS, 1)};
+
+    for (u32 level = 3; level <= 4; level++) {
+        struct core_fixture f;
+
+        start(&f, 3, level);
+        CHECK_EQ(CREATE(&f, .partitions = 1), CORE_TOPIC_ACCEPTED);
+        for (u32 i = 0; i < ARRAY_LEN(values); i++)
+            CHECK_EQ(ALTER(&f, .set = values[i]),
+                     level == 4 ? CORE_TOPIC_ACCEPTED : CORE_TOPIC_BAD_SETTING);
+        CHECK(core_topic_batch_bytes_max(f.core, events(&f)) <= 16 * MIB);
+        fixture_done(&f);
+    }
 }
 
 TEST(topics, added_partitions_keep_the_replicas_of_a_reassignment_from_level_4_on)

@@ -215,16 +215,34 @@ void kafka_batch_add(struct kafka_batch_builder *b, const struct kafka_record *r
     buf_append_str(&b->records, record->headers);
 }
 
-void kafka_batch_finish(struct kafka_batch_builder *b, struct buf *out)
+static void write_batch(const struct kafka_batch *header, int level, str records, struct buf *out)
 {
     size_t start = out->len;
 
-    if (!b->header.record_count) b->header.attributes &= ~KAFKA_BATCH_COMPRESSION;
     buf_reserve(out, KAFKA_BATCH_HEADER_BYTES);
     buf_extend(out, KAFKA_BATCH_HEADER_BYTES);
-    kafka_compress(kafka_batch_compression(&b->header), buf_str(&b->records), out);
-    write_header(&b->header, buf_bytes(out) + start, out->len - start);
+    kafka_compress(kafka_batch_compression(header), level, records, out);
+    write_header(header, buf_bytes(out) + start, out->len - start);
+}
+
+void kafka_batch_finish(struct kafka_batch_builder *b, struct buf *out)
+{
+    if (!b->header.record_count) b->header.attributes &= ~KAFKA_BATCH_COMPRESSION;
+    write_batch(&b->header, 0, buf_str(&b->records), out);
     buf_done(&b->records);
+}
+
+err kafka_batch_recompress(const struct kafka_batch *batch, enum kafka_compression format,
+                           int level, struct buf *scratch, struct buf *out)
+{
+    struct kafka_batch header = *batch;
+    struct kafka_records records;
+    err e = kafka_records_open(batch, KAFKA_RECORDS_BYTES_MAX, scratch, &records);
+
+    if (e) return e;
+    header.attributes = (i16)((header.attributes & ~KAFKA_BATCH_COMPRESSION) | (int)format);
+    write_batch(&header, level, str_from(records.in.at, reader_left(&records.in)), out);
+    return OK;
 }
 
 err kafka_batch_filter(const struct kafka_batch *batch, struct buf *scratch, struct buf *out,

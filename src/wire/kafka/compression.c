@@ -20,6 +20,8 @@
 #define LZ4_INDEPENDENT_BLOCKS 0x20
 #define LZ4_DICTIONARY         0x01
 
+#define LZ4_FAST_LEVEL 9 /* Kafka's default level stands for the fast compressor */
+
 /* ---- decompression by streams: gzip, LZ4 and zstd ---- */
 
 /* One call of a library. It lowers `input` and `room` by what it has used. */
@@ -171,11 +173,11 @@ err kafka_decompress(enum kafka_compression format, str input, size_t bytes_max,
 
 /* ---- compression: with room for the worst case, only a lack of memory makes it fail ---- */
 
-static void compress_gzip(str input, struct buf *out)
+static void compress_gzip(int level, str input, struct buf *out)
 {
     z_stream z = {.next_in = input.at, .avail_in = (uInt)input.len};
-    int result = deflateInit2(&z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, GZIP_WINDOW_BITS,
-                              GZIP_MEMORY_LEVEL, Z_DEFAULT_STRATEGY);
+    int result = deflateInit2(&z, level ? level : Z_DEFAULT_COMPRESSION, Z_DEFLATED,
+                              GZIP_WINDOW_BITS, GZIP_MEMORY_LEVEL, Z_DEFAULT_STRATEGY);
 
     assert(result == Z_OK);
     z.avail_out = (uInt)deflateBound(&z, input.len);
@@ -204,9 +206,11 @@ static void compress_snappy(str input, struct buf *out)
     }
 }
 
-static void compress_lz4(str input, struct buf *out)
+static void compress_lz4(int level, str input, struct buf *out)
 {
-    const LZ4F_preferences_t preferences = {.frameInfo.blockMode = LZ4F_blockIndependent};
+    const LZ4F_preferences_t preferences = {.frameInfo.blockMode = LZ4F_blockIndependent,
+                                            .compressionLevel = level == LZ4_FAST_LEVEL ? 0
+                                                                                        : level};
     size_t room = LZ4F_compressFrameBound(input.len, &preferences);
     size_t bytes = LZ4F_compressFrame(buf_reserve(out, room), room, input.at, input.len,
                                       &preferences);
@@ -215,24 +219,23 @@ static void compress_lz4(str input, struct buf *out)
     buf_extend(out, bytes);
 }
 
-static void compress_zstd(str input, struct buf *out)
+static void compress_zstd(int level, str input, struct buf *out)
 {
     size_t room = ZSTD_compressBound(input.len);
-    size_t bytes = ZSTD_compress(buf_reserve(out, room), room, input.at, input.len,
-                                 ZSTD_CLEVEL_DEFAULT);
+    size_t bytes = ZSTD_compress(buf_reserve(out, room), room, input.at, input.len, level);
 
     assert(!ZSTD_isError(bytes));
     buf_extend(out, bytes);
 }
 
-void kafka_compress(enum kafka_compression format, str input, struct buf *out)
+void kafka_compress(enum kafka_compression format, int level, str input, struct buf *out)
 {
     assert(format < KAFKA_COMPRESSIONS);
     switch (format) {
-    case KAFKA_COMPRESSION_GZIP: compress_gzip(input, out); break;
+    case KAFKA_COMPRESSION_GZIP: compress_gzip(level, input, out); break;
     case KAFKA_COMPRESSION_SNAPPY: compress_snappy(input, out); break;
-    case KAFKA_COMPRESSION_LZ4: compress_lz4(input, out); break;
-    case KAFKA_COMPRESSION_ZSTD: compress_zstd(input, out); break;
+    case KAFKA_COMPRESSION_LZ4: compress_lz4(level, input, out); break;
+    case KAFKA_COMPRESSION_ZSTD: compress_zstd(level, input, out); break;
     default: buf_append_str(out, input);
     }
 }

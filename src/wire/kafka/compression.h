@@ -1,4 +1,4 @@
-/* The four compression formats of record batches, by their libraries. Internal to this folder. */
+/* The four compression formats of record batches, by their libraries. */
 #pragma once
 
 #include "wire/kafka/batch.h"
@@ -9,5 +9,10 @@
 MUST_USE err kafka_decompress(enum kafka_compression format, str input, size_t bytes_max,
                               struct buf *out);
 
-/* Appends to `out`. Snappy is written with xerial framing, which all clients read. */
-void kafka_compress(enum kafka_compression format, str input, struct buf *out);
+/* Appends to `out`. Snappy is written with xerial framing, which all clients read.
+ * `level` is as in Kafka's settings; 0: the default. */
+void kafka_compress(enum kafka_compression format, int level, str input, struct buf *out);
+
+/* Appends the batch in another format. The errors and `scratch` are those of kafka_records_open. */
+MUST_USE err kafka_batch_recompress(const struct kafka_batch *batch, enum kafka_compression format,
+                                    int level, struct buf *scratch, struct buf *out);

@@ -80,7 +80,7 @@ def creation(cluster):
         ("checked", {"replication_factor": 4}, Error.INVALID_REPLICATION_FACTOR),
         ("checked", {"configs": configs(no_such="1")}, Error.INVALID_CONFIG),
         ("checked", {"configs": configs(retention_ms=None)}, Error.INVALID_CONFIG),
-        ("checked", {"configs": configs(min_insync_replicas="3")}, Error.INVALID_CONFIG),
+        ("checked", {"configs": configs(min_insync_replicas="0")}, Error.INVALID_CONFIG),
         ("checked", {"assignments": assignments([1, 1])}, Error.INVALID_REPLICA_ASSIGNMENT),
         ("checked", {"assignments": assignments([9])}, Error.INVALID_REPLICA_ASSIGNMENT),
         ("checked", {"assignments": assignments([1], [1, 2])}, Error.INVALID_REPLICA_ASSIGNMENT),
@@ -192,7 +192,7 @@ def topic_settings(cluster):
     has_error(change(("retention.ms", SET, "1"), ("segment.ms", SET, "0")), Error.INVALID_CONFIG)
     has_error(change(("retention.ms", APPEND, "1")), Error.INVALID_CONFIG, "not a list")
     has_error(change(("retention.ms", 9, "1")), Error.INVALID_REQUEST)
-    has_error(change(("unclean.leader.election.enable", SET, "true")), Error.INVALID_CONFIG)
+    has_error(change(("remote.storage.enable", SET, "true")), Error.INVALID_CONFIG)
     same(changed_settings(cluster, TOPIC, "tuned"),
          {"max.message.bytes": ("200", OF_TOPIC), "cleanup.policy": ("compact,delete", OF_TOPIC)})
     has_error(cluster.try_produce("tuned", 0, [("k", "x" * 200)]), Error.MESSAGE_TOO_LARGE)

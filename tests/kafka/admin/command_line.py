@@ -43,7 +43,7 @@ def wrong_input(cluster):
         "create bad retention=1h retention.ms=5": "given twice",
         "create bad no.such=1": "no setting no.such",
         "create bad num.partitions=2": "no setting num.partitions",
-        "create bad min.insync.replicas=3": "more than a majority",
+        "create bad min.insync.replicas=0": "from 1 to",
         "create bad durability=memory flush.ms=0": "need quorate.durability=disk",
         "create bad remote.storage.enable=true": "no tiered storage",
         "alter a.b": "nothing to change",

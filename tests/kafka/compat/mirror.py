@@ -14,8 +14,9 @@ PARTITIONS = 3
 RECORDS = 300  # of each partition, before MirrorMaker starts
 DELETED = 100  # from the start of each partition, so that offsets differ between the clusters
 ORDERS = {"resource_type": 2, "resource_name": "orders"}
-COPIED = {"retention.ms": str(30 * 86_400_000), "max.message.bytes": "2000000"}
-NOT_COPIED = {"compression.type": "gzip", "unclean.leader.election.enable": "true"}
+COPIED = {"retention.ms": str(30 * 86_400_000), "max.message.bytes": "2000000",
+          "compression.type": "gzip"}
+NOT_COPIED = {"unclean.leader.election.enable": "true"}
 ONE_BROKER = "\noffset-syncs.topic.replication.factor = 1\n"  # this topic is in the source
 
 

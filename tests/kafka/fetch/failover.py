@@ -184,12 +184,37 @@ def producer_ids(cluster):
     equal(len({each % 2**32 for each in ids}), len(ids), "ids that differ apart from their time")
 
 
+def all_replicas(cluster):
+    def send(acks):
+        leader = cluster.partition_leader("all")
+        with cluster.connect(leader) as c:
+            return produce(c, "all", batch(["a"]), acks=acks).error_code
+
+    def is_refused():
+        error = send(-1)
+        expect(error, "two replicas have acknowledged the batch")
+        return error == Error.NOT_ENOUGH_REPLICAS
+
+    cluster.create_topic("all", configs={"min.insync.replicas": 5})
+    wait_until(lambda: not send(-1), "three replicas are enough")
+    follower = others(cluster, cluster.partition_leader("all"))[0]
+    follower.kill9()
+    try:
+        wait_until(is_refused, "batches are refused before they are appended", 0.1)
+        wait_until(lambda: not send(1), "acks=1 needs only a majority")
+    finally:
+        follower.start()
+    cluster.wait_serving()
+    wait_until(lambda: not send(-1), "the follower is in sync again", 0.1)
+
+
 CASES = [
     ("a follower names the leader, and stale leader epochs are fenced", hints),
     ("a follower in the client's rack serves its fetches", racks),
     ("idempotence and leader epochs survive changes of the leader", across_leaders),
     ("an unknown outcome is REQUEST_TIMED_OUT, and a retry appends once", unknown_outcome),
     ("acks=1 also waits for a majority", lambda cluster: unknown_outcome(cluster, acks=1)),
+    ("min.insync.replicas above a majority holds for acks=all", all_replicas),
     ("a former leader ends its long polls, and resets no consumer", deposed),
     ("producer ids are unique across nodes, blocks and restarts", producer_ids),
 ]

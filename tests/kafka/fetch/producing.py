@@ -43,6 +43,19 @@ def codecs(cluster, c):
     equal(fetch(c, "codecs", 6, version=9).error_code, Error.UNSUPPORTED_COMPRESSION_TYPE)
 
 
+def topic_codec(cluster, c):
+    for wanted, name in enumerate(("uncompressed", "gzip", "snappy", "lz4", "zstd")):
+        cluster.create_topic(name, configs={"compression.type": name, "compression.lz4.level": 17})
+        sent = [batch(["0"], producer_id=new_producer(cluster), epoch=0, sequence=0),
+                *(compressed([str(codec)], codec) for codec in (GZIP, SNAPPY, LZ4, ZSTD))]
+        for offset in 0, 1, 2, 3, 4, 0:
+            equal(outcome(produce(c, name, sent[offset])), (Error.NONE, offset))
+        equal([b.attributes for b in kafka_wire.batches(fetch(c, name, 0).records)], [wanted] * 5)
+        equal(cluster.kcat("-C", "-t", name, "-c", 5, "-X", "check.crcs=true").split(),
+              list("01234"))
+    equal(outcome(produce(c, "uncompressed", zstd_of_zeros(2))), (Error.MESSAGE_TOO_LARGE, -1))
+
+
 def bad_batches(cluster, c):
     cluster.create_topic("strict", configs={"max.message.bytes": 5000, "cleanup.policy": "compact"})
     good = batch([("k", "v"), ("l", "w")])
@@ -177,6 +190,7 @@ def deletion(cluster, c):
 CASES = [
     ("every version of Produce and Fetch works, by name and by id", every_version),
     ("all four codecs are stored as sent", codecs),
+    ("compression.type recompresses the batches of other codecs", topic_codec),
     ("corrupt, oversized and invalid batches are refused with a reason", bad_batches),
     ("a refused batch does not affect the others of its request", one_bad_partition),
     ("pipelined batches keep their order, also when a worker validates some", pipelined),

@@ -1,17 +1,19 @@
 /* Produce. Each batch is copied once, into the entry that goes to its partition's log, and is
  * validated there. The batches of a request are submitted together and in order, and only then may
- * the connection's next request start. Every value of `acks` takes the same durable path. */
+ * the connection's next request start. Every value of `acks` takes the same durable path.
+ * A worker recompresses a batch whose codec is not the topic's compression.type. */
 #include "frontend/kafka/listed.h"
 #include "base/mutant.h"
 #include "frontend/kafka/quota.h"
 #include "frontend/kafka/records/fetch.h"
+#include "frontend/kafka/records/in_sync.h"
 #include "frontend/kafka/records/records_internal.h"
 #include "frontend/kafka/transactions/transactions.h"
 #include "model/topic/machine.h"
 #include "replica/machine/entry.h"
 #include "replica/part/status.h"
 #include "server/node/latency.h"
-#include "wire/kafka/batch.h"
+#include "wire/kafka/compression.h"
 
 #include <stdio.h>
 
@@ -30,6 +32,14 @@ struct produce_batch {
     bool log_append_time, is_validated;
     struct kafka_partition_produce_response *result;
     bool knows_time; /* the timestamp limits in `rules` come from the cluster's time */
+
+    bool has_codec; /* the topic's compression.type is not `producer` */
+    u8 codec;
+    int level;
+    struct buf recompressed;
+
+    u32 copies; /* that the response waits for; 0: a majority */
+    u64 index;  /* in the log, of the batch or a later entry */
 
     bool is_transactional;
     bool is_enlisting; /* its serial comes from the coordinator, and not from this node's replica */
@@ -80,6 +90,26 @@ static str explain(struct kafka_call *call, const struct kafka_reply *reply, u8 
     return kafka_copy_str(&call->arena, buf_str(text));
 }
 
+static void await_copies(struct kafka_call *call, void *context)
+{
+    struct produce_batch *b = context;
+    struct kafka_frontend *f = call->frontend;
+    nanos next = f->self->now + u64_max(NANOS_MS, (f->self->now - call->began_at) / 8);
+
+    if (kafka_has_in_sync(f, b->part, b->copies)) {
+        if (!b->index) b->index = kafka_applied_index(f, b->part);
+        if (kafka_count_copies(f, b->part, b->index) >= b->copies) return;
+        if (next < call->deadline) {
+            kafka_sleep_until(call, next, await_copies, b);
+            return;
+        }
+    }
+    b->result->base_offset = -1;
+    refuse(call, b->result, NULL, KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+           STR("a majority has stored the batch, but fewer than min.insync.replicas have confirmed "
+               "it"));
+}
+
 static void on_written(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
     struct produce_batch *b = context;
@@ -106,6 +136,7 @@ static void on_written(struct kafka_call *call, void *context, const struct kafk
     }
     b->result->base_offset = (i64)written.produced.base_offset;
     b->result->log_append_time_ms = written.produced.log_append_time;
+    if (b->copies) await_copies(call, b);
     if (written.produced.is_duplicate) return;
     stats->produced_batches++;
     stats->produced_records += (u64)b->verdict.batch.record_count;
@@ -158,6 +189,11 @@ static void copy_into_entry(struct kafka_call *call, struct produce_batch *b, st
 
 static struct rcbuf *take_entry(struct kafka_call *call, struct produce_batch *b)
 {
+    if (b->recompressed.len) {
+        rcbuf_unref(b->entry);
+        copy_into_entry(call, b, buf_str(&b->recompressed));
+        buf_done(&b->recompressed);
+    }
     struct rcbuf *entry = b->entry;
     struct buf out = {.data = entry->data, .cap = entry->len, .limit = entry->len};
     struct entry header = {.op = ENTRY_COMMAND, .body.len = entry->len - ENTRY_HEADER_BYTES};
@@ -258,7 +294,10 @@ void kafka_release_produce(struct kafka_call *call)
 {
     struct kafka_produce *produce = call->state;
 
-    for (u32 i = 0; i < produce->count; i++) rcbuf_unref(produce->batches[i].entry);
+    for (u32 i = 0; i < produce->count; i++) {
+        rcbuf_unref(produce->batches[i].entry);
+        if (produce->batches[i].has_codec) buf_done(&produce->batches[i].recompressed);
+    }
 }
 
 /* ---- validation ---- */
@@ -270,7 +309,32 @@ static bool has_attribute(str bytes, enum kafka_batch_attribute mask)
     return !kafka_batch_next(&bytes, &header) && header.attributes & (i16)mask;
 }
 
-/* Returns whether all batches have their verdict. */
+static bool needs_recompression(const struct produce_batch *b)
+{
+    return b->has_codec && !b->verdict.error &&
+           kafka_batch_compression(&b->verdict.batch) != b->codec;
+}
+
+/* `room` is what the remaining batches of the request may take. Producers retry the batches that
+ * find no room, and the first batch always has room. */
+static void recompress(struct produce_batch *b, struct buf *scratch, size_t *room)
+{
+    if (!*room) {
+        b->verdict.error = KAFKA_NOT_ENOUGH_REPLICAS;
+        b->verdict.problem = "The request exceeds 64 MiB after recompression.";
+        return;
+    }
+    err e = kafka_batch_recompress(&b->verdict.batch, b->codec, b->level, scratch,
+                                   &b->recompressed);
+    assert(!e); /* the batch is valid */
+    *room -= size_min(*room, b->recompressed.len);
+    if (b->recompressed.len <= b->rules.bytes_max) return;
+    buf_done(&b->recompressed);
+    b->verdict.error = KAFKA_MESSAGE_TOO_LARGE;
+    b->verdict.problem = "With the topic's compression.type the batch exceeds max.message.bytes.";
+}
+
+/* Returns whether no batch needs a worker. */
 static bool validate_inline(struct kafka_produce *produce)
 {
     size_t budget = INLINE_RECORDS_BYTES;
@@ -288,7 +352,7 @@ static bool validate_inline(struct kafka_produce *produce)
             if (decompresses)
                 budget = b->verdict.error ? 0 : budget - size_min(budget, scratch.len);
         }
-        is_complete &= b->is_validated;
+        is_complete &= b->is_validated && !needs_recompression(b);
     }
     buf_done(&scratch);
     return is_complete;
@@ -298,15 +362,27 @@ static void validate_on_worker(void *context)
 {
     struct kafka_produce *produce = context;
     struct buf scratch = {0};
+    size_t room = KAFKA_RECORDS_BYTES_MAX;
 
     for (u32 i = 0; i < produce->count; i++) {
         struct produce_batch *b = &produce->batches[i];
         if (!b->is_validated) b->verdict = kafka_batch_validate(b->bytes, &b->rules, &scratch);
+        if (needs_recompression(b)) recompress(b, &scratch, &room);
     }
     buf_done(&scratch);
 }
 
 /* ---- the request ---- */
+
+static int level_of(const struct core *map, const struct core_keyspace *k, i64 codec)
+{
+    switch (codec) {
+    case KAFKA_COMPRESSION_GZIP: return (int)core_topic_setting(map, k, CORE_TOPIC_GZIP_LEVEL);
+    case KAFKA_COMPRESSION_LZ4: return (int)core_topic_setting(map, k, CORE_TOPIC_LZ4_LEVEL);
+    case KAFKA_COMPRESSION_ZSTD: return (int)core_topic_setting(map, k, CORE_TOPIC_ZSTD_LEVEL);
+    default: return 0;
+    }
+}
 
 /* A batch with the topic's settings, and nothing else yet. */
 static struct produce_batch batch_for(struct kafka_call *call, const struct core_keyspace *k)
@@ -316,9 +392,10 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
     i64 now_ms = (i64)(node_time_us(call->frontend->node) / 1000);
     i64 before_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_BEFORE_MAX_MS);
     i64 after_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_AFTER_MAX_MS);
+    i64 codec = core_topic_setting(map, k, CORE_TOPIC_COMPRESSION_TYPE) - 1;
     bool log_append_time = core_topic_setting(map, k, CORE_TOPIC_LOG_APPEND_TIME);
     struct kafka_batch_rules rules = {
-        .bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_MESSAGE_BYTES),
+        .bytes_max = core_topic_batch_bytes_max(map, k),
         .record_bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_DECOMPRESSED_BYTES),
         .needs_keys = core_topic_setting(map, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_COMPACT,
         .delay_ms_max = core_topic_lifetime_ms(map, k),
@@ -329,6 +406,9 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
         .timestamp_max = after_ms > INT64_MAX - now_ms ? INT64_MAX : now_ms + after_ms};
 
     return (struct produce_batch){.rules = rules,
+                                  .has_codec = codec >= 0,
+                                  .codec = (u8)codec,
+                                  .level = level_of(map, k, codec),
                                   .log_append_time = log_append_time,
                                   .knows_time = node_knows_time(call->frontend->node)};
 }
@@ -354,6 +434,16 @@ static enum kafka_error find_partition(struct kafka_call *call, struct kafka_top
     if (!produce->wants_response)
         return kafka_find_partition(call, topic, index, KAFKA_ANY_EPOCH, out);
     return kafka_find_led_partition(call, topic, index, KAFKA_ANY_EPOCH, out);
+}
+
+static u32 copies_for(struct kafka_call *call, const struct core_keyspace *k,
+                      const struct core_part *p)
+{
+    const struct kafka_produce_request *request = call->request;
+    i64 min_insync = core_topic_setting(kafka_map(call->frontend), k,
+                                        CORE_TOPIC_MIN_INSYNC_REPLICAS);
+
+    return request->acks == -1 && min_insync > 2 ? kafka_copies_needed(p, (u32)min_insync) : 0;
 }
 
 static void take_topic(struct kafka_call *call, const struct kafka_topic_produce_data *data,
@@ -391,9 +481,17 @@ static void take_topic(struct kafka_call *call, const struct kafka_topic_produce
                    is_internal ? STR(KAFKA_INTERNAL_TOPIC_REFUSAL) : (str){0});
             continue;
         }
+        u32 copies = copies_for(call, topic.keyspace, p);
+        if (copies && !kafka_has_in_sync(call->frontend, p->id, copies)) {
+            refuse(call, result, NULL, KAFKA_NOT_ENOUGH_REPLICAS,
+                   STR("fewer than min.insync.replicas are in sync, or the leader has no Kafka "
+                       "listener"));
+            continue;
+        }
         struct produce_batch *b = &produce->batches[produce->count++];
         *b = blank;
         b->part = p->id;
+        b->copies = copies;
         kafka_charge_topic(call, p->id);
         b->result = result;
         b->is_transactional = is_transactional;

@@ -136,7 +136,7 @@ static void produce(struct kafka_call *call, void *context)
     } else {
         const struct core_keyspace *topic = core_keyspace(map, target->keyspace);
         make_batch(call, source, w->original);
-        if (w->batch.len > (size_t)core_topic_setting(map, topic, CORE_TOPIC_MAX_MESSAGE_BYTES))
+        if (w->batch.len > core_topic_batch_bytes_max(map, topic))
             make_batch(call, source, (struct kafka_record){0});
         struct topic_produce write = {
             buf_str(&w->batch), (i64)(node_time_us(call->frontend->node) / 1000),

@@ -138,7 +138,7 @@ static bool put_command(const struct core *map, const struct addition *a, struct
                         struct resp_writer *w)
 {
     struct kafka_batch_builder builder = {.header = KAFKA_BATCH_NO_PRODUCER};
-    size_t bytes_max = (size_t)core_topic_setting(map, a->topic, CORE_TOPIC_MAX_MESSAGE_BYTES);
+    size_t bytes_max = core_topic_batch_bytes_max(map, a->topic);
     struct buf batch = {0}, scratch = {0};
 
     kafka_batch_add(&builder, &a->record);
