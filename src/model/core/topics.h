@@ -55,6 +55,9 @@ const struct core_keyspace *core_coordinator(const struct core *c); /* NULL: not
 /* The partition for a group id or a transactional id. NULL: there is no coordinator yet. */
 const struct core_part *core_coordinator_partition(const struct core *c, str name);
 
+/* No topic of this name was deleted after this Unix time. 0: none was ever deleted at level 4. */
+u64 core_topic_deleted_until_s(const struct core *c, str name);
+
 /* Kafka's rules: 1 to 249 letters, digits, '.', '_' and '-', and neither "." nor "..". */
 bool core_topic_name_is_valid(str name);
 /* As Kafka prints topic and cluster ids. */

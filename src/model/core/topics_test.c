@@ -372,7 +372,24 @@ TEST(topics, the_coordinator_follows_its_replication_factor_from_level_4_on)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(topics, added_partitions_keep_the_replicas_of_a_reassignment_from_level_4_on),
+TEST(topics, a_deleted_name_is_remembered_from_level_4_on)
+{
+    for (u32 level = 3; level <= 4; level++) {
+        struct core_fixture f;
+
+        start(&f, 3, level);
+        CHECK_EQ(CREATE(&f, .partitions = 1), CORE_TOPIC_ACCEPTED);
+        CHECK_EQ(CHANGE(&f, CORE_TOPIC_DELETE, .id = events(&f)->topic_id), CORE_TOPIC_ACCEPTED);
+        CHECK_EQ(CHANGE(&f, CORE_TOPIC_SET_DEFAULTS, .unset = UINT64_MAX), CORE_TOPIC_ACCEPTED);
+        CHECK_EQ(core_topic_deleted_until_s(f.core, STR("events")) > 0, level == 4);
+        CHECK_EQ(core_topic_deleted_until_s(f.core, STR("orders")), 0);
+        fixture_done(&f);
+    }
+}
+
+TEST_MAIN(RUN(topics, take_all_values_of_kafka_from_level_4_on),
+          RUN(topics, a_deleted_name_is_remembered_from_level_4_on),
+          RUN(topics, added_partitions_keep_the_replicas_of_a_reassignment_from_level_4_on),
           RUN(topics, the_coordinator_follows_its_replication_factor_from_level_4_on),
           RUN(topics, need_level_3), RUN(topics, follow_kafkas_rules_for_names),
           RUN(topics, are_out_of_reach_of_keyspace_commands),

@@ -95,13 +95,16 @@ enum topic_status topic_read_header(const struct topic *t, const struct topic_pr
 }
 
 static enum topic_status admit(struct topic *t, const struct kafka_batch *batch, i64 timestamp,
-                               u64 serial, const struct producer_batch **duplicate)
+                               const struct topic_produce *request,
+                               const struct producer_batch **duplicate)
 {
+    u64 serial = request->serial;
     u32 first = (u32)batch->base_sequence;
     u32 last = (first + (u32)batch->last_offset_delta) & PRODUCER_SEQUENCE_MASK;
     struct producer_write write = {.id = (u64)batch->producer_id,
                                    .now_us = hlc_us(t->state.clock),
                                    .serial = serial,
+                                   .may_continue = request->may_continue,
                                    .epoch = (u16)batch->producer_epoch,
                                    .batch = {first, last, t->state.end, timestamp}};
 
@@ -121,7 +124,7 @@ enum topic_status topic_produce(struct topic *t, const struct topic_produce *req
     enum topic_status status = topic_read_header(t, request, &batch);
 
     if (!status && batch.producer_id >= 0)
-        status = admit(t, &batch, timestamp, request->serial, &duplicate);
+        status = admit(t, &batch, timestamp, request, &duplicate);
     if (status) return status;
     if (duplicate) timestamp = duplicate->timestamp;
     *out = (struct topic_produced){.base_offset = duplicate ? duplicate->base_offset : t->state.end,

@@ -110,7 +110,8 @@ static enum topic_status admit_first(struct topic_producers *t, struct topic_pro
     bool may_have_expired = w->id < t->expired_end ||
                             MUTANT(topic_unknown_producer_starts_anywhere);
 
-    if (w->batch.first_sequence && !may_have_expired) return TOPIC_OUT_OF_SEQUENCE;
+    if (w->batch.first_sequence && !may_have_expired && !w->may_continue)
+        return TOPIC_OUT_OF_SEQUENCE;
     if (!p && t->live >= live_max && w->now_us > CROWDED_IDLE_US)
         topic_producers_expire(t, w->now_us - CROWDED_IDLE_US, w->now_us);
     if (!p && t->live >= live_max) return TOPIC_TOO_MANY_PRODUCERS;

@@ -59,6 +59,7 @@ struct producer_write {
     u64 id, now_us;
     u64 serial; /* 0: it is not transactional */
     u16 epoch;
+    bool may_continue; /* as in struct topic_produce */
     struct producer_batch batch;
 };
 

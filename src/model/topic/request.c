@@ -1,6 +1,8 @@
 /* See request.h. */
 #include "model/topic/request.h"
 
+enum produce_flags { LOG_APPEND_TIME = BIT(0), MAY_CONTINUE = BIT(1) };
+
 #define FETCH_FLAGS (TOPIC_READ_COMMITTED | TOPIC_AT_LEAST_ONE | TOPIC_WAIT)
 
 void topic_request_encode(const struct topic_request *request, struct buf *out)
@@ -18,7 +20,8 @@ void topic_request_encode(const struct topic_request *request, struct buf *out)
     case TOPIC_PRODUCE_IN_TRANSACTION:
     case TOPIC_PRODUCE:
         if (request->kind != TOPIC_PRODUCE) buf_append_u64(out, request->produce.serial);
-        buf_append_u8(out, request->produce.log_append_time);
+        buf_append_u8(out, (request->produce.log_append_time ? LOG_APPEND_TIME : 0) |
+                               (request->produce.may_continue ? MAY_CONTINUE : 0));
         buf_append_u64(out, (u64)request->produce.max_timestamp);
         buf_append_str(out, request->produce.batch);
         break;
@@ -69,7 +72,9 @@ err topic_request_decode(str body, struct topic_request *out)
     case TOPIC_PRODUCE_IN_TRANSACTION:
     case TOPIC_PRODUCE:
         if (out->kind != TOPIC_PRODUCE) out->produce.serial = reader_u64(&r);
-        out->produce.log_append_time = read_flags(&r, 1);
+        u8 flags = read_flags(&r, LOG_APPEND_TIME | MAY_CONTINUE);
+        out->produce.log_append_time = flags & LOG_APPEND_TIME;
+        out->produce.may_continue = flags & MAY_CONTINUE;
         out->produce.max_timestamp = (i64)reader_u64(&r);
         out->produce.batch = reader_str(&r, reader_left(&r));
         break;

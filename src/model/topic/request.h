@@ -21,6 +21,7 @@ struct topic_produce {
     i64 max_timestamp; /* of its records; a batch header that has another is corrected */
     bool log_append_time; /* the records get the time of the entry */
     u64 serial;           /* of its transaction, from the coordinator; 0 in TOPIC_PRODUCE */
+    bool may_continue;    /* level 4: the sequence may be from a deleted topic of this name */
 };
 
 /* Ends a transaction. A marker that comes again changes nothing. */

@@ -150,6 +150,23 @@ def sequences(cluster, c):
     equal(found[1].error_code, Error.UNKNOWN_TOPIC_OR_PARTITION)
 
 
+def recreated_topic(cluster, c):
+    def send(producer, sequence):
+        return outcome(produce(c, "again", batch(["a"], producer_id=producer, epoch=0,
+                                                 sequence=sequence)))
+
+    cluster.create_topic("again")
+    old = new_producer(cluster)
+    equal(send(old, 0), (Error.NONE, 0))
+    cluster.quorate("topic", "delete", "again", "--yes")
+    cluster.create_topic("again")
+    equal([send(old, sequence) for sequence in (1, 2, 1, 4)],
+          [*((Error.NONE, offset) for offset in (0, 1, 0)),
+           (Error.OUT_OF_ORDER_SEQUENCE_NUMBER, -1)])
+    equal(send(old + (86400 << 32), 1), (Error.OUT_OF_ORDER_SEQUENCE_NUMBER, -1),
+          "a producer that began a day after the deletion")
+
+
 def times(cluster, c):
     cluster.create_topic("times")
     start = now_ms() - 10000
@@ -196,6 +213,7 @@ CASES = [
     ("pipelined batches keep their order, also when a worker validates some", pipelined),
     ("acks=0 appends after the client has left, and closes at an error", without_acks),
     ("sequences and epochs of an idempotent producer are checked", sequences),
+    ("a producer continues its sequence in a topic that was created again", recreated_topic),
     ("offsets are found by time", times),
     ("DeleteRecords moves the start offset", deletion),
 ]

@@ -31,7 +31,8 @@ struct produce_batch {
     struct kafka_batch_verdict verdict;
     bool log_append_time, is_validated;
     struct kafka_partition_produce_response *result;
-    bool knows_time; /* the timestamp limits in `rules` come from the cluster's time */
+    bool knows_time;     /* the timestamp limits in `rules` come from the cluster's time */
+    u64 deleted_until_s; /* core_topic_deleted_until_s */
 
     bool has_codec; /* the topic's compression.type is not `producer` */
     u8 codec;
@@ -175,6 +176,9 @@ static str body_head(struct kafka_call *call, const struct produce_batch *b)
                                     .serial = b->serial};
     u8 kind = b->is_transactional ? TOPIC_PRODUCE_IN_TRANSACTION : TOPIC_PRODUCE;
 
+    produce.may_continue = b->deleted_until_s &&
+                           kafka_producer_may_predate(b->verdict.batch.producer_id,
+                                                      b->deleted_until_s);
     return kafka_topic_body(call, &(struct topic_request){kind, .produce = produce});
 }
 
@@ -405,12 +409,14 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
         .timestamp_min = now_ms - before_ms,
         .timestamp_max = after_ms > INT64_MAX - now_ms ? INT64_MAX : now_ms + after_ms};
 
-    return (struct produce_batch){.rules = rules,
-                                  .has_codec = codec >= 0,
-                                  .codec = (u8)codec,
-                                  .level = level_of(map, k, codec),
-                                  .log_append_time = log_append_time,
-                                  .knows_time = node_knows_time(call->frontend->node)};
+    return (struct produce_batch){
+        .rules = rules,
+        .deleted_until_s = core_topic_deleted_until_s(map, core_str(&k->name)),
+        .has_codec = codec >= 0,
+        .codec = (u8)codec,
+        .level = level_of(map, k, codec),
+        .log_append_time = log_append_time,
+        .knows_time = node_knows_time(call->frontend->node)};
 }
 
 static struct kafka_topic find_topic(struct kafka_call *call,

@@ -27,6 +27,13 @@ static i64 id_of(struct kafka_frontend *f, u64 number)
     return (i64)(high << 32 | low);
 }
 
+bool kafka_producer_may_predate(i64 id, u64 unix_s)
+{
+    enum { CLOCK_SKEW_S = 60 };
+
+    return id >= 0 && ((u64)id >> 32) + YEAR_2020_S <= unix_s + CLOCK_SKEW_S;
+}
+
 static void on_block(struct kafka_call *call, void *context, const struct wish_answer *a)
 {
     struct kafka_producer_ids *ids = call->frontend->producer_ids;

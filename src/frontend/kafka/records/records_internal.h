@@ -68,6 +68,8 @@ void produce_traces_begin(struct kafka_call *call, const struct produce_traces *
 
 /* ---- producer_ids.c ---- */
 
+bool kafka_producer_may_predate(i64 id, u64 unix_s);
+
 struct kafka_producer_ids {
     u64 next, end; /* this node's block of the cluster's counter */
     nanos expires_at;
