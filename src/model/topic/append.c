@@ -27,13 +27,25 @@ static u64 file_bytes_max(const struct topic *t)
                    TOPIC_SETTINGS_DEFAULT.segment_bytes);
 }
 
+/* A batch that is about to expire gets at least half of a file's grace period. */
+static bool needs_new_grace(const struct topic *t, const struct segment_file *active, i64 timestamp,
+                            u64 now_ms)
+{
+    u64 half_ms = topic_grace_ms(t) / 2;
+
+    return t->settings.deletes && timestamp >= 0 &&
+           topic_after((u64)timestamp, t->settings.retention_ms) < now_ms + half_ms &&
+           now_ms > active->created_ms + u64_max(half_ms, t->options.upkeep_gap_ms);
+}
+
 /* Space comes back only by whole files, so a file that has lost records takes no new ones. */
-static bool needs_new_file(const struct topic *t, size_t bytes, u64 now_ms)
+static bool needs_new_file(const struct topic *t, const struct kafka_batch *batch, u64 now_ms)
 {
     const struct segment_file *active = segments_active(t->segments);
 
-    return active && (active->bytes + bytes > file_bytes_max(t) || active->first < t->state.start ||
-                      now_ms >= topic_roll_due_ms(t));
+    return active && (active->bytes + batch->bytes.len > file_bytes_max(t) ||
+                      active->first < t->state.start || now_ms >= topic_roll_due_ms(t) ||
+                      needs_new_grace(t, active, batch->max_timestamp, now_ms));
 }
 
 void topic_append(struct topic *t, const struct kafka_batch *batch, u64 offset, u64 term)
@@ -50,7 +62,7 @@ void topic_append(struct topic *t, const struct kafka_batch *batch, u64 offset, 
     assert(offset >= t->state.end);
     mem_copy(head, batch->bytes.at, sizeof head);
     kafka_batch_assign(head, (i64)offset, topic_epochs_note(&t->epochs, term, offset));
-    if (needs_new_file(t, batch->bytes.len, now_ms)) segments_roll(t->segments);
+    if (needs_new_file(t, batch, now_ms)) segments_roll(t->segments);
     segments_append(t->segments, &stored, now_ms);
     t->state.end = stored.end;
     t->counters.appended_records += (u64)batch->record_count;

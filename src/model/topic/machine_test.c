@@ -338,6 +338,21 @@ TEST(retention, a_replica_that_makes_room_early_refuses_reads_and_keeps_its_stat
     fixture_free(f);
 }
 
+TEST(retention, keeps_records_with_old_timestamps_for_five_to_ten_minutes)
+{
+    struct fixture *f = new_fixture();
+
+    put_at(f, NULL, "old", 1);
+    fixture_run(f, 9, MINUTE_MS);
+    CHECK_EQ(fixture_describe(f).offsets.start, 0);
+    put_at(f, NULL, "arrives just before the first record expires", 1);
+    fixture_run(f, 5, MINUTE_MS);
+    CHECK_EQ(fixture_describe(f).offsets.start, 1);
+    fixture_run(f, 5, MINUTE_MS);
+    CHECK_EQ(fixture_describe(f).offsets.start, 2);
+    fixture_free(f);
+}
+
 TEST(retention, names_what_holds_the_start_offset)
 {
     struct fixture *f = new_fixture();
@@ -490,7 +505,8 @@ TEST(format, an_unknown_request_stops_a_replica_and_a_malformed_one_is_refused)
     fixture_free(f);
 }
 
-TEST_MAIN(RUN(producers, expire_by_the_time_of_the_log_and_may_then_continue),
+TEST_MAIN(RUN(retention, keeps_records_with_old_timestamps_for_five_to_ten_minutes),
+          RUN(producers, expire_by_the_time_of_the_log_and_may_then_continue),
           RUN(producers, outlive_their_records),
           RUN(producers, expired_ones_lose_their_rows_also_after_a_failed_checkpoint),
           RUN(producers, a_full_table_forgets_only_idle_ones),

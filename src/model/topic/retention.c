@@ -78,8 +78,10 @@ static u64 expires_at_ms(const struct topic *t, const struct cursor *c, u64 byte
     i64 timestamp = c->extent->timestamp_max;
 
     if (bytes - c->extent->bytes >= t->settings.retention_bytes) return 0;
-    if (MUTANT(topic_retention_ignores_timestamps)) timestamp = 0;
-    return topic_after(topic_age_from_ms(c->file, timestamp), t->settings.retention_ms);
+    if (MUTANT(topic_retention_ignores_timestamps)) return 0;
+    u64 due_ms = topic_after(topic_age_from_ms(c->file, timestamp), t->settings.retention_ms);
+    if (c->file->created_ms > topic_time_ms(t) + FUTURE_MS) return due_ms; /* a clock was wrong */
+    return u64_max(due_ms, c->file->created_ms + topic_grace_ms(t));
 }
 
 static bool is_enabled(const struct topic *t)

@@ -79,6 +79,12 @@ static inline u64 topic_age_from_ms(const struct segment_file *f, i64 timestamp_
     return timestamp_max >= 0 ? (u64)timestamp_max : f->appended_ms;
 }
 
+/* Retention by time spares a file that is younger than this, whatever its timestamps say. */
+static inline u64 topic_grace_ms(const struct topic *t)
+{
+    return u64_min(t->settings.retention_ms, (u64)10 * 60 * 1000);
+}
+
 /* ---- state.c ---- */
 
 struct topic_offsets topic_offsets_of(const struct topic *t);
