@@ -22,7 +22,9 @@ static bool is_supported(const struct group *g, const struct member *except, str
 
     for (u32 i = 0; i < g->members.count; i++) {
         const struct member *m = g->members.at[i];
-        if (m != except && !coordinator_pair_find(m->is.protocols, name, &metadata)) return false;
+        if (m != except && coordinator_is_classic(&m->is) &&
+            !coordinator_pair_find(m->is.protocols, name, &metadata))
+            return false;
     }
     return true;
 }
@@ -135,13 +137,18 @@ void coordinator_end_phase(struct coordinator *c, struct group *g)
 
 /* ---- JoinGroup ---- */
 
+static bool uses_kip_848(const struct group *g)
+{
+    return g && g->members.count && g->is.type != COORDINATOR_CLASSIC;
+}
+
 /* `old` NULL: a new member. It may also be a pending member, or a static member's predecessor. */
 static enum coordinator_status find_joiner(const struct coordinator_call *call, struct member **old)
 {
     const struct coordinator_request *r = call->request;
     const struct group *g = call->group;
 
-    if (g && g->members.count && g->is.type != COORDINATOR_CLASSIC) return COORDINATOR_WRONG_TYPE;
+    if (uses_kip_848(g) && r->kind != COORDINATOR_MIXED_JOIN) return COORDINATOR_WRONG_TYPE;
     if (!r->member.len) {
         *old = g ? coordinator_instance_find(g, r->instance) : NULL;
         return COORDINATOR_OK;
@@ -229,6 +236,7 @@ enum coordinator_status coordinator_join(struct coordinator_call *call)
         coordinator_make_member_id(call, r->instance.len ? r->instance : r->join.profile.client_id);
     if (!r->member.len && !r->instance.len && r->join.needs_id)
         return hand_out_id(call, buf_str(&call->member));
+    if (uses_kip_848(call->group)) return coordinator_mixed_join(call, old);
 
     bool is_known = old && !old->is.is_pending;
     bool keeps_type = is_known && str_equal(call->group->is.protocol_type, r->join.protocol_type);
@@ -266,6 +274,7 @@ enum coordinator_status coordinator_join_result(struct coordinator_call *call)
     enum coordinator_status status = coordinator_identify(call, COORDINATOR_CLASSIC, &m);
 
     if (status) return status;
+    if (uses_kip_848(g)) return COORDINATOR_REBALANCING;
     if (g->is.phase == COORDINATOR_JOINING)
         return has_joined(g, m) ? COORDINATOR_WAIT : COORDINATOR_REBALANCING;
     buf_append_str(&call->body, g->record);
@@ -282,8 +291,10 @@ static enum coordinator_status check_generation(const struct coordinator_call *c
     enum coordinator_status status = coordinator_identify(call, COORDINATOR_CLASSIC, out);
 
     if (status) return status;
-    if (call->request->epoch != call->group->is.epoch) return COORDINATOR_WRONG_GENERATION;
+    if (call->request->epoch != coordinator_generation_of(call->group, *out))
+        return COORDINATOR_WRONG_GENERATION;
     if (!call->is_write && (*out)->is_timing_out) return COORDINATOR_REBALANCING;
+    if (uses_kip_848(call->group)) return coordinator_mixed_check(call, *out);
     return call->group->is.phase == COORDINATOR_JOINING ? COORDINATOR_REBALANCING : COORDINATOR_OK;
 }
 
@@ -295,7 +306,8 @@ static enum coordinator_status check_sync(const struct coordinator_call *call, s
     if (status) return status;
     if (sync->protocol_type.len && !str_equal(sync->protocol_type, call->group->is.protocol_type))
         return COORDINATOR_WRONG_PROTOCOL;
-    if (sync->protocol.len && !str_equal(sync->protocol, call->group->is.protocol))
+    if (sync->protocol.len && !uses_kip_848(call->group) &&
+        !str_equal(sync->protocol, call->group->is.protocol))
         return COORDINATOR_WRONG_PROTOCOL;
     return COORDINATOR_OK;
 }

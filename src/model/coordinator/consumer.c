@@ -46,7 +46,7 @@ struct step { /* a member's next record, and the sets that it borrows */
     struct buf assigned, revoking, wanted, free, gained;
 };
 
-static bool is_held(const struct group *g, const struct coordinator_partition *p)
+bool coordinator_is_held(const struct group *g, const struct coordinator_partition *p)
 {
     for (u32 i = 0; i < g->members.count; i++) {
         const struct coordinator_member *m = &g->members.at[i]->is;
@@ -85,7 +85,7 @@ static void reconcile(const struct coordinator_call *call, struct step *step)
     str wanted = coordinator_set_subtract(m->target, m->assigned, &step->wanted);
     for (u32 i = 0; i < coordinator_set_count(wanted); i++) {
         const struct coordinator_partition *p = coordinator_set_at(wanted, i);
-        if (coordinator_set_has(released, p) || !is_held(g, p))
+        if (coordinator_set_has(released, p) || !coordinator_is_held(g, p))
             buf_append(&step->free, p, sizeof *p);
     }
     m->assigned = coordinator_set_union(m->assigned, buf_str(&step->free), &step->wanted);
@@ -112,9 +112,12 @@ static enum coordinator_status find_joiner(const struct coordinator_call *call, 
     if (!g) return COORDINATOR_OK;
     struct member *named = coordinator_member_find(&g->members, r->member);
     if (coordinator_member_find(&g->pending, r->member)) return COORDINATOR_UNKNOWN_MEMBER;
+    if (named && coordinator_is_classic(&named->is)) return COORDINATOR_UNKNOWN_MEMBER;
     if (named && !str_equal(named->is.instance, r->instance)) return COORDINATOR_FENCED_INSTANCE;
     *old = named ? named : coordinator_instance_find(g, r->instance);
-    if (!named && *old && (*old)->is.epoch != COORDINATOR_EPOCH_AWAY)
+    /* A static member of the classic protocol stops without leaving. */
+    if (!named && *old && (*old)->is.epoch != COORDINATOR_EPOCH_AWAY &&
+        !coordinator_is_classic(&(*old)->is))
         return COORDINATOR_UNRELEASED_INSTANCE;
     if (named) named->heard_us = call->time_us;
     return COORDINATOR_OK;
@@ -144,12 +147,16 @@ static struct coordinator_member updated(const struct coordinator_call *call,
     const struct coordinator_heartbeat *h = &r->heartbeat;
     struct coordinator_member next = {.instance = r->instance};
 
-    if (old) next = old->is;
+    if (old && coordinator_is_classic(&old->is))
+        next.target = old->is.target;
+    else if (old)
+        next = old->is;
     next.id = buf_str(&call->member);
     if (next.epoch == COORDINATOR_EPOCH_AWAY) next.epoch = next.previous_epoch = 0;
     coordinator_set_profile(&next, &h->profile);
     if (h->rack.len) next.rack = h->rack;
-    if (h->assignor.len) next.assignor = h->assignor;
+    if (h->assignor.len || (!r->epoch && h->flags & COORDINATOR_MAY_CONVERT))
+        next.assignor = h->assignor;
     if (h->flags & COORDINATOR_HAS_TOPICS || !r->epoch) next.topics = h->topics;
     if (h->flags & COORDINATOR_HAS_REGEX || !r->epoch) next.regex = h->regex;
     return next;
@@ -196,11 +203,16 @@ static enum coordinator_status update(struct coordinator_call *call, struct memb
     if (status) return status;
     if (!call->is_write) return COORDINATOR_NEEDS_WRITE;
 
-    bool is_resubscribed = !old || !subscribes_alike(&old->is, &next);
+    bool is_resubscribed = !old || coordinator_is_classic(&old->is) ||
+                           !subscribes_alike(&old->is, &next);
     if (!call->group || !call->group->members.count) open_group(call);
     *m = old ? coordinator_member_replace(call->c, call->group, old, &next)
              : coordinator_member_put(call->c, call->group, &next);
     (*m)->heard_us = call->time_us;
+    if (call->group->is.type == COORDINATOR_CLASSIC) {
+        coordinator_upgrade(call->c, call->group);
+        open_group(call);
+    }
     if (is_resubscribed) coordinator_raise_epoch(call->c, call->group);
     return COORDINATOR_OK;
 }
@@ -215,7 +227,7 @@ static bool needs_assignment(const struct coordinator_call *call)
         g->checked_map_epoch = u64_max(g->checked_map_epoch, h->map_epoch);
         return false;
     }
-    if (g->is.epoch != g->is.assignment_epoch) return true;
+    if (g->is.epoch != g->is.assignment_epoch) return !coordinator_is_upgrading(g);
     return !call->is_write && h->map_epoch > u64_max(g->is.map_epoch, g->checked_map_epoch);
 }
 
@@ -242,6 +254,11 @@ static enum coordinator_status advance(struct coordinator_call *call, struct mem
     return COORDINATOR_OK;
 }
 
+enum coordinator_status coordinator_reconcile(struct coordinator_call *call, struct member *m)
+{
+    return needs_assignment(call) ? COORDINATOR_NEEDS_ASSIGNMENT : advance(call, m);
+}
+
 enum coordinator_status coordinator_consumer_heartbeat(struct coordinator_call *call)
 {
     const struct coordinator_request *r = call->request;
@@ -249,7 +266,9 @@ enum coordinator_status coordinator_consumer_heartbeat(struct coordinator_call *
     struct member *m = NULL;
 
     if (r->epoch < COORDINATOR_EPOCH_AWAY) return COORDINATOR_MALFORMED;
-    if (g && g->members.count && g->is.type != COORDINATOR_CONSUMER) return COORDINATOR_WRONG_TYPE;
+    if (g && g->members.count && g->is.type != COORDINATOR_CONSUMER &&
+        !(r->heartbeat.flags & COORDINATOR_MAY_CONVERT && coordinator_may_upgrade(g)))
+        return COORDINATOR_WRONG_TYPE;
     enum coordinator_status status = r->epoch ? coordinator_identify(call, COORDINATOR_CONSUMER, &m)
                                               : find_joiner(call, &m);
     if (status) return status;
@@ -260,7 +279,7 @@ enum coordinator_status coordinator_consumer_heartbeat(struct coordinator_call *
     if (!r->member.len) coordinator_make_member_id(call, STR(""));
     status = update(call, &m);
     if (status) return status;
-    return needs_assignment(call) ? COORDINATOR_NEEDS_ASSIGNMENT : advance(call, m);
+    return coordinator_reconcile(call, m);
 }
 
 /* ---- Target assignments ---- */
@@ -291,7 +310,8 @@ enum coordinator_status coordinator_assign(struct coordinator_call *call)
 
     if (!g || !g->members.count || g->is.type != COORDINATOR_CONSUMER) return COORDINATOR_CHANGED;
     struct coordinator_group next = g->is;
-    if (assign->roster != next.roster || assign->map_epoch < next.map_epoch)
+    if (assign->roster != next.roster || assign->map_epoch < next.map_epoch ||
+        coordinator_is_upgrading(g))
         return COORDINATOR_CHANGED;
     if (assign->assignor.len > COORDINATOR_NAME_BYTES_MAX) return COORDINATOR_NAME_TOO_LONG;
     if (epoch == next.epoch && epoch == next.assignment_epoch) { /* the topics have changed */

@@ -15,7 +15,8 @@
 struct member {
     struct coordinator_member is; /* borrows from `record` */
     str record;
-    u64 heard_us;       /* soft: its latest request */
+    u64 heard_us; /* soft: its latest request */
+    u64 asked_us; /* soft: since when a KIP-848 group asks this classic member to join; or 0 */
     bool is_timing_out; /* soft: the leader has proposed its eviction, so no read may confirm it */
 };
 
@@ -161,6 +162,24 @@ enum coordinator_status coordinator_consumer_heartbeat(struct coordinator_call *
 enum coordinator_status coordinator_assign(struct coordinator_call *call);
 void coordinator_raise_epoch(struct coordinator *c, struct group *g);
 enum coordinator_phase coordinator_consumer_phase(const struct group *g);
+bool coordinator_is_held(const struct group *g, const struct coordinator_partition *p);
+/* Moves the member towards its target, or asks for a target assignment first. */
+enum coordinator_status coordinator_reconcile(struct coordinator_call *call, struct member *m);
+
+/* ---- mixed.c ---- */
+
+bool coordinator_may_upgrade(const struct group *g);
+void coordinator_upgrade(struct coordinator *c, struct group *g);
+bool coordinator_is_upgrading(const struct group *g);
+void coordinator_downgrade_if_classic(struct coordinator *c, struct group *g);
+/* The generation that the requests of a classic member must have. */
+i32 coordinator_generation_of(const struct group *g, const struct member *m);
+/* `old` is the member, its pending id, its static predecessor, or NULL. */
+enum coordinator_status coordinator_mixed_join(struct coordinator_call *call, struct member *old);
+enum coordinator_status coordinator_mixed_result(struct coordinator_call *call);
+/* For a heartbeat or a sync: must the classic member join again? */
+enum coordinator_status coordinator_mixed_check(const struct coordinator_call *call,
+                                                struct member *m);
 
 /* ---- offsets.c ---- */
 

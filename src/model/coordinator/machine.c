@@ -26,6 +26,8 @@ static const struct handler {
     [COORDINATOR_LEAVE] = {coordinator_leave, WRITES},
     [COORDINATOR_CONSUMER_HEARTBEAT] = {coordinator_consumer_heartbeat,
                                         READS | WRITES | NOT_SHARED},
+    [COORDINATOR_MIXED_JOIN] = {coordinator_join, WRITES | NOT_SHARED},
+    [COORDINATOR_MIXED_RESULT] = {coordinator_mixed_result, READS | WRITES},
     [COORDINATOR_ASSIGN] = {coordinator_assign, WRITES},
     [COORDINATOR_DESCRIBE] = {coordinator_describe, READS},
     [COORDINATOR_LIST] = {coordinator_list, READS},

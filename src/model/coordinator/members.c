@@ -37,8 +37,13 @@ enum coordinator_status coordinator_identify(const struct coordinator_call *call
 {
     const struct group *g = call->group;
 
-    if (!g || g->is.type != type) return COORDINATOR_UNKNOWN_MEMBER;
+    bool may_be_mixed = g && g->is.type == COORDINATOR_CONSUMER;
+    if (!g || (g->is.type != type && !(may_be_mixed && type == COORDINATOR_CLASSIC)))
+        return COORDINATOR_UNKNOWN_MEMBER;
     enum coordinator_status status = find(g, call->request->member, call->request->instance, out);
+    if (!status && may_be_mixed &&
+        coordinator_is_classic(&(*out)->is) != (type == COORDINATOR_CLASSIC))
+        return COORDINATOR_UNKNOWN_MEMBER;
     /* As in Kafka, a commit renews the session only in the classic protocol. */
     bool renews = type == COORDINATOR_CLASSIC ||
                   call->request->kind == COORDINATOR_CONSUMER_HEARTBEAT;
@@ -78,6 +83,7 @@ void coordinator_evict(struct coordinator *c, struct group *g, struct member *m)
         coordinator_rebalance(c, g);
     else
         coordinator_raise_epoch(c, g);
+    if (g->is.type == COORDINATOR_CONSUMER) coordinator_downgrade_if_classic(c, g);
 }
 
 /* An administrator names a static member by its instance id alone. */

@@ -87,6 +87,29 @@ static void step_consumer(struct fixture *f, struct client *c, struct prng *rand
     }
 }
 
+/* A cooperative member in a group of either type. A classic rebalance assigns nothing here. */
+static void step_mixed(struct fixture *f, struct client *c)
+{
+    struct buf owned = {0};
+    u8 status = heartbeat(f, c);
+
+    if (!status) return;
+    if (status != COORDINATOR_REBALANCING) c->owned = 0;
+    status = join_with(f, c, "range",
+                       (struct coordinator_join){.needs_id = true,
+                                                 .topics = STR("\1\0\0\0a"),
+                                                 .owned = owned_set(f, c, &owned)});
+    buf_done(&owned);
+    if (status == COORDINATOR_UNKNOWN_MEMBER) forget_membership(c);
+    if (status) return;
+    if (!reconcile_by(f, c, COORDINATOR_MIXED_RESULT)) {
+        CHECK_EQ(sync_group(f, c), COORDINATOR_OK);
+        c->owned = c->assigned;
+    } else if (!join_result(f, c)) {
+        sync_group(f, c);
+    }
+}
+
 static void check_owners(const struct fixture *f, const struct client *clients)
 {
     const struct group *g = fixture_group(f);
@@ -148,4 +171,100 @@ TEST(model, holds_for_random_clients)
     CHECK(commits > seeds * STEPS / 10);
 }
 
-TEST_MAIN(RUN(model, holds_for_random_clients))
+static void run_mixed(u64 seed)
+{
+    struct fixture *f = fixture_new();
+    struct client clients[CLIENTS] = {{.instance = "x"}, {.instance = "y"}};
+    u32 classic = BIT(CLIENTS) - 1, owned = 0;
+    struct prng random;
+
+    f->may_mix = true;
+    follower = fixture_new();
+    replicate(f);
+    prng_init(&random, seed, 0);
+    for (u32 step = 0; step < STEPS; step++) {
+        u32 i = (u32)prng_below(&random, CLIENTS);
+        if (!prng_below(&random, 8)) { /* a restart, mostly with the classic protocol */
+            if (!clients[i].instance && prng_below(&random, 8)) leave(f, &clients[i]);
+            forget_membership(&clients[i]);
+            classic = prng_below(&random, 4) ? classic | BIT(i) : classic & ~BIT(i);
+        }
+        if (classic & BIT(i))
+            step_mixed(f, &clients[i]);
+        else
+            step_consumer(f, &clients[i], &random);
+        if (!prng_below(&random, 50)) fixture_fail_over(f), replicate(f);
+        fixture_pass(f, prng_below(&random, 1000));
+        check_owners(f, clients);
+    }
+    clients[0] = (struct client){.regex = ".*"};
+    for (u32 step = 0; step < 25 * CLIENTS; step++) {
+        struct client *c = &clients[step % CLIENTS];
+        if (c != clients && classic & BIT(step % CLIENTS)) {
+            step_mixed(f, c);
+        } else {
+            if (consumer_heartbeat(f, c)) forget_membership(c);
+            c->owned = c->assigned;
+        }
+        fixture_pass(f, 250);
+        check_owners(f, clients);
+    }
+    for (u32 i = 0; i < CLIENTS; i++) owned += (u32)__builtin_popcount(clients[i].owned);
+    CHECK_EQ(owned, f->topics[0].partitions + f->topics[1].partitions);
+    CHECK_EQ(coordinator_consumer_phase(fixture_group(f)), COORDINATOR_STABLE);
+    CHECK_EQ(fixture_digest(f), fixture_digest(follower));
+    fixture_free(follower);
+    fixture_free(f);
+}
+
+TEST(model, holds_while_members_change_their_protocol)
+{
+    const char *given = getenv("SEEDS");
+
+    for (u64 seed = 0; seed < (given ? strtoull(given, NULL, 10) : 30); seed++) run_mixed(seed);
+}
+
+TEST(model, a_classic_member_commits_through_an_upgrade_and_a_downgrade)
+{
+    struct fixture *f = fixture_new();
+    struct client old = {.owned = 0xf}, upgraded = {0};
+
+    f->may_mix = true;
+    CHECK(rebalance(f, &old, 1));
+    CHECK_EQ(consumer_heartbeat(f, &upgraded), COORDINATOR_OK);
+    CHECK_EQ(upgraded.assigned, 0);
+    CHECK_EQ(commit(f, &old, 1), COORDINATOR_OK);
+    for (u32 i = 0; i < 2; i++) step_mixed(f, &old);
+    CHECK_EQ(consumer_heartbeat(f, &upgraded), COORDINATOR_OK);
+    CHECK_EQ(upgraded.assigned ^ old.owned, 0xf);
+    leave(f, &upgraded);
+    CHECK_EQ(heartbeat(f, &old), COORDINATOR_REBALANCING);
+    CHECK_EQ(commit(f, &old, 2), COORDINATOR_OK);
+    struct client stale = old;
+    CHECK(rebalance(f, &old, 1));
+    CHECK_EQ(commit(f, &stale, 3), COORDINATOR_WRONG_GENERATION);
+    fixture_free(f);
+}
+
+TEST(model, a_classic_member_that_only_sends_heartbeats_is_evicted)
+{
+    struct fixture *f = fixture_new();
+    struct client stuck = {0}, first = {0}, second = {0};
+
+    f->may_mix = true;
+    consumer_heartbeat(f, &first);
+    for (u32 i = 0; i < 2; i++) step_mixed(f, &stuck);
+    for (u32 ms = 0; ms < REBALANCE_MS; ms += 1000) {
+        consumer_heartbeat(f, &first);
+        consumer_heartbeat(f, &second);
+        CHECK_EQ(heartbeat(f, &stuck), COORDINATOR_REBALANCING);
+        fixture_pass(f, 1000);
+    }
+    CHECK_EQ(heartbeat(f, &stuck), COORDINATOR_UNKNOWN_MEMBER);
+    fixture_free(f);
+}
+
+TEST_MAIN(RUN(model, holds_while_members_change_their_protocol),
+          RUN(model, a_classic_member_commits_through_an_upgrade_and_a_downgrade),
+          RUN(model, a_classic_member_that_only_sends_heartbeats_is_evicted),
+          RUN(model, holds_for_random_clients))

@@ -11,7 +11,8 @@ static enum coordinator_status check_classic(const struct coordinator_call *call
     enum coordinator_status status = coordinator_identify(call, COORDINATOR_CLASSIC, &m);
 
     if (status) return status;
-    if (call->request->epoch != g->epoch) return COORDINATOR_WRONG_GENERATION;
+    if (call->request->epoch != coordinator_generation_of(call->group, m))
+        return COORDINATOR_WRONG_GENERATION;
     bool waits = g->phase == COORDINATOR_SYNCING && call->request->kind == COORDINATOR_COMMIT;
     return waits ? COORDINATOR_REBALANCING : COORDINATOR_OK;
 }
@@ -58,6 +59,8 @@ static enum coordinator_status check_committer(const struct coordinator_call *ca
     if (!g) return COORDINATOR_NO_GROUP;
     if (MUTANT(group_commit_not_fenced)) return COORDINATOR_OK;
     if (g->is.type == COORDINATOR_CLASSIC) return check_classic(call);
+    const struct member *m = coordinator_member_find(&g->members, r->member);
+    if (m && coordinator_is_classic(&m->is)) return check_classic(call);
     enum coordinator_status status = check_consumer(call);
     if (status == COORDINATOR_UNKNOWN_MEMBER || r->commit.has_member_epochs) return status;
     return COORDINATOR_NEEDS_MEMBER_EPOCH;

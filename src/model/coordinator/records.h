@@ -64,6 +64,12 @@ struct coordinator_member {
     str gained; /* assigned to it in its present epoch */
 };
 
+/* From level 4, a KIP-848 group can have classic members too (mixed.c). */
+static inline bool coordinator_is_classic(const struct coordinator_member *m)
+{
+    return m->protocols.len;
+}
+
 #define COORDINATOR_METADATA_BYTES_MAX 4096
 
 struct coordinator_offset {

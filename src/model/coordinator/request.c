@@ -98,6 +98,11 @@ static void request_fields(struct codec c, struct coordinator_request *r)
         CODEC_FIXED(c, r->forget.map_epoch);
         break;
     case COORDINATOR_JOIN: join_fields(c, &r->join); break;
+    case COORDINATOR_MIXED_JOIN:
+        join_fields(c, &r->join);
+        codec_list(c, &r->join.topics, 1);
+        codec_set(c, &r->join.owned);
+        break;
     case COORDINATOR_SYNC:
     case COORDINATOR_SYNC_RESULT: sync_fields(c, &r->sync); break;
     case COORDINATOR_LEAVE: codec_list(c, &r->leaving, 2); break;
@@ -106,6 +111,7 @@ static void request_fields(struct codec c, struct coordinator_request *r)
         codec_list(c, &r->share.settings, 2);
         codec_set(c, &r->share.topics);
         break;
+    case COORDINATOR_MIXED_RESULT:
     case COORDINATOR_SHARE_HEARTBEAT:
     case COORDINATOR_CONSUMER_HEARTBEAT: heartbeat_fields(c, &r->heartbeat); break;
     case COORDINATOR_ASSIGN: assign_fields(c, &r->assign); break;

@@ -64,6 +64,10 @@ enum coordinator_kind {
     COORDINATOR_SHARE_CONFIG = 27,    /* read; a coordinator_share */
     COORDINATOR_SHARE_CHANGE = 28,    /* write; the same */
     COORDINATOR_SHARE_LIST = 29, /* read; the groups with settings from `group` on, as a list */
+
+    /* Level 4: a classic member joins a KIP-848 group. */
+    COORDINATOR_MIXED_JOIN = 30,   /* write; ask for the result next */
+    COORDINATOR_MIXED_RESULT = 31, /* as COORDINATOR_CONSUMER_HEARTBEAT, but may have to wait */
     COORDINATOR_KINDS
 };
 
@@ -102,9 +106,10 @@ struct coordinator_transaction { /* each kind uses some of these */
 struct coordinator_join {
     struct coordinator_profile profile;
     str protocol_type;
-    str protocols; /* pairs of name and metadata */
-    u32 delay_ms;  /* the first rebalance ends when nobody has joined for so long */
-    bool needs_id; /* a new dynamic member must come back with its id before it counts */
+    str protocols;     /* pairs of name and metadata */
+    u32 delay_ms;      /* the first rebalance ends when nobody has joined for so long */
+    bool needs_id;     /* a new dynamic member must come back with its id before it counts */
+    str topics, owned; /* MIXED_JOIN: from the metadata; a sorted list of names, and a set */
 };
 
 struct coordinator_sync {
@@ -120,7 +125,8 @@ enum coordinator_heartbeat_flags {
     COORDINATOR_HAS_OWNED = BIT(2),
     /* The frontend has dealt with COORDINATOR_NEEDS_ASSIGNMENT: answer with the present target. */
     COORDINATOR_IS_FINAL = BIT(3),
-    COORDINATOR_HEARTBEAT_FLAGS_END = BIT(4)
+    COORDINATOR_MAY_CONVERT = BIT(4), /* level 4: the member may join a classic group */
+    COORDINATOR_HEARTBEAT_FLAGS_END = BIT(5)
 };
 
 struct coordinator_heartbeat {

@@ -50,8 +50,8 @@ static u32 look_at_members(const struct look *look, const struct group *g,
     for (u32 i = 0; i < members->count; i++) {
         struct member *m = members->at[i];
         m->is_timing_out = is_over(look, m->heard_us, m->is.session_ms);
-        if (m->is_timing_out ||
-            (m->is.revoking.len && is_over(look, m->is.revoking_us, m->is.rebalance_ms)))
+        if (m->is_timing_out || (m->asked_us && is_over(look, m->asked_us, m->is.rebalance_ms)) ||
+            (m->is.revoking_us && is_over(look, m->is.revoking_us, m->is.rebalance_ms)))
             add(look, TIMEOUT_MEMBER, g->is.id, m->is.id, m->is.changed_us);
         if (m->is.rebalance_ms > rebalance_ms) rebalance_ms = m->is.rebalance_ms;
     }

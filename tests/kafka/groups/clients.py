@@ -115,6 +115,54 @@ def static(protocol):
     return case
 
 
+def rolling_restart(classic, is_static):
+    def case(cluster, name):
+        def start(place, protocol, config):
+            instance = {"group.instance.id": f"instance-{place}"} if is_static else {}
+            return Reader(cluster, name, name, protocol, **instance, **config)
+
+        def is_shared():
+            expect(not readers[0].owned & readers[1].owned, "a partition has two owners")
+            return all(len(r.owned) == 2 for r in readers)
+
+        readers = [start(place, classic, {}) for place in range(2)]
+        share(readers)
+        for protocol, assignor in ("consumer", "range"), ("consumer", None), (classic, None):
+            for place in range(2):
+                readers[place].close()
+                readers[place] = start(place, protocol,
+                                       {"group.remote.assignor": assignor} if assignor else {})
+                poll_until(readers, is_shared, f"member {place} uses {protocol}")
+                for r in readers:
+                    same([event for event in r.events if event[0] == "lost"], [])
+            if protocol == "consumer":
+                same(describe_consumers(cluster, name).assignor_name, assignor or "uniform")
+        poll_until(readers, lambda: describe(cluster, name).group_state == "Stable" and is_shared(),
+                   "the group is classic again")
+        read_round(cluster, name, "after", readers)
+        for r in readers:
+            r.close()
+
+    return case
+
+
+def mixed_failover(cluster, name):
+    needs_quorate(cluster)
+    with contextlib.closing(Reader(cluster, name, name, "cooperative")) as old:
+        read_round(cluster, name, "classic", [old])
+        with contextlib.closing(Reader(cluster, name, name, "consumer")) as new:
+            share([old, new])
+            node = cluster.coordinator(name)
+            node.kill9()
+            node.start()
+            cluster.wait_serving()
+            read_round(cluster, name, "mixed", [old, new])
+            same(sorted(m.member_type for m in describe_consumers(cluster, name).members), [0, 1])
+        share([old])
+        read_round(cluster, name, "again", [old])
+        same(old.events, [("assign", 4), ("revoke", 2), ("assign", 2)])
+
+
 def group_at(cluster, node, prefix):
     return next(group for group in (f"{prefix}-{i}" for i in range(200))
                 if cluster.coordinator(group) is node)
@@ -184,6 +232,10 @@ CASES = [
       for p in PROTOCOLS),
     *((f"confluent-kafka, {p}: a static member restarts without a rebalance", static(p))
       for p in ("eager", "consumer")),
+    *((f"confluent-kafka, {p}, {kind}: rolling restarts change the protocol and the assignor",
+       rolling_restart(p, kind == "static"))
+      for p in ("eager", "cooperative") for kind in ("dynamic", "static")),
+    ("failover: a group with members of both protocols reads each record once", mixed_failover),
     ("failover: a kill of the coordinator causes no rebalance in either protocol", failover),
     ("failover: a new coordinator finishes the rebalance of one that hangs", failover_in_rebalance),
     ("failover: members and offsets outlast a kill of all nodes", restart),

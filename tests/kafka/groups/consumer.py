@@ -117,16 +117,14 @@ def refusals(cluster, name):
 
 
 def change_of_protocol(cluster, name):
-    needs_quorate(cluster)  # Kafka converts a group that has members
     classic, = form_group(Classic(cluster, name))
     m = Consumer(cluster, name)
     same(classic.commit(7), Error.NONE)
-    has_error(m.send(), Error.GROUP_ID_NOT_FOUND)
     has_error(describe_consumers(cluster, name), Error.GROUP_ID_NOT_FOUND)
     same(classic.leave(), Error.NONE)
     reconcile([m], [4])
-    has_error(classic.ask("JoinGroup", 9, **Classic(cluster, name).join_fields()),
-              Error.INCONSISTENT_GROUP_PROTOCOL)
+    worker = Classic(cluster, name).join_fields() | {"protocol_type": "connect"}
+    has_error(classic.ask("JoinGroup", 9, **worker), Error.INCONSISTENT_GROUP_PROTOCOL)
     has_error(describe(cluster, name, 6), Error.GROUP_ID_NOT_FOUND)
     has_error(m.send(member_epoch=-1), Error.NONE)
     form_group(Classic(cluster, name))

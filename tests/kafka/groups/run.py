@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspa
 import classic
 import clients
 import consumer
+import java_members
 import offsets
 from lib.kafka import KafkaCluster, cluster_under_test
 from lib.report import run
@@ -29,6 +30,11 @@ def body(suite):
                 with suite.case(claim):
                     cluster.create_topic(f"case{number:02}", 4)
                     case(cluster, f"case{number:02}")
+    claim = "Java: a rolling restart changes the protocol, with TLS and users through a kill"
+    if suite.wants(claim):
+        with suite.case(claim), KafkaCluster(f"{suite.dir}/java", tls=True, users=True) as cluster:
+            cluster.start()
+            java_members.rolling_restart(cluster)
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ void kafka_release_classic(struct kafka_call *call)
     struct kafka_classic_state *s = call->state;
 
     kafka_group_waiter_done(&s->waiter);
+    kafka_group_assignment_free(s->assignment);
 }
 
 /* ---- JoinGroup ---- */
@@ -88,6 +89,72 @@ static void read_join_result(struct kafka_call *call)
     if (error) end_join(call, error);
 }
 
+/* In a KIP-848 group, the result of a join takes the steps of a heartbeat (consumer.c). */
+static void submit_mixed_result(struct kafka_call *call, enum kafka_group_access access);
+
+static void read_mixed_result(struct kafka_call *call)
+{
+    struct kafka_classic_state *s = call->state;
+
+    s->heartbeat.flags = COORDINATOR_HAS_OWNED;
+    s->heartbeat.map_epoch = kafka_group_map_epoch(call);
+    submit_mixed_result(call, KAFKA_GROUP_READ);
+}
+
+static void on_assigned(struct kafka_call *call, const struct kafka_group_answer *answer,
+                        u64 checked_map_epoch)
+{
+    struct kafka_classic_state *s = call->state;
+
+    s->heartbeat.flags |= COORDINATOR_IS_FINAL;
+    s->heartbeat.map_epoch = checked_map_epoch;
+    if (answer->error)
+        end_join(call, answer->error);
+    else
+        submit_mixed_result(call, KAFKA_GROUP_READ);
+}
+
+static void on_mixed_result(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    const struct kafka_join_group_request *r = call->request;
+    struct kafka_join_group_response *response = call->response;
+    struct kafka_classic_state *s = context;
+    struct kafka_group_answer a = kafka_group_answer_of(call, r->group_id, reply);
+
+    if (a.reply.status == COORDINATOR_WAIT) {
+        kafka_group_wait(call, &s->waiter, r->group_id, read_mixed_result);
+    } else if (a.reply.status == COORDINATOR_NEEDS_WRITE) {
+        submit_mixed_result(call, KAFKA_GROUP_WRITE);
+    } else if (a.reply.status == COORDINATOR_NEEDS_ASSIGNMENT) {
+        kafka_group_assignment_free(s->assignment);
+        s->assignment = kafka_group_assign(call, r->group_id, on_assigned);
+    } else if (a.reply.status == COORDINATOR_REBALANCING) { /* the group has changed its type */
+        s->is_mixed = false;
+        submit_join(call);
+    } else if (a.error) {
+        end_join(call, a.error);
+    } else { /* without a leader, so no member assigns */
+        response->generation_id = a.reply.epoch;
+        response->protocol_type = r->protocol_type;
+        response->protocol_name = r->protocols.at[0].name;
+        end_join(call, KAFKA_NONE);
+    }
+}
+
+static void submit_mixed_result(struct kafka_call *call, enum kafka_group_access access)
+{
+    const struct kafka_join_group_request *r = call->request;
+    struct kafka_classic_state *s = call->state;
+    struct coordinator_request request = {.kind = COORDINATOR_MIXED_RESULT,
+                                          .group = r->group_id,
+                                          .member = s->member,
+                                          .instance = r->group_instance_id,
+                                          .heartbeat = s->heartbeat};
+    enum kafka_error error = kafka_group_submit(call, access, &request, on_mixed_result, s);
+
+    if (error) end_join(call, error);
+}
+
 static void on_joined(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
     const struct kafka_join_group_request *r = call->request;
@@ -96,9 +163,17 @@ static void on_joined(struct kafka_call *call, void *context, const struct kafka
 
     if (!a.error || a.error == KAFKA_MEMBER_ID_REQUIRED)
         s->member = kafka_copy_str(&call->arena, a.reply.member);
+    if (a.reply.status == COORDINATOR_WRONG_TYPE && !s->is_mixed && kafka_groups_may_mix(call) &&
+        kafka_mixed_subscription(call, &s->heartbeat)) {
+        s->is_mixed = true;
+        submit_join(call);
+        return;
+    }
     if (a.reply.status == COORDINATOR_WRONG_TYPE) a.error = KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     if (a.error)
         end_join(call, a.error);
+    else if (s->is_mixed)
+        read_mixed_result(call);
     else
         read_join_result(call);
 }
@@ -116,7 +191,7 @@ static void submit_join(struct kafka_call *call)
         coordinator_list_append(r->protocols.at[i].metadata, &protocols);
     }
     struct coordinator_request request = {
-        .kind = COORDINATOR_JOIN,
+        .kind = s->is_mixed ? COORDINATOR_MIXED_JOIN : COORDINATOR_JOIN,
         .group = r->group_id,
         .member = s->member,
         .instance = r->group_instance_id,
@@ -124,7 +199,9 @@ static void submit_join(struct kafka_call *call)
                  .protocol_type = r->protocol_type,
                  .protocols = buf_str(&protocols),
                  .delay_ms = (u32)kafka_group_setting(call, CORE_TOPIC_GROUP_INITIAL_DELAY_MS),
-                 .needs_id = call->version >= ID_REQUIRED_SINCE}};
+                 .needs_id = call->version >= ID_REQUIRED_SINCE,
+                 .topics = s->heartbeat.topics,
+                 .owned = s->heartbeat.owned}};
     enum kafka_error error = kafka_group_submit(call, KAFKA_GROUP_WRITE, &request, on_joined, s);
     buf_done(&protocols);
     if (error) end_join(call, error);
@@ -212,9 +289,18 @@ static void on_sync_result(struct kafka_call *call, void *context, const struct 
         return;
     }
     if (coordinator_group_next(&a.reply.body, &g) && coordinator_member_next(&a.reply.body, &m)) {
+        if (g.map_epoch > kafka_group_map_epoch(call)) { /* this node may lack a topic's name */
+            kafka_group_wait(call, &s->waiter, r->group_id, read_sync_result);
+            return;
+        }
         response->protocol_type = g.protocol_type;
         response->protocol_name = g.protocol;
         response->assignment = m.assignment;
+        if (g.type == COORDINATOR_CONSUMER) {
+            struct reader protocols = reader_of(m.protocols);
+            coordinator_list_next(&protocols, &response->protocol_name);
+            response->assignment = kafka_mixed_assignment(call, m.assigned);
+        }
     }
     end_sync(call, a.error);
 }

@@ -237,6 +237,7 @@ void kafka_handle_consumer_heartbeat(struct kafka_call *call)
                       .regex = r->subscribed_topic_regex,
                       .map_epoch = kafka_group_map_epoch(call)}};
     struct coordinator_heartbeat *h = &s->request.heartbeat;
+    if (kafka_groups_may_mix(call)) h->flags |= COORDINATOR_MAY_CONVERT;
     if (r->subscribed_topic_regex.at) h->flags |= COORDINATOR_HAS_REGEX;
     if (r->subscribed_topic_names.at) {
         h->flags |= COORDINATOR_HAS_TOPICS;

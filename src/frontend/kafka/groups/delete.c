@@ -117,7 +117,7 @@ static void mark_subscribed(void *context)
     struct deletion *d = context;
 
     for (struct coordinator_member m; coordinator_member_next(&d->members, &m);)
-        (d->group.type == COORDINATOR_CLASSIC ? mark_classic : mark_consumer)(d, &m);
+        (coordinator_is_classic(&m) ? mark_classic : mark_consumer)(d, &m);
 }
 
 static void end_deletion(struct kafka_call *call, enum kafka_error error)

@@ -4,6 +4,7 @@
 #include "frontend/kafka/listed.h"
 
 #define NOT_FOUND_SINCE      6 /* of DescribeGroups; before, a missing group has the state "Dead" */
+#define MEMBER_TYPE_CLASSIC  0
 #define MEMBER_TYPE_CONSUMER 1
 
 struct kafka_group_description kafka_group_description_of(struct kafka_call *call, str id,
@@ -163,7 +164,7 @@ static void on_consumer(struct kafka_call *call, void *context, const struct kaf
             .client_host = m.host,
             .subscribed_topic_names = kafka_group_visible_names(call, m.topics),
             .subscribed_topic_regex = kafka_null_if_empty(m.regex),
-            .member_type = MEMBER_TYPE_CONSUMER};
+            .member_type = coordinator_is_classic(&m) ? MEMBER_TYPE_CLASSIC : MEMBER_TYPE_CONSUMER};
         if (!kafka_group_describe_set(call, m.assigned, &members.at[i].assignment) ||
             !kafka_group_describe_set(call, m.target, &members.at[i].target_assignment))
             d = (struct kafka_group_description){

@@ -75,6 +75,13 @@ struct kafka_group_assignment *kafka_group_assign(struct kafka_call *call, str g
                                                   kafka_assigned_fn done);
 void kafka_group_assignment_free(struct kafka_group_assignment *a); /* in the handler's release */
 
+/* ---- mixed.c: the embedded messages of a classic member in a KIP-848 group ---- */
+
+bool kafka_groups_may_mix(struct kafka_call *call);
+/* Of a JoinGroup: sets `topics` and `owned`. False: the member is no plain consumer. */
+bool kafka_mixed_subscription(struct kafka_call *call, struct coordinator_heartbeat *out);
+str kafka_mixed_assignment(struct kafka_call *call, str set); /* in the call's arena */
+
 /* ---- scan.c ---- */
 
 struct kafka_group_scan *kafka_group_scan_new(void);
@@ -90,6 +97,11 @@ void kafka_handle_find_coordinator(struct kafka_call *call); /* find.c */
 struct kafka_classic_state { /* classic.c */
     struct kafka_group_waiter waiter;
     str member;
+
+    /* Of a JoinGroup that has met a KIP-848 group. */
+    bool is_mixed;
+    struct coordinator_heartbeat heartbeat;
+    struct kafka_group_assignment *assignment;
 };
 void kafka_handle_join_group(struct kafka_call *call);
 void kafka_handle_sync_group(struct kafka_call *call);

@@ -25,6 +25,7 @@ struct fixture {
     u64 now_us, hlc, serving_since_us;
     struct assignor_topic topics[2]; /* "a" and "b" */
     u64 map_epoch;
+    bool may_mix; /* as a frontend at level 4 */
     struct buf body, bytes;
     struct coordinator_reply reply; /* the latest; borrows from `bytes` */
 };
@@ -226,7 +227,8 @@ static inline u8 leave(struct fixture *f, const struct client *c)
 static inline u8 join_with(struct fixture *f, struct client *c, const char *protocols,
                            struct coordinator_join join)
 {
-    struct coordinator_request r = request_of(c, COORDINATOR_JOIN);
+    struct coordinator_request r = request_of(c, f->may_mix ? COORDINATOR_MIXED_JOIN
+                                                            : COORDINATOR_JOIN);
     struct buf pairs = {0};
 
     for (str rest = str_of(protocols); rest.len;) {
@@ -325,23 +327,29 @@ static inline u8 read_or_write(struct fixture *f, struct coordinator_request r)
     return fixture_read(f, r) == COORDINATOR_NEEDS_WRITE ? fixture_write(f, r) : f->reply.status;
 }
 
-/* Sets c->assigned. The client changes c->owned by itself. */
-static inline u8 consumer_heartbeat(struct fixture *f, struct client *c)
+static inline str owned_set(const struct fixture *f, const struct client *c, struct buf *out)
 {
-    struct coordinator_request r = request_of(c, COORDINATOR_CONSUMER_HEARTBEAT);
-    struct buf owned = {0};
-
     for (u32 bit = 0; bit < 16; bit++) {
         struct coordinator_partition p = coordinator_partition_of(f->topics[bit / 8].id, bit % 8);
-        if (c->owned & BIT(bit)) buf_append(&owned, &p, sizeof p);
+        if (c->owned & BIT(bit)) buf_append(out, &p, sizeof p);
     }
+    return buf_str(out);
+}
+
+/* Sets c->assigned. The client changes c->owned by itself. */
+static inline u8 reconcile_by(struct fixture *f, struct client *c, u8 kind)
+{
+    struct coordinator_request r = request_of(c, kind);
+    struct buf owned = {0};
+
     r.heartbeat = (struct coordinator_heartbeat){
         .profile = {STR("c"), STR("h"), SESSION_MS, REBALANCE_MS},
         .flags = COORDINATOR_HAS_TOPICS | COORDINATOR_HAS_REGEX | COORDINATOR_HAS_OWNED,
         .topics = c->regex ? STR("") : STR("\1\0\0\0a"),
         .regex = str_of(c->regex ? c->regex : ""),
-        .owned = buf_str(&owned),
+        .owned = owned_set(f, c, &owned),
         .map_epoch = f->map_epoch};
+    if (f->may_mix) r.heartbeat.flags |= COORDINATOR_MAY_CONVERT;
     u8 status = read_or_write(f, r);
     if (status == COORDINATOR_NEEDS_ASSIGNMENT) {
         take_id(f, c);
@@ -356,6 +364,11 @@ static inline u8 consumer_heartbeat(struct fixture *f, struct client *c)
     c->epoch = f->reply.epoch;
     c->assigned = bits_of(str_from(f->reply.body.at, reader_left(&f->reply.body)));
     return status;
+}
+
+static inline u8 consumer_heartbeat(struct fixture *f, struct client *c)
+{
+    return reconcile_by(f, c, COORDINATOR_CONSUMER_HEARTBEAT);
 }
 
 /* All clients send heartbeats, and do at once as they are told. False: the group is not stable. */
