@@ -28,6 +28,18 @@ const struct core_keyspace *kafka_listed_next(const struct core *map, u32 *at)
     return NULL;
 }
 
+const struct core_keyspace *kafka_listed_with_settings(const struct core_keyspace *k,
+                                                       struct core_keyspace *scratch)
+{
+    if (!kafka_listed_is_internal(k)) return k;
+    *scratch = *k;
+    core_topic_config_put(&scratch->topic_config, CORE_TOPIC_CLEANUP_POLICY, CORE_CLEANUP_COMPACT);
+    core_topic_config_put(&scratch->topic_config, CORE_TOPIC_COMPRESSION_TYPE, 0);
+    core_topic_config_put(&scratch->topic_config, CORE_TOPIC_MIN_INSYNC_REPLICAS,
+                          (i64)(k->settings[CORE_REPLICAS] / 2 + 1));
+    return scratch;
+}
+
 str kafka_listed_name(const struct core_keyspace *k)
 {
     return core_is_topic(k) ? core_str(&k->name) : STR(CORE_OFFSETS_TOPIC);

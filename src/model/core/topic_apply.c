@@ -283,6 +283,7 @@ static void resize_coordinator(struct core_call *call)
     if (!found || found->settings[CORE_REPLICAS] == replicas) return;
     struct core_keyspace *k = core_find_keyspace(call->core, found->id);
     k->settings[CORE_REPLICAS] = replicas;
+    end_assignments(call, k);
     core_save_keyspace(call, k);
 }
 

@@ -68,6 +68,9 @@ static bool find_topic(struct check *k)
 {
     const struct core_keyspace *topic = core_topic_with_id(k->core, k->change->id.bytes);
 
+    if (k->change->action == CORE_TOPIC_ASSIGN && k->core->cluster.version >= 4 &&
+        mem_equal(&k->change->id, &(struct core_uuid){0}, sizeof k->change->id))
+        topic = core_coordinator(k->core);
     if (!topic) return refuse(k, CORE_TOPIC_UNKNOWN, "the topic does not exist");
     k->decision->topic = topic;
     k->decision->partitions = topic->part_count;

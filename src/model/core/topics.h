@@ -78,6 +78,7 @@ enum core_topic_action {
     CORE_TOPIC_ACTIONS_END
 };
 
+/* From level 4, ASSIGN with the nil id places a partition of the coordinator. */
 struct core_topic_change {
     u8 action;
     str name;            /* CREATE, CREATE_ON_USE */

@@ -13,6 +13,7 @@ from checks import (
     has_error,
     same,
     values,
+    wait_replicas,
 )
 
 from lib.cluster import ROOT
@@ -24,7 +25,7 @@ SET, DELETE, APPEND, SUBTRACT = range(4)
 OF_TOPIC, OF_CLUSTER, DEFAULT = 1, 3, 5  # sources of a value
 ADMIN_APIS = ("CreateTopics", "DeleteTopics", "CreatePartitions", "DescribeConfigs", "AlterConfigs",
               "IncrementalAlterConfigs", "ListConfigResources", "DescribeCluster",
-              "DescribeTopicPartitions", "DescribeLogDirs", "ElectLeaders",
+              "DescribeTopicPartitions", "DescribeLogDirs", "ElectLeaders", "DescribeQuorum",
               "AlterPartitionReassignments", "ListPartitionReassignments")
 
 
@@ -41,7 +42,7 @@ def changed_settings(cluster, kind, name):
     """{name: (value, source)} of those that are not the default, on which all nodes agree."""
     found = [{c.name: (c.value, c.config_source)
               for c in describe_configs(cluster, kind, name, node).configs
-              if c.config_source != DEFAULT} for node in cluster.nodes]
+              if c.config_source != DEFAULT and not c.read_only} for node in cluster.nodes]
     same(found[1:], found[:-1])
     return found[0]
 
@@ -279,8 +280,9 @@ def offsets_topic(cluster):
     for topic in listed, described:
         same([(topic.is_internal, p.partition_index, len(p.replica_nodes))
               for p in topic.partitions], [(True, index, 3) for index in range(8)])
-    settings = describe_configs(cluster, TOPIC, name)
-    same((settings.error_code, settings.configs), (Error.NONE, []))
+    same(changed_settings(cluster, TOPIC, name)["cleanup.policy"], ("compact", OF_TOPIC))
+    has_error(edit(cluster, TOPIC, name, ("cleanup.policy", SET, "compact"),
+                   ("leader.replication.throttled.replicas", DELETE, None)), Error.NONE)
     same([cluster.offset_at(name, 7, time) for time in (EARLIEST, LATEST, 0)], [0, 0, -1])
     has_error(cluster.list_offset(None, name, 8, LATEST), Error.UNKNOWN_TOPIC_OR_PARTITION)
 
@@ -294,18 +296,54 @@ def offsets_topic(cluster):
     same(cluster.kcat("-G", "pattern", "-Xauto.offset.reset=earliest", "-e", "-q",
                       "^(matched|__.*)$"), "seen\n")
 
-    has_error(cluster.call("ElectLeaders", 2, topic_partitions=[{"topic": name, "partitions": [0]}]
-                           ).replica_election_results[0].partition_result[0], refused)
     for result in (
         cluster.try_produce(name, 0, ["forged"]),
         delete(cluster, name=name),
         delete(cluster, topic_id=listed.topic_id),
         edit(cluster, TOPIC, name, ("retention.ms", SET, "1")),
         cluster.call("CreatePartitions", 3, topics=[{"name": name, "count": 50}]).results[0],
-        cluster.call("AlterPartitionReassignments", 0, topics=[
-            {"name": name, "partitions": [{"replicas": [1]}]}]).responses[0].partitions[0],
     ):
         has_error(result, refused, "group coordinator")
+
+
+def offsets_topic_moves(cluster):
+    name = "__consumer_offsets"
+    last = [{"topic": name, "partitions": [7]}]
+
+    def is_elected():
+        reply = cluster.call("ElectLeaders", 2, topic_partitions=last, timeout_ms=TIMEOUT_MS)
+        result, = reply.replica_election_results[0].partition_result
+        return result.error_code == Error.ELECTION_NOT_NEEDED
+
+    cluster.coordinator("listed")
+    wait_replicas(cluster, name, bool)
+    for nodes in [2], [3, 1, 2]:
+        reply = cluster.call("AlterPartitionReassignments", 0, timeout_ms=TIMEOUT_MS, topics=[
+            {"name": name, "partitions": [{"partition_index": 7, "replicas": nodes}]}])
+        has_error(reply.responses[0].partitions[0], Error.NONE)
+        wait_replicas(cluster, name, lambda replicas, nodes=nodes: replicas[7] == nodes)
+    wait_until(is_elected, "the preferred replica leads", 0.1)
+    directory, = cluster.call("DescribeLogDirs", 4, topics=last).results
+    same([t.name for t in directory.topics], [name])
+    reply = cluster.call("DeleteRecords", 2, topics=[{"name": name, "partitions": [{}]}])
+    has_error(reply.topics[0].partitions[0], Error.POLICY_VIOLATION)
+
+
+def quorum(cluster):
+    def ask(name, version=2):
+        topics = [{"topic_name": name, "partitions": [{"partition_index": 0}]}]
+        return cluster.call("DescribeQuorum", version, topics=topics).topics[0].partitions[0]
+
+    def is_caught_up(version):
+        q = ask("__cluster_metadata", version)
+        return q.leader_id in (1, 2, 3) and q.high_watermark > 0 and (
+            [(v.replica_id, v.log_end_offset) for v in q.current_voters] ==
+            [(node, q.high_watermark) for node in (1, 2, 3)])
+
+    wait_until(lambda: all(map(is_caught_up, range(3))), "all voters have the cluster map", 0.1)
+    has_error(ask("other"), Error.UNKNOWN_TOPIC_OR_PARTITION)
+    fixed = {c.name: c.value for c in describe_configs(cluster, BROKER, "2").configs if c.read_only}
+    same((fixed["broker.id"], fixed["log.retention.hours"]), ("2", "168"))
 
 
 def empty_requests(cluster):
@@ -330,5 +368,7 @@ CASES = [
     ("settings equal those of the manual, and can be copied to a new topic", documented_settings),
     ("descriptions of partitions come in pages, and those of the cluster agree", descriptions),
     ("__consumer_offsets shows the coordinator, is empty, and cannot be changed", offsets_topic),
+    ("__consumer_offsets is reassigned and elects its leaders", offsets_topic_moves),
+    ("DescribeQuorum and the read-only settings describe the brokers", quorum),
     ("an empty request of every admin API is answered in every version", empty_requests),
 ]

@@ -5,6 +5,8 @@ from pathlib import Path
 
 from checks import assignments, create, describe, has_error, same, values, wait_replicas
 
+from lib.cluster import run_limited
+from lib.kafka import java, output_of
 from lib.kafka_wire import Error
 from lib.report import expect, wait_until
 
@@ -90,7 +92,15 @@ def log_dirs_command(cluster):
          {(2, "sized-0", describe(cluster, "sized")["partitions"][0]["bytes"])})
 
 
+def metadata_quorum(cluster):
+    output = output_of(run_limited(java("MetadataQuorumCommand", "--bootstrap-server",
+                                        cluster.bootstrap(), "describe", "--replication")))
+    same(sorted(line.split()[-1] for line in output.splitlines()[1:]),
+         ["Follower", "Follower", "Leader"])
+
+
 CASES = [
+    ("MetadataQuorumCommand lists the voters", metadata_quorum),
     ("TopicCommand creates, alters, describes and deletes", topic_command),
     ("ConfigCommand alters and describes", config_command),
     ("LeaderElectionCommand makes the preferred replica lead", leader_election_command),

@@ -34,6 +34,8 @@ def theirs(schema, fields, version):
     for f in fields:
         if version not in versions(f["versions"]):
             continue
+        if f["type"] == "uint16":  # only the port of a controller, which Quorate never sends
+            f["type"] = "int16"
         kind = f["type"].removeprefix("[]")
         inner = f.get("fields") or common.get(kind)
         default = str(f.get("default", 0)).lower() if f["type"].upper() in NUMBERS else "0"

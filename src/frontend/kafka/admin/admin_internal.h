@@ -31,7 +31,7 @@ bool kafka_admin_fail(struct kafka_admin_item item, enum kafka_error error, cons
     PRINTF_LIKE(3, 4);
 
 /* The topic, if the client may do `op` with it and it exists. Otherwise the item has failed.
- * Only an `op` that describes can get the internal topic of listed.h. */
+ * Only an `op` that describes or concerns settings can get the internal topic of listed.h. */
 const struct core_keyspace *kafka_admin_topic(struct kafka_admin_item item, enum kafka_operation op,
                                               str name);
 
@@ -61,6 +61,14 @@ bool kafka_admin_take_setting(struct kafka_admin_item item, enum core_topic_scop
 struct kafka_creatable_topic_configs_array
 kafka_admin_topic_configs(struct kafka_call *call, const struct core_keyspace *topic);
 
+/* ---- configs_static.c ---- */
+
+#define KAFKA_STATIC_SETTINGS_MAX 24
+/* Appends the read-only settings of the broker that `resource` names. `out` has room for them. */
+void kafka_admin_static_settings(struct kafka_call *call,
+                                 const struct kafka_describe_configs_resource *resource,
+                                 struct kafka_describe_configs_resource_result_array *out);
+
 /* ---- the handlers ---- */
 
 void kafka_admin_init(struct kafka_frontend *f); /* first_use.c */
@@ -79,6 +87,8 @@ void kafka_handle_list_config_resources(struct kafka_call *call);
 void kafka_handle_describe_cluster(struct kafka_call *call); /* describe.c */
 void kafka_handle_describe_topic_partitions(struct kafka_call *call);
 void kafka_handle_describe_log_dirs(struct kafka_call *call);
+
+void kafka_handle_describe_quorum(struct kafka_call *call); /* quorum.c */
 
 void kafka_handle_elect_leaders(struct kafka_call *call); /* elections.c */
 

@@ -30,7 +30,7 @@ const struct core_keyspace *kafka_admin_topic(struct kafka_admin_item item, enum
     if (!topic)
         kafka_admin_fail(item, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "the topic does not exist");
     if (kafka_listed_is_internal(topic) && op != KAFKA_OP_DESCRIBE &&
-        op != KAFKA_OP_DESCRIBE_CONFIGS) {
+        op != KAFKA_OP_DESCRIBE_CONFIGS && op != KAFKA_OP_ALTER_CONFIGS) {
         kafka_admin_fail(item, KAFKA_INVALID_TOPIC_EXCEPTION, KAFKA_INTERNAL_TOPIC_REFUSAL);
         return NULL;
     }

@@ -2,6 +2,7 @@
  * the broker resource with an empty name. Any other resource has none: deleting one of its settings
  * succeeds, and setting one is refused. */
 #include "frontend/kafka/admin/admin_internal.h"
+#include "frontend/kafka/listed.h"
 #include "frontend/kafka/share/share.h"
 
 enum operation { OPERATION_SET, OPERATION_DELETE, OPERATION_APPEND, OPERATION_SUBTRACT };
@@ -78,8 +79,27 @@ static bool set(struct target *t, str name, str value)
     return kafka_admin_take_setting(t->item, t->scope, name, value, &t->change.set);
 }
 
+/* Tools state the present settings again, and delete the throttles after a reassignment. */
+static void refuse_other_values(struct target *t)
+{
+    const struct core *map = kafka_map(t->item.call->frontend);
+    struct core_keyspace scratch;
+    const struct core_keyspace *topic = kafka_listed_with_settings(t->topic, &scratch);
+    bool changes = t->change.unset & topic->topic_config.is_set;
+
+    for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++)
+        changes |= core_topic_config_has(&t->change.set, s) &&
+                   t->change.set.values[s] != core_topic_setting(map, topic, s);
+    if (changes)
+        kafka_admin_fail(t->item, KAFKA_INVALID_TOPIC_EXCEPTION, KAFKA_INTERNAL_TOPIC_REFUSAL);
+}
+
 static void finish(struct target *t, str name, bool validate_only)
 {
+    if (kafka_listed_is_internal(t->topic)) {
+        refuse_other_values(t);
+        return;
+    }
     if (t->has_none || !kafka_admin_check(t->item, &t->change) || validate_only) return;
     kafka_admin_submit(t->item, &t->change, t->topic ? name : STR("(cluster)"));
 }

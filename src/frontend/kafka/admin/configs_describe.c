@@ -91,7 +91,8 @@ describe_settings(struct kafka_call *call, const struct kafka_describe_configs_r
     const struct kafka_describe_configs_request *request = call->request;
     const struct core *map = kafka_map(call->frontend);
     struct kafka_describe_configs_resource_result_array configs = KAFKA_NEW_ARRAY(
-        &call->arena, describe_configs_resource_result, CORE_TOPIC_SETTINGS);
+        &call->arena, describe_configs_resource_result,
+        CORE_TOPIC_SETTINGS + (topic ? 0 : KAFKA_STATIC_SETTINGS_MAX));
 
     configs.count = 0;
     for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
@@ -107,6 +108,8 @@ describe_settings(struct kafka_call *call, const struct kafka_describe_configs_r
         config->config_type = kafka_types[info->type];
         if (request->include_synonyms) config->synonyms = synonyms_of(call, topic, s);
     }
+    if (!topic && resource->resource_name.len)
+        kafka_admin_static_settings(call, resource, &configs);
     return configs;
 }
 
@@ -131,14 +134,16 @@ static void describe_resource(struct kafka_call *call,
     struct kafka_admin_item item = KAFKA_ADMIN_ITEM(call, result);
     str name = resource->resource_name;
     const struct core_keyspace *topic;
+    struct core_keyspace scratch;
 
     result->resource_type = resource->resource_type;
     result->resource_name = name;
     switch (resource->resource_type) {
     case KAFKA_CONFIG_TOPIC:
         topic = kafka_admin_topic(item, KAFKA_OP_DESCRIBE_CONFIGS, name);
-        if (topic && !kafka_listed_is_internal(topic))
-            result->configs = describe_settings(call, resource, topic);
+        if (topic)
+            result->configs = describe_settings(call, resource,
+                                                kafka_listed_with_settings(topic, &scratch));
         break;
     case KAFKA_CONFIG_BROKER:
         if (may_describe_broker(item, name))

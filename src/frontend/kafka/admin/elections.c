@@ -62,7 +62,7 @@ static void look(struct kafka_call *call)
 
     for (u32 i = 0; map && i < response->replica_election_results.count; i++) {
         const struct kafka_replica_election_result *t = &response->replica_election_results.at[i];
-        const struct core_keyspace *topic = core_topic_named(map, t->topic);
+        const struct core_keyspace *topic = kafka_listed_named(map, t->topic);
         for (u32 j = 0; topic && j < t->partition_result.count; j++) {
             struct kafka_partition_result *result = &t->partition_result.at[j];
             if (result->error_code == PENDING)
@@ -84,15 +84,12 @@ static void list_partitions(struct kafka_call *call, const struct kafka_selected
 {
     const struct kafka_elect_leaders_request *request = call->request;
     const struct kafka_elect_leaders_response *response = call->response;
-    bool is_internal = kafka_listed_is_internal(
-        kafka_listed_named(kafka_map(call->frontend), t->name));
 
     out->topic = t->name;
     out->partition_result = KAFKA_NEW_ARRAY(&call->arena, partition_result, t->indexes.count);
     out->partition_result.count = 0;
     for (u32 i = 0; i < t->indexes.count; i++) {
         i16 error = response->error_code;
-        if (!error && is_internal) error = KAFKA_INVALID_TOPIC_EXCEPTION;
         if (!error) error = (i16)first_verdict(call, kafka_selected_partition(t, i));
         if (error == KAFKA_ELECTION_NOT_NEEDED && !request->topic_partitions.at) continue;
         out->partition_result.at[out->partition_result.count++] = (struct kafka_partition_result){

@@ -102,7 +102,8 @@ static void reassign(struct kafka_admin_item item, str name,
     const struct core_part *p = topic ? core_topic_partition(topic, wanted->partition_index) : NULL;
     struct buf assignment = {0};
 
-    if (kafka_listed_is_internal(topic)) {
+    if (kafka_listed_is_internal(topic) &&
+        core_cluster(kafka_map(item.call->frontend))->version < 4) {
         kafka_admin_fail(item, KAFKA_INVALID_TOPIC_EXCEPTION, KAFKA_INTERNAL_TOPIC_REFUSAL);
     } else if (!p) {
         kafka_admin_fail(item, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "the partition does not exist");

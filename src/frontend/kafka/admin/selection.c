@@ -1,12 +1,12 @@
 /* See selection.h. */
 #include "frontend/kafka/admin/selection.h"
 
-#include "model/core/topics.h"
+#include "frontend/kafka/listed.h"
 
 struct kafka_selected_topic kafka_select(struct kafka_call *call, str name,
                                          struct kafka_i32_array indexes)
 {
-    return (struct kafka_selected_topic){name, core_topic_named(kafka_map(call->frontend), name),
+    return (struct kafka_selected_topic){name, kafka_listed_named(kafka_map(call->frontend), name),
                                          indexes};
 }
 
@@ -18,11 +18,11 @@ struct kafka_selection kafka_select_all(struct kafka_call *call)
 
     core_keyspaces(map, &most);
     struct kafka_selection all = {.at = kafka_alloc(call, most, sizeof *all.at)};
-    while ((topic = core_topic_next(map, &at))) {
+    while ((topic = kafka_listed_next(map, &at))) {
         struct kafka_i32_array indexes = kafka_new_i32_array(&call->arena, topic->part_count);
         for (u32 i = 0; i < indexes.count; i++) indexes.at[i] = (i32)i;
         all.at[all.count++] = (struct kafka_selected_topic){
-            kafka_copy_str(&call->arena, core_str(&topic->name)), topic, indexes};
+            kafka_copy_str(&call->arena, kafka_listed_name(topic)), topic, indexes};
     }
     return all;
 }

@@ -12,6 +12,7 @@ static const struct kafka_handler handlers[] = {
     {KAFKA_API_DESCRIBE_CLUSTER, 0, 2, .handle = kafka_handle_describe_cluster},
     {KAFKA_API_DESCRIBE_TOPIC_PARTITIONS, 0, 0, .handle = kafka_handle_describe_topic_partitions},
     {KAFKA_API_DESCRIBE_LOG_DIRS, 1, 5, .handle = kafka_handle_describe_log_dirs},
+    {KAFKA_API_DESCRIBE_QUORUM, 0, 2, .handle = kafka_handle_describe_quorum},
     {KAFKA_API_ELECT_LEADERS, 0, 2, .handle = kafka_handle_elect_leaders},
     {KAFKA_API_ALTER_PARTITION_REASSIGNMENTS, 0, 1, .handle = kafka_handle_alter_reassignments},
     {KAFKA_API_LIST_PARTITION_REASSIGNMENTS, 0, 0, .handle = kafka_handle_list_reassignments},

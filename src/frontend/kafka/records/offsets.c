@@ -190,6 +190,8 @@ static void delete_records(struct kafka_call *call, const struct kafka_delete_re
         enum kafka_error error = kafka_find_led_partition(call, topic, one->partition_index,
                                                           KAFKA_ANY_EPOCH, &p);
 
+        if (topic.is_internal && !(error = find_internal_partition(call, one->partition_index)))
+            error = KAFKA_POLICY_VIOLATION; /* as for any compacted topic */
         if (!error) error = check_deletion(call, topic.keyspace, one->offset);
         result->partition_index = one->partition_index;
         result->low_watermark = -1;
