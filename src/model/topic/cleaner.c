@@ -43,7 +43,7 @@ void cleaner_init(struct cleaner *c, u32 keys_max, const struct topic_aborted *a
     copy_aborted(c, aborted);
     assert(c->tombstones_before <= c->first);
     assert(c->first <= c->end);
-    c->keys_left = (u32)u64_min(c->end - c->first, keys_max);
+    c->keys_left = c->keys_max = (u32)u64_min(c->end - c->first, keys_max);
     c->slot_count = c->keys_left + c->keys_left / 3 + 1;
     c->slots = mem_borrow_array(c->slot_count, sizeof *c->slots);
 }
@@ -52,6 +52,9 @@ void cleaner_done(struct cleaner *c)
 {
     mem_return_array(c->slots, c->slot_count, sizeof *c->slots);
     mem_free(c->aborted);
+    spill_done(&c->spill);
+    mem_free(c->anchors);
+    if (c->superseded) mem_return_array(c->superseded, c->superseded_bytes, 1);
     buf_done(&c->records);
     buf_done(&c->batch);
 }
@@ -101,15 +104,137 @@ err cleaner_note(struct cleaner *c, str batches)
     return e;
 }
 
+/* ---- More keys than the table holds ---- */
+
+/* A bucket gets half a table of dirty records on average, and at most so many keys. */
+void cleaner_begin_spill(struct cleaner *c, u64 end)
+{
+    u64 share = c->keys_max / 2 + 1;
+    u32 buckets = (u32)u64_min((end - c->first) / share + 1, SPILL_BUCKETS_MAX);
+
+    c->end = end;
+    c->dirty_left = buckets * share;
+    spill_init(&c->spill, buckets, (u32)u64_min(c->keys_max / 4 + 1, SPILL_BLOCK_ENTRIES));
+}
+
+static err spill_batch(struct cleaner *c, const struct kafka_batch *batch,
+                       struct segment_writer *scratch)
+{
+    struct kafka_records records;
+    struct kafka_record record;
+    err e = kafka_records_open(batch, KAFKA_RECORDS_BYTES_MAX, &c->records, &records);
+
+    while (!e && kafka_records_next(&records, &record)) {
+        u64 offset = (u64)record.offset, number = c->number++;
+        if (!c->dirty_left) c->end = u64_min(c->end, offset);
+        if (offset >= c->end || !record.key.at) continue;
+        if (offset < c->first)
+            c->dirty_from = number + 1;
+        else
+            c->dirty_left--;
+        e = spill_add(&c->spill, scratch,
+                      (struct spill_entry){hash128(record.key.at, record.key.len), number});
+    }
+    return e ? e : kafka_records_end(&records);
+}
+
+/* Numbers exactly the records that cleaner_copy passes to `keeps`, as far as they are below `end`. */
+err cleaner_spill(struct cleaner *c, str batches, struct segment_writer *scratch)
+{
+    struct kafka_batch batch;
+    err e = OK;
+
+    for (bool is_first = true; batches.len && !e; is_first = false) {
+        e = kafka_batch_next(&batches, &batch);
+        if (e || (u64)batch.base_offset >= c->end) break;
+        if (is_first) {
+            c->anchors = mem_grow(c->anchors, c->anchor_count, &c->anchor_cap, sizeof *c->anchors);
+            c->anchors[c->anchor_count++] = (struct cleaner_anchor){(u64)batch.base_offset,
+                                                                    c->number};
+        }
+        if (batch.attributes & KAFKA_BATCH_CONTROL) continue;
+        if (!is_aborted(c, &batch) || MUTANT(topic_aborted_record_supersedes))
+            e = spill_batch(c, &batch, scratch);
+    }
+    return e;
+}
+
+static void clear_table(struct cleaner *c)
+{
+    memset(c->slots, 0, c->slot_count * sizeof *c->slots);
+    c->keys_left = c->keys_max;
+}
+
+/* Entries come newest first. No key occurs twice below `first`, so those keys need no slot. */
+static err resolve_entry(struct cleaner *c, struct spill_entry entry)
+{
+    struct cleaner_slot *slot = probe(c, entry.key);
+
+    if (slot->end) {
+        c->superseded[entry.number / 8] |= (u8)BIT(entry.number % 8);
+    } else if (entry.number >= c->dirty_from) {
+        if (!c->keys_left) return ERR_TOO_BIG;
+        c->keys_left--;
+        *slot = (struct cleaner_slot){entry.key, entry.number + 1};
+    }
+    return OK;
+}
+
+err cleaner_resolve(struct cleaner *c, struct segment_writer *scratch, bool *is_done)
+{
+    enum { STEP_ENTRIES = 100000 };
+    struct spill_entry entry;
+
+    if (!c->superseded) {
+        c->superseded_bytes = c->number / 8 + 1;
+        c->superseded = mem_borrow_array(c->superseded_bytes, 1);
+        clear_table(c);
+    }
+    for (u32 i = 0; !spill_is_empty(&c->spill, c->bucket); i++) {
+        if (i == STEP_ENTRIES) return OK;
+        err e = spill_take(&c->spill, scratch, c->bucket, &entry);
+        if (!e) e = resolve_entry(c, entry);
+        if (e) return e;
+    }
+    clear_table(c);
+    *is_done = ++c->bucket == c->spill.bucket_count;
+    if (*is_done) spill_done(&c->spill);
+    return OK;
+}
+
+/* Retention may have dropped earlier files, so the numbers begin anew with each extent. */
+static err seek_number(struct cleaner *c, str batches)
+{
+    struct kafka_batch batch;
+    u32 at;
+    err e = kafka_batch_next(&batches, &batch);
+
+    if (e || (u64)batch.base_offset >= c->end) return e;
+    LOWER_BOUND(at, c->anchor_count, c->anchors[at].offset < (u64)batch.base_offset);
+    if (at == c->anchor_count || c->anchors[at].offset != (u64)batch.base_offset) return ERR_STALE;
+    c->number = c->anchors[at].number;
+    return OK;
+}
+
+/* ---- Copying ---- */
+
+static bool is_superseded(const struct cleaner *c, const struct kafka_record *record, u64 number)
+{
+    if (!c->superseded)
+        return probe(c, hash128(record->key.at, record->key.len))->end > (u64)record->offset + 1;
+    assert(number / 8 < c->superseded_bytes);
+    return c->superseded[number / 8] & BIT(number % 8);
+}
+
 /* A record without a key is from a time when the topic was not compacted. Nothing supersedes it. */
 static bool keeps(void *context, const struct kafka_record *record)
 {
     struct cleaner *c = context;
-    u64 offset = (u64)record->offset;
+    u64 offset = (u64)record->offset, number = c->number++;
 
     if (offset < c->start) return false;
     if (offset >= c->end || !record->key.at) return true;
-    if (probe(c, hash128(record->key.at, record->key.len))->end > offset + 1) return false;
+    if (is_superseded(c, record, number)) return false;
     if (record->value.at) return true;
     if (offset >= c->tombstones_before) {
         c->keeps_new_tombstone |= offset >= c->first;
@@ -171,7 +296,7 @@ static err copy_batch(struct cleaner *c, const struct kafka_batch *batch,
 err cleaner_copy(struct cleaner *c, str batches, struct segment_writer *out)
 {
     struct kafka_batch batch;
-    err e = OK;
+    err e = c->superseded ? seek_number(c, batches) : OK;
 
     while (batches.len && !e) {
         e = kafka_batch_next(&batches, &batch);

@@ -1,7 +1,8 @@
 /* When a replica compacts, and what it remembers of that (docs/design/topics.md).
  *
  * A round is a chain of passes over settled files. The first pass notes the keys from `cleaned_to`
- * on. Each further pass rewrites a run of files into one, from the oldest on. Only the end of the
+ * on. If they do not fit the table, a second pass spills the keys of all files to a scratch file.
+ * Each further pass rewrites a run of files into one, from the oldest on. Only the end of the
  * round advances `cleaned_to`, and only a later round drops the tombstones below it. So whenever a
  * round is interrupted, no value has outlived the tombstone that deleted it.
  *
@@ -75,7 +76,14 @@ static err visit(struct segment_pass *pass, const struct segment_extent *x, str 
     struct cleaner *cleaner = &CONTAINER_OF(pass, struct compaction_round, pass)->cleaner;
 
     (void)x;
+    if (pass->finish) return cleaner_spill(cleaner, batches, out);
     return out ? cleaner_copy(cleaner, batches, out) : cleaner_note(cleaner, batches);
+}
+
+static err resolve(struct segment_pass *pass, struct segment_writer *scratch, bool *is_done)
+{
+    return cleaner_resolve(&CONTAINER_OF(pass, struct compaction_round, pass)->cleaner, scratch,
+                           is_done);
 }
 
 static void free_round(struct compaction_round *r)
@@ -102,6 +110,7 @@ static void record_progress(struct topic *t, const struct cleaner *cleaner)
         c->marks[c->mark_count - 1] = (struct tombstone_mark){cleaner->end, t->now_ms};
     }
     c->cleaned_to = cleaner->end;
+    c->avoids_spill = false;
     t->counters.compactions++;
     save(t);
 }
@@ -121,6 +130,7 @@ static bool choose_run(struct compaction_round *r, u64 offset)
     r->pass.first = list->files[first].first;
     r->pass.end = list->files[end - 1].end;
     r->pass.rewrites = true;
+    r->pass.finish = NULL;
     return true;
 }
 
@@ -130,6 +140,13 @@ static bool continue_round(struct compaction_round *r)
     struct topic *t = r->topic;
 
     if (r->is_abandoned || !t->settings.compacts) return false;
+    bool table_is_full = !r->pass.rewrites && !r->pass.finish && r->cleaner.end < r->pass.end;
+    if (table_is_full && !t->compaction.avoids_spill) {
+        cleaner_begin_spill(&r->cleaner, r->pass.end);
+        r->pass.first = 0;
+        r->pass.finish = resolve;
+        return segments_begin_pass(t->segments, &r->pass);
+    }
     if (choose_run(r, r->pass.rewrites ? r->pass.end : 0))
         return segments_begin_pass(t->segments, &r->pass);
     record_progress(t, &r->cleaner);
@@ -141,14 +158,16 @@ static void on_pass_done(struct segment_pass *pass, err result)
     struct compaction_round *r = CONTAINER_OF(pass, struct compaction_round, pass);
     struct topic *t = r->topic;
 
-    if (result == ERR_FULL && !pass->rewrites) result = OK;
+    if (result == ERR_FULL && !pass->rewrites && !pass->finish) result = OK;
     if (!result && pass->rewrites) {
         if (!MUTANT(topic_removed_to_not_raised))
             segments_raise_removed_to(t->segments, r->cleaner.removed_to);
         t->counters.compacted_records += r->cleaner.removed_records;
         r->cleaner.removed_records = 0;
     }
-    if (result && result != ERR_STALE)
+    if (result && pass->finish)
+        t->compaction.avoids_spill = true;
+    else if (result && result != ERR_STALE)
         t->compaction.retry_at_ms = t->now_ms + RETRY_GAPS * (u64)t->options.upkeep_gap_ms;
     if (result || !continue_round(r)) free_round(r);
 }

@@ -442,6 +442,46 @@ TEST(compaction, begins_anew_after_a_refill_and_rests_during_a_transfer)
     fixture_free(f);
 }
 
+static void put_keys(struct fixture *f, u32 count, const char *value)
+{
+    enum { BATCH = 50 };
+    struct kafka_record records[BATCH];
+    u32 keys[BATCH];
+
+    for (u32 i = 0; i < count; i++) {
+        keys[i % BATCH] = i;
+        records[i % BATCH] = (struct kafka_record){.key = str_from(&keys[i % BATCH], sizeof i),
+                                                   .value = str_of(value)};
+        if ((i + 1) % BATCH == 0)
+            fixture_produce(f, KAFKA_BATCH_NO_PRODUCER, records, BATCH, false);
+    }
+}
+
+TEST(compaction, rewrites_each_record_once_however_many_tables_the_keys_fill)
+{
+    for (u32 keys = 500; keys <= 5000; keys *= 10) {
+        struct fixture *f = fixture_new(1, (struct topic_options){.compaction_keys = 100});
+        u64 live_bytes = 0;
+
+        f->settings.deletes = false;
+        f->settings.compacts = true;
+        f->settings.segment_ms = 1000;
+        f->settings.min_cleanable_dirty_ppm = 0;
+        fixture_configure(f);
+        for (u32 round = 1; round <= 2; round++) { /* the second also supersedes clean records */
+            put_keys(f, keys / round, "superseded");
+            u64 before = fixture_describe(f).stats.bytes;
+            put_keys(f, keys / round, "latest");
+            if (round == 1) live_bytes = fixture_describe(f).stats.bytes - before;
+            fixture_run(f, 4, 1000);
+            CHECK_EQ(record_count(f), keys);
+            CHECK_EQ(fixture_describe(f).stats.compactions, round);
+            CHECK_EQ(segment_pool_stats(f->rig->pool)->rewritten_bytes, round * live_bytes);
+        }
+        fixture_free(f);
+    }
+}
+
 TEST(compaction, rests_while_a_file_is_damaged)
 {
     struct fixture *f = new_compacted();
@@ -505,7 +545,8 @@ TEST(format, an_unknown_request_stops_a_replica_and_a_malformed_one_is_refused)
     fixture_free(f);
 }
 
-TEST_MAIN(RUN(retention, keeps_records_with_old_timestamps_for_five_to_ten_minutes),
+TEST_MAIN(RUN(compaction, rewrites_each_record_once_however_many_tables_the_keys_fill),
+          RUN(retention, keeps_records_with_old_timestamps_for_five_to_ten_minutes),
           RUN(producers, expire_by_the_time_of_the_log_and_may_then_continue),
           RUN(producers, outlive_their_records),
           RUN(producers, expired_ones_lose_their_rows_also_after_a_failed_checkpoint),

@@ -30,8 +30,9 @@ struct topic_compaction {
     u64 cleaned_to; /* below it no key occurs twice */
     struct tombstone_mark marks[TOPIC_MARKS_MAX];
     u32 mark_count;
-    u64 look_at_ms;                 /* TOPIC_UNLIMITED: only after an append or new settings */
-    u64 retry_at_ms;                /* after a round that failed */
+    u64 look_at_ms;    /* TOPIC_UNLIMITED: only after an append or new settings */
+    u64 retry_at_ms;   /* after a round that failed */
+    bool avoids_spill; /* a spill has failed, so the next round covers one table of keys */
     struct compaction_round *round; /* under way */
 };
 

@@ -12,6 +12,7 @@ struct pass {
     u64 first, end; /* of its files */
     u64 created_ms, appended_ms;
     bool is_stale;
+    bool is_finished; /* by the user's `finish` */
     struct slice slice;
     bool is_unreadable; /* the error is the slice's */
     struct segment_writer writer;
@@ -24,10 +25,12 @@ void pass_invalidate(struct segments *s, u64 first, u64 end)
     if (p && p->segments == s && first < p->end && p->first < end) p->is_stale = true;
 }
 
+static bool has_writer(const struct segment_pass *user) { return user->rewrites || user->finish; }
+
 static err run_step(struct segment_task *t)
 {
     struct pass *p = CONTAINER_OF(t, struct pass, task);
-    struct segment_writer *out = p->user->rewrites ? &p->writer : NULL;
+    struct segment_writer *out = has_writer(p->user) ? &p->writer : NULL;
     const struct slice *x = &p->slice;
 
     err e = slice_read(&p->slice);
@@ -58,8 +61,8 @@ static void end_pass(struct pass *p, err result)
     s->pool->pass = NULL;
     s->tasks--;
     if (user->rewrites && !result) result = replace_files(p);
-    if (user->rewrites && result) segment_pool_delete(s->pool, p->writer.name);
-    if (user->rewrites) segment_writer_done(&p->writer);
+    if (user->finish || (user->rewrites && result)) segment_pool_delete(s->pool, p->writer.name);
+    if (has_writer(user)) segment_writer_done(&p->writer);
     mem_free(p);
     segments_wake(s);
     user->done(user, result);
@@ -73,6 +76,27 @@ static void start_step(struct pass *p, u64 offset)
     segment_pool_submit(p->segments->pool, &p->task);
 }
 
+static err run_finish(struct segment_task *t)
+{
+    struct pass *p = CONTAINER_OF(t, struct pass, task);
+
+    return p->user->finish(p->user, &p->writer, &p->is_finished);
+}
+
+static void continue_finish(struct segment_task *t, err result)
+{
+    struct pass *p = CONTAINER_OF(t, struct pass, task);
+
+    if (p->is_stale && result != ERR_CANCELLED) result = ERR_STALE;
+    if (result || !p->user->finish || p->is_finished) {
+        end_pass(p, result);
+        return;
+    }
+    t->run = run_finish;
+    t->done = continue_finish;
+    segment_pool_submit(p->segments->pool, t);
+}
+
 static void on_step_done(struct segment_task *t, err result)
 {
     struct pass *p = CONTAINER_OF(t, struct pass, task);
@@ -83,7 +107,7 @@ static void on_step_done(struct segment_task *t, err result)
         segments_mark_damaged(p->segments, p->slice.name.number, result);
     slice_done(&p->slice);
     if (result || next >= p->end)
-        end_pass(p, result);
+        continue_finish(t, result);
     else
         start_step(p, next);
 }
@@ -108,7 +132,7 @@ bool segments_begin_pass(struct segments *s, struct segment_pass *user)
 
     struct pass *p = mem_copy_of(&plan, sizeof plan);
     p->task = (struct segment_task){.run = run_step, .done = on_step_done, .stream = PASS_STREAM};
-    if (user->rewrites)
+    if (has_writer(user))
         segment_writer_init(&p->writer, &s->pool->disk,
                             segments_name(s, segment_pool_new_number(s->pool)), s->replica);
     s->pool->pass = p;

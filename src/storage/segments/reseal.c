@@ -67,7 +67,8 @@ static bool reseal_one(struct segments *s, u32 newest)
         if (f->key_id == newest) continue;
         has_old = true;
         if (pool->pass || segments_is_pinned(s)) break; /* the old file could not be deleted */
-        pool->reseal.pass = (struct segment_pass){f->first, f->end, true, copy_extent, on_copied};
+        pool->reseal.pass = (struct segment_pass){f->first, f->end, true, copy_extent,
+                                                  .done = on_copied};
         if (!segments_begin_pass(s, &pool->reseal.pass)) continue;
         pool->reseal.began = pool->now;
         pool->reseal.next_at = NANOS_NEVER;

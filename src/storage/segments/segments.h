@@ -60,6 +60,9 @@ struct segment_pass {
      * changed: the error of `visit` or of the disk; ERR_STALE: the files were dropped or replaced
      * meanwhile; ERR_CANCELLED: the node stops. */
     void (*done)(struct segment_pass *p, err result);
+    /* Optional, in a pass that only reads. `out` of `visit` is then a scratch file, which is deleted
+     * with the pass. After the last extent, further jobs call this until it sets *is_done. */
+    err (*finish)(struct segment_pass *p, struct segment_writer *scratch, bool *is_done);
 };
 /* False: another pass runs on this node, or the range has no file, or one that is damaged or not
  * settled. *p stays the caller's, and must live until `done`. */

@@ -135,7 +135,7 @@ FAKE void on_thinned(struct segment_pass *p, err result)
 
 FAKE bool begin_thinning(struct segments_rig *r, struct thinning *t, u64 from, u64 to, u64 step)
 {
-    *t = (struct thinning){{first_of(from), first_of(to), true, thin_extent, on_thinned},
+    *t = (struct thinning){{first_of(from), first_of(to), true, thin_extent, .done = on_thinned},
                            .step = step};
     return segments_begin_pass(r->segments, &t->pass);
 }
