@@ -434,6 +434,8 @@ err parts_turn(struct parts *ps, nanos now, bool *more)
 
 nanos parts_deadline(const struct parts *ps)
 {
+    /* A frontend may submit a request in its flush, which follows parts_turn. */
+    if (!list_is_empty(&ps->schedule.ready)) return 0;
     nanos at = u64_min(schedule_deadline(&ps->schedule), annexes_deadline(ps));
 
     if (ps->host.segment_pool) at = u64_min(at, segment_pool_deadline(ps->host.segment_pool));
