@@ -282,6 +282,7 @@ static bool turn(struct etcd_endpoint *e)
 {
     if (!e->watches) return false;
     watch_feed_turn(e->watches);
+    watch_catch_up_turn(e->watches);
     check_leader(e->watches);
     check_permissions(e->watches);
     return false;
@@ -308,6 +309,7 @@ static void reset(struct etcd_endpoint *e)
     if (!ws) return;
     LIST_EACH_SAFE(l, &ws->streams) on_close(&CONTAINER_OF(l, struct watch_stream, link)->call);
     watch_feed_stop(ws);
+    watch_catch_up_stop(ws);
     etcd_request_cancel(&ws->probe);
 }
 

@@ -7,10 +7,7 @@
 #include "base/mutant.h"
 
 enum {
-    TURN_STEPS = 100000, /* events looked at in one event-loop iteration */
-    RESPONSE_STEPS = 20, /* what a response costs besides */
-    SCAN_STEPS = 2000,   /* for one response */
-    CATCH_UP_ROWS = 2000,
+    SCAN_STEPS = 2000, /* for one response */
     FIELD_WATCH_ID = 2,
     FIELD_FRAGMENT = 7,
     FIELD_EVENTS = 11,
@@ -66,6 +63,12 @@ static void place(struct etcd_watcher *w)
     watch_stream_queue(w->stream); /* a progress request may wait for this */
 }
 
+void watcher_requeue(struct etcd_watcher *w)
+{
+    list_remove(&w->link);
+    place(w);
+}
+
 struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvcc_span span)
 {
     struct etcd_watcher *w = mem_copy_of(settings, sizeof *settings);
@@ -80,6 +83,7 @@ struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvc
     } else {
         ws->waiter_count++;
     }
+    w->serial = ++ws->last_serial;
     w->is_unverified = w->next <= ws->head;
     if (w->is_unverified) watcher_wake(w, w->next);
     return w;
@@ -89,11 +93,6 @@ void watcher_free(struct etcd_watcher *w)
 {
     struct etcd_watches *ws = w->watches;
 
-    for (u32 i = 0; i < WATCH_CATCH_UPS; i++) {
-        if (ws->catch_ups[i].watcher != w) continue;
-        etcd_request_cancel(&ws->catch_ups[i].request);
-        ws->catch_ups[i].watcher = NULL;
-    }
     list_remove(&w->link);
     watch_index_release(&ws->index, w->group);
     if (w->stream) {
@@ -128,9 +127,9 @@ static void send_progress(struct watch_stream *s, i64 id)
     watch_stream_send(s, &response, s->call.endpoint->watches->head);
 }
 
-/* Sends the events that add_event has gathered. Some clients resume after the header's revision, so
+/* Sends the events that watcher_add_event has gathered. Some clients resume after the header's revision, so
  * that is the last one which the response covers, not the current one. */
-static void send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
+void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
 {
     struct etcd_watches *ws = w->watches;
     u8 start[ETCD_HEADER_BYTES_MAX + 2 * (1 + PROTOBUF_VARINT_BYTES_MAX)];
@@ -147,14 +146,14 @@ static void send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
     if (ws->response.cap > 4 * MIB) buf_done(&ws->response);
 }
 
-static void add_event(struct etcd_watcher *w, const struct watch_event *e)
+void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e)
 {
     struct buf *out = &w->watches->response;
     size_t bytes = w->prev_kv ? e->bytes : e->plain_bytes;
 
     if (e->is_delete ? w->no_delete : w->no_put) return;
     if (w->fragment && out->len + bytes > watch_config(w->watches)->etcd_request_bytes_max)
-        send_events(w, e->revision, true);
+        watcher_send_events(w, e->revision, true);
     u8 *at = buf_reserve(out, 1 + PROTOBUF_VARINT_BYTES_MAX);
     buf_extend(out, (size_t)(protobuf_put_length(at, FIELD_EVENTS, bytes) - at));
     buf_append(out, e->encoded, bytes);
@@ -172,16 +171,14 @@ static u32 serve_from_ring(struct etcd_watcher *w)
         bool is_spent = bytes >= bytes_max || at - first >= SCAN_STEPS;
         if (is_spent && at > first && e->revision != ws->ring[at - 1]->revision) break;
         if (!mvcc_span_contains(w->group->span, e->key)) continue;
-        add_event(w, e);
+        watcher_add_event(w, e);
         bytes += e->plain_bytes;
     }
     w->next = at < ws->ring_end ? ws->ring[at]->revision : ws->head + 1;
-    send_events(w, w->next - 1, false);
+    watcher_send_events(w, w->next - 1, false);
     place(w);
-    return RESPONSE_STEPS + at - first + (u32)(bytes / 256);
+    return WATCH_RESPONSE_STEPS + at - first + (u32)(bytes / 256);
 }
-
-/* ---- watchers that the ring cannot serve ---- */
 
 void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason)
 {
@@ -193,82 +190,6 @@ void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason)
     response.cancel_reason = (char *)reason;
     watch_stream_send(w->stream, &response, watch_revision(w->watches));
     watcher_free(w);
-}
-
-/* False: the replica has nothing for this watcher yet. */
-static bool serve_from_reply(struct etcd_watcher *w, const struct mvcc_reply *reply)
-{
-    struct mvcc_events events;
-    struct mvcc_event event;
-
-    if (mvcc_events_decode(reply->body, &events) || events.through < w->next) return false;
-    while (mvcc_event_next(&events.events, &event)) {
-        struct watch_event *e = watch_event_new(&event);
-        add_event(w, e);
-        mem_free(e);
-    }
-    send_events(w, events.through, false);
-    w->next = events.through + 1;
-    if (MUTANT(etcd_catch_up_repeats_revision) && w->next >= w->watches->ring_from) w->next--;
-    w->is_unverified = false;
-    return true;
-}
-
-static void on_caught_up(struct etcd_request *r, enum etcd_error error, struct mvcc_reply *reply)
-{
-    struct watch_catch_up *c = CONTAINER_OF(r, struct watch_catch_up, request);
-    struct etcd_watcher *w = c->watcher;
-
-    c->watcher = NULL;
-    if (!reply) c->local_until = watch_now(w->watches) + 4 * WATCH_READ_TIMEOUT;
-    if (reply && error == ETCD_COMPACTED && MUTANT(etcd_compacted_watcher_goes_on)) {
-        w->next = mvcc_reply_compacted(reply);
-        place(w);
-    } else if (reply && error == ETCD_COMPACTED) {
-        watcher_cancel(w, mvcc_reply_compacted(reply), "");
-    } else if (reply && error) {
-        watcher_cancel(w, 0, etcd_error_status(error).message);
-    } else {
-        if (!reply || !serve_from_reply(w, reply))
-            c->retry_at = watch_now(w->watches) + WATCH_RETRY;
-        place(w);
-    }
-}
-
-/* A new watcher must learn of every compaction that was acknowledged before, so its first read is
- * linearizable while there is a leader. */
-static void start_catch_up(struct watch_catch_up *c, struct etcd_watcher *w)
-{
-    struct etcd_watches *ws = w->watches;
-    struct buf *body = etcd_body(ws->endpoint);
-    struct mvcc_changes changes = {
-        .from = w->next,
-        .to = ws->head,
-        .span = w->group->span,
-        .flags = w->prev_kv ? MVCC_PREVIOUS : 0,
-        .budget = {(u32)watch_config(ws)->etcd_piece_bytes, CATCH_UP_ROWS}};
-    bool asks_leader = w->is_unverified && watch_now(ws) >= c->local_until;
-
-    mvcc_encode_changes(&changes, body);
-    c->watcher = w;
-    c->request.level = asks_leader ? ETCD_LINEARIZABLE : ETCD_SERIALIZABLE;
-    c->request.deadline = watch_now(ws) + WATCH_READ_TIMEOUT;
-    c->request.done = on_caught_up;
-    etcd_request_submit(ws->endpoint, &c->request, buf_str(body));
-}
-
-static void start_catch_ups(struct etcd_watches *ws)
-{
-    for (struct watch_catch_up *c = ws->catch_ups; c < ws->catch_ups + WATCH_CATCH_UPS; c++) {
-        while (!c->watcher && watch_now(ws) >= c->retry_at && !list_is_empty(&ws->cold)) {
-            struct etcd_watcher *w = CONTAINER_OF(ws->cold.next, struct etcd_watcher, link);
-            list_remove(&w->link);
-            if (grpc_call_is_writable(&w->stream->call.grpc))
-                start_catch_up(c, w);
-            else
-                wait_for_stream(w);
-        }
-    }
 }
 
 /* ---- streams ---- */
@@ -345,12 +266,11 @@ void watch_delivery_turn(struct etcd_watches *ws)
         watcher_free(waiter->watcher);
         waiter->wake(waiter);
     }
-    for (u32 steps = 0; steps < TURN_STEPS && !list_is_empty(&ws->ready);) {
+    for (u32 steps = 0; steps < WATCH_TURN_STEPS && !list_is_empty(&ws->ready);) {
         struct watch_stream *s = CONTAINER_OF(ws->ready.next, struct watch_stream, queued);
         list_remove(&s->queued);
         steps += serve_stream(s);
     }
-    start_catch_ups(ws);
     if (watch_now(ws) >= ws->notify_at) {
         ws->notify_at = watch_now(ws) + watch_config(ws)->etcd_progress_interval;
         if (!ws->notify_revision) ws->notify_revision = watch_revision(ws);
@@ -363,11 +283,7 @@ void watch_delivery_turn(struct etcd_watches *ws)
 
 nanos watch_delivery_deadline(const struct etcd_watches *ws)
 {
-    nanos at = ws->notify_at;
-
     if (!ws->head) return NANOS_NEVER;
     if (!list_is_empty(&ws->ready) || !list_is_empty(&ws->waking)) return watch_now(ws);
-    for (u32 i = 0; i < WATCH_CATCH_UPS && !list_is_empty(&ws->cold); i++)
-        if (!ws->catch_ups[i].watcher) at = u64_min(at, ws->catch_ups[i].retry_at);
-    return at;
+    return u64_min(ws->notify_at, watch_catch_up_deadline(ws));
 }

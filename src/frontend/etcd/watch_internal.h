@@ -3,17 +3,18 @@
  * watch_feed.c reads the keyspace's changes once for the whole endpoint, into a ring. An idle
  * watcher has had everything up to the feed's head and rests in watch_index.c. An event in its span
  * makes it busy. watch_delivery.c serves busy watchers while their stream is writable: from the
- * ring, or by reads of their own if the ring begins too late. watch.c has the requests. */
+ * ring, or through watch_catch_up.c if the ring begins too late. watch.c has the requests. */
 #pragma once
 
 #include "base/hash.h"
 #include "base/hash_table.h"
 #include "frontend/etcd/watch.h"
 
-#define WATCH_CATCH_UPS    2 /* reads for single watchers at a time, per endpoint */
-#define WATCH_RETRY        (20 * NANOS_MS)
-#define WATCH_READ_TIMEOUT NANOS_SEC
-#define WATCH_WHOLE_STREAM (-1) /* as a watch id */
+#define WATCH_TURN_STEPS     100000 /* events looked at in one event-loop iteration */
+#define WATCH_RESPONSE_STEPS 20     /* what a response costs besides */
+#define WATCH_RETRY          (20 * NANOS_MS)
+#define WATCH_READ_TIMEOUT   NANOS_SEC
+#define WATCH_WHOLE_STREAM   (-1) /* as a watch id */
 
 struct watch_event {
     u64 revision;
@@ -46,7 +47,8 @@ struct etcd_watcher {
     struct etcd_waiter *waiter;
     struct watch_group *group;
     i64 id;
-    u64 next; /* of an idle watcher only a lower bound: it has had all up to the head */
+    u64 serial; /* in the order of creation */
+    u64 next;   /* of an idle watcher only a lower bound: it has had all up to the head */
     bool prev_kv, no_put, no_delete, fragment, progress_notify;
     bool is_busy;
     bool is_unverified; /* only the keyspace knows whether `next` is compacted */
@@ -73,8 +75,11 @@ struct watch_stream {
 
 struct watch_catch_up {
     struct etcd_request request;
-    struct etcd_watcher *watcher; /* NULL: the slot is free */
-    nanos local_until;            /* a read has failed, so the next ones ask no leader */
+    struct watch_group *group; /* held during the read; NULL: all keys */
+    u64 from;
+    bool prev_kv;
+    u64 verifies_through; /* the serial of the last watcher that the read verifies */
+    nanos local_until;    /* a read has failed, so the next ones ask no leader */
     nanos retry_at;
 };
 
@@ -82,7 +87,7 @@ struct etcd_watches {
     struct etcd_endpoint *endpoint;
     struct watch_index index;
     struct list streams, ready, awaiting_head;
-    struct list cold;   /* busy watchers that wait for a catch-up slot */
+    struct list cold;   /* busy watchers that wait for a catch-up read */
     struct list waking; /* busy watchers of waiters */
     u32 waiter_count;
 
@@ -96,8 +101,11 @@ struct etcd_watches {
     bool reader_has_failed;
     nanos read_at; /* of the request under way, or the earliest time for the next */
 
+    /* watch_catch_up.c */
+    struct watch_catch_up span_read, shared_read;
+
     /* watch_delivery.c */
-    struct watch_catch_up catch_ups[WATCH_CATCH_UPS];
+    u64 last_serial;
     struct buf response;
     nanos notify_at;
     u64 notify_revision; /* not 0: progress notifications wait until the head is here */
@@ -145,6 +153,12 @@ void watch_feed_turn(struct etcd_watches *ws);
 nanos watch_feed_deadline(const struct etcd_watches *ws);
 void watch_feed_stop(struct etcd_watches *ws);
 
+/* ---- watch_catch_up.c ---- */
+
+void watch_catch_up_turn(struct etcd_watches *ws);
+nanos watch_catch_up_deadline(const struct etcd_watches *ws);
+void watch_catch_up_stop(struct etcd_watches *ws);
+
 /* ---- watch_delivery.c ---- */
 
 /* Copies `settings`. The watcher begins at settings->next. */
@@ -152,6 +166,9 @@ struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvc
 void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason); /* and frees it */
 void watcher_free(struct etcd_watcher *w);
 void watcher_wake(struct etcd_watcher *w, u64 revision); /* an idle one; it continues there */
+void watcher_requeue(struct etcd_watcher *w); /* a cold one becomes idle, or waits for its stream */
+void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
+void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment);
 void watch_group_wake(struct watch_group *group, u64 revision); /* it has an event there */
 void watch_stream_queue(struct watch_stream *s);
 /* A response without events. */
