@@ -70,6 +70,7 @@ enum mvcc_status mvcc_load(struct mvcc *m, str records)
 
     if (state->in_use) return MVCC_IN_USE;
     if (!leases_exist(m, records)) return MVCC_LEASE_NOT_FOUND;
+    mvcc_counts_clear(m);
     for (u8 kind; mvcc_load_next(&r, &kind, &row);) {
         state->is_loading = true;
         state->is_restoring |= kind == MVCC_LOAD_REVISION;

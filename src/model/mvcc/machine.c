@@ -56,10 +56,15 @@ static enum mvcc_status run_revoke(struct mvcc *m, i64 id)
 static enum mvcc_status run_piece(struct mvcc *m, const struct mvcc_request *request,
                                   struct buf *out)
 {
-    enum mvcc_status status = mvcc_check_revision(m, request->piece.range.revision);
+    const struct mvcc_range *range = &request->piece.range;
+    enum mvcc_status status = mvcc_check_revision(m, range->revision);
 
-    if (!status) mvcc_range_run(m, &request->piece.range, &request->piece.budget, SIZE_MAX, out);
-    return status;
+    if (status) return status;
+    if (range->span.end.len && mvcc_range_is_page(range))
+        mvcc_page_run(m, *range, &request->piece.budget, out);
+    else
+        mvcc_range_run(m, range, &request->piece.budget, SIZE_MAX, out);
+    return MVCC_OK;
 }
 
 static enum mvcc_status run(struct mvcc *m, const struct mvcc_request *r, u64 time_us, u64 seed,
@@ -322,6 +327,7 @@ static void machine_free(struct machine *base)
     struct mvcc *m = mine(base);
 
     forget_work(m);
+    mvcc_counts_clear(m);
     mvcc_leases_done(&m->leases);
     mem_free(m->plan.steps);
     buf_done(&m->scratch);
@@ -340,6 +346,7 @@ static err state_decode(struct machine *base, str bytes)
 
     if (e) return e;
     forget_work(m);
+    mvcc_counts_clear(m);
     m->released = (struct mvcc_position){0};
     mvcc_leases_load(m);
     return take_failure(m);
@@ -347,6 +354,7 @@ static err state_decode(struct machine *base, str bytes)
 
 static err recount(struct machine *base)
 {
+    mvcc_counts_clear(mine(base));
     mvcc_repair(mine(base));
     return take_failure(mine(base));
 }

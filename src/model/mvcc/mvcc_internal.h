@@ -100,6 +100,7 @@ struct mvcc {
     u64 sweep_changes; /* state.changes after the latest entry of an unfinished sweep, or 0 */
     u64 sweep_writes;  /* the changes written between that entry and the one before it */
     struct mvcc_export_hold export_holds[MVCC_EXPORT_HOLDS];
+    struct mvcc_counts *counts; /* count_cache.c; NULL: empty */
     struct buf scratch, kept_value;
 };
 
@@ -172,7 +173,16 @@ enum mvcc_status mvcc_check_revision(const struct mvcc *m, u64 revision);
  * beyond `out_max`. */
 bool mvcc_range_run(struct mvcc *m, const struct mvcc_range *range,
                     const struct mvcc_budget *budget, size_t out_max, struct buf *out);
+void mvcc_range_set_count(u8 *result, u64 count); /* of a range without filters */
 enum mvcc_status mvcc_hash_run(struct mvcc *m, const struct mvcc_hash *hash, struct buf *out);
+
+/* ---- count_cache.c ---- */
+
+bool mvcc_range_is_page(const struct mvcc_range *range); /* of a range with an end */
+/* As mvcc_range_run, but the last piece may count more keys than the budget allows to visit. */
+void mvcc_page_run(struct mvcc *m, struct mvcc_range range, const struct mvcc_budget *budget,
+                   struct buf *out);
+void mvcc_counts_clear(struct mvcc *m); /* the keys of a revision may have changed */
 
 /* ---- plan.c, txn.c ---- */
 

@@ -81,6 +81,12 @@ bool mvcc_range_run(struct mvcc *m, const struct mvcc_range *range,
     return out->len <= out_max;
 }
 
+void mvcc_range_set_count(u8 *result, u64 count)
+{
+    put_u64(result + AT_COUNT, count);
+    put_u64(result + AT_MATCHED, count);
+}
+
 enum mvcc_status mvcc_hash_run(struct mvcc *m, const struct mvcc_hash *hash, struct buf *out)
 {
     enum mvcc_status status = mvcc_check_revision(m, hash->revision);

@@ -1,6 +1,7 @@
 """Requests of the etcd API take as many steps with many keys, or a long history, as with few.
 
-A Range counts its whole span whatever its limit, so the spans have a fixed size."""
+The first page of a list counts its whole span, and a scan of the history passes every change. So
+a whole list is measured for each key, and many resumed watchers against one."""
 import contextlib
 import json
 from collections.abc import Callable
@@ -9,6 +10,9 @@ from lib.etcd import EtcdApiCluster, b64
 from lib.report import expect, wait_until
 
 HISTORY_PER_KEY = 10  # the history of one key grows by one change for so many keys
+PAGE = 500
+LIST_STEPS_PER_KEY = 5
+WATCHERS = 200
 
 
 def call(cluster: EtcdApiCluster, path: str, **body) -> dict:
@@ -37,6 +41,32 @@ def watch(cluster: EtcdApiCluster, **create) -> None:
         stream = connection.getresponse()
         responses = [json.loads(stream.readline())["result"] for _ in range(2)]
         expect("events" in responses[1], f"no events: {responses}")
+
+
+def paged_list(cluster: EtcdApiCluster, keys: int) -> None:
+    """At a new revision, of which the node has counted nothing."""
+    revision = call(cluster, "kv/put", key=b64("listed"))["header"]["revision"]
+    for first in range(0, keys, PAGE):
+        page = call(cluster, "kv/range", key=b64(f"key/{first:06}"), range_end=b64("key0"),
+                    limit=PAGE, revision=revision, keys_only=True)
+        got = int(page["count"]), len(page["kvs"]), page.get("more", False)
+        expect(got == (keys - first, PAGE, first + PAGE < keys), f"the page at {first}: {got}")
+
+
+def resume(cluster: EtcdApiCluster, spans: int, watchers: int) -> None:
+    """The watchers pass the whole history of `hot`, and wait for its deletion."""
+    call(cluster, "kv/put", key=b64("hot"))
+    last = call(cluster, "kv/deleterange", key=b64("hot"))["header"]["revision"]
+    creates = [{"key": b64("hot"), "range_end": b64(f"hot{i % spans}"), "filters": ["NOPUT"],
+                "start_revision": 2 + i % 7} for i in range(watchers)]
+    with contextlib.closing(cluster.http()) as connection:
+        connection.request("POST", "/v3/watch",
+                           "\n".join(json.dumps({"create_request": each}) for each in creates))
+        stream, served = connection.getresponse(), set()
+        while len(served) < watchers:
+            result = json.loads(stream.readline())["result"]
+            if any(event["kv"]["mod_revision"] == last for event in result.get("events", [])):
+                served.add(result.get("watch_id"))
 
 
 def requests(cluster: EtcdApiCluster) -> dict[str, Callable[[], object]]:
@@ -94,4 +124,12 @@ def check(cluster: EtcdApiCluster, steps: Callable[[], float], sizes: tuple[int,
         lines.append(f"{name}: {small[name]:.0f} steps at {sizes[0]}, "
                      f"{min(found):.0f} at {sizes[1]}")
         expect(0 < min(found) <= ratio * small[name], lines[-1])
+    per_key = measure(lambda: paged_list(cluster, sizes[1])) / sizes[1]
+    lines.append(f"a paged list: {per_key:.1f} steps for each of {sizes[1]} keys")
+    expect(per_key <= LIST_STEPS_PER_KEY, lines[-1])
+    alone = measure(lambda: resume(cluster, 1, 1))
+    for spans in 1, WATCHERS:
+        scans = measure(lambda spans=spans: resume(cluster, spans, WATCHERS)) / alone
+        lines.append(f"{WATCHERS} resumed watchers of {spans} spans: the steps of {scans:.1f}")
+        expect(scans <= WATCHERS / 5, lines[-1])
     return lines
