@@ -100,7 +100,7 @@ static void apply_restart(struct mvcc *m)
 
 void mvcc_leases_restart(struct mvcc *m)
 {
-    m->state.leases_restarted_us = mvcc_time_us(m);
+    m->state.leases_restarted_us = mvcc_lease_clock(m);
     apply_restart(m);
 }
 
@@ -201,7 +201,7 @@ void mvcc_lease_set(struct mvcc *m, i64 id, u64 ttl_s)
         m->state.bytes += LEASE_BYTES;
     }
     lease->ttl_s = ttl_s;
-    lease->deadline_us = mvcc_time_us(m) + ttl_s * MICROS_SEC;
+    lease->deadline_us = mvcc_lease_clock(m) + ttl_s * MICROS_SEC;
     sift(&m->leases, lease, lease->heap_index);
     if (!is_new && MUTANT(etcd_renewal_not_stored)) return;
     put_u64(row, lease->ttl_s);
@@ -291,7 +291,7 @@ void mvcc_leases_expire(struct mvcc *m, str ids)
                                                    (i64)get_u64(ids.at + (size_t)work->step * 8));
         if (!lease) continue;
         /* A renewal may lie between the leader's look and this entry. */
-        if (lease->deadline_us > mvcc_time_us(m) && !MUTANT(etcd_expiry_not_checked_again))
+        if (lease->deadline_us > mvcc_lease_clock(m) && !MUTANT(etcd_expiry_not_checked_again))
             continue;
         mvcc_lease_revoke(m, lease);
         if (work->is_paused) return;
@@ -312,8 +312,10 @@ enum mvcc_status mvcc_lease_describe(struct mvcc *m, i64 id, bool with_keys, u64
         append_info(id, -1, 0, out);
         return MVCC_OK;
     }
-    u64 remaining_s = (lease->deadline_us - u64_min(lease->deadline_us, time_us)) / MICROS_SEC;
-    append_info(id, (i64)(m->state.is_loading ? lease->ttl_s : remaining_s), lease->ttl_s, out);
+    u64 now_us = u64_min(lease->deadline_us, mvcc_lease_clock_at(m, time_us));
+    u64 remaining_s = (lease->deadline_us - now_us) / MICROS_SEC;
+    if (m->state.is_loading || remaining_s > lease->ttl_s) remaining_s = lease->ttl_s;
+    append_info(id, (i64)remaining_s, lease->ttl_s, out);
     if (!with_keys) return MVCC_OK;
     for (attached_open(&a, m, id, STR("")); out->len <= out_max && attached_next(&a);)
         mvcc_append_bytes(out, a.key);

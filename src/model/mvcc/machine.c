@@ -154,6 +154,8 @@ static err apply(struct machine *base, const struct entry *e, u64 ver, struct bu
     (void)ver;
     if (UNLIKELY(!m->state.clock))
         mvcc_table_put(m, MVCC_TABLE_LEASES, MVCC_ANCHOR_KEY, STR(""), STR(""));
+    if (m->leases.count) mvcc_lease_clock_advance(m, hlc_us(e->hlc));
+    m->state.skips_outages |= e->apply_ver >= ENTRY_APPLY_VER_3;
     m->state.clock = u64_max(m->state.clock, e->hlc);
     m->work.is_paused = false;
     m->work.rows_left = m->options.turn_rows;

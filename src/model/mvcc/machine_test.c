@@ -435,6 +435,55 @@ TEST(leases, corrections_of_the_clock_end_no_lease_and_prolong_none_beyond_its_t
     fixture_done(&f);
 }
 
+/* A leader looks for maintenance ten times a second. */
+static void serve(struct fixture *f, u32 ms)
+{
+    for (u32 i = 0; i < ms / 100; i++) {
+        fixture_wait(f, 100);
+        fixture_maintain(f);
+    }
+}
+
+TEST(leases, an_outage_takes_at_most_a_second_and_a_restart_adds_nothing)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    f.apply_ver = ENTRY_APPLY_VER_3;
+    CHECK_EQ(grant(&f, 1, 30), MVCC_OK);
+    serve(&f, 9000);
+    CHECK_EQ(remaining_s(&f, 1), 21);
+    fixture_wait(&f, 60000);
+    CHECK_EQ(remaining_s(&f, 1), 20);
+    CHECK_EQ(grant(&f, 2, 25), MVCC_OK);
+    for (u32 i = 0; i < 10; i++) {
+        fixture_restart(&f);
+        fixture_wait(&f, 5000);
+        apply_tick(&f, fixture_look(&f, 0, true));
+        CHECK_EQ(remaining_s(&f, 1), 20);
+    }
+    serve(&f, 19900);
+    CHECK_EQ(remaining_s(&f, 1), 0);
+    serve(&f, 100);
+    CHECK_EQ(remaining_s(&f, 1), -1);
+    CHECK_EQ(remaining_s(&f, 2), 5);
+    fixture_done(&f);
+}
+
+TEST(leases, the_idle_time_before_level_4_is_no_outage)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    CHECK_EQ(grant(&f, 1, 30), MVCC_OK);
+    fixture_wait(&f, 10000);
+    CHECK_EQ(fixture_look(&f, 60 * NANOS_SEC, false).len, 0);
+    f.apply_ver = ENTRY_APPLY_VER_3;
+    put(&f, "k", "v");
+    CHECK_EQ(remaining_s(&f, 1), 20);
+    fixture_done(&f);
+}
+
 TEST(leases, many_expire_in_the_order_of_their_deadlines)
 {
     enum { COUNT = 1000 };
@@ -729,6 +778,8 @@ TEST_MAIN(RUN(loss, of_any_rows_leaves_keys_that_restore_and_expire),
           RUN(leases, a_renewal_behind_the_leaders_look_saves_the_lease),
           RUN(leases, a_new_leader_expires_nothing_for_three_seconds),
           RUN(leases, corrections_of_the_clock_end_no_lease_and_prolong_none_beyond_its_ttl),
+          RUN(leases, an_outage_takes_at_most_a_second_and_a_restart_adds_nothing),
+          RUN(leases, the_idle_time_before_level_4_is_no_outage),
           RUN(leases, many_expire_in_the_order_of_their_deadlines),
           RUN(leases, a_long_revoke_pauses_and_makes_one_revision),
           RUN(retention, keeps_the_last_revisions_and_at_most_a_tenth_more),

@@ -18,7 +18,8 @@ enum tick_flags {
     TICK_MAINTAINS = BIT(0),
     TICK_RESTARTS_LEASES = BIT(1),
     TICK_APPLIES_RETENTION = BIT(2),
-    TICK_FLAGS_END = BIT(3),
+    TICK_REWINDS_LEASE_CLOCK = BIT(3), /* level 4 */
+    TICK_FLAGS_END = BIT(4),
     TICK_NOTES_LOSS = BIT(8), /* alone, and followed by the term:u64 */
     TICK_RELEASES = BIT(9), /* level 4. Alone, and followed by revision:u64 | sub:u32 | count:u32 */
 };
@@ -64,12 +65,22 @@ static err apply_release(struct mvcc *m, struct reader *r)
     return OK;
 }
 
+/* A replica that leads right after its start cannot tell its downtime from a jump. Either lies in
+ * the gap before the leader's first entry. A later jump may be spread over many entries. */
+static u32 remedy_for_jump(const struct mvcc *m, const struct machine_look *look)
+{
+    bool is_one_gap = m->state.skips_outages && look->serving_for < GRACE;
+
+    return is_one_gap ? TICK_REWINDS_LEASE_CLOCK : TICK_RESTARTS_LEASES;
+}
+
 void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look, struct buf *body)
 {
     u64 time_us = look->now_us + m->state.ahead_us;
     u32 flags = 0, sweep = 0;
 
-    if (look->time_jumped && m->leases.count) flags |= TICK_RESTARTS_LEASES;
+    if (look->time_jumped && m->leases.count) flags |= remedy_for_jump(m, look);
+    if (mvcc_lease_clock_needs_entry(m, time_us)) flags |= TICK_MAINTAINS;
     if (mvcc_retention_is_due(m, time_us)) flags |= TICK_APPLIES_RETENTION;
     if (mvcc_sweep_is_due(m) && time_us >= m->sweep_after_us) sweep = sweep_size(m);
     if (!look->lacks_space && !m->state.alarm_count && mvcc_export_is_running(m, time_us))
@@ -77,7 +88,7 @@ void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look
     buf_append_u32(body, flags | TICK_MAINTAINS);
     buf_append_u32(body, sweep);
     if (look->serving_for >= GRACE && !m->state.is_loading)
-        mvcc_leases_find_due(m, time_us, EXPIRE_MAX, body);
+        mvcc_leases_find_due(m, mvcc_lease_clock_at(m, time_us), EXPIRE_MAX, body);
     if (!flags && !sweep && body->len == 8) buf_clear(body);
     if (look->lacks_space && !body->len) find_release(m, body);
 }
@@ -102,6 +113,7 @@ err mvcc_maintenance_apply(struct mvcc *m, str body)
     if (reader_end(&r)) return ERR_MALFORMED;
     if (!m->work.is_deleting) {
         if (flags & TICK_RESTARTS_LEASES) mvcc_leases_restart(m);
+        if (flags & TICK_REWINDS_LEASE_CLOCK) mvcc_lease_clock_rewind(m);
         if (flags & TICK_APPLIES_RETENTION) mvcc_retention_run(m);
         if (sweep) mvcc_sweep(m, sweep);
     }

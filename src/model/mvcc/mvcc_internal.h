@@ -29,6 +29,8 @@ struct mvcc_state { /* all of it is in the checkpoint record */
     struct mvcc_position sweep; /* the first change that the sweep has not visited */
     u64 keys, changes, bytes;
     u64 leases_restarted_us; /* every lease lasts at least its TTL from this time */
+    u64 outages_us;          /* the lease clock is so far behind the stamps */
+    bool skips_outages;      /* from the first entry of level 4 on */
     u64 loaded;              /* there are no events through this revision */
     u32 load_sub;            /* makes the positions of loaded rows distinct */
     u64 loss_term;           /* of the latest accepted loss */
@@ -104,7 +106,7 @@ struct mvcc {
     struct buf scratch, kept_value;
 };
 
-/* Leases and retention use the time of the stamps, which never goes back. */
+/* The time of the stamps, which never goes back. */
 static inline u64 mvcc_time_us(const struct mvcc *m) { return hlc_us(m->state.clock); }
 
 /* ---- table.c: rows of any table ---- */
@@ -200,6 +202,17 @@ u64 mvcc_first_event(const struct mvcc *m); /* the lowest revision that Changes 
 struct mvcc_position mvcc_changes_start(struct mvcc *m, const struct mvcc_changes *changes);
 enum mvcc_status mvcc_changes_run(struct mvcc *m, const struct mvcc_changes *changes,
                                   struct buf *out);
+
+/* ---- lease_clock.c. Each `time_us` is a time of stamps ---- */
+
+static inline u64 mvcc_lease_clock(const struct mvcc *m)
+{
+    return mvcc_time_us(m) - m->state.outages_us;
+}
+u64 mvcc_lease_clock_at(const struct mvcc *m, u64 time_us); /* if the next entry came then */
+void mvcc_lease_clock_advance(struct mvcc *m, u64 time_us); /* before state.clock moves there */
+void mvcc_lease_clock_rewind(struct mvcc *m);               /* by the most that one gap counts */
+bool mvcc_lease_clock_needs_entry(const struct mvcc *m, u64 time_us);
 
 /* ---- leases.c ---- */
 

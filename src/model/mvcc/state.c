@@ -2,8 +2,9 @@
 #include "base/mutant.h"
 #include "model/mvcc/mvcc_internal.h"
 
-#define STATE_FORMAT 1
-#define RESTORING    2 /* as the byte is_loading */
+#define STATE_FORMAT         1
+#define STATE_FORMAT_OUTAGES 2 /* level 4 */
+#define RESTORING            2 /* as the byte is_loading */
 
 static void append_alarm(struct mvcc_alarm alarm, struct buf *out)
 {
@@ -15,7 +16,8 @@ void mvcc_state_encode(const struct mvcc_state *state, struct buf *out)
 {
     const struct mvcc_retention *retention = &state->retention;
 
-    buf_append_u8(out, STATE_FORMAT);
+    buf_append_u8(out, state->skips_outages ? STATE_FORMAT_OUTAGES : STATE_FORMAT);
+    if (state->skips_outages) buf_append_u64(out, state->outages_us);
     buf_append_u64(out, state->clock);
     buf_append_u64(out, state->ahead_us);
     buf_append_u64(out, state->revision);
@@ -50,7 +52,10 @@ err mvcc_state_decode(str bytes, struct mvcc_state *out)
 
     *out = (struct mvcc_state){.revision = 1};
     if (!bytes.len) return OK;
-    if (reader_u8(&r) != STATE_FORMAT) return ERR_UNSUPPORTED;
+    u8 format = reader_u8(&r);
+    if (format != STATE_FORMAT && format != STATE_FORMAT_OUTAGES) return ERR_UNSUPPORTED;
+    out->skips_outages = format == STATE_FORMAT_OUTAGES;
+    if (out->skips_outages) out->outages_us = reader_u64(&r);
     out->clock = reader_u64(&r);
     out->ahead_us = reader_u64(&r);
     out->revision = reader_u64(&r);

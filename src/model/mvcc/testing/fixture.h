@@ -10,6 +10,7 @@
 
 struct fixture {
     bool lacks_space;
+    u8 apply_ver;
     struct kvs_image *image;
     struct kvs *kvs;
     struct store *store;
@@ -100,7 +101,8 @@ static inline void fixture_wait(struct fixture *f, u64 ms) { f->hlc += hlc_from_
 static inline void fixture_apply(struct fixture *f, u8 op, str body)
 {
     const struct machine_ops *ops = f->machine->ops;
-    struct entry e = {.op = op, .hlc = ++f->hlc, .seed = 7, .body = body};
+    struct entry e = {
+        .apply_ver = f->apply_ver, .op = op, .hlc = ++f->hlc, .seed = 7, .body = body};
     struct machine_work work;
 
     buf_clear(&f->out);
