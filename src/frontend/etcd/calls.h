@@ -60,6 +60,8 @@ struct etcd_endpoint {
     struct list held;    /* calls that wait for the keyspace */
     struct list waiting; /* requests that wait for the keyspace or its partition */
 
+    u64 leader_changes, failed_writes; /* for metrics */
+
     u64 watchers;                         /* counted by the Watch service */
     struct etcd_watches *watches;         /* the Watch service's */
     struct etcd_renewals *renewals;       /* the Lease service's */

@@ -55,7 +55,9 @@ bool etcd_endpoint_refresh(struct etcd_endpoint *e)
     if (!e->keyspace) e->route = routes_hold(routes, k->id);
     e->keyspace = k->id;
     e->part = k->parts[0]->id;
-    e->term = u64_max(k->parts[0]->leader_term, 1); /* the first leader may not be recorded yet */
+    u64 term = u64_max(k->parts[0]->leader_term, 1); /* the first leader may not be recorded yet */
+    e->leader_changes += term != e->term;
+    e->term = term;
     e->cluster_id = get_u64(core_cluster(map)->uuid.bytes) ^ k->id;
     return true;
 }

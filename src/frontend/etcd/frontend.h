@@ -32,3 +32,6 @@ void etcd_get(struct etcd_call *call, str path, str query);
 void etcd_put_status(const void *frontend, struct buf *out);
 void etcd_put_metrics(const void *frontend, struct buf *out);
 void etcd_put_compatible_metrics(struct etcd_endpoint *e, struct buf *out); /* with etcd's names */
+
+/* standard_metrics.c */
+void etcd_put_standard_metrics(struct etcd_endpoint *e, struct buf *out);

@@ -148,8 +148,7 @@ void etcd_put_compatible_metrics(struct etcd_endpoint *e, struct buf *out)
     struct etcd_frontend *f = e->frontend;
 
     put_etcd_gauge(out, "etcd_server_has_leader", etcd_endpoint_leader(e) != 0);
-    buf_append_text(out, "# TYPE grpc_server_handled_total counter\n");
-    put_calls(f, "grpc_server_handled_total", out);
+    etcd_put_standard_metrics(e, out);
     if (!e->keyspace) return;
     struct report r = report_on(f, core_keyspace(routes_map(f->routes), e->keyspace));
     put_etcd_gauge(out, "etcd_server_is_leader", r.leads);

@@ -96,6 +96,7 @@ static void on_reply(struct gateway_request *sent, const struct gateway_reply *r
         e->floor = u64_max(e->floor, decoded.revision);
         r->done(r, etcd_error_of_status(decoded.status), &decoded);
     } else {
+        e->failed_writes += r->is_write;
         r->done(r, has_bytes ? ETCD_INTERNAL : etcd_error_of_outcome(reply->outcome.kind), NULL);
     }
 }
@@ -147,6 +148,7 @@ void etcd_requests_turn(struct etcd_endpoint *e)
         bool is_dropped = r->keyspace && r->keyspace != e->keyspace;
         if (is_dropped || e->problem[0] || e->frontend->self->now >= r->deadline) {
             etcd_request_cancel(r);
+            e->failed_writes += r->is_write;
             r->done(r, is_dropped ? ETCD_DROPPED : ETCD_NO_LEADER, NULL);
             continue;
         }

@@ -2,6 +2,7 @@
  * and the sessions that changed, write them off the reactor, then let the log go. Marker <= durable
  * holds because the job waits for the log: with entries that count in memory what is applied may not be durable yet.
  * The job also waits until the machine's segment files are synced, because its rows list them. */
+#include "replica/part/checkpoint_times.h"
 #include "replica/part/files.h"
 #include "replica/part/transfers.h"
 #include "replica/part/derived.h"
@@ -96,6 +97,7 @@ struct store_checkpoint *checkpoint_freeze_rows(struct part *p)
 static void freeze(struct part *p)
 {
     p->checkpoint.running_pos = (struct log_pos){p->apply.applied_term, p->apply.applied};
+    p->checkpoint.frozen_at = p->now;
     p->checkpoint.running_bytes = raft_log_bytes(p->raft);
     p->checkpoint.running = checkpoint_freeze_rows(p);
     cut_on_freeze(p);
@@ -332,6 +334,7 @@ err checkpoint_on_job(struct part *p)
     cut_on_checkpoint(p, pos.index, true);
     checkpoint_found_space(p);
     p->stats.checkpoints++;
+    timings_add(&p->checkpoint.times, part_us(p->checkpoint.frozen_at, env_mono(p->env)));
     struct wal_frame f = {
         .type = WAL_CKPT, .part = p->options.id, .index = pos.index, .term = (u32)pos.term,
         .repl = p->options.replica};
@@ -355,6 +358,8 @@ bool checkpoint_lacks_space(const struct part *p)
                                       raft_tail_bytes(p->raft) > p->options.raft.tail_bytes_max / 2 ||
                                       checkpoint_tail_exceeds(p, 1));
 }
+
+const struct timings *part_checkpoint_times(const struct part *p) { return &p->checkpoint.times; }
 
 void part_checkpoint(struct part *p)
 {

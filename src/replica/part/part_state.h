@@ -324,7 +324,8 @@ struct part {
         struct log_pos running_pos, marker; /* marker: what the store holds durably */
         u64 running_bytes, marker_bytes;    /* raft_log_bytes when they were frozen */
         u64 tail_share;                     /* part_set_tail_share */
-        nanos last_at;
+        nanos frozen_at, last_at;
+        struct timings times;
         bool stopping;
         bool wanted;      /* a write waits for room in the tail */
         u64 wanted_bytes; /* of that write */

@@ -1,7 +1,7 @@
 #include "server/host/walltime.h"
 
 #include "server/host/host.h"
-#include "server/peers/peers.h"
+#include "server/peers/traffic.h"
 
 #include <inttypes.h>
 
@@ -107,6 +107,8 @@ err walltime_on_frame(struct walltime *w, node_id from, const struct frame *f, s
         told.wall_us = env_wall_us(w->env);
         send(w, from, FRAME_CLOCK_REPLY, &told);
     } else if (told.asked_at >= w->started_at && told.asked_at <= now) {
+        struct peer_traffic *traffic = peers_traffic(w->peers, from);
+        if (traffic) timings_add(&traffic->round_trips, (now - told.asked_at) / 1000);
         clock_judge_hear(&w->judge, from, told.asked_at, now, told.wall_us);
         w->heard = true;
         if (now > told.asked_at + SLOW) ask_again(w, now);

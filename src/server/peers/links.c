@@ -84,6 +84,7 @@ static void on_closed(struct peers *p, struct link *l)
 {
     bool loses_way = leave_state(l, LINK_DOWN);
 
+    l->peer->traffic.failures++;
     l->retry_at = p->self->now + prng_between(&p->prng, l->backoff / 2, l->backoff);
     l->backoff = u64_min(l->backoff * 2, l->peer->gone ? RETRY_REMOVED : RETRY_MAX);
     buf_done(&l->stream.in);
@@ -339,6 +340,7 @@ void peers_end(struct peers *p)
 
     assert(l);
     frame_end(&l->stream.out, p->frame_at);
+    l->peer->traffic.bytes_sent += l->stream.out.len - p->frame_at;
     if (l->channel) p->stats.bytes_bulk += l->stream.out.len - p->frame_at;
     p->building = NULL;
     p->stats.frames_out++;
@@ -352,6 +354,13 @@ void peers_flush(struct peers *p)
         l->dirty = false;
         if (l->state == LINK_UP) env_flush(p->env, &l->stream);
     }
+}
+
+struct peer_traffic *peers_traffic(struct peers *p, node_id to)
+{
+    struct peer *q = peer_find(p, to);
+
+    return q ? &q->traffic : NULL;
 }
 
 void peers_queues(const struct peers *p, struct peers_queues *out)

@@ -10,6 +10,7 @@
 #include "server/peers/lives.h"
 #include "server/peers/peers.h"
 #include "server/peers/proof.h"
+#include "server/peers/traffic.h"
 
 #define CHANNELS            2 /* the protocol's, and one for bulk */
 #define HELLO_TIMEOUT       (1 * NANOS_SEC)
@@ -66,6 +67,7 @@ struct peer { /* another member */
     bool gone;                    /* no member any more: freed when its links are down */
     bool is_dialled;              /* although it is gone: timelines.h */
     struct link links[CHANNELS];
+    struct peer_traffic traffic;
 
     /* Its latest HELLO: hello.c. */
     u32 boot, life; /* 0: not met yet */

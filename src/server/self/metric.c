@@ -35,21 +35,27 @@ void metric_seconds(struct buf *out, const char *name, const char *help, nanos v
 
 void metric_timings(struct buf *out, const char *name, str labels, const struct timings *t)
 {
+    metric_prefixed_timings(out, "quorate_", name, labels, t);
+}
+
+void metric_prefixed_timings(struct buf *out, const char *prefix, const char *name, str labels,
+                             const struct timings *t)
+{
     const char *comma = labels.len ? "," : "";
     u64 count = 0;
 
     for (u32 i = 0; i < TIMING_BOUNDS; i++) {
         count += t->buckets[i];
-        buf_printf(out, "quorate_%s_bucket{%.*s%sle=\"%g\"} %" PRIu64 "\n", name, STR_ARG(labels),
+        buf_printf(out, "%s%s_bucket{%.*s%sle=\"%g\"} %" PRIu64 "\n", prefix, name, STR_ARG(labels),
                    comma, timing_bounds_us[i] / 1e6, count);
     }
     count += t->buckets[TIMING_BOUNDS];
-    buf_printf(out, "quorate_%s_bucket{%.*s%sle=\"+Inf\"} %" PRIu64 "\n", name, STR_ARG(labels),
+    buf_printf(out, "%s%s_bucket{%.*s%sle=\"+Inf\"} %" PRIu64 "\n", prefix, name, STR_ARG(labels),
                comma, count);
     const char *open = labels.len ? "{" : "", *close = labels.len ? "}" : "";
-    buf_printf(out, "quorate_%s_sum%s%.*s%s %.6f\n", name, open, STR_ARG(labels), close,
+    buf_printf(out, "%s%s_sum%s%.*s%s %.6f\n", prefix, name, open, STR_ARG(labels), close,
                (double)t->sum_us / 1e6);
-    buf_printf(out, "quorate_%s_count%s%.*s%s %" PRIu64 "\n", name, open, STR_ARG(labels), close,
+    buf_printf(out, "%s%s_count%s%.*s%s %" PRIu64 "\n", prefix, name, open, STR_ARG(labels), close,
                count);
 }
 

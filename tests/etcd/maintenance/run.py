@@ -152,6 +152,62 @@ def probes(cluster):
     equal(get(cluster, "/livez", node)[0], 200)
 
 
+def total(cluster, node, pattern):
+    """The sum of the series that begin with the pattern."""
+    values = re.findall(rf"^{pattern}\S* (\S+)$", get(cluster, "/metrics", node)[1], re.M)
+    expect(values, f"/metrics has no {pattern}")
+    return sum(map(float, values))
+
+
+def standard_metrics(cluster):
+    leader = cluster.etcd_leader()
+    node, other = (n for n in cluster.nodes if n is not leader)
+    growing = ["etcd_server_leader_changes_seen_total", "etcd_server_proposals_applied_total",
+               "etcd_server_proposals_committed_total", "etcd_mvcc_db_total_size_in_use_in_bytes",
+               "etcd_disk_wal_fsync_duration_seconds_count",
+               "etcd_network_client_grpc_sent_bytes_total",
+               "etcd_network_client_grpc_received_bytes_total",
+               "etcd_network_peer_received_bytes_total",
+               f'etcd_network_peer_sent_bytes_total{{To="{other.id}"',
+               f'etcd_network_peer_round_trip_time_seconds_count{{To="{other.id}"',
+               f'etcd_network_peer_sent_failures_total{{To="{leader.id}"',
+               'grpc_server_started_total{grpc_type="unary"',
+               'grpc_server_handled_total{grpc_type="unary"']
+    before = {name: total(cluster, node, name) for name in growing}
+    leader.kill9()
+    wait_until(lambda: cluster.post("/v3/kv/put", {"key": b64("k")}, node)[0] == 200, "a put")
+    for name in growing:
+        wait_until(lambda name=name: total(cluster, node, name) > before[name], f"{name} grows")
+    wait_until(lambda: total(cluster, node, "etcd_disk_backend_commit_duration_seconds_count"),
+               "a checkpoint is timed", every=1)
+    expect(total(cluster, node, "etcd_server_quota_backend_bytes") > 2**20, "no room on the disk")
+    failed = total(cluster, node, "etcd_server_proposals_failed_total")
+    other.kill9()
+    equal(cluster.post("/v3/kv/put", {"key": b64("k")}, node)[0], 503)
+    equal(total(cluster, node, "etcd_server_proposals_failed_total"), failed + 1)
+
+
+def lease_through_outages(cluster):
+    def remaining():
+        reply = wait_until(lambda: cluster.post("/v3/lease/timetolive", lease)[1].get("TTL"), "TTL")
+        return int(reply)
+
+    outage = 8
+    lease = {"ID": cluster.post("/v3/lease/grant", {"TTL": 3000})[1]["ID"]}
+    wait_until(lambda: remaining() <= 2995, "the lease ages", every=0.5)
+    for victims in cluster.nodes[1:], cluster.nodes:
+        began, before = time.monotonic(), remaining()
+        for node in victims:
+            node.kill9()
+        time.sleep(outage)
+        for node in victims:
+            node.start()
+        cluster.wait_serving()
+        cluster.etcdctl("put", "k", "v")
+        lost = before - remaining()
+        expect(-2 <= lost <= time.monotonic() - began - outage + 2, f"the lease lost {lost} s")
+
+
 def replace_member(cluster):
     revision = cluster.etcdctl_json("put", "m", "1")["header"]["revision"]
     new = cluster.add_node()
@@ -183,10 +239,9 @@ def jwt(user, secret=JWT_SECRET):
 
 
 def metrics_need_a_login(cluster):
-    """Node 3 is drained. Once there is a user, it may not change the cluster."""
+    """Node 3 is drained. At level 4 it may still change users and roles."""
     cluster.etcdctl("user", "add", "root:secret", at=cluster.node(1))
-    refusal = cluster.try_etcdctl("role", "add", "r", at=cluster.node(3)).stderr
-    expect("use another endpoint" in refusal, refusal)
+    cluster.etcdctl("role", "add", "r", at=cluster.node(3))
     cluster.etcdctl("user", "grant-role", "root", "root", at=cluster.node(1))
     cluster.etcdctl("auth", "enable", at=cluster.node(1))
     root = {"name": "root", "password": "secret"}
@@ -212,6 +267,8 @@ CASES = [
     ("the NOSPACE alarm refuses puts and fails /health until it is disarmed", alarms),
     ("status, ks, explain, the page and the metrics report the keyspace", reports),
     ("without a quorum a node is live but not ready", probes),
+    ("the series of etcd's alerts follow writes and failures", standard_metrics),
+    ("a lease neither loses nor gains the time of an outage", lease_through_outages),
     ("a node that joins becomes a member, and MemberRemove drains one", replace_member),
     ("/metrics needs a login once authentication is on", metrics_need_a_login),
 ]
@@ -221,7 +278,7 @@ def main(suite):
     key = Path(suite.dir, "jwt-key")
     key.write_bytes(JWT_SECRET)
     key.chmod(0o600)
-    flags = ["--memory", "256MB", "--jwt-key-file", str(key)]
+    flags = ["--memory", "256MB", "--checkpoint-every", "5s", "--jwt-key-file", str(key)]
     with EtcdApiCluster(suite.dir, flags=flags) as cluster:
         cluster.start()
         for claim, case in CASES:
