@@ -95,7 +95,7 @@ def b64(text):
 class Endpoints:
     """What clients need of either kind of cluster. `at` is a node; the default is all of them."""
 
-    etcdctl_program = None  # the default is that of etcd 3.7
+    etcdctl_program = os.environ.get("ETCDCTL")  # the default is that of etcd 3.7
     user = None  # NAME:PASSWORD of the clients, unless a call names another
 
     def etcd_port(self, node):

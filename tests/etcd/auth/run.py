@@ -2,7 +2,7 @@
 """etcd's Auth service and Redis clients of an etcd keyspace, on three nodes with TLS.
 
 transcript.txt has the output of etcd 3.7. `SERVER=etcd run.py` checks that file against etcd
-itself, and with UPDATE=1 rewrites the outputs."""
+itself, and with UPDATE=1 rewrites the outputs. ETCDCTL names another etcdctl."""
 import base64
 import contextlib
 import json
@@ -39,7 +39,8 @@ def transcript(cluster):
         done = cluster.try_etcdctl(*shlex.split(words), user=user,
                                    at=cluster.nodes[number % len(cluster.nodes)])
         errors = [line for line in done.stderr.splitlines(True) if not line.startswith("{")]
-        got += f"{user}$ {words}\n{done.stdout}{''.join(errors)}"
+        output = done.stdout.replace(" (prefix )", "")  # etcdctl 3.4 calls the empty key a prefix
+        got += f"{user}$ {words}\n{output}{''.join(errors)}"
         got += f"[exit {done.returncode}]\n" if done.returncode else ""
     if os.environ.get("UPDATE"):
         TRANSCRIPT.write_text(got, encoding="utf-8")
