@@ -29,6 +29,7 @@ Side = EtcdApiCluster | RealEtcd
 Figures = dict[str, float]
 Options = argparse.Namespace
 
+KEYS = 10_000
 LARGE_VALUE = 15_000
 LARGE_RATE = 1000  # puts a second while a follower is stopped: 15 MB/s
 STALLED_VALUE = 1024
@@ -46,6 +47,8 @@ ROWS = [
     ("stalled", "p99_ratio", "Put p99 with 1,000 stalled watchers, over p99 without", "≤ 1.2"),
     ("fanout", "events", "events of 100 Puts received by 10,000 watchers", "1,000,000"),
     ("fanout", "rate", "events/s to those watchers", ""),
+    ("list", "cpu_ms", "server CPU for {list_keys:,} keys in pages of 500, ms", "ratio ≤ 0.2"),
+    ("resume", "ms", "500 watchers resume behind {changes:,} changes, ms", "ratio ≤ 1"),
 ]
 # Quorate alone, because no target is a ratio: (figure, label, target)
 LARGE_ROWS = [
@@ -93,6 +96,15 @@ def put(side: Side, options: Options) -> Figures:
     figures = load(side, "put", seconds=options.seconds)
     used = sum(cpu_seconds(node.pid) for node in side.nodes) - before
     return figures | {"cpu_us": used / figures["requests"] * 1e6}
+
+
+def paged_list(side: Side, options: Options) -> Figures:
+    """The puts make a new revision, so no round gains from the one before."""
+    load(side, "put", streams=10, count=options.list_keys, keys=options.list_keys)
+    time.sleep(2)  # for the servers' background writes
+    before = sum(cpu_seconds(node.pid) for node in side.nodes)
+    figures = load(side, "list", keys=max(options.list_keys, KEYS))
+    return figures | {"cpu_ms": (sum(cpu_seconds(node.pid) for node in side.nodes) - before) * 1000}
 
 
 def is_written(side: Side, node: Any) -> bool:
@@ -188,6 +200,8 @@ MEASUREMENTS: dict[str, Callable[[Side, Options], Figures]] = {
     "failover": failover,
     "fanout": lambda side, _: load(side, "fanout", streams=100, count=100),
     "stalled": stalled,
+    "resume": lambda side, o: load(side, "resume", connections=50, streams=10, count=o.changes),
+    "list": paged_list,
 }
 
 
@@ -212,7 +226,7 @@ def measure(options: Options) -> Iterator[tuple[str, str, Figures]]:
     with contextlib.ExitStack() as stack:
         sides = {name: stack.enter_context(started(name, options)) for name in names if wanted}
         for side in sides.values():
-            load(side, "put", count=10_000)  # every key, so that each Range finds one
+            load(side, "put", count=KEYS)  # every key, so that each Range finds one
         for what in wanted:
             for _ in range(1 if what == "fanout" else options.rounds):
                 names.reverse()
@@ -242,7 +256,8 @@ def section(results: dict[str, dict[str, list[Figures]]], options: Options, mach
         if len(results.get(what, {})) == 2:
             ours, theirs = (statistics.median(one[figure] for one in results[what][name])
                             for name in ("Quorate", "etcd"))
-            rows.append([label, target, number(ours), number(theirs), f"{ours / theirs:.2f}"])
+            rows.append([label.format(**vars(options)), target, number(ours), number(theirs),
+                         f"{ours / theirs:.2f}"])
     table = docs.table(["measurement", "target", "Quorate", "etcd", "ratio"], rows)
     return f"{machine}. Medians of {options.rounds} rounds of {options.seconds:g} s.\n\n{table}"
 
@@ -253,6 +268,8 @@ def main() -> int:
     parser.add_argument("rows", nargs="*", default=every, help=f"some of: {' '.join(every)}")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=2, help="of one measurement")
+    parser.add_argument("--list-keys", type=int, default=150_000, help=f"at least {KEYS}")
+    parser.add_argument("--changes", type=int, default=50_000, help="that resumed watchers pass")
     parser.add_argument("--gib", type=float, default=10, help="the size of the large keyspace")
     parser.add_argument("--stop", type=float, default=60, help="seconds that a follower is stopped")
     parser.add_argument("--memory", type=int, default=2048, help="Quorate's --memory, in MiB")

@@ -1,4 +1,4 @@
-// The load generator of bench/etcd.py: load [FLAG...] put|range|stall|delay|fanout.
+// The load generator of bench/etcd.py: load [FLAG...] put|range|stall|delay|fanout|list|resume.
 // It prints one line of JSON.
 package main
 
@@ -125,7 +125,7 @@ func main() {
 	mode := map[string]func() figures{
 		"put":   func() figures { return calls("Put", &pb.PutRequest{Key: key, Value: make([]byte, *valueBytes)}) },
 		"range": func() figures { return calls("Range", &pb.RangeRequest{Key: key}) },
-		"stall": stall, "delay": delay, "fanout": fanout,
+		"stall": stall, "delay": delay, "fanout": fanout, "list": list, "resume": resume,
 	}[flag.Arg(0)]
 	Expect(mode != nil, "name a mode")
 	Check(json.NewEncoder(os.Stdout).Encode(mode()))
