@@ -46,7 +46,7 @@ from lib import cluster  # noqa: E402
 from lib.report import WATCHDOG, Failed, Skip, expect, run_cases, wait_until  # noqa: E402
 
 ROOT = Path(cluster.ROOT)
-RUN_BY_OTHER_SUITES = {"install.md", "secure.md", "migrate.md", "migrate-etcd.md",
+RUN_BY_OTHER_SUITES = {"install.md", "secure.md", "migrate.md", "migrate-etcd.md", "kubeadm.md",
                        "migrate-kafka.md", "outbox.md", "encrypted-counters.md", "secret-sums.md"}
 OTHER_SHELLS = {"bash", "shell", "console", "zsh", "shell-session"}
 LINKED_FOLDERS = ("bench", "docs", "examples", "share", "src", "tests", "tools")

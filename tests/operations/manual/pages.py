@@ -2,6 +2,7 @@
 workstation, with TLS` says where the lines below it run. Every command needs such a comment."""
 import os
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from lib.cluster import ROOT
@@ -55,10 +56,10 @@ def text_of(page: str) -> str:
         return f.read()
 
 
-def sections() -> dict[str, list[Step]]:
+def sections(pages: Sequence[str] = PAGES) -> dict[str, list[Step]]:
     """By heading, for the sections that have steps."""
     found = {}
-    for page in PAGES:
+    for page in pages:
         parts = [page, *re.split(r"^##+ (.*)\n", text_of(page), flags=re.M)]
         for heading, text in zip(parts[::2], parts[1::2], strict=True):
             blocks = re.findall(r"```sh\n(.*?)```", text, re.S)

@@ -8,14 +8,14 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from hosts import PASSWORD, Host, ManualNetwork, install_package
 from lib.cluster import ADMIN_PORT, REDIS_PORT, ROOT
 from lib.namespaces import in_namespaces
 from lib.report import Skip, expect, run_cases, wait_until
-from pages import SOURCE, WORKSTATION, sections, text_of
+from pages import PAGES, SOURCE, WORKSTATION, sections, text_of
 from stranger import Stranger, admin_port, ask
 
 NODES = (1, 2, 3, 4)
@@ -70,12 +70,12 @@ class Site:
         self.tls = tls
         self.stranger = Stranger(place, tls)
 
-    def follow(self, *headings: str, watched: bool = True,
+    def follow(self, *headings: str, watched: bool = True, pages: Sequence[str] = PAGES,
                until: Callable[[], bool] | None = None) -> None:
         """Run all steps under these headings. If `watched`, the host without credentials comes
         after each step. `until` ends a command that runs until Ctrl-C."""
         for heading in headings:
-            for step in (s for s in sections()[heading] if s.tls in (None, self.tls)):
+            for step in (s for s in sections(pages)[heading] if s.tls in (None, self.tls)):
                 said = self.hosts[step.host].run(step.command, step.status,
                                                  until if step.is_endless else None)
                 expect(not step.command.startswith("quorate status") or
