@@ -6,7 +6,7 @@
 
 static struct part *led_replica(struct kafka_frontend *f, u64 part)
 {
-    const struct partition *h = parts_way(node_parts(f->node), part);
+    const struct partition *h = parts_find(node_parts(f->node), part);
 
     return h && h->part && raft_is_leader(part_raft(h->part)) ? h->part : NULL;
 }
