@@ -129,9 +129,9 @@ static bool follow(struct http_request *q, const char *location, char *path, siz
     unsigned port;
     int used = 0;
 
-    _Static_assert(NODE_HOST_MAX == 64, "the width below");
+    _Static_assert(NODE_HOST_MAX == 248, "the width below");
     if (strncmp(location, "http", 4) == 0) location += strncmp(location, "https", 5) == 0 ? 5 : 4;
-    if (sscanf(location, "://%63[^:/]:%u%n", host, &port, &used) != 2 || port > UINT16_MAX)
+    if (sscanf(location, "://%247[^:/]:%u%n", host, &port, &used) != 2 || port > UINT16_MAX)
         return false;
     if (snprintf(path, size, "%s", location + used) >= (int)size) return false;
     snprintf(q->place.host, sizeof q->place.host, "%s", host);

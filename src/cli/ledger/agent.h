@@ -51,7 +51,7 @@ struct agent {
     int listener;
     bool is_insecure; /* it serves other hosts too */
     u64 number;
-    char problem[256]; /* of the member that was dialled last */
+    char problem[768]; /* of the member that was dialled last */
     bool was_sent;     /* the latest request, to any member */
 };
 

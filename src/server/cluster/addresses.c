@@ -4,10 +4,28 @@
 #include "server/self/address.h"
 
 #define TELL_AGAIN NANOS_SEC
+#define WARN_AGAIN (60 * NANOS_SEC)
 
 bool addresses_match(const struct core_node *n, str peer, const struct listeners *listeners)
 {
     return str_equal(core_str(&n->peer), peer) && listeners_equal(&n->listeners, listeners);
+}
+
+static bool has_long_host(str address)
+{
+    char host[NODE_HOST_MAX];
+    u16 port;
+
+    return address_parse(address, host, &port) && strlen(host) > 63;
+}
+
+/* A program without level 4 cannot parse a longer host. */
+bool addresses_fit_level(const struct cluster *c, str peer, const struct listeners *listeners)
+{
+    if (core_cluster(map_newest(c->map))->version >= 4) return true;
+    for (u32 i = 0; i < listeners->count; i++)
+        if (has_long_host(listeners->at[i].address)) return false;
+    return !has_long_host(peer);
 }
 
 void addresses_turn(struct cluster *c)
@@ -18,8 +36,7 @@ void addresses_turn(struct cluster *c)
     struct frame f = {.type = FRAME_DOORS};
     struct doors d;
 
-    if (map_leads_core(c->map) || c->now < c->membership.tell_doors_at)
-        return; /* the leader sees to its own row */
+    if (c->now < c->membership.tell_doors_at) return;
     if (!row || row->state == CORE_REMOVED) return;
     if (!address_parse(core_str(&row->peer), me.host, &me.peer_port)) return;
     identity_use_named(config, &me, 1);
@@ -31,6 +48,13 @@ void addresses_turn(struct cluster *c)
         .listeners = doors_listeners(&d, core_cluster(map_newest(c->map))->version),
         .rack = core_str(&row->rack)};
     if (addresses_match(row, r.peer, &r.listeners) || MUTANT(doors_not_told)) return;
+    if (!addresses_fit_level(c, r.peer, &r.listeners)) {
+        env_log(c->env, LOG_WARN,
+                "the cluster keeps this node's former addresses: " LONG_HOST_TEXT);
+        c->membership.tell_doors_at = c->now + WARN_AGAIN;
+        return;
+    }
+    if (map_leads_core(c->map)) return; /* the leader sees to its own row */
     mem_copy(r.incarnation, c->self->identity.incarnation, 16);
     c->membership.tell_doors_at = c->now + TELL_AGAIN;
     for (u32 i = 0; i < config->member_count;

@@ -150,6 +150,12 @@ void membership_on_join(struct cluster *c, u64 ticket, str body)
         peers_answer_join(c->peers, ticket, &later);
         return;
     }
+    if (!addresses_fit_level(c, q.peer, &q.listeners)) {
+        peers_answer_join(
+            c->peers, ticket,
+            &(struct join_reply){.status = JOIN_REFUSED, .reason = STR(LONG_HOST_TEXT)});
+        return;
+    }
     struct core_command cmd = {.op = CORE_NODE_JOIN,
                                .node_count = 1,
                                .nodes = {{.peer = q.peer,
@@ -179,7 +185,9 @@ static void update_node(struct cluster *c, const struct core_node *n,
         env_log(c->env, LOG_WARN, "node %u has a new disk", n->id);
     }
     if (n->state == CORE_JOINING) cmd.mask |= CORE_UPDATE_READY;
-    if (!tells && !addresses_match(n, s->peer, &s->listeners)) cmd.mask |= CORE_UPDATE_ADDRESSES;
+    if (!tells && !addresses_match(n, s->peer, &s->listeners) &&
+        addresses_fit_level(c, s->peer, &s->listeners))
+        cmd.mask |= CORE_UPDATE_ADDRESSES;
     if (n->version_min != s->version_min || n->version_max != s->version_max)
         cmd.mask |= CORE_UPDATE_VERSIONS;
     if (cmd.mask && changes_has_room(c)) changes_propose(c, &cmd);

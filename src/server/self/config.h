@@ -15,8 +15,8 @@
 #ifndef QUORATE_LEVEL_MAX
 #define QUORATE_LEVEL_MAX 4
 #endif
-#define FOUNDERS_MAX   7 /* of a cluster */
-#define NODE_HOST_MAX  64
+#define FOUNDERS_MAX   7   /* of a cluster */
+#define NODE_HOST_MAX  248 /* with the NUL; [HOST]:PORT then fits into 255 bytes */
 #define NODE_SEEDS_MAX 8
 #define NODE_RACK_MAX  64
 
@@ -149,7 +149,8 @@ struct node_config { /* node_config_defaults fills everything; the command line 
         u16 port;
         bool by_tls;
         char path[128];
-        u32 millionths; /* of requests that nobody wants to see are traced nevertheless */
+        char headers[4096]; /* lines of NAME:VALUE */
+        u32 millionths;     /* of requests that nobody wants to see are traced nevertheless */
     } traces;
     char log_topic[256];        /* takes a copy of the log lines; empty: none */
     char saga_http[1024];       /* HOST:PORT,... that steps of sagas may call; empty: none */

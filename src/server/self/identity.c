@@ -213,7 +213,8 @@ static bool read_member(char *line, struct node_member *m)
 {
     unsigned id, port;
 
-    if (sscanf(line, "%u %63s %u", &id, m->host, &port) != 3 || !id || !port || port > UINT16_MAX)
+    _Static_assert(NODE_HOST_MAX == 248, "the width below");
+    if (sscanf(line, "%u %247s %u", &id, m->host, &port) != 3 || !id || !port || port > UINT16_MAX)
         return false;
     m->id = id;
     m->peer_port = (u16)port;

@@ -92,7 +92,7 @@ struct past {
     u64 mileage;         /* how far its log had come: wal_mileage */
 };
 
-#define HELLO_LISTENERS_BYTES_MAX 1280
+#define HELLO_LISTENERS_BYTES_MAX 4200
 
 /* HELLO: the first frame in each direction of a connection. */
 struct hello {
