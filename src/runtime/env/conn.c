@@ -50,6 +50,7 @@ struct conn *conn_new(struct real_env *r)
     c->read_bytes = READ_BYTES_MIN;
     list_init(&c->ready);
     list_init(&c->touched);
+    list_init(&c->in_lookup);
     list_push(&r->conns, &c->all);
     r->conn_count++;
     uv_tcp_init(&r->loop, &c->tcp);
@@ -316,7 +317,7 @@ void conn_pause(struct env *env, struct stream *s, bool paused)
 
 void conn_free_if_over(struct conn *c)
 {
-    if (!c->handle_closed || c->resolving || c->stream || secure_is_at_work(c)) return;
+    if (!c->handle_closed || c->stream || secure_is_at_work(c)) return;
     secure_conn_free(c);
     if (c->stands_for) {
         str_free(&c->stands_for->user);
@@ -324,6 +325,7 @@ void conn_free_if_over(struct conn *c)
     }
     mem_free(c->stands_for);
     buf_done(&c->in_flight);
+    buf_done(&c->addresses);
     list_remove(&c->all);
     list_remove(&c->ready);
     list_remove(&c->touched);
@@ -334,6 +336,11 @@ static void on_closed(uv_handle_t *handle)
 {
     struct conn *c = handle->data;
 
+    if (c->state == CONN_CONNECTING) { /* conn_redial */
+        uv_tcp_init(&c->env->loop, &c->tcp);
+        tcp_dial_next(c);
+        return;
+    }
     c->handle_closed = true;
     c->state = CONN_CLOSED;
     if (c->stream) conn_post(c, ENV_CLOSED);
@@ -348,9 +355,11 @@ void conn_close(struct conn *c, err result)
     c->state = CONN_CLOSING;
     c->env->conn_count--; /* its descriptor is free when this returns */
     c->result = result;
-    if (c->resolving) uv_cancel((uv_req_t *)&c->resolve); /* its callback comes either way */
-    uv_close((uv_handle_t *)&c->tcp, on_closed);
+    list_remove(&c->in_lookup);
+    if (!uv_is_closing((uv_handle_t *)&c->tcp)) uv_close((uv_handle_t *)&c->tcp, on_closed);
 }
+
+void conn_redial(struct conn *c) { uv_close((uv_handle_t *)&c->tcp, on_closed); }
 
 void conn_refuse(struct conn *c, str text)
 {
@@ -460,7 +469,7 @@ void conn_forget_owners(struct real_env *r)
     LIST_EACH_SAFE(at, &r->conns)
     {
         struct conn *c = CONTAINER_OF(at, struct conn, all);
-        bool over = c->handle_closed && !c->resolving;
+        bool over = c->handle_closed;
         conn_stop_reading(c);
         c->stream = NULL;
         if (over) conn_free_if_over(c);

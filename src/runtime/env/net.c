@@ -294,15 +294,26 @@ void tcp_refuse(struct env *env, void *pending, const char *text)
 
 /* --- dialling --- */
 
+static void on_dial_failed(struct conn *c, int status)
+{
+    if (!c->result) c->result = err_from_uv(status); /* the first address has the likeliest cause */
+    if (c->addresses.len)
+        conn_redial(c);
+    else
+        conn_close(c, c->result);
+}
+
 static void on_connected(uv_connect_t *connect, int status)
 {
     struct conn *c = connect->handle->data;
 
     if (c->state != CONN_CONNECTING) return; /* closed meanwhile */
     if (status < 0) {
-        conn_close(c, err_from_uv(status));
+        on_dial_failed(c, status);
         return;
     }
+    c->result = OK;
+    buf_done(&c->addresses);
     if (!proxied_send_header(c)) return;
     if (!secure_on_dialled(c)) conn_post(c, ENV_CONNECTED);
     conn_open(c);
@@ -312,26 +323,26 @@ static void dial_address(struct conn *c, const struct sockaddr *address)
 {
     c->state = CONN_CONNECTING;
     int status = uv_tcp_connect(&c->connect, &c->tcp, address, on_connected);
-    if (status < 0) conn_close(c, err_from_uv(status));
+    if (status < 0) on_dial_failed(c, status);
 }
 
-static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
+void tcp_dial_next(struct conn *c)
 {
-    struct conn *c = resolve->data;
-    struct addrinfo *best = found;
+    union {
+        struct sockaddr_storage all;
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } address;
 
-    c->resolving = false;
-    for (struct addrinfo *a = found; a; a = a->ai_next) {
-        if (a->ai_family != AF_INET) continue;
-        best = a;
-        break;
+    if (!c->addresses.len) {
+        conn_close(c, err_from_uv(UV_EAI_NONAME));
+        return;
     }
-    if (c->state == CONN_RESOLVING) {
-        if (status < 0) conn_close(c, err_from_uv(status));
-        else dial_address(c, best->ai_addr);
-    }
-    uv_freeaddrinfo(found);
-    conn_free_if_over(c);
+    mem_copy(&address, buf_bytes(&c->addresses), sizeof address.all);
+    buf_consume(&c->addresses, sizeof address.all);
+    *(address.any.sa_family == AF_INET ? &address.v4.sin_port : &address.v6.sin6_port) = htons(c->port);
+    dial_address(c, &address.any);
 }
 
 void tcp_dial(struct env *env, const char *host, u16 port, struct stream *s)
@@ -339,7 +350,6 @@ void tcp_dial(struct env *env, const char *host, u16 port, struct stream *s)
     struct real_env *r = real_of(env);
     struct conn *c = conn_new(r);
     struct sockaddr_storage address;
-    char service[8];
 
     conn_adopt(c, s);
     secure_dials(c, host, port);
@@ -347,15 +357,9 @@ void tcp_dial(struct env *env, const char *host, u16 port, struct stream *s)
         dial_address(c, (const struct sockaddr *)&address);
         return;
     }
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    snprintf(service, sizeof service, "%u", port);
     c->state = CONN_RESOLVING;
-    c->resolving = true;
-    c->resolve.data = c;
-    int status = uv_getaddrinfo(&r->loop, &c->resolve, on_resolved, host, service, &hints);
-    if (status == 0) return;
-    c->resolving = false;
-    conn_close(c, err_from_uv(status));
+    c->port = port;
+    resolver_begin(c, host);
 }
 
 /* --- from this node to itself --- */

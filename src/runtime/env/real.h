@@ -57,7 +57,7 @@ struct conn {
     bool ended;   /* the other end has sent its last byte */
     bool writing; /* in_flight is libuv's */
     bool blocked; /* ENV_DRAINED is due when all has been sent */
-    bool resolving, handle_closed;
+    bool handle_closed;
     u16 port;              /* dialled by name */
     size_t read_bytes;     /* how much the next read offers; adapts */
     struct secure *secure; /* it speaks TLS; NULL: plainly, or its first bytes will tell */
@@ -82,8 +82,8 @@ struct conn {
     struct buf in_flight;
     uv_write_t write;
     uv_connect_t connect;
-    uv_getaddrinfo_t resolve;
-    struct list all, ready, touched;
+    struct buf addresses; /* struct sockaddr_storage: of the dialled name, not tried yet */
+    struct list all, ready, touched, in_lookup;
 };
 
 struct conn *conn_new(struct real_env *r);
@@ -91,10 +91,10 @@ void conn_adopt(struct conn *c,
                 struct stream *s); /* from now on s is served; reading starts in conn_open */
 void conn_open(struct conn *c);
 void conn_close(struct conn *c, err result); /* at once; ENV_CLOSED follows if it has a stream */
+void conn_redial(struct conn *c);            /* replaces the socket, then calls tcp_dial_next */
 void conn_refuse(struct conn *c, str text);  /* its last words, if there are any */
 void conn_discard_unread(int fd); /* before it is closed, so that what was sent last arrives */
-void conn_free_if_over(
-    struct conn *c); /* freed once handle and resolver are done and it has no owner */
+void conn_free_if_over(struct conn *c); /* freed once its handle is closed and it has no owner */
 /* For secure.c. */
 void conn_post(struct conn *c, enum env_event_kind kind);
 bool conn_has_room(const struct conn *c); /* its owner takes more */
@@ -212,6 +212,12 @@ void tcp_dial(struct env *env, const char *host, u16 port, struct stream *s);
 void tcp_dial_within(struct env *env, u16 port, struct stream *whose, struct stream *s);
 bool tcp_next_event(struct real_env *r, struct env_event *out);
 void tcp_close_all(struct real_env *r);
+void tcp_dial_next(struct conn *c); /* the first of c->addresses */
+
+/* --- resolver.c --- */
+
+void resolver_begin(struct conn *c, const char *host); /* ends with tcp_dial_next */
+void resolver_close_all(struct real_env *r);           /* after all connections */
 
 err tcp_address(const char *host, u16 port,
                 struct sockaddr_storage *out); /* a name is looked up, and blocks */
@@ -416,6 +422,7 @@ struct real_env {
     u64 process_started_us;
 
     struct list conns;     /* conn.all */
+    struct list lookups;   /* resolver.c */
     u32 conn_count;        /* with a descriptor */
     struct list ready;     /* conn.ready: those with pending events */
     struct list touched;   /* conn.touched: those to settle after the turn */

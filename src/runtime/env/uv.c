@@ -288,6 +288,7 @@ static struct real_env *loop_new(struct log_sink log)
     r->log = log;
     r->files.dir_fd = -1;
     list_init(&r->conns);
+    list_init(&r->lookups);
     list_init(&r->ready);
     list_init(&r->touched);
     list_init(&r->arrived);
@@ -402,6 +403,7 @@ void env_real_free(struct env *env)
 
     env_real_quiesce(env);
     conn_forget_owners(r);
+    resolver_close_all(r);
     tcp_close_all(r);
     udp_close_all(r);
     posts_done(r);

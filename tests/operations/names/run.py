@@ -1,0 +1,85 @@
+#!/usr/bin/python3
+"""Host names, with the resolver's files replaced in a private mount namespace."""
+
+import os
+import socket
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+from lib.balancer import Proxy, free_port
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.namespaces import in_namespaces, must
+from lib.patience import patient
+from lib.report import WATCHDOG, Skip, expect, run, wait_until
+
+LONGEST = ".".join(letter * 61 for letter in "abcd")
+FILES = {
+    "hosts": f"127.0.0.1 localhost {LONGEST}\n127.0.0.2 twice.test\n127.0.0.3 twice.test\n",
+    "resolv.conf": "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n",
+    "host.conf": "multi on\n",
+}
+
+
+def long_names(directory):
+    flags = ["--announce", LONGEST, *LONG_REQUEST_TIMEOUT]
+    with Cluster(os.path.join(directory, "long"), 2, flags) as cluster:
+        cluster.start()
+        cluster.add_node().start()
+        for _ in range(2):
+            cluster.wait_ready()
+            with patient(cluster.node(3)) as client:
+                expect(client.call("SET", "k", "v") == "OK", "a write fails")
+                wait_until(
+                    lambda c=client: c.call("CLUSTER", "NODES").count(LONGEST.encode()) == 3,
+                    "all nodes have the whole name",
+                )
+            cluster.kill_all()
+            cluster.start()
+
+
+def slow_names(directory):
+    with (
+        socket.socket(type=socket.SOCK_DGRAM) as silent,
+        socket.create_server(("127.0.0.3", 0)) as backend,
+        Cluster(os.path.join(directory, "slow"), 1, LONG_REQUEST_TIMEOUT) as cluster,
+    ):
+        silent.bind(("127.0.0.1", 53))
+        cluster.start()
+        cluster.make_keyspace("services", "replicas=1")
+        for number in range(8):
+            cluster.quorate("service", "add", "slow", f"slow{number}.test:1")
+        cluster.quorate("service", "add", "good", f"twice.test:{backend.getsockname()[1]}")
+        slow, good = free_port(cluster), free_port(cluster)
+        routes = f"--tcp=127.0.0.1:{slow}=slow,balance=round-robin", f"--tcp=127.0.0.1:{good}=good"
+        with Proxy(cluster, *routes, "--stop-timeout", "0s") as proxy:
+            clients = [socket.create_connection(("127.0.0.1", slow)) for _ in range(8)]
+            wait_until(lambda: proxy.values("requests_total")[0] == 8, "eight lookups wait")
+            clients.append(socket.create_connection(("127.0.0.1", good)))
+            backend.settimeout(WATCHDOG)
+            backend.accept()[0].close()
+            proxy.terminate()
+            expect(proxy.wait() == 0, "the proxy fails at its stop")
+
+
+CASES = [
+    ("nodes with names of 247 bytes join and restart", long_names),
+    ("slow names delay neither another name's second address nor a stop", slow_names),
+]
+
+
+def body(suite):
+    if NO_NAMESPACE:
+        raise Skip(NO_NAMESPACE)
+    must("ip", "link", "set", "lo", "up")
+    for name, text in FILES.items():
+        Path(suite.dir, name).write_text(text)
+        must("mount", "--bind", os.path.join(suite.dir, name), f"/etc/{name}")
+    for claim, case in suite.selected(CASES):
+        with suite.case(claim):
+            case(suite.dir)
+
+
+if __name__ == "__main__":
+    NO_NAMESPACE = in_namespaces("net", "mount")
+    run("names", body)
