@@ -215,6 +215,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                       "OpenTelemetry collector for request traces, like http://HOST:4318 (OTLP, JSON)"},
     [SET_TRACE_SAMPLE] = {"trace-sample", KIND_TEXT, BOTH | PASSED_ON, "PERCENT", "0%", 0, 0, looking,
                           "share of requests to trace, like 0.1%, unless the client sends a trace context"},
+    [SET_TRACE_HEADERS_FILE] = {"trace-headers-file", KIND_TEXT, BOTH | PASSED_ON, "FILE", NULL, 0, 0, looking,
+                                "HTTP headers for the collector, one on each line, like Authorization: Bearer TOKEN"},
     [SET_SAGA_HTTP] = {"saga-http", KIND_TEXT, BOTH | PASSED_ON, "HOST:PORT,...", NULL, 0, 0, doors,
                        "addresses that saga steps may call over HTTP (default: none)"},
     [SET_ORIGIN_HTTP] = {"origin-http", KIND_TEXT, BOTH | PASSED_ON, "HOST:PORT,...", NULL, 0, 0, doors,

@@ -11,6 +11,8 @@
 #include "server/self/address.h"
 #include "server/self/rack.h"
 #include "storage/wal/wal.h"
+#include "cli/common/read_file.h"
+#include "wire/http/message.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -168,6 +170,35 @@ static bool log_holds_values(const struct node_config *c, char *problem, size_t 
     return false;
 }
 
+static bool add_header(char *line, struct buf *out)
+{
+    char *name = strsep(&line, ":");
+
+    if (!line || !http_is_token(str_of(name)) || !http_is_field_value(str_of(line))) return false;
+    buf_printf(out, "%s:%s\n", name, line + strspn(line, " \t"));
+    return true;
+}
+
+/* The message quotes no line, because the lines have secrets. */
+static bool trace_headers_from(const char *path, struct trace_collector *to, char *problem, size_t size)
+{
+    struct buf text = {0}, lines = {0};
+    bool is_read = read_file(path, sizeof to->headers - 2, &text), is_valid = is_read;
+
+    buf_append_u8(&text, 0);
+    if (str_begins(buf_str(&text), STR("\xef\xbb\xbf"))) buf_consume(&text, 3);
+    for (char *rest = (char *)buf_bytes(&text), *line; is_valid && (line = strsep(&rest, "\r\n"));)
+        is_valid = !line[0] || add_header(line, &lines);
+    if (is_valid)
+        mem_copy(to->headers, buf_bytes(&lines), lines.len);
+    else
+        snprintf(problem, size, "--trace-headers-file %s: %s", path,
+                 is_read ? "each line must be NAME: VALUE" : "give a readable file of less than 4 KiB");
+    buf_done(&text);
+    buf_done(&lines);
+    return is_valid;
+}
+
 /* http://HOST:PORT or https://..., and a path other than the usual one. */
 static bool traces_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
 {
@@ -179,6 +210,8 @@ static bool traces_from(const struct settings *s, struct node_config *c, char *p
         return false;
     }
     c->traces.millionths = (u32)(millionths / 100);
+    const char *headers = settings_text(s, SET_TRACE_HEADERS_FILE);
+    if (headers && !trace_headers_from(headers, &c->traces, problem, size)) return false;
     if (!to) return true;
     c->traces.by_tls = str_begins(str_of(to), STR("https://"));
     const char *at = c->traces.by_tls || str_begins(str_of(to), STR("http://")) ? strchr(to, ':') + strlen("://") : "";

@@ -9,6 +9,7 @@
 #include "server/node/traces.h"
 #include "wire/http/retry_after.h"
 #include "wire/json/json.h"
+#include "server/self/metric.h"
 
 #include <stdio.h>
 
@@ -23,6 +24,9 @@ struct sender {
     struct http_client_conn http;
     struct buf batch; /* the body of the request; empty: none is under way or waits */
     u32 attempts;     /* of the batch, that have ended */
+    struct http_field *headers;
+    u32 header_count, header_cap;
+    u64 rejected_spans;
     bool complained;
     nanos due; /* the next request */
 };
@@ -48,6 +52,11 @@ static void *sender_new(struct node *n, u32 kind)
         .input_bytes = ANSWER_BYTES,
     };
     http_client_init(&s->http, &config);
+    struct http_fields lines = {str_of(to->headers)};
+    for (struct http_field f; http_fields_next(&lines, &f);) {
+        s->headers = mem_grow(s->headers, s->header_count, &s->header_cap, sizeof f);
+        s->headers[s->header_count++] = f;
+    }
     return s;
 }
 
@@ -57,6 +66,7 @@ static void sender_free(void *door)
 
     http_client_done(&s->http);
     buf_done(&s->batch);
+    mem_free(s->headers);
     mem_free(s);
 }
 
@@ -85,19 +95,22 @@ static void send_all(struct sender *s)
     const struct http_client_request request = {.method = STR("POST"),
                                                 .target = str_of(to->path),
                                                 .content_type = "application/json",
+                                                .fields = {s->headers, s->header_count},
                                                 .body = buf_str(&s->batch),
                                                 .deadline = s->traces->self->now + TIMEOUT};
     if (http_client_send(&s->http, &request)) /* a control character in --trace-to */
         on_response(&s->http, HTTP_FAULT_MALFORMED);
 }
 
-static void complain(const struct sender *s, enum http_fault fault)
+static void complain(const struct sender *s, enum http_fault fault, str rejection)
 {
     const struct trace_collector *to = &s->traces->self->config.traces;
     const struct http_head *head = http_client_head(&s->http);
     struct buf answer = {0}, quoted = {0};
 
-    if (head) {
+    if (rejection.len) {
+        buf_append_str(&answer, rejection);
+    } else if (head) {
         buf_printf(&answer, "HTTP/1.%u %u ", head->minor_version, head->status);
         buf_append_str(&answer, head->reason);
     } else {
@@ -109,6 +122,25 @@ static void complain(const struct sender *s, enum http_fault fault)
             to->port, STR_ARG(buf_str(&quoted)));
     buf_done(&answer);
     buf_done(&quoted);
+}
+
+/* A collector may take a batch, and reject some spans. A series of failures is logged once. */
+static void note_result(struct sender *s, bool is_taken, enum http_fault fault)
+{
+    struct json j = {0};
+    str rejection = {0};
+    i64 rejected = 0;
+
+    if (is_taken && !json_parse(&j, buf_str(&s->http.body))) {
+        u32 partial = json_get(&j, 0, "partialSuccess");
+        if (str_to_i64(json_get_str(&j, partial, "rejectedSpans"), &rejected) && rejected > 0)
+            s->rejected_spans += (u64)rejected;
+        rejection = json_get_str(&j, partial, "errorMessage");
+    }
+    bool has_failed = !is_taken || rejected > 0;
+    if (has_failed && !s->complained) complain(s, fault, rejection);
+    s->complained = has_failed;
+    json_done(&j);
 }
 
 /* 0: there was no answer. */
@@ -129,8 +161,7 @@ static void on_response(struct http_client_conn *http, enum http_fault fault)
         s->traces->sent++;
     else
         s->traces->failed++;
-    if (!taken && !s->complained) complain(s, fault); /* once for each time that it is down */
-    s->complained = !taken;
+    note_result(s, taken, fault);
     if (is_retryable(status) && ++s->attempts < ATTEMPTS_MAX) {
         wait = EVERY << (s->attempts - 1);
     } else {
@@ -169,7 +200,8 @@ static nanos sender_deadline(const void *door)
 
 static void put_metrics(const void *door, struct buf *out)
 {
-    const struct traces *t = ((const struct sender *)door)->traces;
+    const struct sender *s = door;
+    const struct traces *t = s->traces;
 
     if (!traces_are_on(t)) return;
     buf_printf(out,
@@ -189,6 +221,9 @@ static void put_metrics(const void *door, struct buf *out)
                (unsigned long long)(t->inner_told - t->inner_dropped),
                (unsigned long long)t->inner_dropped, (unsigned long long)t->sent,
                (unsigned long long)t->failed);
+    metric_counter(out, "trace_rejected_spans_total",
+                   "Spans that the collector has rejected in batches that it took.",
+                   s->rejected_spans);
 }
 
 const struct door_ops traces_door_ops = {.name = "traces",

@@ -229,6 +229,20 @@ def other_requests(directory):
         expect(not any(b"canary" in body for body in collector.bodies), "a span has user data")
 
 
+def login_and_rejections(directory):
+    headers = Path(directory, "headers")
+    headers.write_bytes(b"X-Team: a\r\n\r\nAuthorization: Bearer secret")
+    with Collector() as collector:
+        collector.reply = b'{"partialSuccess":{"rejectedSpans":"3","errorMessage":"too old"}}'
+        flags = ["--trace-to", collector.url, "--trace-headers-file", str(headers)]
+        with started(secured(directory, "rejected", flags, nodes=1)) as cluster:
+            node = cluster.node(1)
+            redis_write(cluster, node, Context())
+            wait_until(lambda: node.metric("trace_rejected_spans_total") >= 3, "the rejections")
+            wait_until(lambda: "too old" in node.log(), "the log has the collector's reason")
+        expect(collector.logins == {"Bearer secret"}, f"the logins are {collector.logins}")
+
+
 def sampling(directory):
     with Collector() as collector, started(secured(
             directory, "sampled", ["--trace-to", collector.url, "--trace-sample", "10%"],
@@ -297,6 +311,7 @@ CASES = [
     ("traces: a write of each protocol has spans on every replica and its disk", every_protocol),
     ("traces: transactions, reads, large objects, batches and errors", other_requests),
     ("traces: --trace-sample takes its share of direct reads", sampling),
+    ("traces: the collector gets a login, and its rejections are counted", login_and_rejections),
     ("traces: replicas on other threads report their spans", other_threads),
     ("traces: a node of an earlier release gets no context", older_peers),
 ]

@@ -146,6 +146,8 @@ EXISTING = [
              "links are checked against the allow-list, the login and the source's identity"),
     Existing("--log-topic", "tests/operations/observe/logs.py",
              "logs: --log-topic copies each line or counts it as dropped"),
+    Existing("--trace-headers-file", "tests/operations/observe/tracing.py",
+             "traces: the collector gets a login, and its rejections are counted"),
     Existing("--trace-to", "tests/operations/metrics/run.py",
              "a traced request is told to a collector with its price"),
 ]
