@@ -172,7 +172,6 @@ void udp_send(struct env *env, struct datagrams *d, const char *host, u16 port, 
     bool is_v4 = uv_ip4_addr(host, port, (struct sockaddr_in *)(void *)&to) == 0;
 
     (void)env;
-    assert(bytes.len <= DATAGRAM_BYTES_MAX);
     if (!u || (!is_v4 && uv_ip6_addr(host, port, (struct sockaddr_in6 *)(void *)&to))) return;
     struct arrival *a = take_arrival(u, &to);
     const struct msghdr message = {

@@ -174,7 +174,7 @@ void dns_end(struct dns_writer *w, enum dns_code code)
     if (q->udp_bytes) {
         buf_append_u8(w->out, 0);
         dns_put_u16(w->out, TYPE_OPT);
-        dns_put_u16(w->out, DNS_UDP_BYTES_MAX);
+        dns_put_u16(w->out, DNS_QUERY_BYTES_MAX);
         dns_put_u32(w->out, (u32)code >> 4 << 24);
         dns_put_u16(w->out, 0);
         w->counts[DNS_ADDITIONAL]++;

@@ -9,12 +9,13 @@
 
 #include "base/buf.h"
 
-#define DNS_NAME_BYTES_MAX 255
-#define DNS_UDP_BYTES_MAX  1200
-#define DNS_QUESTION_AT    12 /* the offset of the question's name in a message */
-#define DNS_OWNER_AT_MAX   0x3fff
+#define DNS_NAME_BYTES_MAX  255
+#define DNS_QUERY_BYTES_MAX 1200
+#define DNS_UDP_BYTES_MAX   8192 /* of a response; what HAProxy asks for at most */
+#define DNS_QUESTION_AT     12   /* the offset of the question's name in a message */
+#define DNS_OWNER_AT_MAX    0x3fff
 
-enum dns_type { DNS_A = 1, DNS_SOA = 6, DNS_AAAA = 28, DNS_SRV = 33, DNS_ANY = 255 };
+enum dns_type { DNS_A = 1, DNS_NS = 2, DNS_SOA = 6, DNS_AAAA = 28, DNS_SRV = 33, DNS_ANY = 255 };
 enum dns_section { DNS_ANSWER, DNS_AUTHORITY, DNS_ADDITIONAL, DNS_SECTIONS };
 
 enum dns_code {

@@ -4,7 +4,7 @@
 
 #define HEADER(additional) "\x12\x34\x01\0\0\x01\0\0\0\0\0" additional
 #define QUESTION           "\003aPi\003X.y\0\0\x01\0\x01"
-#define OPT(version)       "\0\0\x29\x10\0\0" version "\0\0\0\0"
+#define OPT(version)       "\0\0\x29\x40\0\0" version "\0\0\0\0"
 
 static enum dns_code problem_of(str packet)
 {

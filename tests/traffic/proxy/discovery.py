@@ -216,7 +216,7 @@ def records(cluster):
                     "0 768 80 0a000001.addr.quorate.internal.",
                 ],
             )
-        same(dig(port, "+noall", "+additional", f"_mixed._tcp.{ZONE}", "SRV").count("\n"), 2)
+        same(dig(port, "+noall", "+additional", f"_mixed._tcp.{ZONE}", "SRV").count("\n"), 3)
         same(dig(port, "+short", "0a000001.addr.quorate.internal").split(), ["10.0.0.1"])
         same(dig(port, "+noall", "+answer", f"MiXeD.{ZONE}").split()[:2], [f"MiXeD.{ZONE}.", "5"])
         expect(
@@ -232,7 +232,7 @@ def records(cluster):
         ):
             answer = dig(port, *words)
             expect(f"status: {status}" in answer and "ANSWER: 0" in answer, answer)
-        for edns, limit in (("+noedns", 512), ("+bufsize=4096", 1200)):
+        for edns, limit in (("+noedns", 512), ("+bufsize=1400", 1400)):
             answer = dig(port, edns, "+ignore", f"many.{ZONE}")
             expect(" tc " in answer and limit - 16 < int(answer.split()[-1]) <= limit, answer)
         first, second = (dig(port, "+short", f"many.{ZONE}").split() for _ in range(2))
@@ -256,7 +256,7 @@ def server_template(cluster):
         Proxy(cluster, "--dns", f"127.0.0.1:{dns}"),
         haproxy(
             cluster,
-            f"resolvers quorate\n nameserver proxy 127.0.0.1:{dns}\n accepted_payload_size 1200\n"
+            f"resolvers quorate\n nameserver proxy 127.0.0.1:{dns}\n accepted_payload_size 8192\n"
             f"listen front\n bind 127.0.0.1:{front}\n balance roundrobin\n"
             f" server-template s 4 _followed._tcp.{ZONE} resolvers quorate init-addr none",
             front,
@@ -271,6 +271,28 @@ def server_template(cluster):
         )
         cluster.quorate("service", "remove", "followed", f"127.0.0.1:{heavy}")
         wait_until(lambda: counts() == {str(light): 40}, "HAProxy drops an instance", every=0.2)
+
+
+def many_instances(cluster):
+    """HAProxy uses 60 instances that share a host"""
+    dns, front, *ports = (free_port(cluster) for _ in range(62))
+    for port in ports:
+        register(cluster, "sixty", port)
+    with (
+        fast_backends(cluster, ports),
+        Proxy(cluster, "--dns", f"127.0.0.1:{dns}"),
+        haproxy(
+            cluster,
+            f"resolvers quorate\n nameserver proxy 127.0.0.1:{dns}\n accepted_payload_size 8192\n"
+            f"listen front\n bind 127.0.0.1:{front}\n balance roundrobin\n"
+            f" server-template s 70 _sixty._tcp.{ZONE} resolvers quorate init-addr none",
+            front,
+        ),
+    ):
+        wait_until(lambda: len({fetch(front) for _ in ports}) == 60, "all are used", every=0.2)
+        truncated = {dig(dns, "+short", "+ignore", f"sixty.{ZONE}", "SRV") for _ in range(2)}
+        same(len(truncated), 1)
+        same(dig(dns, "+short", "quorate.internal", "NS").split(), ["quorate.internal."])
 
 
 def outage(cluster):
@@ -376,5 +398,6 @@ CASES = [
     backup,
     records,
     server_template,
+    many_instances,
     outage,
 ]
