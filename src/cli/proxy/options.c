@@ -24,6 +24,9 @@ bool datacentre_is_valid(const char *name)
 
 /* ---- routes ---- */
 
+const char *const route_flags[] = {
+    [ROUTE_HTTP] = "--http", [ROUTE_RESP] = "--resp", [ROUTE_TCP] = "--tcp", [ROUTE_DNS] = "--dns"};
+
 struct route_draft {
     struct route route;
     bool sets_tls, sets_backend_tls;
@@ -124,8 +127,8 @@ static const char *settle_tls(struct route_draft *d, struct route_defaults defau
     return NULL;
 }
 
-const char *route_parse(const char *text, enum route_protocol protocol,
-                        struct route_defaults defaults, struct route *out)
+static const char *route_parse(const char *text, enum route_protocol protocol,
+                               struct route_defaults defaults, struct route *out)
 {
     struct route_draft d = {.route = {.protocol = protocol,
                                       .timeout = protocol == ROUTE_HTTP ? HTTP_TIMEOUT : 0,
@@ -153,7 +156,7 @@ const char *route_parse(const char *text, enum route_protocol protocol,
     return problem;
 }
 
-const char *route_conflict(const struct route *a, const struct route *b)
+static const char *route_conflict(const struct route *a, const struct route *b)
 {
     if (!route_shares_address(a, b)) return NULL;
     if (a->protocol != ROUTE_HTTP || b->protocol != ROUTE_HTTP)
@@ -162,6 +165,15 @@ const char *route_conflict(const struct route *a, const struct route *b)
     bool is_same = str_is_word(str_of(a->match_host), b->match_host) &&
                    strcmp(a->match_prefix, b->match_prefix) == 0;
     return is_same ? "routes that share an address must differ in host= or prefix=" : NULL;
+}
+
+const char *route_append(const char *text, enum route_protocol protocol,
+                         struct route_defaults defaults, struct route *all, u32 count)
+{
+    const char *problem = route_parse(text, protocol, defaults, &all[count]);
+
+    for (u32 i = 0; i < count && !problem; i++) problem = route_conflict(&all[i], &all[count]);
+    return problem;
 }
 
 /* ---- the cluster ---- */

@@ -14,11 +14,12 @@ struct route_defaults {
 /* [HOST]:PORT. Without a host, all IPv4 addresses. */
 bool listen_address_parse(const char *text, char host[NODE_HOST_MAX], u16 *port);
 
-/* ADDRESS=SERVICE[,NAME=VALUE]..., or only the address for DNS. NULL: it is valid; else why not. */
-const char *route_parse(const char *text, enum route_protocol protocol,
-                        struct route_defaults defaults, struct route *out);
-/* NULL: both routes can exist; else why not. */
-const char *route_conflict(const struct route *a, const struct route *b);
+extern const char *const route_flags[ROUTE_DNS + 1];
+
+/* Parses ADDRESS=SERVICE[,NAME=VALUE]..., or only the address for DNS, into all[count]. NULL: the route
+ * is valid beside the earlier routes; else why not. */
+const char *route_append(const char *text, enum route_protocol protocol,
+                         struct route_defaults defaults, struct route *all, u32 count);
 
 bool datacentre_is_valid(const char *name);
 

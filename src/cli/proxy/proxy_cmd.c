@@ -3,8 +3,7 @@
 #include "cli/common/commands.h"
 #include "cli/common/notify.h"
 #include "cli/common/values.h"
-#include "cli/proxy/options.h"
-#include "frontend/proxy/proxy.h"
+#include "cli/proxy/routes_file.h"
 
 #include <stdio.h>
 #include <sys/resource.h>
@@ -23,6 +22,8 @@ static const char usage[] =
     "    --resp ROUTE              balance Redis connections, and move them when a backend fails\n"
     "    --tcp ROUTE               balance TCP connections\n"
     "    --dns ADDRESS             answer queries for quorate.internal, over UDP and TCP\n"
+    "    --routes FILE             more routes, one on each line, like `http :80=web`; reloaded "
+    "when changed\n"
     "    --admin ADDRESS           serve /metrics, /healthz and /readyz, without a login\n"
     "    --node HOST:PORT,...      admin addresses of nodes (default: 127.0.0.1:8379)\n"
     "    --user NAME               read the services as this user, with --password-file FILE; or "
@@ -61,11 +62,9 @@ struct command_line {
     struct http_place seeds[CLUSTER_SEEDS_MAX];
     u32 seed_count;
     const char *route_texts[PROXY_ROUTES_MAX];
+    struct routes_file file;
     struct buf authorization;
 };
-
-static const char *const route_flags[] = {
-    [ROUTE_HTTP] = "--http", [ROUTE_RESP] = "--resp", [ROUTE_TCP] = "--tcp", [ROUTE_DNS] = "--dns"};
 
 /* ---- the command line ---- */
 
@@ -94,10 +93,11 @@ static const char *unless(bool is_valid, const char *problem) { return is_valid 
 static const char *take_flag(struct command_line *c, const char *flag, const char *value)
 {
     struct proxy_config *config = &c->config;
-    const char **text = strcmp(flag, "--dir") == 0    ? &c->env.dir
-                        : strcmp(flag, "--cert") == 0 ? &c->env.tls.files.cert
-                        : strcmp(flag, "--key") == 0  ? &c->env.tls.files.key
-                                                      : NULL;
+    const char **text = strcmp(flag, "--dir") == 0      ? &c->env.dir
+                        : strcmp(flag, "--routes") == 0 ? &c->file.path
+                        : strcmp(flag, "--cert") == 0   ? &c->env.tls.files.cert
+                        : strcmp(flag, "--key") == 0    ? &c->env.tls.files.key
+                                                        : NULL;
     u64 number = 0;
 
     if (text) return unless((*text = value)[0], "needs a value");
@@ -155,12 +155,17 @@ static int take_routes(struct command_line *c)
     const struct route_defaults defaults = {c->env.tls.clients == ENV_TLS_ON,
                                             config->access.by_tls};
 
-    if (!config->route_count) return refuse("", "", "give --http, --resp, --tcp or --dns");
+    c->file.config = config;
+    c->file.defaults = defaults;
+    config->changes_routes = c->file.path != NULL;
+    c->env.tls.strangers |= config->changes_routes;
+    if (!config->route_count && !c->file.path)
+        return refuse("", "", "give --http, --resp, --tcp or --dns");
     for (u32 i = 0; i < config->route_count; i++) {
         struct route *r = &config->routes[i];
         const char *flag = route_flags[r->protocol];
-        const char *problem = route_parse(c->route_texts[i], r->protocol, defaults, r);
-        for (u32 k = 0; k < i && !problem; k++) problem = route_conflict(&config->routes[k], r);
+        const char *problem = route_append(c->route_texts[i], r->protocol, defaults, config->routes,
+                                           i);
         if (problem) return refuse(flag, c->route_texts[i], problem);
         c->env.tls.strangers |= r->has_backend_tls;
     }
@@ -240,12 +245,19 @@ static int run(struct command_line *c)
         snprintf(problem, sizeof problem, "--dir %s: %s; each proxy needs its own directory",
                  c->env.dir, err_text(e));
     if (!e) e = proxy_new(r.env, &c->config, problem, sizeof problem, &r.proxy);
+    if (!e && c->file.path) {
+        c->file.proxy = r.proxy;
+        routes_file_follow(&c->file, r.env);
+        snprintf(problem, sizeof problem, "%s", c->file.problem);
+        if (problem[0]) e = ERR_MALFORMED;
+    }
     if (!e) {
         env_real_run(r.env, turn, &r);
         env_real_quiesce(r.env);
     }
     const char *failure = e ? problem : proxy_failure(r.proxy);
     if (failure) fprintf(stderr, "quorate proxy: %s\n", failure);
+    c->file.proxy = NULL;
     proxy_free(r.proxy);
     env_real_free(r.env);
     return failure != NULL;

@@ -38,7 +38,7 @@ static const struct {
 static void put_route_labels(struct buf *out, const char *name, const struct proxy *p, u32 route)
 {
     buf_printf(out, "quorate_%s{route=\"%u\",service=\"%s\"", name, route + 1,
-               p->config->routes[route].service);
+               p->pools[route]->route->service);
 }
 
 static void put_backend(struct buf *out, const struct backend *b, u32 metric)
@@ -60,19 +60,19 @@ static void put_routes(const struct proxy *p, struct buf *out)
 {
     for (u32 m = 0; m < ARRAY_LEN(route_counters); m++) {
         metric_head(out, route_counters[m].name, "counter", route_counters[m].help);
-        for (u32 r = 0; r < p->config->route_count; r++) {
-            if (p->config->routes[r].protocol == ROUTE_DNS) continue;
-            u64 value = get_u64((const u8 *)&p->pools[r].stats + route_counters[m].offset);
+        for (u32 r = 0; r < p->route_count; r++) {
+            if (p->pools[r]->route->protocol == ROUTE_DNS) continue;
+            u64 value = get_u64((const u8 *)&p->pools[r]->stats + route_counters[m].offset);
             put_route_labels(out, route_counters[m].name, p, r);
             buf_printf(out, "} %llu\n", (unsigned long long)value);
         }
     }
     for (u32 m = 0; m < BACKEND_METRICS; m++) {
         metric_head(out, backend_metrics[m].name, backend_metrics[m].type, backend_metrics[m].help);
-        for (u32 r = 0; r < p->config->route_count; r++) {
-            for (u32 i = 0; i < p->pools[r].count; i++) {
+        for (u32 r = 0; r < p->route_count; r++) {
+            for (u32 i = 0; i < p->pools[r]->count; i++) {
                 put_route_labels(out, backend_metrics[m].name, p, r);
-                put_backend(out, p->pools[r].backends[i], m);
+                put_backend(out, p->pools[r]->backends[i], m);
             }
         }
     }

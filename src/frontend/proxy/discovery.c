@@ -247,12 +247,15 @@ void discovery_on_saved(struct discovery *d)
 /* ---- the loop ---- */
 
 void discovery_init(struct discovery *d, struct env *env, const struct cluster_access *access,
-                    const struct route *routes, u32 route_count)
+                    const struct route *routes, u32 route_count, bool reads_all)
 {
     static const struct registry_handler handler = {on_reply, on_lost};
-    bool needs_registry = false;
+    bool needs_registry = reads_all;
 
-    *d = (struct discovery){.routes = routes, .route_count = route_count, .is_interrupted = true};
+    *d = (struct discovery){.routes = routes,
+                            .route_count = route_count,
+                            .reads_all = reads_all,
+                            .is_interrupted = true};
     for (u32 i = 0; i < route_count; i++) {
         d->reads_all |= routes[i].protocol == ROUTE_DNS;
         needs_registry |= !service_is_of_nodes(str_of(routes[i].service));

@@ -17,7 +17,7 @@ struct discovery {
 
     const struct route *routes;
     u32 route_count;
-    bool reads_all; /* for DNS; otherwise only the routes' services */
+    bool reads_all; /* for DNS or changing routes; otherwise only the routes' services */
 
     char (*names)[SERVICE_NAME_BYTES]; /* owned, sorted: those of the read under way */
     u32 name_count, name_cap, answered, denied;
@@ -41,7 +41,7 @@ struct discovery {
 
 /* Reads the file, and so blocks. `access` and `routes` are borrowed. */
 void discovery_init(struct discovery *d, struct env *env, const struct cluster_access *access,
-                    const struct route *routes, u32 route_count);
+                    const struct route *routes, u32 route_count, bool reads_all);
 void discovery_done(struct discovery *d);
 /* After the events of an iteration. Those of streams go to d->cluster. */
 void discovery_flush(struct discovery *d);

@@ -145,7 +145,9 @@ static bool attempt(struct flow *s)
 bool flow_begin(struct flow *s, struct pool *pool, str key)
 {
     assert(!s->upstream);
+    if (s->pool) s->pool->refs--;
     s->pool = pool;
+    pool->refs++;
     s->key = pool->route->rule == BALANCE_HASH ? hash64(key.at, key.len) : 0;
     s->attempts = 0;
     pool->stats.requests++;
@@ -174,12 +176,24 @@ void flow_judge(struct flow *s, bool is_success)
     if (s->has_verdict) return;
     s->has_verdict = true;
     b->failures += !is_success;
+    b->is_last_resort = false;
     breaker_note(&b->breaker, is_success, now);
     latency_sample(&b->target.latency, is_success ? took : u64_max(took, LATENCY_FAILURE), now);
     if (was_closed && b->breaker.open_to)
         env_log(s->flows->env, LOG_WARN, "a circuit breaker opened service=%s backend=%s%s",
                 s->pool->route->service, b->instance.address,
                 b->is_node ? " hint=\"if the node is up, check its --trusted-proxies\"" : "");
+}
+
+/* A node closes the connections of a proxy that it does not trust. */
+void flow_judge_failed_request(struct flow *s)
+{
+    const struct upstream *u = s->upstream;
+
+    if (s->has_verdict) return;
+    flow_judge(s, false);
+    u->backend->is_last_resort = u->leg.is_connected &&
+                                 !(u->backend->is_node && leg_is_over(&u->leg));
 }
 
 /* Another request may then probe the backend. */
@@ -249,6 +263,8 @@ static void flow_free(struct flow *s)
 {
     if (s->endpoint->protocol->done) s->endpoint->protocol->done(s);
     s->flows->count--;
+    s->endpoint->flow_count--;
+    if (s->pool) s->pool->refs--;
     list_remove(&s->link);
     list_remove(&s->ready);
     leg_done(&s->client);
@@ -323,7 +339,7 @@ static bool name_client(struct flow *s)
     return true;
 }
 
-void flows_accept(struct flows *all, const struct endpoint *e, void *pending)
+void flows_accept(struct flows *all, struct endpoint *e, void *pending)
 {
     if (all->count >= all->count_max || all->is_stopping) {
         all->rejected++;
@@ -338,6 +354,7 @@ void flows_accept(struct flows *all, const struct endpoint *e, void *pending)
     list_init(&s->idle);
     list_push(&all->all, &s->link);
     all->count++;
+    e->flow_count++;
     all->accepted++;
     all->env->ops->accept(all->env, pending, &s->client.stream);
     if (e->protocol->start) e->protocol->start(s);
@@ -386,6 +403,11 @@ void flows_stop(struct flows *all)
         struct upstream *u = CONTAINER_OF(at, struct upstream, link);
         if (!list_is_empty(&u->idle)) upstream_close(all, u, false);
     }
+    flows_wake_all(all);
+}
+
+void flows_wake_all(struct flows *all)
+{
     LIST_EACH(at, &all->all) mark_ready(CONTAINER_OF(at, struct flow, link));
 }
 

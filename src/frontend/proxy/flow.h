@@ -55,7 +55,11 @@ struct endpoint { /* a listening address */
     const struct protocol *protocol;
     struct pool **pools; /* owned array; only HTTP has more than one */
     u32 pool_count, pool_cap;
-    void *context; /* the protocol's */
+    void *context;              /* the protocol's */
+    struct datagrams datagrams; /* of DNS */
+    struct list link;           /* in proxy.endpoints */
+    u32 flow_count;
+    bool is_closed; /* the endpoint stays until its flows have ended */
 };
 
 struct flows {
@@ -66,8 +70,8 @@ struct flows {
     struct list all, ready, upstreams;
     struct list spare; /* all idle upstreams, the oldest first */
     u32 count, upstream_count;
-    u32 count_max;    /* of clients; idle upstreams are closed so that it holds for upstreams too */
-    bool is_stopping; /* a protocol closes each connection that has nothing under way */
+    u32 count_max; /* of clients; idle upstreams are closed so that it holds for upstreams too */
+    bool is_stopping;
     bool nodes_keep_state; /* some keyspace gives guarantees that are tied to a connection */
     u64 accepted, rejected;
 };
@@ -75,7 +79,7 @@ struct flows {
 struct flow {
     struct leg client;
     struct flows *flows;
-    const struct endpoint *endpoint;
+    struct endpoint *endpoint;
     enum { FLOW_OPEN, FLOW_LINGERING, FLOW_CLOSING } state;
     nanos deadline;
     char client_host[48];
@@ -94,9 +98,10 @@ struct flow {
 
 void flows_init(struct flows *all, struct env *env);
 void flows_done(struct flows *all);
-void flows_accept(struct flows *all, const struct endpoint *e, void *pending);
+void flows_accept(struct flows *all, struct endpoint *e, void *pending);
 void flows_on_event(struct flows *all, const struct env_event *event);
 void flows_sweep(struct flows *all); /* looks at deadlines */
+void flows_wake_all(struct flows *all);
 void flows_stop(struct flows *all);
 bool flows_run(struct flows *all); /* true: some have more work */
 
@@ -109,6 +114,9 @@ static inline bool leg_has_room(struct leg *l)
     l->is_stalled = l->stream.out.len >= LEG_OUTPUT_BYTES;
     return !l->is_stalled;
 }
+
+/* The protocol then closes the connection once nothing is under way. */
+static inline bool flow_is_stopping(const struct flow *s) { return s->endpoint->is_closed; }
 
 static inline bool flow_is_late(const struct flow *s) { return s->flows->now >= s->deadline; }
 
@@ -124,6 +132,8 @@ bool flow_begin(struct flow *s, struct pool *pool, str key);
 bool flow_retry(struct flow *s);
 /* Reports the attempt to the backend's breaker and latency average. Only the first call counts. */
 void flow_judge(struct flow *s, bool is_success);
+/* As a failure. If the backend has accepted the connection, the request may be the cause. */
+void flow_judge_failed_request(struct flow *s);
 
 enum upstream_fate { UPSTREAM_ABORT, UPSTREAM_FLUSH, UPSTREAM_KEEP };
 void flow_release(struct flow *s, enum upstream_fate fate);

@@ -81,7 +81,8 @@ static void on_backend_lost(struct http_flow *h)
     struct exchange *x = &h->exchange;
     bool may_retry = !x->has_response && (!x->was_sent || x->may_repeat);
 
-    if (!s->upstream->is_reused) flow_judge(s, false); /* a server may close an idle connection */
+    if (!s->upstream->is_reused)
+        flow_judge_failed_request(s); /* a server may close an idle connection */
     x->sent_bytes = 0;
     x->has_started = false;
     if (!may_retry || !flow_retry(s)) give_up(h, 502, "connection_terminated");
@@ -96,7 +97,7 @@ static void on_timeout(struct http_flow *h)
         fail_request(h, 408);
         return;
     }
-    flow_judge(s, false);
+    flow_judge_failed_request(s);
     give_up(h, 504, "http_response_timeout");
 }
 
@@ -120,6 +121,8 @@ static void begin_exchange(struct http_flow *h)
 
     if (!facts.is_valid) {
         fail_request(h, 400);
+    } else if (!facts.max_forwards) {
+        fail(h, str_equal(head->method, STR("OPTIONS")) ? 200 : 501, "proxy_internal_response");
     } else if (!pool) {
         fail(h, 404, "destination_not_found");
     } else if (!flow_begin(s, pool, hash_key(h, pool->route, facts.path))) {
@@ -140,7 +143,7 @@ static void read_head(struct http_flow *h)
 
     if (h->state == HTTP_IDLE) {
         if (!in->len || !leg_has_room(&s->client)) {
-            bool ends = !in->len && (s->client.has_ended || s->flows->is_stopping);
+            bool ends = !in->len && (s->client.has_ended || flow_is_stopping(s));
             if (ends || flow_is_late(s)) flow_close(s);
             return;
         }
@@ -231,12 +234,15 @@ static void forward_final_head(struct http_flow *h, const struct http_head *head
     bool lacks_length = head->framing == HTTP_FRAMING_CHUNKED ||
                         head->framing == HTTP_FRAMING_UNTIL_CLOSE;
 
-    flow_judge(s, !is_backend_failure(s->upstream->backend, head->status));
+    if (is_backend_failure(s->upstream->backend, head->status))
+        flow_judge_failed_request(s);
+    else
+        flow_judge(s, true);
     x->has_response = true;
     x->framing = (struct response_framing){.is_for_1_0 = is_old,
                                            .is_chunked = lacks_length && !is_old,
                                            .keeps_alive = request->keep_alive && x->is_read &&
-                                                          !s->flows->is_stopping &&
+                                                          !flow_is_stopping(s) &&
                                                           !(lacks_length && is_old)};
     response_forward(head, x->framing, &s->client.stream.out);
 }
@@ -251,7 +257,7 @@ static bool awaits_body(const struct http_flow *h, const struct http_head *head)
 static void forward_head(struct http_flow *h, const struct http_head *head)
 {
     if (head->status > 999 || (head->status == 101 && !h->exchange.wants_upgrade)) {
-        flow_judge(&h->flow, false);
+        flow_judge_failed_request(&h->flow);
         give_up(h, 502, "http_protocol_error");
     } else if (head->status >= 200 || head->status == 101) {
         forward_final_head(h, head);
@@ -312,7 +318,7 @@ static bool step_response(struct http_flow *h)
     if (e.kind == HTTP_EVENT_NEED_INPUT || e.fault == HTTP_FAULT_TRUNCATED) return false;
     if (e.kind == HTTP_EVENT_END) end_exchange(h);
     if (e.kind == HTTP_EVENT_FAILED) {
-        flow_judge(&h->flow, false);
+        flow_judge_failed_request(&h->flow);
         give_up(h, 502, "http_protocol_error");
     }
     return true;
@@ -357,6 +363,7 @@ static void run(struct flow *s)
 static void start(struct flow *s)
 {
     http_of(s)->parser = http_parser_new(HTTP_PARSE_REQUESTS, limits);
+    http_parser_allow_any_method(http_of(s)->parser);
     flow_set_timeout(s, HEAD_TIMEOUT);
 }
 

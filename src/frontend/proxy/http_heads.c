@@ -105,10 +105,26 @@ static str without_port(str host)
     return len && host.at[len - 1] == ':' ? str_from(host.at, len - 1) : host;
 }
 
+static bool is_valid_host(str host)
+{
+    for (size_t i = 0; i < host.len; i++)
+        if (strchr(" \t/\\?#@", host.at[i])) return false;
+    return true;
+}
+
+/* RFC 9110, section 7.6.2. Negative: the request has no such limit. */
+static i64 max_forwards_of(const struct http_head *head)
+{
+    bool counts = str_equal(head->method, STR("OPTIONS")) || str_equal(head->method, STR("TRACE"));
+    i64 left;
+
+    return counts && str_to_i64(http_fields_get(head->fields, "max-forwards"), &left) ? left : -1;
+}
+
 struct request_facts request_examine(const struct http_head *head)
 {
     const u8 *query = memchr(head->target.at, '?', head->target.len);
-    struct request_facts facts = {.path = head->target};
+    struct request_facts facts = {.path = head->target, .max_forwards = max_forwards_of(head)};
     struct http_fields rest = head->fields;
     struct hop_names names;
     bool has_upgrade = false;
@@ -124,7 +140,8 @@ struct request_facts request_examine(const struct http_head *head)
     }
     facts.has_host = hosts > 0;
     facts.names_hop_fields = names.count > 0;
-    facts.is_valid = hosts <= 1 && (hosts || head->minor_version == 0) && !names.are_too_many &&
+    facts.is_valid = hosts <= 1 && is_valid_host(facts.host) &&
+                     (hosts || head->minor_version == 0) && !names.are_too_many &&
                      head->minor_version <= 1 && !is_word(head->method, STR("CONNECT")) &&
                      (str_begins(head->target, STR("/")) || str_equal(head->target, STR("*")));
 
@@ -188,7 +205,9 @@ void request_forward(const struct http_head *head, const struct request_facts *f
     buf_append_str(out, STR(" HTTP/1.1\r\n"));
     if (!facts->has_host) put_field(out, STR("Host"), str_of(route->service));
     for (struct http_field f; http_fields_next(&rest, &f);)
-        if (!is_hop_field(f.name, &names) && !is_forwarding_field(f.name))
+        if (facts->max_forwards > 0 && is_word(f.name, STR("max-forwards")))
+            buf_printf(out, "Max-Forwards: %lld\r\n", (long long)facts->max_forwards - 1);
+        else if (!is_hop_field(f.name, &names) && !is_forwarding_field(f.name))
             put_field(out, f.name, f.value);
     if (facts->wants_upgrade) put_upgrade(out, head);
     put_field(out, STR("X-Forwarded-For"), str_of(client_host));

@@ -6,7 +6,8 @@
 #include "wire/http/parser.h"
 
 struct request_facts {
-    str host, path; /* without the port, and without the query */
+    i64 max_forwards; /* negative: any number */
+    str host, path;   /* without the port, and without the query */
     bool is_valid, has_host, wants_upgrade;
     bool names_hop_fields; /* in Connection */
 };

@@ -2,6 +2,8 @@
 
 #include "base/hash.h"
 
+enum { EJECTED_RANK = 1000 };
+
 void backend_release(struct backend *b)
 {
     if (--b->refs == 0) mem_free(b);
@@ -65,13 +67,14 @@ void pool_done(struct pool *p)
     for (u32 i = 0; i < p->count; i++) backend_release(p->backends[i]);
     mem_free(p->backends);
     mem_free(p->candidates);
+    mem_free(p->route);
 }
 
-static bool is_available(const struct backend *b, nanos now)
+static bool is_ejected(const struct backend *b, nanos now)
 {
     struct breaker copy = b->breaker;
 
-    return !b->is_outdated && breaker_lets(&copy, now);
+    return !breaker_lets(&copy, now);
 }
 
 /* Lower is better. */
@@ -89,8 +92,8 @@ struct backend *pool_choose(struct pool *p, const struct pool_request *r, nanos 
 
     for (u32 i = 0; i < p->count; i++) {
         struct backend *b = p->backends[i];
-        u32 rank = rank_of(b, r);
-        if (rank > best || !is_available(b, now)) continue;
+        u32 rank = rank_of(b, r) + (is_ejected(b, now) ? EJECTED_RANK : 0);
+        if (rank > best || b->is_outdated || (rank >= EJECTED_RANK && !b->is_last_resort)) continue;
         if (rank < best) count = 0;
         best = rank;
         p->candidates[count++] = &b->target;

@@ -15,6 +15,7 @@ struct backend {
     u16 port;
     bool is_node, is_local; /* local: in the proxy's datacentre */
     bool is_outdated;       /* a node that would take the PROXY header for requests */
+    bool is_last_resort;    /* the latest failure may be due to the request */
     nanos removed_at;       /* from the service; 0: it is a member */
     u32 refs;               /* the pool's, and one for each connection */
     struct list idle;       /* upstream.idle: connections that any client may use */
@@ -26,7 +27,9 @@ struct pool_stats {
 };
 
 struct pool {
-    const struct route *route;
+    struct route *route;       /* owned */
+    struct list link;          /* in proxy.all_pools */
+    u32 refs;                  /* of an endpoint, and of flows */
     struct backend **backends; /* owned; sorted by address */
     struct balance_target **candidates;
     u32 count;
@@ -44,8 +47,9 @@ struct pool_request {
 void pool_update(struct pool *p, const struct services *all, const char *datacentre, nanos now);
 void pool_done(struct pool *p);
 
-/* Prefers untried backends, then those that are not draining, then local ones. NULL: there is no
- * backend whose circuit breaker lets a request pass. The caller must report to the breaker. */
+/* Prefers untried backends, then those that are not draining, then local ones. If all circuit
+ * breakers are open, only last resorts are chosen, so one failing path does not stop the others.
+ * NULL: there is no backend. The caller must report to the breaker. */
 struct backend *pool_choose(struct pool *p, const struct pool_request *r, nanos now);
 
 void backend_release(struct backend *b);

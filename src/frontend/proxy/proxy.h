@@ -16,6 +16,8 @@ struct proxy_config {
     struct cluster_access access;
     struct route routes[PROXY_ROUTES_MAX];
     u32 route_count;
+    bool
+        changes_routes; /* the proxy then reads all services, so a new route has backends at once */
     char datacentre[DATACENTRE_BYTES]; /* empty: all backends count as local */
     char admin_host[NODE_HOST_MAX];
     u16 admin_port; /* 0: no admin listener */
@@ -30,6 +32,10 @@ MUST_USE err proxy_new(struct env *env, const struct proxy_config *config, char 
                        size_t size, struct proxy **out);
 /* No job may be running. Streams are forgotten, not closed. NULL is accepted. */
 void proxy_free(struct proxy *p);
+
+/* Copies the routes, which must not conflict. After an error the former routes stay. */
+MUST_USE err proxy_set_routes(struct proxy *p, const struct route *routes, u32 count, char *problem,
+                              size_t size);
 
 bool proxy_turn(struct proxy *p); /* true: there is more work */
 bool proxy_has_stopped(const struct proxy *p);

@@ -74,7 +74,7 @@ static void attach(struct resp_flow *r)
     struct flow *s = &r->flow;
 
     if (!s->client.stream.in.len) {
-        if (s->client.has_ended || s->flows->is_stopping || flow_is_late(s)) flow_close(s);
+        if (s->client.has_ended || flow_is_stopping(s) || flow_is_late(s)) flow_close(s);
         return;
     }
     r->phase = RESP_DIALLING;
@@ -283,7 +283,7 @@ static void serve(struct resp_flow *r)
         flow_set_timeout(s, s->pool->route->timeout);
 
     bool is_idle = !client->stream.in.len && !resp_state_is_in_transaction(&r->state);
-    bool may_end = r->is_ending || (is_idle && s->flows->is_stopping);
+    bool may_end = r->is_ending || (is_idle && flow_is_stopping(s));
     if (flow_is_late(s) || (may_end && r->sent == r->answered))
         flow_linger(s);
     else if (client->has_ended && !r->is_ending && !backend->is_stalled)

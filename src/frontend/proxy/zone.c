@@ -65,6 +65,12 @@ static void add_soa(struct answer *a, enum dns_section section)
     (void)add(a, section, DNS_QUESTION_AT + strlen(a->query->name) - strlen(ZONE_NAME), DNS_SOA);
 }
 
+static void add_name_server(struct answer *a)
+{
+    (void)dns_put_name(&a->data, STR(ZONE_NAME));
+    (void)add(a, DNS_ANSWER, DNS_QUESTION_AT, DNS_NS);
+}
+
 static bool is_remote(const struct zone *z, const struct instance *i)
 {
     return z->datacentre[0] && strcmp(z->datacentre, i->datacentre) != 0;
@@ -103,7 +109,8 @@ struct choice {
     size_t target_at;
 };
 
-/* The instances of the best rank, shuffled. SRV has priorities, so it lists remote ones too. */
+/* The instances of the best rank. SRV has priorities, so it lists remote instances too. Addresses are
+ * shuffled. SRV records are not, so that a client that uses a truncated answer has a stable set. */
 static u32 choose(struct answer *a, const struct service *s, struct choice *out)
 {
     u32 count = 0, best = UINT32_MAX;
@@ -115,7 +122,7 @@ static u32 choose(struct answer *a, const struct service *s, struct choice *out)
         best = rank;
         struct choice c = {.instance = i};
         c.has_ip = ip_parse(str_of(i->address), c.ip);
-        u64 at = prng_below(a->zone->prng, count + 1);
+        u64 at = a->query->type == DNS_SRV ? count : prng_below(a->zone->prng, count + 1);
         out[count++] = out[at];
         out[at] = c;
     }
@@ -144,9 +151,10 @@ static bool answer_service(struct answer *a, str name, bool has_addresses)
         else if (has_addresses && has_new_ip(choices, i))
             add_address(a, DNS_ANSWER, DNS_QUESTION_AT, choices[i].ip);
     }
+    /* HAProxy takes each additional record for one SRV record, so a shared address is repeated. */
     for (u32 i = 0; i < count; i++) {
         size_t at = choices[i].target_at;
-        if (at && at <= DNS_OWNER_AT_MAX && has_new_ip(choices, i))
+        if (at && at <= DNS_OWNER_AT_MAX && choices[i].has_ip)
             add_address(a, DNS_ADDITIONAL, at, choices[i].ip);
     }
     mem_free(choices);
@@ -186,6 +194,7 @@ static enum dns_code resolve(struct answer *a)
 
     if (str_equal(name, STR(ZONE_NAME))) {
         if (a->query->type == DNS_SOA || a->query->type == DNS_ANY) add_soa(a, DNS_ANSWER);
+        if (a->query->type == DNS_NS || a->query->type == DNS_ANY) add_name_server(a);
     } else if (strip_suffix(&name, STR("." ZONE_NAME))) {
         exists = answer_name(a, name);
     } else {
@@ -246,7 +255,7 @@ static void run(struct flow *s)
         put_u16be(buf_bytes(out) + start, (u16)(out->len - start - 2));
         flow_set_timeout(s, TCP_IDLE_TIMEOUT);
     }
-    bool ends = s->client.has_ended || s->flows->is_stopping;
+    bool ends = s->client.has_ended || flow_is_stopping(s);
     if (flow_is_late(s) || (ends && !s->client.is_stalled)) flow_close(s);
 }
 

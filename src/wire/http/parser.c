@@ -17,7 +17,9 @@ struct message {
     size_t field_bytes; /* counted against limits.head_bytes */
     size_t name_start;  /* of the field that is arriving, in its buffer */
     u64 body_bytes, body_bytes_max;
-    u16 last_two; /* the latest bytes that llhttp used */
+    u16 last_two;              /* the latest bytes that llhttp used */
+    u8 method[32], method_len; /* with allows_any_method */
+    bool has_method;
 
     /* Results of one run of llhttp. */
     str piece;
@@ -27,7 +29,7 @@ struct message {
 struct http_parser {
     llhttp_t llhttp;
     enum http_parser_kind kind;
-    bool reports_interim;
+    bool reports_interim, allows_any_method;
     struct http_limits limits;
     struct buf start_line; /* only its target or reason phrase */
     struct buf headers, trailers;
@@ -152,7 +154,8 @@ static int on_head_end(llhttp_t *l)
     if (l->type == HTTP_REQUEST) {
         enum http_fault fault = check_request_coding(head);
         if (fault) return fail(p, fault);
-        head->method = str_of(llhttp_method_name(l->method));
+        head->method = m->has_method ? str_from(m->method, m->method_len)
+                                     : str_of(llhttp_method_name(l->method));
         head->target = buf_str(&p->start_line);
         head->expects_continue = head->minor_version == 1 && head->framing != HTTP_FRAMING_NONE &&
                                  str_is_word(http_fields_get(head->fields, "expect"),
@@ -276,6 +279,28 @@ static bool run(struct http_parser *p, str input, size_t *used)
     return result == HPE_OK;
 }
 
+/* llhttp knows a fixed list of methods, and so gets PUT in place of the method. PRI begins the preface
+ * of HTTP/2, which llhttp refuses. Returns the number of bytes used. */
+static size_t read_method(struct http_parser *p, str input)
+{
+    struct message *m = &p->message;
+
+    for (size_t i = 0; i < input.len; i++) {
+        u8 c = input.at[i];
+        bool is_letter = (c >= 'A' && c <= 'Z') || c == '-' || c == '_';
+        if (is_letter && m->method_len < sizeof m->method) {
+            m->method[m->method_len++] = c;
+        } else if (m->method_len || (c != '\r' && c != '\n')) {
+            bool is_preface = str_equal(str_from(m->method, m->method_len), STR("PRI"));
+            m->has_method = true;
+            if (!m->method_len || llhttp_execute(&p->llhttp, is_preface ? "PRI" : "PUT", 3))
+                fail(p, HTTP_FAULT_MALFORMED);
+            return i;
+        }
+    }
+    return input.len;
+}
+
 static void skip_interim_response(struct http_parser *p)
 {
     struct message before = p->message;
@@ -288,7 +313,7 @@ static void skip_interim_response(struct http_parser *p)
 struct http_event http_parse(struct http_parser *p, str input, bool is_last)
 {
     struct message *m = &p->message;
-    size_t used = 0;
+    size_t used = p->allows_any_method && !m->has_method ? read_method(p, input) : 0;
 
     if (m->head.length > m->body_bytes_max) fail(p, HTTP_FAULT_BODY_TOO_LARGE);
     while (!m->fault && !m->is_complete) {
@@ -327,6 +352,8 @@ void http_parser_limit_body(struct http_parser *p, u64 bytes)
 }
 
 void http_parser_report_interim(struct http_parser *p) { p->reports_interim = true; }
+
+void http_parser_allow_any_method(struct http_parser *p) { p->allows_any_method = true; }
 
 void http_parser_expect_no_body(struct http_parser *p)
 {

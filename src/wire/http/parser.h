@@ -74,6 +74,8 @@ void http_parser_limit_body(struct http_parser *p, u64 bytes);
 
 /* From now on, an interim response (1xx, also 101) is a message of its own, as a proxy needs it. */
 void http_parser_report_interim(struct http_parser *p);
+/* From now on, any method of up to 32 capital letters, hyphens and underscores is valid. */
+void http_parser_allow_any_method(struct http_parser *p);
 
 /* The next response answers a HEAD request, so it has no body. Call it after the reset. */
 void http_parser_expect_no_body(struct http_parser *p);

@@ -15,7 +15,8 @@ static void check(enum http_parser_kind kind, const char *input, const char *wan
 
     for (size_t first = 1; first <= len; first++) {
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
-            struct transcript t = transcript_of(kind, limits, str_of(input), first, steps[i]);
+            struct transcript t = transcript_of(http_parser_new(kind, limits), str_of(input), first,
+                                                steps[i]);
             buf_append_u8(&t.text, 0);
             assert_string_equal((const char *)buf_bytes(&t.text), wanted);
             if (t.fault != fault) fail_msg("%s: %s", input, http_fault_text(t.fault));

@@ -82,7 +82,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 ).encode()
             )
 
-    do_GET = do_HEAD = do_POST = do_PUT = serve
+    do_GET = do_HEAD = do_POST = do_PUT = do_OPTIONS = do_QUERY = serve
 
 
 class Backend(http.server.ThreadingHTTPServer):

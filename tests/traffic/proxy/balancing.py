@@ -122,6 +122,30 @@ def breaker(cluster):
         same(fetch(port, "/", "POST", b"x")[0], 503)
 
 
+def failing_path(cluster):
+    """a path that fails on all backends does not stop the other paths"""
+    with balanced(cluster, "partly", 2) as (proxy, port, backends):
+        for backend in backends:
+            backend.health = 503
+        for path in "/health", "/drop", "/garbage":
+            while proxy.values("backend_breaker_open") != [1, 1]:
+                fetch(port, path)
+            same(fetch(port)[0], 200)
+
+
+def methods(cluster):
+    """extension methods pass, and Max-Forwards counts down"""
+    with balanced(cluster, "methods", 1) as (_, port, (backend,)):
+        same(fetch(port, "/echo", "QUERY", b"text"), (200, b"text"))
+        same(fetch(port, "/", "OPTIONS", None, {"Max-Forwards": "0"})[0], 200)
+        same(fetch(port, headers={"Host": "a b/c"})[0], 400)
+        for line in b"GET / RTSP/1.0", b"get / HTTP/1.1", b"A" * 33 + b" / HTTP/1.1":
+            same(exchange(port, line + b"\r\nHost: a\r\n\r\n")[:12], b"HTTP/1.1 400")
+        same(backend.seen, [("QUERY", "/echo")])
+        _, seen = fetch(port, "/", "OPTIONS", None, {"Max-Forwards": "2"})
+        same(json.loads(seen)["headers"]["Max-Forwards"], "1")
+
+
 def least(cluster):
     """least connections avoids a busy backend, and the local datacentre comes first"""
     with (
@@ -304,6 +328,8 @@ CASES = [
     kill_under_wrk,
     repeats,
     breaker,
+    failing_path,
+    methods,
     least,
     messages,
     ambiguous,

@@ -9,6 +9,7 @@ import balancing
 import discovery
 import faults
 import nodes
+import reloading
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.namespaces import in_namespaces, must
 from lib.report import run
@@ -19,7 +20,7 @@ def chosen(suite, cases):
 
 
 def body(suite):
-    if cases := chosen(suite, balancing.CASES + discovery.CASES + faults.CASES):
+    if cases := chosen(suite, balancing.CASES + discovery.CASES + faults.CASES + reloading.CASES):
         with Cluster(os.path.join(suite.dir, "registry"), 1, LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             cluster.make_keyspace("services", "replicas=1")

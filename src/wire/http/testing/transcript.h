@@ -57,11 +57,11 @@ static inline void transcript_feed(struct transcript *t, str piece, bool is_last
     str_free(&copy);
 }
 
-/* The first piece has `first` bytes and the others `step`. The caller frees the result's text. */
-static inline struct transcript transcript_of(enum http_parser_kind kind, struct http_limits limits,
-                                              str input, size_t first, size_t step)
+/* Takes the parser. The first piece has `first` bytes and the others `step`. The caller frees the result's text. */
+static inline struct transcript transcript_of(struct http_parser *parser, str input, size_t first,
+                                              size_t step)
 {
-    struct transcript t = {.parser = http_parser_new(kind, limits)};
+    struct transcript t = {.parser = parser};
 
     for (size_t at = 0, bytes = first; at < input.len; at += bytes, bytes = step)
         transcript_feed(&t, str_from(input.at + at, size_min(bytes, input.len - at)), false);
@@ -71,16 +71,26 @@ static inline struct transcript transcript_of(enum http_parser_kind kind, struct
     return t;
 }
 
+/* Half of the requests get the proxy's parser. */
+static inline struct http_parser *transcript_parser(enum http_parser_kind kind, str input)
+{
+    const struct http_limits limits = {.target_bytes = 64, .head_bytes = 256, .body_bytes = 512};
+    struct http_parser *p = http_parser_new(kind, limits);
+
+    if (kind == HTTP_PARSE_REQUESTS && input.len % 2) http_parser_allow_any_method(p);
+    return p;
+}
+
 /* Asserts that the result does not depend on how the input is split. Which fault comes first may:
  * a field can be both too long and malformed. */
 static inline void transcript_compare_splits(enum http_parser_kind kind, str input)
 {
-    const struct http_limits limits = {.target_bytes = 64, .head_bytes = 256, .body_bytes = 512};
-    struct transcript whole = transcript_of(kind, limits, input, input.len, 1);
+    struct transcript whole = transcript_of(transcript_parser(kind, input), input, input.len, 1);
     size_t steps[] = {1, 2 + input.len % 13};
 
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
-        struct transcript split = transcript_of(kind, limits, input, steps[i], steps[i]);
+        struct transcript split = transcript_of(transcript_parser(kind, input), input, steps[i],
+                                                steps[i]);
         assert(str_equal(buf_str(&whole.text), buf_str(&split.text)));
         assert(!whole.fault == !split.fault);
         buf_done(&split.text);
