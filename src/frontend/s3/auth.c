@@ -119,7 +119,7 @@ enum s3_error s3_authenticate(struct s3_call *call, const struct s3_credential *
     return error ? error : reason == AUTH_OK ? S3_OK : S3_ACCESS_DENIED;
 }
 
-static bool is_public(const struct s3_call *call, str bucket)
+bool s3_is_public(const struct s3_call *call, str bucket)
 {
     const struct core *map = objects_map(call->co);
     const struct core_keyspace *k = map ? core_bucket_named(map, bucket) : NULL;
@@ -149,7 +149,7 @@ static enum s3_error decide(struct s3_call *call, enum s3_right right, str bucke
     struct auth_request request = request_for(right, bucket);
     struct auth_verdict verdict;
 
-    if (right == S3_MAY_GET && !reads_tags(call) && is_public(call, bucket)) return S3_OK;
+    if (right == S3_MAY_GET && !reads_tags(call) && s3_is_public(call, bucket)) return S3_OK;
     if (!call->is_signed) return S3_UNSIGNED_REQUEST;
     if (right == S3_MAY_MANAGE) named.access = AUTH_WRITE | AUTH_ANY_KEY;
     request.keys = &named;

@@ -56,8 +56,8 @@ enum s3_error s3_list_buckets(struct s3_call *call)
     return s3_respond_xml(call, "ListAllMyBucketsResult");
 }
 
-/* Clients ask these two before any other request, so any right in the bucket is enough. */
-static enum s3_error find_own_bucket(struct s3_call *call)
+/* Clients ask about a bucket before any other request, so any right in the bucket is enough. */
+enum s3_error s3_find_own_bucket(struct s3_call *call)
 {
     str name = call->request.bucket;
     enum s3_error error = s3_may_enter(call, name) ? S3_OK
@@ -68,7 +68,7 @@ static enum s3_error find_own_bucket(struct s3_call *call)
 
 enum s3_error s3_head_bucket(struct s3_call *call)
 {
-    enum s3_error error = find_own_bucket(call);
+    enum s3_error error = s3_find_own_bucket(call);
 
     s3_add_field(call, STR("x-amz-bucket-region"), STR(REGION));
     return error ? error : s3_respond(call, 200);
@@ -76,7 +76,7 @@ enum s3_error s3_head_bucket(struct s3_call *call)
 
 enum s3_error s3_get_location(struct s3_call *call)
 {
-    enum s3_error error = find_own_bucket(call);
+    enum s3_error error = s3_find_own_bucket(call);
     const struct core *map = objects_map(call->co);
 
     if (map) /* `quorate backup` refuses a target in the same cluster */

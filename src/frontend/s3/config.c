@@ -1,51 +1,80 @@
-/* The CORS and lifecycle rules of a bucket, which are stored as they were sent, and CORS itself. */
+/* The CORS rules, lifecycle rules and tags of a bucket, stored as they were sent; and CORS. */
 #include "frontend/s3/s3_internal.h"
 
+#include "base/hash.h"
 #include "model/core/buckets.h"
 #include "wire/s3/cors.h"
 #include "wire/s3/lifecycle.h"
 
-#define CORS_BYTES_MAX      (64 * KIB)
-#define LIFECYCLE_BYTES_MAX (256 * KIB)
+#define TAGS_LEVEL 4
 
-static bool is_about_cors(const struct s3_call *call) { return s3_parameter(call, "cors").at; }
+static const struct {
+    size_t bytes_max;
+    enum s3_error (*check)(const struct s3_element *root);
+    enum s3_error if_absent;
+} kinds[] = {
+    [BUCKET_CONFIG_CORS] = {64 * KIB, s3_cors_check, S3_NO_CORS},
+    [BUCKET_CONFIG_LIFECYCLE] = {256 * KIB, s3_lifecycle_check, S3_NO_LIFECYCLE},
+    [BUCKET_CONFIG_TAGS] = {128 * KIB, s3_bucket_tags_check, S3_NO_TAGS},
+};
 
-static struct bucket_request request_for(enum bucket_op op, bool is_cors, str text)
+static enum bucket_config kind_of(const struct s3_call *call)
 {
-    return (struct bucket_request){.op = (u8)op,
-                                   .name = STR(""),
-                                   .number = is_cors ? BUCKET_CONFIG_CORS : BUCKET_CONFIG_LIFECYCLE,
-                                   .record = text};
+    if (s3_parameter(call, "tagging").at) return BUCKET_CONFIG_TAGS;
+    return s3_parameter(call, "cors").at ? BUCKET_CONFIG_CORS : BUCKET_CONFIG_LIFECYCLE;
+}
+
+static struct bucket_request request_for(enum bucket_op op, enum bucket_config kind, str text)
+{
+    return (struct bucket_request){.op = (u8)op, .name = STR(""), .number = kind, .record = text};
+}
+
+static bool lacks_id(const struct s3_element *rules)
+{
+    S3_EACH_CHILD(rule, rules)
+    {
+        if (!s3_xml_text(rule, "ID").len) return true;
+    }
+    return false;
 }
 
 enum s3_error s3_get_config(struct s3_call *call)
 {
-    enum s3_error error = s3_ask(call,
-                                 request_for(BUCKET_GET_CONFIG, is_about_cors(call), STR("")));
+    enum bucket_config kind = kind_of(call);
+    enum s3_error error = s3_ask(call, request_for(BUCKET_GET_CONFIG, kind, STR("")));
+    const struct s3_element *root;
 
     if (error) return error;
-    if (!call->answer.reply.record.len) return is_about_cors(call) ? S3_NO_CORS : S3_NO_LIFECYCLE;
-    buf_append_str(&call->body, call->answer.reply.record);
+    str text = call->answer.reply.record;
+    if (!text.len) return kinds[kind].if_absent;
+    if (kind == BUCKET_CONFIG_LIFECYCLE && !s3_xml_parse(text, &call->arena, &root) &&
+        lacks_id(root))
+        s3_lifecycle_put(root, hash64(text.at, text.len), &call->body);
+    else
+        buf_append_str(&call->body, text);
     return s3_respond(call, 200);
 }
 
 enum s3_error s3_put_config(struct s3_call *call)
 {
-    bool is_cors = is_about_cors(call);
+    enum bucket_config kind = kind_of(call);
+    bool is_tags = kind == BUCKET_CONFIG_TAGS;
     const struct s3_element *root;
     str text;
-    enum s3_error error = s3_read_document(call, is_cors ? CORS_BYTES_MAX : LIFECYCLE_BYTES_MAX,
-                                           &text, &root);
 
-    if (!error) error = is_cors ? s3_cors_check(root) : s3_lifecycle_check(root);
-    if (!error) error = s3_ask(call, request_for(BUCKET_SET_CONFIG, is_cors, text));
-    return error ? error : s3_respond(call, 200);
+    if (is_tags && core_cluster(objects_map(call->co))->version < TAGS_LEVEL)
+        return S3_TAGS_NEED_LEVEL;
+    enum s3_error error = s3_read_document(call, kinds[kind].bytes_max, &text, &root);
+    if (!error) error = kinds[kind].check(root);
+    if (error) return error;
+    if (is_tags && !s3_xml_child(root, "TagSet")->children) text = STR("");
+    error = s3_ask(call, request_for(BUCKET_SET_CONFIG, kind, text));
+    return error ? error : s3_respond(call, is_tags ? 204 : 200);
 }
 
 enum s3_error s3_delete_config(struct s3_call *call)
 {
-    enum s3_error error = s3_ask(call,
-                                 request_for(BUCKET_SET_CONFIG, is_about_cors(call), STR("")));
+    enum s3_error error = s3_ask(call, request_for(BUCKET_SET_CONFIG, kind_of(call), STR("")));
 
     return error ? error : s3_respond(call, 204);
 }
@@ -71,7 +100,7 @@ static bool add_fields(struct s3_call *call, const struct s3_cors_request *reque
 
     if (!k || !request->origin.len) return false;
     call->bucket = k->id;
-    if (s3_ask(call, request_for(BUCKET_GET_CONFIG, true, STR(""))) ||
+    if (s3_ask(call, request_for(BUCKET_GET_CONFIG, BUCKET_CONFIG_CORS, STR(""))) ||
         !call->answer.reply.record.len ||
         s3_xml_parse(call->answer.reply.record, &call->arena, &root))
         return false;

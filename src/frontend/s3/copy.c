@@ -16,11 +16,11 @@ struct copy {
     struct object_reader reader;
 };
 
-static enum s3_error parse_source(struct s3_call *call, struct copy *c)
+static enum s3_error parse_source(struct s3_call *call, enum percent_form form, struct copy *c)
 {
     str version = s3_amz(call, "x-amz-copy-source"), path = s3_take_until(&version, '?');
     struct buf decoded = {0};
-    bool is_valid = percent_decode(path, PERCENT_STRICT, &decoded);
+    bool is_valid = percent_decode(path, form, &decoded);
 
     c->name = s3_keep_buf(call, &decoded);
     s3_take_prefix(&c->name, "/");
@@ -28,7 +28,27 @@ static enum s3_error parse_source(struct s3_call *call, struct copy *c)
     if (!is_valid || !s3_is_bucket_name(c->bucket_name) || !bucket_is_object_name(c->name) ||
         (version.len && !s3_take_prefix(&version, "versionId=")))
         return S3_BAD_COPY_SOURCE;
-    return s3_check_version_id(version);
+    enum s3_error error = s3_check_version_id(version);
+    return error ? error : s3_authorize(call, S3_MAY_GET, c->bucket_name, c->name);
+}
+
+static bool is_unseen(enum s3_error error)
+{
+    return error == S3_NO_KEY || error == S3_ACCESS_DENIED;
+}
+
+/* A plus sign in the source means a space. If the user sees no such object, it means itself. */
+static enum s3_error with_source(struct s3_call *call, struct copy *c,
+                                 enum s3_error (*use)(struct s3_call *, struct copy *))
+{
+    str text = s3_amz(call, "x-amz-copy-source");
+    enum s3_error first = parse_source(call, PERCENT_FORM, c);
+
+    if (!first) first = use(call, c);
+    if (!is_unseen(first) || !memchr(text.at, '+', text.len)) return first;
+    enum s3_error second = parse_source(call, PERCENT_STRICT, c);
+    if (!second) second = use(call, c);
+    return is_unseen(second) ? first : second;
 }
 
 static enum s3_error find_source(struct s3_call *call, struct copy *c)
@@ -37,10 +57,8 @@ static enum s3_error find_source(struct s3_call *call, struct copy *c)
                                        s3_amz(call, "x-amz-copy-source-if-none-match"),
                                        s3_amz(call, "x-amz-copy-source-if-modified-since"),
                                        s3_amz(call, "x-amz-copy-source-if-unmodified-since")};
-    enum s3_error error = parse_source(call, c);
+    enum s3_error error = s3_find_bucket(call, c->bucket_name, &c->bucket);
 
-    if (!error) error = s3_authorize(call, S3_MAY_GET, c->bucket_name, c->name);
-    if (!error) error = s3_find_bucket(call, c->bucket_name, &c->bucket);
     if (error) return error;
     if (core_bucket_link(objects_map(call->co), c->bucket)) return S3_NOT_FOR_CACHE;
     const struct core_keyspace *to = core_keyspace(objects_map(call->co), call->bucket);
@@ -64,6 +82,9 @@ static enum s3_error read_source(struct s3_source *source, size_t wanted, nanos 
     str piece = {0};
 
     (void)wanted, (void)until;
+    /* A cache drops its copy when the status comes, so the status must follow the commit. */
+    if (!error && !s3_header(source->call, CACHE_SOURCE_HEADER).at)
+        error = s3_show_progress(source->call);
     if (!error && reader->left) error = s3_error_of(object_reader_next(reader, &piece));
     buf_append_str(raw, piece);
     source->has_ended = !reader->left;
@@ -97,15 +118,15 @@ static enum s3_error respond(struct s3_call *call, const char *root,
     return s3_respond_xml(call, root);
 }
 
+static enum s3_error forward(struct s3_call *call, struct copy *c)
+{
+    return str_equal(c->bucket_name, call->request.bucket) ? s3_forward_copy(call, c->name)
+                                                           : S3_NOT_FOR_CACHE;
+}
+
 enum s3_error s3_copy_in_cache(struct s3_call *call)
 {
-    struct copy c = {0};
-    enum s3_error error = parse_source(call, &c);
-
-    if (!error) error = s3_authorize(call, S3_MAY_GET, c.bucket_name, c.name);
-    if (error) return error;
-    return str_equal(c.bucket_name, call->request.bucket) ? s3_forward_copy(call, c.name)
-                                                          : S3_NOT_FOR_CACHE;
+    return with_source(call, &(struct copy){0}, forward);
 }
 
 /* ---- CopyObject ---- */
@@ -161,7 +182,7 @@ static enum s3_error copy_object(struct s3_call *call, struct copy *c)
     enum s3_error error = s3_read_metadata(call, &record);
     if (!error) error = s3_read_write_condition(call, &to.commit);
     if (!error) error = s3_read_algorithm(call, &algorithm);
-    if (!error) error = find_source(call, c);
+    if (!error) error = with_source(call, c, find_source);
     if (error) return error;
     s3_add_encryption(call, &record);
     if (!(*flags & BUCKET_SETS_HEADERS)) record.headers = copied_headers(call, c->object.headers);
@@ -213,7 +234,7 @@ enum s3_error s3_copy_part(struct s3_call *call)
     struct copy c = {0};
     enum s3_error error = s3_prepare_part(call, &to, &algorithm);
 
-    if (!error) error = find_source(call, &c);
+    if (!error) error = with_source(call, &c, find_source);
     if (!error) error = read_range(call, c.object.size, &range);
     if (!error) error = copy_bytes(call, &c, range, algorithm, &to);
     bucket_answer_done(&c.answer);

@@ -1,6 +1,7 @@
 /* The path of every request: parse, authenticate, authorize, find the bucket, run the operation. */
 #include "frontend/s3/cache.h"
 
+#include "base/percent.h"
 #include "model/core/buckets.h"
 #include "model/core/hidden.h"
 #include "model/core/residency.h"
@@ -32,8 +33,36 @@ static const struct row {
     [S3_GET_BUCKET_LIFECYCLE] = {s3_get_config, S3_MAY_MANAGE, 0},
     [S3_PUT_BUCKET_LIFECYCLE] = {s3_put_config, S3_MAY_MANAGE, READS_BODY | IS_AUDITED},
     [S3_DELETE_BUCKET_LIFECYCLE] = {s3_delete_config, S3_MAY_MANAGE, IS_AUDITED},
+    [S3_GET_BUCKET_TAGGING] = {s3_get_config, S3_MAY_MANAGE, 0},
+    [S3_PUT_BUCKET_TAGGING] = {s3_put_config, S3_MAY_MANAGE, READS_BODY | IS_AUDITED},
+    [S3_DELETE_BUCKET_TAGGING] = {s3_delete_config, S3_MAY_MANAGE, IS_AUDITED},
     [S3_PREFLIGHT_BUCKET] = {s3_preflight, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
     [S3_PREFLIGHT_OBJECT] = {s3_preflight, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+
+    [S3_GET_VERSIONING] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_BUCKET_ACL] = {s3_get_acl, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_OBJECT_LOCK] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_POLICY] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_POLICY_STATUS] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_ENCRYPTION] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_NOTIFICATION] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_REPLICATION] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_LOGGING] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_WEBSITE] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_ACCELERATION] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_PAYMENT] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_OWNERSHIP] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_GET_ACCESS_BLOCK] = {s3_get_default, .traits = CHECKS_RIGHTS | FINDS_BUCKET},
+    [S3_DELETE_POLICY] = {s3_restore_default, S3_MAY_MANAGE, 0},
+    [S3_DELETE_ENCRYPTION] = {s3_restore_default, S3_MAY_MANAGE, 0},
+    [S3_DELETE_REPLICATION] = {s3_restore_default, S3_MAY_MANAGE, 0},
+    [S3_DELETE_WEBSITE] = {s3_restore_default, S3_MAY_MANAGE, 0},
+    [S3_DELETE_ACCESS_BLOCK] = {s3_restore_default, S3_MAY_MANAGE, 0},
+    [S3_PUT_BUCKET_ACL] = {s3_put_acl, S3_MAY_MANAGE, READS_BODY},
+    [S3_PUT_OBJECT_ACL] = {s3_put_acl, S3_MAY_PUT, READS_BODY},
+    [S3_GET_OBJECT_ACL] = {s3_get_acl, S3_MAY_GET, 0},
+    [S3_GET_RETENTION] = {s3_get_default, S3_MAY_GET, 0},
+    [S3_GET_LEGAL_HOLD] = {s3_get_default, S3_MAY_GET, 0},
 
     [S3_LIST_OBJECTS] = {s3_list_objects, S3_MAY_LIST, 0},
     [S3_LIST_OBJECTS_V2] = {s3_list_objects_v2, S3_MAY_LIST, 0},
@@ -123,6 +152,19 @@ bool s3_optional_number(str text, u64 fallback, u64 *out)
     return !text.at || s3_read_decimal(text, out);
 }
 
+enum s3_error s3_recognize(struct s3_call *call, enum s3_operation *out)
+{
+    str refused;
+    enum s3_error error = s3_operation_of(&call->request, out, &refused);
+
+    if (!error) return S3_OK;
+    struct buf detail = {0};
+    buf_printf(&detail, "%s Refused: ", s3_errors[error].message);
+    percent_append(&detail, refused, PERCENT_UNRESERVED);
+    call->error_detail = s3_keep_buf(call, &detail);
+    return error;
+}
+
 static void add_common_fields(struct s3_call *call)
 {
     struct buf date = {0};
@@ -159,7 +201,7 @@ static enum s3_error identify(struct s3_call *call)
 
     if (!error) error = s3_admit(call);
     if (!error && s3_is_for_sts(&call->request)) return S3_OK;
-    if (!error) error = s3_operation_of(&call->request, &call->operation);
+    if (!error) error = s3_recognize(call, &call->operation);
     if (error) return error;
     call->frontend->stats.requests[call->operation]++;
     if (is_preflight(call)) return S3_OK;

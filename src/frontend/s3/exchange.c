@@ -13,6 +13,7 @@
 #define CALLS_MAX            16384
 #define TRANSFER_INPUT_BYTES MIB
 #define UNSIGNED_POLL        (20 * NANOS_MS)
+#define PROGRESS_INTERVAL    (2 * NANOS_SEC)
 /* A client that is still sending may miss a response after which the connection closes. */
 #define DISCARD_TIME (2 * NANOS_SEC)
 
@@ -130,6 +131,7 @@ static void on_head(struct http_conn *http, const struct http_head *head)
     call->length = head->framing == HTTP_FRAMING_CHUNKED ? HTTP_LENGTH_UNKNOWN : head->length;
     call->awaits_continue = head->expects_continue && call->length;
     call->input_max = S3_INPUT_BYTES;
+    call->silent_since = f->self->now;
     mem_copy(call->peer, conn->peer, sizeof call->peer);
     principal_init(node_access(f->node), &call->principal, call->peer,
                    env_peer_proof(env, &http->stream));
@@ -300,8 +302,26 @@ static enum s3_error send_head(struct s3_call *call, struct http_response respon
     return S3_OK;
 }
 
+enum s3_error s3_show_progress(struct s3_call *call)
+{
+    nanos now = coroutine_now(call->co);
+
+    if (now < call->silent_since + PROGRESS_INTERVAL) return S3_OK;
+    call->silent_since = now;
+    if (call->has_early_status) return s3_write(call, STR(" "), false);
+    s3_add_field(call, STR("Content-Type"), STR("application/xml"));
+    enum s3_error error = s3_begin_response(call, 200, HTTP_LENGTH_UNKNOWN);
+    call->has_early_status = !error;
+    return error ? error : s3_write(call, STR(S3_XML_DECLARATION), false);
+}
+
 enum s3_error s3_respond(struct s3_call *call, u32 status)
 {
+    if (call->has_early_status) {
+        str rest = buf_str(&call->body);
+        s3_take_prefix(&rest, S3_XML_DECLARATION);
+        return s3_write(call, rest, true);
+    }
     discard_input(call);
     return send_head(
         call, (struct http_response){.status = status,
@@ -320,8 +340,8 @@ void s3_respond_error(struct s3_call *call, enum s3_error error)
     u32 status = s3_errors[error].status;
 
     if (!call->http) return;
-    if (http_conn_is_streaming(call->http)) { /* s3_call_free closes the connection */
-        call->frontend->stats.broken_responses++;
+    if (http_conn_is_streaming(call->http) && !call->has_early_status) {
+        call->frontend->stats.broken_responses++; /* s3_call_free closes the connection */
         return;
     }
     call->frontend->stats.client_errors += status / 100 == 4;
@@ -330,7 +350,9 @@ void s3_respond_error(struct s3_call *call, enum s3_error error)
     if (status == 503)
         s3_add_fieldf(call, "Retry-After", "%u", call->retry_seconds ? call->retry_seconds : 1);
     buf_clear(&call->body);
-    s3_xml_put_error(&call->body, error, call->error_detail, call->request.path);
+    s3_xml_put_error(
+        &call->body, error, call->error_detail, call->request.path,
+        s3_field((struct http_field_list){call->fields, call->field_count}, "x-amz-request-id"));
     if (s3_respond(call, status)) return;
 }
 

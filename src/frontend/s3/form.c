@@ -36,22 +36,46 @@ static enum s3_error read_fields(struct s3_call *call, struct s3_form *out)
     return error;
 }
 
-static str expand_key(struct s3_call *call, const struct s3_form *form)
+/* A result of more than S3_FORM_BYTES_MAX is incomplete. */
+static str expand(struct s3_call *call, const struct s3_form *form, str text)
 {
     const str variable = STR("${filename}");
-    str key = s3_field(form->fields, "key"), file = form->filename;
+    str file = form->filename;
     struct buf out = {0};
 
     for (size_t i = 0; i < form->filename.len; i++) /* some browsers send a whole path */
         if (form->filename.at[i] == '/' || form->filename.at[i] == '\\')
             file = str_from(form->filename.at + i + 1, form->filename.len - i - 1);
-    while (key.len && out.len <= S3_KEY_BYTES_MAX) {
-        bool is_variable = str_begins(key, variable);
+    while (text.len && out.len <= S3_FORM_BYTES_MAX) {
+        bool is_variable = str_begins(text, variable);
         size_t taken = is_variable ? variable.len : 1;
-        buf_append_str(&out, is_variable ? file : str_from(key.at, 1));
-        key = str_from(key.at + taken, key.len - taken);
+        buf_append_str(&out, is_variable ? file : str_from(text.at, 1));
+        text = str_from(text.at + taken, text.len - taken);
     }
     return s3_keep_buf(call, &out);
+}
+
+/* The policy applies to the fields with the file's name in them, as at AWS. A policy may also name
+ * the variable itself: then only the key is expanded. */
+static enum s3_error check_policy(struct s3_call *call, struct form_upload *u)
+{
+    const struct s3_form sent = u->form;
+    struct http_field *fields = mem_arena_alloc(&call->arena,
+                                                (sent.fields.count + 1) * sizeof *fields);
+    size_t bytes = 0;
+
+    for (u32 i = 0; i < sent.fields.count; i++) {
+        fields[i] = (struct http_field){sent.fields.at[i].name,
+                                        expand(call, &sent, sent.fields.at[i].value)};
+        bytes += fields[i].value.len;
+        if (bytes > S3_FORM_BYTES_MAX) return S3_BAD_FORM;
+    }
+    u->form.fields.at = fields;
+    call->request.key = s3_field(u->form.fields, "key");
+    enum s3_error error = s3_policy_check(&u->form, call->request.bucket, s3_now(call), &u->limits);
+    if (error != S3_POLICY_REFUSES) return error;
+    u->form = sent;
+    return s3_policy_check(&sent, call->request.bucket, s3_now(call), &u->limits);
 }
 
 /* The request becomes the PutObject that the form stands for. */
@@ -69,12 +93,11 @@ static enum s3_error adopt_fields(struct s3_call *call, const struct s3_form *fo
     }
     s3_sort_fields(amz, count);
     r->method = STR("PUT");
-    r->key = expand_key(call, form);
     r->headers = form->fields;
     r->amz = (struct http_field_list){amz, count};
     if (!r->key.len) return S3_BAD_FORM;
     enum s3_error error = s3_check_key(r->key);
-    if (!error) error = s3_operation_of(r, &operation);
+    if (!error) error = s3_recognize(call, &operation);
     if (error) return error;
     return operation != S3_PUT_OBJECT || s3_amz(call, "x-amz-write-offset-bytes").at
                ? S3_UNKNOWN_HEADER
@@ -90,7 +113,7 @@ static enum s3_error authorize(struct s3_call *call, struct form_upload *u)
     if (!error)
         error = s3_authenticate(call, &credential, s3_field(u->form.fields, S3_SESSION_HEADER));
     if (!error && !call->is_signed) error = S3_UNSIGNED_REQUEST;
-    if (!error) error = s3_policy_check(&u->form, call->request.bucket, s3_now(call), &u->limits);
+    if (!error) error = check_policy(call, u);
     if (error == S3_POLICY_REFUSES) call->error_detail = s3_keep(call, str_of(u->limits.refusal));
     if (!error) error = adopt_fields(call, &u->form);
     return error ? error : s3_authorize(call, S3_MAY_PUT, call->request.bucket, call->request.key);
@@ -131,6 +154,7 @@ static enum s3_error respond(struct s3_call *call, str host, str etag)
     str status = s3_header(call, "success_action_status");
     struct buf url = {0};
 
+    if (!target.len) target = s3_header(call, "redirect");
     if (target.len && http_is_field_value(target)) return redirect(call, target, etag);
     bool by_tls = call->http && call->http->stream.is_encrypted;
     buf_printf(&url, "http%s://%.*s/", by_tls ? "s" : "", STR_ARG(host));

@@ -52,8 +52,9 @@ static enum s3_error put_headers(const struct s3_call *call, struct buf *out)
         struct http_field f = call->request.amz.at[i];
         bool is_users = str_begins(f.name, STR(META_PREFIX));
         bool is_encrypted = str_equal(f.name, STR(S3_ENCRYPTION_HEADER));
+        bool is_redirect = str_equal(f.name, STR("x-amz-website-redirect-location"));
         if (is_users) user_bytes += f.name.len - STR(META_PREFIX).len + f.value.len;
-        if (is_users || is_encrypted) is_valid &= put_header(out, f.name, f.value);
+        if (is_users || is_encrypted || is_redirect) is_valid &= put_header(out, f.name, f.value);
     }
     if (s3_lacks_master_key(call)) return S3_NEEDS_MASTER_KEY; /* a form's field */
     if (!is_valid) return S3_BAD_HEADER;

@@ -70,7 +70,9 @@ struct s3_call {
     u32 common_fields; /* the first ones, which an error has too */
     struct buf body;
     str error_detail; /* in place of the general message */
+    nanos silent_since;
     u32 retry_seconds;
+    bool has_early_status; /* s3_show_progress has sent 200 */
 };
 
 typedef enum s3_error s3_handler(struct s3_call *call);
@@ -116,6 +118,9 @@ void s3_add_fieldf(struct s3_call *call, const char *name, const char *format, .
 MUST_USE enum s3_error s3_respond(struct s3_call *call, u32 status); /* with call->body, if any */
 MUST_USE enum s3_error s3_respond_xml(struct s3_call *call, const char *root); /* closes `root` */
 void s3_respond_error(struct s3_call *call, enum s3_error error);
+/* For long work that ends with an XML document. After a while this sends status 200, and from then
+ * on spaces, so that the client does not time out. A later error is in the body, as at AWS. */
+MUST_USE enum s3_error s3_show_progress(struct s3_call *call);
 /* For a body that s3_write sends. The response ends with its last byte. */
 MUST_USE enum s3_error s3_begin_response(struct s3_call *call, u32 status, u64 length);
 MUST_USE enum s3_error s3_write(struct s3_call *call, str piece, bool is_last);
@@ -123,6 +128,8 @@ MUST_USE enum s3_error s3_write(struct s3_call *call, str piece, bool is_last);
 /* ---- dispatch.c ---- */
 
 void s3_serve(struct coroutine *co, void *call);
+/* s3_operation_of, with a message that names what is refused. */
+MUST_USE enum s3_error s3_recognize(struct s3_call *call, enum s3_operation *out);
 enum s3_error s3_error_of(enum bucket_status status);
 MUST_USE enum s3_error s3_find_bucket(struct s3_call *call, str name, u32 *out);
 /* Asks the call's bucket about the call's object, unless the request has a name. */
@@ -140,6 +147,7 @@ MUST_USE enum s3_error s3_authenticate(struct s3_call *call, const struct s3_cre
 /* `key` is empty for a right to the whole bucket. A refusal is counted and audited. */
 MUST_USE enum s3_error s3_authorize(struct s3_call *call, enum s3_right right, str bucket, str key);
 bool s3_may_enter(struct s3_call *call, str bucket); /* has any right there; no record */
+bool s3_is_public(const struct s3_call *call, str bucket);
 bool s3_may_see_all(struct s3_call *call);
 bool s3_may_see(struct s3_call *call, str key); /* in a listing */
 void s3_audit(struct s3_call *call, enum s3_error result);
@@ -237,12 +245,15 @@ struct s3_digest s3_digest_of_checksum(struct object_checksum checksum);
 
 s3_handler s3_list_buckets, s3_create_bucket, s3_delete_bucket, s3_head_bucket, s3_get_location;
 s3_handler s3_get_config, s3_put_config, s3_delete_config, s3_preflight;
+s3_handler s3_get_default, s3_restore_default, s3_get_acl, s3_put_acl;
 s3_handler s3_list_objects, s3_list_objects_v2, s3_list_versions, s3_list_uploads;
 s3_handler s3_get_object, s3_get_attributes, s3_get_tagging;
 s3_handler s3_put_object, s3_put_tagging, s3_delete_object, s3_delete_objects;
 s3_handler s3_copy_object, s3_copy_part, s3_post_object;
 s3_handler s3_create_upload, s3_upload_part, s3_list_parts, s3_abort_upload, s3_complete_upload;
 
+/* buckets.c: sets call->bucket, if the user has any right there. */
+MUST_USE enum s3_error s3_find_own_bucket(struct s3_call *call);
 /* config.c: adds the CORS fields that the request's Origin gets. False: no rule allows it. */
 bool s3_add_cors_fields(struct s3_call *call);
 /* get.c: adds the fields of the response to a read, and selects its range. S3_NOT_MODIFIED needs a

@@ -88,7 +88,12 @@ enum bucket_table {
     BUCKET_TABLES
 };
 
-enum bucket_config { BUCKET_CONFIG_CORS = 1, BUCKET_CONFIG_LIFECYCLE, BUCKET_CONFIG_CACHE };
+enum bucket_config {
+    BUCKET_CONFIG_CORS = 1,
+    BUCKET_CONFIG_LIFECYCLE,
+    BUCKET_CONFIG_CACHE,
+    BUCKET_CONFIG_TAGS
+};
 
 /* unknown -> pending -> live -> dead -> unknown. A state may be skipped, but never comes back. */
 enum blob_state { BLOB_LIVE, BLOB_PENDING, BLOB_DEAD };

@@ -159,6 +159,28 @@
     X(S3_RESIDENCY, 403, "AccessDenied",                                                           \
       "RESIDENCY: the bucket's objects may not be copied to a bucket with a weaker residency, or " \
       "to another cluster.")                                                                       \
+    X(S3_NO_TAGS, 404, "NoSuchTagSet", "The bucket has no tags.")                                  \
+    X(S3_TAGS_NEED_LEVEL, 501, "NotImplemented",                                                   \
+      "Bucket tags need format level 4: upgrade all nodes, then run quorate version raise.")       \
+    X(S3_BAD_BUCKET_TAG, 400, "InvalidTag",                                                        \
+      "A bucket has at most 50 tags, with distinct keys of 1 to 128 characters and values of at "  \
+      "most 256.")                                                                                 \
+    X(S3_NO_POLICY, 404, "NoSuchBucketPolicy", "The bucket has no policy.")                        \
+    X(S3_NO_LOCK, 404, "ObjectLockConfigurationNotFoundError", "The bucket has no object lock.")   \
+    X(S3_NOT_LOCKABLE, 400, "InvalidRequest", "Bucket is missing Object Lock Configuration")       \
+    X(S3_NO_ENCRYPTION, 404, "ServerSideEncryptionConfigurationNotFoundError",                     \
+      "The node runs without a master key.")                                                       \
+    X(S3_NO_REPLICATION, 404, "ReplicationConfigurationNotFoundError",                             \
+      "The bucket has no replication rules.")                                                      \
+    X(S3_NO_WEBSITE, 404, "NoSuchWebsiteConfiguration", "The bucket is no website.")               \
+    X(S3_NO_ACCESS_BLOCK, 404, "NoSuchPublicAccessBlockConfiguration",                             \
+      "The bucket has no public access block.")                                                    \
+    X(S3_UNKNOWN_GRANT, 501, "NotImplemented", "The only ACL is full control for the owner.")      \
+    X(S3_STAYS_PUBLIC, 501, "NotImplemented",                                                      \
+      "No ACL or policy restricts a bucket with public=yes. Run quorate ks set NAME public=no.")   \
+    X(S3_BAD_RULE_ID, 400, "InvalidArgument",                                                      \
+      "The IDs of rules must differ, and have at most 255 characters.")                            \
+    X(S3_BAD_RULE_DAYS, 400, "InvalidArgument", "The days of a rule must be from 1 to 1,000,000.") \
     X(S3_POLICY_REFUSES, 403, "AccessDenied",                                                      \
       "Invalid according to Policy: a condition fails, or a field has no condition.")
 

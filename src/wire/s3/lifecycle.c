@@ -2,13 +2,14 @@
 
 #include "wire/s3/text.h"
 
-#define RULES_MAX 1000
-#define DAY_S     86400
-#define DAYS_MAX  1000000
+#define RULES_MAX         1000
+#define ID_CHARACTERS_MAX 255
+#define DAY_S             86400
+#define DAYS_MAX          1000000
 
 static enum s3_error read_days(str text, u64 *out)
 {
-    return s3_read_decimal(text, out) && *out && *out <= DAYS_MAX ? S3_OK : S3_BAD_RULE;
+    return s3_read_decimal(text, out) && *out && *out <= DAYS_MAX ? S3_OK : S3_BAD_RULE_DAYS;
 }
 
 /* A misread filter would delete too much, so a repeated or unknown element is refused. */
@@ -51,9 +52,12 @@ static enum s3_error read_expiration(const struct s3_element *expiration,
                                      struct s3_lifecycle_rule *out)
 {
     const struct s3_element *e = expiration->children;
+    const struct s3_element *marker = s3_xml_child(expiration, "ExpiredObjectDeleteMarker");
 
-    if (s3_xml_child(expiration, "ExpiredObjectDeleteMarker")) return S3_UNKNOWN_RULE;
-    if (!e || e->next || out->days || out->date) return S3_BAD_XML;
+    if (!e || out->days || out->date) return S3_BAD_XML;
+    if (e == marker && !e->next) return S3_OK;
+    if (e == marker) e = e->next;
+    if (e->next && (e->next != marker || e->next->next)) return S3_BAD_XML;
     if (s3_xml_is(e, "Days")) return read_days(e->text, &out->days);
     if (!s3_xml_is(e, "Date")) return S3_UNKNOWN_RULE;
     return s3_read_iso_time(e->text, &out->date) && out->date > 0 && out->date % DAY_S == 0
@@ -67,6 +71,7 @@ static enum s3_error read_element(const struct s3_element *e, struct s3_lifecycl
     if (s3_xml_is(e, "Prefix")) return read_condition(e, out);
     if (s3_xml_is(e, "Filter")) return read_filter(e, out);
     if (s3_xml_is(e, "Expiration")) return read_expiration(e, out);
+    if (s3_xml_is(e, "NoncurrentVersionExpiration")) return S3_OK; /* there are no such versions */
     if (!s3_xml_is(e, "AbortIncompleteMultipartUpload")) return S3_UNKNOWN_RULE;
     return read_days(s3_xml_text(e, "DaysAfterInitiation"), &out->abort_days);
 }
@@ -84,13 +89,26 @@ enum s3_error s3_lifecycle_rule_of(const struct s3_element *rule, struct s3_life
         if (error) return error;
     }
     bool selects_objects = out->tags.count || out->size_min || out->size_max != UINT64_MAX;
-    if (out->abort_days ? selects_objects : !out->days && !out->date) return S3_BAD_RULE;
+    bool expires = s3_xml_child(rule, "Expiration") ||
+                   s3_xml_child(rule, "NoncurrentVersionExpiration");
+    if (out->abort_days ? selects_objects : !expires) return S3_BAD_RULE;
     return out->size_min <= out->size_max ? S3_OK : S3_BAD_RULE;
+}
+
+static bool is_valid_id(str id, const str *earlier, u32 count)
+{
+    size_t characters = 0;
+
+    for (size_t i = 0; i < id.len; i++) characters += (id.at[i] & 0xc0) != 0x80;
+    for (u32 i = 0; id.len && i < count; i++)
+        if (str_equal(id, earlier[i])) return false;
+    return characters <= ID_CHARACTERS_MAX;
 }
 
 enum s3_error s3_lifecycle_check(const struct s3_element *configuration)
 {
     struct s3_lifecycle_rule parsed;
+    str ids[RULES_MAX];
     u32 count = 0;
 
     S3_EACH_CHILD(rule, configuration)
@@ -98,8 +116,27 @@ enum s3_error s3_lifecycle_check(const struct s3_element *configuration)
         enum s3_error error = ++count > RULES_MAX ? S3_BAD_XML
                                                   : s3_lifecycle_rule_of(rule, &parsed);
         if (error) return error;
+        ids[count - 1] = s3_xml_text(rule, "ID");
+        if (!is_valid_id(ids[count - 1], ids, count - 1)) return S3_BAD_RULE_ID;
     }
     return count && s3_xml_is(configuration, "LifecycleConfiguration") ? S3_OK : S3_BAD_XML;
+}
+
+void s3_lifecycle_put(const struct s3_element *configuration, u64 seed, struct buf *out)
+{
+    s3_xml_begin(out, "LifecycleConfiguration");
+    S3_EACH_CHILD(rule, configuration)
+    {
+        bool has_id = s3_xml_text(rule, "ID").len > 0;
+        buf_append_text(out, "<Rule>");
+        if (!has_id) buf_printf(out, "<ID>%016llx</ID>", (unsigned long long)seed++);
+        S3_EACH_CHILD(e, rule)
+        {
+            if (has_id || !s3_xml_is(e, "ID")) s3_xml_put_element(out, e);
+        }
+        buf_append_text(out, "</Rule>");
+    }
+    buf_append_text(out, "</LifecycleConfiguration>");
 }
 
 static bool have_passed(u64 days, i64 since, i64 now)

@@ -16,6 +16,8 @@ struct s3_lifecycle_rule { /* borrows from the document */
 MUST_USE enum s3_error s3_lifecycle_check(const struct s3_element *configuration);
 MUST_USE enum s3_error s3_lifecycle_rule_of(const struct s3_element *rule,
                                             struct s3_lifecycle_rule *out);
+/* Appends the document. A rule without an ID gets one that follows from the seed. */
+void s3_lifecycle_put(const struct s3_element *configuration, u64 seed, struct buf *out);
 
 /* The days are rounded up to the next midnight in UTC. The caller checks the prefix and the tags. */
 bool s3_lifecycle_expires(const struct s3_lifecycle_rule *rule, u64 size, i64 modified, i64 now);

@@ -10,6 +10,15 @@
     "algorithm api-version credential date expires signature signedheaders user-agent "            \
     "content-sha256 security-token "                                                               \
     "decoded-content-length trailer sdk-checksum-algorithm checksum-*"
+/* These ask for what is so anyway: one owner, one storage class, no charges and no locks. */
+#define HEADERS_WITHOUT_EFFECT                                                                     \
+    "acl=private acl=bucket-owner-full-control acl=bucket-owner-read object-ownership "            \
+    "expected-bucket-owner source-expected-bucket-owner request-payer mfa "                        \
+    "bypass-governance-retention object-lock-legal-hold=OFF bucket-object-lock-enabled=false "     \
+    "bucket-object-lock-enabled=False server-side-encryption-bucket-key-enabled "                  \
+    "transition-default-minimum-object-size storage-class=STANDARD storage-class=STANDARD_IA "     \
+    "storage-class=REDUCED_REDUNDANCY storage-class=ONEZONE_IA storage-class=GLACIER_IR "          \
+    "storage-class=INTELLIGENT_TIERING"
 #define OBJECT_SUBRESOURCES                                                                        \
     "acl annotation attributes legal-hold restore retention select tagging torrent uploadId "      \
     "uploads"
@@ -71,22 +80,35 @@ static bool ignores(const struct row *row, struct http_field parameter)
            !allows(OBJECT_SUBRESOURCES, parameter);
 }
 
-enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out)
+/* No header can make a read change data, but a reader's own key asks for protection. */
+static bool accepts_header(const struct row *row, struct http_field header)
+{
+    if (allows(row->headers, header) || allows(COMMON_HEADERS, header) ||
+        allows(HEADERS_WITHOUT_EFFECT, header))
+        return true;
+    return (!strcmp(row->method, "GET") || !strcmp(row->method, "HEAD")) &&
+           !allows("server-side-encryption*", header);
+}
+
+enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out, str *refused)
 {
     const struct row *row = rows;
 
+    *refused = r->query.count ? r->query.at[0].name : r->method;
     while (!selects(row, r))
         if (++row == rows + S3_OPERATIONS) return S3_UNKNOWN_OPERATION;
     for (u32 i = 0; i < r->query.count; i++) {
         struct http_field f = r->query.at[i];
+        *refused = f.name;
         if (!allows(row->selectors, f) && !allows(row->parameters, f) &&
             !allows(COMMON_PARAMETERS, f) && !ignores(row, f))
             return S3_UNKNOWN_OPERATION;
     }
     for (u32 i = 0; i < r->amz.count; i++) {
         struct http_field f = r->amz.at[i];
+        *refused = f.name;
         s3_take_prefix(&f.name, "x-amz-");
-        if (!allows(row->headers, f) && !allows(COMMON_HEADERS, f)) return S3_UNKNOWN_HEADER;
+        if (!accepts_header(row, f)) return S3_UNKNOWN_HEADER;
     }
     *out = (enum s3_operation)(row - rows);
     return S3_OK;

@@ -63,12 +63,12 @@ TEST(request, bad_names_and_queries_are_refused)
 
 TEST(request, what_is_not_implemented_never_becomes_another_operation)
 {
-    const char *const lines[] = {"PUT /box/k?acl",
+    const char *const lines[] = {"PUT /box/k?retention",
                                  "PUT /box/k?uploadId=1",
                                  "PUT /box/k?partNumber=1",
                                  "PUT /box?versioning",
                                  "GET /box?list-type=3",
-                                 "DELETE /box?policy",
+                                 "DELETE /box?metrics",
                                  "POST /box/k",
                                  "DELETE /"};
     const char *const headers[] = {"x-amz-acl: public-read\r\n",
@@ -82,6 +82,9 @@ TEST(request, what_is_not_implemented_never_becomes_another_operation)
     is_refused("PUT /box/k?x-amz-acl=public-read", "", S3_UNKNOWN_HEADER);
     is_refused("PUT /box/k", "x-amz-copy-source: a/b\r\nx-amz-write-offset-bytes: 1\r\n",
                S3_UNKNOWN_HEADER);
+    is_served("PUT /box/k?acl", "", "PutObjectAcl box:k ");
+    is_served("DELETE /box/k", "x-amz-bypass-governance-retention: true\r\n",
+              "DeleteObject box:k ");
     is_served("PUT /box/k?x-id=PutObject", "x-amz-acl: private\r\n", "PutObject box:k ");
 }
 

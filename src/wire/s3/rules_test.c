@@ -201,7 +201,9 @@ TEST(lifecycle, rule_that_could_be_misread_is_refused)
         {FILTER(TAG("a", "1")) ABORTS, S3_BAD_RULE},
         {FILTER(""), S3_BAD_RULE},
         {ONE_DAY ONE_DAY, S3_BAD_XML},
-        {EXPIRES("<Days>0</Days>"), S3_BAD_RULE},
+        {EXPIRES("<Days>0</Days>"), S3_BAD_RULE_DAYS},
+        {EXPIRES("<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>"), S3_OK},
+        {"<NoncurrentVersionExpiration/>", S3_OK},
         {EXPIRES("<Date>2013-05-24T00:00:01Z</Date>"), S3_BAD_RULE},
         {ONE_DAY "<Transition/>", S3_UNKNOWN_RULE},
     };

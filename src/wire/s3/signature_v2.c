@@ -10,9 +10,11 @@
 /* The signed parameters, of those that operations.def has. The others do not change what is accessed. */
 static bool is_subresource(str name)
 {
-    static const char *const names[] = {"cors",       "delete",  "lifecycle", "location",
-                                        "partNumber", "tagging", "uploadId",  "uploads",
-                                        "versionId",  "versions"};
+    static const char *const names[] = {"cors",        "delete",         "lifecycle",   "location",
+                                        "partNumber",  "tagging",        "uploadId",    "uploads",
+                                        "versionId",   "versions",       "accelerate",  "acl",
+                                        "logging",     "notification",   "object-lock", "policy",
+                                        "replication", "requestPayment", "versioning",  "website"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (str_equal(name, str_of(names[i]))) return true;

@@ -3,7 +3,7 @@
 #include "base/percent.h"
 #include "wire/http/form.h"
 
-enum { KEY_CHARACTERS_MAX = 128, VALUE_CHARACTERS_MAX = 256 };
+enum { KEY_CHARACTERS_MAX = 128, VALUE_CHARACTERS_MAX = 256, BUCKET_TAGS_MAX = 50 };
 
 static bool is_text(str text, u32 characters_max)
 {
@@ -59,6 +59,24 @@ enum s3_error s3_tags_of_xml(const struct s3_element *tagging, struct s3_tags *o
     {
         enum s3_error error = s3_tags_add_element(out, tag);
         if (error) return error;
+    }
+    return S3_OK;
+}
+
+enum s3_error s3_bucket_tags_check(const struct s3_element *tagging)
+{
+    const struct s3_element *set = s3_xml_child(tagging, "TagSet");
+    u32 count = 0;
+
+    if (!s3_xml_is(tagging, "Tagging") || !set) return S3_BAD_XML;
+    S3_EACH_CHILD(tag, set)
+    {
+        enum s3_error error = s3_tags_add_element(&(struct s3_tags){0}, tag);
+        if (error == S3_BAD_XML) return error;
+        if (error || ++count > BUCKET_TAGS_MAX) return S3_BAD_BUCKET_TAG;
+        for (const struct s3_element *other = set->children; other != tag; other = other->next)
+            if (str_equal(s3_xml_text(other, "Key"), s3_xml_text(tag, "Key")))
+                return S3_BAD_BUCKET_TAG;
     }
     return S3_OK;
 }

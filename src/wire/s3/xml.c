@@ -4,8 +4,6 @@
 
 #include <expat.h>
 
-#define DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
-
 /* ---- Reading ---- */
 
 struct parse {
@@ -146,16 +144,43 @@ void s3_xml_put_time(struct buf *out, const char *name, i64 seconds)
     buf_printf(out, "</%s>", name);
 }
 
-void s3_xml_begin(struct buf *out, const char *root)
+void s3_xml_put_element(struct buf *out, const struct s3_element *element)
 {
-    buf_printf(out, DECLARATION "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">", root);
+    const struct s3_element *open[S3_XML_DEPTH_MAX + 1];
+    struct buf name = {0};
+    u32 depth = 0;
+
+    do {
+        for (; element->children; element = element->children) {
+            buf_printf(out, "<%.*s>", STR_ARG(element->name));
+            open[depth++] = element;
+        }
+        buf_clear(&name);
+        buf_append_str(&name, element->name);
+        buf_append_u8(&name, 0);
+        s3_xml_put(out, (const char *)buf_bytes(&name), element->text);
+        while (depth && !element->next) {
+            element = open[--depth];
+            buf_printf(out, "</%.*s>", STR_ARG(element->name));
+        }
+        element = element->next;
+    } while (depth);
+    buf_done(&name);
 }
 
-void s3_xml_put_error(struct buf *out, enum s3_error error, str detail, str resource)
+void s3_xml_begin(struct buf *out, const char *root)
 {
-    buf_append_text(out, DECLARATION "<Error>");
+    buf_printf(out, S3_XML_DECLARATION "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">",
+               root);
+}
+
+void s3_xml_put_error(struct buf *out, enum s3_error error, str detail, str resource,
+                      str request_id)
+{
+    buf_append_text(out, S3_XML_DECLARATION "<Error>");
     s3_xml_put(out, "Code", str_of(s3_errors[error].code));
     s3_xml_put(out, "Message", detail.len ? detail : str_of(s3_errors[error].message));
     s3_xml_put(out, "Resource", resource);
+    s3_xml_put(out, "RequestId", request_id);
     buf_append_text(out, "</Error>");
 }

@@ -11,6 +11,8 @@
 #define S3_XML_ELEMENTS_MAX 65536
 #define S3_XML_DEPTH_MAX    8
 
+#define S3_XML_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
+
 struct s3_element {
     str name;
     str text; /* untrimmed; empty if the element has children */
@@ -34,5 +36,7 @@ void s3_xml_put(struct buf *out, const char *name, str text);
 void s3_xml_put_number(struct buf *out, const char *name, u64 number);
 void s3_xml_put_bool(struct buf *out, const char *name, bool value);
 void s3_xml_put_time(struct buf *out, const char *name, i64 seconds);
+void s3_xml_put_element(struct buf *out, const struct s3_element *element); /* a parsed one */
 void s3_xml_begin(struct buf *out, const char *root); /* the declaration, and the opening tag */
-void s3_xml_put_error(struct buf *out, enum s3_error error, str detail, str resource);
+void s3_xml_put_error(struct buf *out, enum s3_error error, str detail, str resource,
+                      str request_id);

@@ -53,5 +53,14 @@ def forms(cluster, s3, box):
         verify(s3, box, {f"{version}/photo.jpg": data(size)})
 
 
-CASES = [("CORS rules decide preflights and responses", cors),
+def file_names(cluster, s3, box):
+    fields = s3.generate_presigned_post(box, "photo.jpg", {"x-amz-meta-name": "${filename}"},
+                                        [["starts-with", "$x-amz-meta-name", "pho"]])["fields"]
+    same(post_form(cluster, box, fields | {"key": "a${filename}"}, b"1").status, 403)
+    same(post_form(cluster, box, fields | {"key": "${filename}"}, b"1").status, 204)
+    same(s3.head_object(Bucket=box, Key="photo.jpg")["Metadata"], {"name": "photo.jpg"})
+
+
+CASES = [("a policy applies to fields with the file's name in them", file_names),
+         ("CORS rules decide preflights and responses", cors),
          ("a form upload obeys its policy", forms)]

@@ -94,11 +94,29 @@ def lifecycle(cluster, s3, box):
             {"Status": "Enabled", "Filter": {},
              "Transitions": [{"Days": 1, "StorageClass": "GLACIER"}]}]})
     s3.put_bucket_lifecycle_configuration(Bucket=box, LifecycleConfiguration={"Rules": rules})
-    same(s3.get_bucket_lifecycle_configuration(Bucket=box)["Rules"], rules)
+    for ids in ["a", "a"], ["a" * 256]:
+        with refused("InvalidArgument"):
+            s3.put_bucket_lifecycle_configuration(Bucket=box, LifecycleConfiguration={
+                "Rules": [rules[0] | {"ID": name} for name in ids]})
+    stored = s3.get_bucket_lifecycle_configuration(Bucket=box)["Rules"]
+    same(len({rule.pop("ID") for rule in stored}), len(rules))
+    same(stored, rules)
     administer(cluster, "settings", "garbage-delay=1")
     wait_until(lambda: names(s3, box) == sorted(kept), "the expired objects are deleted", 0.2)
     administer(cluster, "settings", "garbage-delay=900")
     verify(s3, box, kept)
+
+
+def bucket_tags(cluster, s3, box):
+    tags = [{"Key": f"é&{i}", "Value": "<"} for i in range(51)]
+    s3.put_bucket_tagging(Bucket=box, Tagging={"TagSet": tags[:50]})
+    for wrong in tags, tags[:1] * 2:
+        with refused("InvalidTag"):
+            s3.put_bucket_tagging(Bucket=box, Tagging={"TagSet": wrong})
+    same(cluster.s3(cluster.nodes[-1]).get_bucket_tagging(Bucket=box)["TagSet"], tags[:50])
+    s3.delete_bucket_tagging(Bucket=box)
+    with refused("NoSuchTagSet"):
+        s3.get_bucket_tagging(Bucket=box)
 
 
 def not_for_redis(cluster, _, box):
@@ -113,5 +131,6 @@ CASES = [
     ("a bucket is not deleted with an acknowledged object", delete_races_put),
     ("listings over three partitions equal a model", listings),
     ("lifecycle rules delete what they select", lifecycle),
+    ("a bucket has up to 50 tags", bucket_tags),
     ("Redis clients cannot enter a bucket", not_for_redis),
 ]

@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 
 from browsers import post_form
+from defaults import QUESTIONS
 
 from lib.cluster import ROOT
 from lib.patience import administer
@@ -14,7 +15,7 @@ from lib.s3 import module, names, read, refused, same, upload_parts, verify
 RIGHTS = ["s3.get", "s3.put", "s3.delete", "s3.list", "s3.bucket"]
 # Any right will do for the first three. The others have cases of their own.
 WITHOUT_ROW = {"ListBuckets", "HeadBucket", "GetBucketLocation", "PostObject", "OptionsObject",
-               "OptionsBucket", "LinkChanges", "LinkList", "LinkFetch"}
+               "OptionsBucket", "LinkChanges", "LinkList", "LinkFetch", *QUESTIONS}
 
 
 def secure(cluster):
@@ -35,6 +36,13 @@ def calls(box, upload):
         "GetObjectAttributes": ("get", at | {"ObjectAttributes": ["ETag"]}),
         **dict.fromkeys(["ListObjects", "ListObjectsV2", "ListObjectVersions",
                          "ListMultipartUploads"], ("list", bucket)),
+        **dict.fromkeys(["GetObjectAcl", "GetObjectRetention", "GetObjectLegalHold"], ("get", at)),
+        "PutObjectAcl": ("put", at | {"ACL": "private"}),
+        "PutBucketAcl": ("bucket", bucket | {"ACL": "private"}),
+        "PutBucketTagging": ("bucket", bucket | {"Tagging": {"TagSet": []}}),
+        **dict.fromkeys(["GetBucketTagging", "DeleteBucketTagging", "DeleteBucketPolicy",
+                         "DeleteBucketEncryption", "DeleteBucketReplication", "DeleteBucketWebsite",
+                         "DeletePublicAccessBlock"], ("bucket", bucket)),
         "PutObject": ("put", at), "CreateMultipartUpload": ("put", at),
         "PutObjectTagging": ("put", at | {"Tagging": {"TagSet": []}}),
         "DeleteObjectTagging": ("put", at),
@@ -76,6 +84,9 @@ def each_operation(cluster, s3, box):
     lacking = {right: cluster.s3(key=cluster.add_user(right, *everything, f"-{right}", "~*",
                                                       "keyspace=*"))
                for right in RIGHTS}
+    for question in QUESTIONS:
+        same([is_allowed(client, question, {"Bucket": box}) for client in outsiders],
+             [True, False, False], question)
     for operation, (needs, arguments) in table.items():
         for client in [*outsiders, *(lacking[f"s3.{right}"] for right in needs.split())]:
             expect(not is_allowed(client, operation, arguments), f"{operation} was allowed")
@@ -202,7 +213,7 @@ def public(cluster, s3, box):
     with refused("AccessDenied"):
         anybody.put_object(Bucket=box, Key="k")
     same(cluster.raw("GET", f"/{box}/k?v=2", signed=False).body, b"1")
-    same(cluster.raw("GET", f"/{box}/k?acl", signed=False).status, 501)
+    same(cluster.raw("GET", f"/{box}/k?acl", signed=False).status, 403)
 
 
 CASES = [

@@ -6,6 +6,8 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import browsers
 import buckets
+import copies
+import defaults
 import objects
 import rights
 import uploads
@@ -16,7 +18,8 @@ from lib.s3 import S3Cluster
 
 def body(suite):
     """Each case gets a bucket of its own. The users come last, because they close the cluster."""
-    cases = [*objects.CASES, *uploads.CASES, *buckets.CASES, *browsers.CASES, *rights.CASES]
+    cases = [*objects.CASES, *uploads.CASES, *buckets.CASES, *browsers.CASES, *copies.CASES,
+             *defaults.CASES, *rights.CASES]
     with S3Cluster(suite.dir, flags=["--s3-domain", "s3.test"]) as cluster:
         cluster.start()
         for number, (claim, case) in enumerate(cases):

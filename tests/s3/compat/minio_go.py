@@ -15,7 +15,6 @@ NOT_IMPLEMENTED = {
     "versioning": r".*Version(s|ing)|GetObjectAttributes(ErrorCases)?",
     "object lock": r"ListMultipartUpload|RemoveObjects(Iter)?|RemoveMultipleObjectsWithResult",
     "bucket policies": r"Cors|Functional(V2)?",
-    "bucket tags": r".*BucketTagging",
     "notifications": r"BucketNotification",
     "ACLs": r"GetObjectACLContext",
     "SSE-C": r".*SSEC.*|EncryptedCopyObjectV2|EncryptedEmptyObject|DecryptedCopyObject",

@@ -62,7 +62,7 @@ static inline enum s3_error exchange_serve(struct exchange *x, const struct http
     if (!x->skips_signature) error = s3_credential_parse(&r, x->now_s, &credential);
     x->signing = credential.signing;
     if (!error && x->signing) error = s3_signature_verify(&r, &credential, EXAMPLE_SECRET, &signer);
-    if (!error) error = s3_operation_of(&r, &x->operation);
+    if (!error) error = s3_operation_of(&r, &x->operation, &(str){0});
     bool has_signer = x->signing == S3_V4_HEADER || x->signing == S3_V4_URL;
     return error ? error : exchange_decode(x, &r, has_signer ? &signer : NULL, body);
 }
