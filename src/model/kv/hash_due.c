@@ -131,7 +131,8 @@ static err settle(struct value *x, const struct kv_row *row, bool *left)
     if (e || !due) return e;
     if (!v->applying) {
         e = hash_count_due(x, kv_time_us(v->kv), &then);
-        if (due != then) view_meet_unlogged_expiry(v);
+        /* A reader of the past, or one that was suspended, is behind the log. */
+        if (due > then) view_meet_unlogged_expiry(v);
         return e;
     }
     if (!view_removes_expired(v, x->key)) return OK;

@@ -136,7 +136,24 @@ TEST(history_expiry, damage_by_the_old_rules_is_an_error_for_that_key_alone)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(history_expiry, readers_of_a_shared_hash_leave_its_past_whole),
+TEST(history_expiry, the_moment_between_the_expiry_of_two_fields_is_readable)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    keep(&f, HOUR_US, 64 * MIB);
+    apply(&f, "HSET h early 1 late 2 stays 3");
+    apply(&f, "HPEXPIRE h 1000 FIELDS 1 early");
+    apply(&f, "HPEXPIRE h 3000 FIELDS 1 late");
+    u64 between_us = f.now_us + 2000000;
+    f.now_us += 4000000;
+    apply(&f, "SET other 1");
+    CHECK_STR(past(&f, between_us, "HLEN h"), ":2\r\n");
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(history_expiry, the_moment_between_the_expiry_of_two_fields_is_readable),
+          RUN(history_expiry, readers_of_a_shared_hash_leave_its_past_whole),
           RUN(history_expiry, a_shared_key_is_hidden_until_its_lock_goes),
           RUN(history_expiry, a_commit_from_the_future_does_not_hide_later_writes),
           RUN(history_expiry, damage_by_the_old_rules_is_an_error_for_that_key_alone))
