@@ -98,7 +98,7 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_ANNOUNCE_KAFKA_PORT] = {"announce-kafka-port", KIND_NUMBER, FOR_START, "PORT", NULL, 1, 65535, doors,
                                  "advertised Kafka port, if ports are mapped (default: the port of --kafka)"},
     [SET_REDIS_VERSION] = {"redis-version", KIND_TEXT, BOTH | PASSED_ON, "N.N.N", "7.0.15", 0, 0, doors,
-                           "Redis version reported by INFO and HELLO; raise it for clients that require a newer version for a feature "
+                           "Redis version that the node reports and answers as; raise it for clients that require a newer version for a feature "
                            "such as client-side caching"},
     [SET_TLS] = {"tls", KIND_CHOICE, BOTH | PASSED_ON, "off|optional|on", NULL, 0, 0, tls,
                  "TLS for clients; optional accepts TLS and plaintext on the same port, for migration (default: on with --tls-cert, else "

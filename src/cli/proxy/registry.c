@@ -33,7 +33,8 @@ static enum loader_verdict take_service(void *context, const struct loader_reque
 
     if (resp_is_transient(reply, LOADER_RETRIES)) return LOADER_AGAIN;
     if (str_begins(reply, STR("-WRONGTYPE")) ||
-        (reading->is_listing && str_begins(reply, STR(KEY_REFUSAL))))
+        (reading->is_listing &&
+         (str_begins(reply, STR(KEY_REFUSAL)) || str_begins(reply, STR("-" RESP_TEXT_NO_ACCESS)))))
         return LOADER_DONE;
     if (reply.at[0] == '-') {
         (void)snprintf(reading->loader->problem, sizeof reading->loader->problem, "%.*s",

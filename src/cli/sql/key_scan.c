@@ -212,7 +212,8 @@ static bool request_first_pages(struct key_scan *s)
 static bool hides_key(struct resp_reply reply, bool is_first_page)
 {
     return resp_reply_is_error(reply, "WRONGTYPE") ||
-           (is_first_page && resp_reply_is_error(reply, RESP_TEXT_NOPERM RESP_TEXT_KEY_ACCESS));
+           (is_first_page && (resp_reply_is_error(reply, RESP_TEXT_NOPERM RESP_TEXT_KEY_ACCESS) ||
+                              resp_reply_is_error(reply, RESP_TEXT_NO_ACCESS "key")));
 }
 
 static bool decode_page(struct key_scan *s, const struct sql_batch *b, u32 first,

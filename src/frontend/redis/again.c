@@ -55,6 +55,7 @@ static void wait_for_room(struct slot *s, size_t reply_bytes)
 {
     struct client *c = s->client;
 
+    str_free(&s->messages); /* a script's notes come again */
     s->again.entry = rcbuf_from(rcbuf_str(s->req.entry));
     s->again.part = s->ask.order->part;
     s->again.bytes = reply_bytes;

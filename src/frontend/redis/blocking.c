@@ -756,3 +756,12 @@ void redis_client_end_block(struct client *c)
     end(block_of(c), ENDS_SILENTLY);
     redis_client_close(c);
 }
+
+u32 redis_client_blocking_keys(const struct client *c, const str **keys, bool *in_group)
+{
+    if (!redis_client_is_blocked(c)) return 0;
+    const struct block *b = c->queue.barrier->block;
+    *keys = b->args.argv + b->shape.first;
+    *in_group = b->shape.group != NULL;
+    return b->shape.count;
+}

@@ -19,6 +19,8 @@ void redis_block_submit(struct call *call);
 void redis_block_begin(struct slot *s);
 
 bool redis_client_is_blocked(const struct client *c);
+/* The keys that the client waits for. `in_group`: with XREADGROUP. */
+u32 redis_client_blocking_keys(const struct client *c, const str **keys, bool *in_group);
 /* It waits no longer: null, as if its time were up, or an error. False: it does not wait. */
 bool redis_client_unblock(struct client *c, bool with_error);
 void redis_blocks_look(struct redis_door *d);  /* for partitions that were not known here yet */

@@ -212,7 +212,11 @@ void redis_calls_end(struct slot *s, str reply)
     if (!cmd) return;
     nanos now = latencies_now(d->latencies), began = s->call.began ? s->call.began : now;
     u64 us = (now - u64_min(began, now)) / 1000;
-    count_call(d, cmd, us, reply.len && reply.at[0] == '-');
+    bool failed = reply.len && reply.at[0] == '-';
+    if (UNLIKELY(failed) && !(cmd->flags & CMD_AS_SCRIPT) && str_begins(reply, STR("-OOM ")))
+        redis_calls_reject(d, cmd);
+    else
+        count_call(d, cmd, us, failed);
     note_event(d, cmd, us);
     if (UNLIKELY(more && more->inner.len)) redis_calls_count_inner(d, buf_str(&more->inner), reply);
     if (LIKELY(us < d->slow_log.slower_than)) return;

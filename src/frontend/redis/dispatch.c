@@ -507,7 +507,8 @@ static void submit_to(struct partition *h, const struct call *call, const struct
                               ? redis_keyless_entry(call, header)
                               : redis_command_entry(call->door, is_write, header, c->settings.db,
                                                     call->argv, call->argc);
-    if (UNLIKELY(is_whole || !access_is_open(c->door->access)))
+    if (UNLIKELY(is_whole || !access_is_open(c->door->access) ||
+                 cmd->categories & (ACL_SCRIPTING | ACL_STREAM)))
         entry = redis_rights_carry(c, cmd, entry);
     if (UNLIKELY(is_whole) && routes_map(call->door->routes)) {
         struct rcbuf *whole = redis_entry_for(call->door, rcbuf_str(entry), h->id);
@@ -762,6 +763,7 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
     c->settings.reply_skip_next = false;
     d->stats.commands++;
     if (!check_call(&call)) {
+        if (call.command) c->last_command = call.command->name;
         redis_calls_reject(d, call.command);
         return true;
     }

@@ -59,11 +59,12 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct subscriptions subscriptions; /* pubsub/, as the next four */
     size_t subscriptions_counted;       /* of their bytes, in the node's room */
     struct others others;
-    struct buf wording[2];        /* of a message on its way to clients */
-    struct list delayed;          /* again.c: clients whose reads wait for room */
-    struct list parted;           /* blocking.c: waits for keys whose partition is not known yet */
-    struct wishes wishes;         /* what clients want of the core */
-    struct list keyspace_changes; /* commands/keyspace_settings.c */
+    struct slot *publisher; /* of the message that is being delivered; NULL: no request here */
+    struct buf wording[2];  /* of a message on its way to clients */
+    struct list delayed;    /* again.c: clients whose reads wait for room */
+    struct list parted;     /* blocking.c: waits for keys whose partition is not known yet */
+    struct wishes wishes;   /* what clients want of the core */
+    struct list keyspace_changes;      /* commands/keyspace_settings.c */
     struct etcd_cursors *etcd_cursors; /* etcd_keys.c */
     struct list acl_changes;           /* commands/acl_change.c */
     struct acl_log acl_log;            /* commands/acl_log.c */
@@ -73,6 +74,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct stale_read stale_read;      /* sample_commands.c */
     struct remembered remembered;      /* commands/remembered.c */
     struct sentinel sentinel;          /* commands/sentinel.c */
+    u64 pubsub_scripts[16];            /* script_pubsub.c: a Bloom filter of the names of scripts */
     u32 sent_scripts[4096];       /* script_retry.c: by hash of connection, partition and SHA-1 */
     struct redis_stats stats;     /* stats.c */
     struct calls calls;           /* calls.c */

@@ -5,6 +5,7 @@
 #include "server/node/node_calls.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "model/kv/redis/context.h"
 
 static void tell(struct redis_door *d, u8 db, const char *from, const str *argv, u32 argc)
 {
@@ -27,6 +28,10 @@ static void on_script_call(void *context, const struct redis_command *cmd, u8 db
     struct redis_door *d = context;
     bool failed = reply.len && reply.at[0] == '-';
 
+    if (str_equal(reply, STR(KV_CALL_REJECTED))) {
+        redis_calls_reject(d, cmd);
+        return;
+    }
     redis_calls_add(d, cmd, failed);
     if (UNLIKELY(!list_is_empty(&d->monitors))) tell(d, db, "lua", argv, argc);
 }

@@ -14,6 +14,8 @@
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/place.h"
+#include "frontend/redis/together.h"
+#include "frontend/redis/version.h"
 #include "security/auth/prefix.h"
 #include "wire/resp/error_texts.h"
 
@@ -95,9 +97,11 @@ static const char *sort_option(const struct auth_request *r, str pattern)
     return "GET";
 }
 
-static void put_refusal(struct resp_writer *w, const struct auth_request *r,
+static void put_refusal(const struct client *c, struct resp_writer *w, const struct auth_request *r,
                         const struct auth_verdict *v, const char *before)
 {
+    bool is_newer = redis_version(c->door) >= REDIS_7_2;
+
     if (v->reason == AUTH_NO_USER)
         resp_errorf(w, "%sNOAUTH Authentication required: %s has auth=required", before,
                     r->keyspace.len ? "the keyspace" : "a keyspace of this cluster");
@@ -112,6 +116,12 @@ static void put_refusal(struct resp_writer *w, const struct auth_request *r,
     else if (v->reason == AUTH_KEY_DENIED && r->keys[v->at].access & AUTH_ANY_KEY)
         resp_errorf(w, "ERR %s option of SORT denied due to insufficient ACL permissions.",
                     sort_option(r, r->keys[v->at].name));
+    else if (why(v) && is_newer)
+        resp_errorf(w, "%s" RESP_TEXT_NO_ACCESS "%s", before,
+                    v->reason == AUTH_KEY_DENIED ? "key" : "channel");
+    else if (v->reason == AUTH_COMMAND_DENIED && is_newer)
+        resp_errorf(w, "%sNOPERM User %.*s has no permissions to run the '%.*s' command", before,
+                    STR_ARG(principal_name(&c->principal)), STR_ARG(r->command));
     else if (why(v))
         resp_errorf(w, "%s" RESP_TEXT_NOPERM "%s", before, why(v));
     else if (v->reason >= AUTH_FROM_ELSEWHERE)
@@ -244,7 +254,7 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
     bool may = access_may(d->access, &c->principal, &q.request, &v);
     if (!may) {
         bool is_exec = cmd->serve == door_exec;
-        put_refusal(w, &q.request, &v,
+        put_refusal(c, w, &q.request, &v,
                     is_exec ? "EXECABORT Transaction discarded because of: " : "");
         acl_log_add(call, &q.request, &v);
     }
@@ -286,12 +296,38 @@ static bool get_limited_rights(struct client *c, const struct redis_command *cmd
 }
 
 /* Rights also tell a replica that an ACK or BACKFILL is of level 4: subscription_gaps.h. */
-static bool get_rights(struct client *c, const struct redis_command *cmd, struct buf *out)
+static bool get_rules(struct client *c, const struct redis_command *cmd, struct buf *out)
 {
     if (get_limited_rights(c, cmd, out)) return true;
     bool frees_changes = cmd->run == cmd_q_feed_ack || cmd->run == cmd_q_feed_backfill;
     if (!frees_changes || !replica_checks_object(c, cmd)) return false;
     buf_append_text(out, "~* +@all\n");
+    return true;
+}
+
+static bool needs_context(const struct client *c, const struct redis_command *cmd)
+{
+    enum { SINCE_LEVEL = 4 };
+
+    if (!(cmd->categories & (ACL_SCRIPTING | ACL_STREAM))) return false;
+    bool is_versioned = cmd->run == cmd_xinfo_stream || cmd->run == cmd_xinfo_consumers ||
+                        cmd->run == cmd_xread || cmd->run == cmd_xreadgroup;
+    bool needs = is_versioned ? redis_version(c->door) >= REDIS_7_2
+                              : cmd->categories & ACL_SCRIPTING && command_has_keys(cmd);
+    return needs && !c->is_internal && !redis_together_never(c) && redis_has_level(c, SINCE_LEVEL);
+}
+
+static bool get_rights(struct client *c, const struct redis_command *cmd, struct buf *out)
+{
+    if (LIKELY(!needs_context(c, cmd))) return get_rules(c, cmd, out);
+    struct command_context context = {.version = redis_version(c->door),
+                                      .tracks = redis_client_keeps(c)};
+    struct buf rules = {0};
+    if (get_rules(c, cmd, &rules) && context.version >= REDIS_7_2)
+        context.user = principal_name(&c->principal);
+    context.rules = buf_str(&rules);
+    command_context_put(&context, out);
+    buf_done(&rules);
     return true;
 }
 
@@ -338,7 +374,8 @@ static bool allow_next(const struct call *exec, u16 number, struct reader *comma
     err e = entry_decode_command(commands, &c);
     assert(!e); /* the door wrote it */
     /* What a script took along is of before. */
-    bool may = !c.rights.len && redis_rights_allow(exec, redis_call_at(number), c.argv, c.argc, w);
+    bool may = !command_context_of(c.rights).rules.len &&
+               redis_rights_allow(exec, redis_call_at(number), c.argv, c.argc, w);
     entry_command_done(&c);
     return may;
 }
@@ -377,13 +414,17 @@ void redis_rights_try(struct call *call, const struct auth_user *u, const struct
         else
             resp_error(&call->w, "ERR this node cannot parse the rules of this user");
     } else {
+        if (redis_version(call->door) >= REDIS_7_2)
+            buf_printf(&text, "User %.*s", STR_ARG(call->argv[2]));
+        else
+            buf_append_text(&text, "This user");
         if (v.reason == AUTH_KEY_DENIED || v.reason == AUTH_CHANNEL_DENIED) {
             bool is_key = v.reason == AUTH_KEY_DENIED;
-            buf_printf(&text, "This user has no permissions to access the '%.*s' %s",
+            buf_printf(&text, " has no permissions to access the '%.*s' %s",
                        STR_ARG(is_key ? q.request.keys[v.at].name : q.request.channels[v.at]),
                        is_key ? "key" : "channel");
         } else {
-            buf_printf(&text, "This user has no permissions to run the '%s' command", cmd->name);
+            buf_printf(&text, " has no permissions to run the '%s' command", cmd->name);
         }
         resp_bulk(&call->w, buf_str(&text));
     }
@@ -400,7 +441,7 @@ bool redis_rights_allow_keyspace(const struct call *call, str name, struct resp_
 
     /* SELECT also runs before the node knows the users. */
     if (!access_user(a, p) || access_may_enter(a, p, &r, &v)) return true;
-    put_refusal(w, &r, &v, "");
+    put_refusal(call->client, w, &r, &v, "");
     acl_log_add(call, &r, &v);
     return false;
 }

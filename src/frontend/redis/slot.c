@@ -8,6 +8,7 @@
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/pubsub/publish.h"
 #include "frontend/redis/together.h"
+#include "model/kv/redis/context.h"
 
 #define SLOTS_KEPT 16384u /* for requests to come */
 
@@ -173,7 +174,11 @@ void redis_slot_send_messages(struct slot *s, u32 keyspace, u32 command)
 
     while (parcel_next(&r, &m) && m.command <= command) {
         struct message out = {keyspace, m.kind, m.channel, m.text};
-        messages_publish(s->client->door, &out);
+        s->client->door->publisher = s;
+        if (m.kind < PARCEL_KEY_READ) messages_publish(s->client->door, &out);
+        s->client->door->publisher = NULL;
+        if (m.kind == PARCEL_DENIED && m.text.len && s->call.command)
+            acl_log_add_script(s->client, s->call.command->name, m.text.at[0], m.channel);
         sent = s->messages.len - reader_left(&r);
     }
     if (sent) { /* the rest begins where they did */

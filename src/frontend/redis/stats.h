@@ -13,6 +13,7 @@ struct redis_rate { /* in a second */
 
 struct redis_stats { /* plain counters are written by whoever meets what they count */
     u64 accepted, rejected, commands, bytes_in, bytes_out, protocol_errors;
+    u64 denied_logins, denied_commands, denied_keys, denied_channels; /* as in ACL LOG */
     u64 lookup_hits, lookup_misses;
     /* at the limits */
     u64 too_big;              /* requests refused with TOOBIG */

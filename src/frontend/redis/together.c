@@ -15,6 +15,8 @@
 #include "frontend/redis/rights.h"
 #include "frontend/redis/sample_commands.h"
 #include "frontend/redis/txn/redis_txn.h"
+#include "frontend/redis/script_pubsub.h"
+#include "model/kv/redis/context.h"
 #include "server/txn/strategy.h"
 
 struct together {
@@ -197,6 +199,34 @@ static struct txn *copy_of(struct redis_door *d, const struct txn *t)
 
 void redis_together_resume(struct slot *s) { txn_begin(s->together->txn); }
 
+bool redis_together_resume_with(struct slot *s, str answer, size_t bytes_max)
+{
+    struct txn *t = s->together->txn;
+    struct buf commands = {0}, copy = {0};
+    bool has_changed = false;
+
+    for (struct reader r = reader_of(buf_str(&t->commands));
+         reader_left(&r) && commands.len <= bytes_max;) {
+        u32 keyspace = reader_u32(&r);
+        str command = reader_str(&r, reader_u32(&r));
+        if (keyspace == s->ask.keyspace) {
+            struct reader words = reader_of(command);
+            buf_clear(&copy);
+            has_changed |= redis_script_copy_command(&words, answer, &copy);
+            command = buf_str(&copy);
+        }
+        buf_append_u32(&commands, keyspace);
+        buf_append_u32(&commands, (u32)command.len);
+        buf_append_str(&commands, command);
+    }
+    buf_done(&copy);
+    buf_done(&t->commands);
+    t->commands = commands;
+    if (!has_changed || commands.len > bytes_max) return false;
+    txn_begin(t);
+    return true;
+}
+
 static void on_done(void *context, const struct txn_result *r)
 {
     struct slot *s = context;
@@ -207,6 +237,11 @@ static void on_done(void *context, const struct txn_result *r)
     routes_look(c->door->routes);
     if (r->end == TXN_DENIED && extension_retry_txn(s, r->replies, g->txn)) {
         g->txn = copy_of(c->door, g->txn);
+        return;
+    }
+    if (r->end == TXN_DENIED && kv_reply_is_error(r->replies, KV_SCRIPT_ASKS)) {
+        g->txn = copy_of(c->door, g->txn);
+        redis_script_answer_txn(s, r->replies);
         return;
     }
     put_reply(g, r, c->settings.proto, &out);

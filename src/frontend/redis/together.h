@@ -36,3 +36,5 @@ void redis_together_begin(struct slot *s);
 void redis_together_resume(struct slot *s);
 /* Nobody wants its answer any more. It runs to its end all the same. */
 void redis_together_leave(struct slot *s);
+/* Resumes with an answer for the scripts (script_pubsub.h). False: the answer has no room. */
+bool redis_together_resume_with(struct slot *s, str answer, size_t bytes_max);

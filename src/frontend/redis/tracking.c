@@ -8,6 +8,8 @@
 #include "model/kv/redis/named.h"
 #include "frontend/redis/copies.h"
 #include "frontend/redis/door_state.h"
+#include "model/kv/redis/context.h"
+#include "replica/machine/parcel.h"
 #include "wire/peer/track.h"
 
 #define IDLE_MAX                                                                                   \
@@ -215,6 +217,11 @@ void redis_tracking_answered(struct slot *s, const struct gateway_reply *reply)
     if (reply->failed || reply->moved || s->client->gone || !s->client->tracking.is_on) return;
     if (entry_decode(rcbuf_str(s->req.entry), &e)) return;
     kv_each_key(&e, KV_KEYS_READ, take_key, &a);
+    struct parcel_message note;
+    for (struct reader r = reader_of(s->messages); parcel_next(&r, &note);) {
+        if (note.kind == PARCEL_KEY_READ) take_key(&a, note.channel);
+        if (note.kind == PARCEL_KEYS_UNLISTED) redis_tell_changed(s->client, 0, STR(""), s);
+    }
     if (a.void_count) redis_tell_changed(s->client, a.void_count, buf_str(&a.void_keys), s);
     s->tracking.is_answered = true;
     buf_done(&a.void_keys);

@@ -12,3 +12,4 @@
 /* A denied key is NOPERM followed by KEY_ACCESS. */
 #define RESP_TEXT_NOPERM     "NOPERM this user has no permissions to "
 #define RESP_TEXT_KEY_ACCESS "access one of the keys"
+#define RESP_TEXT_NO_ACCESS  "NOPERM No permissions to access a " /* from --redis-version 7.2 on */

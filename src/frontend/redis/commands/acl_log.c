@@ -4,13 +4,15 @@
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/version.h"
 #include "server/access/authorize.h"
+#include "server/node/node_calls.h"
 
 #define SAME_FOR (60 * NANOS_SEC)
 
 struct acl_entry {
     struct list link;
-    u64 count;
+    u64 count, id, created_ms, updated_ms;
     const char *reason, *context;
     nanos at;
     struct buf object, name, client;
@@ -53,6 +55,14 @@ static struct acl_entry *find_same(struct acl_log *l, const struct acl_entry *li
     return NULL;
 }
 
+static void count_denial(struct redis_stats *s, const char *reason)
+{
+    s->denied_logins += !strcmp(reason, "auth");
+    s->denied_commands += !strcmp(reason, "command");
+    s->denied_keys += !strcmp(reason, "key");
+    s->denied_channels += !strcmp(reason, "channel");
+}
+
 static void add(struct client *c, const char *reason, const char *context, str object, str name)
 {
     struct acl_log *l = &c->door->acl_log;
@@ -62,7 +72,11 @@ static void add(struct client *c, const char *reason, const char *context, str o
     buf_append(&like.object, object.at, size_min(object.len, SHOWN_ARG_BYTES));
     buf_append(&like.name, name.at, size_min(name.len, SHOWN_ARG_BYTES));
     redis_client_describe(c, &like.client);
+    count_denial(&c->door->stats, reason);
     struct acl_entry *same = find_same(l, &like);
+    like.updated_ms = node_time_us(c->door->node) / 1000;
+    like.created_ms = same ? same->created_ms : like.updated_ms;
+    like.id = same ? same->id : l->next_id++;
     if (same) {
         like.count += same->count;
         drop(l, same);
@@ -79,8 +93,19 @@ void acl_log_add(const struct call *call, const struct auth_request *r,
     struct client *c = call->client;
     bool in_multi = redis_transaction_is_open(c) ||
                     (call->command && call->command->serve == door_exec);
+    if (call->command) c->last_command = call->command->name;
     add(c, auth_reason_name(v->reason), in_multi ? "multi" : "toplevel", access_denied_name(r, v),
         principal_name(&c->principal));
+}
+
+void acl_log_add_script(struct client *c, const char *command, u8 reason, str object)
+{
+    const char *latest = c->last_command;
+
+    if (reason >= AUTH_REASONS || c->gone) return;
+    c->last_command = command;
+    add(c, auth_reason_name(reason), "lua", object, principal_name(&c->principal));
+    c->last_command = latest;
 }
 
 void acl_log_add_topic(struct client *c, str topic)
@@ -106,10 +131,17 @@ static void put(struct resp_writer *w, const char *name, str value)
     resp_bulk(w, value);
 }
 
+static void put_number(struct resp_writer *w, const char *name, u64 value)
+{
+    resp_bulk_text(w, name);
+    resp_integer(w, (i64)value);
+}
+
 void door_acl_log(struct call *call)
 {
     struct acl_log *l = &call->door->acl_log;
     struct resp_writer *w = &call->w;
+    bool has_ids = redis_version(call->door) >= REDIS_7_2;
     i64 count = 10;
 
     if (call->argc == 3 && str_is_word(call->argv[2], "reset")) {
@@ -128,9 +160,8 @@ void door_acl_log(struct call *call)
     {
         const struct acl_entry *e = CONTAINER_OF(at, struct acl_entry, link);
         if (!shown--) break;
-        resp_map(w, 7);
-        resp_bulk_text(w, "count");
-        resp_integer(w, (i64)e->count);
+        resp_map(w, has_ids ? 10 : 7);
+        put_number(w, "count", e->count);
         put(w, "reason", str_of(e->reason));
         put(w, "context", str_of(e->context));
         put(w, "object", buf_str(&e->object));
@@ -138,5 +169,9 @@ void door_acl_log(struct call *call)
         resp_bulk_text(w, "age-seconds");
         resp_double(w, (double)(call->door->self->now - e->at) / (double)NANOS_SEC);
         put(w, "client-info", buf_str(&e->client));
+        if (!has_ids) continue;
+        put_number(w, "entry-id", e->id);
+        put_number(w, "timestamp-created", e->created_ms);
+        put_number(w, "timestamp-last-updated", e->updated_ms);
     }
 }

@@ -4,6 +4,7 @@
 #include "frontend/redis/commands/client_filter.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/version.h"
 
 static const char bad_name[] =
     "ERR Client names cannot contain spaces, newlines or special characters.";
@@ -26,12 +27,12 @@ void redis_client_describe(struct client *c, struct buf *out)
                redis_door_port(d), c->name ? c->name : "",
                (unsigned long long)((now - c->created_at) / NANOS_SEC),
                (unsigned long long)((now - c->seen_at) / NANOS_SEC), flags, c->settings.db);
-    buf_printf(out,
-               "sub=%u psub=%u ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu ",
-               subscriptions_of(c, CHANNEL_PLAIN), subscriptions_of(c, CHANNEL_PATTERN),
-               subscriptions_of(c, CHANNEL_SHARD),
-               redis_transaction_is_open(c) ? (int)redis_transaction_length(c) : -1,
-               c->stream.in.len, c->stream.in.cap - c->stream.in.len, c->tx ? c->tx->bytes : 0);
+    buf_printf(out, "sub=%u psub=%u ssub=%u multi=%d ", subscriptions_of(c, CHANNEL_PLAIN),
+               subscriptions_of(c, CHANNEL_PATTERN), subscriptions_of(c, CHANNEL_SHARD),
+               redis_transaction_is_open(c) ? (int)redis_transaction_length(c) : -1);
+    if (redis_version(d) >= REDIS_7_4) buf_printf(out, "watch=%u ", redis_transaction_watches(c));
+    buf_printf(out, "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu ", c->stream.in.len,
+               c->stream.in.cap - c->stream.in.len, c->tx ? c->tx->bytes : 0);
     buf_printf(
         out, "rbs=0 rbp=0 obl=0 oll=%u omem=%zu tot-mem=%zu events=%s cmd=%s user=%.*s redir=%lld ",
         c->queue.count, unsent,

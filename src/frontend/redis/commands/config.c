@@ -9,6 +9,7 @@
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/version.h"
 
 struct parameter {
     const char *name;
@@ -247,6 +248,11 @@ static const char *name_at(u32 i)
                                      : remembered_name(i - (u32)ARRAY_LEN(parameters));
 }
 
+static bool is_in_version(const struct call *call, u32 i)
+{
+    return i < ARRAY_LEN(parameters) || remembered_since(i - (u32)ARRAY_LEN(parameters)) <= redis_version(call->door);
+}
+
 static str value_at(const struct call *call, u32 i, u8 out[VALUE_MAX])
 {
     if (i < ARRAY_LEN(parameters)) return value_of(call, &parameters[i], out);
@@ -285,11 +291,11 @@ void door_config_get(struct call *call)
     u8 value[VALUE_MAX];
     u32 count = 0;
 
-    for (u32 i = 0; name_at(i); i++) count += asked_by(call, name_at(i)) != 0;
+    for (u32 i = 0; name_at(i); i++) count += is_in_version(call, i) && asked_by(call, name_at(i));
     resp_map(&call->w, count);
     for (u32 i = 0; name_at(i); i++) {
         u32 by = asked_by(call, name_at(i));
-        if (!by) continue;
+        if (!by || !is_in_version(call, i)) continue;
         /* Redis spells a plainly named parameter as the client did */
         if (is_pattern(call->argv[by]))
             resp_bulk_text(&call->w, name_at(i));
@@ -392,7 +398,7 @@ static bool check_names(struct call *call)
     for (u32 at = 2; at < call->argc; at += 2) {
         str name = call->argv[at];
         u32 before = 2;
-        if (!find(name, &place)) {
+        if (!find(name, &place) || !is_in_version(call, place)) {
             resp_errorf(&call->w,
                         "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
                         (int)size_min(name.len, 128), (const char *)name.at);

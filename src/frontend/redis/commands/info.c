@@ -9,6 +9,7 @@
 #include "frontend/redis/commands/cache_view.h"
 #include "frontend/redis/commands/memory_view.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/commands/info_newer.h"
 
 #include <stdio.h>
 
@@ -104,6 +105,7 @@ static void info_clients(const struct info *i)
     put_number(i->out, "client_recent_max_output_buffer", output);
     put_number(i->out, "blocked_clients", blocked);
     put_number(i->out, "tracking_clients", i->door->tracking.client_count);
+    redis_put_newer_clients(i->door, i->out);
 }
 
 /* Of the keyspace's partition with that index. NULL: this node has no replica of it. */
@@ -249,6 +251,7 @@ static void info_stats(const struct info *i)
     put_number(i->out, "protocol_errors", s->protocol_errors);
     put_number(i->out, "client_output_buffer_limit_disconnections",
                s->output_dropped + s->pushes_dropped);
+    redis_put_newer_stats(i->door, i->out);
 }
 
 static void info_replication(const struct info *i)

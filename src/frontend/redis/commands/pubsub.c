@@ -6,6 +6,7 @@
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/deliver.h"
 #include "frontend/redis/pubsub/publish.h"
+#include "frontend/redis/version.h"
 
 static const char *const subscribe_words[CHANNEL_KINDS] = {"subscribe", "psubscribe", "ssubscribe"};
 static const char *const unsubscribe_words[CHANNEL_KINDS] = {"unsubscribe", "punsubscribe",
@@ -266,6 +267,11 @@ static void publish_and_count(struct call *call, const struct message *m)
 static void publish_here(struct call *call, const struct message *m)
 {
     struct client *c = call->client;
+
+    if (c->subscriber && redis_version(call->door) >= REDIS_7_2) {
+        publish_and_count(call, m); /* a slot holds the client's own message back */
+        return;
+    }
     u32 receivers = messages_deliver(call->door, m);
     u8 text[RESP_I64_TEXT + 3];
 

@@ -1,4 +1,6 @@
 /* PUBSUB: what is listened to, on all nodes. Inside MULTI only this one is asked. */
+#include "frontend/redis/commands/pubsub_queries.h"
+
 #include "base/mem.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/pubsub/awaited.h"
@@ -20,6 +22,8 @@ struct listing {
     u32 names;       /* that were asked for */
     struct buf rows; /* of all nodes, one after the other */
     bool too_many;
+    pubsub_reply_fn *done; /* NULL: the listing is the slot's reply */
+    void *context;
 };
 
 struct row {
@@ -112,7 +116,11 @@ static void answer(struct awaited *a)
     struct resp_writer w = {&out, a->slot->client->settings.proto};
 
     put_listing(&w, l);
-    redis_slot_answer(a->slot, buf_str(&out));
+    if (l->done)
+        l->done(a->slot, l->context, buf_str(&out));
+    else
+        redis_slot_answer(a->slot, buf_str(&out));
+    l->done = NULL;
     buf_done(&out);
 }
 
@@ -120,22 +128,58 @@ static void listing_free(struct awaited *a)
 {
     struct listing *l = CONTAINER_OF(a, struct listing, awaited);
 
+    if (l->done) l->done(NULL, l->context, STR(""));
     question_cancel(&l->question);
     buf_done(&l->rows);
     mem_free(l);
 }
 
-static void list_channels(struct call *call, enum form form, const struct channels_ask *a,
-                          u32 names)
+/* NULL: the arguments are wrong, and the error is written. */
+static struct listing *begin_listing(struct redis_door *d, u32 keyspace, bool asks_others,
+                                     const str *argv, u32 argc, struct resp_writer *w)
 {
-    struct listing *l = mem_zalloc(sizeof *l);
+    static const struct query {
+        const char *name;
+        enum form form;
+        u8 kind;
+    } queries[] = {{"channels", FORM_NAMES, CHANNEL_PLAIN},
+                   {"shardchannels", FORM_NAMES, CHANNEL_SHARD},
+                   {"numpat", FORM_COUNT, CHANNEL_PATTERN},
+                   {"numsub", FORM_ROWS, CHANNEL_PLAIN},
+                   {"shardnumsub", FORM_ROWS, CHANNEL_SHARD}};
+    const struct query *q = NULL;
+    struct buf names = {0};
 
-    l->form = form;
-    l->names = names;
+    for (size_t i = 0; i < ARRAY_LEN(queries); i++)
+        if (str_is_word(argv[1], queries[i].name)) q = &queries[i];
+    if (!q || (q->form != FORM_ROWS && argc > 3)) {
+        resp_errorf(
+            w, "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try PUBSUB HELP.",
+            STR_ARG(argv[1]));
+        return NULL;
+    }
+    struct listing *l = mem_zalloc(sizeof *l);
+    l->form = q->form;
+    l->names = argc - 2;
     l->question.answered = on_answered;
     l->question.done = on_all_answered;
-    messages_put_channels(call->door, a, &l->rows);
-    if (!call->in_exec) others_ask_channels(call->door, a, &l->question);
+    l->awaited.answer = answer;
+    l->awaited.free = listing_free;
+    if (q->form == FORM_ROWS && !l->names) return l;
+    for (u32 i = 2; i < argc; i++) channel_row_put(&names, argv[i], 0);
+    struct channels_ask a = {keyspace, q->kind, q->form != FORM_ROWS, buf_str(&names)};
+    messages_put_channels(d, &a, &l->rows);
+    if (asks_others) others_ask_channels(d, &a, &l->question);
+    buf_done(&names);
+    return l;
+}
+
+static void list_channels(struct call *call)
+{
+    struct listing *l = begin_listing(call->door, call->client->keyspace->id, !call->in_exec,
+                                      call->argv, call->argc, &call->w);
+
+    if (!l) return;
     if (!question_is_open(&l->question)) {
         put_listing(&call->w, l);
         listing_free(&l->awaited);
@@ -143,48 +187,29 @@ static void list_channels(struct call *call, enum form form, const struct channe
     }
     redis_reply_leave(call->door);
     call->later = true;
-    l->awaited.answer = answer;
-    l->awaited.free = listing_free;
     awaited_begin(&l->awaited, redis_slot_push(call->client, call->request_bytes));
 }
 
-/* Those that match, or all. */
-static void list_matching(struct call *call, enum form form, enum channel_kind kind)
+void redis_pubsub_query(struct slot *s, const str *argv, u32 argc, void *context,
+                        pubsub_reply_fn *done)
 {
-    struct buf pattern = {0};
+    struct buf error = {0};
+    struct listing *l = begin_listing(s->client->door, s->ask.keyspace, true, argv, argc,
+                                      &(struct resp_writer){&error, 2});
 
-    if (call->argc > 3) {
-        resp_errorf(&call->w,
-                    "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try PUBSUB "
-                    "HELP.",
-                    STR_ARG(call->argv[1]));
+    if (!l) {
+        done(s, context, buf_str(&error));
+        buf_done(&error);
         return;
     }
-    if (call->argc == 3) channel_row_put(&pattern, call->argv[2], 0);
-    struct channels_ask a = {call->client->keyspace->id, (u8)kind, true, buf_str(&pattern)};
-    list_channels(call, form, &a, 0);
-    buf_done(&pattern);
+    l->done = done;
+    l->context = context;
+    awaited_begin(&l->awaited, s);
+    if (!question_is_open(&l->question)) awaited_close(&l->awaited);
 }
 
-static void count_subscribers(struct call *call, enum channel_kind kind)
-{
-    struct buf names = {0};
-
-    if (call->argc == 2) {
-        resp_array(&call->w, 0);
-        return;
-    }
-    for (u32 i = 2; i < call->argc; i++) channel_row_put(&names, call->argv[i], 0);
-    struct channels_ask a = {call->client->keyspace->id, (u8)kind, false, buf_str(&names)};
-    list_channels(call, FORM_ROWS, &a, call->argc - 2);
-    buf_done(&names);
-}
-
-void door_pubsub_channels(struct call *call) { list_matching(call, FORM_NAMES, CHANNEL_PLAIN); }
-void door_pubsub_shardchannels(struct call *call)
-{
-    list_matching(call, FORM_NAMES, CHANNEL_SHARD);
-}
-void door_pubsub_numpat(struct call *call) { list_matching(call, FORM_COUNT, CHANNEL_PATTERN); }
-void door_pubsub_numsub(struct call *call) { count_subscribers(call, CHANNEL_PLAIN); }
-void door_pubsub_shardnumsub(struct call *call) { count_subscribers(call, CHANNEL_SHARD); }
+void door_pubsub_channels(struct call *call) { list_channels(call); }
+void door_pubsub_shardchannels(struct call *call) { list_channels(call); }
+void door_pubsub_numpat(struct call *call) { list_channels(call); }
+void door_pubsub_numsub(struct call *call) { list_channels(call); }
+void door_pubsub_shardnumsub(struct call *call) { list_channels(call); }

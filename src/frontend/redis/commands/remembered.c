@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "frontend/redis/commands/config_value.h"
+#include "model/kv/redis/context.h"
 
 #include <stdio.h>
 
@@ -63,6 +64,8 @@ static const struct row rows[] = {
     {"list-max-listpack-size", NUMBER(INT32_MIN, INT32_MAX), -2, NULL},
     {"list-max-ziplist-size", NUMBER(INT32_MIN, INT32_MAX), 0, "list-max-listpack-size"},
     {"lua-time-limit", COUNT, 0, "busy-reply-threshold"},
+    {"max-new-connections-per-cycle", NUMBER(1, 1000), 10, NULL},
+    {"max-new-tls-connections-per-cycle", NUMBER(1, 1000), 1, NULL},
     {"no-appendfsync-on-rewrite", YES_NO, 0, NULL},
     {"rdb-del-sync-files", YES_NO, 0, NULL},
     {"rdb-save-incremental-fsync", YES_NO, 1, NULL},
@@ -78,6 +81,8 @@ static const struct row rows[] = {
     {"replica-lazy-flush", YES_NO, 0, NULL},
     {"replica-priority", NUMBER(0, INT32_MAX), 100, NULL},
     {"set-max-intset-entries", COUNT, 512, NULL},
+    {"set-max-listpack-entries", COUNT, 128, NULL},
+    {"set-max-listpack-value", COUNT, 64, NULL},
     {"shutdown-timeout", NUMBER(0, INT32_MAX), 10, NULL},
     {"slave-priority", NUMBER(0, INT32_MAX), 0, "replica-priority"},
     {"stop-writes-on-bgsave-error", YES_NO, 1, NULL},
@@ -89,6 +94,14 @@ static const struct row rows[] = {
 _Static_assert(ARRAY_LEN(rows) <= REMEMBERED_MAX, "each has its value");
 
 const char *remembered_name(u32 i) { return i < ARRAY_LEN(rows) ? rows[i].name : NULL; }
+
+u16 remembered_since(u32 i)
+{
+    str name = str_of(rows[i].name);
+
+    if (str_begins(name, STR("set-max-listpack-"))) return REDIS_7_2;
+    return str_begins(name, STR("max-new-")) ? REDIS_7_4 : 0;
+}
 
 /* Where the value of row i is kept. */
 static u32 place_of(u32 i)

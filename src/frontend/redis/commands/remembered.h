@@ -17,6 +17,7 @@ struct remembered {
 void remembered_init(struct remembered *r);
 /* The name of each, up to NULL. Two names may be one parameter. */
 const char *remembered_name(u32 i);
+u16 remembered_since(u32 i); /* the version of Redis that added the parameter, or 0 */
 u32 remembered_format(const struct remembered *r, u32 i, u8 out[RESP_I64_TEXT]);
 /* May it be set to this? Replies with the error if not. */
 bool remembered_check(struct resp_writer *w, u32 i, str value);

@@ -4,6 +4,7 @@
 #include "base/glob.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/pubsub/event_channel.h"
+#include "frontend/redis/version.h"
 #include "model/core/hidden.h"
 
 struct wording {
@@ -34,6 +35,16 @@ static str words_for(const struct wording *m, u8 proto)
  * number that its client has selected. */
 enum audience { ALL, SELECTED_BY_NUMBER, SELECTED_OTHERWISE, NOBODY };
 
+/* From Redis 7.2 on, a client gets its own messages after the reply. Beyond the limit of pushes,
+ * redis_push drops the client anyway. */
+static bool follows_reply(const struct redis_door *d, const struct client *c)
+{
+    const struct slot *s = d->publisher;
+
+    return s && s->client == c && redis_version(d) >= REDIS_7_2 &&
+           (!d->push.drop || s->tracking.behind.len <= d->push.drop);
+}
+
 static u32 push_to(struct redis_door *d, const struct channel *ch, const struct message *m,
                    bool by_pattern, enum audience audience)
 {
@@ -48,7 +59,11 @@ static u32 push_to(struct redis_door *d, const struct channel *ch, const struct 
         if (c->gone || c->closed) continue;
         if (audience == NOBODY) break;
         if (audience == (c->settings.by_number ? SELECTED_OTHERWISE : SELECTED_BY_NUMBER)) continue;
-        redis_push(c, words_for(&words, c->settings.proto));
+        str push = words_for(&words, c->settings.proto);
+        if (follows_reply(d, c))
+            buf_append_str(&d->publisher->tracking.behind, push);
+        else
+            redis_push(c, push);
         count++;
     }
     return count;

@@ -84,7 +84,9 @@ void counted_publish(struct counted *r, const struct message *m, struct buf *tex
     n->question.done = on_all_answered;
     list_push(&r->numbers, &n->link);
     others_publish(d, m, &n->question);
+    d->publisher = r->awaited.slot;
     n->count += messages_deliver(d, m);
+    d->publisher = NULL;
     if (question_is_open(&n->question)) r->awaited.open++;
 }
 

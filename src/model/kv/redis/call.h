@@ -11,6 +11,7 @@
 #include "wire/resp/resp.h"
 
 struct auth_user;
+struct command_context;
 struct rehearsal;
 struct search_indexes;
 struct feed_subscriptions;
@@ -27,10 +28,11 @@ struct kv_machine {
     u64 aside_latest;
     /* A value under construction, or elements of a reply whose count comes first. */
     struct buf scratch;
-    struct buf messages;    /* that scripts of the entry being applied publish: machine/parcel.h */
-    u32 nth;                /* of its commands, the one at work */
-    struct kept kept;       /* the bodies of scripts */
-    struct changes changes; /* for who follows them */
+    struct buf messages;     /* that scripts of the entry being applied publish: machine/parcel.h */
+    struct buf script_notes; /* for the frontend, by the latest request with a script: context.h */
+    u32 nth;                 /* of its commands, the one at work */
+    struct kept kept;        /* the bodies of scripts */
+    struct changes changes;  /* for who follows them */
     struct feed_subscriptions *subscriptions; /* subscriptions.h; NULL: none yet */
     struct kept cursors;                      /* cursors.h */
     struct kept private_rows;                 /* private_rows.h */
@@ -60,6 +62,8 @@ struct kv_call {
     u32 argc;
     u8 db;
     bool by_script;
+    bool has_notes;              /* machine->script_notes are this request's */
+    bool has_unlisted_keys;      /* PARCEL_KEYS_UNLISTED is due */
     u64 told_ver;                /* of the run that the client heard of, if it is another one */
     struct rehearsal *rehearsal; /* of a PREPARE's commands; else NULL */
     const char *events; /* set by a handler whose key events depend on what it did: notices.c */
@@ -67,10 +71,11 @@ struct kv_call {
     bool locks_held;    /* of an EXEC, by all its FENCE commands */
     const struct auth_user *asker; /* NULL: who may do everything */
     str rights;                    /* the same in words, outside an EXEC; empty: everything */
-    bool no_memory;                /* a script is told so where it would write more */
-    bool no_space;                 /* ENTRY_NO_SPACE */
-    bool knows_view;               /* ENTRY_KNOWS_VIEW */
-    bool has_subjects;             /* ENTRY_HAS_SUBJECTS */
+    const struct command_context *context; /* NULL: the command has none */
+    bool no_memory;                        /* a script is told so where it would write more */
+    bool no_space;                         /* ENTRY_NO_SPACE */
+    bool knows_view;                       /* ENTRY_KNOWS_VIEW */
+    bool has_subjects;                     /* ENTRY_HAS_SUBJECTS */
     struct resp_writer w;
 };
 
@@ -97,6 +102,8 @@ MUST_USE err kv_apply_entry(struct kv_call *c, const struct entry *e); /* of any
 bool kv_may_stop_halfway(const struct redis_command *cmd);
 /* The command of c->argv, by its row. */
 void kv_run(struct kv_call *c);
+/* Whether the client's node answers as this version of Redis or a later one: context.h. */
+bool kv_answers_as(const struct kv_call *c, u16 version);
 /* May its asker know of such a key (access 0), or read it? */
 bool kv_may_see(const struct kv_call *c, str key, u8 access);
 /* The row of that name; NULL: there is none. Commands come in runs of the same one. */

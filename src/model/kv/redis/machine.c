@@ -6,7 +6,9 @@
 #include "model/kv/redis/blocking.h"
 #include "model/kv/redis/streams.h"
 #include "model/kv/redis/call.h"
+#include "model/kv/redis/context.h"
 #include "model/kv/redis/covers.h"
+#include "replica/machine/parcel.h"
 #include "model/kv/redis/growth.h"
 #include "model/kv/redis/cursors.h"
 #include "model/kv/redis/lost_rows.h"
@@ -43,6 +45,7 @@ static void machine_free(struct machine *base)
     kv_free(m->kv);
     buf_done(&m->scratch);
     buf_done(&m->messages);
+    buf_done(&m->script_notes);
     kept_done(&m->kept);
     kept_done(&m->cursors);
     kept_done(&m->private_rows);
@@ -336,6 +339,10 @@ static void keys(const struct machine *m, const struct entry *e, bool read, mach
                 : by_script ? KV_KEYS_READ
                             : KV_KEYS_READ_BY_COMMAND,
                 fn, context);
+    if (!by_script || !read) return;
+    struct parcel_message note;
+    for (struct reader r = reader_of(buf_str(&kv_machine_of(m)->script_notes)); parcel_next(&r, &note);)
+        if (note.kind == PARCEL_KEY_READ) fn(context, note.channel);
 }
 
 static void prefetch(struct machine *m, const struct entry *e)

@@ -2,6 +2,7 @@
 #include "model/kv/redis/subjects.h"
 #include "security/auth/auth.h"
 #include "model/kv/redis/call.h"
+#include "model/kv/redis/context.h"
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/levels.h"
 #include "model/kv/redis/locks.h"
@@ -14,6 +15,7 @@
 #include "model/kv/redis/subscriptions.h"
 #include "model/kv/redis/view_guard.h"
 #include "model/kv/state.h"
+#include "replica/machine/parcel.h"
 
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -66,9 +68,44 @@ str kv_first_word(const struct entry *e)
     return reader_str(&r, reader_u32(&r));
 }
 
-static struct auth_user *asker_of(const struct entry_command *cmd)
+bool kv_answers_as(const struct kv_call *c, u16 version)
 {
-    return LIKELY(!cmd->rights.len) ? NULL : auth_user_of_lines(cmd->rights);
+    return c->context && c->context->version >= version;
+}
+
+/* `is_alone`: the command is no part of an EXEC. */
+static void run_with_rights(struct kv_call *c, str rights, bool is_alone)
+{
+    struct command_context context = command_context_of(rights);
+    struct auth_user *asker = context.rules.len ? auth_user_of_lines(context.rules) : NULL;
+
+    c->asker = asker;
+    c->context = context.version ? &context : NULL;
+    if (is_alone) c->rights = context.rules;
+    kv_run(c);
+    c->asker = NULL;
+    c->context = NULL;
+    auth_user_free(asker);
+}
+
+/* Sends what the request's scripts have noted with the reply, which begins at `from`. */
+static void attach_notes(struct kv_call *c, size_t from)
+{
+    struct kv_machine *m = c->machine;
+    struct buf notes = {0};
+
+    if (LIKELY(!c->has_notes && !c->has_unlisted_keys)) return;
+    if (c->has_notes) buf_append_str(&notes, buf_str(&m->script_notes));
+    if (c->has_unlisted_keys) parcel_put(&notes, &(struct parcel_message){.kind = PARCEL_KEYS_UNLISTED});
+    c->has_notes = c->has_unlisted_keys = false;
+    size_t bytes = c->w.out->len - from;
+    if (bytes && !kv_reply_is_stop(str_from(buf_bytes(c->w.out) + from, bytes))) {
+        if (c->view->applying)
+            buf_append_str(&m->messages, buf_str(&notes));
+        else
+            parcel_close(c->w.out, from, buf_str(&notes));
+    }
+    buf_done(&notes);
 }
 
 bool kv_may_see(const struct kv_call *c, str key, u8 access)
@@ -159,17 +196,16 @@ err kv_run_command(struct kv_call *c, str body)
         entry_command_done(&cmd);
         return OK;
     }
-    struct auth_user *asker = asker_of(&cmd);
-    c->asker = asker;
-    c->rights = cmd.rights;
-    if (view_charge(c->view, cmd.argc))
+    if (!view_charge(c->view, cmd.argc)) {
+        c->view->is_long |= c->view->is_short;
+        if (!c->view->is_short) kv_reply_too_many_steps(c);
+    } else if (LIKELY(!cmd.rights.len)) {
         kv_run(c);
-    else if (c->view->is_short)
-        c->view->is_long = true;
-    else
-        kv_reply_too_many_steps(c);
-    c->asker = NULL;
-    auth_user_free(asker);
+    } else {
+        size_t from = c->w.out->len;
+        run_with_rights(c, cmd.rights, true);
+        attach_notes(c, from);
+    }
     entry_command_done(&cmd);
     return c->view->failed;
 }
@@ -239,14 +275,12 @@ static void run_next(struct kv_call *c, struct reader *r)
     c->argc = cmd.argc;
     c->db = cmd.db;
     (void)kv_for_take(&c->argv, &c->argc, &span); /* of a PREPARE with TXN_WHOLE */
-    struct auth_user *asker = asker_of(&cmd);
-    c->asker = asker;
-    if (view_charge(c->view, 0))
+    if (!view_charge(c->view, 0))
+        kv_reply_too_many_steps(c);
+    else if (LIKELY(!cmd.rights.len))
         kv_run(c);
     else
-        kv_reply_too_many_steps(c);
-    c->asker = NULL;
-    auth_user_free(asker);
+        run_with_rights(c, cmd.rights, false);
     entry_command_done(&cmd);
     c->machine->nth++;
 }
@@ -308,7 +342,7 @@ static bool stops_reads(str reply)
     enum kv_script_need need = kv_script_need_of(reply);
 
     return need == KV_NEEDS_OTHER_KEYS || need == KV_NEEDS_LOCKED_KEY ||
-           kv_reply_is_error(reply, KV_ORIGIN_ERROR);
+           kv_reply_is_error(reply, KV_ORIGIN_ERROR) || kv_reply_is_error(reply, KV_SCRIPT_ASKS);
 }
 
 err kv_run_exec(struct kv_call *c, str body)
@@ -344,6 +378,7 @@ err kv_run_exec(struct kv_call *c, str body)
     /* What held when the client was told of it holds: since then the lock's time may be over. */
     if (m.is_fenced && !c->told_ver && !locks_hold(c, r, count)) return c->view->failed;
     c->locks_held = m.is_fenced;
+    size_t from = c->w.out->len;
     /* A commit never stops: its PREPARE has passed every limit. */
     if (c->view->old_rules || c->told_ver || MUTANT(exec_keeps_half_at_a_limit))
         (void)run_all(c, &r, count, NULL);
@@ -351,6 +386,7 @@ err kv_run_exec(struct kv_call *c, str body)
         run_all_or_none(c, &r, count, &m);
     else
         (void)run_all(c, &r, count, stops_reads);
+    attach_notes(c, from);
     return c->view->failed;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "model/kv/redis/blocking.h"
+#include "model/kv/redis/context.h"
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/levels.h"
 #include "model/kv/redis/origins.h"
@@ -11,6 +12,7 @@
 #include "model/kv/redis/rehearsal.h"
 #include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/samples.h"
+#include "model/kv/redis/script_context.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
 #include "model/kv/redis/subscriptions.h"
@@ -26,6 +28,7 @@ struct host {
     u64 before; /* steps of the view when the script began */
     const struct script_engine *engine;
     u8 db; /* SELECT in a script is its own */
+    u32 key_count;
     bool read_only;
     bool no_memory;      /* nothing that takes some may be its first change */
     bool lacked_space;   /* ENTRY_NO_SPACE has stopped the script */
@@ -33,7 +36,7 @@ struct host {
     bool left_partition; /* it used a key of another one */
     const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
     const struct feed_subscription *full;    /* it wrote a key of this, whose backlog is full */
-    struct buf origin_stop;                  /* the error by which the origin has stopped it */
+    struct buf stop; /* the error by which the origin or a PUBSUB has stopped it */
 };
 
 struct script_engine *kv_script_engine(const struct kv_call *c)
@@ -188,6 +191,8 @@ static const struct redis_command *find(const struct host *h, const str *argv, u
 
     /* A script can store an error's text, and no entry tells level 3 from a later level. */
     if (cmd && cmd->level > 3) return NULL;
+    if (!cmd && h->caller->context && argc > 1 && str_is_word(argv[0], "pubsub"))
+        return script_pubsub_row(argv[1]);
     for (size_t i = 0; !cmd && i < ARRAY_LEN(locals); i++)
         if (str_is_word(argv[0], locals[i].name)) cmd = command_by_rules(&locals[i], old_rules);
     for (size_t i = 0; !cmd && i < ARRAY_LEN(refused); i++)
@@ -238,14 +243,18 @@ static bool is_within_reach(struct host *h, const struct kv_call *c,
     return !h->left_partition && !h->unavailable;
 }
 
-/* NULL: its asker may do it himself, too. */
-static const char *why_not_he(const struct kv_call *c, const struct redis_command *cmd,
-                              const str *argv, u32 argc)
+struct denial {
+    u8 reason; /* enum auth_reason; 0: there is no denial */
+    str object;
+};
+
+static bool user_may(const struct kv_call *c, const struct redis_command *cmd, const str *argv,
+                     u32 argc, struct denial *out)
 {
     struct rights_question q;
     struct auth_verdict v;
 
-    if (LIKELY(!c->asker)) return NULL;
+    if (LIKELY(!c->asker)) return true;
     rights_question_init_by_rules(&q, cmd, argv, argc, c->view->old_rules);
     if (cmd->run == local_publish || cmd->run == local_spublish) {
         q.request.categories &= ~(u32)ACL_WRITE; /* here it is an entry's, in Redis nobody's */
@@ -253,15 +262,14 @@ static const char *why_not_he(const struct kv_call *c, const struct redis_comman
         q.request.channel_count = 1;
     }
     bool may = auth_may(c->asker, &q.request, NULL, &v);
+    if (!may) {
+        out->reason = (u8)v.reason;
+        out->object = v.reason == AUTH_KEY_DENIED       ? q.request.keys[v.at].name
+                      : v.reason == AUTH_CHANNEL_DENIED ? argv[1]
+                                                        : q.request.command;
+    }
     rights_question_done(&q);
-    if (may) return NULL;
-    if (v.reason == AUTH_KEY_DENIED)
-        return "ERR The user executing the script can't access at least one of the keys mentioned "
-               "in the command arguments";
-    if (v.reason == AUTH_CHANNEL_DENIED)
-        return "ERR The user executing the script can't publish to the channel mentioned in the "
-               "command";
-    return "ERR The user executing the script can't run this command or subcommand";
+    return may;
 }
 
 static bool may(void *context, const str *argv, u32 argc)
@@ -271,11 +279,11 @@ static bool may(void *context, const str *argv, u32 argc)
 
     if (cmd && cmd->run == cmd_q_feed_ack && argc > 4) return true; /* a wrong arity at level 3 */
     return !cmd || !command_takes_by_rules(cmd, argc, h->caller->view->old_rules) ||
-           !why_not_he(h->caller, cmd, argv, argc);
+           user_may(h->caller, cmd, argv, argc, &(struct denial){0});
 }
 
 static const char *why_not(const struct host *h, const struct kv_call *c,
-                           const struct redis_command *cmd)
+                           const struct redis_command *cmd, struct denial *denial)
 {
     if (!cmd) return "ERR Unknown Redis command called from script";
     /* The handlers of blocking commands never wait. Their rows keep the flag of Redis 7.0. */
@@ -284,8 +292,8 @@ static const char *why_not(const struct host *h, const struct kv_call *c,
         return "ERR This Redis command is not allowed from script";
     if (!command_takes_by_rules(cmd, c->argc, c->view->old_rules))
         return "ERR Wrong number of args calling Redis command from script";
-    const char *refusal = why_not_he(c, cmd, c->argv, c->argc);
-    if (UNLIKELY(refusal)) return refusal;
+    if (!user_may(c, cmd, c->argv, c->argc, denial))
+        return ""; /* script_reply_denied has the text */
     if (cmd->flags & CMD_WRITE && h->read_only)
         return "ERR Write commands are not allowed from read-only scripts.";
     if (cmd->flags & CMD_DENYOOM && h->no_memory)
@@ -315,17 +323,18 @@ static bool may_use_keys(struct host *h, const struct kv_call *c, const struct r
     h->left_partition = need == KV_NEEDS_OTHER_KEYS;
     if (need != KV_NEEDS_NOTHING) return false;
     return LIKELY(!c->machine->kv->origin) ||
-           !origin_stops(c, cmd, h->caller->told_ver != 0,
-                         &(struct resp_writer){&h->origin_stop, 2});
+           !origin_stops(c, cmd, h->caller->told_ver != 0, &(struct resp_writer){&h->stop, 2});
 }
 
-static void tell(const struct kv_call *c, const struct redis_command *cmd, u8 db, size_t from)
+static void tell(const struct kv_call *c, const struct redis_command *cmd, bool is_rejected,
+                 size_t from)
 {
     const struct kv_script_watch *w = c->machine->watch;
 
     if (cmd && cmd->group && w && w->called)
-        w->called(w->context, cmd, db, c->argv, c->argc,
-                  str_from(buf_bytes(c->w.out) + from, c->w.out->len - from));
+        w->called(w->context, cmd, c->db, c->argv, c->argc,
+                  is_rejected ? STR(KV_CALL_REJECTED)
+                              : str_from(buf_bytes(c->w.out) + from, c->w.out->len - from));
 }
 
 static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf *reply, u64 *steps)
@@ -342,20 +351,26 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
                         .by_script = true,
                         .has_subjects = h->caller->has_subjects,
                         .asker = h->caller->asker,
+                        .context = h->caller->context,
                         .w = {reply, proto}};
     const struct redis_command *cmd = find(h, argv, argc);
-    const char *refusal = why_not(h, &c, cmd);
+    struct denial denial = {0};
+    const char *refusal = why_not(h, &c, cmd, &denial);
 
     if (!refusal && !v->old_rules && !MUTANT(script_stops_at_another_partition) &&
         UNLIKELY(!is_within_reach(h, &c, cmd)))
         return false;
     if (!refusal && !is_ours(&c, cmd)) refusal = KV_SCRIPT_NOT_LOCAL;
-    if (!cmd && str_is_word(argv[0], "pubsub")) {
+    if (!cmd && !c.context && str_is_word(argv[0], "pubsub")) {
         /* The text of apply rules 1. A script can store it, so it keeps the page's former path. */
         resp_errorf(&c.w, "ERR unknown command '%.*s': not supported yet, see docs/%s",
                     STR_ARG(argv[0]), "redis.md");
+    } else if (denial.reason) {
+        script_reply_denied(h->caller, &c, denial.reason, denial.object);
     } else if (refusal) {
         resp_error(&c.w, refusal);
+    } else if (cmd->flags & CMD_PUBSUB && !cmd->run) {
+        if (!script_call_pubsub(&c, &h->stop)) return false;
     } else if (cmd >= locals && cmd < locals + ARRAY_LEN(locals)) {
         c.command = cmd;
         cmd->run(&c);
@@ -370,8 +385,10 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
         if (cmd->flags & CMD_WRITE) h->no_memory = false;
         view_tire(v, CALL_STEPS);
         kv_run(&c);
+        if (c.context && c.context->tracks && cmd->flags & CMD_READONLY)
+            script_note_read(h->caller, &c, h->key_count);
     }
-    if (!h->caller->rehearsal) tell(&c, cmd, c.db, from);
+    if (!h->caller->rehearsal) tell(&c, cmd, refusal != NULL, from);
     *steps = (v->steps - before) * STEPS_PER_STEP;
     return !v->failed && !v->need_tick && !v->is_long && view_charge(v, 0);
 }
@@ -463,6 +480,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
     struct host h = {.caller = c,
                      .before = v->steps,
                      .engine = engine,
+                     .key_count = which->keys,
                      .db = c->db,
                      .read_only = which->read_only,
                      .no_memory = no_memory};
@@ -487,6 +505,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
                           "memory > 'maxmemory'");
         return false;
     }
+    if (!c->has_notes && !v->rest) buf_done(&c->machine->script_notes); /* an earlier request's */
     enum script_end end = script_run(engine, &s, &host, &c->w);
     bool is_spent_by_call = end == SCRIPT_STOPPED && v->steps > v->steps_max && !v->old_rules;
     v->steps = h.before + script_steps(engine) / STEPS_PER_STEP;
@@ -501,9 +520,9 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
         buf_truncate(&c->machine->messages, messages);
     }
     if (UNLIKELY(is_stopped)) kv_reply_stop(&c->w, from, from);
-    if (UNLIKELY(h.origin_stop.len)) {
-        buf_append_str(c->w.out, buf_str(&h.origin_stop));
-        buf_done(&h.origin_stop);
+    if (UNLIKELY(h.stop.len)) {
+        buf_append_str(c->w.out, buf_str(&h.stop));
+        buf_done(&h.stop);
         return true;
     }
     if (UNLIKELY(h.lacked_space)) {

@@ -1,7 +1,8 @@
-/* XINFO. Fields that came after Redis 7.0 appear only where their feature is in use, because client
- * libraries reject a reply with a field that they do not know. */
+/* XINFO. Fields that came after Redis 7.0 appear only where their feature is in use or with a later
+ * --redis-version, because client libraries reject a reply with a field that they do not know. */
 #include "model/kv/redis/streams.h"
 
+#include "model/kv/redis/context.h"
 #include "model/kv/stream_idempotency.h"
 
 #define BLOCK_ENTRIES 100 /* that Redis keeps together, by default */
@@ -62,6 +63,9 @@ static bool put_numbers(struct kv_call *c, struct value *x, u32 more)
     err e = stream_own(x, &own);
     if (!e && count) e = stream_id_at(x, 0, &first);
     if (!kv_ok(c, e)) return false;
+    if (!own.idempotency.duration_s && kv_answers_as(c, REDIS_8_6))
+        own.idempotency = (struct stream_idempotency){.duration_s = STREAM_IDEMPOTENCY_DURATION_S,
+                                                      .records_max = STREAM_IDEMPOTENCY_RECORDS};
     resp_map(&c->w, 7 + (own.idempotency.duration_s ? 6U : 0) + more);
     put_number(c, "length", count);
     put_number(c, "radix-tree-keys", blocks);
@@ -178,10 +182,11 @@ void cmd_xinfo_consumers(struct kv_call *c)
         if (!e) e = stream_pendings_of(&x, consumer.number, (struct stream_id){0}, &pending);
         if (e) break;
         i64 idle = kv_now_ms(c) - (i64)consumer.seen_ms;
-        resp_map(&c->w, 3);
+        resp_map(&c->w, kv_answers_as(c, REDIS_7_2) ? 4 : 3);
         put_name(c, name);
         put_number(c, "pending", pending.left);
         put_number(c, "idle", idle < 0 ? 0 : (u64)idle);
+        if (kv_answers_as(c, REDIS_7_2)) put_number(c, "inactive", idle < 0 ? 0 : (u64)idle);
         if (!kv_reply_fits(c, start)) break;
     }
     (void)kv_ok(c, e);
@@ -214,7 +219,7 @@ static err put_pending(struct kv_call *c, struct value *x, const struct stream_g
     err e = of ? stream_pendings_of(x, of->number, first, &w) : stream_pendings(x, g, first, &w);
 
     put_number(c, "pel-count", w.left);
-    if (released) put_number(c, "nacked-count", released);
+    if (released || (!of && kv_answers_as(c, REDIS_8_8))) put_number(c, "nacked-count", released);
     resp_bulk_text(&c->w, "pending");
     if (most && w.left > (u64)most) w.left = (u64)most;
     resp_array(&c->w, w.left);
@@ -240,7 +245,7 @@ static bool put_full_group(struct kv_call *c, struct value *x, str name,
 
     if (!kv_ok(c, stream_released(x, g, &w))) return false;
     u64 released = w.left;
-    resp_map(&c->w, released ? 8 : 7);
+    resp_map(&c->w, released || kv_answers_as(c, REDIS_8_8) ? 8 : 7);
     put_name(c, name);
     err e = put_progress(c, x, g);
     if (!e) e = put_pending(c, x, g, NULL, released, most);
@@ -250,9 +255,10 @@ static bool put_full_group(struct kv_call *c, struct value *x, str name,
     while (!e && w.left) {
         e = stream_next_consumer(&w, &name, &consumer);
         if (e) break;
-        resp_map(&c->w, 4);
+        resp_map(&c->w, kv_answers_as(c, REDIS_7_2) ? 5 : 4);
         put_name(c, name);
         put_number(c, "seen-time", consumer.seen_ms);
+        if (kv_answers_as(c, REDIS_7_2)) put_number(c, "active-time", consumer.seen_ms);
         e = put_pending(c, x, g, &consumer, 0, most);
         if (!kv_reply_fits(c, start)) return false;
     }

@@ -1,5 +1,6 @@
 /* XREAD: what came behind ids of several streams; and how XREADGROUP is read. */
 #include "model/kv/redis/blocking.h"
+#include "model/kv/redis/context.h"
 #include "model/kv/redis/streams.h"
 
 /* ---- arguments ---- */
@@ -11,8 +12,18 @@ static bool get_streams(struct kv_call *c, u32 at, struct streams_request *r)
     r->first = at;
     r->streams = left / 2;
     if (left % 2 == 0) return true;
-    resp_error(&c->w, "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must "
-                      "be specified.");
+    if (kv_answers_as(c, REDIS_7_2))
+        resp_errorf(
+            &c->w,
+            "ERR Unbalanced '%s' list of streams: for each stream key an ID%s must be specified.",
+            c->command->name,
+            c->command->run == cmd_xreadgroup ? " or '>'"
+            : kv_answers_as(c, REDIS_8_8)     ? ", '+', or '$'"
+                                              : " or '$'");
+    else
+        resp_error(&c->w,
+                   "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must "
+                   "be specified.");
     return false;
 }
 
