@@ -16,7 +16,8 @@ class Postgres:
     """A server with only a Unix socket. PostgreSQL refuses to run as root, and the user nobody may
     be unable to enter the suite's directory."""
 
-    def __init__(self):
+    def __init__(self, *flags):
+        self.flags = flags
         found = sorted(glob.glob("/usr/lib/postgresql/*/bin"))
         expect(found, "PostgreSQL is installed (tools/packages-test.txt)")
         self.bin, self.process = found[-1], None
@@ -42,7 +43,7 @@ class Postgres:
     def start(self):
         self.process = subprocess.Popen(
             [*self.prefix, f"{self.bin}/postgres", "-D", f"{self.dir}/data", "-k", self.dir,
-             "-h", "", "-p", "5432", "-F"], cwd=self.dir, stderr=subprocess.DEVNULL)
+             "-h", "", "-p", "5432", "-F", *self.flags], cwd=self.dir, stderr=subprocess.DEVNULL)
         wait_until(lambda: not self.psql("SELECT 1").returncode, "PostgreSQL starts", every=0.1)
 
     def stop(self):
@@ -64,17 +65,22 @@ class Postgres:
                 for row in rows}
 
 
+def adapter_command(s, space, *options, key="id", port=None, binary=None):
+    node = s.cluster.nodes[0]
+    return [*DIE_WITH_PARENT, binary or s.cluster.binary, "origin", "postgres", space.name,
+            "table=products", f"key={key}", "prefix=product:",
+            f"listen=127.0.0.1:{port or s.ports[5]}", *options,
+            "--node", f"{node.host}:{node.admin_port}", *s.cluster.command_flags]
+
+
 @contextmanager
-def adapter(s, database, space, *options, key="id", port=None):
+def adapter(s, database, space, *options, key="id", port=None, binary=None, **env):
     """Yields the path of its log."""
-    port = port or s.ports[5]
-    node, path = s.cluster.nodes[0], os.path.join(s.cluster.dir, f"adapter-{space.name}.log")
+    path = os.path.join(s.cluster.dir, f"adapter-{space.name}.log")
     with open(path, "w", encoding="utf-8") as log:
         process = subprocess.Popen(
-            [*DIE_WITH_PARENT, s.cluster.binary, "origin", "postgres", space.name, "table=products",
-             f"key={key}", "prefix=product:", f"listen=127.0.0.1:{port}", *options, "--node",
-             f"{node.host}:{node.admin_port}", *s.cluster.command_flags],
-            env={**os.environ, **database.env}, stdout=log, stderr=log)
+            adapter_command(s, space, *options, key=key, port=port, binary=binary),
+            env={**os.environ, **database.env, **env}, stdout=log, stderr=log)
     try:
         wait_until(lambda: "url=" in read(path) or process.poll() is not None, "the adapter starts")
         expect(process.poll() is None, read(path))

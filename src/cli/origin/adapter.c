@@ -11,7 +11,7 @@
 #define CONNECTIONS_MAX 1024
 #define BODY_BYTES_MAX  (16 * MIB)
 #define BODIES_MAX      (256 * MIB) /* of all requests; beyond it a request gets 503 */
-#define POOL_MAX        8           /* connections to PostgreSQL, besides the one that listens */
+#define POOL_MAX        8           /* connections to PostgreSQL, besides two for invalidations */
 
 struct adapter {
     struct job_server server;

@@ -1,12 +1,16 @@
-/* Notifications of PostgreSQL become Q.INVALIDATE. While the cluster does not answer, the adapter
- * reads no further notification, so they wait in the server's queue. */
+/* Notifications of PostgreSQL become Q.INVALIDATE. The adapter reads them even while the cluster does
+ * not answer, because the application shares the server's queue. If the backlog overflows, the adapter
+ * later invalidates every cached key. */
 #include "cli/origin/adapter.h"
 
 #include "cli/client/redis.h"
+#include "wire/resp/resp.h"
 
 #include <stdio.h>
 
-enum { WAIT_MS = 200, PATIENCE_SLICES = 25 };
+#define BACKLOG_BYTES_MAX (64 * MIB)
+
+enum { WAIT_MS = 200, PATIENCE_SLICES = 25, BATCH_KEYS = 4096 };
 
 static struct loader_target target_of(const struct adapter_options *o)
 {
@@ -35,14 +39,16 @@ static void warn(const char *what, str why)
     (void)fprintf(stderr, "%s: %.*s\n", what, STR_ARG(why));
 }
 
-struct batch {
+struct backlog {
     const char *prefix;
     struct buf keys; /* len:u32 | key */
+    bool is_stalled; /* the cluster has not taken the latest batch */
+    char cursor[24]; /* of the SCAN that follows an overflow, or empty */
 };
 
 static void add_key(void *context, str key)
 {
-    struct batch *b = context;
+    struct backlog *b = context;
 
     buf_append_u32(&b->keys, (u32)(strlen(b->prefix) + key.len));
     buf_append_text(&b->keys, b->prefix);
@@ -58,48 +64,127 @@ static enum loader_verdict take_reply(void *context, const struct loader_request
     return LOADER_DONE;
 }
 
-static bool send_batch(struct loader *l, const struct batch *b)
+static bool send_batch(struct loader *l, struct backlog *b)
 {
-    for (struct reader r = reader_of(buf_str(&b->keys)); reader_left(&r);) {
+    struct reader r = reader_of(buf_str(&b->keys));
+
+    for (u32 count = 0; count < BATCH_KEYS && reader_left(&r); count++) {
         str key = reader_str(&r, reader_u32(&r));
         if (!loader_put_words(l, WORDS(STR("Q.INVALIDATE"), key), 0)) return false;
     }
-    return loader_drain(l);
+    if (!loader_drain(l)) return false;
+    buf_consume(&b->keys, b->keys.len - reader_left(&r));
+    return true;
 }
 
-static void listen_again(struct invalidations *i)
+static void add_scanned_keys(struct backlog *b, str reply)
 {
-    warn("notifications are interrupted, and keys may be stale until their ttl",
-         str_of(postgres_error(i->pg)));
-    while (!atomic_load(i->is_stopping)) {
-        if (postgres_listen(i->pg, i->table)) {
-            (void)fputs("notifications have resumed\n", stderr);
-            return;
-        }
-        tool_sleep_ms(NULL, WAIT_MS);
+    str whole, cursor, key, prefix = str_of(b->prefix);
+    i64 count;
+
+    if (!resp_take_number(reply, '*', &count, &reply) || !resp_take_bulk(&reply, &whole, &cursor) ||
+        !resp_take_number(reply, '*', &count, &reply))
+        return;
+    (void)snprintf(b->cursor, sizeof b->cursor, "%.*s", STR_ARG(cursor));
+    if (str_equal(cursor, STR("0"))) b->cursor[0] = 0;
+    while (resp_take_bulk(&reply, &whole, &key))
+        if (str_begins(key, prefix))
+            add_key(b, str_from(key.at + prefix.len, key.len - prefix.len));
+}
+
+static void scan_next_page(const struct loader_target *target, struct backlog *b)
+{
+    struct cli_redis c = {0};
+
+    cli_redis_open(&c, target);
+    if (cli_redis_ask(&c, MAY_REPEAT,
+                      WORDS(STR("SCAN"), str_of(b->cursor), STR("COUNT"), STR("4096")))) {
+        add_scanned_keys(b, buf_str(&c.reply));
+    } else if (c.reply.len && c.code == RESP_ERROR_NOPERM) {
+        warn("keys may be stale until their ttl", STR("this user may not run SCAN"));
+        b->cursor[0] = 0;
     }
+    cli_redis_close(&c);
+}
+
+static void drop_key(void *context, str key)
+{
+    struct backlog *b = context;
+
+    (void)key;
+    if (!b->cursor[0])
+        warn("OVERLOADED 64 MiB of invalidations wait", STR("all cached keys will be invalidated"));
+    (void)snprintf(b->cursor, sizeof b->cursor, "0");
+}
+
+/* While the cluster makes progress, a full backlog only delays the reading. False: the connection is lost. */
+static bool receive(struct invalidations *i, struct backlog *b)
+{
+    nanos deadline = tool_now(NULL) + NANOS_SEC;
+
+    if (!b->keys.len) (void)postgres_has_input(i->pg, WAIT_MS);
+    do {
+        bool is_full = b->keys.len >= BACKLOG_BYTES_MAX;
+        if (is_full && !b->is_stalled) break;
+        if (!postgres_take_changes(i->pg, i->table, is_full ? drop_key : add_key, b)) {
+            warn("notifications are interrupted, and keys may be stale until their ttl",
+                 str_of(postgres_error(i->pg)));
+            return false;
+        }
+    } while (tool_now(NULL) < deadline && postgres_has_input(i->pg, b->is_stalled ? WAIT_MS : 0));
+    return true;
+}
+
+static bool listen_again(struct invalidations *i, const struct backlog *b)
+{
+    if (postgres_listen(i->pg, i->table)) {
+        (void)fputs("notifications have resumed\n", stderr);
+        return true;
+    }
+    if (!b->keys.len) tool_sleep_ms(NULL, WAIT_MS);
+    return false;
+}
+
+struct periodic_task {
+    bool (*run)(struct postgres *pg, const struct postgres_table *t);
+    nanos interval, due;
+    char error[POSTGRES_ERROR_BYTES]; /* of the latest run, so that each error is printed once */
+};
+
+static void run_if_due(struct periodic_task *task, struct postgres *pg,
+                       const struct postgres_table *t)
+{
+    if (tool_now(NULL) < task->due) return;
+    const char *error = task->run(pg, t) ? "" : postgres_error(pg);
+    if (error[0] && strcmp(error, task->error) != 0) warn("keys may be stale", str_of(error));
+    (void)snprintf(task->error, sizeof task->error, "%s", error);
+    task->due = tool_now(NULL) + task->interval;
 }
 
 void invalidations_run(struct invalidations *i)
 {
-    struct batch b = {.prefix = i->options->prefix};
+    struct backlog b = {.prefix = i->options->prefix};
     const struct loader_target target = target_of(i->options);
+    struct periodic_task tasks[] = {{.run = postgres_complete_triggers, .interval = 5 * NANOS_SEC},
+                                    {.run = postgres_relay, .interval = NANOS_SEC / 10}};
+    struct postgres *tasks_pg = postgres_new();
     struct loader loader;
 
     loader_open(&loader, &target);
     loader.take = take_reply;
     loader.patience_max = PATIENCE_SLICES;
-    while (!atomic_load(i->is_stopping)) {
-        if (!b.keys.len && !postgres_take_changes(i->pg, i->table, WAIT_MS, add_key, &b))
-            listen_again(i);
-        if (!b.keys.len || send_batch(&loader, &b)) {
-            buf_clear(&b.keys);
-            continue;
-        }
+    for (bool is_listening = true; !atomic_load(i->is_stopping);) {
+        is_listening = is_listening ? receive(i, &b) : listen_again(i, &b);
+        for (u32 at = 0; is_listening && at < ARRAY_LEN(tasks); at++)
+            run_if_due(&tasks[at], tasks_pg, i->table);
+        if (b.cursor[0] && b.keys.len < MIB) scan_next_page(&target, &b);
+        b.is_stalled = b.keys.len && !send_batch(&loader, &b);
+        if (!b.is_stalled) continue;
         warn("invalidations wait for the cluster", str_of(loader.problem));
         loader_reset(&loader);
         tool_sleep_ms(NULL, WAIT_MS);
     }
     loader_close(&loader);
+    postgres_free(tasks_pg);
     buf_done(&b.keys);
 }

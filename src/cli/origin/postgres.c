@@ -4,10 +4,12 @@
 
 #include "model/document/document.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+
+enum { PROBE_MS = 5000, RELAY_ROUNDS_MAX = 100 };
 
 /* ---- Statements ---- */
 
@@ -19,6 +21,7 @@ static void disconnect(struct postgres *pg)
     PQfinish(pg->conn);
     pg->result = NULL;
     pg->conn = NULL;
+    pg->needs_no_relay = false;
 }
 
 void postgres_free(struct postgres *pg)
@@ -70,23 +73,69 @@ const char *pg_cell(const struct postgres *pg, int row, int column)
 
 static bool is_connected(const struct postgres *pg) { return PQstatus(pg->conn) == CONNECTION_OK; }
 
-/* The keepalives end a connection whose server has vanished within half a minute. */
-static bool ensure_connected(struct postgres *pg)
+/* The keepalives end a connection whose server has vanished within half a minute. A standby can neither
+ * write nor listen. The application name differs from that of release 8547c5c2 (postgres_install.c). */
+static bool connect_to_primary(struct postgres *pg)
 {
     static const char *const names[] = {
-        "fallback_application_name", "client_encoding",  "connect_timeout",  "keepalives_idle",
-        "keepalives_interval",       "keepalives_count", "tcp_user_timeout", NULL};
-    static const char *const values[] = {"quorate", "UTF8", "10", "10", "5", "3", "30000", NULL};
+        "fallback_application_name", "client_encoding",      "connect_timeout",
+        "keepalives_idle",           "keepalives_interval",  "keepalives_count",
+        "tcp_user_timeout",          "target_session_attrs", NULL};
+    const char *wanted = getenv("PGTARGETSESSIONATTRS");
+    const char *target = wanted && !strcmp(wanted, "read-write") ? wanted : "primary";
+    const char *const values[] = {"quorate origin", "UTF8", "10", "10", "5", "3",
+                                  "30000",          target, NULL};
 
-    if (is_connected(pg)) return true;
     disconnect(pg);
     pg->conn = PQconnectdbParams(names, values, 0);
-    if (!is_connected(pg)) return pg_fail(pg, "", "%s", PQerrorMessage(pg->conn));
-    return pg_run(pg,
-                  "SET statement_timeout = '60s'; SET client_min_messages = warning; "
-                  "SET datestyle = 'ISO'; SET timezone = 'UTC'; SET bytea_output = 'hex'; "
-                  "SET extra_float_digits = 3",
-                  0, NULL);
+    return is_connected(pg) || pg_fail(pg, "", "%s", PQerrorMessage(pg->conn));
+}
+
+/* The timeouts free the row locks of a frozen adapter, and its place in the notification queue. */
+bool pg_ensure_connected(struct postgres *pg)
+{
+    if (is_connected(pg)) return true;
+    if (connect_to_primary(pg) &&
+        pg_run(
+            pg,
+            "SET statement_timeout = '60s'; SET idle_in_transaction_session_timeout = '30s'; "
+            "SET tcp_user_timeout = '5min'; SET client_min_messages = warning; " SET_CACHE_FORMATS,
+            0, NULL))
+        return true;
+    disconnect(pg);
+    return false;
+}
+
+/* ---- Connection poolers ---- */
+
+static bool receives_notification(const struct postgres *pg)
+{
+    PGnotify *n = NULL;
+
+    while (!n && postgres_has_input(pg, PROBE_MS) && PQconsumeInput(pg->conn))
+        n = PQnotifies(pg->conn);
+    bool is_received = n != NULL;
+    PQfreemem(n);
+    return is_received;
+}
+
+/* A pooler announces a process id of its own. An idle client of a pooler gets a notification only if the
+ * client keeps its session. The check sets nothing, because the application may get the same session. */
+static bool check_own_session(struct postgres *pg)
+{
+    if (!connect_to_primary(pg) || !pg_run(pg, "SELECT pg_backend_pid()", 0, NULL)) return false;
+    if (strtol(pg_cell(pg, 0, 0), NULL, 10) == PQbackendPID(pg->conn)) return true;
+    if (!pg_run(pg, "LISTEN quorate_probe", 0, NULL)) return false;
+
+    struct postgres sender = {0};
+    bool is_sent = connect_to_primary(&sender) && pg_run(&sender, "NOTIFY quorate_probe", 0, NULL);
+    disconnect(&sender);
+    bool is_received = is_sent && receives_notification(pg);
+    if (!pg_run(pg, "UNLISTEN quorate_probe", 0, NULL)) return false;
+    if (!is_sent) return pg_fail(pg, "", "%s", sender.error);
+    return is_received || pg_fail(pg, "",
+                                  "notifications do not arrive, as with transaction pooling; "
+                                  "connect directly, or use session pooling");
 }
 
 /* ---- The table ---- */
@@ -99,60 +148,15 @@ static const char find_table_sql[] =
     "JOIN pg_attribute a ON a.attrelid = c.oid AND a.attname = $2 "
     "WHERE c.oid = $1::regclass AND EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid "
     "AND i.indisunique AND i.indimmediate AND i.indnkeyatts = 1 AND i.indkey[0] = a.attnum "
-    "AND i.indpred IS NULL)";
-
-/* A notification is `WRITER KEY`. WRITER is the keyspace whose adapter writes that very row, or empty.
- * The function spells dates, times, floats and bytes as the adapter's session does. It must not
- * fail the application's writes after a change of the table. Adapters may start together. */
-static const char install_sql[] =
-    "SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
-    "CREATE TABLE IF NOT EXISTS quorate_versions (relation text, key text, "
-    "  version numeric(20) NOT NULL, PRIMARY KEY (relation, key));"
-    "CREATE TABLE IF NOT EXISTS quorate_baselines (relation text, key text, keyspace text, "
-    "  series numeric(20) NOT NULL, version numeric(20) NOT NULL, digests bytea NOT NULL, "
-    "  PRIMARY KEY (relation, key, keyspace));"
-    "CREATE OR REPLACE FUNCTION quorate_notify() RETURNS trigger LANGUAGE plpgsql "
-    "SET datestyle = 'ISO' SET timezone = 'UTC' SET bytea_output = 'hex' "
-    "SET extra_float_digits = 3 AS $$ "
-    "DECLARE keys text[]; key text; "
-    "BEGIN "
-    "  BEGIN "
-    "    EXECUTE format('SELECT ARRAY[($1).%1$I::text, ($2).%1$I::text]', TG_ARGV[1]) INTO keys "
-    "      USING CASE WHEN TG_OP = 'INSERT' THEN NEW ELSE OLD END, "
-    "            CASE WHEN TG_OP = 'DELETE' THEN OLD ELSE NEW END; "
-    "  EXCEPTION WHEN undefined_column THEN "
-    "    RAISE WARNING 'trigger % needs the column %; drop the trigger', TG_NAME, TG_ARGV[1]; "
-    "    RETURN NULL; "
-    "  END; "
-    "  FOREACH key IN ARRAY keys LOOP "
-    "    IF octet_length(key) <= 1024 THEN "
-    "      PERFORM pg_notify(TG_ARGV[0], "
-    "        CASE WHEN TG_ARGV[0] || ':' || key = current_setting('quorate.writing', true) "
-    "          THEN current_setting('quorate.writer') ELSE '' END || ' ' || key); "
-    "    END IF; "
-    "  END LOOP; "
-    "  RETURN NULL; "
-    "END $$;";
-
-static bool check_trigger(struct postgres *pg, const struct postgres_table *t)
-{
-    if (!pg_run(pg,
-                "SELECT FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = $2 "
-                "AND tgenabled <> 'D'",
-                2, (const char *[]){t->name, t->channel}))
-        return false;
-    return PQntuples(pg->result) ||
-           pg_fail(pg, "", "table %s has no enabled trigger %s; start once without install=no",
-                   t->name, t->channel);
-}
+    "AND i.indisvalid AND i.indpred IS NULL)";
 
 bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
                          const char *keyspace, bool installs, struct postgres_table *out)
 {
-    struct buf sql = {0};
-
     *out = (struct postgres_table){0};
-    if (!ensure_connected(pg) || !pg_run(pg, find_table_sql, 2, (const char *[]){name, key}))
+    if (!check_own_session(pg)) return false;
+    disconnect(pg);
+    if (!pg_ensure_connected(pg) || !pg_run(pg, find_table_sql, 2, (const char *[]){name, key}))
         return false;
     if (!PQntuples(pg->result))
         return pg_fail(pg, "", "table %s has no column %s with a unique index of its own", name,
@@ -161,13 +165,9 @@ bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
                                    .key_column = mem_strdup(pg_cell(pg, 0, 1)),
                                    .key_name = mem_strdup(key),
                                    .channel = mem_strdup(pg_cell(pg, 0, 2)),
-                                   .keyspace = keyspace};
-    if (!installs) return check_trigger(pg, out);
-    buf_printf(&sql,
-               "%s CREATE OR REPLACE TRIGGER %s AFTER INSERT OR UPDATE OR DELETE ON %s "
-               "FOR EACH ROW EXECUTE FUNCTION quorate_notify(%s, %s)",
-               install_sql, out->channel, out->name, out->channel, out->key_column);
-    return pg_run_built(pg, &sql, 0, NULL);
+                                   .keyspace = keyspace,
+                                   .installs = installs};
+    return pg_install(pg, out);
 }
 
 void postgres_table_done(struct postgres_table *t)
@@ -246,7 +246,7 @@ static bool get(struct postgres *pg, const struct postgres_table *t, const char 
 static bool attempt(struct postgres *pg, const struct postgres_table *t,
                     const struct postgres_request *r, struct postgres_response *out)
 {
-    bool ok = ensure_connected(pg) &&
+    bool ok = pg_ensure_connected(pg) &&
               (r->method == POSTGRES_GET ? get(pg, t, r->key, out) : pg_write_row(pg, t, r, out));
 
     roll_back(pg);
@@ -287,20 +287,55 @@ void postgres_serve(struct postgres *pg, const struct postgres_table *t,
 
 /* ---- Notifications ---- */
 
+/* An installation of an earlier release has no outbox, and may get one at any time. */
+static const char find_relay_sql[] =
+    "SELECT r.oid::regproc FROM pg_trigger JOIN pg_proc n ON n.oid = tgfoid "
+    "JOIN pg_proc r ON r.pronamespace = n.pronamespace AND r.proname = 'quorate_relay' "
+    "WHERE tgrelid = to_regclass($1) AND tgname = $2 AND r.prosecdef AND r.pronargs = 0";
+
+bool postgres_relay(struct postgres *pg, const struct postgres_table *t)
+{
+    struct buf sql = {0};
+
+    if (!pg_ensure_connected(pg)) return false;
+    if (pg->needs_no_relay) return true;
+    if (!pg_run(pg, "SHOW max_prepared_transactions", 0, NULL)) return false;
+    pg->needs_no_relay = !strcmp(pg_cell(pg, 0, 0), "0");
+    if (!pg_run(pg, find_relay_sql, 2, (const char *[]){t->name, t->channel})) return false;
+    if (!PQntuples(pg->result)) return true;
+    buf_printf(&sql, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE; SELECT %s()",
+               pg_cell(pg, 0, 0));
+    buf_append_u8(&sql, 0);
+    bool ok = true;
+    for (u32 round = 0; round < RELAY_ROUNDS_MAX; round++) {
+        ok = pg_run(pg, (const char *)buf_bytes(&sql), 0, NULL);
+        if (!ok || pg_cell(pg, 0, 0)[0] != 't') break;
+    }
+    buf_done(&sql);
+    return ok;
+}
+
+/* The statement differs from that of release 8547c5c2 (postgres_install.c). */
 bool postgres_listen(struct postgres *pg, const struct postgres_table *t)
 {
     struct buf sql = {0};
 
-    if (!ensure_connected(pg)) return false;
-    buf_printf(&sql, "LISTEN %s", t->channel);
+    if (!pg_ensure_connected(pg)) return false;
+    buf_printf(&sql, "SET idle_session_timeout = 0; LISTEN %s", t->channel);
     return pg_run_built(pg, &sql, 0, NULL);
 }
 
-bool postgres_take_changes(struct postgres *pg, const struct postgres_table *t, int wait_ms,
-                           void (*fn)(void *context, str key), void *context)
+bool postgres_has_input(const struct postgres *pg, int wait_ms)
 {
     struct pollfd socket = {.fd = PQsocket(pg->conn), .events = POLLIN};
-    bool is_open = (poll(&socket, 1, wait_ms) >= 0 || errno == EINTR) && PQconsumeInput(pg->conn);
+
+    return poll(&socket, 1, wait_ms) > 0;
+}
+
+bool postgres_take_changes(struct postgres *pg, const struct postgres_table *t,
+                           void (*fn)(void *context, str key), void *context)
+{
+    bool is_open = PQconsumeInput(pg->conn);
 
     for (PGnotify *n; (n = PQnotifies(pg->conn)); PQfreemem(n)) {
         const char *space = strchr(n->extra, ' ');

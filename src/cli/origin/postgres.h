@@ -14,6 +14,7 @@ struct postgres_table {      /* the texts are owned */
     char *key_name;          /* as it is */
     char *channel;           /* of its notifications; also names its trigger and its versions */
     const char *keyspace;    /* borrowed: of the cache */
+    bool installs;           /* the adapter may create and change objects */
 };
 
 enum postgres_method { POSTGRES_GET, POSTGRES_PATCH, POSTGRES_DELETE };
@@ -46,12 +47,19 @@ bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
                          const char *keyspace, bool installs, struct postgres_table *out);
 void postgres_table_done(struct postgres_table *t);
 
+/* Extends the trigger to child tables and to replicated changes, and undoes the start of an adapter of
+ * an earlier release. A dropped or disabled trigger stays so. False: some changes are not reported. */
+bool postgres_complete_triggers(struct postgres *pg, const struct postgres_table *t);
+
 /* `out` is zero. A write and the check of its version are one transaction. */
 void postgres_serve(struct postgres *pg, const struct postgres_table *t,
                     const struct postgres_request *request, struct postgres_response *out);
 
+/* Turns the outbox into notifications. `pg` must not listen: libpq would buffer them without a limit. */
+bool postgres_relay(struct postgres *pg, const struct postgres_table *t);
 bool postgres_listen(struct postgres *pg, const struct postgres_table *t);
-/* Waits up to `wait_ms`, and calls `fn` with the key of each row that another writer has changed.
+bool postgres_has_input(const struct postgres *pg, int wait_ms);
+/* Does not wait. Calls `fn` with the key of each row that another writer has changed.
  * False: the connection is lost, and postgres_listen has to follow. */
-bool postgres_take_changes(struct postgres *pg, const struct postgres_table *t, int wait_ms,
+bool postgres_take_changes(struct postgres *pg, const struct postgres_table *t,
                            void (*fn)(void *context, str key), void *context);

@@ -1,4 +1,4 @@
-/* What postgres.c shares with postgres_write.c. A function that returns false has set the
+/* What the postgres*.c files share. A function that returns false has set the
  * connection's error. */
 #pragma once
 
@@ -14,13 +14,19 @@
 #define PLPGSQL       "P0"
 #define CONFLICT      "QCONF" /* not PostgreSQL's */
 
+#define SET_CACHE_FORMATS                                                                          \
+    "SET datestyle = 'ISO'; SET timezone = 'UTC'; SET bytea_output = 'hex'; "                      \
+    "SET extra_float_digits = 3"
+
 struct postgres {
     PGconn *conn;
     PGresult *result; /* of the latest statement */
     char error[POSTGRES_ERROR_BYTES], sqlstate[6];
+    bool needs_no_relay; /* the server allows no prepared transactions */
 };
 
 bool pg_fail(struct postgres *pg, const char *sqlstate, const char *format, ...) PRINTF_LIKE(3, 4);
+bool pg_ensure_connected(struct postgres *pg);
 bool pg_run(struct postgres *pg, const char *sql, int count, const char *const *values);
 bool pg_run_built(struct postgres *pg, struct buf *sql, int count, const char *const *values);
 bool pg_run_on_row(struct postgres *pg, const struct postgres_table *t, const char *verb,
@@ -29,6 +35,9 @@ const char *pg_cell(const struct postgres *pg, int row, int column);
 void pg_put_row(const struct postgres *pg, const struct postgres_table *t, const char *key,
                 struct buf *out);
 bool pg_is_impossible_key(struct postgres *pg, const struct postgres_table *t, const char *key);
+
+/* Waits until the table has its trigger. */
+bool pg_install(struct postgres *pg, const struct postgres_table *t);
 
 /* The caller rolls back a transaction that stays open. */
 bool pg_write_row(struct postgres *pg, const struct postgres_table *t,

@@ -9,6 +9,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* A true condition that restores the database's own time zone and formats in this transaction, for
+ * defaults and triggers. The server evaluates the condition after it has parsed the parameters in the
+ * cache's formats, and before it computes a row. */
+#define IN_DATABASE_FORMATS                                                                        \
+    "(SELECT count(set_config(name, NULL, true)) > 0 FROM "                                        \
+    "unnest(ARRAY['datestyle', 'timezone', 'bytea_output', 'extra_float_digits']) name)"
+
 struct upsert {
     bool has_row;
     struct digests row, write; /* the locked row, and the request's value */
@@ -123,9 +130,9 @@ static bool run_insert(struct postgres *pg, const struct postgres_table *t, cons
         return pg_fail(pg, CONFLICT, "another program has deleted the row");
     buf_printf(&sql, "INSERT INTO %s (%s", t->name, t->key_column);
     buf_append_str(&sql, buf_str(&u->columns));
-    buf_append_text(&sql, ") OVERRIDING SYSTEM VALUE VALUES ($1");
+    buf_append_text(&sql, ") OVERRIDING SYSTEM VALUE SELECT $1");
     buf_append_str(&sql, buf_str(&u->placeholders));
-    buf_append_u8(&sql, ')');
+    buf_append_text(&sql, " WHERE " IN_DATABASE_FORMATS);
     return pg_run_built(pg, &sql, u->count, (const char *const *)u->values);
 }
 
@@ -145,11 +152,18 @@ static bool run_update(struct postgres *pg, const struct postgres_table *t, stru
     }
     if (!u->assignments.len) return true;
     buf_consume(&u->assignments, strlen(","));
-    buf_printf(&sql, "UPDATE %s SET%.*s WHERE %s = $1", t->name, STR_ARG(buf_str(&u->assignments)),
-               t->key_column);
+    buf_printf(&sql, "UPDATE %s SET%.*s WHERE %s = $1 AND " IN_DATABASE_FORMATS, t->name,
+               STR_ARG(buf_str(&u->assignments)), t->key_column);
     if (!pg_run_built(pg, &sql, u->count, (const char *const *)u->values)) return false;
     return !changes_row || strcmp(PQcmdTuples(pg->result), "0") != 0 ||
            pg_fail(pg, CONSTRAINT, "a trigger or a row policy has skipped the update");
+}
+
+/* A unique index does not cover child tables. */
+static bool check_single_row(struct postgres *pg)
+{
+    return strtol(PQcmdTuples(pg->result), NULL, 10) <= 1 ||
+           pg_fail(pg, CONSTRAINT, "several rows have this key");
 }
 
 static bool lock_row(struct postgres *pg, const struct postgres_table *t, const char *key,
@@ -158,7 +172,7 @@ static bool lock_row(struct postgres *pg, const struct postgres_table *t, const 
     struct buf sql = {0}, row = {0};
 
     buf_printf(&sql, "SELECT * FROM %s WHERE %s = $1 FOR NO KEY UPDATE", t->name, t->key_column);
-    if (!pg_run_built(pg, &sql, 1, &key)) return false;
+    if (!pg_run_built(pg, &sql, 1, &key) || !check_single_row(pg)) return false;
     u->has_row = PQntuples(pg->result);
     if (u->has_row) pg_put_row(pg, t, key, &row);
     u->row = digests_of(buf_str(&row));
@@ -251,7 +265,8 @@ static bool finish_upsert(struct postgres *pg, const struct postgres_table *t,
     struct doc_meter meter = {.limit = UINT64_MAX};
     struct buf stored = {0};
 
-    if (!pg_run_on_row(pg, t, "SELECT *", r->key)) return false;
+    if (!pg_run(pg, SET_CACHE_FORMATS, 0, NULL) || !pg_run_on_row(pg, t, "SELECT *", r->key))
+        return false;
     if (!PQntuples(pg->result))
         return pg_fail(pg, INVALID_VALUE, "the table spells this key differently");
     pg_put_row(pg, t, r->key, &stored);
@@ -316,14 +331,30 @@ static const char raise_version_sql[] =
     "INSERT INTO quorate_versions AS v VALUES ($1, $2, $3) ON CONFLICT (relation, key) "
     "DO UPDATE SET version = EXCLUDED.version WHERE v.version < EXCLUDED.version RETURNING 1";
 
+/* Deferred triggers run at the commit. */
+static bool commit(struct postgres *pg)
+{
+    return pg_run(pg, "SELECT " IN_DATABASE_FORMATS "; COMMIT", 0, NULL);
+}
+
+static bool run_delete(struct postgres *pg, const struct postgres_table *t, const char *key)
+{
+    struct buf sql = {0};
+
+    buf_printf(&sql, "DELETE FROM %s WHERE %s = $1 AND " IN_DATABASE_FORMATS, t->name,
+               t->key_column);
+    return pg_run_built(pg, &sql, 1, &key) && check_single_row(pg) &&
+           pg_run(pg, SET_CACHE_FORMATS, 0, NULL) && pg_run_on_row(pg, t, "SELECT", key) &&
+           (!PQntuples(pg->result) ||
+            pg_fail(pg, CONSTRAINT, "a trigger or a row policy has skipped the delete"));
+}
+
 static bool delete_row(struct postgres *pg, const struct postgres_table *t,
                        const struct postgres_request *r)
 {
-    if (!pg_run_on_row(pg, t, "DELETE", r->key)) return pg_is_impossible_key(pg, t, r->key);
-    if (!pg_run_on_row(pg, t, "SELECT", r->key)) return false;
-    if (PQntuples(pg->result))
-        return pg_fail(pg, CONSTRAINT, "a trigger or a row policy has skipped the delete");
-    return save_baseline(pg, t, r, "0", &(struct baseline){0}) && pg_run(pg, "COMMIT", 0, NULL);
+    if (!pg_run_on_row(pg, t, "SELECT", r->key)) return pg_is_impossible_key(pg, t, r->key);
+    if (PQntuples(pg->result) && !run_delete(pg, t, r->key)) return false;
+    return save_baseline(pg, t, r, "0", &(struct baseline){0}) && commit(pg);
 }
 
 bool pg_retire_version(struct postgres *pg, const struct postgres_table *t,
@@ -349,5 +380,5 @@ bool pg_write_row(struct postgres *pg, const struct postgres_table *t,
                 3, (const char *[]){t->channel, r->key, t->keyspace}))
         return false;
     if (r->method == POSTGRES_DELETE) return delete_row(pg, t, r);
-    return patch(pg, t, r) && pg_run(pg, "COMMIT", 0, NULL);
+    return patch(pg, t, r) && commit(pg);
 }

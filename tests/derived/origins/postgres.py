@@ -136,7 +136,7 @@ def other_writers(s):
 
         def change(key, statement):
             client.must("HGETALL", f"product:{key}")
-            database.sql(f"SET session_replication_role = replica; {statement} WHERE id = {key}")
+            database.sql(f"ALTER TABLE products DISABLE TRIGGER USER; {statement} WHERE id = {key}")
 
         def row(key):
             return database.sql(f"SELECT stock, price FROM products WHERE id = {key}").strip()

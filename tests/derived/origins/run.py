@@ -7,6 +7,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import differential
 import postgres
+import postgres_application
 import reads
 import writes
 from common import ADDRESSES, Origin, Setup
@@ -23,7 +24,8 @@ def body(suite):
         cluster.flags += ["--origin-http", ",".join(f"127.0.0.1:{port}" for port in ports)]
         cluster.start()
         administer(cluster, "settings", "merge-bytes=0")
-        for claim, case in reads.CASES + writes.CASES + differential.CASES + postgres.CASES:
+        for claim, case in (reads.CASES + writes.CASES + differential.CASES + postgres.CASES
+                            + postgres_application.CASES):
             if suite.wants(claim):
                 with suite.case(claim), Origin(ports[0]) as origin:
                     cluster.make_whole()
