@@ -71,7 +71,11 @@ class Shop:
     def start(self, *words, user="admin", node=None, env=None, **streams):
         node = node or next(n for n in self.cluster.nodes if n.serving())
         login = {"QUORATE_USER": user, "QUORATE_PASSWORD": PASSWORD} if user else {}
-        clean = {k: v for k, v in os.environ.items() if not k.startswith("QUORATE_")}
+        clean = {
+            name: value
+            for name, value in os.environ.items()
+            if name == "QUORATE_MUTANT" or not name.startswith("QUORATE_")
+        }
         return subprocess.Popen(
             [*DIE_WITH_PARENT, self.cluster.binary, "sql", "--keyspace", self.name,
              "--timeout", f"{WATCHDOG}s", *words, "--node", f"{node.host}:{node.admin_port}",
