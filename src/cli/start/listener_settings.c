@@ -1,5 +1,7 @@
 #include "cli/start/listener_settings.h"
 
+#include "cli/start/kafka_listeners.h"
+#include "cli/start/tls_settings.h"
 #include "model/core/core.h"
 #include "server/self/address.h"
 #include "storage/chunks/root.h"
@@ -10,7 +12,7 @@
 _Static_assert(NODE_KEYSPACE_NAME_BYTES == CORE_NAME_BYTES_MAX + 1, "any keyspace can be served");
 _Static_assert(NODE_ETCD_LISTENERS_MAX == 8, "the help and the message below name the limit");
 
-static bool is_host(const char *host)
+bool listener_host_is_valid(const char *host)
 {
     for (const char *at = host; *at; at++)
         if (*at <= ' ' || *at >= 127 || strchr("/[]", *at)) return false;
@@ -26,6 +28,8 @@ static bool is_address_taken(const struct node_config *c, const char *host, u16 
 {
     for (u32 i = 0; i < c->etcd_count; i++)
         if (c->etcd[i].port == port && hosts_overlap(c->etcd[i].host, host)) return true;
+    for (u32 i = 0; i < c->kafka_named_count; i++)
+        if (c->kafka_named[i].port == port) return true;
     return hosts_overlap(c->host, host) && (port == c->redis_port || port == c->peer_port ||
                                             port == c->admin_port || port == c->sentinel_port);
 }
@@ -38,7 +42,7 @@ static const char *add_listener(struct node_config *c, str item)
     str address = equals ? str_from(equals + 1, item.len - name.len - 1) : item;
     struct node_etcd_listener l = {0};
 
-    if (!address_parse(address, l.host, &l.port) || !is_host(l.host))
+    if (!address_parse(address, l.host, &l.port) || !listener_host_is_valid(l.host))
         return "give [KEYSPACE=]HOST:PORT, like 127.0.0.1:2379 or events=127.0.0.1:2479";
     if (!core_keyspace_name_is_valid(name))
         return "a keyspace name has 1 to 249 letters, digits, dots, dashes and underscores";
@@ -77,19 +81,41 @@ bool etcd_settings_from(const struct settings *s, struct node_config *c, char *p
     return false;
 }
 
+/* The port alone selects the TLS mode, so no listener on another host may share that port. */
+static bool add_named_kafka_listeners(const struct settings *s, struct node_config *c,
+                                      char *problem, size_t size)
+{
+    struct kafka_listeners all;
+
+    if (!kafka_listeners_from(s, tls_mode_of_clients(s), &all, problem, size)) return false;
+    for (u32 i = 0; i < all.count; i++) {
+        struct node_kafka_listener *l = &all.at[i];
+        if (l->port == c->kafka_port || is_address_taken(c, "0.0.0.0", l->port)) {
+            snprintf(problem, size,
+                     "--kafka-listener %s: another listener of this node has this port", l->name);
+            return false;
+        }
+        l->requires_tls = all.tls[i] == ENV_TLS_ON;
+        c->kafka_named[c->kafka_named_count++] = *l;
+    }
+    return true;
+}
+
 bool kafka_settings_from(const struct settings *s, struct node_config *c, char *problem,
                          size_t size)
 {
     const char *address = settings_text(s, SET_KAFKA), *why = NULL;
 
     c->kafka_idle_timeout = settings_duration(s, SET_KAFKA_IDLE_TIMEOUT);
-    if (!address) return true;
-    if (!address_parse(str_of(address), c->kafka_host, &c->kafka_port) || !is_host(c->kafka_host))
+    c->kafka_requires_tls = tls_mode_of_clients(s) == ENV_TLS_ON;
+    if (!address) return add_named_kafka_listeners(s, c, problem, size); /* refuses any */
+    if (!address_parse(str_of(address), c->kafka_host, &c->kafka_port) ||
+        !listener_host_is_valid(c->kafka_host))
         why = "give HOST:PORT, like 127.0.0.1:9092";
     else if (is_address_taken(c, c->kafka_host, c->kafka_port))
         why = "another listener of this node has this port";
     if (why) snprintf(problem, size, "--kafka %.128s: %s", address, why);
-    return !why;
+    return !why && add_named_kafka_listeners(s, c, problem, size);
 }
 
 static bool copy_text(const char *text, char *out, size_t size)
@@ -106,10 +132,10 @@ bool s3_settings_from(const struct settings *s, struct node_config *c, char *pro
         why = "--chunk-dir must be an absolute path of at most 255 bytes; a node takes up to 32 "
               "different paths, of 2 KB in all";
     else if (!copy_text(settings_text(s, SET_S3_DOMAIN), c->s3_domain, sizeof c->s3_domain) ||
-             !is_host(c->s3_domain) || strchr(c->s3_domain, ':'))
+             !listener_host_is_valid(c->s3_domain) || strchr(c->s3_domain, ':'))
         why = "--s3-domain must be a host name without a port, like s3.example.com";
-    else if (address &&
-             (!address_parse(str_of(address), c->s3_host, &c->s3_port) || !is_host(c->s3_host)))
+    else if (address && (!address_parse(str_of(address), c->s3_host, &c->s3_port) ||
+                         !listener_host_is_valid(c->s3_host)))
         why = "--s3: give HOST:PORT, like 127.0.0.1:9379";
     else if (address && (is_address_taken(c, c->s3_host, c->s3_port) ||
                          (c->s3_port == c->kafka_port && hosts_overlap(c->s3_host, c->kafka_host))))

@@ -4,6 +4,8 @@
 #include "cli/common/settings.h"
 #include "server/self/config.h"
 
+bool listener_host_is_valid(const char *host);
+
 /* The other addresses and the value limit must be set in `c`. False: `problem` says why not. */
 bool etcd_settings_from(const struct settings *s, struct node_config *c, char *problem,
                         size_t size);

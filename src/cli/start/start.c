@@ -171,6 +171,7 @@ static void explain_ports(const struct node_config *c)
     explain_port(c->host, c->admin_port, "--admin-port");
     for (u32 i = 0; i < c->etcd_count; i++) explain_port(c->etcd[i].host, c->etcd[i].port, "--etcd");
     explain_port(c->kafka_host, c->kafka_port, "--kafka");
+    for (u32 i = 0; i < c->kafka_named_count; i++) explain_port(c->kafka_named[i].host, c->kafka_named[i].port, "--kafka-listener");
     explain_port(c->s3_host, c->s3_port, "--s3");
 }
 
@@ -224,6 +225,8 @@ static void print_banner(const struct running *r, const struct node_config *c, c
     for (const struct node_etcd_listener *l = c->etcd; l < c->etcd + c->etcd_count; l++)
         printf("  etcd     %s:%u (keyspace %s)\n", l->host, l->port, l->keyspace);
     if (c->kafka_port) printf("  kafka    %s:%u\n", c->kafka_host, c->kafka_port);
+    for (const struct node_kafka_listener *l = c->kafka_named; l < c->kafka_named + c->kafka_named_count; l++)
+        printf("  kafka    %s:%u (listener %s, %s)\n", l->host, l->port, l->name, l->requires_tls ? "requires TLS" : "accepts plaintext");
     if (c->s3_port) printf("  s3       %s:%u\n", c->s3_host, c->s3_port);
     print_announced(&node_self(r->node)->config);
     fflush(stdout);

@@ -1,5 +1,7 @@
 #include "cli/start/tls_settings.h"
 
+#include "cli/start/kafka_listeners.h"
+
 #include <string.h>
 
 static enum env_tls_mode mode_from(const struct settings *s, enum setting_id id,
@@ -10,6 +12,11 @@ static enum env_tls_mode mode_from(const struct settings *s, enum setting_id id,
     if (!text) return otherwise;
     if (strcmp(text, "on") == 0) return ENV_TLS_ON;
     return strcmp(text, "off") == 0 ? ENV_TLS_OFF : ENV_TLS_OPTIONAL;
+}
+
+enum env_tls_mode tls_mode_of_clients(const struct settings *s)
+{
+    return mode_from(s, SET_TLS, settings_text(s, SET_TLS_CERT) ? ENV_TLS_ON : ENV_TLS_OFF);
 }
 
 static enum tls_proof proof_from(const struct settings *s)
@@ -28,12 +35,34 @@ static bool refuse(char *problem, size_t size, const char *why)
     return false;
 }
 
+static bool add_kafka_ports(const struct settings *s, struct env_tls_options *o, char *problem,
+                            size_t size)
+{
+    _Static_assert(NODE_KAFKA_NAMED_MAX <= ENV_TLS_PORTS_MAX, "each listener has its own mode");
+    struct kafka_listeners all;
+
+    if (!kafka_listeners_from(s, o->clients, &all, problem, size)) return false;
+    for (u32 i = 0; i < all.count; i++) {
+        if (all.tls[i] && !o->files.cert)
+            return refuse(
+                problem, size,
+                "--kafka-listener-tls needs a certificate: --tls-cert FILE --tls-key FILE");
+        if (all.tls[i] != ENV_TLS_ON && o->clients == ENV_TLS_ON &&
+            o->files.proof == TLS_PROOF_REQUIRED)
+            return refuse(problem, size,
+                          "--kafka-listener-tls must be on, because --tls-auth-clients yes "
+                          "requires a certificate of every client");
+        o->ports[o->port_count++] = (struct env_tls_port){all.at[i].port, all.tls[i]};
+    }
+    return true;
+}
+
 bool tls_options_from(const struct settings *s, struct env_tls_options *out, char *problem,
                       size_t size)
 {
     const char *cert = settings_text(s, SET_TLS_CERT),
                *peer_cert = settings_text(s, SET_TLS_PEER_CERT);
-    enum env_tls_mode mode = mode_from(s, SET_TLS, cert ? ENV_TLS_ON : ENV_TLS_OFF);
+    enum env_tls_mode mode = tls_mode_of_clients(s);
     const char *ca = settings_text(s, SET_TLS_CA), *peer_ca = settings_text(s, SET_TLS_PEER_CA);
 
     *out = (struct env_tls_options){
@@ -60,5 +89,5 @@ bool tls_options_from(const struct settings *s, struct env_tls_options *out, cha
         return refuse(problem, size,
                       "TLS between nodes needs --tls-ca FILE and a certificate, so that nodes can "
                       "authenticate each other; --tls-peers off disables it");
-    return true;
+    return add_kafka_ports(s, out, problem, size);
 }

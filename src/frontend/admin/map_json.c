@@ -248,7 +248,8 @@ static void put_listeners(struct buf *out, bool *first, const struct core *map,
         bool inner = true;
         buf_append_text(out, i ? ",{" : "{");
         json_put_text(out, &inner, "protocol", str_of(protocol ? protocol : "unknown"));
-        str keyspace = l->at[i].keyspace ? keyspace_of_listener(map, &l->at[i]) : STR("");
+        bool has_keyspace = l->at[i].keyspace && l->at[i].protocol != LISTENER_KAFKA_NAMED;
+        str keyspace = has_keyspace ? keyspace_of_listener(map, &l->at[i]) : STR("");
         if (keyspace.len) json_put_text(out, &inner, "keyspace", keyspace);
         json_put_text(out, &inner, "address", l->at[i].address);
         buf_append_u8(out, '}');

@@ -65,26 +65,48 @@ bool kafka_is_cut_off(struct kafka_frontend *f)
 
 /* ---- brokers ---- */
 
+static str address_in(const struct listeners *all, const struct kafka_listener *l)
+{
+    return listeners_find(all, l->id ? LISTENER_KAFKA_NAMED : LISTENER_KAFKA, l->id);
+}
+
 /* This node knows its own address before the map does, and also below format level 3, where the map
  * cannot hold it. So clients reach this node at least, and learn why they can create no topic. */
-static str address_of(struct kafka_frontend *f, const struct core_node *node)
+str kafka_advertised_address(struct kafka_frontend *f, struct kafka_listener *l,
+                             const struct core_node *node)
 {
     if (!node || node->state == CORE_REMOVED) return (str){0};
-    if (node->id != self_id(f)) return core_node_address(node, LISTENER_KAFKA);
-    if (!f->address[0]) {
+    str registered = address_in(&node->listeners, l);
+    if (registered.len || node->id != self_id(f)) return registered;
+    if (!l->address[0]) {
         struct node_member me = {.id = node->id};
         struct doors doors;
         if (!address_parse(core_str(&node->peer), me.host, &me.peer_port)) return (str){0};
         doors_of(&f->self->config, &me, &doors);
-        mem_copy(f->address, doors.kafka, sizeof f->address);
+        struct listeners own = doors_listeners(&doors, UINT32_MAX);
+        str address = address_in(&own, l);
+        mem_copy(l->address, address.at, address.len);
     }
-    str registered = core_node_address(node, LISTENER_KAFKA);
-    return registered.len ? registered : str_of(f->address);
+    return str_of(l->address);
+}
+
+/* Every broker has the listener of --kafka. */
+static bool is_broker(struct kafka_frontend *f, const struct core_node *node)
+{
+    return kafka_advertised_address(f, &f->listeners[0], node).len > 0;
+}
+
+static str address_for_client(struct kafka_call *call, node_id node)
+{
+    struct kafka_frontend *f = call->frontend;
+
+    return kafka_advertised_address(f, call->conn ? call->conn->listener : &f->listeners[0],
+                                    core_node(kafka_map(f), node));
 }
 
 static bool is_living_broker(struct kafka_frontend *f, const struct core_node *node)
 {
-    return address_of(f, node).len && kafka_node_is_alive(f, node->id);
+    return is_broker(f, node) && kafka_node_is_alive(f, node->id);
 }
 
 bool kafka_find_broker(struct kafka_call *call, node_id node, struct kafka_broker *out)
@@ -93,7 +115,7 @@ bool kafka_find_broker(struct kafka_call *call, node_id node, struct kafka_broke
     char host[NODE_HOST_MAX];
     u16 port;
 
-    if (!address_parse(address_of(call->frontend, n), host, &port)) return false;
+    if (!address_parse(address_for_client(call, node), host, &port)) return false;
     *out = (struct kafka_broker){
         .id = (i32)node,
         .port = port,
@@ -115,15 +137,17 @@ u32 kafka_living_brokers(struct kafka_call *call, struct kafka_broker **out)
     return living;
 }
 
-i32 kafka_controller_id(struct kafka_frontend *f)
+i32 kafka_controller_id(struct kafka_call *call)
 {
     static const struct core_command change = {.op = CORE_TOPIC};
+    struct kafka_frontend *f = call->frontend;
     const struct core *map = kafka_map(f);
     const struct core_part *metadata = core_part(map, CORE_GROUP);
 
     if (core_may_propose(map, self_id(f), &change)) return (i32)self_id(f);
     for (u32 i = 0; metadata && i < metadata->member_count; i++)
-        if (is_living_broker(f, core_node(map, metadata->members[i].node)))
+        if (address_for_client(call, metadata->members[i].node).len &&
+            kafka_node_is_alive(f, metadata->members[i].node))
             return (i32)metadata->members[i].node;
     return (i32)self_id(f); /* its refusals name a node to ask */
 }
@@ -178,7 +202,7 @@ node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p)
     u32 count;
 
     if (!leader || !kafka_node_is_alive(f, leader)) return 0;
-    if (address_of(f, core_node(map, leader)).len) return leader;
+    if (is_broker(f, core_node(map, leader))) return leader;
     const struct core_node *const *nodes = core_nodes(map, &count);
     for (u32 i = 0; i < count; i++)
         if (is_living_broker(f, nodes[i])) return nodes[i]->id;
@@ -208,6 +232,10 @@ struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct 
                                   .in_sync = lists + count,
                                   .offline = lists + 2 * count};
 
+    if (broker && !address_for_client(call, broker).len) {
+        out.error = KAFKA_LISTENER_NOT_FOUND;
+        out.leader_id = -1;
+    }
     for (size_t i = 0; i < count; i++) {
         const struct core_member *m = intact_member(f, p, nodes[i]);
         out.replicas[out.replica_count++] = (i32)nodes[i];

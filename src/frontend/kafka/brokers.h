@@ -9,7 +9,10 @@ struct kafka_broker {
     str host, rack; /* in the call's arena; `rack` is null if the node has none */
 };
 
-/* False: the node has no Kafka listener, or is removed. */
+/* What `node` advertises for its listener with the name of `l`. Empty: it has no such listener. */
+str kafka_advertised_address(struct kafka_frontend *f, struct kafka_listener *l,
+                             const struct core_node *node);
+/* False: the node is removed, or has no listener with the name of the client's listener. */
 bool kafka_find_broker(struct kafka_call *call, node_id node, struct kafka_broker *out);
 /* This node, or another that this node or its peers have heard from lately. */
 bool kafka_node_is_alive(struct kafka_frontend *f, node_id node);
@@ -22,7 +25,7 @@ bool kafka_is_cut_off(struct kafka_frontend *f);
  * clients forget the others. */
 u32 kafka_living_brokers(struct kafka_call *call, struct kafka_broker **out);
 /* This node if it may change topics, or else one that may. */
-i32 kafka_controller_id(struct kafka_frontend *f);
+i32 kafka_controller_id(struct kafka_call *call);
 str kafka_cluster_id(struct kafka_call *call); /* 22 characters of base64url, as in Kafka */
 
 struct kafka_leader {
@@ -41,7 +44,7 @@ bool kafka_is_in_sync(struct kafka_frontend *f, const struct core_part *p, node_
 
 /* A partition as Metadata and DescribeTopicPartitions describe it. */
 struct kafka_placement {
-    enum kafka_error error; /* KAFKA_NONE or KAFKA_LEADER_NOT_AVAILABLE */
+    enum kafka_error error; /* none, LEADER_NOT_AVAILABLE or LISTENER_NOT_FOUND */
     i32 leader_id, leader_epoch;
     u32 replica_count, in_sync_count, offline_count;
     /* In the call's arena. In sync: the living voters whose disks were not replaced. */

@@ -15,11 +15,11 @@
 static struct env *env_of(const struct kafka_conn *c) { return c->frontend->self->env; }
 
 /* Kafka's protocol has no way to refuse a connection in words. The client tries another broker. */
-void kafka_conn_accept(struct kafka_frontend *f, void *pending)
+void kafka_conn_accept(struct kafka_frontend *f, struct kafka_listener *l, void *pending)
 {
     struct env *env = f->self->env;
 
-    if (!f->is_listening || !kafka_map(f) ||
+    if (!l->is_listening || !kafka_map(f) ||
         admission_on_connect(f->admission.admission) != ADMISSION_ACCEPT) {
         f->stats.rejected++;
         env->ops->refuse(env, pending, NULL);
@@ -27,7 +27,8 @@ void kafka_conn_accept(struct kafka_frontend *f, void *pending)
     }
     struct kafka_conn *c = mem_zalloc(sizeof *c);
     c->frontend = f;
-    c->stream = (struct stream){.owner = c, .kind = f->listener.kind, .roams = true};
+    c->listener = l;
+    c->stream = (struct stream){.owner = c, .kind = l->socket.kind, .roams = true};
     c->active_at = f->self->now;
     list_init(&c->calls);
     list_init(&c->dirty);

@@ -1,4 +1,4 @@
-/* The listening socket, and the order of the frontend's work in an event-loop iteration. */
+/* The listening sockets, and the order of the frontend's work in an event-loop iteration. */
 #include "frontend/kafka/frontend.h"
 
 #include "base/mem.h"
@@ -34,6 +34,31 @@ static void list_handlers(struct kafka_frontend *f, const struct kafka_service *
     }
 }
 
+static void init_listeners(struct kafka_frontend *f, u32 kind)
+{
+    const struct node_config *c = &f->self->config;
+    const struct listener socket = {.kind = kind, .owner = f, .protocol = "kafka"};
+
+    f->listeners[f->listener_count++] = (struct kafka_listener){
+        .socket = socket,
+        .name = NODE_KAFKA_DEFAULT_NAME,
+        .host = c->kafka_host,
+        .anonymous_user = c->anonymous_users.kafka,
+        .port = c->kafka_port,
+        .requires_tls = c->kafka_requires_tls};
+    for (u32 i = 0; i < c->kafka_named_count; i++) {
+        const struct node_kafka_listener *l = &c->kafka_named[i];
+        f->listeners[f->listener_count++] = (struct kafka_listener){
+            .socket = socket,
+            .name = l->name,
+            .host = l->host,
+            .anonymous_user = l->anonymous_user[0] ? l->anonymous_user : NULL,
+            .id = listener_keyspace_hash(str_of(l->name)),
+            .port = l->port,
+            .requires_tls = l->requires_tls};
+    }
+}
+
 /* On a node without a listener, f->routes stays NULL and the frontend does nothing. */
 static void *make(struct node *n, u32 kind)
 {
@@ -44,7 +69,7 @@ static void *make(struct node *n, u32 kind)
     f->traces = node_traces(n);
     if (!f->self->config.kafka_port) return f;
     f->routes = routes_new(node_map(n), node_parts(n));
-    f->listener = (struct listener){.kind = kind, .owner = f, .protocol = "kafka"};
+    init_listeners(f, kind);
     f->stop_at = f->next_resume = NANOS_NEVER;
     admission_frontend_init(&f->admission, node_admission(n), &kafka_admission_ops);
     wishes_init(&f->wishes, f->self);
@@ -68,22 +93,27 @@ static void *make(struct node *n, u32 kind)
 static err open_listener(void *door, char *problem, size_t size)
 {
     struct kafka_frontend *f = door;
-    const struct node_config *config = &f->self->config;
     struct env *env = f->self->env;
 
-    if (!f->routes) return OK;
-    err e = env->ops->listen(env, config->kafka_host, config->kafka_port, &f->listener);
-    if (e)
-        snprintf(problem, size, "kafka: cannot listen on %s:%u: %s; choose another port or address",
-                 config->kafka_host, config->kafka_port, err_text(e));
-    f->is_listening = !e;
-    return e;
+    for (struct kafka_listener *l = f->listeners; l < f->listeners + f->listener_count; l++) {
+        err e = env->ops->listen(env, l->host, l->port, &l->socket);
+        if (e) {
+            snprintf(problem, size,
+                     "kafka: cannot listen on %s:%u: %s; choose another port or address", l->host,
+                     l->port, err_text(e));
+            return e;
+        }
+        l->is_listening = true;
+    }
+    return OK;
 }
 
 static void stop_listening(struct kafka_frontend *f)
 {
-    if (f->is_listening) f->self->env->ops->unlisten(f->self->env, &f->listener);
-    f->is_listening = false;
+    for (struct kafka_listener *l = f->listeners; l < f->listeners + f->listener_count; l++) {
+        if (l->is_listening) f->self->env->ops->unlisten(f->self->env, &l->socket);
+        l->is_listening = false;
+    }
 }
 
 static void cancel_all(struct list *calls)
@@ -124,7 +154,8 @@ static void free_frontend(void *door)
 static void on_event(void *door, const struct env_event *ev)
 {
     if (ev->kind == ENV_ACCEPTED)
-        kafka_conn_accept(door, ev->pending);
+        kafka_conn_accept(door, CONTAINER_OF(ev->listener, struct kafka_listener, socket),
+                          ev->pending);
     else
         kafka_conn_on_event(ev->stream->owner, ev->kind);
 }

@@ -41,12 +41,24 @@ struct kafka_stats {
     struct kafka_api_stats apis[KAFKA_API_KEYS];
 };
 
+struct kafka_listener {
+    struct listener socket;
+    const char *name, *host;
+    const char *anonymous_user; /* NULL: none */
+    u32 id;                     /* in the cluster map: the hash of its name, or 0 for --kafka */
+    u16 port;
+    bool requires_tls, is_listening;
+    char address[NODE_HOST_MAX + 8]; /* brokers.c: advertised until the map has the listener */
+};
+
 struct kafka_frontend {
     struct node *node;
     struct self *self; /* self->now is the time of this iteration */
     struct routes *routes;
     struct traces *traces;
     struct kafka_stats stats;
+    u32 listener_count;
+    struct kafka_listener listeners[1 + NODE_KAFKA_NAMED_MAX]; /* that of --kafka is the first */
 
     /* Each service sets its own in `init`. */
     const struct kafka_guard *guard;
@@ -61,7 +73,6 @@ struct kafka_frontend {
 
     /* The rest is private to the listener. */
     const struct kafka_handler *handlers[KAFKA_API_KEYS];
-    struct listener listener;
     struct admission_frontend admission; /* has the list of connections */
     struct wishes wishes;
     struct schedule timers; /* of steps */
@@ -73,7 +84,6 @@ struct kafka_frontend {
     struct buf body;        /* kafka_body */
     u64 access_version;     /* at the latest check of the connections */
     nanos next_idle_check, next_resume, stop_at;
-    bool is_listening;
     struct { /* steps.c */
         struct list waiting, running;
         u32 count; /* running */
@@ -92,11 +102,11 @@ struct kafka_frontend {
             bool is_silent; /* not heard, although this node has been running for long enough */
         } peers[NODE_MEMBERS_MAX];
     } living;
-    char address[NODE_HOST_MAX + 8]; /* brokers.c: this node's, until the map has it */
 };
 
 struct kafka_conn {
     struct kafka_frontend *frontend;
+    struct kafka_listener *listener;
     struct stream stream;
     char peer[NODE_HOST_MAX + 8]; /* "10.0.0.7:50312" */
     struct kafka_login *login;    /* the guard's */

@@ -13,7 +13,7 @@ extern const struct kafka_handler kafka_unknown_version_handler;
 
 /* ---- conn.c ---- */
 
-void kafka_conn_accept(struct kafka_frontend *f, void *pending);
+void kafka_conn_accept(struct kafka_frontend *f, struct kafka_listener *l, void *pending);
 void kafka_conn_on_event(struct kafka_conn *c, enum env_event_kind kind);
 void kafka_conn_free(struct kafka_conn *c);
 void kafka_conn_touch(struct kafka_conn *c); /* the flush of this iteration visits it */

@@ -27,6 +27,7 @@ static void describe(struct kafka_call *call, const struct core_keyspace *topic,
                                          topic->part_count);
     for (u32 i = 0; i < topic->part_count; i++) {
         struct kafka_placement p = kafka_placement_of(call, topic->parts[i]);
+        if (p.error && call->version < 6) p.error = KAFKA_LEADER_NOT_AVAILABLE; /* as in Kafka */
         result->partitions.at[i] = (struct kafka_metadata_response_partition){
             .error_code = (i16)p.error,
             .partition_index = (i32)i,
@@ -215,7 +216,7 @@ void kafka_handle_metadata(struct kafka_call *call)
         response->brokers.at[i] = (struct kafka_metadata_response_broker){
             brokers[i].id, brokers[i].host, brokers[i].port, brokers[i].rack};
     response->cluster_id = kafka_cluster_id(call);
-    response->controller_id = kafka_controller_id(call->frontend);
+    response->controller_id = kafka_controller_id(call);
     if (request->include_cluster_authorized_operations)
         response->cluster_authorized_operations = kafka_authorized_operations(
             call, KAFKA_ON_CLUSTER, KAFKA_CLUSTER_NAME);

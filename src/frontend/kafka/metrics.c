@@ -63,6 +63,19 @@ void kafka_put_metrics(const void *door, struct buf *out)
         if ((*s)->metrics) (*s)->metrics(f, out);
 }
 
+static void put_listeners(const struct kafka_frontend *f, struct buf *out)
+{
+    buf_append_text(out, ",\"listeners\":[");
+    for (u32 i = 0; i < f->listener_count; i++) {
+        const struct kafka_listener *l = &f->listeners[i];
+        buf_printf(out,
+                   "%s{\"name\":\"%s\",\"port\":%u,\"requires-tls\":%s,\"has-anonymous-user\":%s}",
+                   i ? "," : "", l->name, l->port, l->requires_tls ? "true" : "false",
+                   l->anonymous_user ? "true" : "false");
+    }
+    buf_append_text(out, "]");
+}
+
 void kafka_put_status(const void *door, struct buf *out)
 {
     const struct kafka_frontend *f = door;
@@ -71,10 +84,11 @@ void kafka_put_status(const void *door, struct buf *out)
     buf_printf(out,
                ",\"kafka\":{\"port\":%u,\"connections\":%u,\"requests\":%llu,"
                "\"produced-bytes\":%llu,\"fetched-bytes\":%llu",
-               f->listener.port, f->admission.count, (unsigned long long)f->stats.requests,
-               (unsigned long long)f->stats.produced_bytes,
+               f->listeners[0].socket.port, f->admission.count,
+               (unsigned long long)f->stats.requests, (unsigned long long)f->stats.produced_bytes,
                (unsigned long long)f->stats.fetched_bytes);
     for (const struct kafka_service *const *s = kafka_services; *s; s++)
         if ((*s)->status) (*s)->status(f, out);
+    put_listeners(f, out);
     buf_append_text(out, "}");
 }

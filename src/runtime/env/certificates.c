@@ -15,7 +15,12 @@ struct loading {
     bool is_good;
 };
 
-static bool any_door_of_clients(const struct env_tls_options *o) { return o->clients || o->admins; }
+static bool any_door_of_clients(const struct env_tls_options *o)
+{
+    for (u32 i = 0; i < o->port_count; i++)
+        if (o->ports[i].mode) return true;
+    return o->clients || o->admins;
+}
 
 /* Between nodes each must name itself, and know its fellows by that. */
 static bool names_node(const struct loading *l, const struct env_tls_options *o, char *problem,

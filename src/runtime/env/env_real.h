@@ -19,8 +19,15 @@ enum env_tls_mode { /* of a door */
                     ENV_TLS_ON,
 };
 
+#define ENV_TLS_PORTS_MAX 4
+
 struct env_tls_options { /* docs/how-to/secure.md; names of files are borrowed */
     enum env_tls_mode clients, admins, nodes;
+    u32 port_count;
+    struct env_tls_port { /* a port for clients that has its own mode */
+        u16 port;
+        enum env_tls_mode mode;
+    } ports[ENV_TLS_PORTS_MAX];
     struct tls_options files, peer_files; /* of both doors of clients; between nodes */
     bool strangers;      /* streams may be by_tls: authorities of the system vouch for them */
     const char *link_ca; /* in their place, for streams that are by_link_ca; NULL: none */

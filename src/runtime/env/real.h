@@ -65,6 +65,7 @@ struct conn {
     bool is_dialled;
     bool is_unheard;       /* accepted, and whether it speaks TLS is not known yet */
     bool needs_tls;        /* ... and it has to */
+    bool refuses_tls;      /* ... or must not */
     const char *protocol;  /* its listener's */
     bool offers_http2;     /* likewise */
     const char *wants_tls; /* the last words for who does not; NULL: none */

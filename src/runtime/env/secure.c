@@ -62,9 +62,18 @@ static enum side side_of(const struct listener *l)
     return l->is_for_admins ? SIDE_ADMINS : SIDE_CLIENTS;
 }
 
+static enum env_tls_mode listener_mode(const struct real_env *r, const struct listener *l)
+{
+    const struct env_tls_options *o = &r->security.options;
+
+    for (u32 i = 0; i < o->port_count; i++)
+        if (o->ports[i].port == l->port) return o->ports[i].mode;
+    return mode_of(r, side_of(l));
+}
+
 bool secure_hears_plain(struct real_env *r, const struct listener *l)
 {
-    return mode_of(r, side_of(l)) != ENV_TLS_ON;
+    return listener_mode(r, l) != ENV_TLS_ON;
 }
 
 /* ---- the end of what cannot go on ---- */
@@ -280,9 +289,12 @@ bool secure_on_dialled(struct conn *c)
 
 void secure_on_accepted(struct conn *c, const struct listener *l)
 {
+    enum env_tls_mode mode = listener_mode(c->env, l);
+
     c->side = side_of(l);
     c->is_unheard = true;
-    c->needs_tls = mode_of(c->env, c->side) == ENV_TLS_ON;
+    c->needs_tls = mode == ENV_TLS_ON;
+    c->refuses_tls = mode == ENV_TLS_OFF;
     c->wants_tls = l->wants_tls;
     c->protocol = l->protocol;
     c->offers_http2 = l->offers_http2;
@@ -301,7 +313,7 @@ bool secure_hears(struct conn *c)
     struct security *all = &c->env->security;
     struct buf *in = &c->stream->in;
     enum tls_guess guess = tls_guess(buf_str(in));
-    bool is_off = mode_of(c->env, c->side) == ENV_TLS_OFF;
+    bool is_off = c->refuses_tls;
 
     if (guess == TLS_MAY_BE) return false;
     c->is_unheard = false;

@@ -74,16 +74,35 @@ static const char *advertised_host(const struct node_config *c, const char *boun
     return host_is_any(bound) || (is_announced && !host_is_loopback(bound)) ? node_host : bound;
 }
 
-static void add_etcd_listeners(const struct node_config *c, const char *node_host,
-                               struct doors *out)
+_Static_assert(NODE_ETCD_LISTENERS_MAX + NODE_KAFKA_NAMED_MAX + 4 <= NODE_LISTENERS_MAX,
+               "the list also holds the Redis, admin, Kafka and S3 listeners");
+
+static void insert_named(struct named_address *all, u32 count, const char *name, const char *host,
+                         u16 port)
 {
-    for (out->etcd_count = 0; out->etcd_count < c->etcd_count; out->etcd_count++) {
-        const struct node_etcd_listener *l = &c->etcd[out->etcd_count];
-        u32 hash = listener_keyspace_hash(str_of(l->keyspace)), at = out->etcd_count;
-        for (; at > 0 && out->etcd[at - 1].keyspace > hash; at--) out->etcd[at] = out->etcd[at - 1];
-        out->etcd[at].keyspace = hash;
-        address_print(out->etcd[at].address, DOOR_TEXT_MAX, advertised_host(c, l->host, node_host),
-                      l->port);
+    u32 hash = listener_keyspace_hash(str_of(name)), at = count;
+
+    for (; at > 0 && all[at - 1].name > hash; at--) all[at] = all[at - 1];
+    all[at].name = hash;
+    address_print(all[at].address, DOOR_TEXT_MAX, host, port);
+}
+
+static void add_named_listeners(const struct node_config *c, const char *node_host,
+                                struct doors *out)
+{
+    out->etcd_count = c->etcd_count;
+    for (u32 i = 0; i < c->etcd_count; i++) {
+        const struct node_etcd_listener *l = &c->etcd[i];
+        insert_named(out->etcd, i, l->keyspace, advertised_host(c, l->host, node_host), l->port);
+    }
+    out->kafka_named_count = c->kafka_named_count;
+    for (u32 i = 0; i < c->kafka_named_count; i++) {
+        const struct node_kafka_listener *l = &c->kafka_named[i];
+        if (l->announce_port)
+            insert_named(out->kafka_named, i, l->name, l->announce_host, l->announce_port);
+        else
+            insert_named(out->kafka_named, i, l->name, advertised_host(c, l->host, node_host),
+                         l->port);
     }
 }
 
@@ -108,7 +127,7 @@ void doors_of(const struct node_config *c, const struct node_member *me, struct 
         u16 port = ports[protocol].announced ? ports[protocol].announced : ports[protocol].bound;
         address_print(out->listener[protocol], DOOR_TEXT_MAX, host, port);
     }
-    add_etcd_listeners(c, host, out);
+    add_named_listeners(c, host, out);
     out->kafka[0] = 0;
     if (c->kafka_port)
         address_print(out->kafka, DOOR_TEXT_MAX, advertised_host(c, c->kafka_host, host),
@@ -125,9 +144,12 @@ struct listeners doors_listeners(const struct doors *d, u32 level)
     for (u8 protocol = LISTENER_REDIS; protocol < LISTENER_ETCD; protocol++)
         listeners_add(&all, (struct listener_address){protocol, 0, str_of(d->listener[protocol])});
     for (u32 i = 0; i < d->etcd_count; i++)
-        listeners_add(&all, (struct listener_address){LISTENER_ETCD, d->etcd[i].keyspace,
+        listeners_add(&all, (struct listener_address){LISTENER_ETCD, d->etcd[i].name,
                                                       str_of(d->etcd[i].address)});
     listeners_add(&all, (struct listener_address){LISTENER_KAFKA, 0, str_of(d->kafka)});
     listeners_add(&all, (struct listener_address){LISTENER_S3, 0, str_of(d->s3)});
+    for (u32 i = 0; i < d->kafka_named_count; i++)
+        listeners_add(&all, (struct listener_address){LISTENER_KAFKA_NAMED, d->kafka_named[i].name,
+                                                      str_of(d->kafka_named[i].address)});
     return listeners_at_level(&all, level);
 }

@@ -14,16 +14,19 @@ bool host_is_loopback(const char *host); /* only this machine reaches it */
 
 #define DOOR_TEXT_MAX (NODE_HOST_MAX + 8)
 
+struct named_address {
+    u32 name; /* listener_keyspace_hash */
+    char address[DOOR_TEXT_MAX];
+};
+
 struct doors { /* HOST:PORT each */
     char peer[DOOR_TEXT_MAX];
     char listener[LISTENER_ETCD][DOOR_TEXT_MAX]; /* of all keyspaces, by protocol; empty: none */
     char kafka[DOOR_TEXT_MAX];                   /* empty: none */
     char s3[DOOR_TEXT_MAX];                      /* likewise */
-    u32 etcd_count;
-    struct {
-        u32 keyspace; /* listener_keyspace_hash; ascending */
-        char address[DOOR_TEXT_MAX];
-    } etcd[NODE_ETCD_LISTENERS_MAX];
+    u32 etcd_count, kafka_named_count;
+    struct named_address etcd[NODE_ETCD_LISTENERS_MAX];     /* ascending by name */
+    struct named_address kafka_named[NODE_KAFKA_NAMED_MAX]; /* likewise */
 };
 /* `me`: where others dial this node by its command line, or by the map. */
 void doors_of(const struct node_config *c, const struct node_member *me, struct doors *out);

@@ -58,6 +58,19 @@ struct node_etcd_listener {
     u16 port;
 };
 
+#define NODE_KAFKA_NAMED_MAX    4
+#define NODE_KAFKA_DEFAULT_NAME "DEFAULT" /* of the listener of --kafka */
+
+struct node_kafka_listener {
+    char name[32]; /* in upper case */
+    char host[NODE_HOST_MAX];
+    char announce_host[NODE_HOST_MAX];
+    u16 port;
+    u16 announce_port;        /* 0: the advertised address follows from `host` and `port` */
+    bool requires_tls;        /* for reports; the env enforces TLS */
+    char anonymous_user[256]; /* empty: none */
+};
+
 struct node_config { /* node_config_defaults fills everything; the command line changes some */
     node_id self;    /* 0: a bare start; founds a one-node cluster as node 1 */
     /* No consistent core: the default keyspace's group alone, whose members somebody else changes. For simulated
@@ -98,6 +111,9 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     char kafka_host[NODE_HOST_MAX];
     u16 kafka_port;           /* 0: no listener */
     nanos kafka_idle_timeout; /* 10 min */
+    bool kafka_requires_tls;  /* for reports */
+    u32 kafka_named_count;    /* further listeners; 0 without a kafka_port */
+    struct node_kafka_listener kafka_named[NODE_KAFKA_NAMED_MAX];
     char s3_host[NODE_HOST_MAX];
     u16 s3_port; /* 0: no listener */
     char s3_domain

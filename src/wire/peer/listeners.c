@@ -7,8 +7,9 @@
 const char *listener_protocol_name(u8 protocol)
 {
     static const char *const names[LISTENER_PROTOCOLS_END] = {
-        [LISTENER_REDIS] = "redis", [LISTENER_ADMIN] = "admin", [LISTENER_ETCD] = "etcd",
-        [LISTENER_KAFKA] = "kafka", [LISTENER_S3] = "s3",
+        [LISTENER_REDIS] = "redis", [LISTENER_ADMIN] = "admin",
+        [LISTENER_ETCD] = "etcd",   [LISTENER_KAFKA] = "kafka",
+        [LISTENER_S3] = "s3",       [LISTENER_KAFKA_NAMED] = "kafka-named",
     };
 
     return protocol < LISTENER_PROTOCOLS_END ? names[protocol] : NULL;

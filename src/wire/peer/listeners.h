@@ -19,6 +19,7 @@ enum listener_protocol {
     LISTENER_ETCD = 3,
     LISTENER_KAFKA = 4,
     LISTENER_S3 = 5,
+    LISTENER_KAFKA_NAMED = 6, /* its `keyspace` is the hash of the listener's name */
     LISTENER_PROTOCOLS_END
 };
 

@@ -8,9 +8,11 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 import connections
 import discovery
+import named
 import random_requests
 
 from lib.report import run_cases
 
 if __name__ == "__main__":
-    run_cases("kafka-listener", [*connections.CASES, *discovery.CASES, *random_requests.CASES])
+    run_cases("kafka-listener",
+              [*connections.CASES, *discovery.CASES, *named.CASES, *random_requests.CASES])

@@ -37,6 +37,9 @@ EXISTING = [
     Existing("--redis-anonymous-user --etcd-anonymous-user --kafka-anonymous-user "
              "--s3-anonymous-user", "tests/security/identity/administration.py",
              "each listener maps anonymous clients to a user"),
+    Existing("--kafka-listener --kafka-listener-announce --kafka-listener-tls "
+             "--kafka-listener-anonymous-user", "tests/kafka/listener/named.py",
+             "named listeners have their own addresses, TLS and logins, through a kill"),
     Existing("--allow-chaos", "tests/operations/chaos-command/run.py",
              "a node without the flag is spared, and a cluster without it is refused"),
     Existing("--sentinel-master --sentinel-port", "tests/redis/sentinel/run.py",

@@ -46,7 +46,7 @@ void kafka_handle_describe_cluster(struct kafka_call *call)
                          "Quorate has only broker endpoints: use bootstrap.servers");
     } else {
         response->cluster_id = kafka_cluster_id(call);
-        response->controller_id = kafka_controller_id(call->frontend);
+        response->controller_id = kafka_controller_id(call);
         response->brokers = list_brokers(call, request->include_fenced_brokers);
         if (request->include_cluster_authorized_operations)
             response->cluster_authorized_operations = kafka_authorized_operations(

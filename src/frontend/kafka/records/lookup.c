@@ -55,14 +55,12 @@ enum kafka_error kafka_find_led_partition(struct kafka_call *call, struct kafka_
                                                             : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
-static void add_endpoint(struct kafka_call *call, node_id node,
+static void add_endpoint(struct kafka_call *call, struct kafka_broker broker,
                          struct kafka_node_endpoint_array *endpoints)
 {
-    struct kafka_broker broker;
-
     for (u32 i = 0; i < endpoints->count; i++)
-        if (endpoints->at[i].node_id == (i32)node) return;
-    if (endpoints->count == ENDPOINTS_MAX || !kafka_find_broker(call, node, &broker)) return;
+        if (endpoints->at[i].node_id == broker.id) return;
+    if (endpoints->count == ENDPOINTS_MAX) return;
     if (!endpoints->at) endpoints->at = kafka_alloc(call, ENDPOINTS_MAX, sizeof *endpoints->at);
     endpoints->at[endpoints->count++] = (struct kafka_node_endpoint){
         .node_id = broker.id, .host = broker.host, .port = broker.port, .rack = broker.rack};
@@ -74,10 +72,11 @@ void kafka_hint_leader(struct kafka_call *call, const struct core_part *p, enum 
 {
     if (!p || (error != KAFKA_NOT_LEADER_OR_FOLLOWER && error != KAFKA_FENCED_LEADER_EPOCH)) return;
     node_id node = kafka_broker_of(call->frontend, p);
-    if (!node) return;
+    struct kafka_broker broker;
+    if (!node || !kafka_find_broker(call, node, &broker)) return;
     leader->leader_id = (i32)node;
     leader->leader_epoch = kafka_leader_of(call->frontend, p).epoch;
-    add_endpoint(call, node, endpoints);
+    add_endpoint(call, broker, endpoints);
 }
 
 str kafka_topic_body(struct kafka_call *call, const struct topic_request *request)

@@ -2,7 +2,7 @@
  *
  * While the cluster has no users, every request of an admitted host passes. With users, a client
  * must prove who it is, by SASL or by its certificate. A user without a password is not enough,
- * unless --kafka-anonymous-user names that user. */
+ * unless that user is the anonymous user of the client's listener. */
 #include "base/mutant.h"
 #include "frontend/kafka/security/security.h"
 #include "server/access/authorize.h"
@@ -35,7 +35,7 @@ void kafka_login_on_connect(struct kafka_conn *c)
 {
     c->login = mem_zalloc(sizeof *c->login);
     principal_init(access_of(c), &c->login->identity.principal, c->peer, (struct env_proof){0});
-    c->login->identity.principal.anonymous_user = c->frontend->self->config.anonymous_users.kafka;
+    c->login->identity.principal.anonymous_user = c->listener->anonymous_user;
 }
 
 void kafka_exchange_end(struct kafka_conn *c)
