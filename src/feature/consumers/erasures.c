@@ -70,10 +70,10 @@ bool runner_look_up_erasures(struct runner *r)
     for (struct record *record = records->at; record < records->at + records->count; record++) {
         if (!may_be_erased(record, (u64)mark)) continue;
         if (!take_subject_record(&rest, &subject)) return job_reply_is_malformed(&r->job);
+        u64 from = u64_min(subject.erased_at, subject.begun_at ? subject.begun_at : UINT64_MAX);
         /* The mark may be ahead of the clock, and so cover a write that followed the erasure. */
         record->is_marked = record->place.hlc <= subject.mark;
-        record->is_erased = record->is_marked &&
-                            (record->place.hlc < subject.erased_at || !record->after.type);
+        record->is_erased = record->is_marked && (record->place.hlc < from || !record->after.type);
         if (record->whole) {
             records->whole.is_marked = record->is_marked;
             records->whole.is_erased = record->is_erased;
@@ -84,8 +84,8 @@ bool runner_look_up_erasures(struct runner *r)
     return true;
 }
 
-/* A key that is written between two pages of an erasure can survive, and then no deletion follows the
- * key's record. A subject without keys has no such record. */
+/* A second paged erasure replaces begun_at, so a key that survived the first erasure can count as erased.
+ * No deletion then follows the key's record. A subject without keys has no such record. */
 bool view_check_erasures(struct runner *r, bool *needs_rebuild)
 {
     struct commands list = {0};

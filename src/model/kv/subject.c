@@ -52,6 +52,7 @@ void subject_record_encode(const struct subject_record *r, struct buf *out)
     buf_append_u64(out, r->erased_at);
     buf_append_u64(out, r->mark);
     if (r->has_key) buf_append(out, r->key, sizeof r->key);
+    if (r->begun_at) buf_append_u64(out, r->begun_at);
 }
 
 bool subject_record_decode(str bytes, struct subject_record *out)
@@ -61,7 +62,8 @@ bool subject_record_decode(str bytes, struct subject_record *out)
 
     *out = (struct subject_record){.erased_at = reader_u64(&r)};
     out->mark = reader_u64(&r);
-    out->has_key = reader_left(&r) == sizeof out->key;
+    out->has_key = reader_left(&r) >= sizeof out->key;
     if (out->has_key) mem_copy(out->key, reader_str(&r, sizeof out->key).at, sizeof out->key);
+    if (reader_left(&r)) out->begun_at = reader_u64(&r);
     return is_known && !reader_end(&r);
 }

@@ -19,6 +19,7 @@ struct subject_name { /* of a record; it begins with a hash tag of the subject's
 struct subject_record {
     u64 erased_at; /* the timestamp of the latest erasure; 0: there was none */
     u64 mark;      /* a purge up to this mark covers that erasure */
+    u64 begun_at;  /* the timestamp of the first page of a paged erasure; else 0 */
     bool has_key;
     u8 key[SUBJECT_KEY_BYTES];
 };

@@ -92,21 +92,28 @@ def published_view(cluster):
 def survivor_of_pages(cluster):
     source = Roaming(keyspace(cluster, "paged", "single", "subjects=hashtag"))
     view = Roaming(keyspace(cluster, "paged-view", "single"))
+    trigger = Roaming(keyspace(cluster, "paged-trigger", "single"))
+    load_function(trigger, "count", COUNT)
+    trigger.must("Q.CONSUMER", "CREATE", "c", "TRIGGER", "from=paged", "keys=all", "function=count")
+    await_idle(trigger, "c")
     keys = [f"{{a}}{n}" for n in range(1500)]
     source.must("MSET", *(word for key in keys for word in (key, 1)))
     view.must("Q.CONSUMER", "CREATE", "c", "VIEW", "from=paged", "keys=all", "count=yes")
-    pause(cluster, [view])
+    pause(cluster, [view, trigger])
+    source.must("SET", keys[0], 2)
     cursor, _ = source.must("Q.SUBJECT", "DELETE", "a", 0)
     source.must("SET", keys[source.must("MGET", *keys).index(None)], 1)
     while cursor:
         cursor, _ = source.must("Q.SUBJECT", "DELETE", "a", cursor)
-    view.must("Q.CONSUMER", "RESUME", "c")
-    await_state(view, "c", "running")
-    equal((source.must("DBSIZE"), hashes(view)), (1, {"all": ONCE}))
+    for target in view, trigger:
+        target.must("Q.CONSUMER", "RESUME", "c")
+        await_state(target, "c", "running")
+        await_idle(target, "c")
+        equal((source.must("DBSIZE"), hashes(target)), (1, {"all": ONCE}))
 
 
 CASES = [
     ("erasures: no consumer writes a value that was queued before", queued_changes),
     ("erasures: the publisher of a copying view leaves out a queued value", published_view),
-    ("erasures: a view has a key that was written between two pages", survivor_of_pages),
+    ("erasures: consumers count a key that was written between two pages", survivor_of_pages),
 ]

@@ -12,7 +12,7 @@ enum { SLOT_SHIFT = 48 };
 
 struct search {
     str subject; /* empty: all keys of the slot */
-    bool is_paged;
+    bool is_paged, is_later_page;
     u64 cursor; /* the database, above 48 bits of position in the slot; 0: the start, or the end */
     u16 slot;
     u8 db;
@@ -86,6 +86,7 @@ static bool search_subject(struct kv_call *c, u8 access, struct search *s)
     s->is_paged = c->argc > 3;
     if (s->is_paged && !kv_get_i64(c, c->argv[3], &cursor)) return false;
     s->cursor = (u64)cursor;
+    s->is_later_page = cursor != 0;
     if (s->cursor >> SLOT_SHIFT >= SUBJECT_DB) {
         resp_error(&c->w, "ERR invalid cursor");
         return false;
@@ -221,18 +222,35 @@ static bool remove_keys(struct kv_call *c, str keys, i64 *removed)
     return true;
 }
 
-static bool record_erasure(struct kv_call *c, str name)
+/* A key that is written after the first page can survive, so consumers must not leave that key out. */
+static bool record_first_page(struct kv_call *c, str name)
+{
+    struct subject_record record = subjects_find_record(c, name);
+
+    record.begun_at = kv_told(c->machine->kv, c->machine->kv->clock);
+    subjects_put_record(c, name, &record);
+    return kv_charge(c, 1);
+}
+
+static bool record_erasure(struct kv_call *c, str name, bool is_later_page)
 {
     struct kv_machine *m = c->machine;
     struct subject_record record = {0};
 
     if (MUTANT(erase_keeps_subject_key)) record = subjects_find_record(c, name);
+    if (is_later_page) record.begun_at = subjects_find_record(c, name).begun_at;
     record.erased_at = kv_told(m->kv, m->kv->clock);
     record.mark = subjects_next_mark(m);
     subjects_put_record(c, name, &record);
     if (!kv_charge(c, 1)) return false; /* the row below is not taken back */
     subjects_put_marks(m, (struct subject_marks){record.mark, subjects_find_marks(m).purged});
     return true;
+}
+
+static bool record_page(struct kv_call *c, const struct search *s, str name)
+{
+    if (!s->cursor) return record_erasure(c, name, s->is_later_page);
+    return s->is_later_page || record_first_page(c, name);
 }
 
 static void erase(struct kv_call *c, const struct search *s)
@@ -245,7 +263,7 @@ static void erase(struct kv_call *c, const struct search *s)
         !MUTANT(erase_passes_hold)) {
         resp_error(&c->w, SUBJECT_IS_HELD);
     } else if (remove_keys(c, buf_str(&s->keys), &removed) &&
-               (s->cursor || record_erasure(c, subject_name_str(&name)))) {
+               record_page(c, s, subject_name_str(&name))) {
         begin_reply(c, s);
         resp_integer(&c->w, removed);
     }
