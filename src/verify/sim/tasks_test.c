@@ -7,6 +7,7 @@
 #include "server/tasks/tasks.h"
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/cluster.h"
+#include "verify/sim/disk_internal.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
 #include "verify/sim/net.h"
@@ -141,6 +142,9 @@ static struct world *start_cluster(struct sim_options *o)
     o->workloads = "registers";
     o->nodes = o->founders = NODES;
     struct world *w = run_begin(o, 3);
+    /* A very slow segment or disk write would cause an election. */
+    net_character(w->net)->slow_ppm = 0;
+    for (u32 i = 0; i < NODES; i++) w->hosts[i]->disk->character.slow_ppm = 0;
     cluster_start(w);
     run_for(w, SETTLE);
     return w;
