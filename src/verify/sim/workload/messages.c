@@ -21,6 +21,8 @@ struct seen { /* of another client: the latest of its messages, on this connecti
 
 struct messages {
     bool knows_role, listens, may_look;
+    bool was_proxied
+        [MESSAGES_MAX];     /* a proxy can change the node, and each node has its own order */
     u32 connection;         /* a number for each */
     u32 sent;               /* in all */
     u8 marks[MESSAGES_MAX]; /* by its number */
@@ -43,8 +45,9 @@ static struct messages *state_of(struct client *c, u32 publisher)
 
 /* ---- publishing ---- */
 
-static str text_of(const struct client *c, const struct messages *s, char kind, char out[64])
+static str text_of(const struct client *c, struct messages *s, char kind, char out[64])
 {
+    s->was_proxied[s->sent] = c->is_proxied;
     int len = snprintf(out, 64, "%c %u %u %u", kind, c->number, s->connection, s->sent);
     return str_from(out, (size_t)len);
 }
@@ -154,6 +157,7 @@ static void check_order(struct client *c, u32 by, struct seen now)
     struct messages *s = c->state;
     struct seen *before = &s->seen[by];
 
+    if (now.number < before->number && state_of(c, by)->was_proxied[now.number]) return;
     if (now.connection == before->connection && now.number <= before->number)
         world_violation(c->host->world, "client %u got message %u of client %u behind %u",
                         c->number, now.number, by, before->number);
