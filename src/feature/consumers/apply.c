@@ -139,6 +139,7 @@ bool runner_apply(struct runner *r)
 {
     bool needs_rebuild = false;
 
+    if (r->records.count && !r->has_appended_all && !runner_await_appends(r)) return false;
     if (needs_sweep(r, 0) && !runner_sweep_topic(r)) return false;
     if (!runner_look_up_erasures(r) || !look_up_skips(r)) return false;
     if (r->consumer.kind == CORE_VIEW && !view_check_erasures(r, &needs_rebuild)) return false;

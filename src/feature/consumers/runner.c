@@ -151,6 +151,7 @@ static void run_until_failure(struct runner *r)
     r->build = (struct build_progress){0};
     r->closed_until_ms = TIME_NONE;
     r->unacknowledged_bytes = 1;
+    r->has_appended_all = r->consumer.definition.action != ACTION_PUBLISH;
     if (!consumer_read_cursor(&r->job, &r->consumer)) return;
     take_skip_request(r);
     while (!is_halted(&r->consumer)) {

@@ -59,6 +59,7 @@ struct runner {
     struct records records;
     struct build_progress build;
     struct sweep sweep;
+    bool has_appended_all; /* see runner_await_appends */
     nanos acknowledged_at;
     size_t unacknowledged_bytes;
     struct lane_state *lanes; /* of a topic, as the next two */
@@ -102,6 +103,9 @@ bool runner_handle_failing_record(struct runner *r);
 
 /* sweep.c. The first of r->records is a flush. */
 bool runner_sweep_topic(struct runner *r);
+/* After a failure, the cursor can be ahead of the topic: a commit is decided, but its records are not
+ * appended yet. Locks order only the records of one key, and a flush is ordered with all keys. */
+bool runner_await_appends(struct runner *r);
 
 /* builds.c */
 bool view_check_keyspace(struct runner *r);

@@ -4,6 +4,8 @@
 #include "feature/consumers/runner.h"
 
 #include "model/consumer/tombstones.h"
+#include "model/core/topics.h"
+#include "model/topic/participant.h"
 
 #include <stdlib.h>
 
@@ -25,12 +27,30 @@ static bool read_bounds(struct runner *r, u32 partition, i64 *start, i64 *end)
 {
     char *rest;
 
-    if (read_page(r, partition, INT64_MAX)) return job_reply_is_malformed(&r->job);
+    if (read_page(r, partition, TOPIC_BARRIER_OFFSET)) return job_reply_is_malformed(&r->job);
     if (!job_error_is(&r->job, OUT_OF_RANGE)) return false;
     *start = strtoll(r->job.error + strlen(OUT_OF_RANGE), &rest, 10);
     if (!str_begins(str_of(rest), STR(ENDS_AT))) return job_reply_is_malformed(&r->job);
     *end = strtoll(rest + strlen(ENDS_AT), NULL, 10);
     return true;
+}
+
+/* The owner needs no right to read the topic, and learns nothing from these requests. */
+bool runner_await_appends(struct runner *r)
+{
+    const struct core *map = job_map(&r->job);
+    const struct core_keyspace *topic = map ? core_topic_named(map, r->consumer.definition.topic)
+                                            : NULL;
+    u32 count = topic ? topic->part_count : 0;
+    bool ok = true;
+
+    job_disconnect(&r->job);
+    r->job.user = (str){0};
+    for (u32 i = 0; ok && i < count; i++) ok = read_bounds(r, i, &(i64){0}, &(i64){0});
+    job_disconnect(&r->job);
+    r->job.user = r->consumer.owner;
+    r->has_appended_all = ok;
+    return ok;
 }
 
 static bool sweep_page(struct runner *r, u32 partition, i64 *offset)

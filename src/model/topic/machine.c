@@ -112,8 +112,8 @@ static bool newer(const struct machine *base, const struct entry *e, struct buf 
 static bool waits(const struct machine *base, const struct entry *e, enum machine_asks asks,
                   u64 *since)
 {
-    (void)asks, (void)since;
-    return topic_participant_waits(mine(base), e);
+    (void)asks;
+    return topic_participant_waits(mine(base), e, since);
 }
 
 static void keys(const struct machine *base, const struct entry *e, bool read, machine_key_fn fn,

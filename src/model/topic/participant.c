@@ -161,11 +161,28 @@ void topic_participant_keys(const struct entry *e, machine_key_fn fn, void *cont
     txn_keys_done(&keys);
 }
 
+static u64 version_of(const struct list *prepared)
+{
+    return CONTAINER_OF(prepared, const struct kv_prepared, link)->ver;
+}
+
+static bool fetch_waits(const struct topic *t, str body, u64 *since)
+{
+    struct topic_request request;
+
+    if (!kv_txns_hold(t->prepared) || topic_request_decode(body, &request) ||
+        request.kind != TOPIC_FETCH || request.fetch.offset != TOPIC_BARRIER_OFFSET)
+        return false;
+    if (!*since) *since = version_of(t->prepared->prepared.prev);
+    return version_of(t->prepared->prepared.next) <= *since;
+}
+
 /* Kafka's producers take no part: their records are not ordered with any key. */
-bool topic_participant_waits(const struct topic *t, const struct entry *e)
+bool topic_participant_waits(const struct topic *t, const struct entry *e, u64 *since)
 {
     bool waits = false;
 
+    if (e->op == ENTRY_COMMAND) return fetch_waits(t, e->body, since);
     if (e->op == ENTRY_PREPARE) return txn_prepare_waits(&topic_txn_model, t->prepared, e->body);
     if (e->op != ENTRY_EXEC) return false;
     struct txn_keys keys = txn_keys_of(&topic_txn_model, e->body);

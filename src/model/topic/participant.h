@@ -12,6 +12,10 @@
 
 #define TOPIC_COMMAND_REPLY_BYTES 4
 
+/* A fetch from this offset waits for the transactions that were prepared when the fetch arrived. The
+ * refusal then names an end offset that follows all committed records. */
+#define TOPIC_BARRIER_OFFSET INT64_MAX
+
 struct topic_command {
     u32 partition;
     str record_key; /* random bytes for a record without a key */

@@ -116,7 +116,7 @@ enum topic_status topic_end_transaction(struct topic *t, const struct topic_mark
 MUST_USE err topic_participant_apply(struct topic *t, const struct entry *e, u64 ver,
                                      struct buf *out);
 void topic_participant_keys(const struct entry *e, machine_key_fn fn, void *context);
-bool topic_participant_waits(const struct topic *t, const struct entry *e);
+bool topic_participant_waits(const struct topic *t, const struct entry *e, u64 *since);
 
 /* ---- backup.c ---- */
 

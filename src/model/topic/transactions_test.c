@@ -206,25 +206,63 @@ static bool exec_waits(const struct fixture *f, str key)
     return waits;
 }
 
-TEST(prepared, record_holds_back_an_exec_of_its_key_until_it_is_appended)
+static void prepare_record(struct fixture *f, u8 id, str key)
 {
-    struct fixture *f = new_fixture();
-    struct buf exec = exec_of(STR("k")), body = {0};
-    struct txn_prepare prepare = {.started = 1, .anchor = 2, .exec = buf_str(&exec)};
+    struct buf exec = exec_of(key), body = {0};
+    struct txn_prepare prepare = {.id = {{id}}, .started = 1, .anchor = 2, .exec = buf_str(&exec)};
 
     txn_prepare_encode(&prepare, &body);
     CHECK_OK(fixture_apply(f, ENTRY_PREPARE, buf_str(&body)));
+    buf_done(&exec), buf_done(&body);
+}
+
+static void commit_record(struct fixture *f, u8 id)
+{
+    struct buf body = {0};
+
+    txn_put_resolve(&(struct txn_resolve){{{id}}, TXN_COMMITTED, .hlc = f->hlc}, &body);
+    CHECK_OK(fixture_apply(f, ENTRY_RESOLVE, buf_str(&body)));
+    buf_done(&body);
+}
+
+TEST(prepared, record_holds_back_an_exec_of_its_key_until_it_is_appended)
+{
+    struct fixture *f = new_fixture();
+
+    prepare_record(f, 1, STR("k"));
     fixture_checkpoint(f);
     fixture_restart(f);
     CHECK(exec_waits(f, STR("k")) && !exec_waits(f, STR("other")));
     CHECK_EQ(fixture_describe(f).offsets.end, 0);
 
-    buf_clear(&body);
-    txn_put_resolve(&(struct txn_resolve){prepare.id, TXN_COMMITTED, .hlc = f->hlc}, &body);
-    CHECK_OK(fixture_apply(f, ENTRY_RESOLVE, buf_str(&body)));
+    commit_record(f, 1);
     CHECK(!exec_waits(f, STR("k")));
     CHECK_EQ(fixture_describe(f).offsets.end, 1);
-    buf_done(&exec), buf_done(&body);
+    fixture_free(f);
+}
+
+static bool fetch_waits(const struct fixture *f, u64 offset, u64 *since)
+{
+    struct buf body = {0};
+
+    topic_request_encode(&(struct topic_request){TOPIC_FETCH, .fetch = {.offset = offset}}, &body);
+    struct entry entry = {.op = ENTRY_COMMAND, .body = buf_str(&body)};
+    bool waits = machine_waits(f->m, &entry, MACHINE_ADMITS, since);
+    buf_done(&body);
+    return waits;
+}
+
+TEST(prepared, record_holds_back_only_a_barrier_that_arrives_later)
+{
+    struct fixture *f = new_fixture();
+    u64 since = 0;
+
+    prepare_record(f, 1, STR("earlier"));
+    CHECK(fetch_waits(f, TOPIC_BARRIER_OFFSET, &since) && !fetch_waits(f, 0, &(u64){0}));
+    prepare_record(f, 2, STR("later"));
+    commit_record(f, 1);
+    CHECK(!fetch_waits(f, TOPIC_BARRIER_OFFSET, &since));
+    CHECK(fetch_waits(f, TOPIC_BARRIER_OFFSET, &(u64){0}));
     fixture_free(f);
 }
 
@@ -236,4 +274,5 @@ TEST_MAIN(RUN(marker, is_a_control_batch_of_kafka), RUN(marker, from_a_client_is
           RUN(limits, of_producers_refuse_no_marker),
           RUN(limits, of_aborts_refuse_only_new_transactions_until_the_start_advances),
           RUN(restore, of_a_transaction_that_begins_beyond_the_end_leaves_readable_rows),
-          RUN(prepared, record_holds_back_an_exec_of_its_key_until_it_is_appended))
+          RUN(prepared, record_holds_back_an_exec_of_its_key_until_it_is_appended),
+          RUN(prepared, record_holds_back_only_a_barrier_that_arrives_later))

@@ -193,7 +193,23 @@ def flush_in_a_shared_topic(cluster):
                    lambda: f"tombstones: {compacted_keys(first, 'shared', 3)}")
 
 
+def bookkeeping_needs_no_right(cluster):
+    cluster.create_topic("written", partitions=2)
+    space = keyspace(cluster, "written", "single")
+    c = connect(space)
+    c.must("ACL", "SETUSER", "writer", "on", ">password", "~*", "+@all", "-@admin", "+q.consumer",
+           "-q.topic|read", "allow=write:topic:written")
+    create(connect(space, user="writer"), "out", "TRIGGER", "from=written/in:", "publish=written")
+    load_function(c, "log", "redis.call('RPUSH', keys[1], record.key)")
+    create(c, "log", "TRIGGER", "from=topic:written", "keys=log", "function=log")
+    await_idle(c, "out")
+    c.must("SET", "in:1", 1)
+    await_state(c, "log", "running", processed=1, lag_ms=0)
+
+
 CASES = [
+    ("topics: a publisher needs no right to read, and the lag of a topic is known with users",
+     bookkeeping_needs_no_right),
     ("topics: a compacted topic gets a snapshot, tombstones and a flush, through kills",
      snapshot_and_tombstones),
     ("topics: a flush writes tombstones for the keys of its own keyspace", flush_in_a_shared_topic),

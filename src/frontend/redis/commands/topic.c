@@ -28,7 +28,8 @@ const struct core_keyspace *redis_topic_find(struct client *c, enum kafka_operat
         resp_error(w, "ERR the name of the topic is invalid");
         return NULL;
     }
-    if (map && !access_is_open(a) && !access_binding_allows(a, redis_principal(c), &q, &v)) {
+    bool is_restricted = !access_is_open(a) && (!c->job || c->job->user.len);
+    if (map && is_restricted && !access_binding_allows(a, redis_principal(c), &q, &v)) {
         access_binding_refused(a, &c->principal, &q, &v);
         acl_log_add_topic(c, name);
         resp_errorf(w, "NOPERM this user has no permissions to %s topic '%.*s'",

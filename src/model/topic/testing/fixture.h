@@ -100,7 +100,7 @@ FAKE err fixture_apply(struct fixture *f, u8 op, str body)
     buf_append_str(&logged.body, body);
     logged.entry = (struct entry){
         .op = op, .hlc = f->hlc, .term = f->term, .body = buf_str(&logged.body)};
-    err e = f->m->ops->apply(f->m, &logged.entry, 0, &logged.reply);
+    err e = f->m->ops->apply(f->m, &logged.entry, f->hlc, &logged.reply);
     buf_clear(&f->reply);
     buf_append_str(&f->reply, buf_str(&logged.reply));
     f->log = mem_grow(f->log, f->log_count, &f->log_cap, sizeof *f->log);
@@ -293,7 +293,7 @@ FAKE void fixture_restart(struct fixture *f)
     fixture_start(f);
     for (u32 i = 0; i < f->log_count; i++) {
         buf_clear(&f->reply);
-        err e = f->m->ops->apply(f->m, &f->log[i].entry, 0, &f->reply);
+        err e = f->m->ops->apply(f->m, &f->log[i].entry, f->log[i].entry.hlc, &f->reply);
         assert(!e && str_equal(buf_str(&f->reply), buf_str(&f->log[i].reply)));
     }
     assert(fixture_digest(f) == digest);
