@@ -31,6 +31,7 @@
 #include "frontend/redis/script_retry.h"
 #include "frontend/redis/together.h"
 #include "frontend/redis/unsupported.h"
+#include "frontend/redis/version.h"
 
 #include <stdio.h>
 
@@ -114,6 +115,16 @@ static bool is_http(const struct call *call)
     return call->argc == 3 && last.len > 5 && mem_equal(last.at, "HTTP/", 5);
 }
 
+static void put_unknown_command(const struct call *call, struct resp_writer *w)
+{
+    str shown = str_from(call->argv[0].at, size_min(call->argv[0].len, 128));
+
+    if (call->argc == 1 && redis_version(call->door) >= REDIS_8_8)
+        resp_errorf(w, "ERR unknown command '%.*s'", STR_ARG(shown));
+    else
+        command_reply_unknown(w, call->argv, call->argc);
+}
+
 static void refuse_unknown(struct call *call)
 {
     if (is_http(call)) {
@@ -125,7 +136,7 @@ static void refuse_unknown(struct call *call)
     if (redis_transaction_is_open(call->client) && redis_is_barred_in_multi(call->argv[0]))
         resp_error(&w, "ERR Command not allowed inside a transaction");
     else if (!redis_reply_unsupported(&w, call->argv[0]))
-        command_reply_unknown(&w, call->argv, call->argc);
+        put_unknown_command(call, &w);
     redis_reply_end(call->client, &w, call->request_bytes);
     spoil_transaction(call, NULL);
 }

@@ -143,12 +143,18 @@ static int redis_sha1hex(lua_State *L)
     return 1;
 }
 
+static bool has_newer_errors(lua_State *L)
+{
+    return engine_of(L)->host && engine_of(L)->host->has_newer_errors;
+}
+
 static int redis_log(lua_State *L)
 {
     if (lua_gettop(L) < 2) return fail(L, "ERR redis.log() requires two arguments or more.");
     if (!lua_isnumber(L, 1)) return fail(L, "ERR First argument must be a number (log level).");
     lua_Number level = lua_tonumber(L, 1);
-    if (level < 0 || level > 3) return fail(L, "ERR Invalid debug level.");
+    if (level < 0 || level > 3)
+        return fail(L, has_newer_errors(L) ? "ERR Invalid log level." : "ERR Invalid debug level.");
     return 0;
 }
 
@@ -163,7 +169,9 @@ static int redis_setresp(lua_State *L)
 
 static int redis_set_repl(lua_State *L)
 {
-    if (lua_gettop(L) != 1) return fail(L, "ERR redis.set_repl() requires two arguments.");
+    if (lua_gettop(L) != 1)
+        return fail(L, has_newer_errors(L) ? "ERR redis.set_repl() requires one argument."
+                                           : "ERR redis.set_repl() requires two arguments.");
     lua_Number flags = lua_tonumber(L, 1);
     if (flags < 0 || flags > 3)
         return fail(L, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or "

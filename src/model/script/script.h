@@ -74,6 +74,7 @@ struct script_host {
                 u32 argc); /* may who runs the script run it? NULL: all */
     /* steps_max is reached, with so many: how many may it take now? It may rest in here. NULL: no more. */
     u64 (*more)(void *context, u64 steps);
+    bool has_newer_errors; /* the texts of Redis 7.4 */
 };
 
 enum script_end {

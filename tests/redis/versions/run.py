@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import recorded_requests
 import script_context
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
@@ -75,6 +76,7 @@ def body(suite):
         if suite.wants(claim := f"fields, errors and pushes are those of Redis {version}"):
             with suite.case(claim):
                 compare(os.path.join(suite.dir, version), version)
+    recorded_requests.run_cases(suite)
     script_context.run_cases(suite)
 
 

@@ -484,7 +484,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
                      .db = c->db,
                      .read_only = which->read_only,
                      .no_memory = no_memory};
-    struct script_host host = {&h, call, knows, may, more};
+    struct script_host host = {&h, call, knows, may, more, kv_answers_as(c, REDIS_7_4)};
     struct script s = {.name = which->name,
                        .sha = which->sha,
                        .body = which->body,
