@@ -1,10 +1,10 @@
 /* Reads of the history for cold watchers, which the ring cannot serve. A reply serves every cold
- * watcher that it covers, whoever caused the read.
+ * watcher whose span and next revision the read covers.
  *
- * Two reads run side by side. One takes the watchers in turn and asks for a single span, which lets
- * the state machine skip the changes of other keys. The other scans once for all watchers, from the
- * lowest revision. So a catch-up takes at most twice the reads of the better way, and a watcher that
- * is far behind holds up no other. */
+ * Two reads run side by side. The span read takes the watchers in turn and asks for a single span,
+ * so the state machine can skip the changes of other keys. The shared read scans for all watchers,
+ * from the lowest revision. A catch-up thus takes at most twice the reads of the cheaper method, and
+ * a watcher that is far behind delays no other watcher. */
 #include "frontend/etcd/watch_internal.h"
 
 #include "base/mem.h"
@@ -29,7 +29,7 @@ struct batch_event {
 
 struct batch {
     struct batch_event *by_key;
-    struct batch_event *matches; /* room for those of one watcher */
+    struct batch_event *matches; /* room for a single watcher's events */
     u32 count, cap;
     u64 through;
 };
@@ -69,7 +69,7 @@ static void batch_done(struct batch *b)
     mem_free(b->matches);
 }
 
-/* Returns the steps that it took. */
+/* Returns the cost in steps. */
 static size_t serve_from_batch(struct etcd_watcher *w, struct batch *b)
 {
     struct mvcc_span span = w->group->span;
@@ -100,7 +100,7 @@ static bool covers(const struct watch_catch_up *c, const struct etcd_watcher *w,
            c->from <= w->next && w->next <= through;
 }
 
-/* False: the replica has none of these revisions yet. */
+/* False: the replica has none of the requested revisions yet. */
 static bool serve_covered(struct etcd_watches *ws, const struct watch_catch_up *c,
                           const struct mvcc_reply *reply)
 {
@@ -113,7 +113,7 @@ static bool serve_covered(struct etcd_watches *ws, const struct watch_catch_up *
     LIST_EACH_SAFE(l, &ws->cold)
     {
         struct etcd_watcher *w = watcher_of(l);
-        if (steps >= WATCH_TURN_STEPS) break; /* the others get another read */
+        if (steps >= WATCH_TURN_STEPS) break; /* the remaining watchers get another read */
         if (!covers(c, w, events.through)) continue;
         if (grpc_call_is_writable(&w->stream->call.grpc)) steps += serve_from_batch(w, &batch);
         watcher_requeue(w);
@@ -175,9 +175,9 @@ static void on_read(struct etcd_request *r, enum etcd_error error, struct mvcc_r
 
 /* ---- reads ---- */
 
-/* Reads what a watcher like `wanted` needs; without a group, all keys. A new watcher must learn of
- * every compaction that was acknowledged before, so its first read is linearizable while there is a
- * leader. */
+/* Reads the next changes of `wanted`'s span, or of all keys if `wanted` has no group. A new watcher
+ * must learn of every acknowledged compaction, so a watcher's first read is linearizable while
+ * there is a leader. */
 static void start_read(struct watch_catch_up *c, const struct etcd_watcher *wanted)
 {
     struct etcd_watches *ws = wanted->watches;
@@ -218,7 +218,7 @@ static void start_shared_read(struct etcd_watches *ws)
     }
     if (differ)
         start_read(&ws->shared_read, &all);
-    else /* the other read serves them all */
+    else /* the span read serves all cold watchers */
         ws->shared_read.retry_at = watch_now(ws) + WATCH_RETRY;
 }
 
