@@ -105,10 +105,11 @@ static str without_port(str host)
     return len && host.at[len - 1] == ':' ? str_from(host.at, len - 1) : host;
 }
 
+/* Only whitespace is refused: some clients send the path of a socket, or a whole URL. */
 static bool is_valid_host(str host)
 {
     for (size_t i = 0; i < host.len; i++)
-        if (strchr(" \t/\\?#@", host.at[i])) return false;
+        if (host.at[i] == ' ' || host.at[i] == '\t') return false;
     return true;
 }
 

@@ -144,6 +144,8 @@ def methods(cluster):
         same(backend.seen, [("QUERY", "/echo")])
         _, seen = fetch(port, "/", "OPTIONS", None, {"Max-Forwards": "2"})
         same(json.loads(seen)["headers"]["Max-Forwards"], "1")
+        for host in "/run/app.sock", "user@shop", "http://shop/", "shop \t":
+            same(fetch(port, headers={"Host": host})[0], 200)
 
 
 def least(cluster):
