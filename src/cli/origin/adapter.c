@@ -272,9 +272,11 @@ bool adapter_run(const struct adapter_options *options, char *problem, size_t si
     list_init(&a.waiting);
     bool ok = postgres_open_table(pg, options->table, options->key, options->keyspace,
                                   options->installs, &a.table) &&
+              postgres_fingerprint(pg, &a.table, &a.invalidations.fingerprint) &&
               postgres_listen(pg, &a.table);
     if (!ok) (void)snprintf(problem, size, "PostgreSQL: %s", postgres_error(pg));
     ok = ok && listen_and_serve(&a, &options->listen, problem, size);
+    buf_done(&a.invalidations.fingerprint);
     postgres_table_done(&a.table);
     postgres_free(pg);
     return ok;

@@ -23,7 +23,8 @@ bool adapter_run(const struct adapter_options *options, char *problem, size_t si
 struct invalidations {
     const struct adapter_options *options;
     const struct postgres_table *table;
-    struct postgres *pg; /* borrowed; it listens already */
+    struct buf fingerprint; /* of the table; first read before any row is served */
+    struct postgres *pg;    /* borrowed; it listens already */
     const atomic_bool *is_stopping;
 };
 

@@ -1,6 +1,6 @@
 /* Notifications of PostgreSQL become Q.INVALIDATE. The adapter reads them even while the cluster does
- * not answer, because the application shares the server's queue. If the backlog overflows, the adapter
- * later invalidates every cached key. */
+ * not answer, because the application shares the server's queue. If the adapter may have missed a change,
+ * the adapter invalidates every cached key. */
 #include "cli/origin/adapter.h"
 
 #include "cli/client/redis.h"
@@ -43,7 +43,9 @@ struct backlog {
     const char *prefix;
     struct buf keys; /* len:u32 | key */
     bool is_stalled; /* the cluster has not taken the latest batch */
-    char cursor[24]; /* of the SCAN that follows an overflow, or empty */
+    char cursor[24]; /* of the SCAN that invalidates all keys, or empty */
+    bool needs_scan; /* after the current SCAN, which frequent restarts would keep from its end */
+    nanos check_at;  /* of the table's fingerprint */
 };
 
 static void add_key(void *context, str key)
@@ -96,6 +98,10 @@ static void scan_next_page(const struct loader_target *target, struct backlog *b
 {
     struct cli_redis c = {0};
 
+    if (!b->cursor[0]) {
+        (void)snprintf(b->cursor, sizeof b->cursor, "0");
+        b->needs_scan = false;
+    }
     cli_redis_open(&c, target);
     if (cli_redis_ask(&c, MAY_REPEAT,
                       WORDS(STR("SCAN"), str_of(b->cursor), STR("COUNT"), STR("4096")))) {
@@ -107,14 +113,29 @@ static void scan_next_page(const struct loader_target *target, struct backlog *b
     cli_redis_close(&c);
 }
 
+static void invalidate_all(struct backlog *b, const char *why)
+{
+    if (!b->needs_scan) warn(why, STR("all cached keys will be invalidated"));
+    b->needs_scan = true;
+}
+
 static void drop_key(void *context, str key)
 {
-    struct backlog *b = context;
-
     (void)key;
-    if (!b->cursor[0])
-        warn("OVERLOADED 64 MiB of invalidations wait", STR("all cached keys will be invalidated"));
-    (void)snprintf(b->cursor, sizeof b->cursor, "0");
+    invalidate_all(context, "OVERLOADED 64 MiB of invalidations wait");
+}
+
+static void check_fingerprint(struct invalidations *i, struct postgres *pg, struct backlog *b)
+{
+    struct buf now = {0};
+
+    if (tool_now(NULL) < b->check_at) return;
+    b->check_at = tool_now(NULL) + NANOS_SEC;
+    if (!postgres_fingerprint(pg, i->table, &now)) return;
+    if (!str_equal(buf_str(&now), buf_str(&i->fingerprint)))
+        invalidate_all(b, "the table was truncated or altered");
+    buf_done(&i->fingerprint);
+    i->fingerprint = now;
 }
 
 /* While the cluster makes progress, a full backlog only delays the reading. False: the connection is lost. */
@@ -135,10 +156,11 @@ static bool receive(struct invalidations *i, struct backlog *b)
     return true;
 }
 
-static bool listen_again(struct invalidations *i, const struct backlog *b)
+static bool listen_again(struct invalidations *i, struct backlog *b)
 {
     if (postgres_listen(i->pg, i->table)) {
         (void)fputs("notifications have resumed\n", stderr);
+        if (!i->table->is_pooled) invalidate_all(b, "changes may have been missed");
         return true;
     }
     if (!b->keys.len) tool_sleep_ms(NULL, WAIT_MS);
@@ -170,6 +192,10 @@ void invalidations_run(struct invalidations *i)
     struct postgres *tasks_pg = postgres_new();
     struct loader loader;
 
+    if (i->table->is_pooled)
+        warn("other writers' changes leave keys stale until their ttl",
+             STR("transaction pooling loses notifications; connect directly, or use session "
+                 "pooling"));
     loader_open(&loader, &target);
     loader.take = take_reply;
     loader.patience_max = PATIENCE_SLICES;
@@ -177,7 +203,8 @@ void invalidations_run(struct invalidations *i)
         is_listening = is_listening ? receive(i, &b) : listen_again(i, &b);
         for (u32 at = 0; is_listening && at < ARRAY_LEN(tasks); at++)
             run_if_due(&tasks[at], tasks_pg, i->table);
-        if (b.cursor[0] && b.keys.len < MIB) scan_next_page(&target, &b);
+        if (is_listening) check_fingerprint(i, tasks_pg, &b);
+        if ((b.needs_scan || b.cursor[0]) && b.keys.len < MIB) scan_next_page(&target, &b);
         b.is_stalled = b.keys.len && !send_batch(&loader, &b);
         if (!b.is_stalled) continue;
         warn("invalidations wait for the cluster", str_of(loader.problem));

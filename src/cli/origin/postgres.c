@@ -91,17 +91,15 @@ static bool connect_to_primary(struct postgres *pg)
     return is_connected(pg) || pg_fail(pg, "", "%s", PQerrorMessage(pg->conn));
 }
 
-/* The timeouts free the row locks of a frozen adapter, and its place in the notification queue. */
-bool pg_ensure_connected(struct postgres *pg)
+/* The TCP timeout frees a frozen adapter's place in the notification queue. */
+static const char session_sql[] =
+    SET_TIMEOUTS("SESSION") "SET tcp_user_timeout = '5min'; SET client_min_messages = warning; "
+                            "SELECT " CACHE_FORMATS(false);
+
+bool pg_ensure_connected(struct postgres *pg, const struct postgres_table *t)
 {
     if (is_connected(pg)) return true;
-    if (connect_to_primary(pg) &&
-        pg_run(
-            pg,
-            "SET statement_timeout = '60s'; SET idle_in_transaction_session_timeout = '30s'; "
-            "SET tcp_user_timeout = '5min'; SET client_min_messages = warning; " SET_CACHE_FORMATS,
-            0, NULL))
-        return true;
+    if (connect_to_primary(pg) && (t->is_pooled || pg_run(pg, session_sql, 0, NULL))) return true;
     disconnect(pg);
     return false;
 }
@@ -121,7 +119,7 @@ static bool receives_notification(const struct postgres *pg)
 
 /* A pooler announces a process id of its own. An idle client of a pooler gets a notification only if the
  * client keeps its session. The check sets nothing, because the application may get the same session. */
-static bool check_own_session(struct postgres *pg)
+static bool detect_pooling(struct postgres *pg, bool *is_pooled)
 {
     if (!connect_to_primary(pg) || !pg_run(pg, "SELECT pg_backend_pid()", 0, NULL)) return false;
     if (strtol(pg_cell(pg, 0, 0), NULL, 10) == PQbackendPID(pg->conn)) return true;
@@ -130,12 +128,9 @@ static bool check_own_session(struct postgres *pg)
     struct postgres sender = {0};
     bool is_sent = connect_to_primary(&sender) && pg_run(&sender, "NOTIFY quorate_probe", 0, NULL);
     disconnect(&sender);
-    bool is_received = is_sent && receives_notification(pg);
+    *is_pooled = is_sent && !receives_notification(pg);
     if (!pg_run(pg, "UNLISTEN quorate_probe", 0, NULL)) return false;
-    if (!is_sent) return pg_fail(pg, "", "%s", sender.error);
-    return is_received || pg_fail(pg, "",
-                                  "notifications do not arrive, as with transaction pooling; "
-                                  "connect directly, or use session pooling");
+    return is_sent || pg_fail(pg, "", "%s", sender.error);
 }
 
 /* ---- The table ---- */
@@ -154,9 +149,10 @@ bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
                          const char *keyspace, bool installs, struct postgres_table *out)
 {
     *out = (struct postgres_table){0};
-    if (!check_own_session(pg)) return false;
+    if (!detect_pooling(pg, &out->is_pooled)) return false;
     disconnect(pg);
-    if (!pg_ensure_connected(pg) || !pg_run(pg, find_table_sql, 2, (const char *[]){name, key}))
+    if (!pg_ensure_connected(pg, out) ||
+        !pg_run(pg, find_table_sql, 2, (const char *[]){name, key}))
         return false;
     if (!PQntuples(pg->result))
         return pg_fail(pg, "", "table %s has no column %s with a unique index of its own", name,
@@ -166,7 +162,8 @@ bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
                                    .key_name = mem_strdup(key),
                                    .channel = mem_strdup(pg_cell(pg, 0, 2)),
                                    .keyspace = keyspace,
-                                   .installs = installs};
+                                   .installs = installs,
+                                   .is_pooled = out->is_pooled};
     return pg_install(pg, out);
 }
 
@@ -204,6 +201,7 @@ bool pg_run_on_row(struct postgres *pg, const struct postgres_table *t, const ch
 
     buf_printf(&sql, "%s FROM %s WHERE %s = $1 AND %s::text = $2", verb, t->name, t->key_column,
                t->key_column);
+    if (t->is_pooled) buf_append_text(&sql, " AND " CACHE_FORMATS(true));
     return pg_run_built(pg, &sql, 2, (const char *[]){key, key});
 }
 
@@ -246,7 +244,7 @@ static bool get(struct postgres *pg, const struct postgres_table *t, const char 
 static bool attempt(struct postgres *pg, const struct postgres_table *t,
                     const struct postgres_request *r, struct postgres_response *out)
 {
-    bool ok = pg_ensure_connected(pg) &&
+    bool ok = pg_ensure_connected(pg, t) &&
               (r->method == POSTGRES_GET ? get(pg, t, r->key, out) : pg_write_row(pg, t, r, out));
 
     roll_back(pg);
@@ -297,7 +295,7 @@ bool postgres_relay(struct postgres *pg, const struct postgres_table *t)
 {
     struct buf sql = {0};
 
-    if (!pg_ensure_connected(pg)) return false;
+    if (!pg_ensure_connected(pg, t)) return false;
     if (pg->needs_no_relay) return true;
     if (!pg_run(pg, "SHOW max_prepared_transactions", 0, NULL)) return false;
     pg->needs_no_relay = !strcmp(pg_cell(pg, 0, 0), "0");
@@ -320,7 +318,8 @@ bool postgres_listen(struct postgres *pg, const struct postgres_table *t)
 {
     struct buf sql = {0};
 
-    if (!pg_ensure_connected(pg)) return false;
+    if (!pg_ensure_connected(pg, t)) return false;
+    if (t->is_pooled) return true;
     buf_printf(&sql, "SET idle_session_timeout = 0; LISTEN %s", t->channel);
     return pg_run_built(pg, &sql, 0, NULL);
 }

@@ -15,6 +15,7 @@ struct postgres_table {      /* the texts are owned */
     char *channel;           /* of its notifications; also names its trigger and its versions */
     const char *keyspace;    /* borrowed: of the cache */
     bool installs;           /* the adapter may create and change objects */
+    bool is_pooled;          /* by transaction: the application gets the same sessions */
 };
 
 enum postgres_method { POSTGRES_GET, POSTGRES_PATCH, POSTGRES_DELETE };
@@ -50,6 +51,9 @@ void postgres_table_done(struct postgres_table *t);
 /* Extends the trigger to child tables and to replicated changes, and undoes the start of an adapter of
  * an earlier release. A dropped or disabled trigger stays so. False: some changes are not reported. */
 bool postgres_complete_triggers(struct postgres *pg, const struct postgres_table *t);
+
+/* Appends a digest that changes with TRUNCATE and with DDL, which change rows without the trigger. */
+bool postgres_fingerprint(struct postgres *pg, const struct postgres_table *t, struct buf *out);
 
 /* `out` is zero. A write and the check of its version are one transaction. */
 void postgres_serve(struct postgres *pg, const struct postgres_table *t,

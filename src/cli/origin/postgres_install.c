@@ -16,7 +16,8 @@
 /* Begins a transaction of several statements. Adapters may start together. The application's writers
  * queue behind a waiting lock request, so the request must give up early. */
 #define BEGIN_DDL                                                                                  \
-    "SET LOCAL lock_timeout = '50ms'; SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
+    "SET LOCAL lock_timeout = '50ms'; SET LOCAL client_min_messages = warning; "                   \
+    "SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
 
 /* A full queue would fail the application's commits. */
 #define QUEUE_HAS_ROOM "pg_notification_queue_usage() < 0.5"
@@ -153,10 +154,12 @@ static bool enable_always(struct postgres *pg, const struct postgres_table *t, c
     return pg_run_built(pg, &sql, 0, NULL);
 }
 
-/* The table and its descendants, where the trigger is missing or does not always fire. */
-static const char incomplete_sql[] =
-    "WITH RECURSIVE family(id) AS (SELECT $1::regclass::oid "
+#define WITH_FAMILY                                                                                \
+    "WITH RECURSIVE family(id) AS (SELECT to_regclass($1)::oid "                                   \
     "  UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id) "
+
+/* The table and its descendants, where the trigger is missing or does not always fire. */
+static const char incomplete_sql[] = WITH_FAMILY
     "SELECT id::regclass, tgname IS NULL, has_table_privilege(id, 'TRIGGER'), "
     "  pg_has_role(relowner, 'USAGE') "
     "FROM family JOIN pg_class c ON c.oid = id LEFT JOIN pg_trigger ON tgrelid = id AND tgname = "
@@ -187,7 +190,7 @@ static bool fail_without_trigger(struct postgres *pg, const struct postgres_tabl
 
 bool postgres_complete_triggers(struct postgres *pg, const struct postgres_table *t)
 {
-    if (!pg_ensure_connected(pg) || !find_trigger(pg, t)) return false;
+    if (!pg_ensure_connected(pg, t) || !find_trigger(pg, t)) return false;
     if (!PQntuples(pg->result)) return fail_without_trigger(pg, t);
     if (t->installs && pg_cell(pg, 0, 0)[0] == 't' && !install_functions(pg)) return false;
     if (!pg_run(pg, incomplete_sql, 2, (const char *[]){t->name, t->channel})) return false;
@@ -201,6 +204,24 @@ bool postgres_complete_triggers(struct postgres *pg, const struct postgres_table
     }
     PQclear(incomplete);
     return ok;
+}
+
+/* TRUNCATE and a rewrite give a table a new file. A trigger that was disabled for a while has a new
+ * xmin. The statement does not lock the table. */
+static const char fingerprint_sql[] = WITH_FAMILY
+    "SELECT md5(concat(array_agg((id, relfilenode, t.xmin) ORDER BY id), "
+    "  ARRAY(SELECT (attname, atttypid) FROM pg_attribute WHERE attrelid = to_regclass($1) "
+    "    ORDER BY attnum))) "
+    "FROM family JOIN pg_class c ON c.oid = id "
+    "LEFT JOIN pg_trigger t ON tgrelid = id AND tgname = $2 WHERE relpersistence <> 't'";
+
+bool postgres_fingerprint(struct postgres *pg, const struct postgres_table *t, struct buf *out)
+{
+    if (!pg_ensure_connected(pg, t) ||
+        !pg_run(pg, fingerprint_sql, 2, (const char *[]){t->name, t->channel}))
+        return false;
+    buf_append_text(out, pg_cell(pg, 0, 0));
+    return true;
 }
 
 static bool try_install(struct postgres *pg, const struct postgres_table *t)

@@ -14,9 +14,17 @@
 #define PLPGSQL       "P0"
 #define CONFLICT      "QCONF" /* not PostgreSQL's */
 
-#define SET_CACHE_FORMATS                                                                          \
-    "SET datestyle = 'ISO'; SET timezone = 'UTC'; SET bytea_output = 'hex'; "                      \
-    "SET extra_float_digits = 3"
+/* A true condition that sets the cache's formats, for the transaction or for the session. */
+#define CACHE_FORMATS(is_local)                                                                    \
+    "(SELECT count(set_config(name, value, " #is_local ")) > 0 FROM (VALUES "                      \
+    "('datestyle', 'ISO'), ('timezone', 'UTC'), ('bytea_output', 'hex'), "                         \
+    "('extra_float_digits', '3')) formats(name, value))"
+#define SET_CACHE_FORMATS "SELECT " CACHE_FORMATS(true)
+
+/* These timeouts free the row locks of a frozen adapter. */
+#define SET_TIMEOUTS(scope)                                                                        \
+    "SET " scope " statement_timeout = '60s'; "                                                    \
+    "SET " scope " idle_in_transaction_session_timeout = '30s'; "
 
 struct postgres {
     PGconn *conn;
@@ -26,7 +34,7 @@ struct postgres {
 };
 
 bool pg_fail(struct postgres *pg, const char *sqlstate, const char *format, ...) PRINTF_LIKE(3, 4);
-bool pg_ensure_connected(struct postgres *pg);
+bool pg_ensure_connected(struct postgres *pg, const struct postgres_table *t);
 bool pg_run(struct postgres *pg, const char *sql, int count, const char *const *values);
 bool pg_run_built(struct postgres *pg, struct buf *sql, int count, const char *const *values);
 bool pg_run_on_row(struct postgres *pg, const struct postgres_table *t, const char *verb,

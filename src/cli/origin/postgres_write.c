@@ -370,6 +370,7 @@ bool pg_write_row(struct postgres *pg, const struct postgres_table *t,
     const char *const values[] = {t->channel, r->key, r->version};
 
     if (!pg_run(pg, "BEGIN ISOLATION LEVEL READ COMMITTED", 0, NULL) ||
+        (t->is_pooled && !pg_run(pg, SET_TIMEOUTS("LOCAL") SET_CACHE_FORMATS, 0, NULL)) ||
         !pg_run(pg, raise_version_sql, 3, values))
         return false;
     if (!PQntuples(pg->result)) return answer_old_version(pg, t, r, out);

@@ -127,7 +127,7 @@ def updates(s):
 
 
 def other_writers(s):
-    """Without its trigger the table invalidates nothing, so the cache is stale at each write."""
+    """The trigger reports nothing, so the cache is stale at each write."""
     with Postgres() as database:
         database.sql("CREATE TABLE products (id int PRIMARY KEY, stock int, price numeric(9, 2));"
                      "INSERT INTO products SELECT n, 5, 10 FROM generate_series(1, 6) n")
@@ -136,11 +136,13 @@ def other_writers(s):
 
         def change(key, statement):
             client.must("HGETALL", f"product:{key}")
-            database.sql(f"ALTER TABLE products DISABLE TRIGGER USER; {statement} WHERE id = {key}")
+            database.sql(f"{statement} WHERE id = {key}")
 
         def row(key):
             return database.sql(f"SELECT stock, price FROM products WHERE id = {key}").strip()
         with adapter(s, database, space):
+            database.sql("CREATE OR REPLACE FUNCTION quorate_notify() RETURNS trigger LANGUAGE "
+                         "plpgsql AS 'BEGIN /* no quorate_record */ RETURN NULL; END'")
             change(1, "UPDATE products SET price = 99")
             equal((client.call("HINCRBY", "product:1", "stock", 1), row(1)), (6, "6|99.00"))
             wait_until(lambda: client.must("HGET", "product:1", "price") == b"99.00", "a reload")

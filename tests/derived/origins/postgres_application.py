@@ -188,9 +188,6 @@ def unsuitable_servers(s):
         database.psql("CREATE UNIQUE INDEX CONCURRENTLY ON products (id)")
         expect_no_start(s, database, space, "unique index")
         database.sql(f"DROP TABLE products; {TABLE}")
-        with pooler(database, "transaction"):
-            expect_no_start(s, database, space, "transaction pooling")
-            equal(database.sql("SHOW statement_timeout"), "0\n")
         with pooler(database, "session"), adapter(s, database, space):
             await_value(connect(space), 0)
         standby.sql(f"COPY (SELECT) TO '{standby.dir}/data/standby.signal'")
@@ -199,6 +196,52 @@ def unsuitable_servers(s):
         with adapter(s, database, space, PGHOST=f"{standby.dir},{database.dir}"):
             database.sql("UPDATE products SET n = 1")
             await_value(connect(space), 1)
+
+
+def transaction_pooling(s):
+    """The pool has a single session, which the adapter and the application share."""
+    with (Postgres("--timezone=Asia/Tokyo", "--bytea_output=escape") as database,
+          pooler(database, "transaction\ndefault_pool_size = 1")):
+        database.sql("CREATE TABLE products (id timestamptz PRIMARY KEY, at timestamptz, b bytea)")
+        space = cache_of(s, "shared", "through")
+        client, key = connect(space), "product:2026-01-01 00:00:00+00"
+        state = ("SELECT name, setting FROM pg_settings WHERE name !~ '^plpgsql';"
+                 "SELECT pg_listening_channels()")
+        before = database.sql(state)
+        with adapter(s, database, space) as log:
+            wait_until(lambda: "transaction pooling" in read(log), "the adapter warns")
+            client.must("HSET", key, "at", "2026-01-02 03:00:00", "b", "a")
+            client.must("Q.INVALIDATE", key)
+            equal(client.must("HMGET", key, "at", "b"), [b"2026-01-02 03:00:00+00", b"\\x61"])
+            client.must("DEL", key)
+            equal(database.rows(), {})
+            equal(database.sql(state), before)
+
+
+def changes_without_notifications(s):
+    with Postgres() as database:
+        database.sql("""
+            CREATE TABLE products (id int PRIMARY KEY, n int) PARTITION BY LIST (id);
+            CREATE TABLE part PARTITION OF products DEFAULT; INSERT INTO products VALUES (1, 0)""")
+        space = cache_of(s, "altered", "through")
+        client = connect(space)
+        with adapter(s, database, space):
+            await_value(client, 0)
+            for value, statement in enumerate((
+                "ALTER TABLE products ALTER n TYPE bigint USING 1",
+                "ALTER TABLE products DROP n, ADD n int DEFAULT 2",
+                "ALTER TABLE part DISABLE TRIGGER ALL; UPDATE part SET n = 3;"
+                "ALTER TABLE part ENABLE TRIGGER ALL",
+                "DROP TABLE part; CREATE TABLE part (LIKE products);"
+                "INSERT INTO part VALUES (1, 4);"
+                "ALTER TABLE products ATTACH PARTITION part DEFAULT",
+                "UPDATE part SET n = 5; SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+                "WHERE application_name = 'quorate origin'",
+            ), 1):
+                database.sql(statement)
+                await_value(client, value)
+            database.sql("TRUNCATE part")
+            wait_until(lambda: not client.must("EXISTS", "product:1"), "the row leaves the cache")
 
 
 def cluster_outage(s):
@@ -225,7 +268,9 @@ CASES = [
     ("PostgreSQL: child tables and logical replication invalidate", children_and_replication),
     ("PostgreSQL: partitions invalidate, with the outbox in another schema", partitions),
     ("PostgreSQL: defaults and triggers have the database's time zone", time_zones),
-    ("PostgreSQL: an invalid index, transaction pooling and a standby are not used",
-     unsuitable_servers),
+    ("PostgreSQL: an invalid index and a standby are not used", unsuitable_servers),
+    ("PostgreSQL: transaction pooling works, with a warning", transaction_pooling),
+    ("PostgreSQL: TRUNCATE, DDL and a lost connection invalidate all keys",
+     changes_without_notifications),
     ("PostgreSQL: an outage of the cluster leaves the notification queue empty", cluster_outage),
 ]
