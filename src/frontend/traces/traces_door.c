@@ -143,6 +143,17 @@ static void note_result(struct sender *s, bool is_taken, enum http_fault fault)
     json_done(&j);
 }
 
+static u64 count_spans(str batch)
+{
+    const str field = STR("\"startTimeUnixNano\":");
+    u64 count = 0;
+
+    for (const u8 *at = batch.at, *end = at + batch.len;
+         (at = memmem(at, (size_t)(end - at), field.at, field.len)); at += field.len)
+        count++;
+    return count;
+}
+
 /* 0: there was no answer. */
 static bool is_retryable(u32 status)
 {
@@ -165,6 +176,7 @@ static void on_response(struct http_client_conn *http, enum http_fault fault)
     if (is_retryable(status) && ++s->attempts < ATTEMPTS_MAX) {
         wait = EVERY << (s->attempts - 1);
     } else {
+        if (head && !taken) s->rejected_spans += count_spans(buf_str(&s->batch));
         s->attempts = 0;
         buf_done(&s->batch);
     }
@@ -222,7 +234,7 @@ static void put_metrics(const void *door, struct buf *out)
                (unsigned long long)t->inner_dropped, (unsigned long long)t->sent,
                (unsigned long long)t->failed);
     metric_counter(out, "trace_rejected_spans_total",
-                   "Spans that the collector has rejected in batches that it took.",
+                   "Spans that the collector has rejected, singly or with their batch.",
                    s->rejected_spans);
 }
 

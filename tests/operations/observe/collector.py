@@ -46,7 +46,7 @@ class Collector(http.server.ThreadingHTTPServer):
             "opentelemetry.proto.collector.trace.v1.trace_service_pb2")
         self.parse = importlib.import_module("google.protobuf.json_format").ParseDict
         self.spans, self.bodies, self.failures = [], [], []
-        self.logins, self.reply = set(), b""
+        self.logins, self.status, self.reply = set(), 200, b""
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -75,7 +75,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if len(body := self.rfile.read(length)) == length:  # else the node was killed
             self.server.take(body)
         self.server.logins.add(self.headers["Authorization"])
-        self.send_response(200)
+        self.send_response(self.server.status)
         self.send_header("Content-Length", str(len(self.server.reply)))
         self.end_headers()
         self.wfile.write(self.server.reply)

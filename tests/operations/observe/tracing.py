@@ -240,6 +240,11 @@ def login_and_rejections(directory):
             redis_write(cluster, node, Context())
             wait_until(lambda: node.metric("trace_rejected_spans_total") >= 3, "the rejections")
             wait_until(lambda: "too old" in node.log(), "the log has the collector's reason")
+            node.terminate()
+            collector.status = 400
+            cluster.start()
+            redis_write(cluster, node, Context())
+            wait_until(lambda: node.metric("trace_rejected_spans_total"), "a refused batch counts")
         expect(collector.logins == {"Bearer secret"}, f"the logins are {collector.logins}")
 
 
