@@ -2,30 +2,19 @@
  * has something else. The core's leader sees to its own row itself (membership.c). */
 #include "server/cluster/cluster_internal.h"
 #include "server/self/address.h"
+#include "server/self/long_hosts.h"
 
 #define TELL_AGAIN NANOS_SEC
-#define WARN_AGAIN (60 * NANOS_SEC)
+#define WARN_AGAIN (10 * NANOS_SEC)
 
 bool addresses_match(const struct core_node *n, str peer, const struct listeners *listeners)
 {
     return str_equal(core_str(&n->peer), peer) && listeners_equal(&n->listeners, listeners);
 }
 
-static bool has_long_host(str address)
-{
-    char host[NODE_HOST_MAX];
-    u16 port;
-
-    return address_parse(address, host, &port) && strlen(host) > 63;
-}
-
-/* A program without level 4 cannot parse a longer host. */
 bool addresses_fit_level(const struct cluster *c, str peer, const struct listeners *listeners)
 {
-    if (core_cluster(map_newest(c->map))->version >= 4) return true;
-    for (u32 i = 0; i < listeners->count; i++)
-        if (has_long_host(listeners->at[i].address)) return false;
-    return !has_long_host(peer);
+    return core_cluster(map_newest(c->map))->version >= addresses_level_min(peer, listeners);
 }
 
 void addresses_turn(struct cluster *c)

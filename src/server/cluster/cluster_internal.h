@@ -262,7 +262,6 @@ nanos readiness_deadline(const struct cluster *c);
 
 /* addresses.c: where this node is found */
 bool addresses_match(const struct core_node *n, str peer, const struct listeners *listeners);
-#define LONG_HOST_TEXT "a host name of over 63 bytes needs format level 4"
 bool addresses_fit_level(const struct cluster *c, str peer, const struct listeners *listeners);
 void addresses_turn(struct cluster *c);
 void addresses_take(struct cluster *c, node_id from, str body); /* FRAME_DOORS */

@@ -2,6 +2,7 @@
  * ask to join, nodes that are ready, and disks that were replaced. */
 #include "server/cluster/cluster_internal.h"
 #include "server/self/address.h"
+#include "server/self/long_hosts.h"
 
 #include <stdio.h>
 

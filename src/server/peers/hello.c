@@ -3,10 +3,11 @@
 #include "server/peers/peers_internal.h"
 #include "server/peers/timelines.h"
 #include "server/self/address.h"
+#include "server/self/long_hosts.h"
 
 #include <inttypes.h>
 
-static void add_listeners(const struct node_config *c, struct hello *h)
+static void add_listeners(const struct node_config *c, u32 their_level, struct hello *h)
 {
     _Static_assert(1 + NODE_LISTENERS_MAX * (6 + DOOR_TEXT_MAX) <= HELLO_LISTENERS_BYTES_MAX,
                    "a node's own list fits");
@@ -16,7 +17,7 @@ static void add_listeners(const struct node_config *c, struct hello *h)
         if (c->members[i].id != c->self) continue;
         doors_of(c, &c->members[i], &d);
         struct listeners own = doors_listeners(&d, node_level_max(c));
-        hello_set_listeners(h, &own);
+        if (their_level >= addresses_level_min(STR(""), &own)) hello_set_listeners(h, &own);
     }
 }
 
@@ -40,7 +41,7 @@ void hello_put(struct peers *p, struct buf *out, node_id to, u8 channel, u32 the
 
     mem_copy(h.cluster_id, q && q->tries_other ? q->other_cluster : c->cluster_id, 16);
     mem_copy(h.incarnation, p->self->identity.incarnation, 16);
-    if (their_level >= 3 && h.version_max >= 3) add_listeners(c, &h);
+    if (their_level >= 3 && h.version_max >= 3) add_listeners(c, their_level, &h);
     timelines_put(p->self, &f);
     size_t place = frame_begin(out, &f);
     hello_encode(&h, out);

@@ -6,6 +6,7 @@
 #include "server/peers/proof.h"
 #include "server/peers/timelines.h"
 #include "server/self/address.h"
+#include "server/self/long_hosts.h"
 #include "wire/peer/frame.h"
 #include "wire/peer/join.h"
 
@@ -28,6 +29,7 @@ struct joiner {
     struct greeting greeting; /* of the connection */
     struct secrets given;     /* on it */
     const char *why; /* the latest try did not do; NULL: none has ended */
+    bool has_long_host;
     struct join_outcome outcome;
 };
 
@@ -64,14 +66,15 @@ static void send_request(struct joiner *j)
 
     snprintf(me.host, sizeof me.host, "%s", c->host);
     doors_of(c, &me, &d);
-    struct join_request r = {.version_min = QUORATE_LEVEL_MIN,
-                             .version_max = node_level_max(c),
+    struct join_request r = {.version_max = node_level_max(c),
                              .peer = str_of(d.peer),
                              /* The cluster's level is not known yet: DOORS brings the rest. */
                              .listeners = doors_listeners(&d, QUORATE_LEVEL_MIN),
                              .rack = str_of(c->rack)};
     struct frame f = {.type = FRAME_JOIN, .req = c->value_bytes_max};
 
+    r.version_min = addresses_level_min(r.peer, &r.listeners); /* older members check no host */
+    j->has_long_host = r.version_min > QUORATE_LEVEL_MIN;
     mem_copy(r.incarnation, j->self->identity.incarnation, 16);
     size_t place = frame_begin(&j->stream.out, &f);
     join_request_encode(&r, &j->stream.out);
@@ -164,6 +167,8 @@ static void take_reply(struct joiner *j, const struct frame *f, const struct joi
     int reason_bytes = (int)size_min(r->reason.len, sizeof o.refusal - 1);
 
     if (r->status == JOIN_NOT_NOW) j->why = "it cannot reach the leader of the metadata service";
+    if (r->status == JOIN_NOT_NOW && j->has_long_host)
+        j->why = "the metadata service has no leader, or the member is too old: " LONG_HOST_TEXT;
     if (r->status == JOIN_REFUSED)
         snprintf(j->outcome.refusal, sizeof j->outcome.refusal, "%.*s", reason_bytes,
                  (const char *)r->reason.at);
