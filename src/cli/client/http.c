@@ -126,16 +126,16 @@ static void read_answer(struct line *l, const struct http_request *q, struct htt
 static bool follow(struct http_request *q, const char *location, char *path, size_t size)
 {
     char host[NODE_HOST_MAX];
-    unsigned port;
-    int used = 0;
+    u16 port;
 
-    _Static_assert(NODE_HOST_MAX == 248, "the width below");
     if (strncmp(location, "http", 4) == 0) location += strncmp(location, "https", 5) == 0 ? 5 : 4;
-    if (sscanf(location, "://%247[^:/]:%u%n", host, &port, &used) != 2 || port > UINT16_MAX)
-        return false;
+    if (!str_begins(str_of(location), STR("://"))) return false;
+    location += strlen("://");
+    size_t used = strcspn(location, "/?");
+    if (!place_split(str_from(location, used), host, &port)) return false;
     if (snprintf(path, size, "%s", location + used) >= (int)size) return false;
     snprintf(q->place.host, sizeof q->place.host, "%s", host);
-    q->place.port = (u16)port;
+    q->place.port = port;
     q->path = path;
     return true;
 }

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -294,6 +295,17 @@ void tcp_refuse(struct env *env, void *pending, const char *text)
 
 /* --- dialling --- */
 
+enum { SILENT_ADDRESS_MS = 1500 }; /* two SYNs, and less than the callers' timeouts */
+
+/* 0: the system's timeout. */
+static void set_tcp_timeout(struct conn *c, u32 ms)
+{
+    uv_os_fd_t fd;
+
+    if (!uv_fileno((uv_handle_t *)&c->tcp, &fd))
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+}
+
 static void on_dial_failed(struct conn *c, int status)
 {
     if (!c->result) c->result = err_from_uv(status); /* the first address has the likeliest cause */
@@ -313,6 +325,7 @@ static void on_connected(uv_connect_t *connect, int status)
         return;
     }
     c->result = OK;
+    if (c->addresses.len) set_tcp_timeout(c, 0);
     buf_done(&c->addresses);
     if (!proxied_send_header(c)) return;
     if (!secure_on_dialled(c)) conn_post(c, ENV_CONNECTED);
@@ -343,6 +356,7 @@ void tcp_dial_next(struct conn *c)
     buf_consume(&c->addresses, sizeof address.all);
     *(address.any.sa_family == AF_INET ? &address.v4.sin_port : &address.v6.sin6_port) = htons(c->port);
     dial_address(c, &address.any);
+    if (c->addresses.len) set_tcp_timeout(c, SILENT_ADDRESS_MS);
 }
 
 void tcp_dial(struct env *env, const char *host, u16 port, struct stream *s)
@@ -350,7 +364,9 @@ void tcp_dial(struct env *env, const char *host, u16 port, struct stream *s)
     struct real_env *r = real_of(env);
     struct conn *c = conn_new(r);
     struct sockaddr_storage address;
+    char literal[64];
 
+    if (sscanf(host, "[%63[^]]]", literal) == 1) host = literal; /* IPv6, as in a URL */
     conn_adopt(c, s);
     secure_dials(c, host, port);
     if (address_is_numeric(host, port, &address)) {

@@ -79,6 +79,9 @@ static void on_done(uv_async_t *done)
         struct conn *c = CONTAINER_OF(at, struct conn, in_lookup);
         list_remove(at);
         buf_append_str(&c->addresses, buf_str(&l->addresses));
+        /* Only the last attempt has no short timeout, and the first address may just be slow. */
+        if (l->addresses.len > sizeof(struct sockaddr_storage))
+            buf_append(&c->addresses, buf_bytes(&l->addresses), sizeof(struct sockaddr_storage));
         tcp_dial_next(c);
     }
 }

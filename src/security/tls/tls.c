@@ -293,7 +293,15 @@ struct tls *tls_dial(struct tls_context *c, const char *host)
     }
     X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     X509_VERIFY_PARAM_set1_host(rules, host, 0);
-    SSL_set_tlsext_host_name(t->ssl, host);
+
+    /* Certificates and SNI (RFC 6066, section 3) omit the final dot of an absolute name. */
+    char *name = mem_strdup(host), *dot = strrchr(name, '.');
+    if (dot && dot > name && !dot[1]) {
+        *dot = 0;
+        X509_VERIFY_PARAM_add1_host(rules, name, 0);
+    }
+    SSL_set_tlsext_host_name(t->ssl, name);
+    mem_free(name);
     return t;
 }
 

@@ -154,6 +154,15 @@ TEST(tls, another_address_is_refused)
     expect_refusal(&node, "127.0.0.2", "IP address mismatch");
 }
 
+TEST(tls, an_absolute_name_matches_without_its_final_dot)
+{
+    struct issue node = fixture_node(NULL);
+
+    connect_pair(&node, "localhost.", NULL, TLS_PROOF_IGNORED);
+    shake_pair(SIZE_MAX);
+    CHECK_EQ(tls_state(p.client), TLS_OPEN);
+}
+
 TEST(tls, an_expired_certificate_is_refused)
 {
     struct issue node = fixture_node(NULL);
@@ -298,6 +307,7 @@ TEST(roles, only_nodes_of_one_cluster_are_fellows)
 TEST_MAIN(WITH_PAIR(tls, two_sides_agree_and_speak_with_bytes_in_any_pieces),
           WITH_PAIR(tls, the_end_is_said_and_a_forged_byte_is_noticed),
           WITH_PAIR(tls, another_host_is_refused), WITH_PAIR(tls, another_address_is_refused),
+          WITH_PAIR(tls, an_absolute_name_matches_without_its_final_dot),
           WITH_PAIR(tls, an_expired_certificate_is_refused),
           WITH_PAIR(tls, another_authority_is_refused),
           WITH_PAIR(tls, who_must_show_a_certificate_and_has_none_is_refused),

@@ -41,7 +41,8 @@ void http_write_fields(struct http_writer *w, struct http_field_list fields)
 void http_write_host(struct http_writer *w, const char *host, u16 port)
 {
     w->is_invalid |= !is_target(str_of(host));
-    buf_printf(w->out, "Host: %s:%u\r\n", host, port);
+    bool needs_brackets = host[0] != '[' && strchr(host, ':');
+    buf_printf(w->out, needs_brackets ? "Host: [%s]:%u\r\n" : "Host: %s:%u\r\n", host, port);
 }
 
 void http_write_framing(struct http_writer *w, u64 length)

@@ -14,6 +14,10 @@ TEST(writer, writes_a_request_with_a_length)
     http_write_body(&w, STR("c"));
     http_write_body_end(&w);
     CHECK_STR(buf_str(&out), "PUT /a?b HTTP/1.1\r\nHost: node:80\r\nContent-Length: 3\r\n\r\nabc");
+    buf_clear(&out);
+    http_write_request_line(&w, &out, STR("GET"), STR("/"));
+    http_write_host(&w, "::1", 80);
+    CHECK_STR(buf_str(&out), "GET / HTTP/1.1\r\nHost: [::1]:80\r\n");
     buf_done(&out);
 }
 

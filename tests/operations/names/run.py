@@ -8,14 +8,16 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib.balancer import Proxy, free_port
-from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
 from lib.namespaces import in_namespaces, must
 from lib.patience import patient
+from lib.released import LEVEL_3, raise_level, released_binary
 from lib.report import WATCHDOG, Skip, expect, run, wait_until
 
 LONGEST = ".".join(letter * 61 for letter in "abcd")
 FILES = {
-    "hosts": f"127.0.0.1 localhost {LONGEST}\n127.0.0.2 twice.test\n127.0.0.3 twice.test\n",
+    "hosts": f"127.0.0.1 localhost {LONGEST} {LONGEST[-64:]}\n"
+    "127.0.0.2 twice.test\n127.0.0.3 twice.test\n",
     "resolv.conf": "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n",
     "host.conf": "multi on\n",
 }
@@ -36,6 +38,76 @@ def long_names(directory):
                 )
             cluster.kill_all()
             cluster.start()
+
+
+def long_names_in_upgrade(directory):
+    def await_long_names(count):
+        for node in filter(lambda n: n.alive(), cluster.nodes):
+            with patient(node) as client:
+                expect(client.call("SET", "k", "v") == "OK", "a write fails")
+                wait_until(
+                    lambda c=client: c.call("CLUSTER", "NODES").count(LONGEST.encode()) == count,
+                    f"node {node.id} lists {count} long names",
+                )
+
+    with Cluster(
+        os.path.join(directory, "upgrade"),
+        flags=LONG_REQUEST_TIMEOUT,
+        binary_file=released_binary(LEVEL_3),
+        listeners=["etcd", "kafka", "s3"],
+    ) as cluster:
+        cluster.start()
+        cluster.binary = binary()
+        founders, joiner = list(cluster.nodes), cluster.add_node()
+        joiner.flags += ["--announce", LONGEST[-64:]]  # the release has room for this address
+        joiner.start()
+        expect(joiner.wait_dead(), "a long name joins at level 3")
+        joiner.flags[-1] = LONGEST
+        for node in founders:
+            joiner.start()
+            wait_until(lambda: "needs format level 4" in joiner.log_since_start(), "the refusal")
+            joiner.kill9()
+            node.flags += ["--announce", LONGEST]
+            node.terminate()
+            node.start()
+            cluster.wait_ready()
+            wait_until(lambda n=node: "needs format level 4" in n.log(), "the node warns")
+            await_long_names(0)
+        cluster.nodes.remove(joiner)
+        raise_level(cluster)
+        cluster.nodes.append(joiner)
+        cluster.start()
+        await_long_names(4)
+
+
+def silent_address(directory):
+    """A listener with a full backlog drops each SYN."""
+    with (
+        socket.create_server(("127.0.0.2", 0), backlog=0) as silent,
+        socket.create_connection(silent.getsockname()),
+        socket.create_server(("127.0.0.3", silent.getsockname()[1])) as collector,
+    ):
+        flags = [f"--trace-to=http://twice.test:{silent.getsockname()[1]}", "--trace-sample=100%"]
+        with Cluster(os.path.join(directory, "silent"), 1, flags) as cluster:
+            cluster.start()
+            with patient(cluster.node(1)) as client:
+                client.call("SET", "k", "v")
+            collector.settimeout(WATCHDOG)
+            collector.accept()[0].close()
+
+
+def ipv6_origin(directory):
+    with socket.create_server(("::1", 0), family=socket.AF_INET6) as origin:
+        address = f"[::1]:{origin.getsockname()[1]}"
+        flags = ["--origin-http", address, *LONG_REQUEST_TIMEOUT]
+        with Cluster(os.path.join(directory, "ipv6"), 1, flags) as cluster:
+            cluster.start()
+            cluster.quorate("origin", "set", "default", f"url=http://{address}/$key")
+            with socket.create_connection(("127.0.0.1", cluster.node(1).redis_port)) as client:
+                client.sendall(b"GET k\r\n")
+                origin.settimeout(WATCHDOG)
+                with origin.accept()[0] as load:
+                    expect(f"Host: {address}\r".encode() in load.recv(4096), "a wrong Host")
 
 
 def slow_names(directory):
@@ -64,6 +136,9 @@ def slow_names(directory):
 
 CASES = [
     ("nodes with names of 247 bytes join and restart", long_names),
+    ("long names wait for level 4 in an upgrade", long_names_in_upgrade),
+    ("a name's silent first address does not hide the second", silent_address),
+    ("an origin has an IPv6 address", ipv6_origin),
     ("slow names delay neither another name's second address nor a stop", slow_names),
 ]
 
