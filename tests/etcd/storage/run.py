@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from lib.cluster import Node
+from lib.cluster import LONG_ELECTION_TIMEOUT, Node
 from lib.etcd import EtcdApiCluster, b64
 from lib.report import Failed, expect, run_cases, wait_until
 
@@ -256,13 +256,13 @@ def lost_memory(directory):
         expect(put(cluster, "new", "w") < 2 * JUMP, "the next leader raised the revision again")
 
 
-def encrypted_with_short_log(directory, name):
+def encrypted_with_short_log(directory, name, *more_flags):
     key = Path(directory, "master-key")
     key.touch(0o600)
     key.write_text(os.urandom(32).hex())
     flags = "--value-max 256KB --log-keep 1MB --checkpoint-dirty 1MB --wal-segment 2MB".split()
     return EtcdApiCluster(
-        os.path.join(directory, name), flags=["--master-key-file", str(key), *flags]
+        os.path.join(directory, name), flags=["--master-key-file", str(key), *flags, *more_flags]
     )
 
 
@@ -272,7 +272,7 @@ def log_holders(node):
 
 
 def catch_up(directory):
-    with encrypted_with_short_log(directory, "catch-up") as cluster:
+    with encrypted_with_short_log(directory, "catch-up", *LONG_ELECTION_TIMEOUT) as cluster:
         cluster.start()
         fill(cluster, 350, 200_000)
 
