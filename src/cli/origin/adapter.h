@@ -11,6 +11,7 @@ struct adapter_options {
     struct http_place listen;
     const char *table, *key;
     bool installs;
+    bool invalidates_at_start;
     const char *keyspace, *prefix;
     struct redis_nodes nodes;
 };

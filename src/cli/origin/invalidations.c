@@ -196,6 +196,7 @@ void invalidations_run(struct invalidations *i)
         warn("other writers' changes leave keys stale until their ttl",
              STR("transaction pooling loses notifications; connect directly, or use session "
                  "pooling"));
+    if (i->options->invalidates_at_start) invalidate_all(&b, "changes may have been missed");
     loader_open(&loader, &target);
     loader.take = take_reply;
     loader.patience_max = PATIENCE_SLICES;

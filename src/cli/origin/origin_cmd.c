@@ -126,6 +126,7 @@ static const char *read_options(const struct verb_call *call, struct adapter_opt
                                     .keyspace = call->words[0],
                                     .prefix = verb_row(call, "prefix=", "")};
     (void)value_switch(verb_row(call, "install=", "yes"), &out->installs);
+    out->invalidates_at_start = !strcmp(verb_row(call, "on-start=", "keep"), "invalidate");
     if (!out->table || !out->key) return "table= or key= is missing";
     if (!value_host_port(verb_row(call, "listen=", "127.0.0.1:8400"), out->listen.host,
                          &out->listen.port) ||
@@ -170,7 +171,8 @@ static const struct verb verbs[] = {
      "remove the origin and keep the cached keys; --force discards pending writes", 1, 1,
      VERB_TELLS, drop_run, &flags_force},
     {"postgres",
-     "KEYSPACE table=TABLE key=COLUMN [prefix=PREFIX] [listen=ADDRESS] [install=yes|no]",
+     "KEYSPACE table=TABLE key=COLUMN [prefix=PREFIX] [listen=ADDRESS] [install=yes|no] "
+     "[on-start=keep|invalidate]",
      "serve a PostgreSQL table as an origin; the PG* variables name the database", 1, 1, WITH_ROWS,
      postgres_run, NULL},
 };

@@ -244,6 +244,21 @@ def changes_without_notifications(s):
             wait_until(lambda: not client.must("EXISTS", "product:1"), "the row leaves the cache")
 
 
+def change_without_adapter(s):
+    with Postgres() as database:
+        database.sql("CREATE TABLE products (id int PRIMARY KEY, n int);"
+                     "INSERT INTO products VALUES (1, 0)")
+        space = cache_of(s, "unattended", "through")
+        client = connect(space)
+        with adapter(s, database, space):
+            await_value(client, 0)
+        database.sql("UPDATE products SET n = 1")
+        equal(client.must("HGET", "product:1", "n"), b"0")
+        equal(run_limited(adapter_command(s, space, "on-start=invalid")).returncode, 2)
+        with adapter(s, database, space, "on-start=invalidate"):
+            await_value(client, 1)
+
+
 def cluster_outage(s):
     with Postgres() as database:
         database.sql(TABLE)
@@ -272,5 +287,6 @@ CASES = [
     ("PostgreSQL: transaction pooling works, with a warning", transaction_pooling),
     ("PostgreSQL: TRUNCATE, DDL and a lost connection invalidate all keys",
      changes_without_notifications),
+    ("PostgreSQL: on-start=invalidate covers the time without an adapter", change_without_adapter),
     ("PostgreSQL: an outage of the cluster leaves the notification queue empty", cluster_outage),
 ]
