@@ -169,6 +169,7 @@ static enum s3_error respond(struct s3_call *call, const struct object_record *o
 {
     struct buf *out = &call->body;
 
+    s3_add_expiration(call, object);
     s3_xml_begin(out, "CompleteMultipartUploadResult");
     s3_xml_put(out, "Location", call->request.sent_path);
     s3_xml_put(out, "Bucket", call->request.bucket);

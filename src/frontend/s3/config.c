@@ -1,7 +1,6 @@
 /* The CORS rules, lifecycle rules and tags of a bucket, stored as they were sent; and CORS. */
 #include "frontend/s3/s3_internal.h"
 
-#include "base/hash.h"
 #include "model/core/buckets.h"
 #include "wire/s3/cors.h"
 #include "wire/s3/lifecycle.h"
@@ -49,10 +48,18 @@ enum s3_error s3_get_config(struct s3_call *call)
     if (!text.len) return kinds[kind].if_absent;
     if (kind == BUCKET_CONFIG_LIFECYCLE && !s3_xml_parse(text, &call->arena, &root) &&
         lacks_id(root))
-        s3_lifecycle_put(root, hash64(text.at, text.len), &call->body);
+        s3_lifecycle_put(root, text, &call->body);
     else
         buf_append_str(&call->body, text);
     return s3_respond(call, 200);
+}
+
+static enum s3_error store(struct s3_call *call, enum bucket_config kind, str text)
+{
+    enum s3_error error = s3_ask(call, request_for(BUCKET_SET_CONFIG, kind, text));
+
+    if (kind == BUCKET_CONFIG_LIFECYCLE) s3_rules_changed(call);
+    return error;
 }
 
 enum s3_error s3_put_config(struct s3_call *call)
@@ -68,13 +75,13 @@ enum s3_error s3_put_config(struct s3_call *call)
     if (!error) error = kinds[kind].check(root);
     if (error) return error;
     if (is_tags && !s3_xml_child(root, "TagSet")->children) text = STR("");
-    error = s3_ask(call, request_for(BUCKET_SET_CONFIG, kind, text));
+    error = store(call, kind, text);
     return error ? error : s3_respond(call, is_tags ? 204 : 200);
 }
 
 enum s3_error s3_delete_config(struct s3_call *call)
 {
-    enum s3_error error = s3_ask(call, request_for(BUCKET_SET_CONFIG, kind_of(call), STR("")));
+    enum s3_error error = store(call, kind_of(call), STR(""));
 
     return error ? error : s3_respond(call, 204);
 }

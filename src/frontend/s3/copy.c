@@ -196,6 +196,7 @@ static enum s3_error copy_object(struct s3_call *call, struct copy *c)
                 ? update_in_place(call, c, &to)
                 : copy_bytes(call, c, (struct s3_range){.bytes = c->object.size}, algorithm, &to);
     if (!error) error = s3_answered_record(call, &result);
+    if (!error) s3_add_expiration(call, &result);
     return error ? error : respond(call, "CopyObjectResult", &result);
 }
 

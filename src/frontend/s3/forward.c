@@ -204,7 +204,7 @@ static void relay_fields(struct forwarding *f, bool has_object)
         if (!is_among(field.name, "connection content-length date server transfer-encoding "
                                   "x-amz-request-id") &&
             (has_object || !is_among(field.name, "content-type")) &&
-            (f->call->is_signed || !is_among(field.name, "x-amz-tagging-count")))
+            (f->call->is_signed || !is_among(field.name, "x-amz-expiration x-amz-tagging-count")))
             s3_add_field(f->call, field.name, field.value);
 }
 

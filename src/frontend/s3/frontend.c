@@ -68,6 +68,7 @@ static void free_frontend(void *door)
     for (struct list *at; (at = list_first(&f->calls));)
         coroutine_cancel(CONTAINER_OF(at, struct s3_call, link)->co);
     if (f->expiry) coroutine_cancel(f->expiry);
+    s3_rules_done(f);
     access_keys_done(&f->keys);
     mem_free(f);
 }

@@ -173,6 +173,7 @@ enum s3_error s3_get_object(struct s3_call *call)
     if ((!error || error == S3_NO_KEY) && call->operation == S3_LINK_FETCH)
         s3_report_pending_change(call);
     if (!error && call->operation == S3_LINK_FETCH) s3_add_record(call);
+    if (!error && call->operation != S3_LINK_FETCH) s3_add_expiration(call, &object);
     return error ? error : s3_send_object(call, &object);
 }
 

@@ -17,6 +17,7 @@ enum s3_error s3_add_written_fields(struct s3_call *call, const struct object_re
     if (stored.checksum.algorithm)
         s3_add_field(call, STR("x-amz-checksum-type"), s3_checksum_type(stored.checksum));
     s3_add_encryption(call, given);
+    s3_add_expiration(call, &stored);
     if (s3_amz(call, "x-amz-write-offset-bytes").at)
         s3_add_fieldf(call, "x-amz-object-size", "%llu", (unsigned long long)stored.size);
     return S3_OK;

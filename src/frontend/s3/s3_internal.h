@@ -29,6 +29,12 @@ struct s3_frontend {
     size_t unsigned_bytes;        /* that requests without a signature have reserved */
     struct coroutine *expiry;     /* expiry.c; NULL: the cluster has had no bucket */
 
+    struct {                       /* expiry_headers.c */
+        struct s3_rules_copy **at; /* sorted by bucket */
+        u32 count, cap;
+        size_t bytes;
+    } rules;
+
     struct {
         u64 calls, requests[S3_OPERATIONS], client_errors, server_errors, broken_responses;
         u64 bytes_in, bytes_out, expired_objects, aborted_uploads;
@@ -275,3 +281,11 @@ MUST_USE enum s3_error s3_prepare_part(struct s3_call *call, struct s3_destinati
                                        enum s3_algorithm *algorithm);
 
 void s3_expiry_run(struct coroutine *co, void *frontend);
+
+/* ---- expiry_headers.c ---- */
+
+/* Both may wait briefly, and leave call->answer alone. */
+void s3_add_expiration(struct s3_call *call, const struct object_record *object);
+void s3_add_abort_date(struct s3_call *call, const struct object_record *upload);
+void s3_rules_changed(struct s3_call *call); /* the lifecycle rules of the call's bucket */
+void s3_rules_done(struct s3_frontend *f);

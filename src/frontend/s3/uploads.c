@@ -58,6 +58,8 @@ enum s3_error s3_create_upload(struct s3_call *call)
         s3_add_field(call, STR("x-amz-checksum-type"), s3_checksum_type(upload.checksum));
     }
     s3_add_encryption(call, &upload);
+    upload.modified_us = node_time_us(call->frontend->node);
+    s3_add_abort_date(call, &upload);
     s3_xml_begin(&call->body, "InitiateMultipartUploadResult");
     put_upload_names(call, &request.upload);
     return s3_respond_xml(call, "InitiateMultipartUploadResult");
@@ -135,6 +137,7 @@ enum s3_error s3_list_parts(struct s3_call *call)
     most = u64_min(most, LISTED_PARTS_MAX);
     enum s3_error error = s3_get_upload(call, after, (u32)most + 1, &upload);
     if (error) return error;
+    s3_add_abort_date(call, &upload);
     s3_xml_begin(out, "ListPartsResult");
     put_upload_names(call, &upload.version);
     for (struct reader r = reader_of(call->answer.reply.list);

@@ -298,6 +298,14 @@ enum bucket_status bucket_ask(struct coroutine *co, u32 bucket,
     return status == BUCKET_CLOSED && !is_for_cache ? BUCKET_UNAVAILABLE : status;
 }
 
+enum bucket_status bucket_peek_config(struct coroutine *co, u32 bucket, enum bucket_config which,
+                                      struct bucket_answer *out)
+{
+    struct bucket_request request = {.op = BUCKET_GET_CONFIG, .epoch = UINT64_MAX, .number = which};
+
+    return ask_at_epoch(co, bucket, &request, out);
+}
+
 enum bucket_status bucket_ask_all(struct coroutine *co, u32 bucket,
                                   const struct bucket_request *request)
 {

@@ -18,6 +18,9 @@ void bucket_answer_done(struct bucket_answer *answer);
  * own epoch, that of the link, and gets BUCKET_CLOSED once the link has ended. */
 enum bucket_status bucket_ask(struct coroutine *co, u32 bucket,
                               const struct bucket_request *request, struct bucket_answer *answer);
+/* Also reads a closed partition, and so never reopens the bucket under a slow DeleteBucket. */
+enum bucket_status bucket_peek_config(struct coroutine *co, u32 bucket, enum bucket_config which,
+                                      struct bucket_answer *out);
 /* Sends the request to each partition in turn, until one refuses. */
 enum bucket_status bucket_ask_all(struct coroutine *co, u32 bucket,
                                   const struct bucket_request *request);

@@ -1,11 +1,17 @@
 #include "wire/s3/lifecycle.h"
 
+#include "base/hash.h"
 #include "wire/s3/text.h"
 
-#define RULES_MAX         1000
-#define ID_CHARACTERS_MAX 255
-#define DAY_S             86400
-#define DAYS_MAX          1000000
+#include <stdio.h>
+
+#define RULES_MAX          1000
+#define ID_CHARACTERS_MAX  255
+#define ID_BYTES_MAX       ((size_t)4 * ID_CHARACTERS_MAX)
+#define GENERATED_ID       "%016llx"
+#define GENERATED_ID_BYTES 16
+#define DAY_S              86400
+#define DAYS_MAX           1000000
 
 static enum s3_error read_days(str text, u64 *out)
 {
@@ -122,14 +128,39 @@ enum s3_error s3_lifecycle_check(const struct s3_element *configuration)
     return count && s3_xml_is(configuration, "LifecycleConfiguration") ? S3_OK : S3_BAD_XML;
 }
 
-void s3_lifecycle_put(const struct s3_element *configuration, u64 seed, struct buf *out)
+u32 s3_lifecycle_parse(str document, struct mem_arena *arena, struct s3_lifecycle_rule **out)
 {
+    const struct s3_element *root;
+    u32 room = 0, count = 0;
+
+    if (!document.len || s3_xml_parse(document, arena, &root)) return 0;
+    u64 seed = hash64(document.at, document.len);
+    S3_EACH_CHILD(e, root) room++;
+    *out = mem_arena_alloc(arena, room * sizeof **out);
+    S3_EACH_CHILD(e, root)
+    {
+        str id = s3_xml_text(e, "ID");
+        if (!id.len) {
+            char *text = mem_arena_alloc(arena, GENERATED_ID_BYTES + 1);
+            (void)snprintf(text, GENERATED_ID_BYTES + 1, GENERATED_ID, (unsigned long long)seed++);
+            id = str_of(text);
+        }
+        id.len = size_min(id.len, ID_BYTES_MAX); /* earlier releases stored IDs of any length */
+        if (!s3_lifecycle_rule_of(e, &(*out)[count])) (*out)[count++].id = id;
+    }
+    return count;
+}
+
+void s3_lifecycle_put(const struct s3_element *configuration, str document, struct buf *out)
+{
+    u64 seed = hash64(document.at, document.len);
+
     s3_xml_begin(out, "LifecycleConfiguration");
     S3_EACH_CHILD(rule, configuration)
     {
         bool has_id = s3_xml_text(rule, "ID").len > 0;
         buf_append_text(out, "<Rule>");
-        if (!has_id) buf_printf(out, "<ID>%016llx</ID>", (unsigned long long)seed++);
+        if (!has_id) buf_printf(out, "<ID>" GENERATED_ID "</ID>", (unsigned long long)seed++);
         S3_EACH_CHILD(e, rule)
         {
             if (has_id || !s3_xml_is(e, "ID")) s3_xml_put_element(out, e);
@@ -139,18 +170,28 @@ void s3_lifecycle_put(const struct s3_element *configuration, u64 seed, struct b
     buf_append_text(out, "</LifecycleConfiguration>");
 }
 
-static bool have_passed(u64 days, i64 since, i64 now)
+static i64 days_after(u64 days, i64 since)
 {
-    return days && now >= (since / DAY_S + (i64)days + 1) * DAY_S;
+    return days ? (since / DAY_S + (i64)days + 1) * DAY_S : S3_NEVER;
+}
+
+i64 s3_lifecycle_expiry_time(const struct s3_lifecycle_rule *rule, u64 size, i64 modified)
+{
+    if (!rule->is_enabled || size < rule->size_min || size > rule->size_max) return S3_NEVER;
+    return rule->date ? rule->date : days_after(rule->days, modified);
+}
+
+i64 s3_lifecycle_abort_time(const struct s3_lifecycle_rule *rule, i64 started)
+{
+    return rule->is_enabled ? days_after(rule->abort_days, started) : S3_NEVER;
 }
 
 bool s3_lifecycle_expires(const struct s3_lifecycle_rule *rule, u64 size, i64 modified, i64 now)
 {
-    if (!rule->is_enabled || size < rule->size_min || size > rule->size_max) return false;
-    return rule->date ? now >= rule->date : have_passed(rule->days, modified, now);
+    return now >= s3_lifecycle_expiry_time(rule, size, modified);
 }
 
 bool s3_lifecycle_aborts(const struct s3_lifecycle_rule *rule, i64 started, i64 now)
 {
-    return rule->is_enabled && have_passed(rule->abort_days, started, now);
+    return now >= s3_lifecycle_abort_time(rule, started);
 }

@@ -1,13 +1,14 @@
 """Buckets, listings and lifecycle rules."""
 import contextlib
 import datetime
+import email.utils
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.resp import RespError
-from lib.s3 import KIB, fill, module, names, read, refused, same, verify
+from lib.s3 import KIB, fill, module, names, read, refused, same, upload_parts, verify
 
 KEYS = sorted("/".join(path) for depth in (1, 2, 3)
               for path in itertools.product("abc", repeat=depth))
@@ -107,6 +108,37 @@ def lifecycle(cluster, s3, box):
     verify(s3, box, kept)
 
 
+def expiry_headers(cluster, s3, box):
+    """A slow node leaves the headers out, so each check waits."""
+    def announces(request, wanted, field="Expiration"):
+        wait_until(lambda: request().get(field) == wanted, f"{field} is {wanted}")
+
+    at = {"Bucket": box, "Key": "a"}
+    s3.put_object(**at, Tagging="t=1")
+    other = cluster.s3(cluster.nodes[-1])
+    written = other.head_object(**at)["LastModified"].timestamp()
+    rules = [{"ID": 'a "b"', "Filter": {"Prefix": "a"}, "Expiration": {"Date": "2200-01-01"},
+              "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 1}},
+             {"Filter": {"Tag": {"Key": "t", "Value": "1"}}, "Expiration": {"Days": 2}},
+             {"Filter": {"ObjectSizeGreaterThan": 9}, "Expiration": {"Days": 1}},
+             {"Filter": {}, "Expiration": {"Days": 1}, "Status": "Disabled"}]
+    s3.put_bucket_lifecycle_configuration(Bucket=box, LifecycleConfiguration={
+        "Rules": [{"Status": "Enabled"} | rule for rule in rules]})
+    generated = s3.get_bucket_lifecycle_configuration(Bucket=box)["Rules"][1]["ID"]
+    date = email.utils.formatdate((written // 86400 + 3) * 86400, usegmt=True)
+    announces(lambda: other.head_object(**at), f'expiry-date="{date}", rule-id="{generated}"')
+    same(s3.put_object(Bucket=box, Key="b").get("Expiration"), None)
+    for request in (lambda: s3.put_object(**at), lambda: s3.get_object(**at),
+                    lambda: s3.copy_object(**at, CopySource=f"{box}/b"),
+                    lambda: s3.complete_multipart_upload(**upload_parts(s3, box, "a", [b"1"]))):
+        announces(request, 'expiry-date="Wed, 01 Jan 2200 00:00:00 GMT", rule-id="a%20%22b%22"')
+    upload = s3.create_multipart_upload(**at)["UploadId"]
+    announces(lambda: s3.create_multipart_upload(**at), "a%20%22b%22", "AbortRuleId")
+    announces(lambda: s3.list_parts(**at, UploadId=upload), "a%20%22b%22", "AbortRuleId")
+    s3.delete_bucket_lifecycle(Bucket=box)
+    announces(lambda: s3.head_object(**at), None)
+
+
 def bucket_tags(cluster, s3, box):
     tags = [{"Key": f"é&{i}", "Value": "<"} for i in range(51)]
     s3.put_bucket_tagging(Bucket=box, Tagging={"TagSet": tags[:50]})
@@ -131,6 +163,7 @@ CASES = [
     ("a bucket is not deleted with an acknowledged object", delete_races_put),
     ("listings over three partitions equal a model", listings),
     ("lifecycle rules delete what they select", lifecycle),
+    ("responses name the lifecycle rule that acts first", expiry_headers),
     ("a bucket has up to 50 tags", bucket_tags),
     ("Redis clients cannot enter a bucket", not_for_redis),
 ]
