@@ -175,6 +175,7 @@
     X(S3_NO_WEBSITE, 404, "NoSuchWebsiteConfiguration", "The bucket is no website.")               \
     X(S3_NO_ACCESS_BLOCK, 404, "NoSuchPublicAccessBlockConfiguration",                             \
       "The bucket has no public access block.")                                                    \
+    X(S3_WRONG_OWNER, 403, "AccessDenied", "The owner of every bucket is quorate.")                \
     X(S3_UNKNOWN_GRANT, 501, "NotImplemented", "The only ACL is full control for the owner.")      \
     X(S3_STAYS_PUBLIC, 501, "NotImplemented",                                                      \
       "No ACL or policy restricts a bucket with public=yes. Run quorate ks set NAME public=no.")   \

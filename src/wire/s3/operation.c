@@ -13,12 +13,13 @@
 /* These ask for what is so anyway: one owner, one storage class, no charges and no locks. */
 #define HEADERS_WITHOUT_EFFECT                                                                     \
     "acl=private acl=bucket-owner-full-control acl=bucket-owner-read object-ownership "            \
-    "expected-bucket-owner source-expected-bucket-owner request-payer mfa "                        \
+    "expected-bucket-owner=quorate source-expected-bucket-owner=quorate request-payer mfa "        \
     "bypass-governance-retention object-lock-legal-hold=OFF bucket-object-lock-enabled=false "     \
     "bucket-object-lock-enabled=False server-side-encryption-bucket-key-enabled "                  \
     "transition-default-minimum-object-size storage-class=STANDARD storage-class=STANDARD_IA "     \
     "storage-class=REDUCED_REDUNDANCY storage-class=ONEZONE_IA storage-class=GLACIER_IR "          \
     "storage-class=INTELLIGENT_TIERING"
+#define OWNER_CONDITIONS "expected-bucket-owner source-expected-bucket-owner"
 #define OBJECT_SUBRESOURCES                                                                        \
     "acl annotation attributes legal-hold restore retention select tagging torrent uploadId "      \
     "uploads"
@@ -80,14 +81,14 @@ static bool ignores(const struct row *row, struct http_field parameter)
            !allows(OBJECT_SUBRESOURCES, parameter);
 }
 
-/* No header can make a read change data, but a reader's own key asks for protection. */
+/* No header can make a read change data, but a reader's key or expected owner asks for protection. */
 static bool accepts_header(const struct row *row, struct http_field header)
 {
     if (allows(row->headers, header) || allows(COMMON_HEADERS, header) ||
         allows(HEADERS_WITHOUT_EFFECT, header))
         return true;
     return (!strcmp(row->method, "GET") || !strcmp(row->method, "HEAD")) &&
-           !allows("server-side-encryption*", header);
+           !allows("server-side-encryption* " OWNER_CONDITIONS, header);
 }
 
 enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out, str *refused)
@@ -108,7 +109,8 @@ enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out
         struct http_field f = r->amz.at[i];
         *refused = f.name;
         s3_take_prefix(&f.name, "x-amz-");
-        if (!accepts_header(row, f)) return S3_UNKNOWN_HEADER;
+        if (!accepts_header(row, f))
+            return allows(OWNER_CONDITIONS, f) ? S3_WRONG_OWNER : S3_UNKNOWN_HEADER;
     }
     *out = (enum s3_operation)(row - rows);
     return S3_OK;

@@ -51,6 +51,18 @@ def acls(cluster, s3, box):
         s3.delete_bucket_policy(Bucket=public)
 
 
+def expected_owner(_, s3, box):
+    at = {"Bucket": box, "Key": "k"}
+    owner = s3.get_bucket_acl(Bucket=box)["Owner"]["ID"]
+    s3.put_object(**at, Body=b"1", ExpectedBucketOwner=owner)
+    for request in s3.get_object, s3.put_object, s3.delete_object:
+        with refused("AccessDenied"):
+            request(**at, ExpectedBucketOwner="111122223333")
+    with refused("AccessDenied"):
+        s3.copy_object(Bucket=box, Key="l", CopySource=at, ExpectedSourceBucketOwner="111122223333")
+    verify(s3, box, {"k": b"1"})
+
+
 def errors(cluster, _, box):
     reply = cluster.raw("PUT", f"/{box}/k", b"", {"x-amz-object-lock-mode": "GOVERNANCE"})
     for text in "x-amz-object-lock-mode", f"<RequestId>{reply.headers['x-amz-request-id']}<":
@@ -59,4 +71,5 @@ def errors(cluster, _, box):
 
 CASES = [("a question about an unused feature gets the ordinary answer", questions),
          ("the only ACL is the private one", acls),
+         ("a request that expects another owner is refused", expected_owner),
          ("an error names its request and the refused header", errors)]
