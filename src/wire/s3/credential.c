@@ -44,6 +44,20 @@ static bool is_recent(i64 signed_at, i64 now_s)
     return signed_at >= now_s - SKEW_MAX_S && signed_at <= now_s + SKEW_MAX_S;
 }
 
+/* s3cmd writes the zone as +0000, which no HTTP date has. */
+static bool parse_v2_date(str text, i64 *out)
+{
+    str before_zone = s3_take_until(&text, '+');
+    struct buf date = {0};
+
+    if (text.len && !str_equal(text, STR("0000"))) return false;
+    buf_append_str(&date, before_zone);
+    if (text.len) buf_append_text(&date, "GMT");
+    bool is_valid = http_parse_date(buf_str(&date), out);
+    buf_done(&date);
+    return is_valid;
+}
+
 /* x-amz-date is signed among the x-amz headers, and then Date is not. */
 static enum s3_error parse_v2_header(const struct s3_request *r, str text, i64 now_s,
                                      struct s3_credential *c)
@@ -55,7 +69,7 @@ static enum s3_error parse_v2_header(const struct s3_request *r, str text, i64 n
     c->key_id = s3_take_until(&text, ':');
     c->signature = text;
     if (!date.at) c->time = date = s3_field(r->headers, "date");
-    if (!c->key_id.len || !c->signature.len || !http_parse_date(date, &signed_at))
+    if (!c->key_id.len || !c->signature.len || !parse_v2_date(date, &signed_at))
         return S3_BAD_AUTHORIZATION;
     return is_recent(signed_at, now_s) ? S3_OK : S3_CLOCK_SKEW;
 }

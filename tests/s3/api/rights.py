@@ -1,7 +1,10 @@
 """Access keys, presigned URLs and rights. Each operation needs a row in `calls`."""
+import base64
+import hmac
 import json
 import os
 import re
+import time
 from pathlib import Path
 
 from browsers import post_form
@@ -216,7 +219,17 @@ def public(cluster, s3, box):
     same(cluster.raw("GET", f"/{box}/k?acl", signed=False).status, 403)
 
 
+def numeric_zone(cluster, _, box):
+    """s3cmd writes the date in this form."""
+    date = time.strftime("%a, %d %b %Y %H:%M:%S +0000", time.gmtime())
+    text = f"GET\n\n\n\nx-amz-date:{date}\n/{box}/"
+    mac = base64.b64encode(hmac.digest(cluster.key[1].encode(), text.encode(), "sha1")).decode()
+    headers = {"x-amz-date": date, "Authorization": f"AWS {cluster.key[0]}:{mac}"}
+    same(cluster.raw("GET", f"/{box}/", headers=headers, signed=False).status, 200)
+
+
 CASES = [
+    ("a version 2 signature may have the time zone +0000", numeric_zone),
     ("each operation needs its rights, and only those", each_operation),
     ("the id of a foreign upload is useless with an allowed name", foreign_upload),
     ("the requests of a link need their rights, also in a public bucket", link_operations),
