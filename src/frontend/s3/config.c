@@ -69,8 +69,7 @@ enum s3_error s3_put_config(struct s3_call *call)
     const struct s3_element *root;
     str text;
 
-    if (is_tags && core_cluster(objects_map(call->co))->version < TAGS_LEVEL)
-        return S3_TAGS_NEED_LEVEL;
+    if (is_tags && !s3_has_level(call, TAGS_LEVEL)) return S3_TAGS_NEED_LEVEL;
     enum s3_error error = s3_read_document(call, kinds[kind].bytes_max, &text, &root);
     if (!error) error = kinds[kind].check(root);
     if (error) return error;

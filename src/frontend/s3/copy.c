@@ -158,8 +158,9 @@ static enum s3_error update_in_place(struct s3_call *call, const struct copy *c,
     struct bucket_request *request = &to->commit;
 
     if (!request->flags) return S3_COPY_ONTO_ITSELF;
+    bool has_etag = str_equal(request->expected, c->object.etag);
     if (request->condition == BUCKET_IF_ABSENT ||
-        (request->condition == BUCKET_IF_ETAG && !str_equal(request->expected, c->object.etag)))
+        request->condition == (has_etag ? BUCKET_UNLESS_ETAG : BUCKET_IF_ETAG))
         return S3_PRECONDITION_FAILED;
     request->op = BUCKET_UPDATE;
     request->condition = BUCKET_IF_VERSION;

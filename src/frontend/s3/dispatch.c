@@ -146,6 +146,13 @@ enum s3_error s3_ask(struct s3_call *call, struct bucket_request request)
     return s3_error_of(bucket_ask(call->co, call->bucket, &request, &call->answer));
 }
 
+bool s3_has_level(const struct s3_call *call, u32 format_level)
+{
+    const struct core *map = objects_map(call->co);
+
+    return map && core_cluster(map)->version >= format_level;
+}
+
 bool s3_optional_number(str text, u64 fallback, u64 *out)
 {
     *out = fallback;

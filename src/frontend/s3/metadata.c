@@ -7,6 +7,7 @@
 
 #define USER_METADATA_BYTES_MAX (2 * KIB)
 #define HEADERS_BYTES_MAX       (8 * KIB)
+#define UNLESS_ETAG_LEVEL       4
 #define META_PREFIX             "x-amz-meta-"
 
 /* ---- From requests ---- */
@@ -101,9 +102,15 @@ enum s3_error s3_read_write_condition(struct s3_call *call, struct bucket_reques
         if (none_match.at || (match.len && memchr(match.at, ',', match.len)))
             return S3_BAD_WRITE_CONDITION;
         s3_require_etag(match, out);
-    } else if (none_match.at) {
-        if (!str_equal(s3_unquote(none_match), STR("*"))) return S3_BAD_WRITE_CONDITION;
+    } else if (none_match.at && str_equal(s3_unquote(none_match), STR("*"))) {
         out->condition = BUCKET_IF_ABSENT;
+    } else if (none_match.at) {
+        if (!none_match.len || memchr(none_match.at, ',', none_match.len) ||
+            !s3_has_level(call, UNLESS_ETAG_LEVEL))
+            return S3_BAD_WRITE_CONDITION;
+        s3_take_prefix(&none_match, "W/");
+        out->expected = s3_unquote(none_match);
+        out->condition = BUCKET_UNLESS_ETAG;
     }
     return S3_OK;
 }

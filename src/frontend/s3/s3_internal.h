@@ -136,6 +136,7 @@ MUST_USE enum s3_error s3_write(struct s3_call *call, str piece, bool is_last);
 void s3_serve(struct coroutine *co, void *call);
 /* s3_operation_of, with a message that names what is refused. */
 MUST_USE enum s3_error s3_recognize(struct s3_call *call, enum s3_operation *out);
+bool s3_has_level(const struct s3_call *call, u32 format_level);
 enum s3_error s3_error_of(enum bucket_status status);
 MUST_USE enum s3_error s3_find_bucket(struct s3_call *call, str name, u32 *out);
 /* Asks the call's bucket about the call's object, unless the request has a name. */

@@ -57,6 +57,8 @@ enum bucket_status bucket_check_condition(struct bucket_call *call)
     if (r->condition == BUCKET_ALWAYS || MUTANT(object_condition_ignored)) return BUCKET_OK;
     bool exists = find_object(call, &object);
     if (r->condition == BUCKET_IF_ABSENT) return exists ? BUCKET_CONDITION_FAILED : BUCKET_OK;
+    if (r->condition == BUCKET_UNLESS_ETAG)
+        return exists && str_equal(object.etag, r->expected) ? BUCKET_CONDITION_FAILED : BUCKET_OK;
     if (!exists) return BUCKET_NO_OBJECT;
     if (r->condition == BUCKET_IF_PRESENT) return BUCKET_OK;
     str actual = r->condition == BUCKET_IF_ETAG ? object.etag : object_id_str(&object.version);

@@ -68,9 +68,10 @@ enum bucket_condition {
     BUCKET_ALWAYS,
     BUCKET_IF_ABSENT,
     BUCKET_IF_PRESENT,
-    BUCKET_IF_ETAG,    /* `expected` is the ETag */
-    BUCKET_IF_VERSION, /* `expected` is the version's bytes */
-    BUCKET_IF_LISTED,  /* `expected` is its record in a listing with tags */
+    BUCKET_IF_ETAG,     /* `expected` is the ETag */
+    BUCKET_IF_VERSION,  /* `expected` is the version's bytes */
+    BUCKET_IF_LISTED,   /* `expected` is its record in a listing with tags */
+    BUCKET_UNLESS_ETAG, /* the object is absent, or has another ETag; from format level 4 on */
     BUCKET_CONDITIONS
 };
 

@@ -61,7 +61,11 @@ def conditions(_, s3, box):
         with refused("NoSuchKey"):
             s3.put_object(**at, Body=data(size), IfMatch='"0"')
         etag = s3.put_object(**at, Body=data(size), IfNoneMatch="*")["ETag"]
-        for condition in ({"IfNoneMatch": "*"}, {"IfMatch": '"0"'}):
+        for key in at["Key"], f"new{size}":
+            s3.put_object(Bucket=box, Key=key, Body=data(size), IfNoneMatch='"0"')
+        for condition in ({"IfNoneMatch": "*"}, {"IfNoneMatch": etag}, {"IfMatch": '"0"'}):
+            with refused("PreconditionFailed"):
+                s3.copy_object(**at, CopySource=at, MetadataDirective="REPLACE", **condition)
             with refused("PreconditionFailed"):
                 s3.put_object(**at, Body=data(size, 1), **condition)
         with refused("304"):

@@ -18,7 +18,6 @@ NOT_IMPLEMENTED = {
     "notifications": r"BucketNotification",
     "ACLs": r"GetObjectACLContext",
     "SSE-C": r".*SSEC.*|EncryptedCopyObjectV2|EncryptedEmptyObject|DecryptedCopyObject",
-    "If-None-Match with an ETag on a write": r"PutObjectPreconditionOnNonExistent",
     "extensions of MinIO": r"GetObjectS3Zip|ListObjects",
 }
 
