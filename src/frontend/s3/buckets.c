@@ -34,6 +34,7 @@ static void put_buckets(struct s3_call *call, const struct core *map, u64 most)
         buf_append_text(out, "<Bucket>");
         s3_xml_put(out, "Name", core_str(&buckets[i]->name));
         s3_xml_put_time(out, "CreationDate", s3_seconds(buckets[i]->created_us));
+        if (call->request.query.count) s3_xml_put(out, "BucketRegion", STR(REGION));
         buf_append_text(out, "</Bucket>");
     }
     buf_append_text(out, "</Buckets>");
@@ -87,7 +88,7 @@ enum s3_error s3_get_location(struct s3_call *call)
 }
 
 /* Any region is accepted, as in signatures. */
-static enum s3_error read_configuration(struct s3_call *call)
+static enum s3_error read_configuration(struct s3_call *call, str *tags)
 {
     const struct s3_element *root;
     str text;
@@ -96,11 +97,12 @@ static enum s3_error read_configuration(struct s3_call *call)
     if (error || !text.len) return error;
     error = s3_xml_parse(text, &call->arena, &root);
     if (error || !s3_xml_is(root, "CreateBucketConfiguration")) return S3_BAD_XML;
+    const struct s3_element *given = s3_xml_child(root, "Tags");
     S3_EACH_CHILD(e, root)
     {
-        if (!s3_xml_is(e, "LocationConstraint")) return S3_UNKNOWN_OPERATION;
+        if (!s3_xml_is(e, "LocationConstraint") && e != given) return S3_UNKNOWN_OPERATION;
     }
-    return S3_OK;
+    return given ? s3_read_initial_tags(call, given, tags) : S3_OK;
 }
 
 static enum s3_error error_of_creation(struct s3_call *call, enum core_status answer)
@@ -119,15 +121,16 @@ static enum s3_error error_of_creation(struct s3_call *call, enum core_status an
 /* rclone creates the bucket before each upload. A user who may only write must hear that it exists. */
 enum s3_error s3_create_bucket(struct s3_call *call)
 {
-    str name = call->request.bucket;
+    str name = call->request.bucket, tags = {0};
     enum core_status answer;
 
     if (s3_may_enter(call, name) && !s3_find_bucket(call, name, &call->bucket))
         return S3_BUCKET_EXISTS;
     enum s3_error error = s3_authorize(call, S3_MAY_MANAGE, name, STR(""));
-    if (!error) error = read_configuration(call);
+    if (!error) error = read_configuration(call, &tags);
     if (!error) error = s3_error_of(bucket_create(call->co, name, &answer));
     if (!error) error = error_of_creation(call, answer);
+    if (!error && tags.len) error = s3_store_initial_tags(call, tags);
     s3_add_fieldf(call, "Location", "/%.*s", STR_ARG(name));
     return error ? error : s3_respond(call, 200);
 }

@@ -46,6 +46,9 @@ enum s3_error s3_get_config(struct s3_call *call)
     if (error) return error;
     str text = call->answer.reply.record;
     if (!text.len) return kinds[kind].if_absent;
+    if (kind == BUCKET_CONFIG_LIFECYCLE)
+        s3_add_field(call, STR("x-amz-transition-default-minimum-object-size"),
+                     STR("all_storage_classes_128K"));
     if (kind == BUCKET_CONFIG_LIFECYCLE && !s3_xml_parse(text, &call->arena, &root) &&
         lacks_id(root))
         s3_lifecycle_put(root, text, &call->body);
@@ -76,6 +79,32 @@ enum s3_error s3_put_config(struct s3_call *call)
     if (is_tags && !s3_xml_child(root, "TagSet")->children) text = STR("");
     error = store(call, kind, text);
     return error ? error : s3_respond(call, is_tags ? 204 : 200);
+}
+
+enum s3_error s3_read_initial_tags(struct s3_call *call, const struct s3_element *tags, str *out)
+{
+    struct s3_element set = {.name = STR("TagSet"), .children = tags->children};
+    struct buf text = {0};
+
+    if (!set.children) return S3_OK;
+    if (!s3_has_level(call, TAGS_LEVEL)) return S3_TAGS_NEED_LEVEL;
+    s3_xml_begin(&text, "Tagging");
+    s3_xml_put_element(&text, &set);
+    buf_append_text(&text, "</Tagging>");
+    *out = s3_keep_buf(call, &text);
+    return s3_bucket_tags_check(&(struct s3_element){.name = STR("Tagging"), .children = &set});
+}
+
+/* The bucket exists by now, so no error may say that nothing was changed. */
+enum s3_error s3_store_initial_tags(struct s3_call *call, str document)
+{
+    if (!bucket_refresh_map(call->co) &&
+        !s3_find_bucket(call, call->request.bucket, &call->bucket) &&
+        !store(call, BUCKET_CONFIG_TAGS, document))
+        return S3_OK;
+    call->error_detail = STR(
+        "The bucket was created, but may lack its tags. Send PutBucketTagging.");
+    return S3_UNKNOWN_OUTCOME;
 }
 
 enum s3_error s3_delete_config(struct s3_call *call)

@@ -115,6 +115,8 @@ static enum s3_error respond(struct s3_call *call, const char *root,
     s3_xml_put_time(&call->body, "LastModified", s3_seconds(result->modified_us));
     s3_xml_put_etag(&call->body, result->etag);
     s3_xml_put_checksum(&call->body, result->checksum, result->part_count);
+    if (call->operation == S3_COPY_OBJECT && result->checksum.algorithm)
+        s3_xml_put(&call->body, "ChecksumType", s3_checksum_type(result->checksum));
     return s3_respond_xml(call, root);
 }
 
@@ -140,12 +142,18 @@ static bool read_directive(const struct s3_call *call, const char *name, u8 flag
     return !directive.at || *flags & flag || str_equal(directive, STR("COPY"));
 }
 
+/* A redirect belongs to one object, and is not copied. */
 static str copied_headers(struct s3_call *call, str of_source)
 {
     str encryption = s3_amz(call, S3_ENCRYPTION_HEADER);
+    str redirect = s3_amz(call, S3_REDIRECT_HEADER);
+    struct http_fields rest = {of_source};
     struct buf text = {0};
 
-    buf_append_str(&text, of_source);
+    for (struct http_field f; http_fields_next(&rest, &f);)
+        if (!str_equal(f.name, STR(S3_REDIRECT_HEADER)))
+            buf_printf(&text, "%.*s:%.*s\n", STR_ARG(f.name), STR_ARG(f.value));
+    if (redirect.at) buf_printf(&text, S3_REDIRECT_HEADER ":%.*s\n", STR_ARG(redirect));
     if (encryption.at && !http_fields_get((struct http_fields){of_source}, S3_ENCRYPTION_HEADER).at)
         buf_printf(&text, S3_ENCRYPTION_HEADER ":%.*s\n", STR_ARG(encryption));
     return s3_keep_buf(call, &text);
@@ -187,7 +195,9 @@ static enum s3_error copy_object(struct s3_call *call, struct copy *c)
     if (error) return error;
     s3_add_encryption(call, &record);
     if (!(*flags & BUCKET_SETS_HEADERS)) record.headers = copied_headers(call, c->object.headers);
-    if (s3_amz(call, S3_ENCRYPTION_HEADER).at) *flags |= BUCKET_SETS_HEADERS;
+    if (s3_amz(call, S3_ENCRYPTION_HEADER).at || s3_amz(call, S3_REDIRECT_HEADER).at ||
+        s3_amz(call, "x-amz-storage-class").at)
+        *flags |= BUCKET_SETS_HEADERS;
     if (!(*flags & BUCKET_SETS_TAGS)) record.tags = c->object.tags;
     bool is_in_place = c->bucket == call->bucket && str_equal(c->name, call->request.key) &&
                        !algorithm;

@@ -53,7 +53,7 @@ static enum s3_error put_headers(const struct s3_call *call, struct buf *out)
         struct http_field f = call->request.amz.at[i];
         bool is_users = str_begins(f.name, STR(META_PREFIX));
         bool is_encrypted = str_equal(f.name, STR(S3_ENCRYPTION_HEADER));
-        bool is_redirect = str_equal(f.name, STR("x-amz-website-redirect-location"));
+        bool is_redirect = str_equal(f.name, STR(S3_REDIRECT_HEADER));
         if (is_users) user_bytes += f.name.len - STR(META_PREFIX).len + f.value.len;
         if (is_users || is_encrypted || is_redirect) is_valid &= put_header(out, f.name, f.value);
     }

@@ -237,6 +237,7 @@ void s3_xml_put_checksum(struct buf *out, struct object_checksum checksum, u32 p
 void s3_xml_put_algorithm(struct buf *out, struct object_checksum checksum); /* and the type */
 str s3_checksum_type(struct object_checksum checksum);
 void s3_checksum_append(struct object_checksum checksum, u32 part_count, struct buf *out);
+#define S3_REDIRECT_HEADER   "x-amz-website-redirect-location"
 #define S3_ENCRYPTION_HEADER "x-amz-server-side-encryption"
 void s3_add_encryption(struct s3_call *call, const struct object_record *record);
 bool s3_lacks_master_key(const struct s3_call *call); /* and the request asks for encryption */
@@ -263,6 +264,10 @@ s3_handler s3_create_upload, s3_upload_part, s3_list_parts, s3_abort_upload, s3_
 MUST_USE enum s3_error s3_find_own_bucket(struct s3_call *call);
 /* config.c: adds the CORS fields that the request's Origin gets. False: no rule allows it. */
 bool s3_add_cors_fields(struct s3_call *call);
+/* The Tags element of CreateBucket, as a document to store. Without tags, `out` is not set. */
+MUST_USE enum s3_error s3_read_initial_tags(struct s3_call *call, const struct s3_element *tags,
+                                            str *out);
+MUST_USE enum s3_error s3_store_initial_tags(struct s3_call *call, str document);
 /* get.c: adds the fields of the response to a read, and selects its range. S3_NOT_MODIFIED needs a
  * response with those fields. */
 MUST_USE enum s3_error s3_describe_object(struct s3_call *call, const struct object_record *object,

@@ -22,6 +22,7 @@ def life(cluster, s3, box):
     with refused("InvalidBucketName"):
         s3.create_bucket(Bucket="Upper_Case")
     expect(box in [row["Name"] for row in s3.list_buckets()["Buckets"]], "it is not listed")
+    same(s3.list_buckets(Prefix=box)["Buckets"][0]["BucketRegion"], "us-east-1")
     s3.put_object(Bucket=box, Key="k", Body=b"1")
     same(cluster.raw("GET", "/k", headers={"Host": f"{box}.s3.test"}).body, b"1")
     with refused("BucketNotEmpty"):
@@ -99,7 +100,9 @@ def lifecycle(cluster, s3, box):
         with refused("InvalidArgument"):
             s3.put_bucket_lifecycle_configuration(Bucket=box, LifecycleConfiguration={
                 "Rules": [rules[0] | {"ID": name} for name in ids]})
-    stored = s3.get_bucket_lifecycle_configuration(Bucket=box)["Rules"]
+    reply = s3.get_bucket_lifecycle_configuration(Bucket=box)
+    same(reply["TransitionDefaultMinimumObjectSize"], "all_storage_classes_128K")
+    stored = reply["Rules"]
     same(len({rule.pop("ID") for rule in stored}), len(rules))
     same(stored, rules)
     administer(cluster, "settings", "garbage-delay=1")
@@ -146,6 +149,11 @@ def bucket_tags(cluster, s3, box):
         with refused("InvalidTag"):
             s3.put_bucket_tagging(Bucket=box, Tagging={"TagSet": wrong})
     same(cluster.s3(cluster.nodes[-1]).get_bucket_tagging(Bucket=box)["TagSet"], tags[:50])
+    with refused("InvalidTag"):
+        s3.create_bucket(Bucket="tagged", CreateBucketConfiguration={"Tags": tags})
+    s3.create_bucket(Bucket="tagged", CreateBucketConfiguration={"Tags": tags[:2]},
+                     BucketNamespace="global")
+    same(s3.get_bucket_tagging(Bucket="tagged")["TagSet"], tags[:2])
     s3.delete_bucket_tagging(Bucket=box)
     with refused("NoSuchTagSet"):
         s3.get_bucket_tagging(Bucket=box)

@@ -18,6 +18,20 @@ def plus_signs(cluster, s3, box):
     same((copy(f"{box}/a+b"), copy(f"{box}/a%2Bb")), (b"space", b"plus"))
 
 
+def own_headers(_, s3, box):
+    def redirect_of_copy(key, **more):
+        reply = s3.copy_object(Bucket=box, Key=key, CopySource=f"{box}/k", **more)
+        same(reply["CopyObjectResult"]["ChecksumType"], "FULL_OBJECT")
+        copy = s3.head_object(Bucket=box, Key=key)
+        same(copy["Metadata"], {"m": "1"})
+        return copy.get("WebsiteRedirectLocation")
+
+    s3.put_object(Bucket=box, Key="k", Metadata={"m": "1"}, WebsiteRedirectLocation="/a")
+    same(redirect_of_copy("to"), None)
+    same(redirect_of_copy("k", WebsiteRedirectLocation="/b"), "/b")
+    same(redirect_of_copy("k", StorageClass="STANDARD_IA"), None)
+
+
 def long_copy(cluster, s3, box):
     """A copy ignores its body, so a late body makes the copy last as long as the test needs."""
     s3.put_object(Bucket=box, Key="k", Body=b"1")
@@ -28,7 +42,7 @@ def long_copy(cluster, s3, box):
                 f"HTTP/1.1\r\nHost: localhost\r\nx-amz-copy-source: {box}/k\r\nIf-None-Match: *\r\n"
                 "Content-Length: 1\r\nExpect: 100-continue\r\n\r\n".encode())
             connection.recv(1, socket.MSG_PEEK)
-            time.sleep(2.1)
+            time.sleep(2.1)  # the input: the copy must last over 2 s
             connection.sendall(b" ")
             reply = http.client.HTTPResponse(connection)
             reply.begin()
@@ -38,4 +52,5 @@ def long_copy(cluster, s3, box):
 
 
 CASES = [("a plus sign in a copy's source is a space, or else itself", plus_signs),
+         ("a copy has its own redirect, and may change only the storage class", own_headers),
          ("a long copy sends its status early, and its outcome in the body", long_copy)]
