@@ -62,6 +62,7 @@ static enum s3_error store(struct s3_call *call, enum bucket_config kind, str te
     enum s3_error error = s3_ask(call, request_for(BUCKET_SET_CONFIG, kind, text));
 
     if (kind == BUCKET_CONFIG_LIFECYCLE) s3_rules_changed(call);
+    if (kind == BUCKET_CONFIG_LIFECYCLE && text.len && !error) s3_expiry_schedule(call);
     return error;
 }
 

@@ -9,9 +9,10 @@
 #include "server/node/node.h"
 #include "wire/s3/lifecycle.h"
 
-#define PAGE_ENTRIES 256
-#define IDLE_FACTOR  10 /* the pause is at least so many times the latest round */
-#define LOOK_EVERY   NANOS_SEC
+#define PAGE_ENTRIES    256
+#define IDLE_FACTOR     10 /* the pause is at least so many times the latest round */
+#define NEW_RULES_DELAY (10 * NANOS_SEC)
+#define LOOK_EVERY      NANOS_SEC
 
 struct walk {
     struct s3_frontend *frontend;
@@ -148,12 +149,40 @@ static void walk_all(struct walk *w)
     }
 }
 
+/* With a full queue, the rules wait for the regular round. */
+void s3_expiry_schedule(struct s3_call *call)
+{
+    struct s3_frontend *f = call->frontend;
+
+    for (u32 i = 0; i < f->new_rule_count; i++)
+        if (f->new_rules[i].bucket == call->bucket)
+            mem_remove(f->new_rules, i, &f->new_rule_count, sizeof *f->new_rules);
+    if (f->new_rule_count == ARRAY_LEN(f->new_rules)) return;
+    f->new_rules[f->new_rule_count].bucket = call->bucket;
+    f->new_rules[f->new_rule_count++].due = coroutine_now(call->co) + NEW_RULES_DELAY;
+}
+
+/* The other leaders do not know of the change, so this node walks the whole bucket. */
+static void apply_new_rules(struct walk *w)
+{
+    struct s3_frontend *f = w->frontend;
+    const struct core *map = objects_map(w->co);
+
+    if (!map || !f->new_rule_count || coroutine_now(w->co) < f->new_rules[0].due) return;
+    w->bucket = f->new_rules[0].bucket;
+    w->from = w->to = (str){0};
+    mem_remove(f->new_rules, 0, &f->new_rule_count, sizeof *f->new_rules);
+    const struct core_keyspace *k = core_keyspace(map, w->bucket);
+    if (k && !core_is_paused(k)) walk_partition(w);
+}
+
 void s3_expiry_run(struct coroutine *co, void *frontend)
 {
     struct walk w = {.frontend = frontend, .co = co};
     nanos ended = coroutine_now(co), took = 0;
 
     while (coroutine_sleep(co, LOOK_EVERY)) {
+        apply_new_rules(&w);
         nanos began = coroutine_now(co);
         if (began - ended < u64_max(objects_garbage_delay(co), IDLE_FACTOR * took)) continue;
         walk_all(&w);

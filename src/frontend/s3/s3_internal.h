@@ -29,6 +29,12 @@ struct s3_frontend {
     size_t unsigned_bytes;        /* that requests without a signature have reserved */
     struct coroutine *expiry;     /* expiry.c; NULL: the cluster has had no bucket */
 
+    struct { /* expiry.c: buckets whose rules were set through this node, the oldest first */
+        u32 bucket;
+        nanos due;
+    } new_rules[32];
+    u32 new_rule_count;
+
     struct {                       /* expiry_headers.c */
         struct s3_rules_copy **at; /* sorted by bucket */
         u32 count, cap;
@@ -287,6 +293,7 @@ MUST_USE enum s3_error s3_prepare_part(struct s3_call *call, struct s3_destinati
                                        enum s3_algorithm *algorithm);
 
 void s3_expiry_run(struct coroutine *co, void *frontend);
+void s3_expiry_schedule(struct s3_call *call); /* an early round for the call's bucket */
 
 /* ---- expiry_headers.c ---- */
 

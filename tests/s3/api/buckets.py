@@ -89,6 +89,7 @@ def lifecycle(cluster, s3, box):
     kept = fill(s3, box, [1, 100 * KIB])
     fill(s3, box, [1, 100 * KIB], "old")
     s3.put_object(Bucket=box, Key="tagged", Tagging="t=1")
+    cluster.split(box, "old0001")
     with refused("NoSuchLifecycleConfiguration"):
         s3.get_bucket_lifecycle_configuration(Bucket=box)
     with refused("NotImplemented"):
@@ -105,6 +106,8 @@ def lifecycle(cluster, s3, box):
     stored = reply["Rules"]
     same(len({rule.pop("ID") for rule in stored}), len(rules))
     same(stored, rules)
+    wait_until(lambda: names(s3, box) == sorted(kept), "the new rules have run", 0.2)
+    fill(s3, box, [1], "old")
     administer(cluster, "settings", "garbage-delay=1")
     wait_until(lambda: names(s3, box) == sorted(kept), "the expired objects are deleted", 0.2)
     administer(cluster, "settings", "garbage-delay=900")
