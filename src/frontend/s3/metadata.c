@@ -73,6 +73,7 @@ enum s3_error s3_read_metadata(struct s3_call *call, struct object_record *out)
     out->headers = s3_keep_buf(call, &text);
     if (!error) error = s3_tags_parse(s3_amz(call, "x-amz-tagging"), &call->arena, &tags);
     if (error) return error;
+    s3_sort_fields(tags.at, tags.count);
     s3_tags_encode(&tags, &text);
     out->tags = s3_keep_buf(call, &text);
     return S3_OK;

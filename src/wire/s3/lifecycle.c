@@ -18,6 +18,11 @@ static enum s3_error read_days(str text, u64 *out)
     return s3_read_decimal(text, out) && *out && *out <= DAYS_MAX ? S3_OK : S3_BAD_RULE_DAYS;
 }
 
+static bool read_date(str text, i64 *out)
+{
+    return s3_read_iso_time(text, out) && *out > 0 && *out % DAY_S == 0;
+}
+
 /* A misread filter would delete too much, so a repeated or unknown element is refused. */
 static enum s3_error read_condition(const struct s3_element *e, struct s3_lifecycle_rule *out)
 {
@@ -66,9 +71,15 @@ static enum s3_error read_expiration(const struct s3_element *expiration,
     if (e->next && (e->next != marker || e->next->next)) return S3_BAD_XML;
     if (s3_xml_is(e, "Days")) return read_days(e->text, &out->days);
     if (!s3_xml_is(e, "Date")) return S3_UNKNOWN_RULE;
-    return s3_read_iso_time(e->text, &out->date) && out->date > 0 && out->date % DAY_S == 0
-               ? S3_OK
-               : S3_BAD_RULE;
+    return read_date(e->text, &out->date) ? S3_OK : S3_BAD_RULE;
+}
+
+static enum s3_error refuse_action(const struct s3_element *action)
+{
+    str text = s3_xml_text(action, "Date");
+    i64 date;
+
+    return text.at && !read_date(text, &date) ? S3_BAD_RULE : S3_UNKNOWN_RULE;
 }
 
 static enum s3_error read_element(const struct s3_element *e, struct s3_lifecycle_rule *out)
@@ -78,7 +89,7 @@ static enum s3_error read_element(const struct s3_element *e, struct s3_lifecycl
     if (s3_xml_is(e, "Filter")) return read_filter(e, out);
     if (s3_xml_is(e, "Expiration")) return read_expiration(e, out);
     if (s3_xml_is(e, "NoncurrentVersionExpiration")) return S3_OK; /* there are no such versions */
-    if (!s3_xml_is(e, "AbortIncompleteMultipartUpload")) return S3_UNKNOWN_RULE;
+    if (!s3_xml_is(e, "AbortIncompleteMultipartUpload")) return refuse_action(e);
     return read_days(s3_xml_text(e, "DaysAfterInitiation"), &out->abort_days);
 }
 

@@ -81,14 +81,29 @@ static bool ignores(const struct row *row, struct http_field parameter)
            !allows(OBJECT_SUBRESOURCES, parameter);
 }
 
+static bool is_read(const struct row *row)
+{
+    return !strcmp(row->method, "GET") || !strcmp(row->method, "HEAD");
+}
+
 /* No header can make a read change data, but a reader's key or expected owner asks for protection. */
 static bool accepts_header(const struct row *row, struct http_field header)
 {
     if (allows(row->headers, header) || allows(COMMON_HEADERS, header) ||
         allows(HEADERS_WITHOUT_EFFECT, header))
         return true;
-    return (!strcmp(row->method, "GET") || !strcmp(row->method, "HEAD")) &&
-           !allows("server-side-encryption* " OWNER_CONDITIONS, header);
+    return is_read(row) && !allows("server-side-encryption* " OWNER_CONDITIONS, header);
+}
+
+/* The headers are sorted, so a valid request for KMS is refused before its key's id. */
+static enum s3_error refusal_of(const struct row *row, struct http_field header)
+{
+    if (allows(OWNER_CONDITIONS, header)) return S3_WRONG_OWNER;
+    if (allows("server-side-encryption-aws-kms-key-id", header) ||
+        (allows("server-side-encryption", header) &&
+         (is_read(row) || !str_begins(header.value, STR("aws:")))))
+        return S3_BAD_ARGUMENT;
+    return S3_UNKNOWN_HEADER;
 }
 
 enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out, str *refused)
@@ -109,8 +124,7 @@ enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out
         struct http_field f = r->amz.at[i];
         *refused = f.name;
         s3_take_prefix(&f.name, "x-amz-");
-        if (!accepts_header(row, f))
-            return allows(OWNER_CONDITIONS, f) ? S3_WRONG_OWNER : S3_UNKNOWN_HEADER;
+        if (!accepts_header(row, f)) return refusal_of(row, f);
     }
     *out = (enum s3_operation)(row - rows);
     return S3_OK;

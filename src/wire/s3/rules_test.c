@@ -206,6 +206,7 @@ TEST(lifecycle, rule_that_could_be_misread_is_refused)
         {"<NoncurrentVersionExpiration/>", S3_OK},
         {EXPIRES("<Date>2013-05-24T00:00:01Z</Date>"), S3_BAD_RULE},
         {ONE_DAY "<Transition/>", S3_UNKNOWN_RULE},
+        {ONE_DAY "<Transition><Date>1</Date></Transition>", S3_BAD_RULE},
     };
 
     check_examples(check_lifecycle, examples, ARRAY_LEN(examples));

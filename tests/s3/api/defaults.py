@@ -64,6 +64,11 @@ def expected_owner(_, s3, box):
 
 
 def errors(cluster, _, box):
+    key = {"x-amz-server-side-encryption-aws-kms-key-id": "k"}
+    kms = key | {"x-amz-server-side-encryption": "aws:kms"}
+    for method, headers, status in [("PUT", kms, 501), ("PUT", key, 400), ("GET", kms, 400),
+                                    ("PUT", {"x-amz-server-side-encryption": "none"}, 400)]:
+        same(cluster.raw(method, f"/{box}/k", b"", headers).status, status)
     reply = cluster.raw("PUT", f"/{box}/k", b"", {"x-amz-object-lock-mode": "GOVERNANCE"})
     for text in "x-amz-object-lock-mode", f"<RequestId>{reply.headers['x-amz-request-id']}<":
         expect(text.encode() in reply.body, f"{text} is not in {reply.body}")

@@ -167,6 +167,8 @@ def tags(_, s3, box):
         s3.put_object_tagging(**at, Tagging={"TagSet": [{"Key": "a", "Value": ""}] * 2})
     s3.delete_object_tagging(**at)
     same(s3.get_object_tagging(**at)["TagSet"], [])
+    s3.put_object(**at, Tagging="b=1&a")
+    same([tag["Key"] for tag in s3.get_object_tagging(**at)["TagSet"]], ["a", "b"])
 
 
 def not_implemented(cluster, s3, box):
