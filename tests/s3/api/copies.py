@@ -1,9 +1,11 @@
 """The source of a copy, and copies that take long."""
+import email.utils
 import http.client
 import socket
 import time
 from xml.etree import ElementTree
 
+from lib.report import wait_until
 from lib.s3 import read, same
 
 
@@ -34,6 +36,10 @@ def own_headers(_, s3, box):
 
 def long_copy(cluster, s3, box):
     """A copy ignores its body, so a late body makes the copy last as long as the test needs."""
+    def node_time():
+        date = cluster.raw("HEAD", f"/{box}").headers["Date"]
+        return email.utils.parsedate_to_datetime(date).timestamp()
+
     s3.put_object(Bucket=box, Key="k", Body=b"1")
     for root in "CopyObjectResult", "Error":
         with socket.create_connection(("127.0.0.1", cluster.s3_port())) as connection:
@@ -42,7 +48,8 @@ def long_copy(cluster, s3, box):
                 f"HTTP/1.1\r\nHost: localhost\r\nx-amz-copy-source: {box}/k\r\nIf-None-Match: *\r\n"
                 "Content-Length: 1\r\nExpect: 100-continue\r\n\r\n".encode())
             connection.recv(1, socket.MSG_PEEK)
-            time.sleep(2.1)  # the input: the copy must last over 2 s
+            due = node_time() + 3
+            wait_until(lambda due=due: node_time() >= due, "the copy has lasted over 2 s", 0.2)
             connection.sendall(b" ")
             reply = http.client.HTTPResponse(connection)
             reply.begin()
