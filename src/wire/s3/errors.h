@@ -101,8 +101,7 @@
     X(S3_BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects.")                       \
     X(S3_BAD_ARGUMENT, 400, "InvalidArgument", "A parameter or a header has an invalid value.")    \
     X(S3_BAD_WRITE_CONDITION, 501, "NotImplemented",                                               \
-      "A write takes either If-Match with one ETag, or If-None-Match: *. From format level 4 on, " \
-      "If-None-Match may have one ETag.")                                                          \
+      "A write takes either If-Match with one ETag, or If-None-Match: *.")                         \
     X(S3_BAD_HEADER, 400, "InvalidArgument",                                                       \
       "A header to be stored has an invalid name or value.")                                       \
     X(S3_METADATA_TOO_LARGE, 400, "MetadataTooLarge",                                              \
