@@ -18,8 +18,9 @@ enum note_kind {
 
 struct note {
     u8 kind, db;
-    bool ends; /* at some time */
-    i64 more;  /* elements */
+    bool ends;       /* at some time */
+    bool is_settled; /* NOTE_REMOVED of a hash whose last field has expired */
+    i64 more;        /* elements */
     str key;
 };
 

@@ -168,7 +168,8 @@ static void note_gone(struct view *v, enum note_kind kind, u8 db, str key)
 {
     if (LIKELY(!kv_tells(v->kv))) return;
     if (v->is_settling) notes_add(v, &(struct note){.kind = NOTE_SETTLED, .db = db, .key = key});
-    notes_add(v, &(struct note){.kind = (u8)kind, .db = db, .key = key});
+    notes_add(v,
+              &(struct note){.kind = (u8)kind, .db = db, .is_settled = v->is_settling, .key = key});
 }
 
 void view_remove(struct view *v, u8 db, str key, const struct kv_row *row)

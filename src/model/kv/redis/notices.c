@@ -142,9 +142,19 @@ static void tell(struct kv_call *c, u32 class, str event, u8 db, str key)
     publish(c, class, event, db, key);
 }
 
+/* Subscribers get only "del" for a hash whose last field has expired. The records of the change
+ * feed are replicated state, and keep the names that earlier releases gave them. */
+static void tell_note(struct kv_call *c, u32 class, str event, const struct note *n)
+{
+    if (n->is_settled)
+        changes_note(c, event, n->db, n->key);
+    else
+        tell(c, class, event, n->db, n->key);
+}
+
 static void tell_word(struct kv_call *c, u32 class, const char *event, const struct note *n)
 {
-    tell(c, class, str_of(event), n->db, n->key);
+    tell_note(c, class, str_of(event), n);
 }
 
 /* What is told of any command. True: that was all. */
@@ -163,11 +173,11 @@ static bool tell_common(struct kv_call *c, const struct note *n)
 /* Those that the handler named, or else the one of its rule. */
 static void tell_events(struct kv_call *c, const struct rule *r, str usual, const struct note *n)
 {
-    if (!c->events) tell(c, r->class, usual, n->db, n->key);
+    if (!c->events) tell_note(c, r->class, usual, n);
     for (const char *at = c->events; at && *at; at += *at == ' ') {
         str event = str_from(at, strcspn(at, " "));
         bool is_generic = str_equal(event, STR("expire")) || str_equal(event, STR("persist"));
-        tell(c, is_generic ? NOTICE_GENERIC : r->class, event, n->db, n->key);
+        tell_note(c, is_generic ? NOTICE_GENERIC : r->class, event, n);
         at += event.len;
     }
 }
@@ -343,6 +353,7 @@ void notices_tell(struct kv_call *c)
             changes_note(c, STR("xadd-duplicate"), n.db, n.key);
             break;
         }
+        if (n.is_settled) publish(c, NOTICE_GENERIC, STR("del"), n.db, n.key);
         if (together && n.kind <= NOTE_REMOVED) continue;
         if (tell_common(c, &n)) continue;
         if (r->form == EACH || r->form == SET_TIMED)

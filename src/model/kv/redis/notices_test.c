@@ -131,6 +131,28 @@ TEST(notices, of_a_script_that_is_undone_are_not_told)
     fixture_done(&f);
 }
 
+TEST(notices, of_a_hash_whose_last_field_expires_end_with_del)
+{
+    static const char *const examples[][2] = {
+        {"@ wait 20", "= h 0 hexpired h\n= g 0 del h\n"},
+        {"> HSET h b 1", "= h 0 hexpired h\n= g 0 del h\n= n 0 new h\n= h 0 hset h\n"}};
+    struct events e = {.feed.wants = BIT(FEED_NOTICE)};
+
+    fixture_init(&e.f);
+    e.f.machine->ops->feed->listen(e.f.machine, &e.feed);
+    for (size_t i = 0; i < ARRAY_LEN(examples); i++) {
+        apply(&e.f, "HSET h a 1");
+        apply(&e.f, "HPEXPIRE h 10 FIELDS 1 a");
+        feed_clear(&e.feed);
+        e.f.now_us += 20000;
+        step(&e, str_of(examples[i][0]));
+        compare(&e, str_of(examples[i][0]), str_of(examples[i][1]));
+    }
+    CHECK_EQ(e.failed, 0);
+    buf_done(&e.feed.bytes);
+    fixture_done(&e.f);
+}
+
 TEST(notices, flags_are_read_and_said_as_redis_does)
 {
     static const char *const both[][2] = {
@@ -151,4 +173,5 @@ TEST(notices, flags_are_read_and_said_as_redis_does)
 
 TEST_MAIN(RUN(notices, are_those_of_a_real_redis),
           RUN(notices, of_a_script_that_is_undone_are_not_told),
+          RUN(notices, of_a_hash_whose_last_field_expires_end_with_del),
           RUN(notices, flags_are_read_and_said_as_redis_does))
