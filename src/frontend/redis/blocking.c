@@ -6,7 +6,9 @@
 #include "model/kv/redis/blocking.h"
 #include "server/node/node_calls.h"
 #include "frontend/redis/place.h"
+#include "frontend/redis/rights.h"
 #include "frontend/redis/together.h"
+#include "frontend/redis/version.h"
 
 #include <stdio.h>
 
@@ -160,7 +162,8 @@ static struct partition *partition_of(const struct block *b, u32 key, u64 *part)
 
 static bool is_read(const struct block *b) { return !(b->command->flags & CMD_WRITE); }
 
-/* The keyspace may have got a policy while the client waited. True: the client is answered. */
+/* While the client waited, the keyspace may have got a policy, or the user may have lost a right.
+ * Redis checks the rights again from 7.2 on. True: the client is answered. */
 static bool is_refused(struct block *b)
 {
     struct client *c = b->slot->client;
@@ -170,9 +173,11 @@ static bool is_refused(struct block *b)
                         .argv = b->args.argv,
                         .argc = b->args.argc};
     struct buf out = {0};
+    struct resp_writer w = {&out, 2};
 
-    if (redis_policies_check(&call, CALL_WOKEN, &(struct resp_writer){&out, 2}) == POLICY_RUN)
-        return false;
+    bool may = !b->was_woken || redis_version(c->door) < REDIS_7_2 ||
+               redis_rights_allow(&call, b->command, call.argv, call.argc, &w);
+    if (may && redis_policies_check(&call, CALL_WOKEN, &w) == POLICY_RUN) return false;
     answer(b, buf_str(&out));
     buf_done(&out);
     return true;
@@ -450,7 +455,7 @@ static bool can_wait_on(const struct block *b, const struct gateway_reply *reply
            (kind == OUTCOME_NO_QUORUM || kind == OUTCOME_OVERLOADED || kind == OUTCOME_MOVED);
 }
 
-/* Its group went while it waited. Redis has words of its own for that. */
+/* Its group went while it waited. Before 7.2, Redis has words of its own for that. */
 static bool has_lost_its_group(const struct block *b, str reply)
 {
     static const char *const words[] = {"-NOGROUP ", "-WRONGTYPE "};
@@ -460,7 +465,8 @@ static bool has_lost_its_group(const struct block *b, str reply)
         size_t len = strlen(words[i]);
         lost |= reply.len > len && !memcmp(reply.at, words[i], len);
     }
-    return lost && b->was_woken && b->shape.group;
+    return lost && b->was_woken && b->shape.group &&
+           redis_version(b->slot->client->door) < REDIS_7_2;
 }
 
 static void on_length(struct block *b, const struct gateway_reply *reply)

@@ -28,12 +28,32 @@ SINCE_7_2 = "SUBSCRIBE c; MULTI; PUBLISH c m; PING; EXEC; UNSUBSCRIBE; "
 FIELDS = rb"(?:total_blocking|total_watched|watching_|pubsub_cl|acl_access_denied_[ack])\S+"
 
 
+def woken(connect, client):
+    """The replies to clients whose key or rights change while they wait."""
+    replies = []
+    client.must("ACL", "SETUSER", "w", "on", ">a-long-password", "~*", "+@all")
+    read = "XREADGROUP GROUP g c BLOCK 0 STREAMS w >"
+    for request, changes in [(read, "DEL w"), (read, "SET w 1"),
+                             ("BLPOP l 0", "ACL SETUSER w resetkeys; LPUSH l 1")]:
+        client.call("XGROUP", "CREATE", "w", "g", 0, "MKSTREAM")
+        with connect() as waiter:
+            waiter.must("AUTH", "w", "a-long-password")
+            waiter.send(*request.split())
+            wait_until(lambda: b"blocked_clients:1" in client.must("INFO"), "the client blocks")
+            for change in changes.split(";"):
+                client.must(*change.split())
+            replies.append(waiter.receive())
+    return [*replies, client.must("LLEN", "l") > 0]
+
+
 def transcript(connect, requests):
     """Without numbers, which include times, and with only the command of a client's line."""
     lines = []
     with connect() as client, connect() as blocked:
         wait_until(lambda: client.call("EVAL", "return redis.call('pubsub', 'numpat')", 0) == 0,
                    "the node knows the format level")
+        if requests.startswith(SINCE_7_2):
+            lines += woken(connect, client)
         blocked.must("WATCH", "x", "y")
         blocked.send("BLPOP", "x", "y", "x", 0)
         wait_until(lambda: b"blocked_clients:1" in client.must("INFO"), "the client blocks")
