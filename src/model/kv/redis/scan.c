@@ -134,9 +134,28 @@ bool kv_scan_cursor(str arg, u64 *out)
     return true;
 }
 
+/* After tonumber(), a script passes a large cursor as D.DDDe+17 or e+18. A cursor that has lost a
+ * digit, as in tostring(), would skip keys; such a cursor is not round, and is refused. */
+static bool read_cursor_with_exponent(str arg, u64 *out)
+{
+    u8 digits[19];
+    size_t count = 0;
+
+    if (arg.len < 5 || arg.len > 22) return false;
+    str exponent = str_from(arg.at + arg.len - 4, 4);
+    size_t width = str_equal(exponent, STR("e+17")) ? 18 : 19;
+    if (width == 19 && !str_equal(exponent, STR("e+18"))) return false;
+    if (arg.len > 5 && arg.at[1] != '.') return false;
+    memset(digits, '0', sizeof digits);
+    for (size_t i = 0; i < arg.len - 4; i++)
+        if (i != 1) digits[count++] = arg.at[i];
+    return kv_scan_cursor(str_from(digits, width), out) && *out % ROUND == 0;
+}
+
 static bool get_cursor(struct kv_call *c, str arg, u64 *out)
 {
-    bool good = kv_scan_cursor(arg, out);
+    /* A context means a script at level 4 or later. */
+    bool good = kv_scan_cursor(arg, out) || (c->context && read_cursor_with_exponent(arg, out));
 
     if (!good) resp_error(&c->w, "ERR invalid cursor");
     return good;
