@@ -28,6 +28,7 @@
 #include "frontend/redis/monitor.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
+#include "frontend/redis/script_pubsub.h"
 #include "frontend/redis/script_retry.h"
 #include "frontend/redis/together.h"
 #include "frontend/redis/unsupported.h"
@@ -519,8 +520,10 @@ static void submit_to(struct partition *h, const struct call *call, const struct
                               : redis_command_entry(call->door, is_write, header, c->settings.db,
                                                     call->argv, call->argc);
     if (UNLIKELY(is_whole || !access_is_open(c->door->access) ||
-                 cmd->categories & (ACL_SCRIPTING | ACL_STREAM)))
+                 cmd->categories & (ACL_SCRIPTING | ACL_STREAM))) {
         entry = redis_rights_carry(c, cmd, entry);
+        if (cmd->flags & CMD_AS_SCRIPT) entry = redis_script_prepare(s, entry);
+    }
     if (UNLIKELY(is_whole) && routes_map(call->door->routes)) {
         struct rcbuf *whole = redis_entry_for(call->door, rcbuf_str(entry), h->id);
         rcbuf_unref(entry);

@@ -8,52 +8,18 @@
 #include "frontend/redis/together.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/context.h"
+#include "model/kv/redis/script_context.h"
 #include "replica/part/session.h"
 #include "server/node/node_calls.h"
 
 #define ANSWERS_BYTES_MAX (256 * KIB) /* in one context */
-#define ANSWERS_MAX       64 /* a script can return any number of questions as its own errors */
+#define ANSWERS_MAX       66 /* a script can return any number of questions as its own errors */
 
 struct retry {
     struct buf question;
     struct rcbuf *entry; /* NULL: the request is a transaction over partitions */
     u64 part;
 };
-
-/* ---- Which scripts ask ---- */
-
-static bool filter_has(struct redis_door *d, str script, bool adds)
-{
-    u64 hash = hash64(script.at, script.len), bit = (u64)1 << (hash % 64);
-    u64 *word = &d->pubsub_scripts[hash / 64 % ARRAY_LEN(d->pubsub_scripts)];
-
-    if (adds) *word |= bit;
-    return *word & bit;
-}
-
-static bool mentions_pubsub(str text)
-{
-    return text.len &&
-           (memmem(text.at, text.len, "pubsub", 6) || memmem(text.at, text.len, "PUBSUB", 6));
-}
-
-bool redis_script_may_ask(const struct call *call)
-{
-    bool has_text = call->command->run == cmd_eval || call->command->run == cmd_eval_ro;
-
-    return (has_text && mentions_pubsub(call->argv[1])) ||
-           filter_has(call->door, call->argv[1], false);
-}
-
-static void remember_script(struct redis_door *d, const struct entry *e)
-{
-    struct reader r = reader_of(e->body);
-    struct entry_command command;
-
-    if (e->op != ENTRY_COMMAND || entry_decode_command(&r, &command)) return;
-    if (command.argc > 1) (void)filter_has(d, command.argv[1], true);
-    entry_command_done(&command);
-}
 
 /* ---- The request with the answer ---- */
 
@@ -86,6 +52,24 @@ bool redis_script_copy_command(struct reader *commands, str answer, struct buf *
     return adds;
 }
 
+static struct reader commands_of(const struct entry *e)
+{
+    struct reader r = reader_of(e->body);
+
+    if (e->op != ENTRY_EXEC) return r;
+    for (u32 watches = reader_u32(&r); watches; watches--) {
+        reader_str(&r, 1 + 1 + 8); /* database, exists, version */
+        reader_str(&r, reader_u32(&r));
+    }
+    reader_u32(&r);
+    return r;
+}
+
+static bool can_answer(const struct client *c, const struct entry *e)
+{
+    return !(c->tx && c->tx->thinker) && !session_is_client(&e->session);
+}
+
 /* NULL: the answer has no room. */
 static struct rcbuf *entry_with_answer(const struct rcbuf *sent, str answer, size_t bytes_max)
 {
@@ -94,15 +78,8 @@ static struct rcbuf *entry_with_answer(const struct rcbuf *sent, str answer, siz
     bool has_changed = false;
 
     if (entry_decode(rcbuf_str(sent), &e)) return NULL;
-    struct reader r = reader_of(e.body);
-    if (e.op == ENTRY_EXEC) {
-        for (u32 watches = reader_u32(&r); watches; watches--) {
-            reader_str(&r, 1 + 1 + 8); /* database, exists, version */
-            reader_str(&r, reader_u32(&r));
-        }
-        reader_u32(&r);
-        buf_append(&body, e.body.at, e.body.len - reader_left(&r));
-    }
+    struct reader r = commands_of(&e);
+    buf_append(&body, e.body.at, e.body.len - reader_left(&r));
     while (reader_left(&r) && body.len <= bytes_max)
         has_changed |= redis_script_copy_command(&r, answer, &body);
     struct entry again = {.op = e.op,
@@ -160,6 +137,71 @@ static void on_reply(struct slot *s, void *context, str reply)
     mem_free(retry);
 }
 
+/* ---- Which scripts ask ---- */
+
+static bool filter_has(struct redis_door *d, str script, bool adds)
+{
+    u64 hash = hash64(script.at, script.len), bit = (u64)1 << (hash % 64);
+    u64 *word = &d->pubsub_scripts[hash / 64 % ARRAY_LEN(d->pubsub_scripts)];
+
+    if (adds) *word |= bit;
+    return *word & bit;
+}
+
+enum visit { ON_SEND, ON_QUESTION, ON_ERROR };
+enum { MAY_ASK = BIT(0), IS_NEW = BIT(1) };
+
+/* A connection probes each script once, and again after an error, which may precede the probe. */
+static u32 visit_script(struct client *c, str name, enum visit visit)
+{
+    struct redis_door *d = c->door;
+
+    if (filter_has(d, name, visit == ON_QUESTION)) return MAY_ASK;
+    u64 hash = hash_mix(hash_mix(hash64(name.at, name.len), ~(u64)c->keyspace->id), c->id);
+    u32 *seen = &d->sent_scripts[hash % ARRAY_LEN(d->sent_scripts)], mark = (u32)(hash >> 32) | 1;
+    bool is_new = *seen != mark;
+    *seen = visit == ON_SEND ? mark : 0;
+    return is_new ? IS_NEW : 0;
+}
+
+static u32 visit_scripts(struct client *c, const struct entry *e, enum visit visit)
+{
+    struct entry_command command;
+    u32 found = 0;
+
+    if (e->op != ENTRY_COMMAND && e->op != ENTRY_EXEC) return 0;
+    for (struct reader r = commands_of(e);
+         reader_left(&r) && !entry_decode_command(&r, &command);) {
+        const struct redis_command *cmd = command_context_of(command.rights).version
+                                              ? redis_command_find(command.argv[0])
+                                              : NULL;
+        if (cmd && (cmd->run == cmd_eval || cmd->run == cmd_eval_ro))
+            found |= filter_has(c->door, command.argv[1], visit == ON_QUESTION) ||
+                             script_names_pubsub(command.argv[1])
+                         ? MAY_ASK
+                         : 0;
+        else if (cmd && cmd->flags & CMD_AS_SCRIPT)
+            found |= visit_script(c, command.argv[1], visit);
+        entry_command_done(&command);
+    }
+    return found;
+}
+
+struct rcbuf *redis_script_prepare(struct slot *s, struct rcbuf *entry)
+{
+    struct client *c = s->client;
+    struct entry e;
+
+    if (entry_decode(rcbuf_str(entry), &e) || !can_answer(c, &e)) return entry;
+    u32 found = visit_scripts(c, &e, ON_SEND);
+    if (found) redis_slot_hold(s);
+    struct rcbuf *probe = found & IS_NEW ? entry_with_answer(entry, SCRIPT_PROBE,
+                                                             c->door->config->value_bytes_max / 2)
+                                         : NULL;
+    if (probe) rcbuf_unref(entry);
+    return probe ? probe : entry;
+}
+
 /* ---- The question ---- */
 
 static void ask(struct slot *s, str reply, struct retry retry)
@@ -187,12 +229,15 @@ bool redis_script_answer_entry(struct slot *s, str reply)
     struct client *c = s->client;
     struct entry e;
 
-    if (!kv_reply_is_error(reply, KV_SCRIPT_ASKS) || redis_together_never(c) ||
-        !redis_has_level(c, 4) || entry_decode(rcbuf_str(s->req.entry), &e))
+    bool asks = kv_reply_is_error(reply, KV_SCRIPT_ASKS);
+    if ((!asks && c->queue.barrier != s) || !s->req.entry || s->ask.is_of_topic ||
+        redis_together_never(c) || !redis_has_level(c, 4) ||
+        entry_decode(rcbuf_str(s->req.entry), &e))
         return false;
-    remember_script(c->door, &e);
+    (void)visit_scripts(c, &e, asks ? ON_QUESTION : ON_ERROR);
+    if (!asks) return false;
     routes_look(c->door->routes);
-    if ((c->tx && c->tx->thinker) || session_is_client(&e.session))
+    if (!can_answer(c, &e))
         fail(s, "ERR a script in Q.TXN or Q.SESSION CALL cannot call PUBSUB");
     else if (s->link.next != &c->queue.slots)
         fail(s,

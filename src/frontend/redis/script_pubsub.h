@@ -5,12 +5,11 @@
 
 #include "frontend/redis/slot.h"
 
-struct call;
+/* Holds the connection's later requests back if a script of the entry may call PUBSUB. Takes the
+ * entry, and returns the entry to send, which probes the scripts that are new to the connection. */
+struct rcbuf *redis_script_prepare(struct slot *s, struct rcbuf *entry);
 
-/* Whether the script may call PUBSUB: then the connection's next request has to wait for it. */
-bool redis_script_may_ask(const struct call *call);
-
-/* If the reply is a question, this takes over the slot and returns true. */
+/* For each error. If the error is a question, this takes over the slot and returns true. */
 bool redis_script_answer_entry(struct slot *s, str reply);
 /* The reply of the slot's transaction is a question. redis_together_resume_with follows. */
 void redis_script_answer_txn(struct slot *s, str reply);

@@ -40,7 +40,6 @@ void redis_script_hold(struct slot *s, const struct call *call, u64 part)
     bool by_sha = cmd->run == cmd_evalsha || cmd->run == cmd_evalsha_ro;
     u32 at;
 
-    if (command_has_keys(cmd) && redis_script_may_ask(call)) redis_slot_hold(s);
     if (!command_has_keys(cmd) || !redis_scripts_may_spread(s->client)) return;
     bool stays = command_next_key(&k, &at) && store_has_hash_tag(call->argv[at]);
     if (!stays || (by_sha && !note_sent(s->client, call->argv[1], part))) redis_slot_hold(s);
@@ -52,7 +51,8 @@ bool redis_script_retry(struct slot *s, str reply)
     enum kv_script_need need = kv_script_need_of(reply);
     struct entry e;
 
-    if (LIKELY(need == KV_NEEDS_NOTHING)) return redis_script_answer_entry(s, reply);
+    if (redis_script_answer_entry(s, reply)) return true;
+    if (LIKELY(need == KV_NEEDS_NOTHING)) return false;
     if (s->price.form == PRICE_WRAPPED) return false; /* a transaction has no cost to explain */
     routes_look(c->door->routes);
     if (need == KV_NEEDS_TEXT && !redis_scripts_may_spread(c)) return false;

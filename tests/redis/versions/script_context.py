@@ -1,5 +1,6 @@
 """PUBSUB, tracked keys and refusals in scripts, through each of three nodes with TLS and users."""
 
+import hashlib
 import os
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
@@ -45,6 +46,43 @@ def pubsub(client, other):
     other.must("UNSUBSCRIBE")
 
 
+def pipelines(client, other):
+    """As in Nchan, only some runs call PUBSUB. The client's node has never seen the text."""
+    def load(how):
+        name = f"f{other.must('INCR', 'scripts')}"
+        text = (f"local {name} = redis.call('incr', KEYS[1]) "
+                f"if {name} % 3 == 0 then redis.call('PUBSUB', 'numpat') end return {name}")
+        sha = hashlib.sha1(text.encode()).hexdigest()
+        call = ("FCALL", name, 1, "{a}") if how == "FUNCTION" else ("EVALSHA", sha, 1, "{a}")
+        client.call(*call)  # fails, and must not count as the first run
+        if how == "FUNCTION":
+            text = f"#!lua name={name}\nredis.register_function('{name}',function(KEYS) {text} end)"
+        other.must(*((how, text, 1, "{b}") if how == "EVAL" else (how, "LOAD", text)))
+        client.must("DEL", "{a}")
+        return call
+
+    for keyspace in "two", "default":
+        client.must("SELECT", keyspace)
+        other.must("SELECT", keyspace)
+        other.must("SETNX", "scripts", 1000 * len(keyspace))
+        for how in "SCRIPT", "FUNCTION", "EVAL":
+            same(client.pipeline([load(how)] * 5), [1, 2, 3, 4, 5])
+            replies = client.pipeline([("MULTI",), ("INCR", "{a}"), load(how), ("EXEC",)] * 4)
+            same(replies[3::4], [[1, 2], [3, 4], [5, 6], [7, 8]])
+
+
+def numeric_cursor(client, _):
+    client.must("SELECT", "default")
+    client.pipeline([("SET", f"scanned{i}", 1) for i in range(100)])
+    scan = ("local at, count = 0, 0 repeat "
+            "local page = redis.call('scan', at, 'match', 'scanned*', 'count', 1) "
+            "at, count = tonumber(page[1]), count + #page[2] until at == 0 return count")
+    same([client.call(verb, scan, 0) for verb in ("EVAL", "EVAL_RO")], [100, 100])
+    for wrong in "1.0000000000001e+18", "1e+19", "11e+18", "e+18":
+        reply = client.call("EVAL", "return redis.call('scan', ARGV[1])", 0, wrong)
+        expect("invalid cursor" in reply, reply)
+
+
 def tracking(client, other):
     def pushes():
         client.send("PING")
@@ -80,6 +118,8 @@ def refusals(client, other):
 
 def run_cases(suite):
     cases = {"a script's PUBSUB counts on all nodes, and the script's writes happen once": pubsub,
+             "a pipeline keeps its order around a script's first PUBSUB": pipelines,
+             "a script may keep the cursor of SCAN as a number": numeric_cursor,
              "the keys that a script reads are tracked": tracking,
              "a script's denied calls are logged and counted": refusals}
     with Cluster(os.path.join(suite.dir, "three"), flags=LONG_REQUEST_TIMEOUT, tls=True,

@@ -21,6 +21,7 @@
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/publish.h"
 #include "frontend/redis/rights.h"
+#include "frontend/redis/script_pubsub.h"
 #include "frontend/redis/script_retry.h"
 #include "frontend/redis/together.h"
 
@@ -659,7 +660,9 @@ static void exec_submit(struct call *call, struct transaction *t, str records)
         return;
     }
     if (may_spread) redis_slot_hold(s);
-    redis_slot_ask(s, p.partition, is_read ? GATEWAY_READ : GATEWAY_WRITE, exec_entry(c, t));
+    struct rcbuf *entry = exec_entry(c, t);
+    if (t->has_scripts) entry = redis_script_prepare(s, entry);
+    redis_slot_ask(s, p.partition, is_read ? GATEWAY_READ : GATEWAY_WRITE, entry);
 }
 
 /* What was wrong when a command was queued; a script that still works is told first. */

@@ -505,6 +505,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
                           "memory > 'maxmemory'");
         return false;
     }
+    if (script_stops_at_probe(c, which->body)) return false;
     if (!c->has_notes && !v->rest) buf_done(&c->machine->script_notes); /* an earlier request's */
     enum script_end end = script_run(engine, &s, &host, &c->w);
     bool is_spent_by_call = end == SCRIPT_STOPPED && v->steps > v->steps_max && !v->old_rules;

@@ -28,6 +28,13 @@ const struct redis_command *script_pubsub_row(str subcommand)
     return NULL;
 }
 
+static void put_stop(str question, struct buf *out)
+{
+    buf_append_text(out, "-" KV_SCRIPT_ASKS);
+    hex_append(out, question.at, question.len);
+    buf_append_text(out, "; nothing was done\r\n");
+}
+
 bool script_call_pubsub(struct kv_call *call, struct buf *stop)
 {
     struct buf question = {0};
@@ -37,6 +44,7 @@ bool script_call_pubsub(struct kv_call *call, struct buf *stop)
     for (u32 i = 0; i < call->argc; i++) bytes += sizeof(u32) + call->argv[i].len;
     if (bytes <= QUESTION_BYTES_MAX) entry_encode_command(0, call->argv, call->argc, &question);
     str answer = command_context_answer(call->context, buf_str(&question), &count);
+    if (!answer.len && count >= 2 && str_begins(call->context->answers, SCRIPT_PROBE)) count -= 2;
     call->view->steps += (question.len + call->context->answers.len) / 64;
     if (answer.len) {
         buf_append_str(call->w.out, answer);
@@ -46,12 +54,39 @@ bool script_call_pubsub(struct kv_call *call, struct buf *stop)
             "ERR the scripts of a request may make %d different PUBSUB calls of up to %zu bytes",
             QUESTIONS_MAX, (size_t)QUESTION_BYTES_MAX);
     } else {
-        buf_append_text(stop, "-" KV_SCRIPT_ASKS);
-        hex_append(stop, buf_bytes(&question), question.len);
-        buf_append_text(stop, "; nothing was done\r\n");
+        put_stop(buf_str(&question), stop);
     }
     buf_done(&question);
     return !stop->len;
+}
+
+static bool has_quoted(str text, str word)
+{
+    for (size_t from = 1; from < text.len; from += word.len) {
+        const u8 *at = memmem(text.at + from, text.len - from - 1, word.at, word.len);
+        if (!at) break;
+        if ((at[-1] == '"' || at[-1] == '\'') && at[word.len] == at[-1]) return true;
+        from = (size_t)(at - text.at);
+    }
+    return false;
+}
+
+bool script_names_pubsub(str text)
+{
+    return has_quoted(text, STR("pubsub")) || has_quoted(text, STR("PUBSUB"));
+}
+
+bool script_stops_at_probe(struct kv_call *caller, str text)
+{
+    if (!caller->context || !str_equal(caller->context->answers, SCRIPT_PROBE) ||
+        !script_names_pubsub(text))
+        return false;
+    const str argv[] = {STR("pubsub"), STR("numsub")}; /* needs no other node */
+    struct buf question = {0};
+    entry_encode_command(0, argv, ARRAY_LEN(argv), &question);
+    put_stop(buf_str(&question), caller->w.out);
+    buf_done(&question);
+    return true;
 }
 
 /* False: the note is dropped. While a read is suspended, other requests use the machine's notes. */
