@@ -104,7 +104,7 @@ static void add_step(struct planner *p, const struct spec_object *o,
     struct core_topic_config set = {0};
     struct buf body = {0};
 
-    change->unset = old->is_set & ~change->set.is_set & ~CORE_TOPIC_DELETION_BITS;
+    change->unset = old->is_set & ~change->set.is_set;
     for (enum core_topic_setting s = 0; s < CORE_TOPIC_SETTINGS; s++)
         if (core_topic_config_has(&change->set, s) &&
             (!core_topic_config_has(old, s) || old->values[s] != change->set.values[s]))

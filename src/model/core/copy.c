@@ -130,6 +130,14 @@ static void take_kept_key(struct core *c, const struct core_object *o)
     mem_free(old);
 }
 
+static void take_deleted_name(struct core *c, const struct core_object *o)
+{
+    struct core_deleted_name *old;
+
+    REPLACE(c->deleted_names, c->deleted_name_count, o, old);
+    mem_free(old);
+}
+
 /* The id in the row that core_load_row has just appended. */
 static u64 id_of_last(const struct core *c, u8 kind)
 {
@@ -140,6 +148,7 @@ static u64 id_of_last(const struct core *c, u8 kind)
     case CORE_USER: return c->users[c->user_count - 1]->id;
     case CORE_DEFINITION: return c->definitions[c->definition_count - 1]->id;
     case CORE_KEPT_KEY: return c->kept_keys[c->kept_key_count - 1]->id;
+    case CORE_DELETED_NAME: return c->deleted_names[c->deleted_name_count - 1]->id;
     default: return 0;
     }
 }
@@ -157,6 +166,7 @@ static err take_object(struct core *c, const struct core_object *o, struct touch
     case CORE_USER: take_user(c, o); break;
     case CORE_DEFINITION: take_definition(c, o); break;
     case CORE_KEPT_KEY: take_kept_key(c, o); break;
+    case CORE_DELETED_NAME: take_deleted_name(c, o); break;
     default: break;
     }
     return OK;

@@ -199,6 +199,7 @@ enum core_object_kind {
     CORE_USER = 5, /* or a role; level 2 */
     CORE_DEFINITION = 6, /* level 3: definitions.h */
     CORE_KEPT_KEY = 7,   /* level 4: hidden.h */
+    CORE_DELETED_NAME = 8, /* of a topic; level 4 */
     CORE_KINDS_END
 };
 enum core_node_state { CORE_JOINING = 1, CORE_UP, CORE_DRAINING, CORE_DRAINED, CORE_REMOVED };

@@ -16,6 +16,11 @@ struct core_change {
     u8 kind;
 };
 
+struct core_deleted_name {
+    u64 id; /* the hash of a topic's name */
+    u64 changed, deleted_us;
+};
+
 struct core {
     struct store *store;
     bool founded;
@@ -36,6 +41,8 @@ struct core {
     u32 definition_count, definition_cap;
     struct core_kept_key **kept_keys; /* by id */
     u32 kept_key_count, kept_key_cap;
+    struct core_deleted_name **deleted_names; /* by id */
+    u32 deleted_name_count, deleted_name_cap;
     u64 time_us;       /* of the entry that is being applied */
     bool is_linked;    /* the derived fields of nodes and keyspaces agree with the partitions */
     u64 parts_checked; /* while linking; tests measure work by it */
@@ -152,6 +159,13 @@ void core_save_kept_key(struct core_call *call, struct core_kept_key *kept);
 void core_drop_kept_key(struct core *c, struct core_kept_key *kept);
 void core_kept_key_encode(const struct core_kept_key *o, struct buf *out);
 MUST_USE err core_kept_key_decode(str row, struct core_kept_key *out);
+
+/* Does nothing unless `k` is a topic that clients can still see. */
+void core_note_deleted_name(struct core_call *call, const struct core_keyspace *k);
+struct core_deleted_name *core_find_deleted_name(const struct core *c, u64 id);
+void core_save_deleted_name(struct core_call *call, struct core_deleted_name *name);
+void core_deleted_name_encode(const struct core_deleted_name *o, struct buf *out);
+MUST_USE err core_deleted_name_decode(str row, struct core_deleted_name *out);
 
 /* ---- settings.c ---- */
 

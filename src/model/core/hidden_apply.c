@@ -11,6 +11,7 @@
 
 static void hide(struct core_call *call, struct core_keyspace *k, enum core_hidden state)
 {
+    if (state == CORE_DROPPED) core_note_deleted_name(call, k);
     core_unindex_keyspace(call->core, k);
     if (!k->hidden) k->public_name = k->name;
     k->name.len = (u8)snprintf((char *)k->name.bytes, sizeof k->name.bytes, "%.*s@%u",
@@ -54,6 +55,7 @@ static bool check_topic_id(struct core_call *call, const struct core_keyspace *k
 
 static void delete_data(struct core_call *call, struct core_keyspace *k)
 {
+    core_note_deleted_name(call, k);
     if (k->settings[CORE_SUBJECTS] && k->hidden != CORE_STAGED) {
         core_drop_definitions_of(call, k->id);
         hide(call, k, CORE_RETIRING);

@@ -19,6 +19,7 @@ err core_load_row(struct core *c, str key, str value)
     struct core_user user;
     struct core_definition definition;
     struct core_kept_key kept;
+    struct core_deleted_name name;
     err e;
 
     switch (key.len ? key.at[0] : 0) {
@@ -67,6 +68,13 @@ err core_load_row(struct core *c, str key, str value)
                                 sizeof *c->kept_keys);
         c->kept_keys[c->kept_key_count++] = mem_copy_of(&kept, sizeof kept);
         return OK;
+    case CORE_DELETED_NAME:
+        e = core_deleted_name_decode(value, &name);
+        if (e) return e;
+        c->deleted_names = mem_grow((void *)c->deleted_names, c->deleted_name_count,
+                                    &c->deleted_name_cap, sizeof *c->deleted_names);
+        c->deleted_names[c->deleted_name_count++] = mem_copy_of(&name, sizeof name);
+        return OK;
     default: return ERR_UNSUPPORTED;
     }
 }
@@ -91,6 +99,7 @@ BY_ID(core_part, parts_by_id)
 BY_ID(core_user, users_by_id)
 BY_ID(core_definition, definitions_by_id)
 BY_ID(core_kept_key, kept_keys_by_id)
+BY_ID(core_deleted_name, deleted_names_by_id)
 
 /* Do the partitions of a keyspace follow each other without gap or overlap? */
 static bool spans_are_whole(const struct core_keyspace *k)
@@ -187,6 +196,8 @@ static void sort_by_id(struct core *c)
         qsort((void *)c->definitions, c->definition_count, sizeof(void *), definitions_by_id);
     if (c->kept_key_count)
         qsort((void *)c->kept_keys, c->kept_key_count, sizeof(void *), kept_keys_by_id);
+    if (c->deleted_name_count)
+        qsort((void *)c->deleted_names, c->deleted_name_count, sizeof(void *), deleted_names_by_id);
 }
 
 err core_load(struct core *c)

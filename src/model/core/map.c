@@ -85,6 +85,7 @@ static void put_object(const struct core *c, u8 kind, u64 id, struct buf *out)
     case CORE_USER: core_user_encode(core_find_user(c, id), out); break;
     case CORE_DEFINITION: core_definition_encode(core_find_definition(c, id), out); break;
     case CORE_KEPT_KEY: core_kept_key_encode(core_find_kept_key(c, id), out); break;
+    case CORE_DELETED_NAME: core_deleted_name_encode(core_find_deleted_name(c, id), out); break;
     default: core_part_encode(core_find_part(c, id), out);
     }
     put_u32(buf_bytes(out) + at, (u32)(out->len - at - 4));
@@ -99,6 +100,7 @@ static u64 changed_at(const struct core *c, u8 kind, u64 id)
     const struct core_user *u;
     const struct core_definition *d;
     const struct core_kept_key *kept;
+    const struct core_deleted_name *name;
 
     switch (kind) {
     case CORE_CLUSTER: return c->cluster_changed;
@@ -107,6 +109,7 @@ static u64 changed_at(const struct core *c, u8 kind, u64 id)
     case CORE_USER: u = core_find_user(c, id); return u ? u->changed : 0;
     case CORE_DEFINITION: d = core_find_definition(c, id); return d ? d->changed : 0;
     case CORE_KEPT_KEY: kept = core_find_kept_key(c, id); return kept ? kept->changed : 0;
+    case CORE_DELETED_NAME: name = core_find_deleted_name(c, id); return name ? name->changed : 0;
     default: p = core_find_part(c, id); return p ? p->changed : 0;
     }
 }
@@ -277,6 +280,7 @@ static void page_fill(struct page *page, u8 kind, u64 after)
     case CORE_USER: PAGE_ALL(page, CORE_USER, c->users, c->user_count, after); break;
     case CORE_DEFINITION: PAGE_ALL(page, CORE_DEFINITION, c->definitions, c->definition_count, after); break;
     case CORE_KEPT_KEY: PAGE_ALL(page, CORE_KEPT_KEY, c->kept_keys, c->kept_key_count, after); break;
+    case CORE_DELETED_NAME: PAGE_ALL(page, CORE_DELETED_NAME, c->deleted_names, c->deleted_name_count, after); break;
     default: PAGE_ALL(page, CORE_PART, c->parts, c->part_count, after);
     }
 }

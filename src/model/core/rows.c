@@ -299,6 +299,25 @@ err core_kept_key_decode(str row, struct core_kept_key *out)
     return out->key.len >= CORE_KEY_NAME_BYTES ? finish(&r) : ERR_CORRUPT;
 }
 
+void core_deleted_name_encode(const struct core_deleted_name *o, struct buf *out)
+{
+    buf_append_u8(out, ROW_FMT);
+    buf_append_u64(out, o->id);
+    buf_append_u64(out, o->changed);
+    buf_append_u64(out, o->deleted_us);
+}
+
+err core_deleted_name_decode(str row, struct core_deleted_name *out)
+{
+    struct reader r = reader_of(row);
+
+    if (reader_u8(&r) != ROW_FMT) return ERR_UNSUPPORTED;
+    out->id = reader_u64(&r);
+    out->changed = reader_u64(&r);
+    out->deleted_us = reader_u64(&r);
+    return finish(&r);
+}
+
 void core_user_encode(const struct core_user *o, struct buf *out)
 {
     buf_append_u8(out, ROW_FMT);

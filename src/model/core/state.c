@@ -45,6 +45,7 @@ void core_empty(struct core *c)
     for (u32 i = 0; i < c->user_count; i++) core_user_free(c->users[i]);
     for (u32 i = 0; i < c->definition_count; i++) core_definition_free(c->definitions[i]);
     while (c->kept_key_count) mem_free(c->kept_keys[--c->kept_key_count]);
+    while (c->deleted_name_count) mem_free(c->deleted_names[--c->deleted_name_count]);
     c->node_count = c->keyspace_count = c->part_count = c->user_count = c->definition_count = 0;
     hash_table_done(&c->keyspace_names);
     hash_table_done(&c->topic_ids);
@@ -67,6 +68,7 @@ void core_free(struct core *c)
     mem_free((void *)c->users);
     mem_free((void *)c->definitions);
     mem_free((void *)c->kept_keys);
+    mem_free((void *)c->deleted_names);
     mem_free(c->changes);
     buf_done(&c->row);
     mem_free(c);
@@ -92,6 +94,11 @@ struct core_keyspace *core_find_keyspace(const struct core *c, u32 id)
 struct core_kept_key *core_find_kept_key(const struct core *c, u64 id)
 {
     FIND_BY_ID(c->kept_keys, c->kept_key_count, id);
+}
+
+struct core_deleted_name *core_find_deleted_name(const struct core *c, u64 id)
+{
+    FIND_BY_ID(c->deleted_names, c->deleted_name_count, id);
 }
 
 void core_index_keyspace(struct core *c, struct core_keyspace *k)
@@ -320,6 +327,16 @@ void core_save_kept_key(struct core_call *call, struct core_kept_key *kept)
     core_kept_key_encode(kept, &call->core->row);
     write_row(call->core, CORE_KEPT_KEY, kept->id);
     core_note_change(call->core, CORE_KEPT_KEY, kept->id);
+}
+
+void core_save_deleted_name(struct core_call *call, struct core_deleted_name *name)
+{
+    stamp(call);
+    name->changed = call->core->cluster.epoch;
+    buf_clear(&call->core->row);
+    core_deleted_name_encode(name, &call->core->row);
+    write_row(call->core, CORE_DELETED_NAME, name->id);
+    core_note_change(call->core, CORE_DELETED_NAME, name->id);
 }
 
 void core_note_gone(struct core_call *call, enum core_object_kind kind, u64 id)

@@ -237,37 +237,6 @@ struct core_keyspace *core_copy_topic(struct core_call *call, const struct core_
     return copy;
 }
 
-static i64 name_bit(str name) { return (i64)1 << hash64(name.at, name.len) % 63; }
-
-u64 core_topic_deleted_until_s(const struct core *c, str name)
-{
-    const i64 *values = c->cluster.topic_defaults.values;
-    i64 names = values[CORE_TOPIC_DELETED_NAMES];
-
-    return names && names & name_bit(name) ? (u64)values[CORE_TOPIC_DELETED_AT_S] : 0;
-}
-
-static void note_deletion(struct core_call *call, i64 bit)
-{
-    struct core_topic_config *config = &call->core->cluster.topic_defaults;
-    u64 at_s = u64_max((u64)config->values[CORE_TOPIC_DELETED_AT_S],
-                       call->core->time_us / 1000000 + 1);
-
-    core_topic_config_put(config, CORE_TOPIC_DELETED_NAMES,
-                          config->values[CORE_TOPIC_DELETED_NAMES] | bit);
-    core_topic_config_put(config, CORE_TOPIC_DELETED_AT_S, (i64)at_s);
-    core_save_cluster(call);
-}
-
-static void delete_topic(struct core_call *call, struct core_keyspace *k)
-{
-    struct core_text name = k->name;
-
-    core_drop_by_setting(call, k);
-    if (call->core->cluster.version >= 4 && !core_topic_named(call->core, core_str(&name)))
-        note_deletion(call, name_bit(core_str(&name)));
-}
-
 static u64 coordinator_replicas(const struct core *c)
 {
     return u64_max((u64)core_topic_setting(c, NULL, CORE_TOPIC_OFFSETS_REPLICATION_FACTOR),
@@ -317,7 +286,7 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
         take_decision(k, d);
         save(call, k, change->assignment, d);
         break;
-    case CORE_TOPIC_DELETE: delete_topic(call, k); break;
+    case CORE_TOPIC_DELETE: core_drop_by_setting(call, k); break;
     case CORE_TOPIC_ASSIGN:
         assign(k->parts[change->partitions], change->assignment, 0, d->nodes_each);
         core_save_leader(call, k->parts[change->partitions]);

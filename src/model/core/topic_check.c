@@ -213,7 +213,6 @@ static bool take_settings(struct check *k, enum core_topic_scope scope)
 
     for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
         const struct core_topic_setting_info *info = core_topic_setting_info(s);
-        if (CORE_TOPIC_BIT(s) & CORE_TOPIC_DELETION_BITS) continue;
         if (k->change->unset & CORE_TOPIC_BIT(s)) {
             config->is_set &= ~CORE_TOPIC_BIT(s);
             config->values[s] = 0;

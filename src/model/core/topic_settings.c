@@ -131,8 +131,6 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                                    INT(3, 1, CORE_VOTERS_MAX),
                                                    .level = 4},
     [CORE_TOPIC_DISK_QUOTA] = {{"quorate.disk.quota.bytes"}, LONG(0, 0), .level = 4},
-    [CORE_TOPIC_DELETED_NAMES] = {LONG(0, 0)},
-    [CORE_TOPIC_DELETED_AT_S] = {LONG(0, 0)},
 };
 _Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
 

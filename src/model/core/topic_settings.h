@@ -69,17 +69,12 @@ enum core_topic_setting {
     CORE_TOPIC_OFFSETS_REPLICATION_FACTOR,
     CORE_TOPIC_TRANSACTION_REPLICATION_FACTOR,
     CORE_TOPIC_DISK_QUOTA, /* of a topic alone, from level 4 */
-    /* From level 4, DELETE records these beside the cluster's settings. They have no names. */
-    CORE_TOPIC_DELETED_NAMES, /* a Bloom filter with one bit for each name */
-    CORE_TOPIC_DELETED_AT_S,  /* the Unix time of the latest deletion */
     CORE_TOPIC_SETTINGS
 };
 
 enum core_cleanup { CORE_CLEANUP_DELETE = BIT(0), CORE_CLEANUP_COMPACT = BIT(1) };
 
 #define CORE_TOPIC_BIT(setting) ((u64)1 << (setting))
-#define CORE_TOPIC_DELETION_BITS                                                                   \
-    (CORE_TOPIC_BIT(CORE_TOPIC_DELETED_NAMES) | CORE_TOPIC_BIT(CORE_TOPIC_DELETED_AT_S))
 
 /* The value in effect. `k` NULL: the cluster's. */
 i64 core_topic_setting(const struct core *c, const struct core_keyspace *k,

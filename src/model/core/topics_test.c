@@ -387,8 +387,31 @@ TEST(topics, a_deleted_name_is_remembered_from_level_4_on)
     }
 }
 
+TEST(topics, every_deletion_is_remembered_and_marks_no_other_name)
+{
+    struct core_fixture f;
+
+    start(&f, 3, 4);
+    for (u32 i = 0; i < 400; i += 2) {
+        const u8 name[] = {(u8)('a' + i / 20), (u8)('a' + i % 20)};
+        CHECK_EQ(CHANGE(&f, CORE_TOPIC_CREATE, .name = str_from(name, 2)), CORE_TOPIC_ACCEPTED);
+        struct core_command drop = {.op = CORE_HIDDEN,
+                                    .kind = CORE_HIDDEN_ERASE,
+                                    .keyspace = core_topic_named(f.core, str_from(name, 2))->id};
+        CHECK_EQ(fixture_do(&f, &drop), CORE_OK);
+    }
+    struct core *copy = core_copy_of(f.core);
+    for (u32 i = 0; i < 400; i++) {
+        const u8 name[] = {(u8)('a' + i / 20), (u8)('a' + i % 20)};
+        CHECK_EQ(core_topic_deleted_until_s(copy, str_from(name, 2)) > 0, i % 2 == 0);
+    }
+    core_free(copy);
+    fixture_done(&f);
+}
+
 TEST_MAIN(RUN(topics, take_all_values_of_kafka_from_level_4_on),
           RUN(topics, a_deleted_name_is_remembered_from_level_4_on),
+          RUN(topics, every_deletion_is_remembered_and_marks_no_other_name),
           RUN(topics, added_partitions_keep_the_replicas_of_a_reassignment_from_level_4_on),
           RUN(topics, the_coordinator_follows_its_replication_factor_from_level_4_on),
           RUN(topics, need_level_3), RUN(topics, follow_kafkas_rules_for_names),

@@ -39,6 +39,7 @@ static bool add_change(const struct cluster *c, const struct core *map, u8 kind,
     case CORE_KS: return add_keyspace(c, core_keyspace(map, (u32)id), out);
     case CORE_PART: return add_part(c, core_part(map, id), out);
     case CORE_KEPT_KEY:
+    case CORE_DELETED_NAME:
     case CORE_USER: return true;
     case CORE_DEFINITION:
         return add_keyspace(c, core_keyspace(map, core_definition_keyspace(id)), out);

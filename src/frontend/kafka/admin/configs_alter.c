@@ -121,7 +121,7 @@ static bool replace_all(struct target *t, struct kafka_alterable_config_array co
     for (u32 i = 0; i < configs.count; i++)
         if (configs.at[i].value.at && !set(t, configs.at[i].name, configs.at[i].value))
             return false;
-    t->change.unset = before->is_set & ~CORE_TOPIC_DELETION_BITS;
+    t->change.unset = before->is_set;
     if (t->topic) t->change.if_changed = t->topic->changed;
     return true;
 }
