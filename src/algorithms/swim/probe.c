@@ -250,9 +250,9 @@ void probe_leave(struct swim *s, struct swim_actions *out)
     if (s->self.state == SWIM_LEFT) return;
     s->self.state = SWIM_LEFT;
     s->probe.target = 0;
-    for (u32 i = 0; i < SWIM_HELPERS && i < s->count; i++) {
-        struct swim_member *m = next_of(s, true);
-        if (m)
+    for (u32 i = 0; i < s->count && out->send_count < SWIM_SENDS_MAX; i++) {
+        const struct swim_member *m = &s->members[i];
+        if (m->news.state < SWIM_DEAD)
             ping(s, m->news.node, s->options.has_stream ? SWIM_STREAM : SWIM_DATAGRAM,
                  ++s->sequence, out);
     }

@@ -11,12 +11,13 @@
 
 static node_id self_id(const struct kafka_frontend *f) { return f->self->config.self; }
 
-static bool is_alive_by_gossip(struct kafka_frontend *f, node_id node)
+/* A node that has announced its stop takes no clients, although its peers may still hear it. */
+static bool is_alive(struct kafka_frontend *f, const struct peer_view *peer)
 {
     struct gossip_view view = {0};
 
-    if (node_gossip(f->node)) gossip_view(node_gossip(f->node), node, &view);
-    return view.state == SWIM_ALIVE;
+    if (node_gossip(f->node)) gossip_view(node_gossip(f->node), peer->id, &view);
+    return view.state == SWIM_ALIVE || (peer->alive && view.state != SWIM_LEFT);
 }
 
 static struct kafka_peer peer_of(struct kafka_frontend *f, node_id node)
@@ -27,11 +28,11 @@ static struct kafka_peer peer_of(struct kafka_frontend *f, node_id node)
         f->living.seen_at = f->self->now;
         f->living.count = peers_view(node_peers(f->node), peers, NODE_MEMBERS_MAX);
         for (u32 i = 0; i < f->living.count; i++)
-            f->living.peers[i] = (struct kafka_peer){
-                .id = peers[i].id,
-                .is_heard = peers[i].alive,
-                .is_alive = peers[i].alive || is_alive_by_gossip(f, peers[i].id),
-                .is_silent = !peers[i].alive && peers[i].silent >= SILENT_AFTER};
+            f->living.peers[i] = (struct kafka_peer){.id = peers[i].id,
+                                                     .is_heard = peers[i].alive,
+                                                     .is_alive = is_alive(f, &peers[i]),
+                                                     .is_silent = !peers[i].alive &&
+                                                                  peers[i].silent >= SILENT_AFTER};
     }
     for (u32 i = 0; i < f->living.count; i++)
         if (f->living.peers[i].id == node) return f->living.peers[i];
