@@ -1,11 +1,13 @@
-/* The table of services, and ApiVersions, which tells it to clients. */
+/* The table of services, ApiVersions, which tells it to clients, and the feature levels. */
 #include "frontend/kafka/admin/admin.h"
+#include "frontend/kafka/authorize.h"
 #include "frontend/kafka/groups/groups.h"
 #include "frontend/kafka/listener.h"
 #include "frontend/kafka/records/records.h"
 #include "frontend/kafka/security/service.h"
 #include "frontend/kafka/share/share.h"
 #include "frontend/kafka/transactions/transactions.h"
+#include "wire/kafka/messages/admin.h"
 #include "wire/kafka/messages/data.h"
 
 /* Clients choose among protocols by these levels. They are fixed, so their epoch never changes. */
@@ -29,6 +31,37 @@ static void list_features(struct kafka_call *call, struct kafka_api_versions_res
         response->finalized_features.at[i] = (struct kafka_finalized_feature_key){name, level,
                                                                                   level};
     }
+}
+
+static bool changes_a_level(struct kafka_feature_update_array updates)
+{
+    for (u32 u = 0; u < updates.count; u++) {
+        i16 level = 0;
+        for (size_t i = 0; i < ARRAY_LEN(features); i++)
+            if (str_equal(updates.at[u].feature, str_of(features[i].name)))
+                level = features[i].level;
+        if (updates.at[u].max_version_level != level) return true;
+    }
+    return false;
+}
+
+static void update_features(struct kafka_call *call)
+{
+    const struct kafka_update_features_request *request = call->request;
+    struct kafka_update_features_response *response = call->response;
+
+    if (!kafka_authorize_cluster(call, KAFKA_OP_ALTER)) {
+        response->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    } else if (changes_a_level(request->feature_updates)) {
+        response->error_code = KAFKA_INVALID_UPDATE_VERSION;
+        response->error_message = STR("Quorate supports only the present level of each feature");
+    } else {
+        response->results = KAFKA_NEW_ARRAY(&call->arena, feature_update_result,
+                                            request->feature_updates.count);
+        for (u32 i = 0; i < response->results.count; i++)
+            response->results.at[i].feature = request->feature_updates.at[i].feature;
+    }
+    kafka_respond(call);
 }
 
 static void respond_with_versions(struct kafka_call *call)
@@ -64,6 +97,7 @@ static const struct kafka_handler handlers[] = {
     {KAFKA_API_API_VERSIONS, 0, 4, respond_with_versions,
      .flags = KAFKA_API_BEFORE_LOGIN | KAFKA_API_BORROWS},
     {KAFKA_API_METADATA, 0, 13, kafka_handle_metadata, .flags = KAFKA_API_BORROWS},
+    {KAFKA_API_UPDATE_FEATURES, 0, 2, .handle = update_features},
 };
 
 static const struct kafka_service discovery = {.handlers = handlers,

@@ -26,7 +26,7 @@ OF_TOPIC, OF_CLUSTER, DEFAULT = 1, 3, 5  # sources of a value
 ADMIN_APIS = ("CreateTopics", "DeleteTopics", "CreatePartitions", "DescribeConfigs", "AlterConfigs",
               "IncrementalAlterConfigs", "ListConfigResources", "DescribeCluster",
               "DescribeTopicPartitions", "DescribeLogDirs", "ElectLeaders", "DescribeQuorum",
-              "AlterPartitionReassignments", "ListPartitionReassignments")
+              "AlterPartitionReassignments", "ListPartitionReassignments", "UpdateFeatures")
 
 
 def configs(**settings):
@@ -346,6 +346,23 @@ def quorum(cluster):
     same((fixed["broker.id"], fixed["log.retention.hours"]), ("2", "168"))
 
 
+def fixed_behaviour(cluster):
+    def update(name, level):
+        return cluster.call("UpdateFeatures", 1,
+                            feature_updates=[{"feature": name, "max_version_level": level}])
+
+    same([(r.feature, r.error_code) for r in update("share.version", 1).results],
+         [("share.version", Error.NONE)])
+    for name, level in ("transaction.version", 1), ("unknown", 1):
+        has_error(update(name, level), Error.INVALID_UPDATE_VERSION, "present level")
+    has_error(edit(cluster, BROKER, "1", ("leader.replication.throttled.rate", SET, "1000")),
+              Error.INVALID_CONFIG, "moves-per-node")
+    unclean, = cluster.call("DescribeConfigs", 4, include_documentation=True, resources=[
+        {"resource_type": BROKER, "resource_name": "1",
+         "configuration_keys": ["unclean.leader.election.enable"]}]).results[0].configs
+    same(unclean.documentation[:9], "No effect")
+
+
 def empty_requests(cluster):
     with cluster.connect() as c:
         served = {api.api_key: api for api in c.call("ApiVersions", 3, client_software_name="test",
@@ -370,5 +387,6 @@ CASES = [
     ("__consumer_offsets shows the coordinator, is empty, and cannot be changed", offsets_topic),
     ("__consumer_offsets is reassigned and elects its leaders", offsets_topic_moves),
     ("DescribeQuorum and the read-only settings describe the brokers", quorum),
+    ("feature levels, throttles and unclean elections are reported as fixed", fixed_behaviour),
     ("an empty request of every admin API is answered in every version", empty_requests),
 ]

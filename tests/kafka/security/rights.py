@@ -172,6 +172,7 @@ def cluster_rows(topic):
         row("ListConfigResources", "describe-configs:cluster"),
         row("DescribeLogDirs", "describe:cluster", range(3, 100)),  # earlier ones have no error
         row("DescribeQuorum", "describe:cluster"),
+        row("UpdateFeatures", "alter:cluster"),
         row("ElectLeaders", "alter:cluster", **WAIT,
             topic_partitions=[{"topic": topic, "partitions": [0]}]),
         row("AlterPartitionReassignments", "alter:cluster",

@@ -61,6 +61,10 @@ bool kafka_admin_take_setting(struct kafka_admin_item item, enum core_topic_scop
 struct kafka_creatable_topic_configs_array
 kafka_admin_topic_configs(struct kafka_call *call, const struct core_keyspace *topic);
 
+#define KAFKA_NO_THROTTLE                                                                          \
+    "replication has no throttle rate; the cluster settings moves-per-node and moves-at-once "     \
+    "pace moves"
+
 /* ---- configs_static.c ---- */
 
 #define KAFKA_STATIC_SETTINGS_MAX 24

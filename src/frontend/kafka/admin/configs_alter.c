@@ -75,6 +75,9 @@ static bool find_target(struct kafka_call *call, struct kafka_alter_configs_reso
 
 static bool set(struct target *t, str name, str value)
 {
+    if (str_equal(name, STR("leader.replication.throttled.rate")) ||
+        str_equal(name, STR("follower.replication.throttled.rate")))
+        return kafka_admin_fail(t->item, KAFKA_INVALID_CONFIG, KAFKA_NO_THROTTLE);
     if (t->has_none) return kafka_admin_fail(t->item, KAFKA_INVALID_CONFIG, "%s", t->has_none);
     return kafka_admin_take_setting(t->item, t->scope, name, value, &t->change.set);
 }

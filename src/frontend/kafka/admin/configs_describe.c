@@ -72,6 +72,23 @@ synonyms_of(struct kafka_call *call, const struct core_keyspace *topic, enum cor
     return all;
 }
 
+/* Only where an operator would rely on an effect that the setting has in Kafka alone. */
+static str documentation_of(enum core_topic_setting s)
+{
+    switch (s) {
+    case CORE_TOPIC_UNCLEAN_ELECTION:
+        return STR("No effect: no election loses an acknowledged record. A partition without a "
+                   "majority waits for its replicas, or for quorate group recover.");
+    case CORE_TOPIC_LEADER_THROTTLED_REPLICAS:
+    case CORE_TOPIC_FOLLOWER_THROTTLED_REPLICAS: return STR("No effect: " KAFKA_NO_THROTTLE ".");
+    case CORE_TOPIC_MIN_INSYNC_REPLICAS:
+        return STR("The replicas that acks=all waits for. A majority is always needed.");
+    case CORE_TOPIC_MAX_MESSAGE_BYTES:
+        return STR("The largest batch. A value above 16 MiB counts as 16 MiB.");
+    default: return (str){0};
+    }
+}
+
 bool kafka_admin_wants_setting(const struct kafka_describe_configs_resource *resource,
                                const char *name)
 {
@@ -107,6 +124,7 @@ describe_settings(struct kafka_call *call, const struct kafka_describe_configs_r
         config->config_source = (i8)source;
         config->config_type = kafka_types[info->type];
         if (request->include_synonyms) config->synonyms = synonyms_of(call, topic, s);
+        if (request->include_documentation) config->documentation = documentation_of(s);
     }
     if (!topic && resource->resource_name.len)
         kafka_admin_static_settings(call, resource, &configs);
