@@ -13,7 +13,7 @@
 #include "server/node/node.h"
 #include "server/self/metric.h"
 #include "wire/json/json.h"
-#include "wire/kafka/batch.h"
+#include "wire/kafka/compression.h"
 
 #include <stdio.h>
 
@@ -103,13 +103,15 @@ static void add_lines(struct log_topic *t, str lines, size_t bytes_max,
     buf_done(&value);
 }
 
-static struct rcbuf *make_entry(struct kafka_batch_builder *builder, bool log_append_time)
+static struct rcbuf *make_entry(struct kafka_batch_builder *builder, int codec,
+                                bool log_append_time)
 {
     struct topic_request request = {TOPIC_PRODUCE, .produce.log_append_time = log_append_time};
     struct buf batch = {0}, body = {0};
 
     request.produce.max_timestamp = builder->header.max_timestamp;
     kafka_batch_finish(builder, &batch);
+    kafka_batch_shrink(&batch, codec, &(size_t){KAFKA_SHRINK_BUDGET});
     request.produce.batch = buf_str(&batch);
     topic_request_encode(&request, &body);
     struct rcbuf *entry = entry_make(
@@ -155,7 +157,8 @@ static void send_lines(struct log_topic *t, str lines)
     t->gateway = partition->gateway;
     t->request = (struct gateway_request){
         .kind = GATEWAY_WRITE,
-        .entry = make_entry(&builder, core_topic_setting(map, k, CORE_TOPIC_LOG_APPEND_TIME)),
+        .entry = make_entry(&builder, core_topic_codec(map, k),
+                            core_topic_setting(map, k, CORE_TOPIC_LOG_APPEND_TIME)),
         .done = on_reply};
     gateway_submit(t->gateway, &t->request);
 }

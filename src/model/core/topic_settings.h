@@ -88,6 +88,12 @@ static inline size_t core_topic_batch_bytes_max(const struct core *c, const stru
                     CORE_TOPIC_BATCH_BYTES_MAX);
 }
 
+/* The number of compression.type in a batch; -1: the producer's codec stays. */
+static inline int core_topic_codec(const struct core *c, const struct core_keyspace *k)
+{
+    return (int)core_topic_setting(c, k, CORE_TOPIC_COMPRESSION_TYPE) - 1;
+}
+
 /* The age at which retention deletes a record, at least 1; 0: it deletes none by age. */
 static inline u64 core_topic_lifetime_ms(const struct core *c, const struct core_keyspace *k)
 {

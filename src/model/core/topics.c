@@ -148,6 +148,18 @@ u32 core_topic_replica_nodes(const struct core_part *p, u32 out[CORE_MEMBERS_MAX
     return count;
 }
 
+u32 core_topic_copies_needed(const struct core *c, const struct core_keyspace *k,
+                             const struct core_part *p)
+{
+    u64 wanted = (u64)core_topic_setting(c, k, CORE_TOPIC_MIN_INSYNC_REPLICAS);
+    u32 voters = 0;
+
+    if (wanted <= 2 || c->cluster.version < 4) return 0;
+    for (u32 i = 0; i < p->member_count; i++) voters += p->members[i].role == CORE_VOTER;
+    u32 needed = (u32)u64_min(wanted, voters);
+    return needed > voters / 2 + 1 ? needed : 0;
+}
+
 const struct core_part *core_coordinator_partition(const struct core *c, str name)
 {
     const struct core_keyspace *k = core_coordinator(c);

@@ -50,6 +50,9 @@ static inline i32 core_topic_partition_index(const struct core_part *p) { return
 /* The nodes of a partition's replicas, learners included, with the preferred leader first.
  * Returns their number. */
 u32 core_topic_replica_nodes(const struct core_part *p, u32 out[CORE_MEMBERS_MAX]);
+/* min.insync.replicas, but at most the voters, as in Kafka 4. 0: a majority is enough. */
+u32 core_topic_copies_needed(const struct core *c, const struct core_keyspace *k,
+                             const struct core_part *p);
 
 const struct core_keyspace *core_coordinator(const struct core *c); /* NULL: not created yet */
 /* The partition for a group id or a transactional id. NULL: there is no coordinator yet. */

@@ -245,6 +245,25 @@ err kafka_batch_recompress(const struct kafka_batch *batch, enum kafka_compressi
     return OK;
 }
 
+void kafka_batch_shrink(struct buf *batch, int format, size_t *budget)
+{
+    size_t cost = size_max(batch->len, KIB); /* a compressor takes time to start */
+    struct buf smaller = {0}, scratch = {0};
+    struct kafka_batch header;
+    str bytes = buf_str(batch);
+
+    assert(bytes.at);
+    if (format <= 0 || cost > *budget || kafka_batch_next(&bytes, &header)) return;
+    *budget -= cost;
+    if (!kafka_batch_recompress(&header, (enum kafka_compression)format, 1, &scratch, &smaller) &&
+        smaller.len < batch->len) {
+        buf_clear(batch);
+        buf_append_str(batch, buf_str(&smaller));
+    }
+    buf_done(&smaller);
+    buf_done(&scratch);
+}
+
 err kafka_batch_filter(const struct kafka_batch *batch, struct buf *scratch, struct buf *out,
                        u32 *kept, bool (*keep)(void *context, const struct kafka_record *record),
                        void *context)

@@ -16,3 +16,9 @@ void kafka_compress(enum kafka_compression format, int level, str input, struct 
 /* Appends the batch in another format. The errors and `scratch` are those of kafka_records_open. */
 MUST_USE err kafka_batch_recompress(const struct kafka_batch *batch, enum kafka_compression format,
                                     int level, struct buf *scratch, struct buf *out);
+
+/* For batches that a node builds on its event loop, where one request may compress this much. */
+#define KAFKA_SHRINK_BUDGET (256 * KIB)
+/* Compresses a valid, uncompressed batch in place at the fastest level, if `budget` has room and the
+ * batch gets smaller. `format` is an enum kafka_compression, or negative for none. */
+void kafka_batch_shrink(struct buf *batch, int format, size_t *budget);

@@ -13,6 +13,7 @@ import redis
 
 from lib.cluster import run_limited
 from lib.kafka import KafkaCluster, confluent_kafka
+from lib.kafka_wire import batches
 from lib.patience import administer
 from lib.report import WATCHDOG, expect, run, wait_until
 from lib.resp import RespError
@@ -71,6 +72,31 @@ def bad_requests(cluster, c):
     cluster.quorate("topic", "delete", "small", "--yes")
     refused(c.call("EXEC"), "ERR", "no topic")
     equal(c.must("EXISTS", "bad"), 0)
+
+
+def compression(cluster, c):
+    sent = [b"short", b"a" * 200_000, b"b" * 200_000, b"c" * 200_000]
+    for number, codec in enumerate(["gzip", "snappy", "lz4", "zstd"], 1):
+        cluster.create_topic(codec, configs={"compression.type": codec})
+        adds = [("Q.TOPIC", "ADD", codec, "k", value) for value in sent]
+        c.pipeline([*adds[:2], ("MULTI",), *adds[2:], ("EXEC",)])
+        equal([b.attributes & 7 for b in batches(cluster.try_fetch(codec, 0, 0).records)],
+              [0, number, number, 0])
+        equal(cluster.kcat("-C", "-t", codec, "-e", "-X", "check.crcs=true").encode().split(), sent)
+
+
+def min_insync(cluster, c):
+    add = ("Q.TOPIC", "ADD", "thrice", "k", "v")
+    cluster.create_topic("thrice", configs={"min.insync.replicas": 3})
+    cluster.node(3).kill9()
+    try:
+        wait_until(lambda: "min.insync.replicas" in str(c.call(*add)), "a record is refused", 0.1)
+        refused(c.pipeline([("MULTI",), ("SET", "thrice", 1), add, ("EXEC",)])[-1], "TRYAGAIN",
+                "min.insync.replicas")
+    finally:
+        cluster.start()
+    wait_until(lambda: c.call(*add) == 0, "a record is accepted", 0.1)
+    equal(c.pipeline([("WAIT", 2, 0), ("EXISTS", "thrice")]), [2, 0])
 
 
 def partitioner(cluster, c):
@@ -360,6 +386,8 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("a pipeline of records waits in its socket while the partition is behind", long_pipeline),
          ("a Q.TXN COMMIT that is refused releases its keys", refused_commit),
          ("a transaction that times out behind a lock gets TRYAGAIN", locked_record_key),
+         ("records get the topic's compression.type", compression),
+         ("min.insync.replicas refuses a record and its transaction", min_insync),
          ("a topic's rules hold on the Redis port", rights),
          ("through kills, a record exists exactly when its key does, in commit order",
           outbox_through_kills)]

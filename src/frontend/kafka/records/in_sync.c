@@ -11,16 +11,6 @@ static struct part *led_replica(struct kafka_frontend *f, u64 part)
     return h && h->part && raft_is_leader(part_raft(h->part)) ? h->part : NULL;
 }
 
-/* As in Kafka 4, the setting counts as at most the replicas of the partition. */
-u32 kafka_copies_needed(const struct core_part *p, u32 min_insync)
-{
-    u32 voters = 0;
-
-    for (u32 i = 0; i < p->member_count; i++) voters += p->members[i].role == CORE_VOTER;
-    u32 needed = (u32)u64_min(min_insync, voters);
-    return needed > voters / 2 + 1 ? needed : 0;
-}
-
 bool kafka_has_in_sync(struct kafka_frontend *f, u64 part, u32 needed)
 {
     const struct core *map = kafka_map(f);

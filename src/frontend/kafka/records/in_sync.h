@@ -4,8 +4,6 @@
 
 #include "frontend/kafka/call.h"
 
-/* The replicas that must have a batch. 0: a majority is enough. */
-u32 kafka_copies_needed(const struct core_part *p, u32 min_insync);
 /* This node leads the partition, and so many replicas are in sync. */
 bool kafka_has_in_sync(struct kafka_frontend *f, u64 part, u32 needed);
 

@@ -396,7 +396,7 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
     i64 now_ms = (i64)(node_time_us(call->frontend->node) / 1000);
     i64 before_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_BEFORE_MAX_MS);
     i64 after_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_AFTER_MAX_MS);
-    i64 codec = core_topic_setting(map, k, CORE_TOPIC_COMPRESSION_TYPE) - 1;
+    i64 codec = core_topic_codec(map, k);
     bool log_append_time = core_topic_setting(map, k, CORE_TOPIC_LOG_APPEND_TIME);
     struct kafka_batch_rules rules = {
         .bytes_max = core_topic_batch_bytes_max(map, k),
@@ -446,10 +446,8 @@ static u32 copies_for(struct kafka_call *call, const struct core_keyspace *k,
                       const struct core_part *p)
 {
     const struct kafka_produce_request *request = call->request;
-    i64 min_insync = core_topic_setting(kafka_map(call->frontend), k,
-                                        CORE_TOPIC_MIN_INSYNC_REPLICAS);
 
-    return request->acks == -1 && min_insync > 2 ? kafka_copies_needed(p, (u32)min_insync) : 0;
+    return request->acks == -1 ? core_topic_copies_needed(kafka_map(call->frontend), k, p) : 0;
 }
 
 static void take_topic(struct kafka_call *call, const struct kafka_topic_produce_data *data,

@@ -5,6 +5,7 @@
 
 #include "model/core/residency.h"
 #include "model/topic/committed.h"
+#include "wire/kafka/compression.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -138,6 +139,7 @@ static void produce(struct kafka_call *call, void *context)
         make_batch(call, source, w->original);
         if (w->batch.len > core_topic_batch_bytes_max(map, topic))
             make_batch(call, source, (struct kafka_record){0});
+        kafka_batch_shrink(&w->batch, core_topic_codec(map, topic), &(size_t){KAFKA_SHRINK_BUDGET});
         struct topic_produce write = {
             buf_str(&w->batch), (i64)(node_time_us(call->frontend->node) / 1000),
             .log_append_time = !node_knows_time(call->frontend->node) ||

@@ -11,7 +11,9 @@
 #include "model/topic/participant.h"
 #include "model/topic/reply.h"
 #include "server/access/bindings.h"
-#include "wire/kafka/batch.h"
+#include "server/gateway/live_leader.h"
+#include "server/peers/degraded.h"
+#include "wire/kafka/compression.h"
 #include "wire/kafka/partitioner.h"
 
 enum { TOPIC_AT = 2, KEY_AT, VALUE_AT, OPTIONS_AT };
@@ -100,7 +102,8 @@ struct addition {
     struct kafka_record record;
     str routing_key; /* chooses the partition and names the lock: the record's key, or random bytes */
     struct buf headers;
-    bool knows_time; /* else the record takes the time of the partition's log */
+    size_t *shrink_budget; /* NULL: the record is only checked */
+    bool knows_time;       /* else the record takes the time of the partition's log */
 };
 
 /* An empty argument is not null. */
@@ -151,6 +154,8 @@ static bool put_command(const struct core *map, const struct addition *a, struct
         .delay_ms_max = core_topic_lifetime_ms(map, a->topic)};
     struct kafka_batch_verdict verdict = kafka_batch_validate(buf_str(&batch), &rules, &scratch);
     if (!verdict.error) {
+        if (a->shrink_budget)
+            kafka_batch_shrink(&batch, core_topic_codec(map, a->topic), a->shrink_budget);
         size_t at = out->len;
         buf_append_u32(out, a->topic->id);
         buf_append_u32(out, 0);
@@ -174,8 +179,30 @@ static bool put_command(const struct core *map, const struct addition *a, struct
     return !verdict.error;
 }
 
+/* False: the error is written. */
+static bool has_min_insync(struct redis_door *d, const struct addition *a, struct resp_writer *w)
+{
+    const struct core *map = routes_map(d->routes);
+    const struct core_part *p = a->part;
+    u32 needed = core_topic_copies_needed(map, a->topic, p), in_sync = 0;
+
+    if (!needed) return true;
+    const struct peers *peers = node_peers(d->node);
+    node_id leader = live_leader(peers, d->config->self, p, parts_way(node_parts(d->node), p->id));
+    for (const struct core_member *m = p->members; m < p->members + p->member_count; m++)
+        in_sync += leader && m->role == CORE_VOTER && !core_member_is_lost(map, m) &&
+                   (m->node == d->config->self || peers_is_connected(peers, m->node)) &&
+                   !degraded_is_reported(peers, leader, p->id, m->node);
+    if (in_sync < needed)
+        resp_errorf(
+            w, "TRYAGAIN topic '%.*s' has fewer than min.insync.replicas in sync; nothing was done",
+            STR_ARG(core_str(&a->topic->name)));
+    return in_sync >= needed;
+}
+
 const struct core_part *redis_topic_make_record(struct client *c, const str *argv, u32 argc,
-                                                struct buf *out, struct resp_writer *w)
+                                                size_t *shrink_budget, struct buf *out,
+                                                struct resp_writer *w)
 {
     struct addition a = {.topic = redis_topic_find(c, KAFKA_OP_WRITE, argv[TOPIC_AT], w),
                          .record = {.timestamp = (i64)(node_time_us(c->door->node) / 1000),
@@ -184,13 +211,15 @@ const struct core_part *redis_topic_make_record(struct client *c, const str *arg
                          .knows_time = node_knows_time(c->door->node)};
     bool is_valid = a.topic && read_options(argv, argc, &a, w);
 
+    a.shrink_budget = shrink_budget;
     u8 random[sizeof(u64)];
     if (!a.record.key.at) put_u64(random, env_random(c->door->self->env));
     a.routing_key = a.record.key.at ? a.record.key : str_from(random, sizeof random);
     if (is_valid && !a.part)
         a.part = core_topic_partition(
             a.topic, (i32)kafka_partition_for_key(a.routing_key, a.topic->part_count));
-    is_valid = is_valid && put_command(routes_map(c->door->routes), &a, out, w);
+    is_valid = is_valid && (!shrink_budget || has_min_insync(c->door, &a, w)) &&
+               put_command(routes_map(c->door->routes), &a, out, w);
     buf_done(&a.headers);
     return is_valid ? a.part : NULL;
 }
@@ -216,8 +245,8 @@ static void finish_add(struct slot *s, const struct gateway_reply *reply)
 void door_q_topic_add(struct call *call)
 {
     struct buf exec = {0};
-    const struct core_part *p = redis_topic_make_record(call->client, call->argv, call->argc, &exec,
-                                                        &call->w);
+    const struct core_part *p = redis_topic_make_record(
+        call->client, call->argv, call->argc, &(size_t){KAFKA_SHRINK_BUDGET}, &exec, &call->w);
 
     if (p) {
         put_u32(buf_bytes(&exec), 0);

@@ -18,6 +18,8 @@ struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const
 void redis_topic_put_refusal(u8 status, struct resp_writer *w);
 
 /* Checks a Q.TOPIC ADD, and appends `keyspace:u32 | len:u32 | command` for model/topic/participant.h.
- * NULL: the error is written. */
+ * NULL: the error is written.
+ * `shrink_budget` is that of kafka_batch_shrink, or NULL if the record is only checked and not sent. */
 const struct core_part *redis_topic_make_record(struct client *c, const str *argv, u32 argc,
-                                                struct buf *out, struct resp_writer *w);
+                                                size_t *shrink_budget, struct buf *out,
+                                                struct resp_writer *w);
