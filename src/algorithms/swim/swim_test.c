@@ -130,10 +130,10 @@ TEST(swim, overtakes_its_life_on_a_disk_that_was_lost)
 
 TEST(swim, suspects_nobody_who_left)
 {
-    struct fixture *f = fixture_new(3);
+    struct fixture *f = fixture_new(7);
 
     fixture_step(f, (struct swim_event){.kind = SWIM_LEAVE});
-    CHECK(f->out.send_count > 0);
+    CHECK(f->out.send_count > SWIM_HELPERS);
     struct swim_news left = f->out.send[0].news[0];
     CHECK_EQ(left.state, SWIM_LEFT);
     mem_free(f);

@@ -218,6 +218,18 @@ bool kafka_is_in_sync(struct kafka_frontend *f, const struct core_part *p, node_
            !degraded_is_reported(node_peers(f->node), leader, p->id, m->node);
 }
 
+bool kafka_is_electing(struct kafka_frontend *f, const struct core_part *p)
+{
+    u32 voters = 0, live = 0;
+
+    if (kafka_broker_of(f, p)) return false;
+    for (u32 i = 0; i < p->member_count; i++) {
+        voters += p->members[i].role == CORE_VOTER;
+        live += kafka_is_in_sync(f, p, 0, &p->members[i]);
+    }
+    return live > voters / 2;
+}
+
 struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p)
 {
     struct kafka_frontend *f = call->frontend;

@@ -42,6 +42,9 @@ node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p);
 bool kafka_is_in_sync(struct kafka_frontend *f, const struct core_part *p, node_id leader,
                       const struct core_member *m);
 
+/* The partition has no leader, but a majority that can elect a leader. */
+bool kafka_is_electing(struct kafka_frontend *f, const struct core_part *p);
+
 /* A partition as Metadata and DescribeTopicPartitions describe it. */
 struct kafka_placement {
     enum kafka_error error; /* none, LEADER_NOT_AVAILABLE or LISTENER_NOT_FOUND */

@@ -84,7 +84,8 @@ struct kafka_frontend {
     struct buf body;        /* kafka_body */
     u64 access_version;     /* at the latest check of the connections */
     nanos next_idle_check, next_resume, stop_at;
-    struct { /* steps.c */
+    nanos awaits_elections_from; /* metadata.c */
+    struct {                     /* steps.c */
         struct list waiting, running;
         u32 count; /* running */
     } jobs;

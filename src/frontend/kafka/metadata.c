@@ -10,7 +10,10 @@
 
 #include <stdlib.h>
 
-#define TOPICS_MAX 100000u /* in one request, which is answered in one event-loop iteration */
+#define TOPICS_MAX    100000u /* in one request, which is answered in one event-loop iteration */
+#define ELECTION_WAIT NANOS_SEC
+#define POLL_EVERY    (20 * NANOS_MS)
+#define NO_WAIT_FOR   (30 * NANOS_SEC) /* after an election has outlasted a wait */
 
 static void describe(struct kafka_call *call, const struct core_keyspace *topic,
                      struct kafka_metadata_response_topic *result)
@@ -70,11 +73,9 @@ static bool awaits_first_leader(struct kafka_call *call, const struct core_keysp
     const struct core *map = kafka_map(call->frontend);
 
     if (topic->part_count != core_topic_setting(map, NULL, CORE_TOPIC_NUM_PARTITIONS)) return false;
-    for (u32 i = 0; i < topic->part_count; i++) {
-        if (topic->parts[i]->leader_term) continue;
-        struct kafka_placement p = kafka_placement_of(call, topic->parts[i]);
-        if (p.error && p.in_sync_count > p.replica_count / 2) return true;
-    }
+    for (u32 i = 0; i < topic->part_count; i++)
+        if (!topic->parts[i]->leader_term && kafka_is_electing(call->frontend, topic->parts[i]))
+            return true;
     return false;
 }
 
@@ -163,11 +164,9 @@ static u32 distinct_topics(struct kafka_call *call, struct wanted **out)
     return count;
 }
 
-static void describe_named(struct kafka_call *call)
+static void describe_named(struct kafka_call *call, const struct wanted *wanted, u32 count)
 {
     struct kafka_metadata_response *response = call->response;
-    struct wanted *wanted;
-    u32 count = distinct_topics(call, &wanted);
 
     response->topics = KAFKA_NEW_ARRAY(&call->arena, metadata_response_topic, count);
     for (u32 i = 0; i < count; i++) {
@@ -200,16 +199,19 @@ static bool lacks_a_topic(const struct kafka_metadata_response *response)
     return false;
 }
 
-void kafka_handle_metadata(struct kafka_call *call)
+struct lookup {
+    bool wants_all;
+    struct wanted *wanted;
+    u32 count;
+    u64 electing; /* the partition that the response waits for */
+};
+
+static void respond(struct kafka_call *call, const struct lookup *l)
 {
     const struct kafka_metadata_request *request = call->request;
     struct kafka_metadata_response *response = call->response;
     struct kafka_broker *brokers;
 
-    if (request->topics.count > TOPICS_MAX) {
-        kafka_disconnect(call, "a Metadata request names more than 100,000 topics");
-        return;
-    }
     u32 count = kafka_living_brokers(call, &brokers);
     response->brokers = KAFKA_NEW_ARRAY(&call->arena, metadata_response_broker, count);
     for (u32 i = 0; i < count; i++)
@@ -220,11 +222,10 @@ void kafka_handle_metadata(struct kafka_call *call)
     if (request->include_cluster_authorized_operations)
         response->cluster_authorized_operations = kafka_authorized_operations(
             call, KAFKA_ON_CLUSTER, KAFKA_CLUSTER_NAME);
-    /* Version 0 has no null, and asks for all topics with an empty list. */
-    if (!request->topics.at || (call->version == 0 && request->topics.count == 0))
+    if (l->wants_all)
         describe_all(call);
     else
-        describe_named(call);
+        describe_named(call, l->wanted, l->count);
     if (cluster_unready_reason(node_cluster(call->frontend->node)) && lacks_a_topic(response)) {
         kafka_disconnect(call, "the node is starting, and does not know a requested topic yet");
         return;
@@ -233,4 +234,72 @@ void kafka_handle_metadata(struct kafka_call *call)
         has_only_foreign_partitions(response, (i32)call->frontend->self->config.self))
         kafka_conn_drain(call->conn);
     kafka_respond(call);
+}
+
+/* ---- elections ---- */
+
+static u64 electing_partition(struct kafka_call *call, const struct core_keyspace *topic)
+{
+    for (u32 i = 0; topic && i < topic->part_count; i++)
+        if (kafka_is_electing(call->frontend, topic->parts[i]))
+            return kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC,
+                                    kafka_listed_name(topic))
+                       ? topic->parts[i]->id
+                       : 0;
+    return 0;
+}
+
+/* The id of a requested partition that is electing, or 0. */
+static u64 find_election(struct kafka_call *call, const struct lookup *l)
+{
+    const struct core *map = kafka_map(call->frontend);
+    const struct core_part *known = core_part(map, l->electing);
+    u64 found = known && kafka_is_electing(call->frontend, known) ? known->id : 0;
+    const struct core_keyspace *topic;
+
+    for (u32 at = 0; l->wants_all && !found && (topic = kafka_listed_next(map, &at));)
+        found = electing_partition(call, topic);
+    for (u32 i = 0; i < l->count && !found; i++) {
+        const struct wanted *w = &l->wanted[i];
+        found = electing_partition(call, kafka_uuid_is_zero(w->id)
+                                             ? kafka_listed_named(map, w->name)
+                                             : kafka_listed_with_id(map, w->id.bytes));
+    }
+    return found;
+}
+
+/* Kafka replaces a leader in one step, so its clients take a partition without a leader for an
+ * outage: some fail, and others keep that answer for seconds. */
+static void respond_after_elections(struct kafka_call *call, void *context)
+{
+    struct kafka_frontend *f = call->frontend;
+    struct lookup *l = context;
+    nanos now = f->self->now;
+
+    if (!kafka_map(f)) {
+        kafka_disconnect(call, "the node has no cluster map");
+        return;
+    }
+    l->electing = now >= f->awaits_elections_from ? find_election(call, l) : 0;
+    if (l->electing && now < call->began_at + ELECTION_WAIT) {
+        kafka_sleep_until(call, now + POLL_EVERY, respond_after_elections, l);
+        return;
+    }
+    if (l->electing) f->awaits_elections_from = now + NO_WAIT_FOR;
+    respond(call, l);
+}
+
+void kafka_handle_metadata(struct kafka_call *call)
+{
+    const struct kafka_metadata_request *request = call->request;
+    struct lookup *l = kafka_alloc(call, 1, sizeof *l);
+
+    if (request->topics.count > TOPICS_MAX) {
+        kafka_disconnect(call, "a Metadata request names more than 100,000 topics");
+        return;
+    }
+    /* Version 0 has no null, and asks for all topics with an empty list. */
+    l->wants_all = !request->topics.at || (call->version == 0 && request->topics.count == 0);
+    if (!l->wants_all) l->count = distinct_topics(call, &l->wanted);
+    respond_after_elections(call, l);
 }

@@ -96,7 +96,7 @@ const struct kafka_handler kafka_unknown_version_handler = {
 static const struct kafka_handler handlers[] = {
     {KAFKA_API_API_VERSIONS, 0, 4, respond_with_versions,
      .flags = KAFKA_API_BEFORE_LOGIN | KAFKA_API_BORROWS},
-    {KAFKA_API_METADATA, 0, 13, kafka_handle_metadata, .flags = KAFKA_API_BORROWS},
+    {KAFKA_API_METADATA, 0, 13, .handle = kafka_handle_metadata},
     {KAFKA_API_UPDATE_FEATURES, 0, 2, .handle = update_features},
 };
 

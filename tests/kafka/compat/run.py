@@ -16,6 +16,7 @@ import franz
 import group_tool
 import mirror
 import schemas
+import sequences
 import streams
 import verifiable
 
@@ -57,6 +58,9 @@ def body(suite):
     if suite.wants(claim := "random steps of a share group have the same outcomes as on Kafka"):
         with suite.case(claim):
             differential_share.check(suite.dir)
+    if suite.wants(claim := "creation, deletion and failover give Kafka's sequence of answers"):
+        with suite.case(claim):
+            sequences.check(suite.dir)
     for claim, case, arguments in cases:
         if suite.wants(claim):
             with suite.case(claim), started(suite) as cluster:
