@@ -230,13 +230,27 @@ bool kafka_is_electing(struct kafka_frontend *f, const struct core_part *p)
     return live > voters / 2;
 }
 
+u32 kafka_replica_nodes(struct kafka_frontend *f, const struct core_part *p, node_id leader,
+                        u32 out[CORE_MEMBERS_MAX])
+{
+    u32 count = core_topic_replica_nodes(p, out);
+
+    if (p->assigned_count || core_cluster(kafka_map(f))->settings[CORE_PAUSED]) return count;
+    for (u32 i = 1; i < count; i++) {
+        if (out[i] != leader) continue;
+        out[i] = out[0];
+        out[0] = leader;
+    }
+    return count;
+}
+
 struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p)
 {
     struct kafka_frontend *f = call->frontend;
     node_id broker = kafka_broker_of(f, p);
     struct kafka_leader leader = kafka_leader_of(f, p);
     u32 nodes[CORE_MEMBERS_MAX];
-    size_t count = core_topic_replica_nodes(p, nodes);
+    size_t count = kafka_replica_nodes(f, p, leader.node, nodes);
     i32 *lists = kafka_alloc(call, 3 * count, sizeof *lists);
     struct kafka_placement out = {.error = broker ? KAFKA_NONE : KAFKA_LEADER_NOT_AVAILABLE,
                                   .leader_id = broker ? (i32)broker : -1,

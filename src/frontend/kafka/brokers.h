@@ -45,6 +45,11 @@ bool kafka_is_in_sync(struct kafka_frontend *f, const struct core_part *p, node_
 /* The partition has no leader, but a majority that can elect a leader. */
 bool kafka_is_electing(struct kafka_frontend *f, const struct core_part *p);
 
+/* The replicas, with the preferred leader first; returns their number. Where the rebalancer chooses
+ * the leader, `leader` is preferred, because the rebalancer may undo any other election. */
+u32 kafka_replica_nodes(struct kafka_frontend *f, const struct core_part *p, node_id leader,
+                        u32 out[CORE_MEMBERS_MAX]);
+
 /* A partition as Metadata and DescribeTopicPartitions describe it. */
 struct kafka_placement {
     enum kafka_error error; /* none, LEADER_NOT_AVAILABLE or LISTENER_NOT_FOUND */

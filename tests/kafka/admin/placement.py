@@ -1,5 +1,5 @@
 """Where the replicas of topics are. The cases share a cluster, which gains a fourth node."""
-from checks import TIMEOUT_MS, assignments, create, has_error, same, values, wait_replicas
+from checks import TIMEOUT_MS, assignments, create, describe, has_error, same, values, wait_replicas
 
 from lib.kafka_wire import Error
 from lib.report import expect, wait_until
@@ -44,6 +44,24 @@ def cancelled_reassignment(cluster):
     same(ongoing(cluster, "stays"), [])
     cluster.quorate("rebalance", "resume")
     wait_replicas(cluster, "stays", lambda found: found == [[1]])
+
+
+def preferred_leaders(cluster):
+    """Whichever node leads first, two of the transfers go to another node."""
+    def is_settled():
+        found, = cluster.topic_metadata("led").partitions
+        reply = cluster.call("ElectLeaders", 2,
+                             topic_partitions=[{"topic": "led", "partitions": [0]}])
+        expect(found.leader_id in {-1, found.replica_nodes[0]}, f"not preferred: {found}")
+        result, = reply.replica_election_results[0].partition_result
+        return result.error_code == Error.ELECTION_NOT_NEEDED
+
+    cluster.create_topic("led")
+    group = describe(cluster, "led")["partitions"][0]["group"]
+    for node in cluster.nodes:
+        cluster.quorate("group", "transfer", str(group), f"to={node.id}")
+        wait_until(is_settled, "no election is needed", 0.1)
+    cluster.quorate("topic", "delete", "led")
 
 
 def drain(cluster):
@@ -91,5 +109,6 @@ NODES_DOWN = ("placement: a new topic avoids the nodes that are down", nodes_dow
 CASES = [
     ("placement: partitions are spread, and follow the replication factor", replication_factor),
     ("placement: a reassignment is listed until it is cancelled", cancelled_reassignment),
+    ("placement: without an assignment, any leader is the preferred leader", preferred_leaders),
     ("placement: a drain moves every partition with its records, assigned or not", drain),
 ]

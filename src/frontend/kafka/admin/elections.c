@@ -13,11 +13,12 @@
 /* The error of a partition until its handover has happened. */
 #define PENDING KAFKA_PREFERRED_LEADER_NOT_AVAILABLE
 
-static const struct core_member *preferred_member(const struct core_part *p)
+static const struct core_member *preferred_member(struct kafka_frontend *f,
+                                                  const struct core_part *p)
 {
     u32 nodes[CORE_MEMBERS_MAX];
 
-    core_topic_replica_nodes(p, nodes);
+    kafka_replica_nodes(f, p, kafka_leader_of(f, p).node, nodes);
     for (u32 i = 0; i < p->member_count; i++)
         if (p->members[i].node == nodes[0] && p->members[i].role == CORE_VOTER)
             return &p->members[i];
@@ -32,7 +33,7 @@ static enum kafka_error first_verdict(struct kafka_call *call, const struct core
     node_id leader = kafka_leader_of(call->frontend, p).node;
     if (request->election_type == ELECTION_UNCLEAN)
         return leader ? KAFKA_ELECTION_NOT_NEEDED : KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;
-    const struct core_member *preferred = preferred_member(p);
+    const struct core_member *preferred = preferred_member(call->frontend, p);
     return preferred && preferred->node == leader ? KAFKA_ELECTION_NOT_NEEDED : PENDING;
 }
 
@@ -40,7 +41,7 @@ static enum kafka_error first_verdict(struct kafka_call *call, const struct core
 static bool pursue(struct kafka_frontend *f, const struct core_part *p,
                    struct kafka_partition_result *result)
 {
-    const struct core_member *preferred = p ? preferred_member(p) : NULL;
+    const struct core_member *preferred = p ? preferred_member(f, p) : NULL;
 
     if (!preferred || !kafka_node_is_alive(f, preferred->node)) return false;
     if (core_part_leader_node(p) == preferred->node &&
