@@ -4,6 +4,7 @@
 #include "model/core/core_internal.h"
 #include "model/core/topics.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -179,9 +180,21 @@ i64 core_topic_setting(const struct core *c, const struct core_keyspace *k,
 
 static str trim(str text)
 {
-    while (text.len && text.at[0] == ' ') text = str_from(text.at + 1, text.len - 1);
-    while (text.len && text.at[text.len - 1] == ' ') text.len--;
+    while (text.len && text.at[0] <= ' ') text = str_from(text.at + 1, text.len - 1);
+    while (text.len && text.at[text.len - 1] <= ' ') text.len--;
     return text;
+}
+
+/* As in Java, a number may have a plus sign and leading zeros. */
+static bool parse_number(str text, i64 *out)
+{
+    char digits[64], *end;
+
+    if (!text.len || text.len >= sizeof digits) return false;
+    snprintf(digits, sizeof digits, "%.*s", STR_ARG(text));
+    errno = 0;
+    *out = strtoll(digits, &end, 10);
+    return !errno && end == digits + text.len;
 }
 
 static bool parse_word(const char *const *words, str text, i64 *out)
@@ -213,10 +226,11 @@ static bool parse_list(const char *const *words, str text, i64 *out)
         size_t len = comma ? (size_t)(comma - text.at) : text.len, skip = comma ? len + 1 : len;
         str item = trim(str_from(text.at, len));
         i64 word = 0;
+        text = str_from(text.at + skip, text.len - skip);
+        if (!item.len && words == replica_words) continue;
         if (!parse_word(words, item, &word) && !(words == replica_words && is_replica(item)))
             return false;
         *out |= (i64)1 << word;
-        text = str_from(text.at + skip, text.len - skip);
     }
     return true;
 }
@@ -228,6 +242,7 @@ static bool parse_ratio(str text, i64 *out)
     if (!text.len || text.len >= sizeof digits) return false;
     snprintf(digits, sizeof digits, "%.*s", STR_ARG(text));
     double ratio = strtod(digits, &end);
+    if (end > digits && *end && strchr("dDfF", *end)) end++; /* Java's type suffix */
     if (end != digits + text.len || !(ratio >= 0 && ratio <= 1)) return false;
     *out = (i64)(ratio * MILLION + 0.5);
     return true;
@@ -237,7 +252,7 @@ static bool parse(const struct core_topic_setting_info *info, str text, i64 *out
 {
     if (info->type == CORE_TYPE_RATIO) return parse_ratio(text, out);
     if (info->type == CORE_TYPE_LIST) return parse_list(info->words, text, out);
-    return info->words ? parse_word(info->words, text, out) : str_to_i64(text, out);
+    return info->words ? parse_word(info->words, text, out) : parse_number(text, out);
 }
 
 static void describe(enum core_topic_setting s, struct buf *out)

@@ -312,6 +312,11 @@ TEST(topics, settings_are_written_as_in_kafka)
                    "min.cleanable.dirty.ratio must be a number from 0 to 1"));
     CHECK(reads_as("retention.ms", " -1", "-1"));
     CHECK(reads_as("retention.ms", "-2", "retention.ms must be a whole number of at least -1"));
+    CHECK(reads_as("retention.ms", "\t+010\r\n", "10"));
+    CHECK(reads_as("retention.bytes", "9223372036854775808",
+                   "retention.bytes must be a whole number"));
+    CHECK(reads_as("min.cleanable.dirty.ratio", "0.5d", "0.5"));
+    CHECK(reads_as("leader.replication.throttled.replicas", "0:1,,1:2", "*"));
     CHECK(reads_as("preallocate", "FALSE", "false"));
     CHECK(reads_as("remote.storage.enable", "true",
                    "remote.storage.enable must be false, because there is no tiered storage"));

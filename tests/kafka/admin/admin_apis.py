@@ -59,7 +59,7 @@ def delete(cluster, **topic):
 
 def creation(cluster):
     made = create(cluster, "made", num_partitions=3, replication_factor=2,
-                  configs=configs(retention_ms="60000"))
+                  configs=configs(retention_ms="1") + configs(retention_ms="60000"))
     has_error(made, Error.NONE)
     same((made.num_partitions, made.replication_factor), (3, 3))
     same([(c.name, c.value) for c in made.configs if c.config_source == OF_TOPIC],
@@ -192,6 +192,7 @@ def topic_settings(cluster):
     has_error(change(("retention.ms", SET, "1"), validate_only=True), Error.NONE)
     has_error(change(("retention.ms", SET, "1"), ("segment.ms", SET, "0")), Error.INVALID_CONFIG)
     has_error(change(("retention.ms", APPEND, "1")), Error.INVALID_CONFIG, "not a list")
+    has_error(change(*[("retention.ms", SET, "1")] * 2), Error.INVALID_REQUEST, "twice")
     has_error(change(("retention.ms", 9, "1")), Error.INVALID_REQUEST)
     has_error(change(("remote.storage.enable", SET, "true")), Error.INVALID_CONFIG)
     same(changed_settings(cluster, TOPIC, "tuned"),

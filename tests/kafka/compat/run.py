@@ -9,6 +9,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import clients
+import definitions
 import differential
 import differential_share
 import differential_txn
@@ -58,6 +59,9 @@ def body(suite):
     if suite.wants(claim := "random steps of a share group have the same outcomes as on Kafka"):
         with suite.case(claim):
             differential_share.check(suite.dir)
+    if suite.wants(claim := "every topic definition that Kafka takes is taken"):
+        with suite.case(claim):
+            definitions.check(suite.dir)
     if suite.wants(claim := "creation, deletion and failover give Kafka's sequence of answers"):
         with suite.case(claim):
             sequences.check(suite.dir)

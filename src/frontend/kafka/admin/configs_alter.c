@@ -34,8 +34,6 @@ bool kafka_admin_take_setting(struct kafka_admin_item item, enum core_topic_scop
     if (!find_setting(item, scope, name, &s)) return false;
     if (!value.at)
         return kafka_admin_fail(item, KAFKA_INVALID_CONFIG, "%.*s has no value", STR_ARG(name));
-    if (core_topic_config_has(config, s))
-        return kafka_admin_fail(item, KAFKA_INVALID_REQUEST, "%.*s is given twice", STR_ARG(name));
     if (!core_topic_setting_parse(scope, s, value, &number, reason))
         return kafka_admin_fail(item, KAFKA_INVALID_CONFIG, "%.*s", STR_ARG(buf_str(reason)));
     core_topic_config_put(config, s, number);
@@ -79,6 +77,10 @@ static bool set(struct target *t, str name, str value)
         str_equal(name, STR("follower.replication.throttled.rate")))
         return kafka_admin_fail(t->item, KAFKA_INVALID_CONFIG, KAFKA_NO_THROTTLE);
     if (t->has_none) return kafka_admin_fail(t->item, KAFKA_INVALID_CONFIG, "%s", t->has_none);
+    enum core_topic_setting s = core_topic_setting_named(t->scope, name);
+    if (s < CORE_TOPIC_SETTINGS && core_topic_config_has(&t->change.set, s))
+        return kafka_admin_fail(t->item, KAFKA_INVALID_REQUEST, "%.*s is given twice",
+                                STR_ARG(name));
     return kafka_admin_take_setting(t->item, t->scope, name, value, &t->change.set);
 }
 
