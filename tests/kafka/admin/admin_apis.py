@@ -270,7 +270,6 @@ def offsets_topic(cluster):
         found = cluster.topic_metadata(name, coordinator)
         return coordinator.id in {p.leader_id for p in found.partitions} and found
 
-    has_error(create(cluster, name), refused, "reserved")
     listed = wait_until(leads_group, f"a group's coordinator leads a partition of {name}", 0.1)
     wait_until(lambda: not any(cluster.topic_metadata(name, n).error_code for n in cluster.nodes),
                f"every node lists {name}", 0.1)
@@ -286,6 +285,10 @@ def offsets_topic(cluster):
                    ("leader.replication.throttled.replicas", DELETE, None)), Error.NONE)
     same([cluster.offset_at(name, 7, time) for time in (EARLIEST, LATEST, 0)], [0, 0, -1])
     has_error(cluster.list_offset(None, name, 8, LATEST), Error.UNKNOWN_TOPIC_OR_PARTITION)
+    has_error(create(cluster, name), Error.TOPIC_ALREADY_EXISTS)
+    end, = cluster.call("OffsetForLeaderEpoch", 4, topics=[
+        {"topic": name, "partitions": [{"leader_epoch": 1}]}]).topics[0].partitions
+    same((end.error_code, end.leader_epoch, end.end_offset), (Error.NONE, 1, 0))
 
     empty = cluster.try_fetch(name, 0, 0)
     same((empty.error_code, empty.high_watermark, empty.records or b""), (Error.NONE, 0, b""))

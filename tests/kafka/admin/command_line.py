@@ -41,6 +41,7 @@ def wrong_input(cluster):
         "create bad retention=7": "needs a unit",
         "create bad retention.ms=soon": "retention.ms must be",
         "create bad retention=1h retention.ms=5": "given twice",
+        "create __consumer_offsets": "reserved",
         "create bad no.such=1": "no setting no.such",
         "create bad num.partitions=2": "no setting num.partitions",
         "create bad min.insync.replicas=0": "from 1 to",

@@ -71,6 +71,8 @@ static bool take_creation(struct kafka_admin_item item, const struct kafka_creat
     if (!kafka_authorize_create(item.call, t->name))
         return kafka_admin_fail(item, KAFKA_TOPIC_AUTHORIZATION_FAILED,
                                 "not authorized to create this topic");
+    if (kafka_listed_is_internal(kafka_listed_named(kafka_map(item.call->frontend), t->name)))
+        return kafka_admin_fail(item, KAFKA_TOPIC_ALREADY_EXISTS, KAFKA_INTERNAL_TOPIC_REFUSAL);
     if (t->assignments.count && !take_assignments(item, t, assignment)) return false;
     change->assignment = buf_str(assignment);
     for (u32 i = 0; i < t->configs.count; i++)

@@ -133,6 +133,13 @@ static void find_epoch_ends(struct kafka_call *call,
         const struct core_part *p;
 
         result->partition = one->partition;
+        if (topic.is_internal) {
+            result->error_code = (i16)find_internal_partition(call, one->partition);
+            if (result->error_code || one->leader_epoch < 0) continue;
+            result->leader_epoch = one->leader_epoch;
+            result->end_offset = 0;
+            continue;
+        }
         result->error_code = (i16)kafka_find_led_partition(call, topic, one->partition,
                                                            one->current_leader_epoch, &p);
         if (!result->error_code && one->leader_epoch >= 0)
