@@ -1,4 +1,4 @@
-"""The answers that a client gets while a topic is created or deleted, and during a failover.
+"""The answers that a client gets while a topic is created, grown or deleted, and during a failover.
 
 After each event, every broker is polled until all answers are final. The timing decides which
 intermediate answers appear. So both servers are held to one table of those answers."""
@@ -15,6 +15,7 @@ NODES, GROUP = 4, "readers"  # one node has no replica
 TIMEOUT_MS = WATCHDOG * 500
 
 DEAD, NO_LEADER = "a dead broker", "a partition without a leader"
+TOO_FEW = "too few partitions, or replicas in sync"
 UNKNOWN = "UNKNOWN_TOPIC_OR_PARTITION"
 NOT_LEADER = {"NOT_LEADER_OR_FOLLOWER", "OFFSET_NOT_AVAILABLE"}
 NOT_COORDINATOR = {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS"}
@@ -24,8 +25,10 @@ INTERMEDIATE = {
     "creation": ({UNKNOWN}, {UNKNOWN, *NOT_LEADER}),
     "deletion": ({"NONE"}, {"NONE", *NOT_LEADER}),
     "second creation": ({UNKNOWN}, {UNKNOWN, *NOT_LEADER}),
+    "growth": ({TOO_FEW}, set()),
     "stop": (set(), NOT_LEADER | NOT_COORDINATOR),
     "kill": ({DEAD}, {DEAD, *NOT_LEADER, *NOT_COORDINATOR}),
+    "restart": ({TOO_FEW}, NOT_LEADER | NOT_COORDINATOR),
 }
 ELECTION_WAIT_S = 1  # after which Quorate reports a partition without a leader
 
@@ -51,17 +54,28 @@ class Client:
         replies = {"ListOffsets": listed, "Fetch": fetched, "Produce": produced}
         return {api: Error(reply.error_code).name for api, reply in replies.items()}
 
-    def ask_about_topic(self, node, topic, creates=False):
+    def metadata(self, node, topic, creates=False):
         began = time.monotonic()
         found = self.cluster.call("Metadata", 12, at=node, topics=[{"name": topic}],
                                   allow_auto_topic_creation=creates).topics[0]
         self.had_long_election |= time.monotonic() - began >= ELECTION_WAIT_S
+        return found
+
+    def ask_about_topic(self, node, topic, creates=False):
+        found = self.metadata(node, topic, creates)
         if found.error_code:
             return {"Metadata": Error(found.error_code).name}
         leader = found.partitions[0].leader_id
         if leader < 0 or not self.cluster.node(leader).serving():
             return {"Metadata": NO_LEADER if leader < 0 else DEAD}
         return {"Metadata": "NONE"} | self.ask_leader(self.cluster.node(leader), topic)
+
+    def ask_about_partitions(self, node, topic, count):
+        partitions = self.metadata(node, topic).partitions
+        if any(p.leader_id < 0 for p in partitions):
+            return {"Metadata": NO_LEADER}
+        complete = sum(len(p.isr_nodes) == len(p.replica_nodes) for p in partitions)
+        return {"Metadata": "NONE" if complete == count else TOO_FEW}
 
     def ask_about_group(self, node):
         found = self.cluster.call("FindCoordinator", 3, at=node, key=GROUP)
@@ -98,7 +112,6 @@ class Client:
     def fail_over(self, event, stop):
         """The node that stops leads the topic and coordinates the group."""
         cluster = self.cluster
-        cluster.start()
         self.wait_in_sync()
         victim = cluster.coordinator(GROUP)
         self.create(event, [victim.id, *[n.id for n in cluster.nodes if n is not victim][1:]])
@@ -106,6 +119,9 @@ class Client:
         self.end = cluster.produce(event, 0, ["before"]) + 1
         stop(victim)
         self.observe(event, lambda n: self.ask_about_topic(n, event) | self.ask_about_group(n))
+        cluster.start()
+        self.observe("restart", lambda n: self.ask_about_topic(n, event) | self.ask_about_group(n)
+                     | self.ask_about_partitions(n, event, 1))
 
     def run(self):
         self.cluster.start()
@@ -117,6 +133,9 @@ class Client:
                      UNKNOWN)
         self.create("t", [3, 4, 1])
         self.observe("second creation", lambda n: self.ask_about_topic(n, "t"))
+        self.cluster.call("CreatePartitions", 3, topics=[{"name": "t", "count": 4}],
+                          timeout_ms=TIMEOUT_MS)
+        self.observe("growth", lambda n: self.ask_about_partitions(n, "t", 4))
         self.cluster.commit(GROUP, "t", {0: 1})
         self.fail_over("stop", lambda node: node.terminate())
         self.fail_over("kill", lambda node: node.kill9())
