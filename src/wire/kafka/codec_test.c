@@ -174,6 +174,20 @@ TEST(codec, a_subscription_of_a_later_version_decodes)
     mem_arena_done(&arena);
 }
 
+TEST(codec, a_subscription_without_the_fields_of_its_version_decodes)
+{
+    const struct kafka_type *type = KAFKA_TYPE(consumer_protocol_subscription);
+    str bytes = STR("\0\1\0\0\0\1\0\1t\0\0\0\0"); /* version 1, a topic, no user data */
+    struct kafka_consumer_protocol_subscription out;
+    struct mem_arena arena = {0};
+
+    CHECK_OK(kafka_decode_embedded(type, bytes, &arena, &out));
+    CHECK_STR(out.topics.at[0], "t");
+    CHECK_EQ(out.owned_partitions.count, 0);
+    while (bytes.len--) CHECK_EQ(kafka_decode_embedded(type, bytes, &arena, &out), ERR_MALFORMED);
+    mem_arena_done(&arena);
+}
+
 /* ---- every message in every version ---- */
 
 static void fill(const struct kafka_type *type, u8 *value, struct prng *prng,
@@ -265,4 +279,5 @@ TEST_MAIN(RUN(codec, one_struct_gives_the_bytes_of_an_old_and_of_a_flexible_vers
           RUN(codec, a_message_that_would_take_too_much_memory_is_refused),
           RUN(codec, a_response_to_another_request_is_stale),
           RUN(codec, a_subscription_of_a_later_version_decodes),
+          RUN(codec, a_subscription_without_the_fields_of_its_version_decodes),
           RUN(codec, every_message_survives_a_round_trip_and_no_prefix_of_it_decodes))

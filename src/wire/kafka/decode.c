@@ -195,14 +195,22 @@ err kafka_decode_response(const struct kafka_request_header *request, str frame,
     return read_body(&d, schema->response(), body);
 }
 
+/* Some clients state their assignor's version, and send only the fields of an earlier version. */
 err kafka_decode_embedded(const struct kafka_type *type, str bytes, struct mem_arena *arena,
                           void *value)
 {
     struct decoder d = {.in = reader_of(bytes), .arena = arena};
+    i16 version = kafka_read_i16(&d.in);
+    const struct reader fields = d.in;
+    err e = ERR_MALFORMED;
 
-    kafka_init(type, value);
-    d.version.number = kafka_read_i16(&d.in);
-    if (d.version.number < 0) return ERR_MALFORMED;
-    read_struct(&d, type, value);
-    return result_of(&d);
+    if (version > KAFKA_CONSUMER_PROTOCOL_VERSION) version = KAFKA_CONSUMER_PROTOCOL_VERSION;
+    for (; version >= 0 && e == ERR_MALFORMED; version--) {
+        kafka_init(type, value);
+        d.in = fields;
+        d.version.number = version;
+        read_struct(&d, type, value);
+        e = result_of(&d);
+    }
+    return e;
 }
