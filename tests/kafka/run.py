@@ -45,8 +45,7 @@ def through_kill(cluster):
         wait_until(lambda: cluster.offset_at("events"), "kcat writes a record")
         leader.kill9()
         finish(producer, after)
-    leader.start()
-    cluster.wait_serving()
+    cluster.start()
     same(cluster.kcat("-C", "-t", "events", "-e", *PROMPT), before + after)
 
 

@@ -203,8 +203,7 @@ def all_replicas(cluster):
         wait_until(is_refused, "batches are refused before they are appended", 0.1)
         wait_until(lambda: not send(1), "acks=1 needs only a majority")
     finally:
-        follower.start()
-    cluster.wait_serving()
+        cluster.start()
     wait_until(lambda: not send(-1), "the follower is in sync again", 0.1)
 
 

@@ -274,8 +274,7 @@ def locked_record_key(cluster, _):
     try:
         wait_until(is_blocked, "the second transaction gets TRYAGAIN")
     finally:
-        holder.start()
-        cluster.wait_serving()
+        cluster.start()
 
 
 def rights(cluster, _):
@@ -348,8 +347,7 @@ def outbox_through_kills(cluster, _):
                 node = cluster.partition_leader("outbox") if kill % 2 else cluster.nodes[kill // 2]
                 node.kill9()
                 progress()
-                node.start()
-                cluster.wait_serving()
+                cluster.start()
         finally:
             stop.append(True)
         for writer in writers:
