@@ -249,7 +249,8 @@ bool search_results_merge(struct search_results *r, str share)
         &r->stats.invalid, &r->stats.postings,   &r->stats.bytes,    &r->stats.cache_hits};
 
     if (reader_u8(&in) != SHARE_FMT || reader_u32(&in) != r->request->column_count) return false;
-    for (u32 i = 0; i < ARRAY_LEN(sums); i++) *sums[i] += reader_u64(&in);
+    for (u32 i = 0; i < ARRAY_LEN(sums); i++) /* an unknown total stays unknown */
+        *sums[i] += u64_min(reader_u64(&in), SEARCH_TOTAL_UNKNOWN - *sums[i]);
     if (r->barrier->kind == STEP_GROUP) search_groups_merge(&r->groups, &in);
     r->is_too_big |= r->groups.bytes > r->bytes_max;
     while (!in.bad && reader_left(&in) && !r->is_too_big) {

@@ -8,6 +8,8 @@
 
 #include "model/search/groups.h"
 
+#define SEARCH_TOTAL_UNKNOWN UINT64_MAX /* only of FT.INFO, which replies -1 */
+
 struct search_stats { /* of one index, summed over partitions */
     u64 partitions;
     u64 building, over_limit; /* partitions that scan, and why */

@@ -59,9 +59,16 @@ static bool estimates_total(const struct search_call *call, const struct local_i
 {
     const struct kv *kv = call->view->kv;
 
-    return call->command == FT_INFO && l && l->stored.id &&
-           !(l->state == INDEX_COMPLETE && l->table->is_complete) &&
-           kv_key_count(kv) > COUNTED_KEYS_MAX;
+    if (call->command != FT_INFO || !l || !l->stored.id) return false;
+    if (!is_usable(l, kv) || l->pin) return kv_key_count(kv) > COUNTED_KEYS_MAX;
+    return !l->table->is_complete && l->stored.counts.documents > COUNTED_KEYS_MAX;
+}
+
+/* The index counts the present documents of all users, and after a split those of both halves. */
+static u64 estimate_total(const struct run *r, const struct local_index *l)
+{
+    return r->call->rights.len || r->is_past || l->is_trimming ? SEARCH_TOTAL_UNKNOWN
+                                                               : l->stored.counts.documents;
 }
 
 /* Returns an error, or NULL. */
@@ -69,7 +76,7 @@ static const char *find_matches(struct run *r, struct search_indexes *x, struct 
 {
     if (r->request.cursor.kind) return run_page(r, x, is_usable(l, r->view->kv) ? l : NULL);
     if (estimates_total(r->call, l)) {
-        r->results.total = r->call->rights.len ? 0 : l->stored.counts.documents;
+        r->results.total = estimate_total(r, l);
         return NULL;
     }
     if (is_usable(l, r->view->kv)) {

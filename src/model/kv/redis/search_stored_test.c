@@ -546,7 +546,30 @@ TEST(stored, an_index_that_filled_the_disk_twice_waits_for_more_space)
     world_done(&w);
 }
 
-TEST_MAIN(RUN(stored, an_index_that_filled_the_disk_twice_waits_for_more_space),
+static bool info_has(struct replica *r, const char *text)
+{
+    str info = ask(&r->s, "FT.INFO");
+
+    return info.at && memmem(info.at, info.len, text, strlen(text));
+}
+
+TEST(stored, a_large_partition_has_an_exact_or_an_unknown_count_under_key_rules)
+{
+    struct world w;
+    struct replica *r = filled(&w, 64 * KIB);
+
+    write_key(r, "HSET", KEYS, "n 1");
+    r->s.rights = "+@all ~k400";
+    r->s.f.kv->dbs[1].keys = 2000000;
+    CHECK(info_has(r, "num_docs 1 "));
+    define(&r->s, "SCHEMA n NUMERIC");
+    CHECK(info_has(r, "num_docs -1 "));
+    r->s.f.kv->dbs[1].keys = 0;
+    world_done(&w);
+}
+
+TEST_MAIN(RUN(stored, a_large_partition_has_an_exact_or_an_unknown_count_under_key_rules),
+          RUN(stored, an_index_that_filled_the_disk_twice_waits_for_more_space),
           RUN(stored, answers_as_a_scan_and_leaves_no_row_behind),
           RUN(stored, no_query_scans_after_a_restart_a_split_or_a_merge),
           RUN(stored, an_index_that_fits_returns_into_memory),
