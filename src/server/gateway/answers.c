@@ -49,6 +49,15 @@ static void ask_leader_instead(struct gateway *g, struct gateway_request *r, str
     gateway_wait_again(g, r);
 }
 
+/* The leader is in reach, and a long read needs more than STALE_PATIENCE. */
+static bool restore_deadline(struct gateway *g, struct gateway_request *r)
+{
+    if (!r->stale.kind || r->own_deadline) return false;
+    r->stale = (struct outcome){0};
+    gateway_wait_longer(g, r);
+    return true;
+}
+
 /* A replica of level 1 says: -STALE the state of the replica that was asked is 70 ms old, ... */
 static u64 age_in_words(str words)
 {
@@ -124,8 +133,10 @@ static enum move move_of(struct gateway *g, struct gateway_request *r, const str
     bool certain = !gateway_is_write(r) || !r->in_log_maybe;
 
     switch (a->status) {
-    case PART_DONE:
     case PART_TOLD:
+        if (reply->outcome.kind == OUTCOME_WALK_LONG && restore_deadline(g, r)) return ASK_AGAIN;
+        /* fall through */
+    case PART_DONE:
         if (gateway_used_stale_map(g, r)) return REFUSE_HIDDEN;
         if (is_outdated(r, reply)) return ASK_AGAIN;
         if (gateway_order_is_ahead(r, a->hlc, from == g->target)) return REFUSE_TOKEN;
@@ -137,6 +148,7 @@ static enum move move_of(struct gateway *g, struct gateway_request *r, const str
     case PART_BUSY: return certain ? REFUSE_BUSY : ASK_AGAIN;
     case PART_NO_MEMORY: return certain ? REFUSE_MEMORY : ASK_AGAIN;
     case PART_EXPIRED:
+        if (r->limit == LIMIT_PARTITION_QUERIES && restore_deadline(g, r)) return ASK_AGAIN;
         return certain && r->kind != GATEWAY_WAIT && r->kind != GATEWAY_BLOCK
                    ? TIME_OUT
                    : ASK_AGAIN; /* a WAIT's slice ends, not it, and so it is with a BLOCK */

@@ -274,15 +274,40 @@ TEST(gateway, a_replica_that_was_given_up_does_not_speak_for_the_leader)
     world_close();
 }
 
-static void answer_stale(const struct asked *a, u64 age_ms)
+static void answer_outcome(const struct asked *a, enum part_status status, struct outcome outcome)
 {
     struct buf b = {0};
 
-    outcome_encode(&(struct outcome){.kind = OUTCOME_STALE, .number = age_ms, .bound = a->level.ms}, &b);
+    outcome_encode(&outcome, &b);
     buf_append_u8(&b, 0);
-    struct part_answer p = {.to = {.number = a->number, .boot = 1, .node = 1}, .status = PART_STALE, .reply = str_from(buf_bytes(&b), b.len - 1)};
+    struct part_answer p = {.to = {.number = a->number, .boot = 1, .node = 1}, .status = status, .reply = str_from(buf_bytes(&b), b.len - 1)};
     gateway_on_answer(w.g, &p);
     buf_done(&b);
+}
+
+static void answer_stale(const struct asked *a, u64 age_ms)
+{
+    answer_outcome(a, PART_STALE, (struct outcome){.kind = OUTCOME_STALE, .number = age_ms, .bound = a->level.ms});
+}
+
+TEST(gateway, a_long_stale_read_gets_the_whole_timeout_at_the_leader_once)
+{
+    const struct outcome too_long = {.kind = OUTCOME_WALK_LONG};
+    struct op op;
+
+    world_open();
+    submit(&op, GATEWAY_READ, "stale:20", NULL);
+    turn(0);
+    answer_stale(&w.asked[0], 70);
+    turn(0);
+    turn(500 * NANOS_MS);
+    answer_outcome(&w.asked[1], PART_TOLD, too_long);
+    turn(0);
+    turn(700 * NANOS_MS);
+    CHECK(!op.done && w.count == 3 && w.asked[2].at == 2);
+    answer_outcome(&w.asked[2], PART_TOLD, too_long);
+    CHECK(op.done == 1);
+    world_close();
 }
 
 TEST(gateway, a_stale_replica_is_the_error_only_if_the_leader_is_silent)
@@ -433,6 +458,7 @@ TEST_MAIN(RUN(gateway, asks_the_leader_or_a_replica_by_the_level),
           RUN(gateway, a_later_reply_that_overtakes_a_session_read_does_not_fail_it),
           RUN(gateway, a_replica_elsewhere_that_is_silent_is_left_for_the_leader),
           RUN(gateway, a_replica_that_was_given_up_does_not_speak_for_the_leader),
+          RUN(gateway, a_long_stale_read_gets_the_whole_timeout_at_the_leader_once),
           RUN(gateway, a_stale_replica_is_the_error_only_if_the_leader_is_silent),
           RUN(gateway, a_replica_of_level_1_says_its_age_in_words),
           RUN(gateway, an_old_state_is_no_error_of_the_next_question),
