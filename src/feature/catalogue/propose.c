@@ -31,14 +31,16 @@ static void on_proposed(struct wish *w, const struct wish_answer *a)
 
 bool catalogue_propose(struct job *job, const struct catalogue_change *change)
 {
-    const struct core_command command = {.op = CORE_DEFINE,
-                                         .flags = change->removes ? CORE_UNDEFINE : 0,
-                                         .keyspace = change->keyspace,
-                                         .kind = change->kind,
-                                         .name = change->name,
-                                         .owner = change->owner,
-                                         .key = change->text,
-                                         .epoch = change->epoch};
+    const struct core_command command = {
+        .op = CORE_DEFINE,
+        .flags = (change->removes ? CORE_UNDEFINE : 0) |
+                 (change->ignores_exclusions ? CORE_SAME_IS_FINE : 0),
+        .keyspace = change->keyspace,
+        .kind = change->kind,
+        .name = change->name,
+        .owner = change->owner,
+        .key = change->text,
+        .epoch = change->epoch};
     struct proposal p = {.wish.done = on_proposed, .job = job};
     struct problem problem = {0};
 

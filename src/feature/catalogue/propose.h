@@ -9,6 +9,7 @@ struct catalogue_change {
     str name, owner, text; /* not borrowed from the map */
     u64 epoch; /* `changed` of the definition that is replaced or removed; 0 creates one */
     bool removes;
+    bool ignores_exclusions; /* between kinds, as a restore does */
 };
 
 /* On a job's fiber: waits for the metadata service. False sets job->error. */

@@ -24,14 +24,9 @@ struct source_report {
 
 /* ---- The former source ---- */
 
-static bool is_fence(const struct link_definition *d)
-{
-    return d->phase == LINK_YIELDED && !d->replaces;
-}
-
 bool fence_check_absent(struct job *job, const struct link *l)
 {
-    return !is_fence(&l->definition) ||
+    return !link_is_fence(&l->definition) ||
            job_fail(job, LINK_ERROR "this keyspace" RETURNED ", and is read-only because the other "
                                     "cluster takes the writes; save the keys that you need, drop "
                                     "the link with --force, and link again with replace=yes");
@@ -53,7 +48,7 @@ static bool serve_state(struct catalogue_request *r)
     enum source_state state = SOURCE_KNOWS_SWITCH;
     if (!reverse.version && !(has_link && owning.token == reverse.definition.token))
         state = SOURCE_LACKS_SWITCH;
-    else if (has_link && is_fence(&owning))
+    else if (has_link && link_is_fence(&owning))
         state = SOURCE_IS_FENCED;
     buf_append_u64(&report, core_keyspace_lineage(map, k));
     buf_append_u8(&report, (u8)state);

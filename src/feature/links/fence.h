@@ -6,7 +6,8 @@
  * The reverse link's cursor proves that a former source knows the switch. That cursor outlives a drop
  * or a promotion, and is in backups. A former source without the cursor gets a fence: a mirror link in
  * LINK_YIELDED with replace=no, whose token names no subscription. So the keyspace refuses writes and
- * keeps its keys, until an operator removes the fence by force. */
+ * keeps its keys, until an operator removes the fence by force. Unlike a mirror, a fence may share
+ * its keyspace with consumers, which wait at READONLY. */
 #pragma once
 
 #include "feature/links/links.h"
@@ -22,6 +23,11 @@ str fence_decode_record(str record, struct link *l);
 void fence_run(struct job *job); /* of a record's link_runner */
 
 /* ---- At the former source ---- */
+
+static inline bool link_is_fence(const struct link_definition *d)
+{
+    return d->phase == LINK_YIELDED && !d->replaces;
+}
 
 void fence_serve_state(struct call *call, str token);
 /* `fence` is the reverse link with replace=no. */

@@ -132,6 +132,7 @@ bool link_define(struct job *job, struct link *l, enum link_phase phase)
     next.phase = phase;
     link_encode(&next, &text);
     change.text = buf_str(&text);
+    change.ignores_exclusions = link_is_fence(&next);
     if (phase != LINK_PREPARING) change.owner = l->owner;
     bool is_defined = catalogue_propose(job, &change);
     buf_done(&text);
