@@ -11,6 +11,19 @@
 
 #define ABSENT_TTL_US   ((u64)300 * 1000000) /* it only frees the row: the feed invalidates it, too */
 #define INVALIDATED_MAX 256                  /* keys of one command */
+#define SWEEP_SLICE     (100 * NANOS_MS)     /* between two fetches */
+
+/* A load can have a write whose delivery the source has not logged yet, so the feed would not show
+ * the loss of that write. A rollback breaks the runner's connection, but may leave no other trace. So
+ * each new connection invalidates all keys. A partition can be flushed only a limited number of times,
+ * so a sweep scans the keys. Leases come first, because a lease turns into a value. */
+enum sweep_stage { SWEEP_ENTRIES, SWEEP_VALUES, SWEEP_DONE };
+
+struct cache { /* link_runner.state */
+    struct link_feed feed;
+    enum sweep_stage sweep;
+    struct buf scan_cursor; /* empty: the start */
+};
 
 bool cache_find_link(struct job *job, u32 keyspace, struct link *out)
 {
@@ -101,7 +114,7 @@ static bool flush(struct link_runner *r)
 }
 
 /* The flush follows the restart of the feed, so each key that is loaded later gets its invalidations. */
-static bool reset(struct link_runner *r)
+static bool reset(struct link_runner *r, struct cache *c)
 {
     struct link_cursor next = r->link.cursor;
     bool is_done;
@@ -111,6 +124,7 @@ static bool reset(struct link_runner *r)
         return false;
     next.stage = LINK_FOLLOWING;
     r->scans = 0;
+    c->sweep = SWEEP_DONE;
     return link_commit(&r->job, &r->link, NULL, &next);
 }
 
@@ -142,57 +156,82 @@ static bool invalidate(struct link_runner *r, str records, u64 *count)
     return ok;
 }
 
-/* A load can have a write whose delivery the source has not logged yet, so the feed would not show
- * the loss of that write. A rollback restarts the source's nodes and ends all connections. So a new
- * connection keeps the keys only if its node was running when the link last caught up. An eighth of
- * the time covers the drift of the clocks. */
-static bool flush_if_source_restarted(struct link_runner *r)
+/* A node of an earlier release refuses the scan of the entries. */
+static bool sweep_page(struct link_runner *r, struct cache *c)
 {
-    const struct link_cursor *cursor = &r->link.cursor;
+    struct job *job = &r->job;
     struct commands list = {0};
-    struct resp_writer w = link_begin_hello(&r->job, &r->link, 1, &list);
-    i64 uptime_ms;
-    str reply;
+    str rest, whole, next;
+    i64 count;
 
-    resp_bulk_text(&w, "UPTIME");
-    if (!link_send(r->remote, &list, r->link.definition.timeout, &reply))
-        return link_hello_has_no_options(&r->job);
-    if (!resp_take_number(reply, ':', &uptime_ms, &reply)) return job_reply_is_malformed(&r->job);
-    i64 lag_ms = job_time_ms(&r->job) -
-                 (cursor->current_ms ? cursor->current_ms : cursor->contact_ms);
-    return uptime_ms > lag_ms + lag_ms / 8 || flush(r);
+    COMMANDS_ADD(&list, STR("SELECT"),
+                 NUMBER_STR(c->sweep == SWEEP_ENTRIES ? ORIGIN_DB_ENTRIES : 0));
+    COMMANDS_ADD(&list, STR("SCAN"), c->scan_cursor.len ? buf_str(&c->scan_cursor) : STR("0"),
+                 STR("COUNT"), NUMBER_STR(INVALIDATED_MAX));
+    COMMANDS_ADD(&list, STR("SELECT"), STR("0"));
+    if (!job_send(job, r->link.keyspace, &list)) {
+        if (!job_error_is(job, "ERR a keyspace with an origin reserves")) return false;
+        c->sweep = SWEEP_DONE;
+        return flush(r);
+    }
+    rest = job->replies;
+    if (!str_take_prefix(&rest, STR("+OK\r\n*2\r\n")) || !resp_take_bulk(&rest, &whole, &next) ||
+        !resp_take_number(str_from(rest.at, resp_value_length(rest)), '*', &count, &rest))
+        return job_reply_is_malformed(job);
+    buf_clear(&c->scan_cursor);
+    buf_append_str(&c->scan_cursor, next);
+    if (str_equal(next, STR("0"))) c->sweep++;
+    if (!count) return true;
+    struct resp_writer w = commands_begin(&list, 1 + (size_t)count);
+    resp_bulk_text(&w, "Q.INVALIDATE");
+    buf_append_str(w.out, rest);
+    return job_send(job, r->link.keyspace, &list);
 }
 
-static bool follow(struct link_runner *r)
+static bool continue_sweep(struct link_runner *r, struct cache *c)
+{
+    nanos end = job_now(&r->job) + SWEEP_SLICE;
+
+    while (c->sweep != SWEEP_DONE && job_now(&r->job) < end)
+        if (!sweep_page(r, c)) return false;
+    return true;
+}
+
+/* The sweep follows a fetch, so offline=serve keeps the keys while the source does not answer. */
+static bool follow(struct link_runner *r, struct cache *c)
 {
     struct link *l = &r->link;
-    const struct link_feed *feed = r->state;
     struct change_place upto;
     struct buf records = {0};
     u64 count = 0;
 
     if (l->definition.phase == LINK_STARTING) return link_define(&r->job, l, LINK_ACTIVE);
-    if (!feed->contact_ms && !flush_if_source_restarted(r)) return false;
-    bool ok = link_feed_fetch(r, r->state, l->cursor.place, true, &upto, &records) &&
+    bool may_wait = c->sweep == SWEEP_DONE;
+    bool ok = link_feed_fetch(r, &c->feed, l->cursor.place, may_wait, &upto, &records) &&
               invalidate(r, buf_str(&records), &count);
     buf_done(&records);
-    if (!ok) return false;
+    if (!ok || !continue_sweep(r, c)) return false;
     links_of(r->job.door)->stats.changes += count;
-    struct link_cursor next = link_feed_advance(r, r->state, upto, count);
+    struct link_cursor next = link_feed_advance(r, &c->feed, upto, count);
+    if (c->sweep != SWEEP_DONE) next.current_ms = l->cursor.current_ms;
     return link_commit(&r->job, l, NULL, &next);
 }
 
 static bool step(struct link_runner *r)
 {
+    struct cache *c = r->state;
     struct link_cursor next;
 
     if (r->link.cursor.stage == LINK_UNSUBSCRIBED)
-        return link_feed_begin_scan(r, r->state, "KEYS", &next) &&
+        return link_feed_begin_scan(r, &c->feed, "KEYS", &next) &&
                link_commit(&r->job, &r->link, NULL, &next);
-    return (r->link.cursor.stage == LINK_SCANNING ? reset(r) : follow(r)) || link_feed_recover(r);
+    return (r->link.cursor.stage == LINK_SCANNING ? reset(r, c) : follow(r, c)) ||
+           link_feed_recover(r);
 }
 
 /* ---- The mode ---- */
+
+static void free_state(void *state) { buf_done(&((struct cache *)state)->scan_cursor); }
 
 static bool check_data(struct job *job, const struct link *l)
 {
@@ -231,7 +270,8 @@ static enum policy_verdict intercept(struct call *call, const struct core_defini
 
 const struct link_mode link_mode_cache = {.name = "cache",
                                           .kind = CORE_CACHE_LINK,
-                                          .state_bytes = sizeof(struct link_feed),
+                                          .state_bytes = sizeof(struct cache),
+                                          .free_state = free_state,
                                           .check_keyspace = link_feed_check_keyspace,
                                           .check_data = check_data,
                                           .step = step,

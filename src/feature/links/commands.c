@@ -310,7 +310,7 @@ void door_q_link_drop(struct call *call)
     if (is_forced) buf_append_u8(&r->text, 1);
 }
 
-/* ---- HELLO version mode cluster keyspace [DIGEST key... | SWITCHED token | UPTIME] ---- */
+/* ---- HELLO version mode cluster keyspace [DIGEST key... | SWITCHED token] ---- */
 
 struct link_hello {
     const struct link_mode *mode;
@@ -370,10 +370,6 @@ static void serve_hello_option(struct call *call)
         compare_serve_digests(call, call->argv + 7, call->argc - 7);
     else if (str_is_word(option, "switched") && call->argc == 8)
         fence_serve_state(call, call->argv[7]);
-    else if (str_is_word(option, "uptime") && call->argc == 7)
-        resp_integer(
-            &call->w,
-            (i64)((env_mono(call->door->env) - links_of(call->door)->started_at) / NANOS_MS));
     else
         resp_error(&call->w, "ERR syntax error");
 }

@@ -24,7 +24,6 @@ struct link_stats {
 struct links { /* of a node */
     struct redis_door *redis;
     struct link_stats stats;
-    nanos started_at;
     struct outbound_pool remote; /* remote.c, as the next one */
     struct list credential_reads;
 };

@@ -3,6 +3,7 @@
 
 #include "feature/catalogue/request.h"
 #include "feature/catalogue/status.h"
+#include "feature/links/cache.h"
 #include "feature/links/feature.h"
 #include "feature/links/fence.h"
 #include "frontend/redis/dispatch.h"
@@ -14,7 +15,9 @@ static const char *state_of(const struct link *l, bool is_failing)
     if (is_failing) return "retrying";
     switch (l->definition.phase) {
     case LINK_STARTING: return "starting";
-    case LINK_ACTIVE: return l->cursor.stage == LINK_FOLLOWING ? "following" : "scanning";
+    case LINK_ACTIVE:
+        if (l->definition.mode == &link_mode_cache && !l->cursor.current_ms) return "starting";
+        return l->cursor.stage == LINK_FOLLOWING ? "following" : "scanning";
     case LINK_SWITCHING: return "switching";
     case LINK_YIELDED: return "reversing";
     default: return "ending";

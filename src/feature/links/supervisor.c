@@ -58,7 +58,6 @@ static void *supervisor_new(struct node *n, u32 kind)
     struct links *links = &s->links;
 
     links->redis = node_door(n, &redis_door_ops);
-    links->started_at = env_mono(links->redis->env);
     link_remote_init(links, kind);
     runners_init(&s->runners, node_self(n), node_parts(n), links->redis->routes, &type);
     return s;

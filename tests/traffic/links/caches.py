@@ -27,9 +27,12 @@ def reads_and_writes(a, b):
                  ("XRANGE", "t:stream", "-", "+"), ("MGET", "t:string", "absent")]
         equal(edge.pipeline(reads), source.pipeline(reads), "the values")
         equal(edge.must("PEXPIRETIME", "t:string"), FAR, "the deadline")
-        before = loads(b)
-        equal(other.pipeline(reads), source.pipeline(reads), "the hits")
-        equal(loads(b), before, "the loads after the hits")
+
+        def has_only_hits():
+            before = loads(b)
+            equal(other.pipeline(reads), source.pipeline(reads), "the hits")
+            return loads(b) == before
+        wait_until(has_only_hits, "reads without loads")  # a new runner invalidates all keys
 
         source.must("SET", "absent", "now")
         eventually(edge, b"now", "GET", "absent")

@@ -5,28 +5,29 @@ import shutil
 import tempfile
 
 from common import equal, eventually, make_link, refused
-from losses import one_node
+from losses import own_cluster
 from switches import switch_words
 
-from lib.report import expect, wait_until
+from lib.report import wait_until
 
 NAME = "unlogged"
 
 
 @contextlib.contextmanager
-def switched(shared, prepare=lambda _: None):
+def switched(shared, prepare=lambda _: None, undo=lambda _: None, nodes=1):
     """The source's backup and cold copy are older than the link."""
     directory = tempfile.mkdtemp(dir=shared.dir)
-    with one_node(os.path.join(directory, "a")) as a, \
-            one_node(os.path.join(directory, "b"), dials=a) as b:
+    with own_cluster(os.path.join(directory, "a"), nodes=nodes) as a, \
+            own_cluster(os.path.join(directory, "b"), dials=a, nodes=nodes) as b:
         call(a, "SET", "k", "old")
         prepare(a)
         a.quorate("backup", f"{a.dir}/backup", "--include", NAME)
-        a.node(1).terminate()
-        shutil.copytree(a.node(1).dir, f"{a.dir}/copy")
+        a.stop_all()
+        for node in a.nodes:
+            shutil.copytree(node.dir, f"{node.dir}.copy")
         a.may_dial(b)
         a.start()
-        call(a, "Q.CONSUMER", "DROP", "copier")
+        undo(a)
         make_link(a, b, NAME, "mirror")
         b.quorate(*switch_words(b, NAME))
         a.await_state(NAME, "following")
@@ -41,9 +42,10 @@ def call(side, *words):
 
 
 def roll_back(side):
-    side.node(1).kill9()
-    side.node(1).wipe()
-    shutil.copytree(f"{side.dir}/copy", side.node(1).dir)
+    side.kill_all()
+    for node in side.nodes:
+        node.wipe()
+        shutil.copytree(f"{node.dir}.copy", node.dir)
     side.start()
 
 
@@ -54,7 +56,11 @@ def await_error(side, text):
 def await_fence(a, b):
     for side in a, b:
         await_error(side, "is read-only")
-    refused(call(a, "SET", "k", "late"), "READONLY")
+    for node in a.nodes:
+        if node.alive():
+            with a.connect(NAME, node.id - 1) as client:
+                for key in "a", "b":  # of both partitions
+                    refused(client.call("SET", key, "late"), "READONLY")
 
 
 def await_no_conflict(b):
@@ -119,20 +125,66 @@ def restored(shared, _):
             a.make_keyspace(NAME, "replicas=1")
 
 
-def with_trigger(shared, _):
-    def add_trigger(a):
-        expect(call(a, "Q.CONSUMER", "CREATE", "copier", "TRIGGER", "from=default", "keys=$key",
-                    "copy=yes") == "OK", "the trigger")
-
-    with switched(shared, add_trigger) as (a, b):
+def three_nodes(shared, _):
+    with switched(shared, nodes=3) as (a, b):
+        b.core_leader().kill9()
         roll_back(a)
-        await_error(b, "'copier'")
-        call(a, "Q.CONSUMER", "DROP", "copier")
+        a.core_leader().kill9()
+        await_fence(a, b)
+        for side in a, b:
+            side.make_whole()
+        await_fence(a, b)
+        equal(call(a, "GET", "k"), b"old", "the key behind the fence")
+        a.quorate("link", "drop", NAME, "--force")
+        make_link(b, a, NAME, "mirror", "replace=yes")
+        await_no_conflict(b)
+        equal(call(a, "GET", "k"), b"new", "the key of the new mirror")
+
+
+def with_triggers(shared, _):
+    actions = {"copier": ("keys=$key", "copy=yes"), "counter": ("keys=n", "function=count")}
+
+    def add_triggers(a):
+        with a.connect(NAME) as client:
+            client.must("FUNCTION", "LOAD", "#!lua name=count\nredis.register_function('count', "
+                        "function(keys) return redis.call('INCR', keys[1]) end)")
+            for name, options in actions.items():
+                client.must("Q.CONSUMER", "CREATE", name, "TRIGGER", "from=default",
+                            "on-error=skip", *options)
+
+    def drop_triggers(a):
+        for name in actions:
+            equal(call(a, "Q.CONSUMER", "DROP", name), "OK", "the drop")
+
+    with switched(shared, add_triggers, drop_triggers) as (a, b):
+        roll_back(a)
+        await_fence(a, b)
+        with a.connect("default") as upstream, a.connect(NAME) as fenced:
+            upstream.must("SET", "k", "copied")
+            wait_until(lambda: all("READONLY" in str(row)
+                                   for row in fenced.must("Q.CONSUMER", "LIST")),
+                       lambda: f"the triggers wait: {fenced.must('Q.CONSUMER', 'LIST')}")
+            equal(fenced.must("MGET", "k", "n"), [b"old", None], "the keys behind the fence")
+            a.quorate("link", "drop", NAME, "--force")
+            eventually(fenced, [b"copied", b"1"], "MGET", "k", "n")
+
+
+def without_right(shared, _):
+    def set_rule(rule):
+        return lambda a: a.quorate("user", "set", "mirror", rule)
+
+    revoke, grant = set_rule("-q.link|yield"), set_rule("+q.link|yield")
+    with switched(shared, revoke, grant) as (a, b):
+        roll_back(a)
+        await_error(b, "may take writes")
+        grant(a)
         await_fence(a, b)
 
 
 CASES = [
     ("a former source that returns to a cold copy is fenced, and keeps its writes", cold_copy),
     ("a restored former source is fenced, but not after consent", restored),
-    ("a former source that cannot be fenced is reported", with_trigger),
+    ("a former source of three nodes is fenced through kills on both sides", three_nodes),
+    ("a former source's triggers wait behind its fence, and skip nothing", with_triggers),
+    ("a former source that cannot be fenced is reported", without_right),
 ]

@@ -39,14 +39,14 @@ def recover(cluster, keyspace):
 
 
 @contextlib.contextmanager
-def one_node(directory, dials=None):
-    with Side(directory, free_offset(1), 1) as side:
+def own_cluster(directory, dials=None, nodes=1):
+    with Side(directory, free_offset(nodes), nodes) as side:
         if dials:
             side.may_dial(dials)
         side.start()
         del os.environ["QUORATE_USER"], os.environ["QUORATE_PASSWORD"]
         side.add_users()
-        side.make_keyspace("unlogged", "partitions=hash:2", "replicas=1")
+        side.make_keyspace("unlogged", "partitions=hash:2", f"replicas={nodes}")
         yield side
 
 
@@ -67,8 +67,8 @@ def lose_new_values(a, b, loser):
 
 
 def lost_log(shared, _):
-    with one_node(os.path.join(shared.dir, "source")) as a, \
-            one_node(os.path.join(shared.dir, "edge"), dials=a) as b:
+    with own_cluster(os.path.join(shared.dir, "source")) as a, \
+            own_cluster(os.path.join(shared.dir, "edge"), dials=a) as b:
         make_link(a, b, "unlogged", "cache", "stale=1s")
         lose_new_values(a, b, loser=b)
         with b.connect("unlogged") as edge:
@@ -81,8 +81,8 @@ def lost_log(shared, _):
 
 
 def lost_log_of_mirror(shared, _):
-    with one_node(os.path.join(shared.dir, "lossy-source")) as a, \
-            one_node(os.path.join(shared.dir, "lossy-mirror"), dials=a) as b:
+    with own_cluster(os.path.join(shared.dir, "lossy-source")) as a, \
+            own_cluster(os.path.join(shared.dir, "lossy-mirror"), dials=a) as b:
         make_link(a, b, "unlogged", "mirror")
         lose_new_values(a, b, loser=b)
         with b.connect("unlogged") as mirror:
@@ -101,8 +101,8 @@ def await_acknowledged(source):
 def cold_copy(shared, mode, is_flushed):
     """The link's side returns to a copy of its directory. A flush makes a mirror miss a scan."""
     directory = tempfile.mkdtemp(dir=shared.dir)
-    with one_node(os.path.join(directory, "source")) as a, \
-            one_node(os.path.join(directory, "target"), dials=a) as b:
+    with own_cluster(os.path.join(directory, "source")) as a, \
+            own_cluster(os.path.join(directory, "target"), dials=a) as b:
         node, copy = b.node(1), os.path.join(directory, "copy")
         make_link(a, b, "unlogged", mode)
         with a.connect("unlogged") as source:
@@ -130,8 +130,8 @@ def cold_copy(shared, mode, is_flushed):
 def cold_copy_without_position(shared, *rights):
     """The copy is taken while the link lacks the right for its next request."""
     directory = tempfile.mkdtemp(dir=shared.dir)
-    with one_node(os.path.join(directory, "source")) as a, \
-            one_node(os.path.join(directory, "target"), dials=a) as b, \
+    with own_cluster(os.path.join(directory, "source")) as a, \
+            own_cluster(os.path.join(directory, "target"), dials=a) as b, \
             a.connect("unlogged") as source:
         node, copy = b.node(1), os.path.join(directory, "copy")
         for key in KEYS:
@@ -182,15 +182,25 @@ def loss_before_link(a, b):
 
 
 def lost_memory(a, b):
+    """The source is down meanwhile, because a new connection would invalidate the keys too."""
     a.make_keyspace("volatile")
     b.make_keyspace("volatile", "partitions=hash:2", "durability=memory")
-    make_link(a, b, "volatile", "cache")
+    make_link(a, b, "volatile", "cache", "offline=serve")
     with a.connect("volatile") as source, b.connect("volatile") as edge:
         write_and_load(source, edge, b"v")
+    a.kill_all()
     crash_and_recover(b, "volatile")
-    with a.connect("volatile") as source, b.connect("volatile") as edge:
-        equal(first_answer(edge, KEYS[0]), b"v", "a loaded key")
-        equal(edge.must("DBSIZE"), 1, "the cached keys after the recovery")
+    with b.connect("volatile") as edge:
+        eventually(edge, 0, "DBSIZE")
+
+        def keeps_key():
+            a.start()
+            b.await_state("volatile", "following")
+            equal(first_answer(edge, KEYS[0]), b"v", "a loaded key")
+            a.kill_all()
+            b.await_state("volatile", "retrying")
+            return edge.must("DBSIZE")
+        wait_until(keeps_key, "a load after the link's last connection")
     b.stop_all()
     b.make_whole()
     with b.connect("volatile") as edge:

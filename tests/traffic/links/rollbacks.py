@@ -5,7 +5,7 @@ import shutil
 import tempfile
 
 from common import equal, eventually, make_keyspaces, make_link
-from losses import KEYS, one_node, write_and_load
+from losses import KEYS, own_cluster, write_and_load
 from switches import switch_words
 
 from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, free_offset, run_limited
@@ -18,8 +18,8 @@ LIBRARY = "#!lua name=prices\nredis.register_function('price', function() return
 def rolled_back_source(shared, mode):
     """The flush after the rollback would make a mirror scan again."""
     directory = tempfile.mkdtemp(dir=shared.dir)
-    with one_node(os.path.join(directory, "source")) as a, \
-            one_node(os.path.join(directory, "target"), dials=a) as b, \
+    with own_cluster(os.path.join(directory, "source")) as a, \
+            own_cluster(os.path.join(directory, "target"), dials=a) as b, \
             b.connect("unlogged") as target:
         node, copy = a.node(1), os.path.join(directory, "copy")
         make_link(a, b, "unlogged", mode)
@@ -86,6 +86,23 @@ def load_before_rollback(shared, _):
         is_dropping = False
         a.start()
         eventually(cache, [b"good", b"good"], "MGET", "{k}:changed", "{k}:deleted")
+
+
+def rollback_without_restart(shared, _):
+    """The relay imitates a snapshot of the source's memory: the cache loads states that the source
+    does not have later, and the only trace is a broken connection."""
+    keys = [f"key:{i}" for i in range(1000)]
+    loaded_as = b"was:"
+    with relayed(shared, lambda data: data.replace(b"key:", loaded_as)) as (a, b, forth, _), \
+            a.node(1).client() as source, b.node(1).client() as cache:
+        source.pipeline([("SET", key, "good") for key in keys] +
+                        [("SET", f"was:{i}", "undone") for i in range(500)])
+        b.quorate("link", "create", "default", "mode=cache", f"from=redis://{forth}/default")
+        reads = [("GET", key) for key in keys]
+        wait_until(lambda: cache.pipeline(reads) == [b"undone"] * 500 + [None] * 500, "the loads")
+        loaded_as = b"key:"
+        source.must("CLIENT", "KILL", "TYPE", "normal")
+        wait_until(lambda: cache.pipeline(reads) == [b"good"] * 1000, "the source's values")
 
 
 def wrong_large_value(shared, _):
@@ -170,6 +187,7 @@ CASES = [
     ("a cache empties itself when its source returns to a cold copy",
      lambda a, _: rolled_back_source(a, "cache")),
     ("a cache drops what it loaded just before a rollback", load_before_rollback),
+    ("a cache drops its keys after a rollback without a restart", rollback_without_restart),
     ("a switch compares a value over 16 MiB", wrong_large_value),
     ("a switch waits while a value of the mirror differs", wrong_value),
     ("a switch that has found a difference can be cancelled", cancel_at_wrong_value),

@@ -122,12 +122,20 @@ static const char *refusal_of_linked(const struct kv_call *c, const struct redis
 }
 
 /* NULL: the command may run. */
+/* A link lists the leases and negative entries to invalidate their keys. */
+static bool is_sweep_of_link(const struct kv_call *c, const struct redis_command *cmd)
+{
+    return cmd->run == cmd_scan && !c->view->applying &&
+           c->machine->kv->origin->settings.type == ORIGIN_TYPE_LINKED;
+}
+
 static const char *refusal_of(const struct kv_call *c, const struct redis_command *cmd)
 {
     const struct origin_settings *s = &c->machine->kv->origin->settings;
     struct key_walk k = command_keys(cmd, c->argv, c->argc);
 
-    if (c->db >= ORIGIN_DB_ENTRIES && !(cmd->flags & (CMD_ANYWHERE | CMD_AS_SCRIPT)))
+    if (c->db >= ORIGIN_DB_ENTRIES && !is_sweep_of_link(c, cmd) &&
+        !(cmd->flags & (CMD_ANYWHERE | CMD_AS_SCRIPT)))
         return "ERR a keyspace with an origin reserves databases 13 to 15";
     if (crosses_databases(c, cmd))
         return "ERR a keyspace with an origin has no MOVE, SWAPDB or COPY with DB";
