@@ -67,16 +67,20 @@ void fence_serve_state(struct call *call, str token)
         resp_error(&call->w, "ERR syntax error");
 }
 
+/* The fence has its own token, and its own name if another keyspace's link has the usual name. */
 static bool define_fence(struct job *job, struct link *fence)
 {
     u64 reverse_token = fence->definition.token;
+    str reverse_name = fence->name;
+    char name[LINK_NAME_BYTES_MAX];
 
-    if (!link_name_is_valid(fence->name) ||
-        (!fence->epoch && link_named(job_map(job), fence->name)))
-        return job_fail(job, "ERR the name is invalid, or the source has a link of this name");
+    if (!link_name_is_valid(fence->name)) return job_fail(job, "ERR the name is invalid");
     fence->definition.token = env_random(job->door->env);
+    (void)snprintf(name, sizeof name, "fence-%08x", (u32)fence->definition.token);
+    if (!fence->epoch && link_named(job_map(job), fence->name)) fence->name = str_of(name);
     bool ok = link_define(job, fence, LINK_YIELDED) && link_send_guard(job, fence);
     fence->definition.token = reverse_token;
+    fence->name = reverse_name;
     return ok;
 }
 

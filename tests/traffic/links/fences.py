@@ -169,16 +169,34 @@ def with_triggers(shared, _):
             eventually(fenced, [b"copied", b"1"], "MGET", "k", "n")
 
 
-def without_right(shared, _):
-    def set_rule(rule):
-        return lambda a: a.quorate("user", "set", "mirror", rule)
+def revoke(a):
+    a.quorate("user", "set", "mirror", "-q.link|yield")
 
-    revoke, grant = set_rule("-q.link|yield"), set_rule("+q.link|yield")
+
+def grant(a):
+    a.quorate("user", "set", "mirror", "+q.link|yield")
+
+
+def without_right(shared, _):
     with switched(shared, revoke, grant) as (a, b):
         roll_back(a)
         await_error(b, "may take writes")
         grant(a)
         await_fence(a, b)
+
+
+def taken_name(shared, _):
+    with switched(shared, revoke, grant) as (a, b):
+        roll_back(a)
+        a.quorate("link", "create", NAME, "into=default", "mode=mirror", f"from={b.url('default')}",
+                  "credentials=mirror")
+        grant(a)
+        await_error(b, "is read-only")
+        refused(call(a, "SET", "k", "late"), "READONLY")
+        fence, = {link["name"] for link in a.links()} - {NAME}
+        a.quorate("link", "drop", fence, "--force")
+        await_no_conflict(b)
+        equal(call(a, "SET", "k", "free"), "OK", "a write after the drop")
 
 
 CASES = [
@@ -187,4 +205,5 @@ CASES = [
     ("a former source of three nodes is fenced through kills on both sides", three_nodes),
     ("a former source's triggers wait behind its fence, and skip nothing", with_triggers),
     ("a former source that cannot be fenced is reported", without_right),
+    ("a former source is fenced although another link has the name", taken_name),
 ]
