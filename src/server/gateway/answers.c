@@ -52,8 +52,9 @@ static void ask_leader_instead(struct gateway *g, struct gateway_request *r, str
 /* The leader is in reach, and a long read needs more than STALE_PATIENCE. */
 static bool restore_deadline(struct gateway *g, struct gateway_request *r)
 {
-    if (!r->stale.kind || r->own_deadline) return false;
+    if (!r->stale.kind || r->deadline == r->own_deadline) return false;
     r->stale = (struct outcome){0};
+    r->deadline = u64_max(r->deadline, r->own_deadline);
     gateway_wait_longer(g, r);
     return true;
 }

@@ -93,7 +93,7 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     bool sent, in_log_maybe, owned_session;
     bool to_leader; /* a read that other replicas may answer, but none could */
     bool counted;   /* in its order's `near` */
-    bool own_deadline; /* its client's wish; others wait longer for what is at work */
+    nanos own_deadline; /* `deadline` as submitted; with 0 the gateway waits longer for running work */
     struct outcome stale; /* what its replica said, that was too old for it: its error if the leader says nothing */
     node_id at;     /* the replica that was asked; 0: whoever leads */
     nanos asked_at; /* here */

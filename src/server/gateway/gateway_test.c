@@ -290,13 +290,15 @@ static void answer_stale(const struct asked *a, u64 age_ms)
     answer_outcome(a, PART_STALE, (struct outcome){.kind = OUTCOME_STALE, .number = age_ms, .bound = a->level.ms});
 }
 
-TEST(gateway, a_long_stale_read_gets_the_whole_timeout_at_the_leader_once)
+static void check_long_stale_read(bool has_own_deadline)
 {
     const struct outcome too_long = {.kind = OUTCOME_WALK_LONG};
-    struct op op;
+    struct op op = {.req = {.kind = GATEWAY_READ, .entry = some_entry(), .done = on_done}};
 
     world_open();
-    submit(&op, GATEWAY_READ, "stale:20", NULL);
+    CHECK(level_parse(STR("stale:20"), &op.req.level));
+    if (has_own_deadline) op.req.deadline = w.self.now + 2 * NANOS_SEC;
+    gateway_submit(w.g, &op.req);
     turn(0);
     answer_stale(&w.asked[0], 70);
     turn(0);
@@ -308,6 +310,12 @@ TEST(gateway, a_long_stale_read_gets_the_whole_timeout_at_the_leader_once)
     answer_outcome(&w.asked[2], PART_TOLD, too_long);
     CHECK(op.done == 1);
     world_close();
+}
+
+TEST(gateway, a_long_stale_read_gets_the_whole_timeout_at_the_leader_once)
+{
+    check_long_stale_read(false);
+    check_long_stale_read(true);
 }
 
 TEST(gateway, a_stale_replica_is_the_error_only_if_the_leader_is_silent)
