@@ -28,7 +28,8 @@ static bool is_stalled(const struct part *p)
 /* Each step of a split or a merge needs a store without readers, and writes wait for those steps. */
 static bool is_resharding(const struct part *p)
 {
-    return p->split.waits || p->split.child || (p->merge.waits && !p->merge.lost_right);
+    return p->split.waits || p->split.child || p->merge.right ||
+           (p->merge.waits && !p->merge.lost_right);
 }
 
 /* Beside a running checkpoint one query may run, or a long build would exclude all queries. */

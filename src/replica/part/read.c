@@ -265,7 +265,8 @@ static err run_aside(struct part *p)
     struct buf *reply = &p->read.reply;
     bool need_tick, ended;
 
-    if (queries_stall_writes(p)) queries_preempt(p);
+    /* The queries of a frozen partition begin again in the merged partition. */
+    if (queries_stall_writes(p) || merge_is_frozen(p)) queries_preempt(p);
     bool admits = queries_may_admit(p);
     for (size_t n = p->read.aside.count; n; n--) {
         struct queued q = *(struct queued *)fifo_first(&p->read.aside);

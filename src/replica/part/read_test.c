@@ -183,10 +183,35 @@ TEST(read, a_query_begins_again_when_writes_wait_for_a_checkpoint)
     CHECK_OK(read_turn(&w.p));
     CHECK(!w.is_aside);
 
+    w.p.split.waits = false;
+    w.p.merge.right = 7;
+    for (u32 i = 0; i < 2; i++) CHECK_OK(read_turn(&w.p));
+    CHECK(!w.is_aside);
+
     w.p.checkpoint.running = &(struct store_checkpoint){0};
     w.aside_ends = true;
     for (u32 i = 0; i < 2; i++) CHECK_OK(read_turn(&w.p));
     CHECK_EQ(w.answers, 1);
+    fifo_done(&w.p.read.aside);
+    world_close();
+}
+
+TEST(read, a_frozen_partition_refuses_its_running_query)
+{
+    struct derived_owner indexes = {.has_query = true};
+
+    world_open();
+    store_set_derived(w.p.store, &indexes);
+    fifo_init(&w.p.read.aside, sizeof(struct queued));
+    w.is_long = w.has_snapshots = true;
+    ask("lease");
+    CHECK_OK(read_turn(&w.p));
+    CHECK(w.is_aside);
+
+    w.p.merge.frozen_at.index = w.p.apply.applied;
+    for (u32 i = 0; i < 2; i++) CHECK_OK(read_turn(&w.p));
+    CHECK(!w.is_aside);
+    CHECK_EQ(w.p.read.aside.count + w.p.read.ready.count, 0);
     fifo_done(&w.p.read.aside);
     world_close();
 }
@@ -336,6 +361,7 @@ TEST(read, a_follower_refuses_to_give_a_read_index)
 }
 
 TEST_MAIN(RUN(read, a_query_begins_again_when_writes_wait_for_a_checkpoint),
+          RUN(read, a_frozen_partition_refuses_its_running_query),
           RUN(read, entries_are_applied_between_two_long_queries),
           RUN(read, a_lease_read_asks_nobody),
           RUN(read, a_leader_read_does_not_restart_the_walk_of_a_local_read), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),

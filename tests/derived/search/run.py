@@ -340,6 +340,9 @@ def queries_beside_splits(cluster):
             for groups in range(2, 6):
                 administer(cluster, "group", "split", str(keyspace.groups()[-1]["id"]))
                 wait_until(lambda n=groups: len(keyspace.groups()) == n, "a split")
+            for groups in 4, 3:
+                administer(cluster, "group", "merge", str(keyspace.groups()[0]["id"]))
+                wait_until(lambda n=groups: len(keyspace.groups()) == n, "a merge")
         finally:
             is_over.set()
     for client in clients:
@@ -446,7 +449,7 @@ CASES = [
     ("an index beyond the node's memory answers through a kill -9 and a split", beyond_memory),
     ("writes and an index's build go on beside overlapping scans", scans_beside_writes),
     ("each of 30 concurrent queries sees its connection's earlier writes only", many_queries),
-    ("no query or write fails beside splits", queries_beside_splits),
+    ("no query or write fails beside splits and merges", queries_beside_splits),
     ("a snapshot carries a partition with a huge document", huge_document),
     ("a query reads more documents than fit into memory", documents_beyond_memory),
     ("a query's work does not grow with parameters times their uses", many_parameters),
