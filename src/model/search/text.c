@@ -10,6 +10,11 @@
 #define STEMMED_MIN 4 /* bytes of a word, as in RediSearch */
 #define STEMMED_MAX 128
 
+static u8 convert_byte(u8 c, bool to_upper)
+{
+    return (u8)(c - (to_upper ? 'a' : 'A')) < 26 ? c ^ 0x20 : c;
+}
+
 /* Takes one character. Bytes that are no UTF-8 stay as they are. */
 static void take_converted(str *text, bool to_upper, struct buf *out)
 {
@@ -23,22 +28,29 @@ static void take_converted(str *text, bool to_upper, struct buf *out)
         code = to_upper ? utf8proc_toupper(code) : utf8proc_tolower(code);
         buf_append(out, encoded, (size_t)utf8proc_encode_char(code, encoded));
     } else {
-        u8 first = to_upper ? 'a' : 'A';
-        buf_append_u8(out, c >= first && c < first + 26 ? c ^ 0x20 : c);
+        buf_append_u8(out, convert_byte(c, to_upper));
         len = 1;
     }
     *text = str_from(text->at + len, text->len - (size_t)len);
 }
 
-void search_fold(str text, struct buf *out)
+static void convert(str text, bool to_upper, struct buf *out)
 {
-    while (text.len) take_converted(&text, false, out);
+    u8 run[256]; /* of ASCII characters */
+
+    while (text.len) {
+        size_t len = 0, most = size_min(text.len, sizeof run);
+        for (; len < most && text.at[len] < 0x80; len++)
+            run[len] = convert_byte(text.at[len], to_upper);
+        if (len) buf_append(out, run, len);
+        text = str_from(text.at + len, text.len - len);
+        if (len < most) take_converted(&text, to_upper, out);
+    }
 }
 
-void search_upper(str text, struct buf *out)
-{
-    while (text.len) take_converted(&text, true, out);
-}
+void search_fold(str text, struct buf *out) { convert(text, false, out); }
+
+void search_upper(str text, struct buf *out) { convert(text, true, out); }
 
 static bool is_space(u8 c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
