@@ -48,6 +48,7 @@ def test_all_signals_agree_with_requests_through_a_kill(tmp_path):
         assert "cold would stop: chunk group" in command(cluster, "node", "ok-to-stop", "3").stdout
         cluster.quorate("node", "ok-to-stop", "3", "--except", "cold", "--wait")
 
+        administer(cluster, "rebalance", "pause")  # the verdict is unknown during a leader transfer
         cluster.node(3).kill9()
         await_figures(cluster, default=(0, 1), carts=(0, 1), flags=(0, 0), cold=(-1, 0))
         with contextlib.closing(cluster.s3_connection(cluster.node(1))) as connection:
@@ -67,6 +68,7 @@ def test_all_signals_agree_with_requests_through_a_kill(tmp_path):
         assert any(text.startswith("cold could lose data")
                    for text in json.loads(refused.stdout)["reasons"])
 
+        administer(cluster, "rebalance", "resume")
         cluster.node(3).start()
         await_figures(cluster, **healthy)
 
