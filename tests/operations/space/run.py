@@ -31,6 +31,7 @@ ROUNDS = 5
 QUOTA = 2 << 20
 RECOVERY_SECONDS = 30
 RECOVERY_BYTES = 8 << 20  # more than a node gains without a deletion
+RESERVE_BYTES = 20 << 20  # for a start and a checkpoint
 REFUSALS = 20  # in a row, and the disks count as full
 WHY_NO_MOUNTS = in_namespaces("mount") if __name__ == "__main__" else None
 
@@ -102,6 +103,23 @@ def fill_and_free(kind, rounds, directory):
         print(f"    {kind.__name__} writes again after", ", ".join(report), flush=True)
 
 
+def kill_with_reserves(cluster):
+    """A node releases its reserve for some seconds after a failed write. If another program takes
+    that space, no checkpoint fits any more."""
+
+    def pause_with_reserves():
+        for node in cluster.nodes:
+            node.pause()
+        if all(Path(node.dir, "reserve").stat().st_size >= RESERVE_BYTES for node in cluster.nodes):
+            return True
+        for node in cluster.nodes:
+            node.resume()
+        return False
+
+    wait_until(pause_with_reserves, "each node holds its reserve", 0.2)
+    cluster.kill_all()
+
+
 def restart_back_up_and_join(directory):
     with on_disks(directory, [DISK_MB] * 3) as cluster:
         administer(cluster, "settings", "chunk-groups=4")
@@ -109,7 +127,7 @@ def restart_back_up_and_join(directory):
             write(kind(cluster, kind.__name__.lower()), 1 << 20)
         data = fillers.Transaction(cluster, "data")
         fill(data)
-        cluster.kill_all()
+        kill_with_reserves(cluster)
         for node in cluster.nodes:
             take_free_space(node)
         cluster.start()
