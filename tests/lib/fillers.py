@@ -12,10 +12,11 @@ from lib.kafka import now_ms
 from lib.kafka_wire import Error
 from lib.patience import administer, patient
 from lib.report import expect, wait_until
-from lib.resp import RespError
+from lib.resp import Closed, RespError
 from lib.topics import delete_records
 
 VALUE = os.urandom(200_000)
+RESTART = "the node restarts, and resumes when there is disk space"
 
 
 class Filler:
@@ -62,7 +63,19 @@ class Redis(Filler):
     node = 1  # gets the requests
 
     def call(self, *words):
-        with patient(self.cluster.node(self.node)) as client:
+        """A node restarts itself after a compaction without space: src/storage/store/rocks_room.c.
+        Any other lost connection is a failure."""
+        node = self.cluster.node(self.node)
+        try:
+            return self.call_once(node, words)
+        except Closed:
+            if RESTART not in node.log_since_start():
+                raise
+        wait_until(node.is_ready, "the node has restarted itself")
+        return self.call_once(node, words)
+
+    def call_once(self, node, words):
+        with patient(node) as client:
             login = "AUTH", self.name, "-"
             wait_until(lambda: not isinstance(client.call(*login), RespError), "the keyspace")
             return client.call(*words)
