@@ -223,8 +223,9 @@ err store_scan_keys(struct store *s, u32 keyspace, str from, str to, u64 count, 
         enough |= ++visited >= count;
         merge_step(&m);
     }
+    err e = merge_close(&m); /* reads the bounds */
     extents_done(&bounds);
-    return merge_close(&m);
+    return e;
 }
 
 static bool add_row(void *context, str key, str value)
