@@ -5,8 +5,7 @@
 #include "base/search.h"
 #include "storage/segments/pool.h"
 
-#define PRESS_EVERY (50 * NANOS_MS)
-#define TURN_TIME   (2 * NANOS_MS)
+#define TURN_TIME (2 * NANOS_MS)
 
 struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_max,
                         const struct part_host *host, const struct parts_ways *ways)
@@ -324,44 +323,6 @@ static err take_turn(struct parts *ps, struct partition *h, nanos now, bool *mor
     return OK;
 }
 
-/* All stores together hold too much: each gives back what it can, also of partitions at rest. Dirty
- * rows are freed by checkpoints only, one store after the other, first where there are most. */
-static void make_room(struct parts *ps, nanos now)
-{
-    struct partition *most = NULL;
-    size_t bytes = 0, all = 0;
-
-    ps->presses++;
-    for (u32 i = 0; i < ps->count; i++) {
-        struct partition *h = ps->items[i];
-        if (h->lodging.at) continue;
-        if (h->store) store_tidy(h->store, 64);
-        if (!h->part) continue;
-        all += store_dirty_bytes(h->store);
-        if (store_dirty_bytes(h->store) <= bytes) continue;
-        most = h;
-        bytes = store_dirty_bytes(h->store);
-    }
-    if (!most || now < ps->pressed_at + PRESS_EVERY) return;
-    if (!store_budget_needs_checkpoint(&ps->budget, all, bytes)) return;
-    ps->pressed_at = now;
-    part_checkpoint(most->part);
-    parts_touch(ps, most);
-}
-
-static u64 tail_demand_at(const void *parts, u32 i)
-{
-    return ((const struct parts *)parts)->items[i]->tail_demand;
-}
-
-/* Replicas on other reactors learn the share with their next sight. */
-static void share_tails(struct parts *ps, nanos now)
-{
-    if (!tail_budget_adjust(&ps->tails, now, ps->count, ps, tail_demand_at)) return;
-    for (u32 i = 0; i < ps->count; i++)
-        if (ps->items[i]->tail_demand > ps->tails.share / 2) parts_touch(ps, ps->items[i]);
-}
-
 void parts_checkpoint(struct parts *ps)
 {
     for (u32 i = 0; i < ps->count; i++) {
@@ -424,8 +385,7 @@ err parts_turn(struct parts *ps, nanos now, bool *more)
     }
     list_splice(&batch, &ps->schedule.ready); /* those who waited go first */
     list_splice(&ps->schedule.ready, &batch);
-    if (ps->budget.bytes > ps->budget.bytes_max) make_room(ps, now);
-    share_tails(ps, now);
+    parts_memory_turn(ps, now);
     retire_drop_rows(ps, now);
     if (ps->host.segment_pool) segment_pool_turn(ps->host.segment_pool, now);
     *more |= !list_is_empty(&ps->schedule.ready);
@@ -460,37 +420,5 @@ err parts_on_job(struct parts *ps, struct env_job *job)
     }
     panic("a job without an owner: stream %llu", (unsigned long long)job->stream);
 }
-
-size_t parts_memory(struct parts *ps)
-{
-    size_t bytes = 0;
-    for (u32 i = 0; i < ps->count; i++) {
-        const struct partition *h = parts_at(ps, i);
-        if (h->part) bytes += store_memory_bytes(h->store) + raft_tail_bytes(part_raft(h->part));
-    }
-    if (!ps->host.segment_pool) return bytes;
-    const struct segment_pool_stats *s = segment_pool_stats(ps->host.segment_pool);
-    return bytes + s->dirty_bytes + s->cache_bytes + s->index_bytes;
-}
-
-void parts_lend_memory(struct parts *ps, u64 memory_bytes, u64 resident_bytes)
-{
-    size_t used = ps->budget.bytes + annexes_budget_used(ps);
-    size_t limit = store_budget_with_loan(ps->own_budget, used, memory_bytes, resident_bytes);
-
-    if (ps->annexes.items)
-        annexes_set_budget(ps, limit);
-    else
-        ps->budget.bytes_max = limit;
-}
-
-void parts_budget(const struct parts *ps, u64 *bytes_max, u64 *bytes, u64 *exceeded)
-{
-    *bytes_max = ps->annexes.items ? ps->annexes.budget : ps->budget.bytes_max;
-    *bytes = ps->budget.bytes + annexes_budget_used(ps);
-    *exceeded = ps->presses;
-}
-
-struct tail_budget *parts_tail_budget(struct parts *ps) { return &ps->tails; }
 
 struct snapshot_slots *parts_snapshot_slots(struct parts *ps) { return &ps->snapshots; }

@@ -57,6 +57,10 @@ nanos annexes_deadline(const struct parts *ps);
 size_t annexes_budget_used(const struct parts *ps);      /* by all of them */
 void annexes_set_budget(struct parts *ps, size_t bytes); /* of all reactors together */
 
+/* parts_memory.c */
+
+void parts_memory_turn(struct parts *ps, nanos now); /* after the partitions' turns */
+
 /* retire.c */
 
 void retire_turn(struct parts *ps, struct partition *h); /* one step of what parts_retire began */
