@@ -25,6 +25,7 @@ struct env_job;
 struct file;
 struct post;
 struct log_ring;
+struct owners;
 
 enum env_event_kind {
     ENV_ACCEPTED,  /* listener, pending: call env_accept or env_refuse once */
@@ -167,6 +168,8 @@ struct env_job {
     void (*done)(struct env_job *job); /* for the loop that takes ENV_JOB_DONE; no backend calls it */
     void *owner;
     u64 stream;
+    u32 charged_to; /* an owner's id (owners.h), and its weight; both 0: the default share */
+    u16 weight;
     bool gathers;
     bool is_read;         /* a short read that a request waits for */
     bool is_bulk;         /* the backend's */
@@ -304,6 +307,7 @@ struct env {
     bool direct_refused;    /* the file system refused O_DIRECT: buffered writes with fdatasync instead */
     const char *disk_how;   /* "io_uring", "thread" or "sim": for the log and /metrics */
     struct log_ring *logs;  /* the latest lines of the log; NULL: none are kept (the simulator) */
+    struct owners *owners;  /* owners.h */
     u32 restless;           /* for tests: what can move between reactors does, whether it helps or not; 0: by load */
 };
 

@@ -24,6 +24,7 @@ static struct parts_place place_of(struct replica_host *host, const struct repli
 {
     return (struct parts_place){.keyspace_first = row->keyspace_first,
                                 .keyspace_count = row->keyspace_count,
+                                .owner = row->keyspace,
                                 .by_key = row->by_key,
                                 .stands_in = replica_stands_in(row->replica),
                                 .keeps_out = replica_traits(row->machine)->self_governed,

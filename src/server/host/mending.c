@@ -17,7 +17,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-struct owner {
+struct row_holder {
     u64 part;
     replica_id replica;
     struct store *store;
@@ -29,7 +29,7 @@ struct owner {
 
 struct mending {
     struct replica_host *host;
-    struct owner *owners;
+    struct row_holder *owners;
     u32 count, cap;
     u32 level;
     enum loss_remedy remedy;
@@ -48,7 +48,7 @@ static void add_owner(void *context, u64 part)
     if (part >= PARTITIONS_MAX) return;
     host_place_of(part, &place.keyspace_first, &place.keyspace_count);
     m->owners = mem_grow(m->owners, m->count, &m->cap, sizeof *m->owners);
-    m->owners[m->count++] = (struct owner){.part = part,
+    m->owners[m->count++] = (struct row_holder){.part = part,
                                            .replica = row ? row->replica : 0,
                                            .store = parts_open_store(m->host->parts, part, &place)};
 }
@@ -62,7 +62,7 @@ static void find_owners(struct mending *m)
 
 /* ---- does anybody else have it? ---- */
 
-static bool has_others(const struct replica_host *host, const struct owner *o)
+static bool has_others(const struct replica_host *host, const struct row_holder *o)
 {
     struct raft_config members = {0};
     const struct replica_row *row = replicas_find(&host->replicas, o->part);
@@ -79,7 +79,7 @@ static bool has_others(const struct replica_host *host, const struct owner *o)
 
 /* A log that still begins at 1 makes the rows anew. */
 struct retelling {
-    const struct owner *owner;
+    const struct row_holder *owner;
     node_id self;
     u64 next, reached; /* entry; that a checkpoint had */
     bool is_whole;
@@ -113,7 +113,7 @@ static void on_damage(void *context, const struct wal_damage *d)
     t->is_whole &= d->accepted;
 }
 
-static struct retelling read_log(const struct replica_host *host, const struct owner *o)
+static struct retelling read_log(const struct replica_host *host, const struct row_holder *o)
 {
     struct retelling t = {.owner = o, .self = host->self->config.self, .next = 1, .is_whole = true};
 
@@ -123,7 +123,7 @@ static struct retelling read_log(const struct replica_host *host, const struct o
     return t;
 }
 
-static bool is_in_log(const struct replica_host *host, const struct owner *o)
+static bool is_in_log(const struct replica_host *host, const struct row_holder *o)
 {
     const struct replica_row *row = replicas_find(&host->replicas, o->part);
 
@@ -145,7 +145,7 @@ static bool has_lost_index(const struct store *store, const struct replica_row *
 }
 
 /* See replica/machine/salvage.h. No member would resync a store of hints. */
-static bool is_salvaged(const struct owner *o, const struct replica_row *row)
+static bool is_salvaged(const struct row_holder *o, const struct replica_row *row)
 {
     return row && replicas_has_siblings(row) && row->machine != REPLICA_LEDGER &&
            !replica_stands_in(row->replica) && !store_lost_state(o->store) &&
@@ -170,7 +170,7 @@ static u32 judge(struct mending *m)
     u32 alone = 0;
 
     for (u32 i = 0; i < m->count; i++) {
-        struct owner *o = &m->owners[i];
+        struct row_holder *o = &m->owners[i];
         const struct replica_row *row = replicas_find(&m->host->replicas, o->part);
         o->has_lost = store_lost_rows(o->store);
         if (!o->has_lost || (row && row->deleting) || is_in_log(m->host, o)) continue;
@@ -215,7 +215,7 @@ static bool may_go_on(const struct mending *m)
 
     if (m->remedy == LOSS_NEEDS_RECOVERY) return false;
     for (u32 i = 0; i < m->count; i++) {
-        const struct owner *o = &m->owners[i];
+        const struct row_holder *o = &m->owners[i];
         if (o->is_alone && !o->keeps &&
             !can_begin_empty(replicas_find(&m->host->replicas, o->part)))
             return false;
@@ -295,7 +295,7 @@ static void say_accepted(const struct mending *m)
 }
 
 /* The rows may be the last copy, so a lack of space delays the start and erases nothing. */
-static err stash(const struct replica_host *host, const struct owner *o)
+static err stash(const struct replica_host *host, const struct row_holder *o)
 {
     if (store_stash_state(o->store) == STASH_HOLDS_ROWS) return OK; /* since an earlier start */
     err e = store_add_gaps(o->store, host->kvs->ops->loss(host->kvs));
@@ -322,7 +322,7 @@ static err erase_lost(struct mending *m)
     err e = quarantine(m);
 
     for (u32 i = 0; i < m->count && !e; i++) {
-        struct owner *o = &m->owners[i];
+        struct row_holder *o = &m->owners[i];
         if (o->keeps && !o->is_alone)
             env_log(m->host->self->env, LOG_ERROR,
                     "rows damaged: this replica keeps its readable rows part=%" PRIu64, o->part);
@@ -390,7 +390,7 @@ static err return_stashes(struct replica_host *host)
 
     find_owners(&m);
     for (u32 i = 0; i < m.count && !e; i++) {
-        const struct owner *o = &m.owners[i];
+        const struct row_holder *o = &m.owners[i];
         if (store_stash_state(o->store) != STASH_HOLDS_ROWS || read_log(host, o).has_first_entry)
             continue;
         e = store_unstash(o->store);

@@ -3,6 +3,7 @@
 #include "server/host/parts_internal.h"
 
 #include "base/search.h"
+#include "runtime/env/owners.h"
 #include "storage/segments/pool.h"
 
 #define TURN_TIME (2 * NANOS_MS)
@@ -35,6 +36,7 @@ static void partition_free(struct parts *ps, struct partition *h)
     ps->ways.free(h->gateway);
     part_free(h->part); /* both accept NULL */
     store_free(h->store);
+    owner_release(h->owner);
     mem_free(h);
 }
 
@@ -109,6 +111,7 @@ static struct partition *partition_new(struct parts *ps, u64 id)
     struct partition *h = mem_zalloc(sizeof *h);
 
     h->id = id;
+    h->owner = owner_hold(ps->env, id == PART_DEFAULT ? OWNER_DEFAULT : OWNER_SYSTEM);
     list_init(&h->worked);
     list_init(&h->watches);
     insert(ps, h);
@@ -142,6 +145,7 @@ err parts_add(struct parts *ps, const struct part_options *options, const struct
     struct partition *h = parts_find(ps, options->id);
     if (!h) h = partition_new(ps, options->id);
     assert(!h->part && !h->store);
+    if (place->owner) owner_assign(ps->env, &h->owner, place->owner);
     h->store = store;
     h->part = p;
     h->keeps_out = place->keeps_out;

@@ -22,6 +22,7 @@
 #define PARTITIONS_MAX         131072u /* partition numbers below have blocks */
 
 struct gateway;
+struct owner;
 struct parts;
 
 struct lodger_state { /* of a replica that another reactor runs: what is asked often */
@@ -35,6 +36,7 @@ struct lodger_state { /* of a replica that another reactor runs: what is asked o
 /* A partition as it is here: `h`, beside the core_part `p`, which is what the map says of it. */
 struct partition {
     u64 id;
+    struct owner *owner; /* held; OWNER_SYSTEM until the catalog or the map names its keyspace */
     /* NULL: there is none. While another reactor runs it, who looks without parts_hold stops the node: partition_replica. */
     struct part *part;   /* the replica here */
     struct store *store; /* its rows; without a replica: those that are being deleted */
@@ -104,6 +106,7 @@ typedef struct machine *(*parts_machine_fn)(void *context, struct store *store,
                                             const struct parts_place *place);
 struct parts_place { /* where a replica has its rows, and what makes its state machine over them */
     u32 keyspace_first, keyspace_count;
+    u32 owner;      /* its keyspace in the cluster map; 0: not known */
     bool by_key;    /* rows in the order of their keys */
     bool stands_in; /* for a replica that is away */
     bool keeps_out; /* as in struct partition */

@@ -4,7 +4,8 @@
 
 TEST(parts, the_loop_does_not_sleep_while_a_partition_has_work)
 {
-    struct parts *ps = parts_new(NULL, NULL, MIB, &(struct part_host){0}, &(struct parts_ways){0});
+    struct env env = {0};
+    struct parts *ps = parts_new(&env, NULL, MIB, &(struct part_host){0}, &(struct parts_ways){0});
     struct partition h = {0};
 
     list_init(&h.turn.ready);

@@ -1,6 +1,7 @@
 /* A node's beginning and its end: the directory, what it holds, the log, the doors. */
 #include "replica/part/status.h"
 #include "model/script/script.h"
+#include "runtime/env/owners.h"
 #include "server/cluster/saved_map.h"
 #include "server/node/audit_data.h"
 #include "server/node/damaged_start.h"
@@ -18,6 +19,9 @@
 /* The floors below know the core by these numbers alone. */
 _Static_assert(CORE_PART_KEYSPACE == CORE_STORE_KEYSPACE, "rows of the core have one place");
 _Static_assert(FOUNDERS_MAX == CORE_VOTERS_MAX, "all founders vote in the core's group");
+
+static const u32 builtin_owners[] = {OWNER_SYSTEM, OWNER_BACKGROUND, OWNER_CONNECTIONS,
+                                     OWNER_UNAUTHENTICATED};
 
 /* ---- what is replicated ---- */
 
@@ -231,6 +235,7 @@ err node_new(struct env *env, const struct node_config *config, const struct doo
     *out = NULL;
     problem[0] = 0;
     n->self.env = env;
+    for (u32 i = 0; i < ARRAY_LEN(builtin_owners); i++) owner_hold(env, builtin_owners[i]);
     n->scripts.parts = &n->host.parts;
     n->door_table = doors;
     n->self.config = *config;
@@ -279,5 +284,7 @@ void node_free(struct node *n)
     host_close(&n->host);
     scripts_done(&n->scripts);
     disk_keys_done(&n->self.identity.disk_keys); /* the last: the log and the store used them */
+    for (u32 i = 0; i < ARRAY_LEN(builtin_owners); i++)
+        owner_release(owner_find(n->self.env, builtin_owners[i]));
     mem_free(n);
 }
