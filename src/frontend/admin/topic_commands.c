@@ -51,6 +51,8 @@ static enum core_topic_setting setting_named(enum core_topic_scope scope, str na
     if (scope == CORE_OF_TOPIC && str_equal(name, STR("max-requests")))
         return CORE_TOPIC_MAX_REQUESTS;
     if (scope == CORE_OF_TOPIC && str_equal(name, STR("disk-quota"))) return CORE_TOPIC_DISK_QUOTA;
+    if (scope == CORE_OF_TOPIC && str_equal(name, STR("weight"))) return CORE_TOPIC_WEIGHT;
+    if (scope == CORE_OF_TOPIC && str_equal(name, STR("priority"))) return CORE_TOPIC_PRIORITY;
     return core_topic_setting_named(scope, name);
 }
 

@@ -109,6 +109,8 @@ enum core_keyspace_setting {
     CORE_RESIDENCY,         /* enum core_residency: residency.h */
     CORE_SUBJECTS,          /* 1: a key belongs to the data subject that its hash tag names */
     CORE_DISK_QUOTA,        /* bytes of one copy of all partitions; 0: no quota */
+    CORE_WEIGHT,            /* its share of a contended node: runtime/env/owners.h */
+    CORE_PRIORITY,          /* enum core_priority */
     CORE_KEYSPACE_SETTINGS
 };
 #define CORE_CODE_SETTING(data, parity) ((data) << 8 | (parity))
@@ -131,6 +133,14 @@ enum core_model_index { /* values of CORE_MODEL */
     CORE_MODEL_BUCKET,
     CORE_MODEL_POOL,
     CORE_MODEL_LEDGER_COPY, /* level 4 */
+};
+
+enum { CORE_WEIGHT_DEFAULT = 100, CORE_WEIGHT_MAX = 1000 };
+
+enum core_priority {
+    CORE_PRIORITY_AUTO, /* high with model=etcd, else normal */
+    CORE_PRIORITY_NORMAL,
+    CORE_PRIORITY_HIGH,
 };
 
 enum core_auth {

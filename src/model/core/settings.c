@@ -31,6 +31,7 @@ static const char *const sloppy_words[] = {"off", "on", NULL};
 static const char *const auth_words[] = {"optional", "required", NULL};
 static const char *const residency_words[] = {"none", "stored", "strict", NULL};
 static const char *const subjects_words[] = {"none", "hashtag", NULL};
+static const char *const priority_words[] = {"auto", "normal", "high", NULL};
 static const char *const paused_words[] = {"no", "yes", NULL};
 static const char *const drop_words[] = {"unset", "erase", "keep", NULL};
 static const char *const anonymous_words[] = {"inherited", "local", NULL};
@@ -91,6 +92,8 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_RESIDENCY] = {"residency", 0, 2, 0, residency_words, false, false, false, 3, false},
     [CORE_SUBJECTS] = {"subjects", 0, 1, 0, subjects_words, true, false, false, 3, false},
     [CORE_DISK_QUOTA] = {"disk-quota", 0, INT64_MAX, 0, NULL, false, false, false, 4, true},
+    [CORE_WEIGHT] = {"weight", 1, CORE_WEIGHT_MAX, CORE_WEIGHT_DEFAULT, NULL, false, false, false, 4, false},
+    [CORE_PRIORITY] = {"priority", 0, CORE_PRIORITY_HIGH, CORE_PRIORITY_AUTO, priority_words, false, false, false, 4, false},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 

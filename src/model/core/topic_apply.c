@@ -164,6 +164,9 @@ static void take_decision(struct core_keyspace *k, const struct topic_decision *
     k->settings[CORE_DURABILITY] = (u64)d->config.values[CORE_TOPIC_DURABILITY];
     k->settings[CORE_MAX_REQUESTS] = (u64)d->config.values[CORE_TOPIC_MAX_REQUESTS];
     k->settings[CORE_DISK_QUOTA] = (u64)d->config.values[CORE_TOPIC_DISK_QUOTA];
+    u64 weight = (u64)d->config.values[CORE_TOPIC_WEIGHT]; /* 0: not set */
+    k->settings[CORE_WEIGHT] = weight ? weight : CORE_WEIGHT_DEFAULT;
+    k->settings[CORE_PRIORITY] = (u64)d->config.values[CORE_TOPIC_PRIORITY];
     k->settings[CORE_RESIDENCY] = d->residency;
     k->topic_config = d->config;
 }

@@ -68,7 +68,10 @@ enum core_topic_setting {
     /* Of the cluster alone, from level 4. The coordinator has the larger of the two. */
     CORE_TOPIC_OFFSETS_REPLICATION_FACTOR,
     CORE_TOPIC_TRANSACTION_REPLICATION_FACTOR,
-    CORE_TOPIC_DISK_QUOTA, /* of a topic alone, from level 4 */
+    /* Of a topic alone, from level 4. */
+    CORE_TOPIC_DISK_QUOTA,
+    CORE_TOPIC_WEIGHT,
+    CORE_TOPIC_PRIORITY,
     CORE_TOPIC_SETTINGS
 };
 

@@ -12,6 +12,10 @@ static void set_owner(struct env *env, struct partition *h, const struct core_ke
 {
     owner_assign(env, &h->owner, k->id);
     if (k->id == CORE_KEYSPACE) return;
+    u64 priority = k->settings[CORE_PRIORITY];
+    h->owner->weight = (u16)u64_min(u64_max(k->settings[CORE_WEIGHT], 1), OWNER_WEIGHT_MAX);
+    h->owner->is_high = priority == CORE_PRIORITY_AUTO ? k->settings[CORE_MODEL] == CORE_MODEL_ETCD
+                                                       : priority == CORE_PRIORITY_HIGH;
     h->owner->is_tenant = k->settings[CORE_MODEL] != CORE_MODEL_COORDINATOR;
 }
 

@@ -50,6 +50,8 @@ KEYSPACE_VALUES = {
     "max-requests": "100000",
     "max-connections": "500",
     "disk-quota": "1gb",
+    "weight": "50 300",
+    "priority": "high normal",
     "description": "a&b=ü%41+ 007 none",
     "datacentres": DATACENTRE,
     "leaders": DATACENTRE,

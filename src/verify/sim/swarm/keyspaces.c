@@ -31,6 +31,8 @@ static const struct {
     {"value-bytes-max=1000000|16000000", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
     {"max-requests=0|30|300", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
     {"disk-quota=0|2kb|1mb", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
+    {"weight=1|100|1000", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
+    {"priority=high|normal", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
     {"history=1s|5s|20s", FEATURE_BIT(FEATURE_HISTORY)},
     {"history-bytes=1mb|64mb", FEATURE_BIT(FEATURE_HISTORY)},
     {"maxmemory=24kb|48kb|1mb", FEATURE_BIT(FEATURE_CACHE)},
