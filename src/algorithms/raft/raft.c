@@ -416,6 +416,12 @@ bool raft_peer_status(const struct raft *r, replica_id peer, struct raft_peer_st
     return true;
 }
 
+u64 raft_inflight_bytes(const struct raft *r, replica_id peer)
+{
+    u32 slot = membership_slot(&r->membership, peer);
+    return raft_is_leader(r) && slot != NO_SLOT ? r->leading.peers[slot].inflight_bytes : 0;
+}
+
 u32 raft_replicas_with(const struct raft *r, u64 index)
 {
     u32 count = 0;

@@ -296,6 +296,8 @@ struct raft_liveness {
     struct raft_support (*from)(void *context, replica_id id); /* by its node, of ours */
     u64 (*given)(void *context, replica_id id); /* the epoch in which our node supports its; 0: it does not */
     bool (*disk_is_slow)(void *context, replica_id id); /* of its node, lately. NULL: no disk is */
+    /* Has its node room for these bytes of entries? If not, a later step asks again. NULL: always. */
+    bool (*may_append)(void *context, replica_id id, u64 bytes);
 };
 
 struct raft_options {
@@ -405,6 +407,7 @@ struct raft_peer_status {
     u32 catch_up_rounds; /* it took so far; more than 10: it is too slow */
 };
 bool raft_peer_status(const struct raft *r, replica_id peer, struct raft_peer_status *out);
+u64 raft_inflight_bytes(const struct raft *r, replica_id peer); /* as there, or 0 */
 
 enum raft_recovery_state {
     RAFT_RECOVERY_NONE,      /* never asked for in this life */

@@ -238,6 +238,10 @@ static bool send_append(struct raft *r, u32 slot)
         note_full_window(r, p);
         return false;
     }
+    const struct raft_liveness *nodes = &r->options.liveness;
+    if (p->state == PROGRESS_REPLICATE && nodes->may_append &&
+        !nodes->may_append(nodes->context, r->membership.ids[slot], bytes))
+        return false;
 
     u64 prev = p->next - 1;
     if (MUTANT(prev_names_entry_before)) prev--;

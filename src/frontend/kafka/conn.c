@@ -1,14 +1,12 @@
 /* The life of a connection: its events, its pauses, its output and its end. */
 #include "base/mem.h"
 #include "frontend/kafka/listener.h"
+#include "runtime/env/owners.h"
 #include "server/access/access.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-/* A connection uses many topics, so all Kafka clients have one share of the node between them. No
- * keyspace has this id. */
-#define SHARE_OF_KAFKA      UINT32_MAX
 #define IDLE_CHECK_INTERVAL NANOS_SEC
 #define WARNINGS_PER_SECOND 10u
 
@@ -33,7 +31,7 @@ void kafka_conn_accept(struct kafka_frontend *f, struct kafka_listener *l, void 
     list_init(&c->calls);
     list_init(&c->dirty);
     list_init(&c->paused);
-    admission_conn_init(&c->admission, &f->admission, &c->stream, SHARE_OF_KAFKA, false);
+    admission_conn_init(&c->admission, &f->admission, &c->stream, OWNER_CONNECTIONS, false);
     admission_accept(&c->admission, pending);
     env_peer_name(env, &c->stream, c->peer, sizeof c->peer);
     f->guard->on_connect(c);

@@ -7,8 +7,9 @@
 
 #include <stdio.h>
 
-#define ROUTE_INTERVAL (2 * NANOS_MS) /* while a request waits for its partition's gateway */
-#define STOP_WAIT_MAX  (3 * NANOS_SEC)
+#define JOBS_RUNNING_MAX 4u             /* each may hold a decompressed batch */
+#define ROUTE_INTERVAL   (2 * NANOS_MS) /* while a request waits for its partition's gateway */
+#define STOP_WAIT_MAX    (3 * NANOS_SEC)
 
 #define EACH_SERVICE(s) for (const struct kafka_service *const *(s) = kafka_services; *(s); (s)++)
 
@@ -80,7 +81,7 @@ static void *make(struct node *n, u32 kind)
     list_init(&f->unrouted);
     list_init(&f->dirty);
     list_init(&f->paused);
-    list_init(&f->jobs.waiting);
+    job_class_init(&f->jobs.queue, JOBS_RUNNING_MAX);
     list_init(&f->jobs.running);
     EACH_SERVICE(s)
     {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/hash_table.h"
+#include "runtime/env/job_queue.h"
 #include "server/admission/admission.h"
 #include "server/cluster/wish.h"
 #include "server/gateway/routes.h"
@@ -86,8 +87,8 @@ struct kafka_frontend {
     nanos next_idle_check, next_resume, stop_at;
     nanos awaits_elections_from; /* metadata.c */
     struct {                     /* steps.c */
-        struct list waiting, running;
-        u32 count; /* running */
+        struct job_class queue;
+        struct list running;
     } jobs;
     struct { /* conn.c: lines in the log */
         nanos until;

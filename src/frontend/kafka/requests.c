@@ -111,9 +111,6 @@ static void on_reply(struct gateway_request *sent, const struct gateway_reply *r
 {
     struct request *r = CONTAINER_OF(sent, struct request, sent);
 
-    if (r->share && sent->kind == GATEWAY_WRITE && !reply->failed)
-        share_note_answer(&r->step.call->frontend->admission.admission->bulkhead, r->share,
-                          r->gateway, r->bytes);
     complete(r, reply->outcome, reply->bytes);
 }
 

@@ -1,8 +1,7 @@
 /* The steps of a call that reach no partition: sleeps, commands to the cluster map, and jobs. */
 #include "base/mem.h"
 #include "frontend/kafka/listener.h"
-
-#define JOBS_RUNNING_MAX 4u /* each may hold a decompressed batch */
+#include "runtime/env/owners.h"
 
 void kafka_step_begin(struct kafka_call *call, struct kafka_step *s,
                       void (*cancel)(struct kafka_step *s))
@@ -117,7 +116,7 @@ void kafka_change_map(struct kafka_call *call, const struct core_command *comman
 struct job {
     struct kafka_step step;
     struct env_job work;
-    struct list link; /* in the frontend's jobs */
+    struct list link; /* in the frontend's running jobs */
     void (*run)(void *context);
     kafka_step_fn done;
     void *context;
@@ -133,12 +132,9 @@ static void run_job(struct env_job *work)
 
 static void start_jobs(struct kafka_frontend *f)
 {
-    for (struct list *at;
-         f->jobs.count < JOBS_RUNNING_MAX && (at = list_first(&f->jobs.waiting));) {
-        struct job *j = CONTAINER_OF(at, struct job, link);
-        list_remove(at);
-        list_push(&f->jobs.running, at);
-        f->jobs.count++;
+    for (struct env_job *work; (work = job_class_next(&f->jobs.queue));) {
+        struct job *j = CONTAINER_OF(work, struct job, work);
+        list_push(&f->jobs.running, &j->link);
         j->is_running = true;
         j->step.call->internal.jobs++;
         env_job_submit(f->self->env, &j->work);
@@ -147,9 +143,9 @@ static void start_jobs(struct kafka_frontend *f)
 
 static void free_job(struct job *j)
 {
-    list_remove(&j->link);
+    list_remove(j->is_running ? &j->link : &j->work.link);
     if (j->is_running) {
-        j->step.call->frontend->jobs.count--;
+        job_class_release(&j->step.call->frontend->jobs.queue, &j->work);
         kafka_call_end_job(j->step.call);
     }
     mem_free(j);
@@ -190,14 +186,14 @@ void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_st
                       .run = run,
                       .done = done,
                       .context = context};
-    list_init(&j->work.link);
+    owners_charge_job(f->self->env, &j->work);
     kafka_step_begin(call, &j->step, cancel_job);
-    list_push(&f->jobs.waiting, &j->link);
+    list_push(&f->jobs.queue.waiting, &j->work.link);
     start_jobs(f);
 }
 
 void kafka_jobs_done(struct kafka_frontend *f)
 {
-    assert(list_is_empty(&f->jobs.waiting));
+    assert(list_is_empty(&f->jobs.queue.waiting));
     LIST_EACH_SAFE(at, &f->jobs.running) free_job(CONTAINER_OF(at, struct job, link));
 }

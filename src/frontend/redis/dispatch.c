@@ -724,7 +724,7 @@ static bool run_checked_call(struct call *call)
         redis_calls_reject(call->door, call->command);
         return true;
     }
-    admission_establish(&c->admission);
+    if (!(call->command->flags & CMD_NO_AUTH)) admission_establish(&c->admission);
     if (verdict == POLICY_TAKEN) {
         redis_audit_data(c, asked.command, asked.argv, asked.argc);
         return true;
@@ -785,7 +785,7 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
     c->last_command = call.command->run ? cmd->name : call.command->name;
     if (UNLIKELY(c->keyspace->checks_commands || call.has_user_quota || c->admission.seat))
         return run_counted_call(&call);
-    admission_establish(&c->admission);
+    if (!(call.command->flags & CMD_NO_AUTH)) admission_establish(&c->admission);
     return run_call(&call);
 }
 

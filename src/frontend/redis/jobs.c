@@ -6,6 +6,7 @@
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/skipped.h"
 #include "model/kv/redis/call.h"
+#include "runtime/env/run_queue.h"
 #include "server/access/tokens.h"
 #include "wire/resp/errors.h"
 
@@ -104,6 +105,7 @@ static void run_job(void *context)
 void job_start(struct redis_door *d, struct job *job)
 {
     job->door = d;
+    job->ready = (struct fair_item){0};
     job->is_cancelled = d->stopping;
     job->fiber = fiber_new(FIBER_STACK);
     fiber_begin(job->fiber, run_job, job);
@@ -113,6 +115,7 @@ void job_start(struct redis_door *d, struct job *job)
 
 static void resume(struct job *job)
 {
+    fair_item_remove(&job->ready);
     job->wake_at = NANOS_NEVER;
     if (fiber_resume(job->fiber)) return;
     job_disconnect(job);
@@ -136,6 +139,16 @@ void redis_jobs_cancel_all(struct redis_door *d)
         job_cancel(CONTAINER_OF(at, struct job, link));
 }
 
+/* A job is the work of the keyspace that it used last. */
+static void make_ready(struct job *job)
+{
+    struct owner *o = owner_hold(job->door->self->env,
+                                 job->client ? job->client->keyspace->id : OWNER_CONNECTIONS);
+
+    run_queue_push(o, RUN_JOBS, &job->ready);
+    owner_release(o);
+}
+
 bool redis_jobs_turn(struct redis_door *d)
 {
     if (LIKELY(d->self->now < d->jobs.wake_at)) return false;
@@ -144,10 +157,14 @@ bool redis_jobs_turn(struct redis_door *d)
     {
         struct job *job = CONTAINER_OF(at, struct job, link);
         if (job->wake_at <= d->self->now)
-            resume(job);
+            make_ready(job);
         else
             wake_at(job, job->wake_at);
     }
+    struct run_round round = {.env = d->self->env, .stage = RUN_JOBS};
+    for (struct fair_item *item; (item = run_queue_next(&round));)
+        resume(CONTAINER_OF(item, struct job, ready));
+    if (run_queue_has(round.env, RUN_JOBS)) d->jobs.wake_at = 0;
     return true;
 }
 

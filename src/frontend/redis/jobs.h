@@ -15,6 +15,7 @@
 
 #include "base/list.h"
 #include "model/consumer/commands.h"
+#include "runtime/env/fair_queue.h"
 
 #define JOB_ERROR_BYTES 400
 
@@ -39,6 +40,7 @@ struct job { /* embedded in its owner, which sets the first five members */
     struct fiber *fiber; /* NULL: it does not run */
     struct list link;
     nanos wake_at;
+    struct fair_item ready;
     struct client *client;
     struct buf unsent, received;
     size_t counted; /* bytes of `received` that are whole replies */

@@ -1,6 +1,7 @@
 /* Between the callbacks of server/http and the coroutine of a request. */
 #include "frontend/s3/s3_internal.h"
 
+#include "runtime/env/run_queue.h"
 #include "server/admission/admission.h"
 #include "server/gateway/routes.h"
 #include "server/node/latency.h"
@@ -137,6 +138,7 @@ static void on_head(struct http_conn *http, const struct http_head *head)
                    env_peer_proof(env, &http->stream));
     list_push(&f->calls, &call->link);
     call->co = objects_start(node_objects(f->node), s3_serve, call);
+    coroutine_set_owner(call->co, OWNER_UNAUTHENTICATED);
     if (call->awaits_continue) http_conn_pause(http);
 }
 
@@ -183,6 +185,8 @@ enum s3_error s3_count_request(struct s3_call *call)
                                               principal_name(&call->principal), of_user);
 
     if (!call->http) return S3_CLIENT_GONE;
+    coroutine_set_owner(call->co, call->bucket); /* 0 is OWNER_CONNECTIONS */
+    run_queue_switch(owner_find(f->self->env, call->bucket));
     struct quota_refusal why = quotas_admit(quotas_of(f), &conn_of(call->http)->seat, &r);
     if (!why.limit) {
         struct hot_keys *hot = &node_admission(f->node)->hot_keys;

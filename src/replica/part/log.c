@@ -3,6 +3,7 @@
 #include "replica/part/part_internal.h"
 
 #include "base/bytes.h"
+#include "replica/part/flow.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +12,8 @@ void log_send(struct part *p, const struct raft_message *m)
 {
     if (UNLIKELY(p->tracing != NULL)) tracing_on_send(p, m);
     /* An APPEND that overtakes entries would be refused; answers and votes need not wait behind what is large. */
-    struct frame f = {.type = FRAME_RAFT, .may_overtake = m->kind != RAFT_APPEND};
+    struct frame f = {.type = FRAME_RAFT, .may_overtake = m->kind != RAFT_APPEND,
+                      .is_vote = m->kind == RAFT_VOTE || m->kind == RAFT_VOTE_REPLY};
     struct buf *out = members_begin(p, m->to, &f);
 
     if (!out) return;
@@ -181,6 +183,7 @@ err log_step(struct part *p, struct raft_event *ev)
     if (!e) carry_out(p, actions);
     give_actions(scratch, actions);
     if (e) return e;
+    if (UNLIKELY(p->flow != NULL)) flow_on_step(p);
     if (p->submit.ended_leadership) {
         p->submit.ended_leadership = false;
         submit_on_leadership_end(p);

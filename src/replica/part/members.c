@@ -5,6 +5,7 @@
  * Frames without replica numbers are of a node that knows founding members only, whose numbers are
  * their nodes'. */
 #include "replica/part/transfers.h"
+#include "replica/part/flow.h"
 
 #include <stdio.h>
 
@@ -37,7 +38,7 @@ void members_init(struct part *p)
     o->raft.self = o->replica;
     if (p->host.support_from)
         o->raft.liveness = (struct raft_liveness){.context = p, .from = support_from, .given = support_given,
-                                                  .disk_is_slow = disk_is_slow};
+                                                  .disk_is_slow = disk_is_slow, .may_append = flow_may_append};
 }
 
 static bool is_known(const u8 incarnation[16])

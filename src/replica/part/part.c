@@ -1,9 +1,12 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
 #include "replica/machine/salvage.h"
+#include "replica/part/flow.h"
 #include "storage/store/gaps.h"
 #include "replica/part/transfers.h"
 
 #include "storage/store/size.h"
+#include "runtime/env/owners.h"
+#include "replica/part/control.h"
 #include "replica/part/deltas.h"
 #include "replica/part/derived.h"
 #include "replica/part/queries.h"
@@ -83,6 +86,7 @@ void part_free(struct part *p)
     (void)lost;
     work_drop_killers(p);
     checkpoint_found_space(p);
+    flow_free(p);
     shipping_free(p);
     catch_up_free(p);
     part_cut_end(p);
@@ -303,6 +307,34 @@ static bool tick_is_due(const struct part *p)
     return p->now >= raft_deadline(p->raft) && !members_is_silent(p);
 }
 
+static err step_raft(struct part *p)
+{
+    err e = p->failed;
+
+    if (!e) e = log_advance(p);
+    if (UNLIKELY(p->flow != NULL) && !e) flow_resume(p);
+    if (!e && tick_is_due(p)) {
+        struct raft_event ev = {.kind = RAFT_TICK};
+        log_step_or_fail(p, &ev);
+    }
+    return e;
+}
+
+nanos part_control(struct part *p)
+{
+    p->now = env_mono(p->env);
+    if (p->merge.absorbed || step_raft(p) || members_is_silent(p)) return NANOS_NEVER;
+    return raft_deadline(p->raft);
+}
+
+void part_set_owner(struct part *p, struct owner *o)
+{
+    if (o != p->owner) flow_free(p);
+    p->owner = o;
+}
+
+bool part_has_only_background(const struct part *p) { return p->has_only_background; }
+
 /* Its neighbour has taken it in: it only waits to be freed. */
 static err absorbed_turn(struct part *p, bool *more)
 {
@@ -333,18 +365,17 @@ err part_turn(struct part *p, bool *more)
     p->read.direct_at = 0;
     if (p->merge.absorbed) return absorbed_turn(p, more);
     p->has_txns = machine_oldest_txn(p->machine);
-    err e = p->failed;
-    if (!e) e = log_advance(p);
-    if (!e && tick_is_due(p)) {
-        struct raft_event ev = {.kind = RAFT_TICK};
-        log_step_or_fail(p, &ev);
-    }
+    p->has_only_background = false;
+    err e = step_raft(p);
+    if (p->owner && (p->submit.queue.count || p->follow.reads.count || p->apply.applied < p->apply.target))
+        owner_note_active(p->owner, p->now);
     if (!e) watch_space(p);
     if (!e) memory_turn(p);
     cut_turn(p);
     fetch_for_reads(p, &p->submit.queue);
     fetch_for_reads(p, &p->follow.reads);
     if (!e) e = submit_turn(p);
+    if (UNLIKELY(p->flow != NULL)) flow_end_turn(p);
     fetch_for_entries(p);
     fetch_submit(p);
     if (!e && !p->shipping.in.committing) e = apply_turn(p, more);
@@ -355,7 +386,8 @@ err part_turn(struct part *p, bool *more)
     if (!e) e = read_turn(p);
     if (p->read.walking || p->read.aside.count || read_has_read_much(p)) *more = true;
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
-    if (!e) e = derived_turn(p, more);
+    bool derives = false;
+    if (!e) e = derived_turn(p, &derives);
     if (!e && UNLIKELY(p->space.has_quota)) e = space_count_usage(p, more);
     if (!e && p->files.segments) e = files_turn(p, more);
     if (!e) e = checkpoint_turn(p);
@@ -368,6 +400,8 @@ err part_turn(struct part *p, bool *more)
     if (!e) track_turn(p);
     if (UNLIKELY(p->has_txns) && p->host.on_txns && raft_is_leader(p->raft)) p->host.on_txns(p->host.context, p->options.id);
     if (!e && store_tidy(p->store, 256)) *more = true;
+    p->has_only_background = derives && !*more && derived_is_behind(p);
+    *more |= derives;
     return e ? e : p->failed;
 }
 
@@ -494,6 +528,7 @@ void part_settle(struct part *p, struct env *env, const struct part_host *host, 
     struct fifo *const queues[] = {&p->submit.queue, &p->read.ready, &p->read.waits, &p->follow.reads};
 
     assert(part_may_settle(p));
+    part_set_owner(p, NULL);
     p->env = env;
     p->host = *host;
     p->wal = wal;

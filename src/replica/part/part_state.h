@@ -158,6 +158,10 @@ struct part {
     bool joins;       /* it was added to a running group */
     bool had_entries; /* at its start, of which it has none now: blank it is not */
 
+    struct owner *owner;    /* control.h */
+    struct part_flow *flow; /* flow.c; NULL: it has no claims */
+    bool has_only_background;
+
     struct boot_log boot;
 
     struct { /* log.c */

@@ -3,6 +3,7 @@
  * queued can be refused for certain; once proposed, only its application or the loss of leadership
  * ends it. */
 #include "replica/part/sweep.h"
+#include "replica/part/flow.h"
 
 #define PROPOSALS_PER_BATCH 1024
 #define LARGE_BYTES_FREE    MIB /* of replies: nobody looks whose they are */
@@ -291,7 +292,9 @@ static err propose_some(struct part *p, bool *progress)
     u64 together = u64_min(8 * MIB, tail_max - u64_min(tail, tail_max)); /* more would wait for room that there never is */
     bool prepares = false, lacks_space = space_is_short(p);
     u64 time_us = stamp_time_us(p), growth = 0;
+    bool has_window = flow_may_apply(p);
 
+    if (has_window) together = u64_min(together, flow_batch_bytes(p));
     for (size_t i = 0; i < p->submit.queue.count && count < PROPOSALS_PER_BATCH; i++) {
         struct queued *q = fifo_at(&p->submit.queue, i);
         if (q->req.kind != PART_WRITE) break;
@@ -306,12 +309,17 @@ static err propose_some(struct part *p, bool *progress)
         if (bytes > room || (count && bytes > together)) break;
         if (UNLIKELY(p->evict.set.bytes_max) && count && bytes > p->evict.room) break;
         growth += q->req.entry->len;
-        stamp_entry(p, q->req.entry, time_us, p->now);
         batch[count] = (struct raft_proposal){.kind = RAFT_COMMAND, .data = q->req.entry};
         who[count++] = (struct pending){.waiter = q->req.from, .woken_by = q->req.index, .tracks = q->req.tracks, .lacked_space = lacks_space, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
     }
     if (!count) return OK;
+    if (has_window && !flow_may_propose(p, growth + (u64)count * WAL_FRAME_OVERHEAD)) {
+        p->submit.held_by = "wal.window-bytes";
+        return OK;
+    }
+    for (u32 i = 0; i < count; i++) stamp_entry(p, batch[i].data, time_us, p->now);
     err e = submit_propose(p, batch, who, count);
+    if (e && has_window) flow_on_refused(p);
     if (e == ERR_FULL) note_full_raft(p, bytes);
     if (e) return e == ERR_FULL || e == ERR_STALE ? OK : e;
     for (u32 i = 0; i < count; i++) queue_pop(p);

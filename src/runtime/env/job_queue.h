@@ -2,7 +2,8 @@
  * real backend and the simulator share it.
  *
  * A job runs in a slot. Ordinary, bulk and read jobs each have their own slots, and a stream holds
- * at most one. A free slot goes to the oldest waiting job whose stream holds none. Each further disk
+ * at most one. A free slot goes to the owner that holds the fewest slots for its weight, so that
+ * owners get the workers' time by weight; within an owner, to the oldest job. Each further disk
  * has bulk and read slots of its own, so a disk that hangs holds up only its own jobs.
  *
  *     if (job_queue_add(q, job)) start(job);
@@ -33,6 +34,11 @@ struct job_class {
 struct job_queue {
     struct job_class classes[JOB_DISKS_MAX * JOB_KINDS];
 };
+
+/* A user that submits only a few of its jobs at a time keeps the others in a class of its own. */
+void job_class_init(struct job_class *c, u32 slot_count);
+struct env_job *job_class_next(struct job_class *c); /* moves a waiting job into a slot, or NULL */
+bool job_class_release(struct job_class *c, const struct env_job *job); /* false: it had no slot */
 
 /* The stream for a bulk or read job on that disk. `number` is below 2^56. */
 u64 job_stream_on_disk(u32 disk, u64 number);

@@ -2,6 +2,7 @@
 #include "runtime/env/owners.h"
 
 #include "base/mem.h"
+#include "runtime/env/byte_window.h"
 
 const char *owner_builtin_name(u32 id)
 {
@@ -35,12 +36,15 @@ static struct owner *add_owner(struct env *env, u32 id)
     if (!env->owners) {
         env->owners = mem_zalloc(sizeof *env->owners);
         list_init(&env->owners->all);
+        env->owners->run.clock = FAIR_CLOCK_START;
     }
     o->env = env;
     o->id = id;
     o->weight = id == OWNER_BACKGROUND ? OWNER_WEIGHT_BACKGROUND : OWNER_WEIGHT_DEFAULT;
     o->is_high = id == OWNER_SYSTEM;
     o->is_tenant = !owner_builtin_name(id);
+    for (u32 s = 0; s < RUN_STAGES; s++)
+        fair_lane_init(&o->run.lanes[s], &env->owners->run.stages[s], o);
     list_push(&env->owners->all, &o->link);
     hash_table_add(&env->owners->by_id, &o->by_id, id);
     return o;
@@ -61,8 +65,11 @@ void owner_release(struct owner *o)
     struct env *env = o->env;
     list_remove(&o->link);
     hash_table_remove(&env->owners->by_id, &o->by_id);
+    byte_lanes_free(o);
     mem_free(o);
     if (!list_is_empty(&env->owners->all)) return;
+    for (u32 s = 0; s < RUN_STAGES; s++) fair_queue_done(&env->owners->run.stages[s]);
+    byte_windows_free(env->owners);
     hash_table_done(&env->owners->by_id);
     mem_free(env->owners);
     env->owners = NULL;
@@ -74,4 +81,13 @@ void owner_assign(struct env *env, struct owner **held, u32 id)
 
     *held = owner_hold(env, id);
     owner_release(before);
+}
+
+void owners_charge_job(const struct env *env, struct env_job *job)
+{
+    const struct owner *o = owner_running(env);
+
+    if (!o || job->weight) return;
+    job->charged_to = o->id;
+    job->weight = o->weight;
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "runtime/env/log_ring.h"
+#include "runtime/env/owners.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -113,6 +114,7 @@ static void submit_write(struct env *env, struct disk_op *op)
 
 static void submit_job(struct env *env, struct env_job *job)
 {
+    owners_charge_job(env, job);
     job->is_bulk = false;
     err e = jobs_submit(&real_of(env)->jobs, job);
     assert(e == OK);
@@ -120,6 +122,7 @@ static void submit_job(struct env *env, struct env_job *job)
 
 static err submit_bulk_job(struct env *env, struct env_job *job)
 {
+    owners_charge_job(env, job);
     job->is_bulk = true;
     return jobs_submit(&real_of(env)->jobs, job);
 }

@@ -16,7 +16,7 @@ void admission_init(struct admission *a, const struct self *self, const struct m
     bulkhead_init(&a->bulkhead, self);
     list_init(&a->frontends);
     list_init(&a->scheduler.flows);
-    list_init(&a->scheduler.active);
+    a->scheduler.unauthenticated = owner_hold(self->env, OWNER_UNAUTHENTICATED);
     list_init(&a->input.established);
     list_init(&a->input.unknown);
 }
@@ -26,6 +26,7 @@ void admission_done(struct admission *a)
     quotas_done(&a->quotas);
     hot_keys_done(&a->hot_keys);
     routes_free(a->routes);
+    owner_release(a->scheduler.unauthenticated);
 }
 
 bool admission_turn(struct admission *a)
@@ -48,12 +49,12 @@ bool admission_turn(struct admission *a)
     has_waiters |= input_grant_waiting(a);
     memory_reclaim(a, has_waiters);
     scheduler_serve(a);
-    return !list_is_empty(&a->scheduler.active);
+    return run_queue_has(a->self->env, RUN_CONNECTIONS);
 }
 
 nanos admission_deadline(const struct admission *a)
 {
-    return list_is_empty(&a->scheduler.active) ? a->wake_at : a->self->now;
+    return run_queue_has(a->self->env, RUN_CONNECTIONS) ? a->self->now : a->wake_at;
 }
 
 void admission_limits(const struct admission *a, struct limits_now *out)
@@ -171,6 +172,7 @@ void admission_reject(struct admission_conn *c)
 
 void admission_set_keyspace(struct admission_conn *c, u32 keyspace)
 {
+    if (admission_owner(c)->id == keyspace && !admission_is_queued(c)) return;
     scheduler_leave(c);
     scheduler_join(c, keyspace);
 }

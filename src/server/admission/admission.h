@@ -9,11 +9,12 @@
 
 #include "base/prng.h"
 #include "runtime/env/env.h"
+#include "runtime/env/fair_queue.h"
 #include "server/admission/bulkhead.h"
 #include "server/admission/hot_keys.h"
 #include "server/admission/quotas.h"
 
-/* Requests in one iteration, and of one keyspace in a row. */
+/* Requests in one iteration, and of one connection in a row. */
 #define TURN_REQUESTS_MAX  4096u
 #define VISIT_REQUESTS_MAX 256u
 /* The same two limits while several keyspaces are active. */
@@ -84,10 +85,10 @@ struct admission {
     nanos wake_at;
     nanos input_at; /* a clock reading from after all buffered input arrived */
     u64 reached[LIMIT_COUNT];
-    struct {                /* scheduler.c */
-        struct list flows;  /* one for each keyspace that has connections */
-        struct list active; /* the flows that may have a ready connection, in order of service */
-        nanos timed_out_at; /* when a request last ran out of time */
+    struct {                           /* scheduler.c */
+        struct list flows;             /* one for each keyspace that has connections */
+        struct owner *unauthenticated; /* held */
+        nanos timed_out_at;            /* when a request last ran out of time */
     } scheduler;
     struct {                              /* input.c */
         struct list established, unknown; /* connections that wait for a larger input buffer */
@@ -124,7 +125,8 @@ struct admission_conn {
     u8 slow_checks;      /* memory.c: in a row */
     struct {             /* scheduler.c */
         struct flow *flow;
-        struct list link; /* in the flow's ready or blocked queue, or in neither */
+        struct fair_item ready; /* in the run queue, */
+        struct list link;       /* or in the flow's blocked queue, or in neither */
         nanos blocked_at;
         u64 partition;  /* whose gateway has no room for the next request; 0: none */
         u64 shed_until; /* an input offset: the requests before it are refused */
@@ -186,7 +188,8 @@ void admission_accept(struct admission_conn *c, void *pending); /* of ENV_ACCEPT
 void admission_reject(struct admission_conn *c);
 /* Takes the connection out of its queue: call it from `serve`, or wake the connection afterwards. */
 void admission_set_keyspace(struct admission_conn *c, u32 keyspace);
-void admission_on_received(struct admission_conn *c); /* ENV_RECEIVED */
+struct owner *admission_owner(const struct admission_conn *c); /* of that keyspace */
+void admission_on_received(struct admission_conn *c);          /* ENV_RECEIVED */
 /* ENV_CLOSED. Input that has arrived can still be served. */
 void admission_on_closed(struct admission_conn *c);
 void admission_conn_done(struct admission_conn *c);
@@ -195,7 +198,7 @@ void admission_conn_done(struct admission_conn *c);
 
 static inline bool admission_is_queued(const struct admission_conn *c)
 {
-    return !list_is_empty(&c->schedule.link);
+    return c->schedule.ready.lane || !list_is_empty(&c->schedule.link);
 }
 
 /* Queues the connection for `serve`, unless it has no input or is queued already. */

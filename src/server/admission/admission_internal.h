@@ -1,6 +1,7 @@
 /* What the files of this folder call in each other. */
 #pragma once
 
+#include "runtime/env/run_queue.h"
 #include "server/admission/admission.h"
 #include "server/gateway/routes.h"
 #include "server/self/self.h"

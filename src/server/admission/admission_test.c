@@ -356,11 +356,27 @@ TEST(admission, a_greedy_connection_does_not_delay_another_keyspace)
     end();
 }
 
+TEST(admission, more_connections_win_a_keyspace_no_more_turns)
+{
+    begin();
+    w.answers_at_once = true;
+    for (u32 i = 0; i < 9; i++) {
+        struct client *c = connect_to(&w.lines, i ? EVENTS : ORDERS);
+        admission_establish(&c->admission);
+        send_small(c, 10000);
+    }
+    pass(250 * NANOS_MS);
+    CHECK(w.clients[0].served > 4 * w.clients[8].served);
+    end();
+}
+
 TEST(admission, connections_of_one_keyspace_take_turns_across_frontends)
 {
     begin();
     struct client *first = connect_to(&w.frames, ORDERS), *second = connect_to(&w.lines, ORDERS);
     w.answers_at_once = true;
+    admission_establish(&first->admission);
+    admission_establish(&second->admission);
     send_small(first, 10000);
     send_small(second, 10000);
     CHECK(admission_turn(&w.admission));
@@ -541,6 +557,7 @@ TEST(admission, far_above_the_budget_the_largest_holder_is_dropped_at_once)
 TEST_MAIN(RUN(admission, the_connection_limit_covers_all_frontends),
           RUN(admission, a_connection_pauses_at_its_own_limits),
           RUN(admission, a_greedy_connection_does_not_delay_another_keyspace),
+          RUN(admission, more_connections_win_a_keyspace_no_more_turns),
           RUN(admission, connections_of_one_keyspace_take_turns_across_frontends),
           RUN(admission, a_keyspace_has_one_share_for_all_frontends),
           RUN(admission, a_greedy_connection_does_not_keep_a_full_share_to_itself),

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "runtime/env/owners.h"
 #include "server/self/self.h"
 
 #define MEMORY_PART   5         /* a fifth of the node's memory for all that clients hold */
@@ -106,7 +107,7 @@ bool bulkhead_is_alone(const struct bulkhead *b, const struct share *s)
 static u64 window_of(const struct bulkhead *b, const struct share *s)
 {
     bool has_window = s->window.bytes && bulkhead_is_shared(b) && !MUTANT(keyspace_window_ignored);
-    return has_window ? s->window.bytes : b->room.bytes_max;
+    return has_window ? s->window.bytes * u64_max(s->weight, OWNER_WEIGHT_DEFAULT) / OWNER_WEIGHT_DEFAULT : b->room.bytes_max;
 }
 
 u64 share_window_left(const struct bulkhead *b, const struct share *s)

@@ -8,12 +8,12 @@
  * wait.
  *
  * Window. While others are at work, its unanswered writes are bounded by what keeps its partitions
- * busy (gateway/window.h); more of them would only stand in the lines that others stand in as well. */
+ * busy (base/window.h); more of them would only stand in the lines that others stand in as well. */
 #pragma once
 
 #include "server/gateway/gateway.h"
 #include "server/admission/room.h"
-#include "server/gateway/window.h"
+#include "base/window.h"
 
 #define ASKED_WRITES_MAX 16384u /* requests of all clients that partitions have not answered */
 #define ASKED_OTHERS_MAX 32768u
@@ -23,6 +23,7 @@ struct self;
 struct share { /* of one keyspace; to be read only, as the next one */
     struct list link;
     u32 keyspace, holders;
+    u32 weight;           /* scales its window; the scheduler sets it */
     u32 writes, others;   /* that partitions have not answered */
     size_t bytes;         /* theirs */
     size_t write_bytes;   /* of the writes */

@@ -1,15 +1,14 @@
 /* Which connection is served next, which one waits, and which requests are shed.
  *
- * The connections of one keyspace form a flow, whatever their protocols. Flows with input take
- * turns of one quantum (Shreedhar and Varghese 1995, deficit round robin), and so do the
- * connections of a flow.
+ * The connections of one keyspace form a flow, whatever their protocols. Connections with input
+ * wait in the run queue of the flow's owner (runtime/env/run_queue.h), and take turns there.
  *
  * A connection blocks when the node (bulkhead.h) or the partition's gateway has no room for its
  * next request. The only active keyspace waits without limit: its sockets fill and its clients slow
  * down. Beside other keyspaces, a flow is overloaded once its queueing delay has exceeded the
  * request timeout for SHED_INTERVAL. The input of the connection that blocked last is then shed,
  * and that of another after SHED_INTERVAL / sqrt(count), until the delay is short again (Nichols
- * and Jacobson 2012, CoDel). */
+ * and Jacobson 2012, CoDel). A high owner is shed only while no other flow is overloaded. */
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "server/admission/admission_internal.h"
@@ -20,12 +19,12 @@
 #define RETRY_MS_MAX    1000u
 
 struct flow {
-    struct list link, active;         /* in the scheduler's lists */
-    struct list ready, blocked;       /* connections, oldest first */
+    struct list link;
+    struct list blocked;              /* connections, oldest first */
+    struct owner *owner;              /* held */
     struct share *share;              /* held */
     struct keyspace_routes *keyspace; /* held */
     u32 refs;
-    u32 deficit; /* what remains of its quantum */
     struct {
         nanos since; /* 0: the delay is short */
         nanos delay, shed_at;
@@ -58,8 +57,7 @@ static struct flow *flow_hold(struct admission *a, u32 keyspace)
     f->share = share_hold(&a->bulkhead, keyspace);
     f->keyspace = routes_hold(a->routes, keyspace);
     f->refs = 1;
-    list_init(&f->active);
-    list_init(&f->ready);
+    f->owner = owner_hold(a->self->env, keyspace);
     list_init(&f->blocked);
     list_push(&a->scheduler.flows, &f->link);
     return f;
@@ -68,10 +66,9 @@ static struct flow *flow_hold(struct admission *a, u32 keyspace)
 static void flow_release(struct flow *f)
 {
     if (--f->refs) return;
-    assert(list_is_empty(&f->ready));
     assert(list_is_empty(&f->blocked));
-    list_remove(&f->active);
     list_remove(&f->link);
+    owner_release(f->owner);
     share_release(f->share);
     routes_release(f->keyspace);
     mem_free(f);
@@ -84,22 +81,26 @@ void scheduler_join(struct admission_conn *c, u32 keyspace)
 
 void scheduler_leave(struct admission_conn *c)
 {
+    fair_item_remove(&c->schedule.ready);
     list_remove(&c->schedule.link);
     flow_release(c->schedule.flow);
     c->schedule.flow = NULL;
 }
 
+struct owner *admission_owner(const struct admission_conn *c) { return c->schedule.flow->owner; }
+
 static void make_ready(struct admission_conn *c)
 {
-    struct flow *f = c->schedule.flow;
+    bool is_known = c->is_established && !MUTANT(keyspaces_take_no_turns);
 
     list_remove(&c->schedule.link);
-    list_push(&f->ready, &c->schedule.link);
-    if (list_is_empty(&f->active)) list_push(&c->admission->scheduler.active, &f->active);
+    run_queue_push(is_known ? admission_owner(c) : c->admission->scheduler.unauthenticated,
+                   RUN_CONNECTIONS, &c->schedule.ready);
 }
 
 static void block(struct admission_conn *c)
 {
+    fair_item_remove(&c->schedule.ready);
     list_remove(&c->schedule.link);
     list_push(&c->schedule.flow->blocked, &c->schedule.link);
     c->schedule.blocked_at = c->admission->self->now;
@@ -179,51 +180,34 @@ struct share *admission_charge(struct admission_conn *c, enum gateway_kind kind,
 
 void admission_note_read(struct admission_conn *c) { c->writes = false; }
 
-/* ---- round robin ---- */
+/* ---- serving ---- */
 
-static struct flow *next_flow(struct admission *a)
+static void note_active(struct admission *a, struct flow *f)
 {
-    struct list *at;
-
-    while ((at = list_first(&a->scheduler.active))) {
-        struct flow *f = CONTAINER_OF(at, struct flow, active);
-        if (!list_is_empty(&f->ready)) return f;
-        list_remove(at);
-        f->deficit = 0;
-    }
-    return NULL;
-}
-
-/* Serves the first ready connection of the flow. Returns the cost of its requests. */
-static u32 serve_flow(struct admission *a, struct flow *f, u32 max)
-{
-    struct admission_conn *c = conn_at(f->ready.next);
-
+    if (!f->owner->is_tenant) return;
+    owner_note_active(f->owner, a->self->now);
     bulkhead_note_work(&a->bulkhead, f->share);
-    if (!f->deficit) f->deficit = bulkhead_is_shared(&a->bulkhead) ? QUANTUM : VISIT_REQUESTS_MAX;
-    max = (u32)u64_min(max, f->deficit);
-    list_remove(&c->schedule.link);
-    f->refs++; /* a request may move the flow's last connection to another keyspace */
-    u32 cost = c->frontend->ops->serve(c, max);
-    if (cost >= max) admission_wake(c);
-    f->deficit -= (u32)u64_min(f->deficit, cost);
-    if (!f->deficit && !MUTANT(keyspaces_take_no_turns)) {
-        list_remove(&f->active);
-        list_push(&a->scheduler.active, &f->active);
-    }
-    flow_release(f);
-    return cost;
+    f->share->weight = f->owner->weight;
 }
 
+/* The counts bound the batch that the replicas get. */
 void scheduler_serve(struct admission *a)
 {
-    if (list_is_empty(&a->scheduler.active)) return;
-    a->input_at = env_mono(a->self->env);
-    for (u32 cost = 0;;) {
-        u32 max = bulkhead_is_shared(&a->bulkhead) ? TURN_SHARED_MAX : TURN_REQUESTS_MAX;
-        struct flow *f = cost < max ? next_flow(a) : NULL;
-        if (!f) return;
-        cost += serve_flow(a, f, max - cost);
+    struct run_round round = {.env = a->self->env, .stage = RUN_CONNECTIONS};
+    u32 spent = 0;
+
+    for (struct fair_item *item; (item = run_queue_next(&round));) {
+        struct admission_conn *c = CONTAINER_OF(item, struct admission_conn, schedule.ready);
+        a->input_at = round.began;
+        note_active(a, c->schedule.flow);
+        bool is_shared = owners_contend(round.env, a->self->now);
+        u32 max = is_shared ? QUANTUM : VISIT_REQUESTS_MAX;
+        u32 cost = c->frontend->ops->serve(c, max);
+        if (cost >= max) admission_wake(c);
+        spent += cost;
+        if (spent < (is_shared ? TURN_SHARED_MAX : TURN_REQUESTS_MAX)) continue;
+        run_queue_end(&round);
+        return;
     }
 }
 
@@ -293,6 +277,16 @@ static u64 square_root(u64 n)
     return root;
 }
 
+static bool sheds_normal_flow(const struct admission *a)
+{
+    LIST_EACH(at, &a->scheduler.flows)
+    {
+        const struct flow *f = CONTAINER_OF(at, struct flow, link);
+        if (f->overload.since && !f->owner->is_high) return true;
+    }
+    return false;
+}
+
 static void shed_if_overloaded(struct admission *a, struct flow *f)
 {
     nanos now = a->self->now;
@@ -308,6 +302,7 @@ static void shed_if_overloaded(struct admission *a, struct flow *f)
     if (!f->overload.since) f->overload.since = now;
     if (now < f->overload.since + SHED_INTERVAL || now < f->overload.shed_at) return;
     if (MUTANT(keyspace_overload_never_refused)) return;
+    if (f->owner->is_high && sheds_normal_flow(a)) return;
     f->overload.delay = delay;
     f->overload.shed_count++;
     f->overload.shed_at = now + SHED_INTERVAL / square_root(f->overload.shed_count);

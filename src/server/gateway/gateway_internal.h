@@ -5,7 +5,7 @@
 #include "replica/machine/entry.h"
 #include "server/gateway/engine.h"
 #include "server/gateway/pace.h"
-#include "server/gateway/window.h"
+#include "base/window.h"
 #include "server/map/map.h"
 
 enum request_state { REQUEST_WAITING = 1, REQUEST_SENT, REQUEST_OUTSIDE };

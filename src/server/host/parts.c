@@ -1,12 +1,13 @@
 /* See parts.h. The table itself, the start of replicas, and a turn of all that have work. */
+#include "replica/part/control.h"
 #include "replica/part/status.h"
 #include "server/host/parts_internal.h"
 
 #include "base/search.h"
-#include "runtime/env/owners.h"
+#include "runtime/env/run_queue.h"
 #include "storage/segments/pool.h"
 
-#define TURN_TIME (2 * NANOS_MS)
+#define CONTROL_TIME (2 * NANOS_MS)
 
 struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_max,
                         const struct part_host *host, const struct parts_ways *ways)
@@ -21,6 +22,7 @@ struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_ma
     ps->budget.bytes_max = ps->own_budget = memory_bytes_max;
     tail_budget_init(&ps->tails, UINT64_MAX);
     schedule_init(&ps->schedule);
+    ps->background = owner_hold(env, OWNER_BACKGROUND);
     list_init(&ps->worked);
     return ps;
 }
@@ -36,6 +38,7 @@ static void partition_free(struct parts *ps, struct partition *h)
     ps->ways.free(h->gateway);
     part_free(h->part); /* both accept NULL */
     store_free(h->store);
+    fair_item_remove(&h->ready);
     owner_release(h->owner);
     mem_free(h);
 }
@@ -51,6 +54,7 @@ void parts_free(struct parts *ps)
     mem_free(ps->left);
     mem_free(ps->items);
     schedule_done(&ps->schedule);
+    owner_release(ps->background);
     mem_free(ps->scratch);
     mem_free(ps);
 }
@@ -316,6 +320,7 @@ static err take_turn(struct parts *ps, struct partition *h, nanos now, bool *mor
         return OK;
     }
     part_set_tail_share(h->part, ps->tails.share);
+    part_set_owner(h->part, h->owner);
     err e = part_turn(h->part, more);
     if (e) return e;
     tail_budget_count(&ps->tails, &h->tail_demand, part_tail_demand(h->part));
@@ -356,50 +361,96 @@ static void tell_watches(struct partition *h)
     }
 }
 
-/* With thousands of partitions at work, the rest of them waits for the next turn. */
-static bool is_long(const struct parts *ps, nanos began, u32 taken)
+static bool runs_here(const struct partition *h) { return h->part && !h->lodging.at; }
+
+static void control(struct parts *ps, struct partition *h)
 {
-    return taken % 16 == 0 && env_mono(ps->env) > began + TURN_TIME;
+    if (!runs_here(h) || h->retiring || MUTANT(control_waits_for_owner)) return;
+    schedule_wake_at(&ps->schedule, &h->turn, part_control(h->part));
+    if (part_waits_for_log(h->part)) schedule_wait_for_log(&ps->schedule, &h->turn);
 }
 
-err parts_turn(struct parts *ps, nanos now, bool *more)
+/* With thousands of elections at once, the rest waits for the next iteration. */
+void parts_control(struct parts *ps, nanos now)
 {
-    nanos began = env_mono(ps->env);
     struct list batch;
-    u32 taken = 0;
+    nanos until = 0;
+    u32 count = 0;
 
-    if (ps->annexes.failed) return ps->annexes.failed;
     schedule_gather(&ps->schedule, now, wal_durable(ps->wal));
     list_init(&batch);
     list_splice(&batch, &ps->schedule.ready);
     for (struct list *l; (l = list_first(&batch));) {
         struct partition *h = CONTAINER_OF(l, struct partition, turn.ready);
-        bool again = false;
         list_remove(l);
+        bool is_next = !run_queue_has(ps->env, RUN_REPLICAS) && !owners_contend(ps->env, now);
+        if (is_next)
+            ps->uncontrolled = h;
+        else
+            control(ps, h);
+        run_queue_push(h->owner, RUN_REPLICAS, &h->ready);
+        if (++count % 16) continue;
+        if (!until) until = env_mono(ps->env) + CONTROL_TIME;
+        if (env_mono(ps->env) > until) break;
+    }
+    list_splice(&batch, &ps->schedule.ready);
+    list_splice(&ps->schedule.ready, &batch);
+}
+
+static struct owner *owner_of_rest(const struct parts *ps, const struct partition *h)
+{
+    return runs_here(h) && part_has_only_background(h->part) ? ps->background : h->owner;
+}
+
+/* A partition takes one turn in an iteration. */
+static err run_partitions(struct parts *ps, nanos now)
+{
+    struct run_round round = {.env = ps->env, .stage = RUN_REPLICAS};
+    struct partition *unfinished = NULL, **last = &unfinished;
+
+    for (struct fair_item *item; (item = run_queue_next(&round));) {
+        struct partition *h = CONTAINER_OF(item, struct partition, ready);
+        bool again = false;
+        list_remove(&h->turn.ready);
         err e = take_turn(ps, h, now, &again);
         if (e) {
             env_log(ps->env, LOG_ERROR, "partition %llu cannot continue",
                     (unsigned long long)h->id);
-            list_splice(&ps->schedule.ready, &batch);
+            run_queue_end(&round);
             return e;
         }
         tell_watches(h);
-        if (again) parts_touch(ps, h);
-        if (is_long(ps, began, ++taken)) break;
+        if (!again) continue;
+        run_queue_defer(&round, owner_of_rest(ps, h));
+        *last = h;
+        last = &h->next_unfinished;
     }
-    list_splice(&batch, &ps->schedule.ready); /* those who waited go first */
-    list_splice(&ps->schedule.ready, &batch);
+    /* The first partition of a lone owner normally runs at once, which includes its control. */
+    if (ps->uncontrolled && ps->uncontrolled->ready.lane) control(ps, ps->uncontrolled);
+    *last = NULL;
+    for (struct partition *h = unfinished; h; h = h->next_unfinished)
+        run_queue_push(owner_of_rest(ps, h), RUN_REPLICAS, &h->ready);
+    return OK;
+}
+
+err parts_turn(struct parts *ps, nanos now, bool *more)
+{
+    if (ps->annexes.failed) return ps->annexes.failed;
+    ps->uncontrolled = NULL;
+    parts_control(ps, now);
+    err e = run_partitions(ps, now);
+    if (e) return e;
     parts_memory_turn(ps, now);
     retire_drop_rows(ps, now);
     if (ps->host.segment_pool) segment_pool_turn(ps->host.segment_pool, now);
-    *more |= !list_is_empty(&ps->schedule.ready);
+    *more |= !list_is_empty(&ps->schedule.ready) || run_queue_has(ps->env, RUN_REPLICAS);
     return OK;
 }
 
 nanos parts_deadline(const struct parts *ps)
 {
     /* A frontend may submit a request in its flush, which follows parts_turn. */
-    if (!list_is_empty(&ps->schedule.ready)) return 0;
+    if (!list_is_empty(&ps->schedule.ready) || run_queue_has(ps->env, RUN_REPLICAS)) return 0;
     nanos at = u64_min(schedule_deadline(&ps->schedule), annexes_deadline(ps));
 
     if (ps->host.segment_pool) at = u64_min(at, segment_pool_deadline(ps->host.segment_pool));

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "replica/part/part.h"
+#include "runtime/env/fair_queue.h"
 #include "server/host/schedule.h"
 #include "server/host/snapshot_slots.h"
 #include "server/host/tail_budget.h"
@@ -64,7 +65,9 @@ struct partition {
     u64 tail_demand;   /* as counted in the budget of log tails */
 
     struct scheduled turn;
-    struct list worked; /* among those of parts_worked */
+    struct fair_item ready;            /* in the run queue */
+    struct partition *next_unfinished; /* within parts_turn */
+    struct list worked;                /* among those of parts_worked */
     struct list watches;
 
     struct {                       /* annexes.c */
@@ -194,7 +197,9 @@ void parts_tell_home(struct parts *ps, u32 reactor, parts_told_fn told, void *co
 u64 parts_time_us(const struct parts *ps);
 void parts_touch(struct parts *ps, struct partition *h); /* it has work in this turn */
 void parts_touch_all(struct parts *ps);
-/* Gateways and replicas take their turn. An err is final: the node must stop. */
+/* Partitions with news join the run queue, and their replicas do what Raft cannot wait for. */
+void parts_control(struct parts *ps, nanos now);
+/* parts_control; then gateways and replicas take their turn. An err is final: the node must stop. */
 MUST_USE err parts_turn(struct parts *ps, nanos now, bool *more);
 nanos parts_deadline(const struct parts *ps);
 MUST_USE err parts_on_job(struct parts *ps, struct env_job *job);

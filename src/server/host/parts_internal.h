@@ -18,7 +18,9 @@ struct parts {
     u64 changes; /* of which partitions there are */
 
     struct schedule schedule;
-    u64 turns; /* taken */
+    struct partition *uncontrolled; /* within parts_turn */
+    struct owner *background;       /* held */
+    u64 turns;                      /* taken */
     struct list worked;
 
     struct store_budget budget;

@@ -236,6 +236,7 @@ err node_new(struct env *env, const struct node_config *config, const struct doo
     problem[0] = 0;
     n->self.env = env;
     for (u32 i = 0; i < ARRAY_LEN(builtin_owners); i++) owner_hold(env, builtin_owners[i]);
+    env->owners->windows.bytes_min = config->window_bytes_min;
     n->scripts.parts = &n->host.parts;
     n->door_table = doors;
     n->self.config = *config;

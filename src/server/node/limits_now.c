@@ -1,6 +1,7 @@
 /* What each limit of a node is, how much of it is used and how often it was reached, read where it is kept. Of what
  * bounds each partition, follower or connection alone: the greatest use of any, and how often it was reached in all. */
 #include "replica/part/status.h"
+#include "server/node/windows.h"
 #include "server/self/limits.h"
 
 #include "model/core/core.h"
@@ -66,6 +67,7 @@ static void see_wal(const struct node *n, struct limits_now *out)
 
     wal_pressure(n->host.wal, &p);
     most(out, LIMIT_WAL_BACKLOG, p.backlog_bytes_max, p.backlog_bytes, 0);
+    windows_limits(n, out);
     set(out, LIMIT_WAL_LOG, 16 * n->self.config.wal_segment_bytes, wal_bytes_live(n->host.wal), n->log_looks);
     out->at[LIMIT_WAL_RESERVE] = (struct limit_now){.value = p.reserve_bytes, .reached = wal_stats(n->host.wal)->times_full};
 }

@@ -1,5 +1,6 @@
 /* The node: the turn that does all its work. See node.h. */
 #include "replica/part/status.h"
+#include "runtime/env/run_queue.h"
 #include "server/cluster/saved_map.h"
 #include "server/host/alone.h"
 #include "server/node/degraded_scan.h"
@@ -7,6 +8,7 @@
 #include "server/node/node_state.h"
 #include "server/node/reaper.h"
 #include "server/node/series.h"
+#include "server/node/windows.h"
 #include "server/self/guard.h"
 #include "wire/peer/map.h"
 #include "wire/remedy/remedy.h"
@@ -185,6 +187,7 @@ static void tell_status(struct node *n)
     node_keep_lives(n);
     peers_agree(n->peers, node_on_level(n) >= 2);
     keep_guard(n);
+    s.marks |= windows_turn(n);
     if (scrub_reports_damage(n, marks_of_peers(n))) s.marks |= STATUS_DAMAGED;
     n->told_at = n->self.now;
     if (!(s.marks & STATUS_FENCE_UNSAVED)) n->told_epoch = epoch; /* else the save is news too */
@@ -351,12 +354,23 @@ static void watch_accepted_loss(struct node *n)
     if (e) self_fail(&n->self, "cannot remove the file `accept-loss`", e);
 }
 
+/* Acknowledgements, votes, PING and PONG leave, and the log writes what followers have received,
+ * before any owner runs. A lone owner saves the system calls, and waits only for its own work. */
+static void control_first(struct node *n)
+{
+    if (n->self.failure.is_set || n->self.begins_again) return;
+    parts_control(n->host.parts, n->self.now);
+    peers_flush(n->peers);
+    wal_flush(n->host.wal, n->self.now);
+}
+
 bool node_turn(struct node *n)
 {
     bool more;
 
     if (n->self.failure.is_set || n->stopped || n->self.begins_again) return false;
     n->self.now = env_mono(n->self.env);
+    run_queue_begin_iteration(n->self.env, n->self.now);
     if (!n->joiner) parts_gather(n->host.parts, n->self.now);
     more = take_events(n);
     if (n->joiner) return join_turn(n);
@@ -365,6 +379,7 @@ bool node_turn(struct node *n)
     gossip_turn(n->gossip);
     event_spread_turn(n->event_spread);
     walltime_turn(n->host.walltime, n->self.now);
+    if (owners_contend(n->self.env, n->self.now)) control_first(n);
     more |= admission_turn(&n->admission);
     for (u32 i = 0; i < n->door_count; i++)
         if (n->doors[i].ops->turn) more |= n->doors[i].ops->turn(n->doors[i].door);

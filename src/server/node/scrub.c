@@ -3,6 +3,7 @@
 
 #include "base/crc.h"
 #include "base/mutant.h"
+#include "runtime/env/owners.h"
 #include "server/node/node_state.h"
 #include "server/node/resync.h"
 #include "server/self/metric.h"
@@ -44,6 +45,8 @@ static void submit(struct node *n, struct env_job *job, struct env_job value)
     job->owner = n;
     job->stream = JOB_STREAM;
     list_init(&job->link);
+    job->charged_to = OWNER_BACKGROUND;
+    job->weight = OWNER_WEIGHT_BACKGROUND;
     if (env_job_submit_bulk(n->self.env, job)) job->run = NULL;
 }
 

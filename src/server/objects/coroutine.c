@@ -1,9 +1,9 @@
 #include "server/objects/coroutine.h"
 
 #include "base/fiber.h"
+#include "runtime/env/run_queue.h"
 
-#define SPARE_MAX        64 /* stacks that are kept for the next coroutines */
-#define RESUMES_PER_TURN 256
+#define SPARE_MAX 64 /* stacks that are kept for the next coroutines */
 
 /* On disk 0, the stores' reads and the topics' writes share these threads. */
 static const u32 submitted_max[LANES_PER_DISK] = {[LANE_SHORT] = 6, [LANE_BULK] = 8};
@@ -12,6 +12,8 @@ struct coroutine {
     struct coroutines *set;
     struct list link; /* in `running` or `spare` */
     struct scheduled timer;
+    struct fair_item ready;
+    struct owner *owner; /* held */
     struct fiber *fiber;
     coroutine_fn run;
     void *context;
@@ -32,17 +34,16 @@ static void run_job(struct env_job *work)
  * other users, and can be full. */
 static void submit_jobs(struct coroutines *set, enum coroutine_lane lane)
 {
-    struct list *at;
+    struct job_class *c = &set->lanes[lane];
 
-    while (set->lanes[lane].submitted < submitted_max[lane % LANES_PER_DISK] &&
-           (at = list_first(&set->lanes[lane].waiting))) {
-        struct env_job *work = &CONTAINER_OF(at, struct coroutine_job, link)->work;
-        if (work->is_read)
+    for (struct env_job *work; (work = job_class_next(c));) {
+        if (work->is_read) {
             env_job_submit(set->self->env, work);
-        else if (env_job_submit_bulk(set->self->env, work))
+        } else if (env_job_submit_bulk(set->self->env, work)) {
+            job_class_release(c, work);
+            list_insert_before(c->waiting.next, &work->link);
             return;
-        list_remove(at);
-        set->lanes[lane].submitted++;
+        }
     }
 }
 
@@ -53,14 +54,14 @@ static void on_job_done(struct env_job *work)
 
     job->has_ended = true;
     coroutine_wake(job->co);
-    set->lanes[job->lane].submitted--;
+    job_class_release(&set->lanes[job->lane], work);
     submit_jobs(set, job->lane);
 }
 
 void coroutines_fail_waiting(struct coroutines *set, enum coroutine_lane lane)
 {
     for (struct list *at; (at = list_first(&set->lanes[lane].waiting));) {
-        struct coroutine_job *job = CONTAINER_OF(at, struct coroutine_job, link);
+        struct coroutine_job *job = CONTAINER_OF(at, struct coroutine_job, work.link);
         list_remove(at);
         job->work.result = ERR_IO;
         job->has_ended = true;
@@ -83,15 +84,16 @@ void coroutine_start_job(struct coroutine *co, struct coroutine_job *job, enum c
                                   .lane = lane,
                                   .run = work,
                                   .context = context};
-    list_init(&job->work.link);
-    list_push(&set->lanes[lane].waiting, &job->link);
+    owners_charge_job(set->self->env, &job->work);
+    list_push(&set->lanes[lane].waiting, &job->work.link);
     if (!co->is_cancelled) submit_jobs(set, lane);
 }
 
 err coroutine_await_job(struct coroutine_job *job)
 {
     while (!job->has_ended && coroutine_wait(job->co, NANOS_NEVER)) continue;
-    list_remove(&job->link);
+    if (!job->has_ended && !job_class_release(&job->co->set->lanes[job->lane], &job->work))
+        list_remove(&job->work.link);
     return job->co->is_cancelled ? ERR_CANCELLED : job->work.result;
 }
 
@@ -126,6 +128,8 @@ static void resume(struct coroutine *co)
 
     if (fiber_resume(co->fiber)) return;
     schedule_remove(&set->schedule, &co->timer);
+    fair_item_remove(&co->ready);
+    owner_release(co->owner);
     if (set->spare_count == SPARE_MAX) {
         free_coroutine(co);
         return;
@@ -146,10 +150,17 @@ struct coroutine *coroutine_start(struct coroutines *set, coroutine_fn run, void
         set->spare_count--;
     }
     *co = (struct coroutine){.set = set, .fiber = fiber, .run = run, .context = context};
+    const struct owner *running = owner_running(set->self->env);
+    co->owner = owner_hold(set->self->env, running ? running->id : OWNER_BACKGROUND);
     list_push(&set->running, &co->link);
     fiber_begin(fiber, enter, co);
     schedule_add(&set->schedule, &co->timer);
     return co;
+}
+
+void coroutine_set_owner(struct coroutine *co, u32 owner)
+{
+    owner_assign(co->set->self->env, &co->owner, owner);
 }
 
 void coroutine_wake(struct coroutine *co)
@@ -195,7 +206,8 @@ void coroutines_init(struct coroutines *set, const struct self *self)
     schedule_init(&set->schedule);
     list_init(&set->running);
     list_init(&set->spare);
-    for (u32 lane = 0; lane < LANES; lane++) list_init(&set->lanes[lane].waiting);
+    for (u32 lane = 0; lane < LANES; lane++)
+        job_class_init(&set->lanes[lane], submitted_max[lane % LANES_PER_DISK]);
 }
 
 void coroutines_done(struct coroutines *set)
@@ -206,20 +218,36 @@ void coroutines_done(struct coroutines *set)
     schedule_done(&set->schedule);
 }
 
+static bool has_ready(const struct coroutines *set)
+{
+    return !list_is_empty(&set->schedule.ready) || run_queue_has(set->self->env, RUN_TRANSFERS);
+}
+
+static struct coroutine *next_ready(struct coroutines *set, struct run_round *round)
+{
+    for (struct list *at; (at = list_first(&set->schedule.ready));) {
+        struct coroutine *co = CONTAINER_OF(at, struct coroutine, timer.ready);
+        list_remove(at);
+        run_queue_push(co->owner, RUN_TRANSFERS, &co->ready);
+    }
+    struct fair_item *item = run_queue_next(round);
+    return item ? CONTAINER_OF(item, struct coroutine, ready) : NULL;
+}
+
 bool coroutines_turn(struct coroutines *set)
 {
-    struct list *ready = &set->schedule.ready, *at;
+    struct run_round round = {.env = set->self->env, .stage = RUN_TRANSFERS};
 
     submit_jobs(set, LANE_BULK);
     schedule_gather(&set->schedule, set->self->now, 0);
-    for (u32 i = 0; i < RESUMES_PER_TURN && (at = list_first(ready)); i++) {
-        list_remove(at);
-        resume(CONTAINER_OF(at, struct coroutine, timer.ready));
+    for (struct coroutine *co; (co = next_ready(set, &round));) {
+        owner_note_active(co->owner, set->self->now);
+        resume(co);
     }
-    return !list_is_empty(ready);
+    return has_ready(set);
 }
 
 nanos coroutines_deadline(const struct coroutines *set)
 {
-    return list_is_empty(&set->schedule.ready) ? schedule_deadline(&set->schedule) : set->self->now;
+    return has_ready(set) ? set->self->now : schedule_deadline(&set->schedule);
 }

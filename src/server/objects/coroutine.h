@@ -33,10 +33,7 @@ struct coroutines {
     struct list running, spare;
     u32 spare_count;
     u64 next_stream;
-    struct {
-        struct list waiting;
-        u32 submitted;
-    } lanes[LANES];
+    struct job_class lanes[LANES];
 };
 
 void coroutines_init(struct coroutines *set, const struct self *self);
@@ -46,8 +43,10 @@ nanos coroutines_deadline(const struct coroutines *set);
 /* The jobs that the lane has not submitted yet end with ERR_IO, and never run. */
 void coroutines_fail_waiting(struct coroutines *set, enum coroutine_lane lane);
 
-/* `run` begins in a later call of coroutines_turn. The result is valid until `run` returns. */
+/* `run` begins in a later call of coroutines_turn. The result is valid until `run` returns.
+ * The coroutine inherits the running owner, and is background work if there is none. */
 struct coroutine *coroutine_start(struct coroutines *set, coroutine_fn run, void *context);
+void coroutine_set_owner(struct coroutine *co, u32 owner);
 void coroutine_wake(struct coroutine *co); /* NULL is accepted */
 /* Only while the node is freed, when no job runs any more: runs the coroutine to its end, with
  * every wait failing at once. */
@@ -72,7 +71,6 @@ MUST_USE err coroutine_run_job(struct coroutine *co, enum coroutine_lane lane,
 
 struct coroutine_job { /* private */
     struct env_job work;
-    struct list link; /* in its lane, until it is submitted */
     struct coroutine *co;
     enum coroutine_lane lane;
     err (*run)(void *context);

@@ -2,6 +2,7 @@
 #include "server/objects/objects_internal.h"
 
 #include "base/hash.h"
+#include "runtime/env/byte_window.h"
 
 #define POLL (2 * NANOS_MS) /* while another coroutine opens or fences the member */
 
@@ -285,6 +286,29 @@ static err write_job(void *context)
     return fragment_commit(file, &job->write->id);
 }
 
+static void wake_writer(void *co) { coroutine_wake(co); }
+
+/* A write to the log's disk counts in the log's window. */
+static enum chunk_status run_write(struct coroutine *co, struct member *m, struct write_job *job)
+{
+    struct env *env = objects_of(co)->self->env;
+    struct byte_claim claim;
+
+    if (!m->disk || m->disk->number || coroutine_is_cancelled(co) ||
+        !owners_contend(env, coroutine_now(co)))
+        return run(co, m, LANE_BULK, write_job, job);
+    byte_claim_init(&claim, byte_window_of(env, BYTE_WINDOW_DISK), owner_running(env), wake_writer,
+                    co);
+    claim.is_untimed = true; /* most pieces only reach the page cache */
+    while (!byte_claim_take(&claim, job->bytes.len, coroutine_now(co)) &&
+           coroutine_wait(co, NANOS_NEVER))
+        continue;
+    enum chunk_status status = run(co, m, LANE_BULK, write_job, job);
+    if (!coroutine_is_cancelled(co)) byte_claim_lower(&claim, 0, env_mono(env));
+    byte_claim_done(&claim);
+    return status;
+}
+
 enum chunk_status member_write(struct coroutine *co, struct member_write *w, str bytes,
                                bool is_last)
 {
@@ -294,7 +318,7 @@ enum chunk_status member_write(struct coroutine *co, struct member_write *w, str
 
     if (!w->file.serial)
         w->file = (struct fragment_writer){.dir = m->dir, .serial = ++o->members.next_serial};
-    enum chunk_status status = run(co, m, LANE_BULK, write_job, &job);
+    enum chunk_status status = run_write(co, m, &job);
     o->members.is_full = status == CHUNK_FULL;
     if (status) return member_note_failure(co, m, status);
     if (is_last) {

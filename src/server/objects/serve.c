@@ -1,5 +1,6 @@
 /* A member's side of message.h. Each request, and each fragment that arrives, has a coroutine. */
 #include "server/objects/objects_internal.h"
+#include "runtime/env/owners.h"
 
 #define REQUEST_BYTES (32 * KIB)       /* counted for each request: its stack */
 #define PIECE_WAIT    (60 * NANOS_SEC) /* a writer ends each chunk within 30 s */
@@ -219,6 +220,8 @@ static void start_serving(struct objects *o, struct member *m, struct chunk_call
     take_piece(s, from, r);
     if (r->op == CHUNK_WRITE) list_push(&m->writes, &s->link);
     s->co = objects_start(o, r->op == CHUNK_WRITE ? receive_fragment : answer_request, s);
+    bool moves_data = r->op == CHUNK_WRITE || r->op == CHUNK_READ;
+    if (moves_data && !owner_running(o->self->env)) coroutine_set_owner(s->co, r->id.bucket);
 }
 
 void serve_request(struct objects *o, struct chunk_caller from, const struct chunk_request *r)

@@ -2,6 +2,7 @@
  * steps of a move, and the deletion of a former member's files. */
 #include "server/objects/objects_internal.h"
 
+#include "runtime/env/owners.h"
 #include "server/peers/peers.h"
 #include "wire/peer/map.h"
 
@@ -169,7 +170,10 @@ static void start_passes(struct objects *o, const struct core *map)
         best->is_busy = true;
         best->due = NANOS_NEVER;
         o->upkeep.workers++;
-        objects_start(o, run_pass, best);
+        /* Writes wait for a move, and data without redundancy must not wait for clients. */
+        bool is_urgent = urgency_of(map, best) >= (best->health.is_known ? 0 : 1);
+        coroutine_set_owner(objects_start(o, run_pass, best),
+                            is_urgent ? OWNER_CONNECTIONS : OWNER_BACKGROUND);
     }
 }
 

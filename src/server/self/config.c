@@ -21,6 +21,7 @@ void node_config_defaults(struct node_config *c)
         .value_bytes_max = 16 * MIB,
         .clients_max = 10000,
         .redis_version = REDIS_VERSION,
+        .window_bytes_min = 256 * KIB,
         .wal_segment_bytes = 64 * MIB,
         .catch_up_bytes_min = 64 * MIB,
         .wal_units_in_flight = 2,

@@ -135,6 +135,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     size_t value_bytes_max;  /* 16 MiB */
     u32 clients_max;         /* 10000 */
     char redis_version[16];  /* what INFO and HELLO tell; the answers are those of REDIS_VERSION */
+    u64 window_bytes_min;    /* 256 KiB: runtime/env/byte_window.h */
     u64 wal_segment_bytes;   /* 64 MiB */
     u32 wal_units_in_flight; /* 1 or 2 */
     u64 log_bytes_max;       /* raft tail: at three quarters of it a checkpoint is due */

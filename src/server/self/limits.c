@@ -160,6 +160,9 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
     [LIMIT_RAFT_INFLIGHT_MESSAGES] = {"raft.inflight-messages", "messages", RAFT, FIXED,
                                       "unacknowledged messages of one partition to one follower; "
                                       "replication to that follower waits"},
+    [LIMIT_PEER_WINDOW] = {"raft.node-window-bytes", "bytes", RAFT, FIXED,
+                           "unacknowledged bytes of all partitions to one node while tenants "
+                           "contend, by that node's speed; appends wait by weight"},
     [LIMIT_RAFT_INFLIGHT_BYTES] =
         {"raft.inflight-bytes", "bytes", RAFT, FIXED,
          "unacknowledged bytes of one partition to one follower; replication to that follower "
@@ -184,6 +187,9 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
         {"node.files", "files", NODE, "ulimit -n",
          "open files and connections; new connections are refused from seven eighths of the limit, "
          "or 256 below it, to reserve the rest for the node"},
+    [LIMIT_WAL_WINDOW] = {"wal.window-bytes", "bytes", WAL, FIXED,
+                          "bytes on their way to the log's disk while tenants contend, by the "
+                          "disk's speed; writes wait by weight"},
     [LIMIT_WAL_BACKLOG] = {"wal.backlog-bytes", "bytes", WAL, "--value-max",
                            "bytes waiting to be written to the log; writes wait, then -OVERLOADED"},
     [LIMIT_WAL_LOG] = {"wal.log-bytes", "bytes", WAL, "--wal-segment",

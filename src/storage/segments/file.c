@@ -15,7 +15,8 @@
 #include <stdio.h>
 
 enum { FORMAT = 1, CRC_AT = 36 };
-#define BUFFER_BYTES (256 * KIB)
+#define WRITEBACK_BYTES (512 * KIB)
+#define BUFFER_BYTES    (256 * KIB)
 
 static const u8 magic[8] = {'Q', 'S', 'E', 'G', 'M', 'E', 'N', 'T'};
 
@@ -274,7 +275,15 @@ err segment_writer_write_at(struct segment_writer *w, u64 position, str bytes)
 {
     assert(position >= SEGMENT_HEADER_BYTES);
     err e = writer_open(w);
-    return e ? e : write_plain(w, position, bytes);
+    if (!e) e = write_plain(w, position, bytes);
+    if (e) return e;
+    /* Or a checkpoint's sync would write all at once, and the log's writes would wait behind it. */
+    struct env *env = w->disk->env;
+    w->dirty_bytes += bytes.len;
+    if (w->dirty_bytes < WRITEBACK_BYTES || !env->ops->file_start_writeback) return OK;
+    env->ops->file_start_writeback(env, w->file);
+    w->dirty_bytes = 0;
+    return OK;
 }
 
 static err writer_flush(struct segment_writer *w)

@@ -102,6 +102,7 @@ struct segment_writer {
     struct crypt_file crypt;
     u8 crypt_header[64]; /* the part that is not zero */
     struct file *file;   /* NULL: it is not open now */
+    u64 dirty_bytes;     /* written since writeback last began */
     bool has_header, has_durable_name;
     struct segment_file index; /* of what segment_writer_add was given; the caller may take it */
     struct buf unwritten;

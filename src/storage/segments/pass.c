@@ -73,7 +73,7 @@ static void start_step(struct pass *p, u64 offset)
     bool has_slice = slice_init(&p->slice, p->segments, offset, STEP_BYTES);
 
     assert(has_slice);
-    segment_pool_submit(p->segments->pool, &p->task);
+    pool_submit_background(p->segments->pool, &p->task);
 }
 
 static err run_finish(struct segment_task *t)
@@ -94,7 +94,7 @@ static void continue_finish(struct segment_task *t, err result)
     }
     t->run = run_finish;
     t->done = continue_finish;
-    segment_pool_submit(p->segments->pool, t);
+    pool_submit_background(p->segments->pool, t);
 }
 
 static void on_step_done(struct segment_task *t, err result)

@@ -1,5 +1,6 @@
 /* See pool.h. The jobs and the cache. */
 #include "storage/segments/segments_internal.h"
+#include "runtime/env/owners.h"
 
 #define BULK_JOBS_MAX 16 /* with the env at a time, whose queue has other users */
 
@@ -82,6 +83,7 @@ static void prepare_job(struct segment_pool *pool, struct segment_task *t, bool 
     t->job = (struct env_job){
         .run = run_task, .owner = pool, .stream = t->stream, .is_read = is_read};
     list_init(&t->job.link);
+    owners_charge_job(pool->disk.env, &t->job);
 }
 
 static void submit_waiting(struct segment_pool *pool)
@@ -100,6 +102,15 @@ static void submit_waiting(struct segment_pool *pool)
 void segment_pool_submit(struct segment_pool *pool, struct segment_task *t)
 {
     prepare_job(pool, t, false);
+    list_push(&pool->waiting, &t->link);
+    submit_waiting(pool);
+}
+
+void pool_submit_background(struct segment_pool *pool, struct segment_task *t)
+{
+    prepare_job(pool, t, false);
+    t->job.charged_to = OWNER_BACKGROUND;
+    t->job.weight = OWNER_WEIGHT_BACKGROUND;
     list_push(&pool->waiting, &t->link);
     submit_waiting(pool);
 }

@@ -69,7 +69,7 @@ static bool start_step(struct segments *s)
     struct scrub_step *started = mem_copy_of(&step, sizeof step);
     s->tasks++;
     s->pool->scrub.next_at = NANOS_NEVER;
-    segment_pool_submit(s->pool, &started->task);
+    pool_submit_background(s->pool, &started->task);
     return true;
 }
 

@@ -129,6 +129,7 @@ void segments_adopt_orphan(struct segments *s, u64 number);
 void segments_wake(const struct segments *s);
 
 /* pool.c */
+void pool_submit_background(struct segment_pool *pool, struct segment_task *t);
 void pool_submit_read(struct segment_pool *pool, struct segment_task *t); /* a request waits */
 void pool_cache(struct segment_pool *pool, struct block *b);              /* it may be evicted */
 void pool_uncache(struct segment_pool *pool, struct block *b);            /* if it is cached */

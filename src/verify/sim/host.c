@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "runtime/env/owners.h"
 #include "verify/sim/datagrams.h"
 #include "verify/sim/disk.h"
 #include "verify/sim/engine.h"
@@ -193,6 +194,7 @@ static void op_job_submit(struct env *env, struct env_job *job)
     struct host *h = host_of(env);
 
     host_call(h);
+    owners_charge_job(env, job);
     job->is_bulk = false;
     job->with = NULL;
     if (!is_queued(job) || job_queue_add(&h->jobs, job)) start_job(h, job);
@@ -203,6 +205,7 @@ static err op_job_submit_bulk(struct env *env, struct env_job *job)
     struct host *h = host_of(env);
 
     host_call(h);
+    owners_charge_job(env, job);
     job->is_bulk = true;
     if (job_queue_is_full(&h->jobs, job)) return ERR_FULL;
     if (job_queue_add(&h->jobs, job)) start_job(h, job);

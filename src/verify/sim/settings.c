@@ -35,6 +35,7 @@ void settings_draw(struct world *w, struct node_config *out)
     if (w->options->plain) return;
     out->value_bytes_max = chance_one_in(p, 2) ? 64 * KIB : 32 * KIB;
     draw_own(p, out);
+    out->window_bytes_min = (u64)4 << (w->seed % 4 * 4); /* windows of at most 1 KB to 4 MB */
     if (chance_one_in(world_chance(w, CHANCE_CATCH_UP), 3)) out->catch_up_bytes_min = 1;
     out->clients_max = w->options->transactions ? 256 : 64; /* with those whose end it has not seen yet */
     w->settings_differ = chance_one_in(world_chance(w, CHANCE_SETTINGS), 2);

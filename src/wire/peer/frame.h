@@ -72,6 +72,7 @@ struct frame {
     u64 req; /* HELLO: the sender's value limit. STATUS: enum status_mark. RAFT: its mileage */
     u32 deadline_ms, map_epoch; /* HELLO: deadline_ms is the sender's life */
     u32 clock; /* the sender's: events/events.h. STATUS has it in place of a replica, others in place of an epoch */
+    bool is_vote;      /* not on the wire: a request for a vote, or its answer */
     bool may_overtake; /* not on the wire: small, and its order among other frames does not matter */
 };
 
@@ -98,7 +99,7 @@ struct past {
 struct hello {
     u8 cluster_id[16], incarnation[16];
     u32 version_min, version_max;
-    u8 channel; /* 0 protocol, 1 bulk */
+    u8 channel; /* 0 protocol, 1 bulk, 2 control */
     bool blank; /* my log is and was empty */
     u16 redis_port, admin_port;
     u64 pid;
@@ -120,6 +121,8 @@ enum status_mark {
     STATUS_REFUSES_CHUNKS = BIT(5), /* its disk for fragments is full or fails */
     STATUS_DAMAGED = BIT(6),        /* a file of its store is damaged, or the repair is under way */
     STATUS_FENCE_UNSAVED = BIT(7),  /* its map fences one of its replicas, and its saved map does not */
+    STATUS_CONTENDED = BIT(8),      /* two or more tenants are active there, */
+    STATUS_HIGH_ACTIVE = BIT(9),    /* and one of them has high priority */
 };
 
 struct status { /* what a node tells the others of itself, several times a second */

@@ -58,6 +58,8 @@ EXISTING = [
              "S3: quotas answer SlowDown, and boto3 gets through"),
     Existing("max-connections", "tests/traffic/quotas/run.py",
              "Redis: connections count towards their keyspace and user"),
+    Existing("weight priority", "tests/traffic/test_weights.py",
+             "test_weight_divides_a_busy_node_and_priority_buys_no_share"),
     Existing("observers", "tests/traffic/regions/run.py",
              "with all observers stopped, writes and a merge go on; observers make no quorum"),
     Existing("leaders", "tests/traffic/regions/run.py",

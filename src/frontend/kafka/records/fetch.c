@@ -9,8 +9,7 @@
 
 static void wake(struct kafka_fetch *fetch)
 {
-    if (list_is_empty(&fetch->woken))
-        list_push(&fetch->call->frontend->fetches->woken, &fetch->woken);
+    run_queue_push(admission_owner(&fetch->call->conn->admission), RUN_FETCHES, &fetch->woken);
 }
 
 /* ---- waiting ---- */
@@ -86,7 +85,7 @@ static void stop_waiting(struct kafka_fetch *fetch)
     if (!fetch->is_waiting) return;
     fetch->is_waiting = false;
     fetch->call->frontend->fetches->waiting--;
-    list_remove(&fetch->woken);
+    fair_item_remove(&fetch->woken);
     LIST_EACH(at, &fetch->session->order) list_remove(&fetch_partition_at(at)->watch.link);
 }
 
@@ -134,7 +133,8 @@ static void advance(struct kafka_call *call)
 void kafka_resume_fetches(struct kafka_frontend *f)
 {
     for (struct kafka_fetch *fetch; (fetch = fetch_grant_memory(f));) advance(fetch->call);
-    for (struct list *first; (first = list_first(&f->fetches->woken));) {
+    struct run_round round = {.env = f->self->env, .stage = RUN_FETCHES};
+    for (struct fair_item *first; (first = run_queue_next(&round));) {
         struct kafka_fetch *fetch = CONTAINER_OF(first, struct kafka_fetch, woken);
         stop_waiting(fetch);
         kafka_cancel_steps(fetch->call);
@@ -160,7 +160,6 @@ void kafka_handle_fetch(struct kafka_call *call)
     fetch->bytes_max = size_min(request->max_bytes > 0 ? (size_t)request->max_bytes : 0,
                                 size_min(call->frontend->fetches->response_bytes_max, allowance));
     list_init(&fetch->memory.link);
-    list_init(&fetch->woken);
     response->error_code = (i16)fetch_session_begin(fetch);
     if (response->error_code == KAFKA_INVALID_REQUEST)
         kafka_disconnect(call, "a Fetch request names more partitions than a cluster can have");

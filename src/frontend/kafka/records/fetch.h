@@ -4,6 +4,7 @@
 #pragma once
 
 #include "frontend/kafka/records/records_internal.h"
+#include "runtime/env/run_queue.h"
 #include "server/host/parts.h"
 
 #define FETCH_TOPIC_IDS_SINCE 13
@@ -72,7 +73,6 @@ struct kafka_fetches {
     size_t session_bytes, session_bytes_max;
     u64 sessions_refused, sessions_evicted;
 
-    struct list woken; /* of struct kafka_fetch */
     u64 passes, waiting;
     size_t record_bytes;      /* that unanswered requests hold or have reserved */
     size_t waiting_bytes_max; /* above so many record_bytes, no request waits with records */
@@ -89,7 +89,7 @@ struct kafka_fetch { /* call->state */
     bool must_answer; /* the client has to act on something, or the response is full */
     bool needs_pass;  /* some partition can be read only after the reads under way */
     bool is_waiting;
-    struct list woken;
+    struct fair_item woken;
     struct {                  /* fetch_memory.c */
         size_t counted_bytes; /* in the node's budget */
         size_t needed_bytes;  /* of a first batch that did not fit; 0: none */

@@ -29,7 +29,6 @@ static void init(struct kafka_frontend *f)
     f->fetches->waiting_bytes_max = memory_bytes / 16;
     f->fetches->response_bytes_max = size_min(RESPONSE_BYTES_MAX, memory_bytes / 64);
     list_init(&f->fetches->by_use);
-    list_init(&f->fetches->woken);
 }
 
 static void done(struct kafka_frontend *f)
@@ -50,7 +49,7 @@ static void turn(struct kafka_frontend *f)
 
 static nanos deadline(const struct kafka_frontend *f)
 {
-    bool has_work = !list_is_empty(&f->fetches->woken) || fetch_can_grant_memory(f);
+    bool has_work = run_queue_has(f->self->env, RUN_FETCHES) || fetch_can_grant_memory(f);
 
     return has_work ? f->self->now : NANOS_NEVER;
 }

@@ -4,6 +4,7 @@
 #include "frontend/kafka/audit.h"
 #include "frontend/kafka/quota.h"
 #include "frontend/kafka/security/security.h"
+#include "runtime/env/run_queue.h"
 #include "security/auth/quota.h"
 #include "server/gateway/routes.h"
 
@@ -93,12 +94,26 @@ static nanos charge_once(struct kafka_call *call, const struct quota_request *r,
     return u64_min(wait, REQUEST_WAIT_MAX);
 }
 
+/* The loop's time goes to each topic in turn. A connection keeps its order, so it queues as a whole,
+ * with the first topic of its latest request. */
+static void switch_owner(struct kafka_call *call, u32 topic)
+{
+    struct admission_conn *c = &call->conn->admission;
+    struct owner *o = owner_find(call->frontend->self->env, topic);
+
+    if (!o) return;
+    run_queue_switch(o);
+    if (call->charged_topic || admission_owner(c) == o || admission_is_queued(c)) return;
+    admission_set_keyspace(c, topic);
+}
+
 void kafka_charge_topic(struct kafka_call *call, u64 part)
 {
     const struct core *map = kafka_map(call->frontend);
     const struct core_part *p = map && call->conn ? core_part(map, part) : NULL;
 
     if (!p || p->keyspace == call->charged_topic) return;
+    switch_owner(call, p->keyspace);
     call->charged_topic = p->keyspace;
     const struct core_keyspace *topic = core_keyspace(map, p->keyspace);
     kafka_audit_records(call, topic->id, core_str(&topic->name));

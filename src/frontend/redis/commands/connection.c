@@ -203,6 +203,7 @@ static void arrive(struct call *call, const struct greeting *g)
     if (!keyspace)
         resp_errorf(&call->w, "ERR this user's home keyspace '%.*s' does not exist", STR_ARG(home));
     else if (enter_keyspace(call, keyspace)) {
+        admission_establish(&c->admission);
         greet(c, g, &call->w);
         return;
     }

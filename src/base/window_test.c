@@ -1,5 +1,5 @@
 /* window.h: the least delay of lately, and what a keyspace may have under way by it. */
-#include "server/gateway/window.h"
+#include "base/window.h"
 
 #include "base/testing/test.h"
 

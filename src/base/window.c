@@ -1,5 +1,5 @@
 /* See window.h. */
-#include "server/gateway/window.h"
+#include "base/window.h"
 
 #define PART_TIME   (2 * NANOS_SEC)
 #define SAMPLE_TIME (20 * NANOS_MS) /* long beside a turn, short beside a pause of the disk */
