@@ -1,4 +1,4 @@
-/* Links: the connections that this node dialled, two to every other member. What it says to them
+/* Links: the connections that this node dialled, three to every other member. What it says to them
  * leaves here; back come the other side's HELLO, then its STATUS, which show that the way is whole.
  *
  *            retry_at            connected            its HELLO fits
@@ -54,7 +54,10 @@ static void dial(struct peers *p, struct link *l)
     l->greeting = (struct greeting){0};
     buf_clear(&l->stream.in);
     buf_clear(&l->stream.out);
-    l->address = l->peer->gone ? l->peer->member : discovery_next_address(p, l);
+    if (l->channel == CHANNEL_CONTROL)
+        l->address = l->peer->links[0].address;
+    else
+        l->address = l->peer->gone ? l->peer->member : discovery_next_address(p, l);
     p->env->ops->dial(p->env, l->address.host, l->address.peer_port, &l->stream);
 }
 
@@ -240,11 +243,20 @@ void link_on_event(struct peers *p, struct link *l, const struct env_event *ev)
     }
 }
 
+static bool is_wanted(const struct peers *p, const struct link *l)
+{
+    const struct peer *q = l->peer;
+
+    if (q->gone) return q->is_dialled && !l->channel;
+    return l->channel != CHANNEL_CONTROL ||
+           (q->links[0].state == LINK_UP && q->hello.version_max >= 4 && node_level_max(&p->self->config) >= 4);
+}
+
 /* When the state is over by itself. */
-static nanos state_until(const struct link *l)
+static nanos state_until(const struct peers *p, const struct link *l)
 {
     switch (l->state) {
-    case LINK_DOWN: return l->peer->gone && (!l->peer->is_dialled || l->channel) ? NANOS_NEVER : l->retry_at;
+    case LINK_DOWN: return is_wanted(p, l) ? l->retry_at : NANOS_NEVER;
     case LINK_DIALLING:
     case LINK_HELLO: return l->since + HELLO_TIMEOUT;
     /* Silence: half open, perhaps. To begin again is faster than to wait for TCP. */
@@ -258,7 +270,7 @@ void links_turn(struct peers *p)
 {
     for (u32 i = 0; i < links_count(p); i++) {
         struct link *l = links_at(p, i);
-        if (p->self->now < state_until(l)) continue;
+        if (p->self->now < state_until(p, l)) continue;
         if (l->state == LINK_DOWN)
             dial(p, l);
         else
@@ -270,7 +282,7 @@ nanos links_deadline(const struct peers *p)
 {
     nanos at = NANOS_NEVER;
 
-    for (u32 i = 0; i < links_count(p); i++) at = u64_min(at, state_until(links_at(p, i)));
+    for (u32 i = 0; i < links_count(p); i++) at = u64_min(at, state_until(p, links_at(p, i)));
     return at;
 }
 
@@ -285,11 +297,20 @@ static bool reaches_peer(const struct link *l)
            hello->deadline_ms == l->peer->life;
 }
 
+/* NULL: control frames take the other two channels. A vote is of no use without channel 0. */
+static struct link *control_link(const struct peers *p, struct peer *q)
+{
+    struct link *l = &q->links[CHANNEL_CONTROL];
+    bool is_whole = reaches_peer(l) && p->self->now <= l->heard_at + SUPPORT_SILENCE_MAX;
+
+    return is_whole && q->links[0].state == LINK_UP && !MUTANT(votes_behind_appends) ? l : NULL;
+}
+
 static struct link *link_for(const struct peers *p, node_id to, const struct frame *f)
 {
     struct peer *q = peer_find(p, to);
     if (!q) return NULL;
-    struct link *protocol = &q->links[0], *bulk = &q->links[1];
+    struct link *protocol = &q->links[0], *bulk = &q->links[1], *control;
     size_t waiting = protocol->stream.out.len;
 
     if (f->type == FRAME_TOLD || f->type == FRAME_RECORDS) return bulk;
@@ -302,8 +323,11 @@ static struct link *link_for(const struct peers *p, node_id to, const struct fra
     if (f->type == FRAME_PING || f->type == FRAME_PONG) {
         bool is_whole = env_mono(p->env) <= protocol->heard_at + SUPPORT_SILENCE_MAX;
         if (protocol->state != LINK_UP || !is_whole) return NULL;
+        if ((control = control_link(p, q))) return control;
         if (bulk->state == LINK_UP && bulk->stream.out.len <= OVERTAKE_BYTES) return bulk;
     }
+    if ((f->is_vote || (f->may_overtake && waiting > OVERTAKE_BYTES)) && (control = control_link(p, q)))
+        return control;
     bool overtakes = f->may_overtake && waiting > OVERTAKE_BYTES && bulk->stream.out.len < waiting;
     return overtakes && bulk->state == LINK_UP ? bulk : protocol;
 }
@@ -341,7 +365,7 @@ void peers_end(struct peers *p)
     assert(l);
     frame_end(&l->stream.out, p->frame_at);
     l->peer->traffic.bytes_sent += l->stream.out.len - p->frame_at;
-    if (l->channel) p->stats.bytes_bulk += l->stream.out.len - p->frame_at;
+    if (l->channel == 1) p->stats.bytes_bulk += l->stream.out.len - p->frame_at;
     p->building = NULL;
     p->stats.frames_out++;
 }

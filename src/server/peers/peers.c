@@ -48,7 +48,9 @@ static void free_gone(struct peers *p)
     for (u32 i = 0; i < p->count; i++) {
         struct peer *q = p->peer[i];
         if (q->is_dialled) continue;
-        if (!q->gone || q->links[0].state != LINK_DOWN || q->links[1].state != LINK_DOWN) continue;
+        if (!q->gone || q->links[0].state != LINK_DOWN || q->links[1].state != LINK_DOWN ||
+            q->links[CHANNEL_CONTROL].state != LINK_DOWN)
+            continue;
         p->removed_heard_at = u64_max(p->removed_heard_at, q->heard_at);
         p->peer[i--] = p->peer[--p->count];
         free_peer(q);

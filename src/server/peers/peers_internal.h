@@ -12,7 +12,8 @@
 #include "server/peers/proof.h"
 #include "server/peers/traffic.h"
 
-#define CHANNELS            2 /* the protocol's, and one for bulk */
+#define CHANNELS            3 /* the protocol's, one for bulk, and one for control */
+#define CHANNEL_CONTROL     2 /* between programs of level 4 */
 #define HELLO_TIMEOUT       (1 * NANOS_SEC)
 #define SILENCE_MAX         (2 * NANOS_SEC) /* a STATUS comes every 200 ms */
 #define QUEUE_MAX           (256 * MIB)

@@ -14,7 +14,7 @@ static struct fixture {
     struct env env;
     struct self self;
     struct peers *peers;
-    struct stream *dialled[2], *accepted; /* the protocol's and the bulk one; of the latest connection */
+    struct stream *dialled[CHANNELS], *accepted; /* by channel; of the latest connection */
     bool closed;                          /* the accepted one */
     u32 frames;                           /* that reached the node */
     bool was_member;                      /* node 3: it was removed */
@@ -48,7 +48,7 @@ static void op_accept(struct env *e, void *pending, struct stream *s)
 static void op_dial(struct env *e, const char *host, u16 port, struct stream *s)
 {
     (void)e, (void)host, (void)port;
-    fixture.dialled[fixture.dialled[0] != NULL] = s;
+    fixture.dialled[((struct link *)s->owner)->channel] = s;
 }
 static void op_flush(struct env *e, struct stream *s) { (void)e, (void)s; }
 static void op_pause(struct env *e, struct stream *s, bool paused) { (void)e, (void)s, (void)paused; }
@@ -470,6 +470,39 @@ TEST(peers, a_snapshot_does_not_go_before_heartbeats)
     close_node_1();
 }
 
+static bool takes_channel(struct frame f, u8 channel)
+{
+    struct buf *out = peers_begin(fixture.peers, 2, &f, true);
+    if (out) peers_end(fixture.peers);
+    return out == &fixture.dialled[channel]->out;
+}
+
+TEST(peers, control_has_its_own_connection_while_channel_0_is_up)
+{
+    const struct frame ping = {.type = FRAME_PING}, vote = {.type = FRAME_RAFT, .is_vote = true};
+
+    open_node_1();
+    reach_node_2();
+    CHECK(takes_channel(ping, 1) && takes_channel(vote, 0));
+    peers_turn(fixture.peers);
+    answer_dialler(fixture.dialled[CHANNEL_CONTROL], (struct greeting_of){.cluster = 7, .from = 2, .to = 1, .channel = CHANNEL_CONTROL});
+    CHECK(takes_channel(ping, CHANNEL_CONTROL) && takes_channel(vote, CHANNEL_CONTROL));
+    CHECK(takes_channel((struct frame){.type = FRAME_RAFT}, 0));
+    event(ENV_CLOSED, fixture.dialled[0]);
+    CHECK(!peers_begin(fixture.peers, 2, &ping, true) && !peers_begin(fixture.peers, 2, &vote, true));
+    close_node_1();
+}
+
+TEST(peers, a_node_of_level_3_gets_no_control_connection)
+{
+    open_node_1();
+    peers_turn(fixture.peers);
+    answer_dialler(fixture.dialled[0], (struct greeting_of){.cluster = 7, .from = 2, .to = 1, .level = 3});
+    peers_turn(fixture.peers);
+    CHECK(can_send_to_node_2() && !fixture.dialled[CHANNEL_CONTROL]);
+    close_node_1();
+}
+
 /* A row goes whole: the marker of a partition has all that transactions have prepared there, and names their keys again. */
 TEST(peers, the_longest_row_of_a_snapshot_fits_a_frame_however_small_values_are)
 {
@@ -882,6 +915,8 @@ TEST_MAIN(RUN(discovery, tries_a_seed_or_a_reported_address_in_turn_with_the_rec
           RUN(peers, a_node_is_told_of_its_earlier_lives_before_all_else),
           RUN(peers, whose_directory_is_an_older_copy_says_nothing_to_others),
           RUN(peers, a_frame_of_another_life_ends_the_connection), RUN(peers, a_snapshot_does_not_go_before_heartbeats),
+          RUN(peers, control_has_its_own_connection_while_channel_0_is_up),
+          RUN(peers, a_node_of_level_3_gets_no_control_connection),
           RUN(peers, the_longest_row_of_a_snapshot_fits_a_frame_however_small_values_are),
           RUN(peers, what_can_be_repeated_finds_no_room_in_a_long_queue), RUN(proof, lets_in_who_knows_the_secret_alone),
           RUN(proof, the_name_of_the_secret_is_no_proof), RUN(proof, cannot_be_repeated_on_another_connection),
