@@ -1,6 +1,7 @@
 /* See quotas.h. */
 #include "frontend/redis/quotas.h"
 
+#include "base/mutant.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/object_rights.h"
@@ -8,18 +9,40 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/subscription_commands.h"
 
-/* A pipeline goes on after an error, so a refused SELECT, MULTI or WATCH would change the meaning of
- * the commands behind it. A refused renewal would cost a lock. */
+/* The frontend's own commands that no quota counts, with their subcommands. All others count. */
+static const char *const uncounted[] = {
+    /* A pipeline goes on after an error, so a refusal would change the meaning of what follows. */
+    "multi", "exec", "select", "ping", "watch", "unwatch", "discard", "wait", "waitaof", "auth",
+    "hello", "client", "asking", "readonly", "readwrite", "reset", "quit", "q.token", "q.txn",
+    /* Libraries send these when they connect. */
+    "echo", "time", "info", "role", "command", "cluster", "sentinel", "module", "q.members",
+    /* These end work. */
+    "unsubscribe", "punsubscribe", "sunsubscribe", "q.session|close", "ft.dropindex",
+    "q.consumer|pause", "q.consumer|drop", "q.dataset|drop",
+    /* An operator must be able to inspect and administer a keyspace that is at its quota. */
+    "acl", "config", "debug", "latency", "slowlog", "memory", "monitor", "lastsave", "bgrewriteaof",
+    "ft._list", "q.consumer|list", "q.consumer|keyspaces", "q.dataset|list", "q.origin", "q.link",
+    "q.subject",
+    /* The other members of a ledger would run a request that this one has refused. */
+    "q.ledger"};
+
+static bool is_listed(const char *name)
+{
+    for (u32 i = 0; i < ARRAY_LEN(uncounted); i++) {
+        if (name[0] != uncounted[i][0]) continue;
+        size_t len = strlen(uncounted[i]);
+        if (!strncmp(name, uncounted[i], len) && (!name[len] || name[len] == '|')) return true;
+    }
+    return false;
+}
+
+/* A refused renewal would cost a lock. */
 static bool is_counted(const struct redis_command *cmd)
 {
-    static void (*const others[])(struct call *) = {
-        door_at,        door_q_explain,  door_q_session_call, door_publish,     door_spublish,
-        door_subscribe, door_psubscribe, door_ssubscribe,     door_q_topic_add, door_q_topic_read};
-
     if (cmd->run) return cmd->run != cmd_q_renew && cmd->run != cmd_q_unlock;
-    for (u32 i = 0; i < ARRAY_LEN(others); i++)
-        if (cmd->serve == others[i]) return true;
-    return false;
+    if (cmd->serve == door_help || MUTANT(quota_spares_frontend_commands)) return false;
+    return cmd->serve == door_cluster_countkeysinslot || cmd->serve == door_cluster_getkeysinslot ||
+           !is_listed(cmd->name);
 }
 
 /* A link's requests for changes. The loads and writes of a cache are requests of tenants. */

@@ -107,6 +107,36 @@ def redis_transactions(directory):
         expect(is_refusal(admin.pipeline(spanning)[2], "keyspace.max-requests"), "shop has paid")
 
 
+UNCOUNTED = """multi exec select ping watch unwatch discard wait waitaof auth hello client asking
+    readonly readwrite reset quit q.token q.txn echo time info role command cluster sentinel module
+    q.members unsubscribe punsubscribe sunsubscribe q.session|close ft.dropindex q.consumer|pause
+    q.consumer|drop q.dataset|drop acl config debug latency slowlog memory monitor lastsave
+    bgrewriteaof ft._list q.consumer|list q.consumer|keyspaces q.dataset|list q.origin q.link
+    q.subject q.ledger q.renew q.unlock q.feed|subscriptions""".split()
+COUNTED = ["cluster|countkeysinslot", "cluster|getkeysinslot", "memory|usage"]
+
+
+def redis_commands(directory):
+    with started(KafkaCluster(directory, 1, LONG_REQUEST_TIMEOUT, tls=True)) as cluster:
+        add_user(cluster, "ann", "quota=requests:1")
+        ann, escaped, refused = connect(cluster, "ann"), {}, 0
+        rows = [row for top in ann.must("COMMAND") for row in top[9] or [top]]
+        for row in rows:
+            name = row[0].decode()
+            words = name.split("|")
+            if name not in COUNTED and (words[-1] == "help" or {name, words[0]} & set(UNCOUNTED)):
+                continue
+            debt = [("MULTI",), *[("INCR", "n")] * (1 if refused else 10_000), ("EXEC",)]
+            reply = ann.pipeline([*debt, (*words, *["1"] * (abs(row[1]) - len(words)))])[-1]
+            if is_refusal(reply, "user.requests"):
+                refused += 1
+            elif not re.search("only the node|DEBUG command not allowed", str(reply)):
+                escaped[name] = reply
+        equal(escaped, {})
+        expect(refused > 300, f"{refused} commands were refused")
+        equal(ann.pipeline([("PING",), ("CLIENT", "SETNAME", "a")]), ["PONG", "OK"])
+
+
 def redis_connections(directory):
     with started(KafkaCluster(directory, 1, LONG_REQUEST_TIMEOUT, tls=True)) as cluster:
         cluster.make_keyspace("shop", "replicas=1", "max-connections=2")
@@ -273,6 +303,7 @@ CASES = [
     ("Redis: a keyspace's rate holds through kill -9, and a refused write has no effect",
      redis_requests),
     ("Redis: a transaction is refused whole, and never its MULTI or SELECT", redis_transactions),
+    ("Redis: a quota counts every command of the table, except the listed ones", redis_commands),
     ("Redis: connections count towards their keyspace and user", redis_connections),
     ("etcd: quotas refuse with a time to retry, and are shared with Redis", etcd),
     ("S3: quotas answer SlowDown, and boto3 gets through", s3),
