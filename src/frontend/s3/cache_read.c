@@ -97,13 +97,13 @@ static void receive(struct cached_read *r, struct buf *piece)
     if (!r->remote_error) send_piece(r, buf_str(piece));
 }
 
-static enum s3_error read_source(struct s3_source *source, size_t wanted, nanos until,
+static enum s3_error read_source(struct s3_source *source, size_t wanted,
                                  struct buf *raw)
 {
     struct cached_read *r = CONTAINER_OF(source, struct cached_read, source);
     struct coroutine *co = r->call->co;
 
-    (void)wanted, (void)until;
+    (void)wanted;
     if (coroutine_now(co) >= r->renew_at && !MUTANT(object_fill_ignores_lease)) {
         enum bucket_status status = cache_touch_entry(co, &r->cache->link, r->name, &r->version,
                                                       STR(""));
@@ -128,6 +128,7 @@ static enum s3_error init_source(struct cached_read *r)
         &r->source, r->call, &(struct s3_request){.headers = {&digest, has_md5}}, S3_NO_ALGORITHM);
     r->source.read = read_source;
     r->source.expected_bytes = r->object.size;
+    r->source.memory_bytes = r->call->reserved_bytes ? REMOTE_MEMORY_BYTES : 0;
     return error;
 }
 

@@ -74,14 +74,14 @@ static enum s3_error find_source(struct s3_call *call, struct copy *c)
                : S3_OK;
 }
 
-static enum s3_error read_source(struct s3_source *source, size_t wanted, nanos until,
+static enum s3_error read_source(struct s3_source *source, size_t wanted,
                                  struct buf *raw)
 {
     struct object_reader *reader = &CONTAINER_OF(source, struct copy, source)->reader;
     enum s3_error error = s3_keep_alive(source->call);
     str piece = {0};
 
-    (void)wanted, (void)until;
+    (void)wanted;
     /* A cache drops its copy when the status comes, so the status must follow the commit. */
     if (!error && !s3_header(source->call, CACHE_SOURCE_HEADER).at)
         error = s3_show_progress(source->call);

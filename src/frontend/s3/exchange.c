@@ -12,8 +12,6 @@
 #include <stdio.h>
 
 #define CALLS_MAX            16384
-#define TRANSFER_INPUT_BYTES MIB
-#define UNSIGNED_POLL        (20 * NANOS_MS)
 #define PROGRESS_INTERVAL    (2 * NANOS_SEC)
 /* A client that is still sending may miss a response after which the connection closes. */
 #define DISCARD_TIME (2 * NANOS_SEC)
@@ -60,8 +58,7 @@ void s3_call_free(struct s3_call *call)
 {
     if (call->http) http_conn_abort(call->http);
     detach(call);
-    objects_release(call->co, call->reserved_bytes);
-    call->frontend->unsigned_bytes -= call->unsigned_bytes;
+    transfer_end(&call->transfer);
     call->frontend->call_count--;
     list_remove(&call->link);
     principal_done(&call->principal);
@@ -151,7 +148,7 @@ static void on_body(struct http_conn *http, str piece)
     buf_append_str(&call->input, piece);
     http_conn_set_timeout(http, S3_IDLE_TIME);
     if (call->input.len >= call->input_max) http_conn_pause(http);
-    if (call->input.len >= call->input_wanted) coroutine_wake(call->co);
+    if (call->input.len >= size_min(call->input_wanted, call->input_max)) coroutine_wake(call->co);
 }
 
 static void on_end(struct http_conn *http)
@@ -213,50 +210,13 @@ enum s3_error s3_keep_alive(struct s3_call *call)
     return S3_OK;
 }
 
-enum s3_error s3_await_input(struct s3_call *call, size_t bytes, nanos until)
-{
-    call->input_wanted = size_min(bytes, call->input_max);
-    call->awaits_continue = false;
-    if (call->http && !call->input_ended && call->input.len < call->input_max)
-        http_conn_resume(call->http);
-    while (call->http && !call->input_ended && call->input.len < call->input_wanted &&
-           coroutine_wait(call->co, until))
-        continue;
-    return call->http && !coroutine_is_cancelled(call->co) ? S3_OK : S3_CLIENT_GONE;
-}
-
-/* Readers of a public bucket who stall must leave memory for the cluster's users. */
-static bool reserve_unsigned_share(struct s3_call *call, size_t bytes)
-{
-    struct s3_frontend *f = call->frontend;
-    nanos until = coroutine_now(call->co) + OBJECTS_MEMORY_WAIT_MAX;
-
-    while (f->unsigned_bytes && f->unsigned_bytes + bytes > objects_transfer_memory(call->co) / 2)
-        if (coroutine_now(call->co) >= until || !coroutine_sleep(call->co, UNSIGNED_POLL))
-            return false;
-    f->unsigned_bytes += bytes;
-    call->unsigned_bytes += bytes;
-    return true;
-}
-
-enum s3_error s3_reserve(struct s3_call *call, size_t bytes)
-{
-    if (call->reserved_bytes) return S3_OK;
-    if (!call->is_signed && !reserve_unsigned_share(call, bytes)) return S3_SLOW_DOWN;
-    if (!objects_reserve(call->co, bytes)) return S3_SLOW_DOWN;
-    call->reserved_bytes = bytes;
-    call->input_max = size_max(S3_INPUT_BYTES, size_min(bytes / 3, TRANSFER_INPUT_BYTES));
-    if (call->http && !call->input_ended)
-        call->http->stream.in.limit = size_max(call->http->stream.in.limit, call->input_max / 2);
-    return s3_keep_alive(call);
-}
-
 static void discard_input(struct s3_call *call)
 {
     nanos until = coroutine_now(call->co) + DISCARD_TIME;
 
     while (!call->input_ended && !call->awaits_continue && coroutine_now(call->co) < until) {
-        buf_clear(&call->input);
+        transfer_end(&call->transfer);
+        buf_done(&call->input);
         if (s3_await_input(call, S3_INPUT_BYTES, until)) return;
     }
 }
@@ -367,12 +327,9 @@ enum s3_error s3_begin_response(struct s3_call *call, u32 status, u64 length)
 
 enum s3_error s3_write(struct s3_call *call, str piece, bool is_last)
 {
-    while (call->http && http_conn_is_open(call->http) && !http_conn_is_writable(call->http))
-        if (!coroutine_wait(call->co, NANOS_NEVER)) return S3_CLIENT_GONE;
-    if (!call->http || !http_conn_is_open(call->http)) return S3_CLIENT_GONE;
-    call->frontend->stats.bytes_out += piece.len;
-    http_conn_write(call->http, piece);
-    if (!is_last) return S3_OK;
+    enum s3_error error = s3_write_rest(call, &piece);
+
+    if (error || !is_last) return error;
     http_conn_end(call->http);
     detach(call);
     return S3_OK;

@@ -12,12 +12,12 @@ struct form_upload {
     struct s3_policy_limits limits;
 };
 
-static enum s3_error read_file(struct s3_source *source, size_t wanted, nanos until,
+static enum s3_error read_file(struct s3_source *source, size_t wanted,
                                struct buf *raw)
 {
     const struct s3_form *form = &CONTAINER_OF(source, struct form_upload, source)->form;
     struct s3_call *call = source->call;
-    enum s3_error error = s3_await_input(call, wanted, until);
+    enum s3_error error = s3_await_input(call, wanted, NANOS_NEVER);
 
     if (error) return error;
     size_t bytes = s3_form_file_bytes(form, buf_str(&call->input), &source->has_ended);

@@ -109,23 +109,41 @@ static void add_description(struct s3_call *call, const struct object_record *ob
         s3_add_field(call, STR("x-amz-checksum-type"), s3_checksum_type(object->checksum));
 }
 
+struct download {
+    struct s3_buffers buffers;
+    struct object_reader reader;
+    str unsent;
+};
+
+static size_t shrink_download(struct s3_buffers *buffers)
+{
+    struct download *d = CONTAINER_OF(buffers, struct download, buffers);
+
+    object_reader_shrink(&d->reader, d->unsent.len);
+    d->unsent = (str){0};
+    return 0;
+}
+
 /* The first piece is read before the head is sent, so that an unreadable object gets an error. */
 static enum s3_error send_bytes(struct s3_call *call, struct s3_range range)
 {
-    struct object_reader reader;
+    struct download d = {.buffers.shrink = shrink_download};
     enum s3_error error = S3_OK;
-    str piece = {0};
 
-    object_reader_init(&reader, call->co, call->bucket, call->request.key, &call->answer.reply,
+    object_reader_init(&d.reader, call->co, call->bucket, call->request.key, &call->answer.reply,
                        range.first, range.bytes);
-    if (range.bytes && !reader.blob.is_inline)
+    call->buffers = &d.buffers;
+    if (range.bytes && !d.reader.blob.is_inline)
         error = s3_reserve(call, object_reader_memory(range.bytes));
-    if (!error && reader.left) error = s3_error_of(object_reader_next(&reader, &piece));
+    if (!error && d.reader.left) error = s3_error_of(object_reader_next(&d.reader, &d.unsent));
     if (!error) error = s3_begin_response(call, range.is_partial ? 206 : 200, range.bytes);
-    while (!error && !(error = s3_write(call, piece, !reader.left)) && reader.left)
-        error = s3_error_of(object_reader_next(&reader, &piece));
-    object_reader_done(&reader);
-    return error;
+    while (!error && !(error = s3_write_rest(call, &d.unsent)) && d.reader.left) {
+        s3_yield(call);
+        error = s3_error_of(object_reader_next(&d.reader, &d.unsent));
+    }
+    call->buffers = NULL;
+    object_reader_done(&d.reader);
+    return error ? error : s3_write(call, STR(""), true);
 }
 
 enum s3_error s3_describe_object(struct s3_call *call, const struct object_record *object,

@@ -7,6 +7,7 @@
 #include "server/access/keys.h"
 #include "server/http/server.h"
 #include "server/objects/bucket.h"
+#include "server/objects/transfer.h"
 #include "wire/s3/body.h"
 #include "wire/s3/conditions.h"
 #include "wire/s3/operation.h"
@@ -26,7 +27,6 @@ struct s3_frontend {
     struct access_keys keys;
     struct list calls;
     u32 call_count, worker_count; /* each has a coroutine, and so a stack */
-    size_t unsigned_bytes;        /* that requests without a signature have reserved */
     struct coroutine *expiry;     /* expiry.c; NULL: the cluster has had no bucket */
 
     struct { /* expiry.c: buckets whose rules were set through this node, the oldest first */
@@ -45,6 +45,13 @@ struct s3_frontend {
         u64 calls, requests[S3_OPERATIONS], client_errors, server_errors, broken_responses;
         u64 bytes_in, bytes_out, expired_objects, aborted_uploads;
     } stats;
+};
+
+struct s3_buffers { /* of a transfer */
+    /* Frees what a parked transfer does not need, and returns the bytes that stay. It may wait. */
+    size_t (*shrink)(struct s3_buffers *buffers);
+    size_t slow_bytes;      /* a grant that suffices for S3_INPUT_BYTES of input; 0: the whole */
+    const nanos *resume_by; /* optional: when a wait for input ends */
 };
 
 struct s3_call {
@@ -74,7 +81,12 @@ struct s3_call {
     u32 bucket;
     struct object_cache *cache;  /* NULL: the bucket is no cache */
     struct bucket_answer answer; /* of the latest s3_ask */
-    size_t reserved_bytes, unsigned_bytes;
+
+    /* pacing.c */
+    struct transfer transfer;
+    size_t reserved_bytes;
+    struct s3_buffers *buffers; /* NULL: a parked transfer holds all that it has reserved */
+    bool is_slow;               /* the body arrives too slowly to fill large buffers */
 
     /* The response */
     struct http_field *fields;
@@ -117,12 +129,8 @@ i64 s3_now(const struct s3_call *call);
 
 /* Once the user and call->bucket, if any, are known: checks and charges their quotas. */
 MUST_USE enum s3_error s3_count_request(struct s3_call *call);
-/* Waits until call->input has so many bytes, the body has ended, or `until`. */
-MUST_USE enum s3_error s3_await_input(struct s3_call *call, size_t bytes, nanos until);
 /* For long work without input or output. An error: the client is gone. */
 MUST_USE enum s3_error s3_keep_alive(struct s3_call *call);
-/* Memory for a transfer, until the call ends. Only the first reservation of a call counts. */
-MUST_USE enum s3_error s3_reserve(struct s3_call *call, size_t bytes);
 
 void s3_add_field(struct s3_call *call, str name, str value); /* both are copied */
 void s3_add_fieldf(struct s3_call *call, const char *name, const char *format, ...)
@@ -136,6 +144,17 @@ MUST_USE enum s3_error s3_show_progress(struct s3_call *call);
 /* For a body that s3_write sends. The response ends with its last byte. */
 MUST_USE enum s3_error s3_begin_response(struct s3_call *call, u32 status, u64 length);
 MUST_USE enum s3_error s3_write(struct s3_call *call, str piece, bool is_last);
+
+/* ---- pacing.c: waiting for the client, and the memory of a transfer ---- */
+
+/* Begins a transfer, which lasts until the call ends. Only the first reservation of a call counts. */
+MUST_USE enum s3_error s3_reserve(struct s3_call *call, size_t bytes);
+/* Each of the next three may park the transfer. This one lets others run between two batches. */
+void s3_yield(struct s3_call *call);
+/* Waits until call->input has so many bytes, the body has ended, or `until`. A transfer may get fewer. */
+MUST_USE enum s3_error s3_await_input(struct s3_call *call, size_t bytes, nanos until);
+/* Writes to a streamed response until `rest` is empty. `shrink` may empty `rest` too. */
+MUST_USE enum s3_error s3_write_rest(struct s3_call *call, str *rest);
 
 /* ---- dispatch.c ---- */
 
@@ -175,8 +194,8 @@ s3_handler s3_serve_sts;
 
 /* Where the bytes of a new blob come from. They pass through `body`, which verifies them. */
 struct s3_source {
-    /* Moves what has come into the empty `raw`. It may wait until `until`. */
-    enum s3_error (*read)(struct s3_source *source, size_t wanted, nanos until, struct buf *raw);
+    /* Moves what has come into the empty `raw`. It may wait. */
+    enum s3_error (*read)(struct s3_source *source, size_t wanted, struct buf *raw);
     struct s3_call *call;
     u64 expected_bytes; /* an upper bound, or HTTP_LENGTH_UNKNOWN */
     u64 bytes_min, bytes_max;
@@ -203,7 +222,7 @@ void s3_source_done(struct s3_source *source);
 MUST_USE enum s3_error s3_source_next(struct s3_source *source, size_t wanted, struct buf *out);
 /* The same in two steps, between which a worker thread hashes the bytes. Each read that succeeds
  * must be followed by a take. */
-MUST_USE enum s3_error s3_source_read(struct s3_source *source, size_t wanted, nanos until);
+MUST_USE enum s3_error s3_source_read(struct s3_source *source, size_t wanted);
 MUST_USE enum s3_error s3_source_take(struct s3_source *source, struct buf *out);
 /* The request's whole body, which is small. `root` may be NULL if the body is to be ignored. */
 MUST_USE enum s3_error s3_read_document(struct s3_call *call, size_t bytes_max, str *text,

@@ -4,11 +4,11 @@
 #define DECODE_INLINE_BYTES    (80 * KIB) /* about 0.2 ms of hashing */
 #define DOCUMENT_MEMORY_FACTOR 6          /* the text, and its elements */
 
-static enum s3_error read_request_body(struct s3_source *source, size_t wanted, nanos until,
+static enum s3_error read_request_body(struct s3_source *source, size_t wanted,
                                        struct buf *raw)
 {
     struct s3_call *call = source->call;
-    enum s3_error error = s3_await_input(call, wanted, until);
+    enum s3_error error = s3_await_input(call, wanted, NANOS_NEVER);
     struct buf empty = *raw;
 
     *raw = call->input;
@@ -71,10 +71,11 @@ static err decode(void *context)
     return OK;
 }
 
-enum s3_error s3_source_read(struct s3_source *source, size_t wanted, nanos until)
+enum s3_error s3_source_read(struct s3_source *source, size_t wanted)
 {
     buf_clear(&source->raw);
-    enum s3_error error = source->read(source, wanted, until, &source->raw);
+    s3_yield(source->call);
+    enum s3_error error = source->read(source, wanted, &source->raw);
     if (error) return error;
     source->has_job = source->raw.len > DECODE_INLINE_BYTES;
     if (source->has_job)
@@ -96,7 +97,7 @@ enum s3_error s3_source_take(struct s3_source *source, struct buf *out)
 
 enum s3_error s3_source_next(struct s3_source *source, size_t wanted, struct buf *out)
 {
-    enum s3_error error = s3_source_read(source, wanted, NANOS_NEVER);
+    enum s3_error error = s3_source_read(source, wanted);
 
     return error ? error : s3_source_take(source, out);
 }
@@ -116,20 +117,35 @@ static err parse(void *context)
     return OK;
 }
 
+struct document {
+    struct s3_buffers buffers;
+    struct buf text;
+    const struct buf *raw;
+};
+
+static size_t measure_document(struct s3_buffers *buffers)
+{
+    const struct document *d = CONTAINER_OF(buffers, struct document, buffers);
+
+    return d->text.cap + d->raw->cap;
+}
+
 enum s3_error s3_read_document(struct s3_call *call, size_t bytes_max, str *text,
                                const struct s3_element **root)
 {
     struct s3_source source;
-    struct buf document = {0};
+    struct document document = {.buffers.shrink = measure_document, .raw = &source.raw};
     enum s3_error error = s3_source_init(&source, call, S3_NO_ALGORITHM);
     u64 expected = u64_min(source.expected_bytes, bytes_max);
 
     source.bytes_max = bytes_max;
+    call->buffers = &document.buffers;
     if (!error && expected > S3_INPUT_BYTES)
         error = s3_reserve(call, DOCUMENT_MEMORY_FACTOR * expected);
-    while (!error && !source.has_ended) error = s3_source_next(&source, SIZE_MAX, &document);
+    while (!error && !source.has_ended) error = s3_source_next(&source, SIZE_MAX, &document.text);
+    call->buffers = NULL;
     s3_source_done(&source);
-    *text = s3_keep_buf(call, &document);
+    *text = s3_keep_buf(call, &document.text);
     if (error || !root) return error;
     struct parsing p = {*text, &call->arena, root, S3_OK};
     if (text->len <= DECODE_INLINE_BYTES ? parse(&p)

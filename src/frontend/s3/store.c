@@ -5,6 +5,24 @@
 #include "server/objects/writer.h"
 
 #define READ_BYTES MIB
+#define SLOW_BATCH_BYTES (256 * KIB) /* about a stripe */
+
+struct upload {
+    struct s3_buffers buffers;
+    struct s3_source *source;
+    struct buf start;           /* until the blob is known to need chunks */
+    struct blob_writer *writer; /* from then on */
+};
+
+/* The fill of a cache parks while it sends `raw` to its client. */
+static size_t shrink_upload(struct s3_buffers *buffers)
+{
+    struct upload *u = CONTAINER_OF(buffers, struct upload, buffers);
+
+    if (!u->source->raw.len) buf_done(&u->source->raw);
+    return u->source->memory_bytes + u->source->raw.cap +
+           (u->writer ? blob_writer_shrink(u->writer) : u->start.cap);
+}
 
 static enum bucket_status commit(struct s3_source *source, struct s3_destination *to)
 {
@@ -42,7 +60,7 @@ static enum s3_error store_inline(struct s3_source *source, struct s3_destinatio
 static enum s3_error write_chunks(struct s3_source *source, struct blob_writer *w)
 {
     while (!source->has_ended) {
-        enum s3_error error = s3_source_read(source, READ_BYTES, w->push_by);
+        enum s3_error error = s3_source_read(source, READ_BYTES);
         if (error) return error;
         enum bucket_status status = blob_writer_push(w, false);
         error = s3_source_take(source, &w->data);
@@ -53,16 +71,20 @@ static enum s3_error write_chunks(struct s3_source *source, struct blob_writer *
 
 /* After a commit whose outcome is unknown, the blob must be left alone. One that the bucket has
  * refused is dead already. */
-static enum s3_error store_chunked(struct s3_source *source, struct s3_destination *to,
-                                   struct buf *start)
+static enum s3_error store_chunked(struct upload *u, struct s3_destination *to)
 {
+    struct s3_source *source = u->source;
     struct s3_call *call = source->call;
     struct blob_writer w;
 
     blob_writer_init(&w, call->co, call->bucket, to->commit.name);
-    w.data = *start;
-    *start = (struct buf){0};
+    w.data = u->start;
+    u->start = (struct buf){0};
+    u->writer = &w;
+    u->buffers.resume_by = &w.push_by;
     enum s3_error error = write_chunks(source, &w);
+    u->writer = NULL;
+    u->buffers.resume_by = NULL;
     if (error) {
         /* The client of a fill still gets the object. */
         if (!(to->commit.flags & BUCKET_FOR_CACHE)) s3_respond_error(call, error);
@@ -81,17 +103,21 @@ enum s3_error s3_store(struct s3_source *source, struct s3_destination *to)
     struct s3_call *call = source->call;
     u32 inline_bytes = call->frontend->self->config.objects.inline_bytes;
     enum s3_error error = S3_OK;
-    struct buf data = {0};
+    struct upload u = {.buffers.shrink = shrink_upload, .source = source};
 
     if (!to->commit.name.at) to->commit.name = call->request.key;
-    if (source->expected_bytes > inline_bytes || source->memory_bytes)
-        error = s3_reserve(call, source->memory_bytes + blob_writer_memory(call->co, call->bucket,
-                                                                           source->expected_bytes));
-    while (!error && !source->has_ended && data.len <= inline_bytes)
-        error = s3_source_next(source, READ_BYTES, &data);
+    call->buffers = &u.buffers;
+    if (source->expected_bytes > inline_bytes || source->memory_bytes) {
+        size_t bytes = blob_writer_memory(call->co, call->bucket, source->expected_bytes);
+        u.buffers.slow_bytes = size_min(bytes, blob_writer_memory(call->co, call->bucket, SLOW_BATCH_BYTES));
+        error = s3_reserve(call, source->memory_bytes + bytes);
+    }
+    while (!error && !source->has_ended && u.start.len <= inline_bytes)
+        error = s3_source_next(source, READ_BYTES, &u.start);
     if (!error)
-        error = data.len <= inline_bytes ? store_inline(source, to, buf_str(&data))
-                                         : store_chunked(source, to, &data);
-    buf_done(&data);
+        error = u.start.len <= inline_bytes ? store_inline(source, to, buf_str(&u.start))
+                                            : store_chunked(&u, to);
+    call->buffers = NULL;
+    buf_done(&u.start);
     return error;
 }

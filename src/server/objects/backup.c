@@ -1,6 +1,7 @@
 #include "server/objects/backup.h"
 
 #include "server/objects/reader.h"
+#include "server/objects/transfer.h"
 #include "server/objects/writer.h"
 
 static enum bucket_status get_blob(struct coroutine *co, const struct blob_piece *piece,
@@ -21,13 +22,14 @@ static enum bucket_status read_range(struct coroutine *co, const struct blob_pie
     enum bucket_status status = BUCKET_OK;
     struct object_reader reader;
     str data;
+    struct transfer transfer = {.co = co, .bucket = piece->bucket};
 
-    if (!objects_reserve(co, memory)) return BUCKET_OVERLOADED;
+    if (!transfer_admit(&transfer, memory)) return BUCKET_OVERLOADED;
     object_reader_init_raw(&reader, co, piece->bucket, piece->name, &piece->id, blob, piece->offset,
                            bytes);
     while (reader.left && !(status = object_reader_next(&reader, &data))) buf_append_str(out, data);
     object_reader_done(&reader);
-    objects_release(co, memory);
+    transfer_end(&transfer);
     return status;
 }
 
@@ -47,11 +49,12 @@ enum bucket_status blob_piece_read(struct coroutine *co, const struct blob_piece
 static enum bucket_status write_piece(struct blob_writer *w, str data, bool is_last)
 {
     size_t memory = data.len + blob_writer_memory(w->co, w->bucket, data.len);
+    struct transfer transfer = {.co = w->co, .bucket = w->bucket};
 
-    if (!objects_reserve(w->co, memory)) return BUCKET_OVERLOADED;
+    if (!transfer_admit(&transfer, memory)) return BUCKET_OVERLOADED;
     buf_append_str(&w->data, data);
     enum bucket_status status = blob_writer_push(w, true);
-    objects_release(w->co, memory);
+    transfer_end(&transfer);
     struct bucket_request request = {.op = is_last ? BUCKET_RESTORE_BLOB : BUCKET_EXTEND_BLOB,
                                      .name = w->name,
                                      .id = w->id,

@@ -1,4 +1,4 @@
-/* The object store in the node's turn, and the memory budget of transfers. */
+/* The object store in the node's turn. */
 #include "server/objects/objects_internal.h"
 
 #include "server/gateway/routes.h"
@@ -120,51 +120,3 @@ nanos objects_garbage_delay(const struct coroutine *co)
 void objects_set_caches(struct objects *o, struct object_caches *caches) { o->caches = caches; }
 
 struct object_caches *objects_caches(const struct objects *o) { return o->caches; }
-
-/* ---- Memory ---- */
-
-struct memory_wait {
-    struct list link;
-    struct coroutine *co;
-};
-
-static void wake_first_waiter(struct objects *o)
-{
-    struct list *first = list_first(&o->memory.waiting);
-
-    if (first) coroutine_wake(CONTAINER_OF(first, struct memory_wait, link)->co);
-}
-
-size_t objects_transfer_memory(const struct coroutine *co)
-{
-    return objects_of(co)->self->config.memory_bytes / 8;
-}
-
-bool objects_reserve(struct coroutine *co, size_t bytes)
-{
-    struct objects *o = objects_of(co);
-    struct memory_wait wait = {.co = co};
-    nanos until = coroutine_now(co) + OBJECTS_MEMORY_WAIT_MAX;
-    size_t budget = objects_transfer_memory(co);
-    bool is_granted;
-
-    list_push(&o->memory.waiting, &wait.link);
-    do {
-        is_granted = list_first(&o->memory.waiting) == &wait.link &&
-                     (!o->memory.reserved || o->memory.reserved + bytes <= budget);
-    } while (!is_granted && coroutine_wait(co, until));
-    list_remove(&wait.link);
-    wake_first_waiter(o);
-    if (is_granted) o->memory.reserved += bytes;
-    o->counters.memory_refusals += !is_granted;
-    return is_granted;
-}
-
-void objects_release(struct coroutine *co, size_t bytes)
-{
-    struct objects *o = objects_of(co);
-
-    assert(bytes <= o->memory.reserved);
-    o->memory.reserved -= bytes;
-    wake_first_waiter(o);
-}

@@ -51,12 +51,6 @@ nanos objects_garbage_delay(const struct coroutine *co);
 void objects_set_caches(struct objects *o, struct object_caches *caches);
 struct object_caches *objects_caches(const struct objects *o); /* NULL: the node runs no links */
 
-/* Transfers share one budget of memory, and wait for it in order. False: the wait was too long. */
-MUST_USE bool objects_reserve(struct coroutine *co, size_t bytes);
-void objects_release(struct coroutine *co, size_t bytes);
-size_t objects_transfer_memory(const struct coroutine *co); /* the budget */
-#define OBJECTS_MEMORY_WAIT_MAX (10 * NANOS_SEC)
-
 /* ---- Status ---- */
 
 struct objects_status {

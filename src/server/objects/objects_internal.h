@@ -104,8 +104,12 @@ struct objects {
         bool is_listed;
     } disks[CHUNK_ROOTS_MAX];
     size_t serving_bytes; /* serve.c */
-    struct {              /* objects.c */
-        size_t reserved;
+    struct { /* serve.c: fragments that arrive, each with an open file */
+        u64 count, count_max;
+        nanos review_at;
+    } arriving;
+    struct {              /* transfer.c */
+        size_t granted, parked;
         struct list waiting;
     } memory;
     struct { /* upkeep.c */

@@ -53,6 +53,15 @@ void object_reader_done(struct object_reader *r)
     if (r->cipher) cipher_free(r->cipher);
 }
 
+void object_reader_shrink(struct object_reader *r, size_t unused_bytes)
+{
+    if (!MUTANT(parked_download_skips_bytes)) r->offset -= unused_bytes;
+    r->left += unused_bytes;
+    r->left_at_shrink = r->left;
+    chunk_fetch_done(&r->fetch);
+    buf_done(&r->data);
+}
+
 static bool hold_is_due(const struct object_reader *r)
 {
     nanos now = coroutine_now(r->co);
@@ -129,6 +138,10 @@ static u64 select_stripes(struct object_reader *r)
     s->offset = (u32)offset / stripe * stripe;
     u64 wanted = (offset - s->offset + r->left + stripe - 1) / stripe * stripe;
     wanted = u64_min(wanted, chunk.length - s->offset);
+    /* The next shrink discards at most a quarter of what was read since the last one. */
+    u64 ramp = ((r->left_at_shrink - r->left) / 4 / stripe + 1) * stripe;
+    if (r->left_at_shrink && ramp < 2 * (u64)chunk_batch_bytes(s->format))
+        wanted = u64_min(wanted, u64_min(ramp, chunk_batch_bytes(s->format)));
     s->length = (u32)u64_min(wanted, chunk_batch_bytes(s->format));
     r->fetch.next_length = (u32)u64_min(wanted - s->length, chunk_batch_bytes(s->format));
     r->stripes_at = r->offset - (offset - s->offset);

@@ -29,6 +29,7 @@ struct object_reader {
     struct chunk_fetch fetch;
     u64 stripes_at; /* in the blob */
     struct buf data;
+    u64 left_at_shrink; /* 0: it has not shrunk */
 };
 
 /* `reply` answers a GET with its parts and blob. It and `name` are borrowed until done. */
@@ -42,5 +43,7 @@ void object_reader_done(struct object_reader *r);
 
 /* `out` is not empty, and borrowed until the next call. */
 enum bucket_status object_reader_next(struct object_reader *r, str *out);
+/* Frees the buffers. The last `unused_bytes` of the latest piece will be read again. */
+void object_reader_shrink(struct object_reader *r, size_t unused_bytes);
 
 size_t object_reader_memory(u64 bytes); /* that reading so many bytes takes */

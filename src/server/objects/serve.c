@@ -4,6 +4,7 @@
 
 #define REQUEST_BYTES (32 * KIB)       /* counted for each request: its stack */
 #define PIECE_WAIT    (60 * NANOS_SEC) /* a writer ends each chunk within 30 s */
+#define ARRIVING_MIN 64
 
 struct served {
     struct chunk_caller from;
@@ -18,9 +19,15 @@ struct served {
     bool has_piece, is_aborted;
 };
 
+static void count_memory(struct objects *o, struct served *s, size_t bytes)
+{
+    o->serving_bytes += bytes - s->counted_bytes;
+    s->counted_bytes = bytes;
+}
+
 static void free_served(struct objects *o, struct served *s)
 {
-    o->serving_bytes -= s->counted_bytes;
+    count_memory(o, s, 0);
     buf_done(&s->piece);
     mem_free(s);
 }
@@ -114,11 +121,14 @@ static void receive_fragment(struct coroutine *co, void *context)
         is_whole = s->request.is_last;
         status = write_piece(co, s, &write, &span);
         s->has_piece = false;
+        buf_done(&s->piece); /* the next piece may be 30 s away */
+        count_memory(o, s, REQUEST_BYTES);
         if (!coroutine_is_cancelled(co)) chunk_reply(o, s->from, status, NULL);
     }
     end_span(co, &span, status || is_whole ? status : CHUNK_FAILED, write.file.bytes);
     list_remove(&s->link);
     member_write_done(co, &write);
+    o->arriving.count--;
     /* The writer has stopped waiting for this member, so the lists of the group may differ. */
     if (s->is_aborted) upkeep_schedule(o, s->member, NANOS_SEC);
     free_served(o, s);
@@ -203,22 +213,38 @@ static void answer_request(struct coroutine *co, void *context)
     free_served(o, s);
 }
 
+/* Slow uploads must not take the descriptors that the log and the store need. */
+static bool has_descriptor(struct objects *o)
+{
+    struct env *env = o->self->env;
+    struct env_files files;
+
+    if (o->arriving.count < ARRIVING_MIN || !env->ops->files) return true;
+    if (o->self->now >= o->arriving.review_at) {
+        env->ops->files(env, &files);
+        u64 spare = files.max - u64_min(files.max, files.open + files.max / 8);
+        o->arriving.count_max = o->arriving.count + spare / 2;
+        o->arriving.review_at = o->self->now + NANOS_SEC;
+    }
+    return o->arriving.count < o->arriving.count_max;
+}
+
 static void start_serving(struct objects *o, struct member *m, struct chunk_caller from,
                           const struct chunk_request *r)
 {
     size_t bytes = REQUEST_BYTES + r->length + r->data.len;
 
-    if (o->serving_bytes && o->serving_bytes + bytes > o->self->config.memory_bytes / 4) {
+    if ((o->serving_bytes && o->serving_bytes + bytes > o->self->config.memory_bytes / 4) || (r->op == CHUNK_WRITE && !has_descriptor(o))) {
         o->counters.memory_refusals++;
         chunk_reply(o, from, CHUNK_BUSY, NULL);
         return;
     }
     struct served *s = mem_zalloc(sizeof *s);
     s->member = m;
-    s->counted_bytes = bytes;
-    o->serving_bytes += bytes;
+    count_memory(o, s, bytes);
     take_piece(s, from, r);
     if (r->op == CHUNK_WRITE) list_push(&m->writes, &s->link);
+    o->arriving.count += r->op == CHUNK_WRITE;
     s->co = objects_start(o, r->op == CHUNK_WRITE ? receive_fragment : answer_request, s);
     bool moves_data = r->op == CHUNK_WRITE || r->op == CHUNK_READ;
     if (moves_data && !owner_running(o->self->env)) coroutine_set_owner(s->co, r->id.bucket);
@@ -242,6 +268,7 @@ void serve_request(struct objects *o, struct chunk_caller from, const struct chu
         start_serving(o, m, from, r);
     } else if (write && !write->has_piece && !write->is_aborted) {
         take_piece(write, from, r);
+        count_memory(o, write, REQUEST_BYTES + r->data.len);
         coroutine_wake(write->co);
     } else {
         chunk_reply(o, from, CHUNK_FAILED, NULL);

@@ -115,7 +115,7 @@ void objects_put_metrics(const struct objects *o, struct buf *out)
          "Blobs that the garbage collector has deleted.", c->collected},
         {metric_gauge, "objects_memory_bytes",
          "Memory reserved for transfers and for requests to fragments.",
-         o->memory.reserved + o->serving_bytes},
+         o->memory.granted + o->memory.parked + o->serving_bytes},
         {metric_counter, "objects_memory_refusals_total",
          "Transfers and requests to fragments that found no memory.", c->memory_refusals},
         {metric_gauge, "chunk_groups", "Chunk groups of which this node is a member.", s.groups},

@@ -280,7 +280,7 @@ static enum bucket_status write_batch(struct blob_writer *w, u32 bytes, bool end
 enum bucket_status blob_writer_push(struct blob_writer *w, bool is_last)
 {
     u32 batch = chunk_batch_bytes(w->stripes.format);
-    enum bucket_status status = BUCKET_OK;
+    enum bucket_status status = w->failure;
 
     while (!status && w->data.len > batch)
         status = write_batch(w, batch, w->has_open_chunk && coroutine_now(w->co) >= w->push_by);
@@ -288,6 +288,21 @@ enum bucket_status blob_writer_push(struct blob_writer *w, bool is_last)
     if (w->has_open_chunk || (is_last && w->data.len))
         return write_batch(w, (u32)w->data.len, true);
     return is_last ? BUCKET_OK : announce(w);
+}
+
+size_t blob_writer_shrink(struct blob_writer *w)
+{
+    u32 stripe = chunk_stripe_bytes(w->stripes.format);
+
+    w->failure = blob_writer_push(w, false);
+    /* A byte stays, because the piece that ends a chunk cannot be empty. */
+    if (!w->failure && w->data.len > stripe)
+        w->failure = write_batch(w, (u32)(w->data.len - 1) / stripe * stripe, false);
+    if (!w->failure) w->failure = await_members(w);
+    if (w->failure) w->push_by = 0;
+    stripes_done(&w->stripes);
+    buf_shrink(&w->data);
+    return w->data.cap + w->chunks.cap + w->encoded.cap;
 }
 
 void blob_writer_abandon(struct blob_writer *w)

@@ -28,6 +28,7 @@ struct blob_writer {
     struct cipher *cipher; /* NULL: the data is ciphertext already */
     u32 encrypted_bytes;   /* at the start of `data` */
 
+    enum bucket_status failure; /* of blob_writer_shrink */
     bool has_open_chunk;
     struct chunk_group group;
     erasure_set members; /* that have taken all its pieces */
@@ -46,6 +47,9 @@ void blob_writer_done(struct blob_writer *w);
 /* Sends as much of `data` as fills whole batches. With `is_last` it sends all, and BUCKET_OK means
  * that every chunk is durable. After any other status only abandon and done may follow. */
 enum bucket_status blob_writer_push(struct blob_writer *w, bool is_last);
+/* Sends the whole stripes of `data`, and frees all buffers but the last stripe. The chunk stays open.
+ * Returns the bytes still held. After a failure, `push_by` has passed and the next push fails. */
+size_t blob_writer_shrink(struct blob_writer *w);
 str blob_writer_record(struct blob_writer *w);
 /* Only if the blob is certainly not committed. */
 void blob_writer_abandon(struct blob_writer *w);

@@ -151,11 +151,11 @@ def stalled_strangers(directory):
         box = cluster.bucket("box", "replicas=1", "public=yes")
         bodies = fill(cluster.s3(), box, [32 * MIB])
         cluster.key = cluster.add_user("admin", ">password", "role=admin")
-        strangers = [stack.enter_context(contextlib.closing(cluster.s3_connection()))
-                     for _ in range(8)]
-        for c in strangers:
+        responses = []  # nobody reads their bodies
+        while len(responses) < 200 and (not responses or responses[-1].status == 200):
+            c = stack.enter_context(contextlib.closing(cluster.s3_connection()))
             c.request("GET", f"/{box}/o0000")
-        responses = [c.getresponse() for c in strangers]  # nobody reads their bodies
+            responses.append(c.getresponse())
         same({response.status for response in responses}, {200, 503})
         verify(cluster.s3(attempts=1), box, bodies)
 
