@@ -291,6 +291,9 @@ static inline bool admission_has_large_input(const struct admission_conn *c)
     return c->input.wanted || c->input.granted;
 }
 
+/* A large request waits, so a frontend that buffers input itself should evict its slow uploads. */
+bool admission_needs_input_memory(const struct admission *a);
+
 /* The large request is consumed: return to the base allowance. */
 void admission_release_input(struct admission_conn *c);
 

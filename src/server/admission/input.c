@@ -103,6 +103,14 @@ static struct admission_conn *first_waiting(struct admission *a)
     return at ? CONTAINER_OF(at, struct admission_conn, input.link) : NULL;
 }
 
+bool admission_needs_input_memory(const struct admission *a)
+{
+    const struct room *r = &a->bulkhead.room;
+    bool has_waiters = !list_is_empty(&a->input.established) || !list_is_empty(&a->input.unknown);
+
+    return has_waiters && room_free(r) < 2 * (r->bytes_max / RESERVE_DIVISOR);
+}
+
 bool input_grant_waiting(struct admission *a)
 {
     struct admission_conn *c;

@@ -30,6 +30,7 @@ struct grpc_exchange *exchange_open(struct grpc_conn *c)
     list_init(&x->ready);
     list_init(&x->writable);
     list_init(&x->ended);
+    list_init(&x->input.upload);
     return x;
 }
 

@@ -1,5 +1,6 @@
 /* The client of wire/grpc against the server. */
 #include "base/testing/test.h"
+#include "server/grpc/server_internal.h"
 #include "server/grpc/testing/fixture.h"
 #include "wire/grpc/client.h"
 
@@ -375,6 +376,25 @@ TEST(overload, takes_the_memory_of_an_upload_that_stopped)
     end();
 }
 
+TEST(overload, evicts_a_slow_upload_only_after_a_step_has_taken_long)
+{
+    begin();
+    check_put_works();
+    put(str_from(large, MIB));
+    grpc_client_flush(client, &f.to_server);
+    while (fixture_turn(&f)) continue;
+    CHECK(!grpc_evict_slow_upload(f.server, NULL));
+    f.self.now += NANOS_SEC;
+    room_change(&f.admission.bulkhead.room, ROOM_TRANSACTIONS, 0, FIXTURE_BUDGET);
+    put(STR("needs the memory"));
+    grpc_client_flush(client, &f.to_server);
+    while (fixture_turn(&f)) continue;
+    CHECK_EQ(f.admission.bulkhead.room.of[ROOM_INPUT], 0);
+    CHECK_EQ(f.admission.reached[LIMIT_MEMORY_LARGE_REQUESTS], 1);
+    room_change(&f.admission.bulkhead.room, ROOM_TRANSACTIONS, FIXTURE_BUDGET, 0);
+    end();
+}
+
 TEST(overload, sheds_waiting_calls_only_beside_another_keyspace)
 {
     begin();
@@ -512,6 +532,7 @@ TEST_MAIN(RUN(unary, is_answered_however_the_bytes_are_split),
           RUN(overload, delays_calls_but_not_cancellation),
           RUN(overload, refuses_input_beyond_the_memory_budget),
           RUN(overload, takes_the_memory_of_an_upload_that_stopped),
+          RUN(overload, evicts_a_slow_upload_only_after_a_step_has_taken_long),
           RUN(overload, sheds_waiting_calls_only_beside_another_keyspace),
           RUN(overload, evicts_a_stalled_reader_once_a_request_lacks_memory),
           RUN(overload, evicts_a_reader_with_twice_the_budget_at_once),

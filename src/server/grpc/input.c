@@ -1,12 +1,15 @@
 /* From the body of a request to the handler. Frames are parsed when they arrive, so that PING and
  * cancellation work under overload. An exchange with something to deliver then waits in
  * conn->ready until admission serves the connection. */
+#include "base/mutant.h"
 #include "server/grpc/server_internal.h"
 #include "wire/grpc/frame.h"
 
 #define JSON_EXPANSION    2u /* a JSON text may be this much longer than message_bytes_max */
 #define IDLE_BUFFER_BYTES (4 * KIB)
 #define EVICTION_TIME     (2 * NANOS_SEC) /* admission needs several checks to call a reader slow */
+#define UPLOAD_STEP_BYTES (32 * KIB)
+#define UPLOAD_STEP_TIME (600 * NANOS_MS) /* an upload that needs longer for a step is slow */
 
 /* ---- memory ---- */
 
@@ -45,6 +48,38 @@ void exchange_refuse(struct grpc_exchange *x, enum limit_id limit)
     exchange_finish(x, config->overloaded.code, config->overloaded.message);
 }
 
+static void note_upload(struct grpc_exchange *x)
+{
+    struct grpc_server *s = x->conn->server;
+    size_t since = list_is_empty(&x->input.upload) ? 0 : x->input.step_bytes;
+
+    if (x->input.bytes.len < since + UPLOAD_STEP_BYTES) return;
+    x->input.step_bytes = x->input.bytes.len;
+    x->input.step_at = grpc_now(s);
+    list_remove(&x->input.upload);
+    list_push(&s->uploads, &x->input.upload);
+}
+
+bool grpc_evict_slow_upload(struct grpc_server *s, const struct grpc_exchange *spared)
+{
+    struct list *first = list_first(&s->uploads);
+
+    if (!first || MUTANT(slow_grpc_uploads_keep_their_memory)) return false;
+    struct grpc_exchange *x = CONTAINER_OF(first, struct grpc_exchange, input.upload);
+    if (x == spared || grpc_now(s) < x->input.step_at + UPLOAD_STEP_TIME) return false;
+    buf_done(&x->input.bytes);
+    count_memory(x, memory_of(x));
+    exchange_refuse(x, LIMIT_MEMORY_LARGE_REQUESTS);
+    return true;
+}
+
+static bool find_memory(const struct grpc_exchange *x, size_t more)
+{
+    while (!has_memory(x->conn, more))
+        if (!grpc_evict_slow_upload(x->conn->server, x)) return false;
+    return true;
+}
+
 /* The client will try again, so it counts as waiting for memory. */
 static void refuse_for_memory(struct grpc_exchange *x)
 {
@@ -60,6 +95,7 @@ static void refuse_for_memory(struct grpc_exchange *x)
 static void dequeue(struct grpc_exchange *x)
 {
     list_remove(&x->ready);
+    list_remove(&x->input.upload);
     admission_take_demultiplexed(&x->conn->admission, x->input.queued);
     x->input.queued = 0;
 }
@@ -67,6 +103,7 @@ static void dequeue(struct grpc_exchange *x)
 static void enqueue(struct grpc_exchange *x)
 {
     if (!list_is_empty(&x->ready) || x->input.is_paused) return;
+    list_remove(&x->input.upload);
     list_push(&x->conn->ready, &x->ready);
     x->input.queued = x->input.bytes.len + 1;
     admission_add_demultiplexed(&x->conn->admission, x->input.queued);
@@ -140,13 +177,14 @@ static void update(struct grpc_exchange *x)
     if (x->input.has_ended || (is_client_stream(x) && (bytes || !x->call))) enqueue(x);
     if (x->input.has_ended) return;
     x->conn->transport->want_input(x, !is_client_stream(x) || (!bytes && !x->input.is_paused));
+    if (list_is_empty(&x->ready) && !x->input.is_paused) note_upload(x);
     x->input.progress_at = grpc_now(x->conn->server);
     grpc_check_at(x->conn->server, exchange_upload_deadline(x));
 }
 
 void exchange_begin_input(struct grpc_exchange *x)
 {
-    if (!has_memory(x->conn, memory_of(x)))
+    if (!find_memory(x, memory_of(x)))
         refuse_for_memory(x);
     else if (is_client_stream(x))
         update(x);
@@ -157,7 +195,7 @@ void exchange_begin_input(struct grpc_exchange *x)
 void exchange_on_data(struct grpc_exchange *x, str piece)
 {
     if (x->is_finished) return;
-    if (!has_memory(x->conn, piece.len)) {
+    if (!find_memory(x, piece.len)) {
         refuse_for_memory(x);
         return;
     }

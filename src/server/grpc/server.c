@@ -251,8 +251,11 @@ static void evict_reader(struct admission_conn *conn)
 
 static bool needs_memory(struct admission_frontend *frontend)
 {
-    const struct grpc_server *s = CONTAINER_OF(frontend, struct grpc_server, admission);
+    struct grpc_server *s = CONTAINER_OF(frontend, struct grpc_server, admission);
 
+    while (!list_is_empty(&s->uploads) && admission_needs_input_memory(frontend->admission) &&
+           grpc_evict_slow_upload(s, NULL))
+        continue;
     return grpc_now(s) < s->needs_memory_until;
 }
 
@@ -291,6 +294,7 @@ struct grpc_server *grpc_server_new(const struct grpc_server_config *config)
     list_init(&s->dirty);
     list_init(&s->writable);
     list_init(&s->ended);
+    list_init(&s->uploads);
     list_init(&s->spare);
     s->method_stats = mem_zalloc_array(config->method_count, sizeof *s->method_stats);
     s->path_lengths = mem_zalloc_array(config->method_count, sizeof *s->path_lengths);

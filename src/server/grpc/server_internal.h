@@ -40,6 +40,9 @@ struct grpc_exchange {
         size_t queued;     /* in the admission_conn, while it is ready */
         size_t unreturned; /* of the HTTP/2 window */
         nanos progress_at;
+        struct list upload; /* in the server's `uploads` */
+        nanos step_at;      /* when the message had grown to `step_bytes` */
+        size_t step_bytes;
         bool has_ended, is_delivered, is_paused;
     } input;
     struct {             /* output.c */
@@ -93,6 +96,7 @@ struct grpc_server {
     struct list spare;
     u32 spare_count;
     nanos next_check;         /* of deadlines */
+    struct list uploads; /* large messages that are arriving, by input.step_at */
     nanos needs_memory_until; /* after a refusal for memory, slow readers are evicted so long */
     bool is_stopping;
     struct slabs *slabs; /* of the HTTP/2 sessions */
@@ -139,6 +143,8 @@ void exchange_route(struct grpc_exchange *x);
 void exchange_begin_input(struct grpc_exchange *x);
 void exchange_on_data(struct grpc_exchange *x, str piece);
 void exchange_on_end(struct grpc_exchange *x);
+/* Refuses the slowest upload, unless that is `spared`. False: there is none. */
+bool grpc_evict_slow_upload(struct grpc_server *s, const struct grpc_exchange *spared);
 void exchange_drop_input(struct grpc_exchange *x);
 void exchange_release_input(struct grpc_exchange *x); /* just before it is freed */
 nanos exchange_upload_deadline(const struct grpc_exchange *x);
