@@ -32,6 +32,14 @@ void heap_limit_arenas(u64 memory_bytes)
     mallopt(M_ARENA_MAX, (int)u64_min(u64_max(memory_bytes / BYTES_PER_ARENA, 1), ARENAS_MAX));
 }
 
+void heap_keep_tight(struct heap *h)
+{
+    h->is_tight = true;
+    mallopt(M_MMAP_THRESHOLD, (int)(3 * HUGE_PAGE)); /* above an aligned region of slabs */
+    mallopt(M_TRIM_THRESHOLD, (int)(4 * HUGE_PAGE));
+    mallopt(M_TOP_PAD, (int)HUGE_PAGE);
+}
+
 /* All of it, whenever its end has moved: the kernel knows what it was told before, but for what went back and came again. */
 void heap_turn(struct heap *h)
 {
@@ -39,7 +47,7 @@ void heap_turn(struct heap *h)
 
     if (LIKELY(now == h->end)) return;
     h->end = now;
-    if (now < h->begin + SMALL_HEAP) return;
+    if (now < h->begin + SMALL_HEAP || h->is_tight) return;
     u8 *from = h->begin + (round_up((uintptr_t)h->begin, HUGE_PAGE) - (uintptr_t)h->begin);
     madvise(from, (size_t)(now - from),
             MADV_HUGEPAGE); /* a kernel that has none goes on with small ones */
@@ -64,6 +72,7 @@ static void count_allocated(struct heap_use *out)
 #else
 void heap_begin(struct heap *h) { *h = (struct heap){0}; }
 void heap_limit_arenas(u64 memory_bytes) { (void)memory_bytes; }
+void heap_keep_tight(struct heap *h) { (void)h; }
 void heap_turn(struct heap *h) { (void)h; }
 void heap_rest(struct heap *h, bool has_worked) { (void)h, (void)has_worked; }
 static void count_allocated(struct heap_use *out) { (void)out; }

@@ -11,12 +11,15 @@
 struct heap {
     u8 *begin, *end;
     u64 kept; /* resident bytes after the latest heap_rest */
+    bool is_tight;
 };
 
 void heap_begin(struct heap *h);
 /* Before the first thread. Memory that is free in one of malloc's arenas is of no use to the others,
  * so a process with a small budget gets few of them. */
 void heap_limit_arenas(u64 memory_bytes);
+/* Trades speed for less waste: small pages, and large blocks return to the system when freed. */
+void heap_keep_tight(struct heap *h);
 void heap_turn(struct heap *h);
 /* Takes about 10 ms for each 100 MB that it returns. `has_worked`: memory may have been freed since the last call. */
 void heap_rest(struct heap *h, bool has_worked);

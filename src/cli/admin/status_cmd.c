@@ -1,6 +1,7 @@
 /* `quorate status`: nodes, groups, leaders, lag, disks, and what deserves a look. */
 #include "base/mem.h"
 #include "cli/admin/hot_keys.h"
+#include "cli/admin/status_owners.h"
 #include "cli/admin/status_stored.h"
 #include "cli/admin/tolerance.h"
 #include "cli/common/ask.h"
@@ -23,13 +24,14 @@
 
 struct status_flags {
     const char *bundle;
-    bool stored, tolerance;
+    bool owners, stored, tolerance;
 };
 
 static const struct flag_table flag_table = FLAG_TABLE(
     struct status_flags,
     FLAG_TEXT("--bundle", "FILE", struct status_flags, bundle,
                 "read the state from this support bundle, and ask no node"),
+    FLAG_SWITCH("--owners", struct status_flags, owners, "list the processor time, memory and disk of each keyspace, topic and bucket"),
     FLAG_SWITCH("--stored", struct status_flags, stored, "list each kind of data by owner, with its intact copies and bytes"),
     FLAG_SWITCH("--tolerance", struct status_flags, tolerance, "list how many more nodes and racks each keyspace, topic and bucket can lose"));
 
@@ -380,6 +382,7 @@ static int status_run(struct verb_call *call)
 {
     const struct status_flags *flags = call->flags;
 
+    if (flags->owners && (flags->stored || flags->tolerance || flags->bundle)) return call_fail(call, "INVALID", "--owners cannot be combined with --stored, --tolerance or --bundle");
     if (flags->stored && flags->bundle) return call_fail(call, "INVALID", "--stored asks a running cluster, and cannot read a --bundle");
     if (flags->tolerance && (flags->stored || flags->bundle)) return call_fail(call, "INVALID", "--tolerance cannot be combined with --stored or --bundle");
     if (flags->tolerance) return tolerance_print_table(call);
@@ -391,6 +394,8 @@ static int status_run(struct verb_call *call)
         call_fail(call, s->error, "%s%s", s->problem, dial_remedy(s->problem));
     else if (flags->bundle)
         print_bundle(s, call, created_ms);
+    else if (flags->owners)
+        taken = status_print_owners(s, call);
     else if (flags->stored)
         taken = status_print_stored(s, call);
     else if (call->json)

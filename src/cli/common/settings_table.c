@@ -130,6 +130,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                          "CA certificates used to verify other nodes (default: --tls-ca)"},
     [SET_MEMORY] = {"memory", KIND_BYTES, BOTH | PASSED_ON | OF_MACHINE, "BYTES", "1GB", 64 * MIB, 1024 * GIB,
                     limits, "memory budget of one node: a size, or a share of the machine's memory like 25%; the data set may be larger"},
+    [SET_MEMORY_STRICT] = {"memory-strict", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "off", 0, 0, limits,
+                           "stay within --memory: refuse the queries, scripts and writes that would exceed it"},
     [SET_VALUE_MAX] = {"value-max", KIND_BYTES, BOTH | PASSED_ON, "BYTES", "16MB", 64 * KIB,
                        64 * MIB, limits, "maximum size of a value; larger values are refused with -TOOBIG"},
     [SET_ETCD_REQUEST_MAX] = {"etcd-request-max", KIND_BYTES, BOTH | PASSED_ON, "BYTES", "1536KB", KIB, 64 * MIB, limits,

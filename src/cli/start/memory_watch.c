@@ -1,13 +1,15 @@
 /* See memory_watch.h. */
 #include "cli/start/memory_watch.h"
 
-#include "server/host/parts.h"
+#include "server/node/memory.h"
 #include "server/node/node.h"
 #include "server/node/node_calls.h"
 
-#define LOOK_EVERY (50 * NANOS_MS)
-#define PERIOD     NANOS_SEC
-#define IDLE_PART  50 /* an idle event loop is busy for less than this part of a period */
+#define LOOK_EVERY          (50 * NANOS_MS)
+#define LOOK_STRICTLY_EVERY (5 * NANOS_MS)
+#define TRIM_PART           20 /* of the time, at most, goes into returning memory under pressure */
+#define PERIOD              NANOS_SEC
+#define IDLE_PART           50 /* an idle event loop is busy for less than this part of a period */
 
 static void end_period(struct memory_watch *w, struct env *env, nanos now)
 {
@@ -20,14 +22,30 @@ static void end_period(struct memory_watch *w, struct env *env, nanos now)
     w->busy_us = env->ops->busy_us(env);
 }
 
+/* Evicted rows lower the resident memory only when the allocator returns their pages. */
+static void trim_under_pressure(struct memory_watch *w, struct env *env,
+                                const struct node_config *c)
+{
+    nanos began = env_mono(env);
+
+    heap_rest(&w->heap, true);
+    nanos pause = c->is_memory_strict ? LOOK_EVERY : PERIOD;
+    w->trim_at = began + u64_max(pause, u64_min(TRIM_PART * (env_mono(env) - began), PERIOD));
+}
+
 void memory_watch_turn(struct memory_watch *w, struct env *env, struct node *node)
 {
     nanos now = env_mono(env);
-    struct parts *parts = node_parts(node);
 
     heap_turn(&w->heap);
-    if (LIKELY(now < w->looked_at + LOOK_EVERY) || !parts) return;
-    w->looked_at = now;
+    if (LIKELY(now < w->look_at) || !node_parts(node)) return;
+    const struct node_config *c = &node_self(node)->config;
+    w->look_at = now + (c->is_memory_strict ? LOOK_STRICTLY_EVERY : LOOK_EVERY);
     if (now >= w->period_began + PERIOD) end_period(w, env, now);
-    parts_lend_memory(parts, w->memory_bytes, heap_resident());
+    u64 resident = heap_resident();
+    if (now >= w->trim_at && resident > c->memory_bytes / 4 * (c->is_memory_strict ? 3 : 4)) {
+        trim_under_pressure(w, env, c);
+        resident = heap_resident();
+    }
+    node_set_resident(node, resident);
 }

@@ -1,5 +1,5 @@
-/* Follows the resident memory of the process: lends unused memory to the memtables, and returns free
- * memory to the system when the node is idle. */
+/* Reports the resident memory of the process to the node's budget, and returns free memory to the
+ * system when the node is idle or near --memory. */
 #pragma once
 
 #include "base/heap.h"
@@ -9,8 +9,7 @@ struct node;
 
 struct memory_watch { /* zero to begin with */
     struct heap heap;
-    u64 memory_bytes; /* --memory */
-    nanos looked_at, period_began;
+    nanos look_at, trim_at, period_began;
     u64 busy_us;     /* of the event loop, when the period began */
     bool has_worked; /* since free memory was last returned */
 };

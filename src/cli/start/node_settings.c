@@ -387,6 +387,7 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
     if (!unix_socket_from(s, c, problem, size) || !sentinel_from(s, c, problem, size)) return false;
     if (cluster_id) c->has_cluster_id = value_cluster_id(cluster_id, c->cluster_id);
     c->memory_bytes = settings_bytes(s, SET_MEMORY);
+    c->is_memory_strict = settings_switch(s, SET_MEMORY_STRICT);
     c->value_bytes_max = settings_bytes(s, SET_VALUE_MAX);
     c->clients_max = (u32)settings_number(s, SET_CLIENTS_MAX);
     c->wal_segment_bytes = settings_bytes(s, SET_WAL_SEGMENT);

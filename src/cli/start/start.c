@@ -420,7 +420,7 @@ static int start(const struct settings *s, int argc, char **argv)
         return 2;
     }
     struct store_place place = {.dir = dir, .memory_bytes = config.memory_bytes, .clients_max = config.clients_max};
-    r.memory.memory_bytes = config.memory_bytes;
+    if (config.is_memory_strict) heap_keep_tight(&r.memory.heap);
     heap_limit_arenas(config.memory_bytes);
     snprintf(place.path, sizeof place.path, "%s/store", dir);
     r.store = place.path;

@@ -2,6 +2,7 @@
 #include "algorithms/raft/raft.h"
 #include "base/hex.h"
 #include "server/node/expiries.h"
+#include "server/node/owner_report.h"
 #include "server/node/purge.h"
 #include "server/objects/objects.h"
 #include "server/access/access.h"
@@ -185,6 +186,7 @@ void admin_get_local(struct admin_request *r)
     admin_put_tls(out, &first, node_self(r->door->node)->env);
     admin_put_reached_quotas(out, &first, r->door->node);
     node_put_door_status(r->door->node, out);
+    owner_report_overdrafts(r->door->node, out);
     node_put_index_status(r->door->node, out);
     char cluster[2 * sizeof self->config.cluster_id];
     hex_write(self->config.cluster_id, sizeof self->config.cluster_id, cluster);

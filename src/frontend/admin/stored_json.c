@@ -4,6 +4,7 @@
  *    "stored":[{"kind":"keys","owner":"orders","groups":4,"intact":[7,9],"here":2,"memory-bytes":8192}]} */
 #include "frontend/admin/stored_json.h"
 
+#include "server/node/owner_report.h"
 #include "server/stored/stored.h"
 
 static const char *describe_place(enum stored_place place)
@@ -102,4 +103,11 @@ void admin_get_stored(struct admin_request *r)
                 put_owner(out, r->door->node, kind, keyspaces[i]);
     }
     buf_append_text(out, "]}\n");
+}
+
+void admin_get_owners(struct admin_request *r)
+{
+    if (!admin_map(r)) return;
+    r->reply->type = "application/json";
+    owner_report_json(r->door->node, &r->reply->body);
 }

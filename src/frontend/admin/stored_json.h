@@ -4,3 +4,4 @@
 #include "frontend/admin/admin_internal.h"
 
 void admin_get_stored(struct admin_request *r);
+void admin_get_owners(struct admin_request *r);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "frontend/etcd/calls.h"
+#include "replica/machine/work_memory.h"
 
 #define ETCD_TXN_OPS_MAX 128
 
@@ -65,6 +66,7 @@ struct etcd_range_call {
     u64 revision;            /* for the header; 0: no piece has arrived */
     u64 count, matched;
     struct buf rows; /* gathered, and counted in the frontend's gathered_bytes */
+    struct work_memory memory;
     u32 row_count, restarts;
     bool has_sent, is_paused;
 };

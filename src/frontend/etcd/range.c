@@ -3,6 +3,7 @@
 #include "frontend/etcd/kv.h"
 
 #include "frontend/etcd/permissions.h"
+#include "server/node/memory.h"
 
 enum { RESTARTS_MAX = 8 };
 
@@ -40,6 +41,8 @@ static void read_piece(struct etcd_range_call *r)
 static void drop_rows(struct etcd_range_call *r)
 {
     r->call.endpoint->frontend->gathered_bytes -= r->rows.len;
+    if (r->memory.bytes)
+        work_memory_count(node_work_budget(r->call.endpoint->frontend->node), &r->memory, 0);
     buf_done(&r->rows);
     r->row_count = 0;
 }
@@ -68,8 +71,10 @@ static bool gather_rows(struct etcd_range_call *r, const struct mvcc_result *pie
     struct reader reader = piece->rows;
     str rows = reader_str(&reader, reader_left(&reader));
     size_t budget = size_min(f->self->config.memory_bytes / 2, INT32_MAX);
+    struct work_budget *work = node_work_budget(f->node);
 
-    if (f->gathered_bytes + rows.len > budget) {
+    work_memory_count(work, &r->memory, 3 * (r->rows.len + rows.len)); /* with the response */
+    if (f->gathered_bytes + rows.len > budget || work_memory_refuses(work, &r->memory)) {
         bool is_alone = r->rows.len + rows.len > budget;
         drop_rows(r);
         etcd_call_fail(&r->call, is_alone ? ETCD_REPLY_TOO_LARGE : ETCD_TOO_MANY_REQUESTS);

@@ -97,8 +97,7 @@ static void receive(struct cached_read *r, struct buf *piece)
     if (!r->remote_error) send_piece(r, buf_str(piece));
 }
 
-static enum s3_error read_source(struct s3_source *source, size_t wanted,
-                                 struct buf *raw)
+static enum s3_error read_source(struct s3_source *source, size_t wanted, struct buf *raw)
 {
     struct cached_read *r = CONTAINER_OF(source, struct cached_read, source);
     struct coroutine *co = r->call->co;

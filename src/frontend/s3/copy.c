@@ -74,8 +74,7 @@ static enum s3_error find_source(struct s3_call *call, struct copy *c)
                : S3_OK;
 }
 
-static enum s3_error read_source(struct s3_source *source, size_t wanted,
-                                 struct buf *raw)
+static enum s3_error read_source(struct s3_source *source, size_t wanted, struct buf *raw)
 {
     struct object_reader *reader = &CONTAINER_OF(source, struct copy, source)->reader;
     enum s3_error error = s3_keep_alive(source->call);

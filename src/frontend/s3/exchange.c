@@ -11,8 +11,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define CALLS_MAX            16384
-#define PROGRESS_INTERVAL    (2 * NANOS_SEC)
+#define CALLS_MAX         16384
+#define PROGRESS_INTERVAL (2 * NANOS_SEC)
 /* A client that is still sending may miss a response after which the connection closes. */
 #define DISCARD_TIME (2 * NANOS_SEC)
 

@@ -12,8 +12,7 @@ struct form_upload {
     struct s3_policy_limits limits;
 };
 
-static enum s3_error read_file(struct s3_source *source, size_t wanted,
-                               struct buf *raw)
+static enum s3_error read_file(struct s3_source *source, size_t wanted, struct buf *raw)
 {
     const struct s3_form *form = &CONTAINER_OF(source, struct form_upload, source)->form;
     struct s3_call *call = source->call;

@@ -47,7 +47,7 @@ static void limit_input(struct s3_call *call, size_t bytes)
 
 enum s3_error s3_reserve(struct s3_call *call, size_t bytes)
 {
-    if (call->transfer.granted_bytes) return S3_OK;
+    if (call->transfer.owner) return S3_OK;
     call->transfer = (struct transfer){call->co, call->bucket, .is_anonymous = !call->is_signed};
     if (!transfer_admit(&call->transfer, bytes)) return S3_SLOW_DOWN;
     call->reserved_bytes = bytes;

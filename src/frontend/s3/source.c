@@ -4,8 +4,7 @@
 #define DECODE_INLINE_BYTES    (80 * KIB) /* about 0.2 ms of hashing */
 #define DOCUMENT_MEMORY_FACTOR 6          /* the text, and its elements */
 
-static enum s3_error read_request_body(struct s3_source *source, size_t wanted,
-                                       struct buf *raw)
+static enum s3_error read_request_body(struct s3_source *source, size_t wanted, struct buf *raw)
 {
     struct s3_call *call = source->call;
     enum s3_error error = s3_await_input(call, wanted, NANOS_NEVER);

@@ -4,7 +4,7 @@
 
 #include "server/objects/writer.h"
 
-#define READ_BYTES MIB
+#define READ_BYTES       MIB
 #define SLOW_BATCH_BYTES (256 * KIB) /* about a stripe */
 
 struct upload {
@@ -109,7 +109,8 @@ enum s3_error s3_store(struct s3_source *source, struct s3_destination *to)
     call->buffers = &u.buffers;
     if (source->expected_bytes > inline_bytes || source->memory_bytes) {
         size_t bytes = blob_writer_memory(call->co, call->bucket, source->expected_bytes);
-        u.buffers.slow_bytes = size_min(bytes, blob_writer_memory(call->co, call->bucket, SLOW_BATCH_BYTES));
+        u.buffers.slow_bytes = size_min(
+            bytes, blob_writer_memory(call->co, call->bucket, SLOW_BATCH_BYTES));
         error = s3_reserve(call, source->memory_bytes + bytes);
     }
     while (!error && !source->has_ended && u.start.len <= inline_bytes)

@@ -254,6 +254,7 @@ static const struct machine_ops coordinator_ops = {
     .apply = apply,
     .read = read,
     .growth = growth,
+    .pinned_bytes = bytes,
     .maintenance = &maintenance_ops,
     .backup = &backup_ops,
     .requests.newer = newer,

@@ -41,6 +41,7 @@ struct view {
     u32 settles;                  /* calls of view_settle */
     bool recuts;                  /* pieces.c: they do not become again what they were */
     void (*rest)(struct view *v); /* of a reader that may rest between two turns */
+    u64 held_bytes;               /* by its script or query, at the latest pause */
     u64 rest_at;                  /* after so many steps */
     bool notes_uses;              /* of keys that are found: kv_note_use */
     u64 last_use;                 /* the latest one's hash */

@@ -387,6 +387,13 @@ static u64 clock_hlc(const struct machine *base) { return mine(base)->state.cloc
 
 static u64 ahead_us(const struct machine *base) { return mine(base)->state.ahead_us; }
 
+static u64 pinned_bytes(const struct machine *base)
+{
+    const struct mvcc *m = (const struct mvcc *)base;
+
+    return m->leases.count * (sizeof(struct mvcc_lease) + 2 * sizeof *m->leases.heap);
+}
+
 static u64 bytes(const struct machine *base) { return mine(base)->state.bytes; }
 
 static bool may_expire(const struct machine *base)
@@ -445,6 +452,7 @@ static const struct machine_ops mvcc_ops = {
     .apply = apply,
     .read = read,
     .growth = growth,
+    .pinned_bytes = pinned_bytes,
     .long_entries = &long_entries_ops,
     .history = &history_ops,
     .maintenance = &maintenance_ops,

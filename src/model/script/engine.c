@@ -219,4 +219,6 @@ const char *script_compile(struct script_engine *e, str body, const char *name)
     return lua_tostring(e->lua, -1); /* NULL: it is a function */
 }
 
+size_t script_heap_bytes(const struct script_engine *e) { return arena_size(&e->arena); }
+
 u64 script_steps(const struct script_engine *e) { return e->steps; }

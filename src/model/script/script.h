@@ -89,6 +89,7 @@ enum script_end {
 enum script_end script_run(struct script_engine *e, const struct script *s,
                            const struct script_host *host, struct resp_writer *w);
 
+size_t script_heap_bytes(const struct script_engine *e);
 u64 script_steps(const struct script_engine *e); /* of the latest run, or so far */
 
 /* Does it compile? If not, the error is written as SCRIPT LOAD answers it. */

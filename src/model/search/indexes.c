@@ -137,15 +137,50 @@ static bool has_room(const struct search_budget *b, u64 bytes)
     return b->bytes + bytes <= b->bytes_max / 4 * 3;
 }
 
+/* The index leaves memory. Queries then read it from the store, or scan. */
+static void evict(struct search_indexes *x, struct local_index *l)
+{
+    if (l->stored.id) {
+        l->residence = SPILLED;
+        x->is_due = true;
+        return;
+    }
+    atomic_fetch_add(&x->budget->discarded, 1);
+    l->failed_bytes = local_index_bytes(l);
+    l->failed_keys = kv_key_count(x->kv);
+    indexes_reset(x, l, INDEX_OVER_LIMIT);
+}
+
+void search_indexes_set_share(struct search_indexes *x, u64 bytes) { x->share = bytes; }
+
+/* A quarter more gives the others time to give way. */
+static bool may_overdraw(const struct search_indexes *x)
+{
+    return x->share == UINT64_MAX && x->budget->bytes / 5 * 4 <= x->budget->bytes_max;
+}
+
+static void keep_share(struct search_indexes *x)
+{
+    struct local_index *largest = NULL;
+    u64 bytes = 0;
+
+    if (x->stores ? has_room(x->budget, 0) : x->budget->bytes <= x->budget->bytes_max) return;
+    for (u32 i = 0; i < x->count; i++) {
+        struct local_index *l = x->at[i];
+        if (l->residence == SPILLED) continue;
+        bytes += l->reported;
+        if (!largest || l->reported > largest->reported) largest = l;
+    }
+    if (bytes > x->share) evict(x, largest);
+}
+
 static void review_stored(struct search_indexes *x, struct local_index *l, bool has_grown)
 {
     const struct search_counts *counts = &l->stored.counts;
 
     if (l->residence != SPILLED) {
-        if (counts->long_ones <= LONG_POSTINGS_MAX && (!has_grown || has_room(x->budget, 0)))
-            return;
-        l->residence = SPILLED;
-        x->is_due = true;
+        if (counts->long_ones > LONG_POSTINGS_MAX || (has_grown && !has_room(x->budget, 0)))
+            evict(x, l);
     } else if (l->state == INDEX_COMPLETE && !l->is_trimming && !l->frozen &&
                !l->table->is_complete && counts->long_ones <= LONG_POSTINGS_MAX / 2 &&
                has_room(x->budget, bytes_if_loaded(counts))) {
@@ -169,15 +204,13 @@ static void review_memory(struct search_indexes *x, struct local_index *l)
     if (l->residence == LOADING) bytes = u64_max(bytes, l->reported);
     bool has_grown = bytes > l->reported + REPORT_BYTES;
     if (has_grown || bytes + REPORT_BYTES < l->reported) report(x, l, bytes);
+    has_grown = has_grown && !may_overdraw(x);
     if (l->stored.id) {
         review_stored(x, l, has_grown);
     } else if (l->state == INDEX_OVER_LIMIT) {
         if (may_fit_now(x, l)) indexes_reset(x, l, INDEX_BUILDING);
     } else if (has_grown && x->budget->bytes > x->budget->bytes_max) {
-        atomic_fetch_add(&x->budget->discarded, 1);
-        l->failed_bytes = bytes;
-        l->failed_keys = kv_key_count(x->kv);
-        indexes_reset(x, l, INDEX_OVER_LIMIT);
+        evict(x, l);
     }
 }
 
@@ -213,6 +246,7 @@ void indexes_review(struct search_indexes *x)
         indexes_rebuild_all(x);
     }
     for (u32 i = 0; i < x->count; i++) review_memory(x, x->at[i]);
+    if (x->share) keep_share(x);
     indexes_review_changes(x);
 }
 

@@ -37,6 +37,9 @@ enum local_state { INDEX_BUILDING, INDEX_COMPLETE, INDEX_OVER_LIMIT, INDEX_DROPP
 /* In both, `x` may be NULL. INDEX_DROPPED: the replica has no such index. */
 enum local_state search_indexes_state(const struct search_indexes *x, str definition);
 u64 search_indexes_bytes(const struct search_indexes *x); /* in memory */
+/* While several keyspaces have indexes, a replica gives up its largest ones down to this share of a
+ * full budget. UINT64_MAX: others give way. 0, the default: the index that grows gives way. */
+void search_indexes_set_share(struct search_indexes *x, u64 bytes);
 
 /* ---- run.c ---- */
 

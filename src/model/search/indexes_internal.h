@@ -67,6 +67,7 @@ struct search_indexes {
     struct derived_owner owner;
     struct kv *kv;
     struct search_budget *budget;
+    u64 share; /* search_indexes_set_share */
     struct local_index **at;
     u32 count, cap;
     u64 epoch;      /* of the latest definitions */

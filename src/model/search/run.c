@@ -11,8 +11,11 @@
 
 static bool charge(struct doc_meter *m, u64 bytes)
 {
-    struct view *v = CONTAINER_OF(m, struct run, meter)->view;
+    const struct run *r = CONTAINER_OF(m, struct run, meter);
+    struct view *v = r->view;
 
+    /* The results will be encoded, and then decoded for the merge. */
+    v->held_bytes = 3 * (r->results.bytes + r->results.groups.bytes) + r->results.scratch.bytes;
     v->steps += bytes / BYTES_PER_STEP;
     view_rest(v);
     return !v->failed;

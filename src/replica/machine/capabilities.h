@@ -67,6 +67,7 @@ struct machine_work {
     u64 slice;        /* so many more steps are worth an entry of the log */
     bool waits;       /* steps_max is reached */
     u64 kept_bytes;   /* of undo records */
+    u64 heap_bytes;   /* of a script */
     bool settled;     /* a part cannot be undone, so the entry may end only at steps_max */
     bool is_final; /* the entry never waits and cannot be stopped; a snapshot waits for its end */
 };

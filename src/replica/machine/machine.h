@@ -9,6 +9,7 @@
 #include "replica/machine/hooks.h"
 
 struct machine_files;
+struct work_budget;
 
 /* What a write does to the stored bytes. The shorter space is, the later in this list a write must
  * be (replica/part/space.c). */
@@ -63,6 +64,8 @@ struct machine_ops {
     /* How far stamps are ahead of the time they tell, after a stamp from the future. */
     u64 (*ahead_us)(const struct machine *m);
     u64 (*bytes)(const struct machine *m); /* of the live data; UINT64_MAX: not counted */
+    /* The memory of the state that is no row of the store. It reads only counters, at any time. */
+    u64 (*pinned_bytes)(const struct machine *m);
     /* The bytes that count for a disk quota, after counting up to `rows` more rows. UINT64_MAX: rows
      * remain to be counted. NULL: `bytes`. */
     err (*usage)(struct machine *m, u32 rows, u64 *out);
@@ -79,6 +82,8 @@ void machine_ops_check(const struct machine_ops *ops);
 
 struct machine { /* first member of each kind */
     const struct machine_ops *ops;
+    struct work_budget *work_budget; /* the node's (work_memory.h), or NULL */
+    u64 work_bytes;                  /* that this machine's requests hold of it */
 };
 
 static inline u64 machine_clock_hlc(const struct machine *m) { return m->ops->clock_hlc(m); }

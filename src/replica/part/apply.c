@@ -260,7 +260,9 @@ static void hint(struct part *p, u64 index)
 /* A piece more of the entry that takes so long. */
 static err go_on(struct part *p, bool *more)
 {
-    if (work_next(p) == WORK_WAITS) return OK;
+    enum work_step step = work_next(p);
+
+    if (step == WORK_WAITS || step == WORK_LACKS_MEMORY) return OK;
     *more = true;
     return apply_one(p, p->apply.applied + 1);
 }

@@ -241,7 +241,7 @@ bool work_is_of(const struct part *p, const struct queued *q); /* sent again, it
 bool work_begins(struct part *p, const struct raft_entry *re); /* or goes on: the machine rests in this entry */
 bool work_is_final(const struct part *p); /* an entry is under way that must reach its end */
 bool work_has_ended(const struct part *p);
-enum work_step { WORK_GOES_ON, WORK_WAITS, WORK_STOPS };
+enum work_step { WORK_GOES_ON, WORK_LACKS_MEMORY, WORK_WAITS, WORK_STOPS };
 enum work_step work_next(struct part *p);
 err work_stop(struct part *p, struct buf *reply);
 void work_ends(struct part *p);

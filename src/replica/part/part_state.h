@@ -8,6 +8,7 @@
 #include "replica/machine/cache.h"
 #include "replica/machine/feed.h"
 #include "replica/machine/outcome.h"
+#include "replica/machine/work_memory.h"
 #include "replica/part/loss.h"
 #include "replica/part/backup.h"
 #include "replica/part/reshape.h"
@@ -155,6 +156,9 @@ struct part {
     nanos now;                    /* of this turn */
     bool log_full, disk_full;     /* as the node said; what Raft was told */
     struct part_space space;
+    struct { /* part_set_memory_pressure */
+        bool delays, refuses;
+    } pressure;
     bool joins;       /* it was added to a running group */
     bool had_entries; /* at its start, of which it has none now: blank it is not */
 
@@ -198,6 +202,7 @@ struct part {
         struct rcbuf *entry;   /* NULL: none does */
         u64 scanned;           /* the log was searched up to here for what it says of it */
         u64 asked, asked_term; /* what this leader said last */
+        struct work_memory memory;
         u64 dirty_before;
         nanos since, told_at;
         u8 why;              /* enum machine_stop: it has to end ... */

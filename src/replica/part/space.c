@@ -19,6 +19,12 @@ bool part_set_space(struct part *p, struct part_space space)
     return true;
 }
 
+void part_set_memory_pressure(struct part *p, bool delays, bool refuses)
+{
+    p->pressure.delays = delays;
+    p->pressure.refuses = refuses && !MUTANT(pinned_state_grows_without_limit);
+}
+
 static enum machine_growth growth_of(const struct part *p, const struct rcbuf *entry)
 {
     struct entry e;
@@ -31,7 +37,7 @@ static enum machine_growth growth_of(const struct part *p, const struct rcbuf *e
 
 bool space_is_short(const struct part *p)
 {
-    return p->space.lacks_quorum || p->space.is_over_quota;
+    return p->space.lacks_quorum || p->space.is_over_quota || p->pressure.refuses;
 }
 
 bool part_refuses_for_space(const struct part *p)
@@ -41,6 +47,8 @@ bool part_refuses_for_space(const struct part *p)
 
 struct outcome space_refusal(const struct part *p)
 {
+    if (p->pressure.refuses)
+        return (struct outcome){.kind = OUTCOME_OVERLOADED, .name = STR("memory.node")};
     return (struct outcome){.kind = OUTCOME_DISK_FULL, .bound = p->space.is_over_quota};
 }
 

@@ -17,6 +17,8 @@ bool part_set_space(struct part *p,
                     struct part_space space);      /* true: a change, which needs a turn */
 bool part_refuses_for_space(const struct part *p); /* full disks refuse writes that add data */
 u64 part_usage(const struct part *p);              /* as machine_ops.usage */
+/* For --memory-strict. `delays`: writes wait while a checkpoint runs. `refuses`: as above a quota. */
+void part_set_memory_pressure(struct part *p, bool delays, bool refuses);
 
 /* ---- For the other files of this folder ---- */
 

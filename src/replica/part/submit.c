@@ -421,7 +421,8 @@ err submit_turn(struct part *p)
             if (!accepts || !propose_to_free_space(p, q)) refuse(p, q, PART_DISK_FULL);
         } else if (space_is_short(p) && !space_admits(p, q->req.entry)) {
             told = space_refusal(p);
-            refuse_with(p, q, told.bound ? PART_BUSY : PART_DISK_FULL, told.bound ? part_tell(p, &told) : STR(""));
+            bool is_told = told.bound || told.kind != OUTCOME_DISK_FULL;
+            refuse_with(p, q, is_told ? PART_BUSY : PART_DISK_FULL, is_told ? part_tell(p, &told) : STR(""));
         } else if (UNLIKELY(p->past.bound_us) && past_refuses(p, q->req.entry)) {
             refuse_with(p, q, PART_BUSY, past_unsafe(p));
         } else if (!can_keep_reply(p, q)) {
@@ -433,6 +434,10 @@ err submit_turn(struct part *p)
             if (UNLIKELY(checkpoint_tail_exceeds(p, 2))) {
                 p->checkpoint.wanted = true;
                 held_by(p, "memory.log-tails", &p->stats.tail_full);
+                break;
+            }
+            if (UNLIKELY(p->pressure.delays) && p->checkpoint.running) {
+                held_by(p, "memory.tables", &p->stats.apply_stalls);
                 break;
             }
             enum evict_verdict room = UNLIKELY(p->evict.set.bytes_max) ? evict_make_room(p, q) : EVICT_ROOM;

@@ -106,7 +106,8 @@ static bool look_ahead(struct part *p, struct machine_work *w)
 static bool is_too_big(const struct part *p, const struct machine_work *w)
 {
     u64 dirty = store_dirty_bytes(p->store);
-    return dirty + w->kept_bytes > p->work.dirty_before + p->options.dirty_bytes_max;
+    return dirty + w->kept_bytes > p->work.dirty_before + p->options.dirty_bytes_max ||
+           work_memory_refuses(p->machine->work_budget, &p->work.memory);
 }
 
 /* MACHINE_FORGET: it may go on. */
@@ -136,7 +137,6 @@ static void say(struct part *p, const struct machine_work *w)
 {
     static const struct part_waiter nobody;
     struct buf body = {0};
-    enum machine_stop ends = why_it_ends(p, w);
     u64 term = raft_term(p->raft);
 
     if (!raft_is_leader(p->raft)) return;
@@ -144,6 +144,7 @@ static void say(struct part *p, const struct machine_work *w)
     if (p->work.asked > p->work.scanned && p->work.asked_term == term)
         return; /* it is on its way */
     if (!clear_freeze(p)) return;
+    enum machine_stop ends = why_it_ends(p, w);
     u64 last = raft_last(p->raft).index;
     buf_append_u64(&body, p->apply.applied + 1);
     buf_append_u64(&body, ends ? w->steps_max : w->steps_max + w->slice);
@@ -160,11 +161,17 @@ static void say(struct part *p, const struct machine_work *w)
 
 enum work_step work_next(struct part *p)
 {
+    struct work_budget *budget = p->machine->work_budget;
     struct machine_work w;
 
     p->machine->ops->long_entries->works(p->machine, &w);
     if (look_ahead(p, &w)) return WORK_STOPS;
-    if (!w.waits) return WORK_GOES_ON;
+    machine_count_work(p->machine, &p->work.memory, w.kept_bytes + w.heap_bytes);
+    if (!w.waits)
+        return w.is_final || work_memory_may_grow(budget, &p->work.memory) ? WORK_GOES_ON
+                                                                           : WORK_LACKS_MEMORY;
+    /* The leader of this entry may itself wait behind an entry that waits here. */
+    if (!raft_is_leader(p->raft)) work_memory_let_others_grow(budget, &p->work.memory);
     if (!p->work.why) say(p, &w);
     return WORK_WAITS;
 }
@@ -173,6 +180,7 @@ enum work_step work_next(struct part *p)
 
 static void forget(struct part *p)
 {
+    machine_count_work(p->machine, &p->work.memory, 0);
     rcbuf_unref(p->work.entry);
     p->work.entry = NULL;
     p->work.why = 0;

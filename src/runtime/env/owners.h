@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/hash_table.h"
+#include "base/memory_kinds.h"
 #include "runtime/env/env.h"
 #include "runtime/env/fair_queue.h"
 
@@ -28,6 +29,12 @@ enum run_stage { /* run_queue.h */
                  RUN_STAGES
 };
 
+struct owner_usage {
+    u64 memory[MEMORY_KINDS];
+    u64 dirty_bytes; /* a part of MEMORY_ROWS */
+    u64 disk_bytes;
+};
+
 struct owner {
     u32 id;
     u16 weight;
@@ -36,6 +43,10 @@ struct owner {
 
     nanos cpu_ns;    /* the time that its work has taken on the loop */
     nanos queued_ns; /* the time that it had work ready, and waited for other owners */
+
+    struct owner_usage replicas,
+        counting;                     /* the latest census and the next: server/node/memory.c */
+    u64 transfer_bytes, parked_bytes; /* server/objects/transfer.c */
 
     struct env *env;
     u32 holders;

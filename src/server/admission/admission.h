@@ -155,6 +155,9 @@ void admission_done(struct admission *a); /* after all frontends; accepts a zero
 bool admission_turn(struct admission *a);
 nanos admission_deadline(const struct admission *a);
 void admission_limits(const struct admission *a, struct limits_now *out);
+/* Reports the memory of unanswered requests, large input and unread replies, in pieces. */
+void admission_each_holder(struct admission *a,
+                           void (*visit)(void *context, u32 keyspace, size_t bytes), void *context);
 
 /* ---- a frontend ---- */
 

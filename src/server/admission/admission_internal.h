@@ -18,6 +18,7 @@ static inline struct admission_progress progress_of(const struct admission_conn 
     return c->frontend->ops->progress(c);
 }
 
+u32 scheduler_keyspace(const struct admission_conn *c);
 void scheduler_join(struct admission_conn *c, u32 keyspace);
 void scheduler_leave(struct admission_conn *c);
 /* Resumes the blocked connections that have room now, and sheds load where they wait too long. */

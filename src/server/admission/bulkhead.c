@@ -4,16 +4,15 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "runtime/env/owners.h"
+#include "server/self/memory_budget.h"
 #include "server/self/self.h"
 
-#define MEMORY_PART   5         /* a fifth of the node's memory for all that clients hold */
 #define SHARE_PERCENT 80        /* what one alone can come to: room_is_over */
 #define SHARED_FOR    NANOS_SEC /* since two keyspaces were last at work at the same time */
 
 void bulkhead_init(struct bulkhead *b, const struct self *self)
 {
-    const struct node_config *c = &self->config;
-    size_t bytes = size_max(size_max(c->memory_bytes / MEMORY_PART, 3 * c->value_bytes_max), MIB);
+    size_t bytes = memory_ceiling(&self->config, MEMORY_CONNECTIONS);
 
     *b = (struct bulkhead){.self = self, .room.bytes_max = bytes};
     list_init(&b->shares);

@@ -35,6 +35,18 @@ void admission_await_memory(struct admission *a)
     admission_wake_at(a, a->self->now + CHECK_INTERVAL);
 }
 
+void admission_each_holder(struct admission *a,
+                           void (*visit)(void *context, u32 keyspace, size_t bytes), void *context)
+{
+    LIST_EACH(at, &a->bulkhead.shares)
+    {
+        const struct share *s = CONTAINER_OF(at, struct share, link);
+        visit(context, s->keyspace, s->bytes);
+    }
+    for (struct admission_conn *c = admission_next(a, NULL); c; c = admission_next(a, c))
+        visit(context, scheduler_keyspace(c), c->input.granted + c->memory.unread);
+}
+
 /* ---- eviction ---- */
 
 /* The memory that only the client can free, by sending or by reading. A connection with a full input

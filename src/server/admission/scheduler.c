@@ -79,6 +79,8 @@ void scheduler_join(struct admission_conn *c, u32 keyspace)
     c->schedule.flow = flow_hold(c->admission, keyspace);
 }
 
+u32 scheduler_keyspace(const struct admission_conn *c) { return c->schedule.flow->share->keyspace; }
+
 void scheduler_leave(struct admission_conn *c)
 {
     fair_item_remove(&c->schedule.ready);

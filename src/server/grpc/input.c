@@ -9,7 +9,7 @@
 #define IDLE_BUFFER_BYTES (4 * KIB)
 #define EVICTION_TIME     (2 * NANOS_SEC) /* admission needs several checks to call a reader slow */
 #define UPLOAD_STEP_BYTES (32 * KIB)
-#define UPLOAD_STEP_TIME (600 * NANOS_MS) /* an upload that needs longer for a step is slow */
+#define UPLOAD_STEP_TIME  (600 * NANOS_MS) /* an upload that needs longer for a step is slow */
 
 /* ---- memory ---- */
 

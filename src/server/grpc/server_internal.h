@@ -96,7 +96,7 @@ struct grpc_server {
     struct list spare;
     u32 spare_count;
     nanos next_check;         /* of deadlines */
-    struct list uploads; /* large messages that are arriving, by input.step_at */
+    struct list uploads;      /* large messages that are arriving, by input.step_at */
     nanos needs_memory_until; /* after a refusal for memory, slow readers are evicted so long */
     bool is_stopping;
     struct slabs *slabs; /* of the HTTP/2 sessions */

@@ -7,6 +7,7 @@
 #include "server/host/alone.h"
 #include "server/host/mending.h"
 #include "server/self/directory.h"
+#include "server/self/memory_budget.h"
 #include "storage/segments/pool.h"
 #include "wire/remedy/remedy.h"
 
@@ -145,8 +146,8 @@ err host_open_store(struct replica_host *host, const struct part_host *calls,
     err e = open_kvs(host, problem, size);
     explain_keys(e, problem, size);
     if (e) return e;
-    host->parts = parts_new(host->self->env, host->kvs, c->memory_bytes / 5 * 2, calls, ways);
-    tail_budget_init(parts_tail_budget(host->parts), host_tails_bytes_max(&host->self->config));
+    host->parts = parts_new(host->self->env, host->kvs, memory_ceiling(c, MEMORY_ROWS), calls, ways);
+    tail_budget_init(parts_tail_budget(host->parts), memory_ceiling(c, MEMORY_LOG));
     e = parts_open_segments(host->parts, c, host->self->identity.disk_keys.keys);
     if (e) {
         snprintf(problem, size, "cannot list the directory `" SEGMENTS_DIR "`: %s", err_text(e));

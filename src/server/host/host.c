@@ -32,11 +32,6 @@ static struct parts_place place_of(struct replica_host *host, const struct repli
                                 .context = host->self};
 }
 
-u64 host_tails_bytes_max(const struct node_config *c)
-{
-    return u64_max(c->memory_bytes / 6, 3 * c->value_bytes_max);
-}
-
 static struct part_options options_of(struct replica_host *host)
 {
     const struct node_config *c = &host->self->config;

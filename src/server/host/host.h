@@ -66,7 +66,6 @@ void host_close(struct replica_host *host);                   /* after parts_fre
 
 /* The block of store keyspaces that a partition has. */
 void host_place_of(u64 part, u32 *keyspace_first, u32 *keyspace_count);
-u64 host_tails_bytes_max(const struct node_config *c); /* of all replicas together */
 /* host_add: it boots with the log; host_start: at once. */
 MUST_USE err host_add(struct replica_host *host, const struct replica_row *row);
 MUST_USE err host_start(struct replica_host *host, const struct replica_row *row);

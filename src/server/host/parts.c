@@ -19,7 +19,8 @@ struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_ma
     ps->host = *host;
     ps->ways = *ways;
     ps->host.scratch = &ps->scratch;
-    ps->budget.bytes_max = ps->own_budget = memory_bytes_max;
+    ps->budget.bytes_max = memory_bytes_max;
+    ps->work.bytes_max = UINT64_MAX;
     tail_budget_init(&ps->tails, UINT64_MAX);
     schedule_init(&ps->schedule);
     ps->background = owner_hold(env, OWNER_BACKGROUND);
@@ -141,6 +142,7 @@ err parts_add(struct parts *ps, const struct part_options *options, const struct
     struct part *p;
 
     machine_ops_check(machine->ops);
+    machine->work_budget = &ps->work;
     err e = part_new(ps->env, store, machine, options, &ps->host, &p);
     if (e) {
         store_free(store);

@@ -4,6 +4,7 @@
  * (schedule.h). */
 #pragma once
 
+#include "base/memory_kinds.h"
 #include "replica/part/part.h"
 #include "runtime/env/fair_queue.h"
 #include "server/host/schedule.h"
@@ -238,8 +239,8 @@ size_t parts_memory(struct parts *ps);
 MUST_USE err parts_open_segments(struct parts *ps, const struct node_config *c,
                                  const struct keys *keys);
 struct segment_pool *parts_segment_pool(const struct parts *ps); /* NULL: not opened */
+struct work_budget *parts_work_budget(struct parts *ps);
+void parts_memory_used(const struct parts *ps, u64 used[MEMORY_KINDS]); /* sets rows and work */
+void parts_limit_memory(struct parts *ps, const u64 limit[MEMORY_KINDS]);
 /* The front tables' budget: how much of it is used, and how often it was exceeded. */
-/* Lets memtables borrow the part of `memory_bytes` that the process does not use, and takes it back
- * when `resident_bytes` has grown otherwise. */
-void parts_lend_memory(struct parts *ps, u64 memory_bytes, u64 resident_bytes);
 void parts_budget(const struct parts *ps, u64 *bytes_max, u64 *bytes, u64 *exceeded);

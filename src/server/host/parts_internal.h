@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "replica/machine/work_memory.h"
 #include "server/host/parts.h"
 
 struct parts {
@@ -24,10 +25,10 @@ struct parts {
     struct list worked;
 
     struct store_budget budget;
-    size_t own_budget; /* its limit without borrowed memory */
-    u64 presses;       /* times it was looked for room */
-    nanos pressed_at;  /* when a checkpoint was last asked for to make room */
+    u64 presses;      /* times it was looked for room */
+    nanos pressed_at; /* when a checkpoint was last asked for to make room */
 
+    struct work_budget work;
     struct tail_budget tails;
     struct snapshot_slots snapshots;
 

@@ -18,6 +18,7 @@ static void make_room(struct parts *ps, nanos now)
         if (h->lodging.at) continue;
         if (h->store) store_tidy(h->store, 64);
         if (!h->part) continue;
+        if (store_is_evicting(h->store)) parts_touch(ps, h);
         all += store_dirty_bytes(h->store);
         if (store_dirty_bytes(h->store) <= bytes) continue;
         most = h;
@@ -61,15 +62,23 @@ size_t parts_memory(struct parts *ps)
     return bytes + s->dirty_bytes + s->cache_bytes + s->index_bytes;
 }
 
-void parts_lend_memory(struct parts *ps, u64 memory_bytes, u64 resident_bytes)
-{
-    size_t used = ps->budget.bytes + annexes_budget_used(ps);
-    size_t limit = store_budget_with_loan(ps->own_budget, used, memory_bytes, resident_bytes);
+struct work_budget *parts_work_budget(struct parts *ps) { return &ps->work; }
 
+void parts_memory_used(const struct parts *ps, u64 used[MEMORY_KINDS])
+{
+    used[MEMORY_ROWS] = ps->budget.bytes + annexes_budget_used(ps);
+    used[MEMORY_WORK] = ps->work.bytes;
+}
+
+void parts_limit_memory(struct parts *ps, const u64 limit[MEMORY_KINDS])
+{
+    ps->work.bytes_max = limit[MEMORY_WORK];
+    ps->tails.has_changed |= ps->tails.bytes_max != limit[MEMORY_LOG];
+    ps->tails.bytes_max = limit[MEMORY_LOG];
     if (ps->annexes.items)
-        annexes_set_budget(ps, limit);
+        annexes_set_budget(ps, limit[MEMORY_ROWS]);
     else
-        ps->budget.bytes_max = limit;
+        ps->budget.bytes_max = limit[MEMORY_ROWS];
 }
 
 void parts_budget(const struct parts *ps, u64 *bytes_max, u64 *bytes, u64 *exceeded)

@@ -9,13 +9,10 @@
 #include "storage/store/derived.h"
 #include "wire/json/json.h"
 
-#define MEMORY_PART 4
-
-u64 node_index_bytes_max(const struct node *n) { return n->self.config.memory_bytes / MEMORY_PART; }
-
 void node_share_index_budget(struct node *n, struct machine *m)
 {
-    n->indexes.bytes_max = node_index_bytes_max(n);
+    if (!n->indexes.bytes_max)
+        n->indexes.bytes_max = memory_ceiling(&n->self.config, MEMORY_INDEXES);
     kv_machine_share_budget(m, &n->indexes);
 }
 

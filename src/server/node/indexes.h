@@ -8,7 +8,6 @@ struct core_keyspace;
 struct machine;
 struct node;
 
-u64 node_index_bytes_max(const struct node *n);
 void node_share_index_budget(struct node *n, struct machine *m);
 void node_configure_indexes(struct machine *m, const struct core *map,
                             const struct core_keyspace *k);

@@ -11,7 +11,7 @@ static const struct {
 } quantiles[] = {{500, "0.5"}, {990, "0.99"}};
 
 /* No two have the same, also where the map does not have them: not yet, or not any more. */
-static struct core_text name_of(const struct core *map, u32 keyspace)
+struct core_text keyspace_name(const struct core *map, u32 keyspace)
 {
     const struct core_keyspace *k = map && core_cluster(map) ? core_keyspace(map, keyspace) : NULL;
     struct core_text name = {0};
@@ -24,17 +24,22 @@ static struct core_text name_of(const struct core *map, u32 keyspace)
     return name;
 }
 
-static void put_labels(struct buf *out, const struct core_text *keyspace, const char *kind)
+void keyspace_put_label(struct buf *out, str name)
 {
-    str name = core_str(keyspace);
-
-    buf_clear(out);
-    buf_append_text(out, "keyspace=\"");
+    buf_append_u8(out, '"');
     for (size_t i = 0; i < name.len; i++) {
         if (name.at[i] == '"' || name.at[i] == '\\') buf_append_u8(out, '\\');
         buf_append_u8(out, name.at[i]);
     }
-    buf_printf(out, "\",kind=\"%s\"", kind);
+    buf_append_u8(out, '"');
+}
+
+static void put_labels(struct buf *out, const struct core_text *keyspace, const char *kind)
+{
+    buf_clear(out);
+    buf_append_text(out, "keyspace=");
+    keyspace_put_label(out, core_str(keyspace));
+    buf_printf(out, ",kind=\"%s\"", kind);
 }
 
 static void put_answered(struct buf *out, str labels, const struct latency *k, nanos now)
@@ -88,7 +93,7 @@ void keyspace_metrics(const struct latencies *l, const struct core *map, nanos n
     for (size_t m = 0; m < ARRAY_LEN(metrics); m++) {
         metric_head(out, metrics[m].name, metrics[m].type, metrics[m].help);
         for (u32 i = 0; i < l->count; i++) {
-            struct core_text name = name_of(map, l->items[i].id);
+            struct core_text name = keyspace_name(map, l->items[i].id);
             for (u32 kind = 0; kind < LATENCY_KINDS; kind++) {
                 const struct latency *k = l->items[i].kinds[kind];
                 if (!k) continue;

@@ -7,3 +7,5 @@
 
 /* map: for names; NULL before the founding. */
 void keyspace_metrics(const struct latencies *l, const struct core *map, nanos now, struct buf *out);
+struct core_text keyspace_name(const struct core *map, u32 keyspace);
+void keyspace_put_label(struct buf *out, str name); /* quoted */

@@ -142,8 +142,8 @@ void node_limits(struct node *n, struct limits_now *out)
     set(out, LIMIT_MEMORY_TABLES, budget, used, exceeded);
     const struct tail_budget *tails = parts_tail_budget(n->host.parts);
     set(out, LIMIT_MEMORY_LOG_TAILS, tails->bytes_max, tails->bytes, tails->exceeded);
-    set(out, LIMIT_MEMORY_INDEXES, node_index_bytes_max(n), n->indexes.bytes, n->indexes.discarded);
-    set(out, LIMIT_MEMORY_NODE, n->self.config.memory_bytes, node_memory_used(n), 0);
+    set(out, LIMIT_MEMORY_INDEXES, n->indexes.bytes_max, n->indexes.bytes, n->indexes.discarded);
+    set(out, LIMIT_MEMORY_NODE, n->self.config.memory_bytes, node_memory_used(n), node_work_budget(n)->refusals);
     see_wal(n, out);
     see_peers(n, out);
     see_map(n, out);

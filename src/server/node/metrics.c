@@ -9,6 +9,7 @@
 #include "server/node/indexes.h"
 #include "server/node/keyspace_metrics.h"
 #include "server/node/node_state.h"
+#include "server/node/owner_report.h"
 #include "server/node/process_metrics.h"
 #include "server/node/resync.h"
 #include "server/node/space.h"
@@ -421,6 +422,7 @@ void node_metrics(struct node *n, struct buf *out)
     walltime_metrics(n->host.walltime, out);
     cache_metrics(n->host.parts, map_newest(node_map(n)), out);
     node_index_metrics(n, out);
+    owner_report_metrics(n, out);
     keyspace_metrics(&n->latencies, map_newest(node_map(n)), n->self.now, out);
     node_limits(n, &limits);
     limits_put_metrics(&limits, out);

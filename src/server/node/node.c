@@ -385,6 +385,7 @@ bool node_turn(struct node *n)
         if (n->doors[i].ops->turn) more |= n->doors[i].ops->turn(n->doors[i].door);
     watch_founding(n);
     space_turn(n);
+    more |= node_memory_turn(n);
     encryption_turn(n);
     purge_turn(n);
     tasks_turn(n->reaper);

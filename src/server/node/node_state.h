@@ -10,6 +10,7 @@
 #include "server/node/door.h"
 #include "server/node/encryption.h"
 #include "server/node/latency.h"
+#include "server/node/memory.h"
 #include "server/node/node_calls.h"
 #include "server/node/purge.h"
 #include "server/node/sample.h"
@@ -40,6 +41,7 @@ struct node {
     struct map map;
     struct scripts scripts;
     struct search_budget indexes;
+    struct node_memory memory;
     struct txns *txns; /* over several partitions */
     struct objects *objects;
     struct cluster *cluster; /* NULL: its members are fixed */

@@ -2,6 +2,7 @@
 #include "server/objects/objects_internal.h"
 
 #include "server/gateway/routes.h"
+#include "server/self/memory_budget.h"
 #include "server/tasks/tasks.h"
 #include "storage/chunks/root.h"
 #include "wire/peer/frame.h"
@@ -22,6 +23,8 @@ struct objects *objects_new(const struct objects_node *node)
     list_init(&o->calls.all);
     list_init(&o->members.all);
     list_init(&o->memory.waiting);
+    for (u32 kind = 0; kind < MEMORY_KINDS; kind++)
+        o->memory.limit[kind] = memory_ceiling(&o->self->config, kind);
     return o;
 }
 

@@ -3,6 +3,7 @@
  * listener. README.md has the reading order. */
 #pragma once
 
+#include "base/memory_kinds.h"
 #include "server/objects/coroutine.h"
 
 struct cluster;
@@ -36,6 +37,9 @@ MUST_USE err objects_on_frame(struct objects *o, node_id from, const struct fram
 void objects_on_peer_lost(struct objects *o, node_id peer);
 /* Appends a struct disk_report_row, encoded, for each member that must leave its disk. */
 void objects_put_displaced(const struct objects *o, struct buf *rows);
+/* Both concern the three kinds of transfers and fragments. */
+void objects_memory_used(const struct objects *o, u64 used[MEMORY_KINDS]);
+void objects_limit_memory(struct objects *o, const u64 limit[MEMORY_KINDS]);
 
 /* ---- For frontends ---- */
 

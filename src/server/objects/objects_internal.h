@@ -104,12 +104,13 @@ struct objects {
         bool is_listed;
     } disks[CHUNK_ROOTS_MAX];
     size_t serving_bytes; /* serve.c */
-    struct { /* serve.c: fragments that arrive, each with an open file */
+    struct {              /* serve.c: fragments that arrive, each with an open file */
         u64 count, count_max;
         nanos review_at;
     } arriving;
-    struct {              /* transfer.c */
+    struct { /* transfer.c */
         size_t granted, parked;
+        u64 limit[MEMORY_KINDS];
         struct list waiting;
     } memory;
     struct { /* upkeep.c */

@@ -4,7 +4,7 @@
 
 #define REQUEST_BYTES (32 * KIB)       /* counted for each request: its stack */
 #define PIECE_WAIT    (60 * NANOS_SEC) /* a writer ends each chunk within 30 s */
-#define ARRIVING_MIN 64
+#define ARRIVING_MIN  64
 
 struct served {
     struct chunk_caller from;
@@ -234,7 +234,8 @@ static void start_serving(struct objects *o, struct member *m, struct chunk_call
 {
     size_t bytes = REQUEST_BYTES + r->length + r->data.len;
 
-    if ((o->serving_bytes && o->serving_bytes + bytes > o->self->config.memory_bytes / 4) || (r->op == CHUNK_WRITE && !has_descriptor(o))) {
+    if ((o->serving_bytes && o->serving_bytes + bytes > o->memory.limit[MEMORY_FRAGMENTS]) ||
+        (r->op == CHUNK_WRITE && !has_descriptor(o))) {
         o->counters.memory_refusals++;
         chunk_reply(o, from, CHUNK_BUSY, NULL);
         return;

@@ -1,16 +1,29 @@
 /* See transfer.h. */
 #include "server/objects/transfer.h"
 
+#include "runtime/env/owners.h"
+#include "server/admission/room.h"
 #include "server/objects/objects_internal.h"
 
-#define FIRST_WAIT_MAX   (10 * NANOS_SEC)
-#define TURN_TIME        NANOS_SEC
-#define PARKED_BYTES_MIN (4 * MIB)
+#define FIRST_WAIT_MAX (10 * NANOS_SEC)
+#define TURN_TIME      NANOS_SEC
 
 struct waiter {
     struct list link;
     struct coroutine *co;
 };
+
+void objects_memory_used(const struct objects *o, u64 used[MEMORY_KINDS])
+{
+    used[MEMORY_TRANSFERS] = o->memory.granted;
+    used[MEMORY_PARKED] = o->memory.parked;
+    used[MEMORY_FRAGMENTS] = o->serving_bytes;
+}
+
+void objects_limit_memory(struct objects *o, const u64 limit[MEMORY_KINDS])
+{
+    mem_copy(o->memory.limit, limit, sizeof o->memory.limit);
+}
 
 static void count(struct transfer *t, size_t granted, size_t parked)
 {
@@ -19,6 +32,8 @@ static void count(struct transfer *t, size_t granted, size_t parked)
 
     o->memory.granted += granted - t->granted_bytes;
     o->memory.parked += parked - t->parked_bytes;
+    t->owner->transfer_bytes += granted - t->granted_bytes;
+    t->owner->parked_bytes += parked - t->parked_bytes;
     t->granted_bytes = granted;
     t->parked_bytes = parked;
     t->granted_at = coroutine_now(t->co);
@@ -28,7 +43,7 @@ static void count(struct transfer *t, size_t granted, size_t parked)
 /* A single grant may exceed the limit. */
 static bool fits(const struct objects *o, size_t bytes)
 {
-    return !o->memory.granted || o->memory.granted + bytes <= o->self->config.memory_bytes / 8;
+    return !o->memory.granted || o->memory.granted + bytes <= o->memory.limit[MEMORY_TRANSFERS];
 }
 
 static bool await_grant(struct transfer *t, size_t bytes, nanos until)
@@ -47,16 +62,18 @@ static bool await_grant(struct transfer *t, size_t bytes, nanos until)
     return is_granted;
 }
 
+/* One bucket leaves a part of the limit to the others, as in server/admission/room.h. */
 static bool could_park(const struct transfer *t)
 {
     const struct objects *o = objects_of(t->co);
-    size_t limit = size_max(o->self->config.memory_bytes / 4, PARKED_BYTES_MIN);
+    u64 limit = o->memory.limit[MEMORY_PARKED] / (t->is_anonymous ? 2 : 1);
 
-    return o->memory.parked < (t->is_anonymous ? limit / 2 : limit);
+    return !room_is_over(t->owner->parked_bytes, o->memory.parked, limit);
 }
 
 bool transfer_admit(struct transfer *t, size_t bytes)
 {
+    t->owner = owner_hold(objects_of(t->co)->self->env, t->bucket);
     if (await_grant(t, bytes, coroutine_now(t->co) + FIRST_WAIT_MAX) && could_park(t)) return true;
     transfer_end(t);
     objects_of(t->co)->counters.memory_refusals++;
@@ -65,11 +82,17 @@ bool transfer_admit(struct transfer *t, size_t bytes)
 
 void transfer_park(struct transfer *t, size_t held_bytes) { count(t, 0, held_bytes); }
 
-bool transfer_resume(struct transfer *t, size_t bytes) { return await_grant(t, bytes, NANOS_NEVER); }
+bool transfer_resume(struct transfer *t, size_t bytes)
+{
+    return await_grant(t, bytes, NANOS_NEVER);
+}
 
 void transfer_end(struct transfer *t)
 {
-    if (t->granted_bytes || t->parked_bytes) count(t, 0, 0);
+    if (!t->owner) return;
+    count(t, 0, 0);
+    owner_release(t->owner);
+    t->owner = NULL;
 }
 
 bool transfer_has_waiters(const struct transfer *t)

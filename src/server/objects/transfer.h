@@ -11,7 +11,8 @@
 struct transfer { /* zero but for the first three fields */
     struct coroutine *co;
     u32 bucket;
-    bool is_anonymous; /* may begin only while half of the limit for parked transfers is free */
+    bool is_anonymous;   /* may begin only while half of the limit for parked transfers is free */
+    struct owner *owner; /* held from begin to end */
     size_t granted_bytes, parked_bytes;
     nanos granted_at;
 };
@@ -22,5 +23,5 @@ void transfer_park(struct transfer *t, size_t held_bytes);
 MUST_USE bool transfer_resume(struct transfer *t, size_t bytes); /* false: cancelled */
 void transfer_end(struct transfer *t);                           /* in any state */
 
-bool transfer_has_waiters(const struct transfer *t); /* others wait for a grant */
+bool transfer_has_waiters(const struct transfer *t);  /* others wait for a grant */
 bool transfer_should_yield(const struct transfer *t); /* ... and this one has had its turn */

@@ -132,6 +132,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     bool announce_is_guess;
     u16 announce_redis_port, announce_peer_port, announce_admin_port, announce_kafka_port;
     size_t memory_bytes;     /* budget of the node */
+    bool is_memory_strict;   /* refuse work rather than exceed memory_bytes */
     size_t value_bytes_max;  /* 16 MiB */
     u32 clients_max;         /* 10000 */
     char redis_version[16];  /* what INFO and HELLO tell; the answers are those of REDIS_VERSION */

@@ -54,12 +54,12 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
     [LIMIT_PARTITION_SESSIONS] = {"partition.sessions", "sessions", GROUP, FIXED,
                                   "client sessions of one partition; -OVERLOADED"},
     [LIMIT_MEMORY_NODE] = {"memory.node", "bytes", NODE, MEMORY,
-                           "the node's memory budget, which the other memory limits divide; the "
-                           "total itself is not enforced"},
+                           "the node's memory budget, which the other memory limits divide; with "
+                           "--memory-strict, requests that would exceed it get -OVERLOADED"},
     [LIMIT_MEMORY_TABLES] = {"memory.tables", "bytes", NODE, MEMORY,
                              "memtables of all partitions; above the limit, clean rows are evicted "
                              "and checkpoints start early; the limit grows while the process uses "
-                             "less than four fifths of --memory"},
+                             "less than four fifths of --memory, and shrinks near --memory"},
     [LIMIT_MEMORY_LOG_TAILS] =
         {"memory.log-tails", "bytes", NODE, MEMORY,
          "log entries of all partitions in memory; above the limit, the longest logs are "

@@ -103,6 +103,16 @@ static void warn_of_dead_letters(const struct json *l, u64 id, struct warnings *
     if (text.len) warnings_add(w, WARNING_TROUBLE, "node %lu: %.*s", id, STR_ARG(text));
 }
 
+static void warn_of_memory(const struct json *l, u64 id, struct warnings *w)
+{
+    u32 at = json_get(l, 0, "memory-overdraft");
+
+    if (at)
+        warnings_add(w, WARNING_NOTE, REMEDY_MEMORY_OVERDRAWN, id,
+                     STR_ARG(json_get_str(l, at, "owner")),
+                     units_bytes(json_get_u64(l, at, "bytes")).at);
+}
+
 static void warn_of_quotas(const struct json *l, u64 id, struct warnings *w)
 {
     u32 all = json_get(l, 0, "quotas-reached");
@@ -179,6 +189,7 @@ void warnings_of_nodes(const struct survey *s, struct warnings *w)
         warnings_of_storage(j, n, l, w);
         if (!l) continue;
         warn_of_clocks(l, id, w);
+        warn_of_memory(l, id, w);
         warn_of_dead_letters(l, id, w);
         warn_of_quotas(l, id, w);
         if (!are_quotas_told) are_quotas_told = warn_of_disk_quotas(l, w);

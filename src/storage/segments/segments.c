@@ -27,7 +27,9 @@ static void count_file(struct segments *s, const struct segment_file *f, int sig
     s->damaged += (u32)times * f->is_damaged;
     stats->files += times;
     stats->disk_bytes += times * (SEGMENT_HEADER_BYTES + f->bytes);
-    stats->index_bytes += times * (sizeof *f + f->count * sizeof *f->extents);
+    u64 index_bytes = times * (sizeof *f + f->count * sizeof *f->extents);
+    s->index_bytes += index_bytes;
+    stats->index_bytes += index_bytes;
     stats->damaged_files += times * f->is_damaged;
 }
 
@@ -53,6 +55,8 @@ void segments_free(struct segments *s)
 bool segments_is_busy(const struct segments *s) { return s->tasks > 0; }
 struct segment_pool *segments_pool(const struct segments *s) { return s->pool; }
 const struct segment_list *segments_list(const struct segments *s) { return &s->list; }
+u64 segments_index_bytes(const struct segments *s) { return s->index_bytes; }
+
 u64 segments_bytes(const struct segments *s) { return s->bytes; }
 bool segments_is_pinned(const struct segments *s)
 {

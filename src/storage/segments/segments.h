@@ -15,7 +15,8 @@ struct segments;
 
 /* Files, extents and local state as of now. Borrowed until the next call that is not const. */
 const struct segment_list *segments_list(const struct segments *s);
-u64 segments_bytes(const struct segments *s); /* of all batches */
+u64 segments_bytes(const struct segments *s);       /* of all batches */
+u64 segments_index_bytes(const struct segments *s); /* in memory */
 /* The file that takes the next batch: the last of the list. NULL: the next batch begins a file. */
 const struct segment_file *segments_active(const struct segments *s);
 /* The file takes no more batches, and a checkpoint holds all of it. */

@@ -37,7 +37,7 @@ struct segments {
 
     /* segments.c */
     struct segment_list list;
-    u64 bytes;
+    u64 bytes, index_bytes;
     u32 damaged;
     struct dropped_file *dropped;
     u32 dropped_count, dropped_cap;

@@ -159,19 +159,7 @@ TEST(fetch, rows_of_a_dropped_keyspace_stay_gone)
     done(&f);
 }
 
-TEST(fetch, stores_borrow_only_memory_that_the_process_leaves_unused)
-{
-    const u64 own = 400 * MIB, memory = 1000 * MIB;
-
-    CHECK_EQ(store_budget_with_loan(own, 100 * MIB, memory, 200 * MIB), own); /* no need */
-    CHECK_EQ(store_budget_with_loan(own, own, memory, 500 * MIB), 668 * MIB);
-    CHECK_EQ(store_budget_with_loan(own, 700 * MIB, memory, memory), 468 * MIB); /* others grew */
-    CHECK_EQ(store_budget_with_loan(own, 700 * MIB, memory, 2 * memory), own);
-    CHECK_EQ(store_budget_with_loan(own, own, memory, 0), own); /* unknown */
-}
-
-TEST_MAIN(RUN(fetch, stores_borrow_only_memory_that_the_process_leaves_unused),
-          RUN(fetch, fetched_rows_and_absent_keys_need_no_disk),
+TEST_MAIN(RUN(fetch, fetched_rows_and_absent_keys_need_no_disk),
           RUN(fetch, large_rows_take_several_runs_of_a_job),
           RUN(fetch, a_read_of_memory_alone_does_not_wait),
           RUN(fetch, a_write_beats_a_fetch_at_every_stage),

@@ -24,9 +24,9 @@ struct store_budget {
  * checkpoints multiply the work of compaction, so one is forced only if eviction is running out of clean rows. */
 bool store_budget_needs_checkpoint(const struct store_budget *b, size_t all_dirty, size_t most_dirty);
 
-/* The limit for stores that are entitled to `own` bytes and use `used`. Once they near `own`, they may grow until the process
- * has four fifths of `memory` resident. The last fifth absorbs a burst of other use while eviction returns the loan. */
-size_t store_budget_with_loan(size_t own, size_t used, u64 memory, u64 resident);
+/* A spared store evicts only if the others cannot keep the budget. */
+void store_spare(struct store *s, bool is_spared);
+bool store_is_evicting(struct store *s);
 
 struct store_options {
     u64 part; /* names the partition-local rows */

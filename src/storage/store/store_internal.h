@@ -388,6 +388,7 @@ struct store {
     struct kvs *kvs;
     struct store_options options;
     struct store_budget own_budget; /* unless the options name another */
+    bool is_spared;
     size_t budgeted;                /* what the budget holds of this store */
     struct store_stats stats;
     const struct store_heads *heads; /* NULL: one form for both */

@@ -5,7 +5,6 @@
 enum { LEAF_STEPS = 4 }; /* rows freed in a row cost less than rows looked at */
 /* A new row is settled once, and the clock passes it about three times before its eviction. */
 enum { STEPS_PER_NEW_ROW = 4, EARNED_STEPS_MAX = 100000 };
-#define ENGINE_BUFFERS (32 * MIB) /* of checkpoints and compactions, which may start after a loan */
 
 /* ---- rows of the finished checkpoint ---- */
 
@@ -144,7 +143,7 @@ static bool over_budget(struct store *s)
     size_t now = store_memory_bytes(s);
     b->bytes += now - s->budgeted;
     s->budgeted = now;
-    return b->bytes > b->bytes_max;
+    return b->bytes > b->bytes_max && (!s->is_spared || b->bytes - b->bytes_max > b->bytes_max / 8);
 }
 
 bool store_budget_needs_checkpoint(const struct store_budget *b, size_t all_dirty,
@@ -153,13 +152,7 @@ bool store_budget_needs_checkpoint(const struct store_budget *b, size_t all_dirt
     return most_dirty >= b->bytes_max / 64 && all_dirty >= b->bytes_max / 2;
 }
 
-size_t store_budget_with_loan(size_t own, size_t used, u64 memory, u64 resident)
-{
-    u64 others = resident - u64_min(used, resident) + ENGINE_BUFFERS, target = memory / 5 * 4;
-
-    if (!resident || used < own / 4 * 3) return own;
-    return size_max(own, target - u64_min(others, target));
-}
+void store_spare(struct store *s, bool is_spared) { s->is_spared = is_spared; }
 
 void store_settle(struct store *s, struct store_budget *budget)
 {
@@ -180,6 +173,8 @@ static bool can_evict(struct store *s)
 {
     return (over_budget(s) || s->evicts_all) && s->clean_rows > protected_rows(s) && !s->held;
 }
+
+bool store_is_evicting(struct store *s) { return can_evict(s); }
 
 void store_hold(struct store *s, bool held) { s->held = held; }
 

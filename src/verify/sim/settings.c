@@ -64,6 +64,7 @@ void settings_at_start(struct host *h)
     /* The writes of the metric history change a whole run, and with it the seeds that catch mutants. */
     h->config.has_no_history = !w->options->plain && w->seed % 16 != 9;
     if (w->options->swarm && !w->options->plain && w->seed % 16 == 7) trace_half(&h->config);
+    h->config.is_memory_strict = w->options->swarm && w->seed % 4 == 2;
     if (w->options->drill) {
         use_slow_timing(&h->config);
         return;

@@ -151,6 +151,15 @@ def large_index(site):
     wait_until(lambda: records() == "480", lambda: site.redis("FT.INFO", "tags"), 0.2)
 
 
+@follows("MEMORY_OVERDRAWN")
+def large_feed(site):
+    site.must("Q.FEED", "BEGIN", "1gb")
+    for _ in range(128):
+        site.must("EVAL", "for i = 1, 25 do redis.call('SET', KEYS[1] .. i, 1) end", 1, "k" * 40000)
+    site.consult(site.warning("MEMORY_OVERDRAWN"), "feed")
+    site.await_reply("OK", "Q.FEED", "END")
+
+
 @follows("SAGAS_PARKED")
 def parked_saga(site):
     step = {"name": "pay", "do": "pay", "undo": "refund", "retries": 0, "undo_retries": 0,

@@ -30,6 +30,8 @@ class Existing:
 EXISTING = [
     Existing("--user-changes", "tests/operations/ops/doors.py",
              "every node changes users with --user-changes any"),
+    Existing("--memory-strict", "tests/traffic/memory/budget.py",
+             "only a strict node stops a large script"),
     Existing("--oidc-issuer", "tests/security/identity/bearers.py",
              "the first token of a new key logs in on every port"),
     Existing("--jwt-role-claim", "tests/security/identity/bearers.py",

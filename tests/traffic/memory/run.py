@@ -5,8 +5,16 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+import budget
 import slow_clients
-from lib.report import run_cases
+from lib.report import run
+
+
+def body(suite):
+    for number, (claim, case) in enumerate(suite.selected([*slow_clients.CASES, *budget.CASES])):
+        with suite.case(claim):
+            case(f"{suite.dir}/{number}")
+
 
 if __name__ == "__main__":
-    run_cases("memory", slow_clients.CASES)
+    run("memory", body)

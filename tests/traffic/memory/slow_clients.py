@@ -55,7 +55,7 @@ def parked_transfers(directory):
     flags = [*LONG_REQUEST_TIMEOUT, "--memory", "128MB"]
     with FourProtocols(directory, 3, flags) as cluster, contextlib.ExitStack() as stack:
         cluster.start()
-        administer(cluster, "settings", "chunk-groups=2")
+        administer(cluster, "settings", "chunk-groups=4")
         cluster.make_keyspace("box", "model=bucket")
         wait_until(lambda: try_put(cluster, body), "the bucket takes an object")
         uploads, downloads = [], []
@@ -111,14 +111,22 @@ def of_kafka(cluster):
         return len(body).to_bytes(4, "big") + body
 
     def is_served():
-        return not cluster.try_produce("t", 0, batch).error_code and cluster.try_fetch("t", 0, 0).records
+        return (
+            not cluster.try_produce("t", 0, batch).error_code
+            and cluster.try_fetch("t", 0, 0).records
+        )
 
     cluster.create_topic("t", replicas=1)
     batch = kafka_wire.batch([VALUE], now_ms())
     written = [{"name": "t", "partition_data": [{"index": 0, "records": batch}]}]
     read = [{"topic": "t", "partitions": [{"partition": 0, "partition_max_bytes": MIB}]}]
     write = frame("ApiVersions", 0, {}) + frame("Produce", 9, {"acks": -1, "topic_data": written})
-    return cluster.kafka_port(cluster.node(1)), write, frame("Fetch", 12, {"topics": read}), is_served
+    return (
+        cluster.kafka_port(cluster.node(1)),
+        write,
+        frame("Fetch", 12, {"topics": read}),
+        is_served,
+    )
 
 
 def of_s3(cluster):

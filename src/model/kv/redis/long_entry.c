@@ -161,6 +161,7 @@ bool kv_works(const struct machine *m, struct machine_work *out)
                                  .waits = l->view.steps > l->steps_max,
                                  .kept_bytes = l->machine->kv->undo.len +
                                                l->machine->kv->recorded.bytes.len,
+                                 .heap_bytes = l->view.held_bytes,
                                  .settled = leaves_traces(l)};
     return true;
 }

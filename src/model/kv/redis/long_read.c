@@ -10,6 +10,8 @@
 #include "model/kv/redis/scripts.h"
 #include "model/kv/state.h"
 #include "replica/machine/long_reads.h"
+#include "replica/machine/outcome.h"
+#include "replica/machine/work_memory.h"
 #include "storage/store/derived.h"
 
 struct long_read {
@@ -23,6 +25,7 @@ struct long_read {
     struct buf body, reply; /* its own: the request's do not stay */
     struct buf scratch, kept;
     struct script_engine **engine, *own_engine; /* of a script: others may run while it rests */
+    struct work_memory memory;
     err failed;
     bool rests;
 };
@@ -81,7 +84,7 @@ static void rest(struct view *v)
     v->rest_at = v->steps + kv_options(l->machine->kv)->walk_rows_max;
 }
 
-static void go_on(struct long_read *l)
+static void resume(struct long_read *l)
 {
     struct store *store = l->machine->kv->store;
 
@@ -90,6 +93,36 @@ static void go_on(struct long_read *l)
     fiber_resume(l->fiber);
     if (l->moment) store_at(store, 0);
     exchange(l);
+}
+
+/* Its frames own memory, so it comes to its end: everything fails from now on. */
+static void cancel(struct long_read *l)
+{
+    if (!l->rests) return;
+    l->view.failed = ERR_CANCELLED;
+    l->view.rest = NULL;
+    resume(l);
+    machine_count_work(&l->machine->base, &l->memory, 0);
+    assert(!l->rests);
+}
+
+static void go_on(struct long_read *l)
+{
+    struct machine *m = &l->machine->base;
+
+    resume(l);
+    /* A finished reply is copied on its way to the client. */
+    u64 bytes = l->view.held_bytes + 2 * l->reply.len + l->scratch.len;
+    machine_count_work(m, &l->memory, l->rests ? bytes : 0);
+    if (LIKELY(!work_memory_refuses(m->work_budget, &l->memory))) return;
+    cancel(l);
+    l->failed = OK;
+    l->view.need_tick = false;
+    buf_done(&l->reply);
+    buf_append_u8(&l->reply, '-');
+    outcome_say(&(struct outcome){.kind = OUTCOME_OVERLOADED, .name = STR("memory.node")},
+                &l->reply);
+    buf_append_text(&l->reply, "\r\n");
 }
 
 static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 now_us, u64 seed)
@@ -157,16 +190,6 @@ bool kv_read_goes_on(const struct machine *m)
 bool kv_read_blocks_indexes(const struct kv_machine *m)
 {
     return kv_read_goes_on(&m->base) && !m->long_read->view.lets_indexes_change;
-}
-
-/* Its frames own memory, so it comes to its end: everything fails from now on. */
-static void cancel(struct long_read *l)
-{
-    if (!l->rests) return;
-    l->view.failed = ERR_CANCELLED;
-    l->view.rest = NULL;
-    go_on(l);
-    assert(!l->rests);
 }
 
 void kv_read_forget(struct machine *m)

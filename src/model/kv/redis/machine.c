@@ -8,6 +8,7 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/context.h"
 #include "model/kv/redis/covers.h"
+#include "model/kv/redis/usage.h"
 #include "replica/machine/parcel.h"
 #include "model/kv/redis/growth.h"
 #include "model/kv/redis/cursors.h"
@@ -685,6 +686,7 @@ static const struct machine_ops kv_ops = {
     .apply = apply,
     .read = kv_read,
     .growth = growth,
+    .pinned_bytes = kv_pinned_bytes,
     .local_rows = &local_rows_ops,
     .txn = &txn_ops,
     .long_entries = &long_entries_ops,

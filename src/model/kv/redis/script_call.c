@@ -414,6 +414,7 @@ static u64 more(void *context, u64 steps)
     struct view *v = h->caller->view;
 
     v->steps = h->before + steps / STEPS_PER_STEP;
+    v->held_bytes = script_heap_bytes(h->engine);
     if (v->rest) v->rest(v);
     bool goes_on = v->applying ? view_charge(v, 0) : v->rest && !v->failed;
     return goes_on ? steps_max(h->caller, h->before) : 0;

@@ -54,6 +54,16 @@ void kv_machine_share_budget(struct machine *base, struct search_budget *budget)
     m->indexes = search_indexes_new(m->kv, budget);
 }
 
+u64 kv_machine_index_bytes(const struct machine *m)
+{
+    return kv_machine_kv(m) ? search_indexes_bytes(kv_machine_of(m)->indexes) : 0;
+}
+
+void kv_machine_set_index_share(struct machine *m, u64 bytes)
+{
+    search_indexes_set_share(kv_machine_of(m)->indexes, bytes);
+}
+
 void kv_machine_define_indexes(struct machine *m, const struct search_definitions *d)
 {
     search_indexes_define(kv_machine_of(m)->indexes, d);

@@ -24,3 +24,10 @@ struct kv_usage kv_machine_usage(const struct machine *base)
         usage.backlogs += changes_log_bytes(&m->subscriptions->all[i]->log);
     return usage;
 }
+
+u64 kv_pinned_bytes(const struct machine *base)
+{
+    struct kv_usage u = kv_machine_usage(base);
+
+    return u.history + u.feed + u.backlogs + u.scripts + u.private_rows;
+}

@@ -10,3 +10,4 @@ struct kv_usage { /* bytes */
 };
 
 struct kv_usage kv_machine_usage(const struct machine *base); /* zero for another kind of machine */
+u64 kv_pinned_bytes(const struct machine *base);
