@@ -18,6 +18,7 @@
 #include "server/node/backup_restore.h"
 #include "server/node/expiries.h"
 #include "server/node/indexes.h"
+#include "server/node/owner_report.h"
 #include "server/node/latency.h"
 #include "server/node/sample.h"
 #include "server/node/series.h"
@@ -69,6 +70,8 @@ struct objects *node_objects(const struct node *n) { return (void)n, NULL; }
 const struct stored_kind stored_kinds[] = {{0}};
 bool stored_has_subscription(const struct node *n, const struct core_keyspace *k, str prefix) { return (void)n, (void)k, (void)prefix, false; }
 
+void owner_report_json(struct node *n, struct buf *out) { (void)n, (void)out; }
+void owner_report_overdrafts(const struct node *n, struct buf *out) { (void)n, (void)out; }
 void node_put_index_status(const struct node *n, struct buf *out) { (void)n, (void)out; }
 void objects_put_status(const struct objects *o, struct buf *out) { (void)o, (void)out; }
 static inline void refuse_bucket(struct admin_request *r) { admin_refuse(r->reply, 404, "NOTFOUND", "there is no bucket"); }
