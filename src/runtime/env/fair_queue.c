@@ -74,7 +74,7 @@ void fair_item_remove(struct fair_item *item)
     if (!lane) return;
     item->lane = NULL;
     list_remove(&item->link);
-    if (!list_is_empty(&lane->items)) return;
+    if (!list_is_empty(&lane->items) || !lane->queue->count) return; /* 0: run_queue.solo */
     struct fair_queue *q = lane->queue;
     q->weights -= lane->weight;
     if (lane->place < --q->count) sift(q, lane->place, q->heap[q->count]);

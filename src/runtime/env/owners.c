@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "runtime/env/byte_window.h"
+#include "runtime/env/run_queue.h"
 
 const char *owner_builtin_name(u32 id)
 {
@@ -63,6 +64,8 @@ void owner_release(struct owner *o)
 {
     if (!o || --o->holders) return;
     struct env *env = o->env;
+    if (env->owners->run.solo == o) run_queue_end_solo(&env->owners->run);
+    if (o->holders) return; /* its queued items hold it now */
     list_remove(&o->link);
     hash_table_remove(&env->owners->by_id, &o->by_id);
     byte_lanes_free(o);

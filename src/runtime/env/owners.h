@@ -66,6 +66,7 @@ struct run_queue { /* run_queue.c */
     u32 left_out[RUN_STAGES]; /* rounds in a row that found the quota used up */
     bool is_overdrawn;        /* in this iteration */
     u64 clock;
+    struct owner *solo;    /* no other owner has work, and its lanes are in no heap; NULL: none */
     struct owner *running; /* held; NULL: none */
     nanos now;             /* the latest clock reading */
     nanos spent;           /* by owners, in this iteration */

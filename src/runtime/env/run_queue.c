@@ -8,13 +8,10 @@
 /* Of an owner's lead, at the default weight. A paused process charges its pause to one owner. */
 #define DEBT_MAX (100 * NANOS_MS)
 
-void run_queue_push(struct owner *o, enum run_stage stage, struct fair_item *item)
+static void push_shared(struct run_queue *q, struct owner *o, u32 stage, struct fair_item *item)
 {
-    struct run_queue *q = &o->env->owners->run;
     struct fair_lane *lane = &o->run.lanes[stage];
 
-    if (item->lane == lane) return;
-    if (item->lane) fair_item_remove(item);
     if (list_is_empty(&lane->items)) {
         if (o->run.time < q->clock)
             o->run.time = u64_max(o->run.time, fair_time_min(o, q->clock, RUN_QUOTA));
@@ -23,6 +20,40 @@ void run_queue_push(struct owner *o, enum run_stage stage, struct fair_item *ite
     }
     o->run.is_deferred = false;
     fair_lane_push(lane, item);
+}
+
+void run_queue_end_solo(struct run_queue *q)
+{
+    struct owner *o = q->solo;
+    struct list items;
+
+    if (!o) return;
+    q->solo = NULL;
+    list_init(&items);
+    for (u32 s = 0; s < RUN_STAGES; s++) {
+        list_splice(&items, &o->run.lanes[s].items);
+        for (struct list *at; (at = list_first(&items));) {
+            struct fair_item *item = CONTAINER_OF(at, struct fair_item, link);
+            list_remove(at);
+            item->lane = NULL;
+            push_shared(q, o, s, item);
+        }
+    }
+}
+
+void run_queue_push(struct owner *o, enum run_stage stage, struct fair_item *item)
+{
+    struct run_queue *q = &o->env->owners->run;
+    struct fair_lane *lane = &o->run.lanes[stage];
+
+    if (LIKELY(o == q->solo && !item->lane)) {
+        item->lane = lane;
+        list_push(&lane->items, &item->link);
+    } else if (item->lane != lane) {
+        run_queue_end_solo(q);
+        fair_item_remove(item);
+        push_shared(q, o, stage, item);
+    }
 }
 
 static u64 weight_of(const struct run_queue *q, const struct owner *o)
@@ -47,6 +78,7 @@ static void charge(struct env *env)
     q->spent += q->now - before;
     o->cpu_ns += q->now - before;
     o->run.ran_at = q->now;
+    if (q->solo) return;
     o->run.time = u64_min(o->run.time + fair_time_of(q->now - before, weight_of(q, o)),
                           q->clock + fair_time_of(DEBT_MAX, OWNER_WEIGHT_DEFAULT));
 }
@@ -57,7 +89,7 @@ static void set_running(struct run_queue *q, struct owner *o)
 
     if (o) o->holders++;
     q->running = o;
-    owner_release(before);
+    if (before) owner_release(before);
 }
 
 void run_queue_switch(struct owner *o)
@@ -66,12 +98,14 @@ void run_queue_switch(struct owner *o)
 
     if (!q->running || q->running == o) return;
     charge(o->env);
+    run_queue_end_solo(q);
     o->run.time = u64_max(o->run.time, fair_time_min(o, q->clock, RUN_QUOTA));
     set_running(q, o);
 }
 
 void run_queue_defer(struct run_round *round, struct owner *o)
 {
+    if (o == round->env->owners->run.solo) return;
     charge(round->env);
     o->run.is_deferred = o == owner_running(round->env);
     if (round->deferred_time && round->deferred_time <= o->run.time) return;
@@ -137,11 +171,20 @@ static bool may_run(struct run_queue *q, struct run_round *round, const struct o
     return q->now - round->began < RUN_STAGE_ALONE;
 }
 
+static bool has_work(const struct run_queue *q)
+{
+    for (u32 s = 0; s < RUN_STAGES; s++)
+        if (q->stages[s].count) return true;
+    return false;
+}
+
 static void end_round(struct run_queue *q, const struct run_round *round)
 {
     bool is_left_out = round->lacks_quota && !round->has_run_normal;
 
     q->left_out[round->stage] = is_left_out ? q->left_out[round->stage] + 1 : 0;
+    if (!q->solo && !round->deferred_time && !owners_contend(round->env, q->now) && !has_work(q))
+        q->solo = q->running;
     set_running(q, NULL);
 }
 
@@ -151,32 +194,42 @@ void run_queue_end(struct run_round *round)
     end_round(&round->env->owners->run, round);
 }
 
-static bool continues_alone(const struct run_queue *q, const struct run_round *round)
+static struct fair_item *take_solo(struct run_queue *q, struct run_round *round)
 {
-    const struct fair_queue *stage = &q->stages[RUN_CONNECTIONS];
+    struct list *first = list_first(&q->solo->run.lanes[round->stage].items);
 
-    return round->stage == RUN_CONNECTIONS && stage->count == 1 &&
-           stage->heap[0]->owner == q->running && round->taken % ALONE_CLOCK_EVERY &&
-           !owners_contend(round->env, q->now);
+    if (!round->taken) {
+        round->began = q->now = env_mono(round->env);
+        set_running(q, q->solo);
+    } else if (!first || round->stage != RUN_CONNECTIONS || round->taken % ALONE_CLOCK_EVERY == 0) {
+        charge(round->env);
+    }
+    if (!first || q->now - round->began >= RUN_STAGE_ALONE) {
+        set_running(q, NULL);
+        return NULL;
+    }
+    struct fair_item *item = CONTAINER_OF(first, struct fair_item, link);
+    list_remove(first);
+    item->lane = NULL;
+    round->taken++;
+    return item;
 }
 
-struct fair_item *run_queue_next(struct run_round *round)
+struct fair_item *run_queue_take(struct run_round *round)
 {
-    if (!round->taken && !run_queue_has(round->env, round->stage)) return NULL;
     struct run_queue *q = &round->env->owners->run;
     struct fair_queue *stage = &q->stages[round->stage];
 
-    if (!continues_alone(q, round)) {
-        charge(round->env);
-        if (!round->taken) round->began = q->now;
-        struct owner *o = stage->count ? first_owner(stage) : NULL;
-        if (!o || !may_run(q, round, o)) {
-            end_round(q, round);
-            return NULL;
-        }
-        o->queued_ns += q->now - u64_max(o->run.ready_at[round->stage], o->run.ran_at);
-        if (o != q->running) set_running(q, o);
+    if (LIKELY(q->solo != NULL)) return take_solo(q, round);
+    charge(round->env);
+    if (!round->taken) round->began = q->now;
+    struct owner *o = stage->count ? first_owner(stage) : NULL;
+    if (!o || !may_run(q, round, o)) {
+        end_round(q, round);
+        return NULL;
     }
+    o->queued_ns += q->now - u64_max(o->run.ready_at[round->stage], o->run.ran_at);
+    if (o != q->running) set_running(q, o);
     struct fair_item *item = fair_queue_first(stage);
     fair_item_remove(item);
     round->taken++;

@@ -114,6 +114,29 @@ TEST(run_queue, idleness_earns_one_quota)
     end(&l);
 }
 
+TEST(run_queue, a_lone_owner_keeps_its_items_when_another_comes_or_its_holders_go)
+{
+    struct loop l = {.env.ops = &ops};
+    struct owner *system = owner_hold(&l.env, OWNER_SYSTEM);
+    struct owner *a = add(&l, A, 1, RUN_REPLICAS, RUN_QUOTA);
+    struct fair_item other = {0};
+
+    l.tasks[0].is_endless = false;
+    for (u32 i = 0; i < 2; i++) {
+        iterate(&l, 1);
+        CHECK(l.env.owners->run.solo == a);
+        run_queue_push(a, RUN_REPLICAS, &l.tasks[0].item);
+        if (!i) run_queue_push(system, RUN_JOBS, &other);
+        fair_item_remove(&other);
+    }
+    CHECK_EQ(a->cpu_ns, 2 * RUN_QUOTA);
+    owner_release(a);
+    CHECK(owner_find(&l.env, A) && run_queue_has(&l.env, RUN_REPLICAS));
+    fair_item_remove(&l.tasks[0].item);
+    owner_release(system);
+    CHECK(!l.env.owners);
+}
+
 TEST(run_queue, a_high_owner_goes_first_only_within_its_share)
 {
     struct loop l = {.env.ops = &ops};
@@ -175,6 +198,7 @@ TEST(run_queue, worker_slots_go_by_weight_and_a_stream_keeps_its_order)
 TEST_MAIN(RUN(run_queue, weights_hold_for_any_number_cost_and_stage_of_work),
           RUN(run_queue, slices_in_all_stages_do_not_add_up_in_an_iteration),
           RUN(run_queue, idleness_earns_one_quota),
+          RUN(run_queue, a_lone_owner_keeps_its_items_when_another_comes_or_its_holders_go),
           RUN(run_queue, a_high_owner_goes_first_only_within_its_share),
           RUN(run_queue, background_work_gets_a_twentieth_beside_heavy_owners),
           RUN(run_queue, worker_slots_go_by_weight_and_a_stream_keeps_its_order))

@@ -380,6 +380,7 @@ void parts_control(struct parts *ps, nanos now)
     u32 count = 0;
 
     schedule_gather(&ps->schedule, now, wal_durable(ps->wal));
+    if (list_is_empty(&ps->schedule.ready)) return;
     list_init(&batch);
     list_splice(&batch, &ps->schedule.ready);
     for (struct list *l; (l = list_first(&batch));) {
