@@ -200,7 +200,8 @@ static struct fair_item *take_solo(struct run_queue *q, struct run_round *round)
 
     if (!round->taken) {
         round->began = q->now = env_mono(round->env);
-        set_running(q, q->solo);
+        q->running = q->solo;
+        q->running->holders++;
     } else if (!first || round->stage != RUN_CONNECTIONS || round->taken % ALONE_CLOCK_EVERY == 0) {
         charge(round->env);
     }

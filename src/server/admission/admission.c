@@ -172,7 +172,7 @@ void admission_reject(struct admission_conn *c)
 
 void admission_set_keyspace(struct admission_conn *c, u32 keyspace)
 {
-    if (admission_owner(c)->id == keyspace && !admission_is_queued(c)) return;
+    if (admission_owner(c)->id == keyspace) return;
     scheduler_leave(c);
     scheduler_join(c, keyspace);
 }
