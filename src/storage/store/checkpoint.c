@@ -212,7 +212,10 @@ static struct kvs_row whole_head(struct kvs_form *form, const struct kvs_row *ro
     str value = row_value(r);
     bool is_delete = r->kind == ROW_TOMBSTONE;
 
-    row_key_append(bytes, r);
+    if (r->keyspace == STORE_LOCAL_TABLE)
+        store_local_key(c->derived->part, STORE_LOCAL_MACHINE, row_user_key(r), bytes);
+    else
+        row_key_append(bytes, r);
     size_t klen = bytes->len;
     if (!is_delete && c->heads) {
         size_t taken, len = c->heads->stored(value, buf_reserve(bytes, STORE_HEAD_MAX), &taken);
@@ -303,18 +306,29 @@ static size_t put_derived(struct checkpoint *c, struct kvs_row *rows)
     return count;
 }
 
-/* The rows of a split's child may follow the derived rows. */
-static size_t put_local(struct checkpoint *c, struct kvs_row *rows)
+/* The given local rows from *next on that precede this partition's rows of `kind`. */
+static size_t put_local_before(struct checkpoint *c, u8 kind, size_t *next, struct kvs_row *rows)
 {
-    struct buf derived = {0};
-    size_t count = 0, i = 0;
+    struct buf end = {0};
+    size_t count = 0;
+
+    store_local_key(c->derived->part, kind, STR(""), &end);
+    while (*next < c->local_count && str_compare(c->local[*next].key, buf_str(&end)) < 0) rows[count++] = c->local[(*next)++];
+    buf_done(&end);
+    return count;
+}
+
+/* `table` has the rows of STORE_LOCAL_TABLE. The rows of a split's child may follow the derived rows. */
+static size_t put_local(struct checkpoint *c, const struct sort_item *table, size_t table_count, struct kvs_row *rows)
+{
+    size_t next = 0;
 
     qsort(c->local, c->local_count, sizeof *c->local, compare_kvs_rows);
-    store_local_key(c->derived->part, STORE_LOCAL_DERIVED, STR(""), &derived);
-    while (i < c->local_count && str_compare(c->local[i].key, buf_str(&derived)) < 0) rows[count++] = c->local[i++];
+    size_t count = put_local_before(c, STORE_LOCAL_MACHINE, &next, rows);
+    for (size_t i = 0; i < table_count; i++) rows[count++] = head_to_write(c, table[i].row);
+    count += put_local_before(c, STORE_LOCAL_DERIVED, &next, rows + count);
     if (c->derived->count) count += put_derived(c, rows + count);
-    while (i < c->local_count) rows[count++] = c->local[i++];
-    buf_done(&derived);
+    while (next < c->local_count) rows[count++] = c->local[next++];
     return count;
 }
 
@@ -323,9 +337,10 @@ static size_t put_rows(struct checkpoint *c, struct kvs_row *rows)
 {
     struct sort_item *items = mem_borrow_array(c->rows.count, sizeof *items);
     struct sort_item *end = items + c->rows.count, *pages = end;
-    size_t head_count = sort_rows(c, items, &pages), count = 0;
+    size_t head_count = sort_rows(c, items, &pages), table_count = 0, count = 0;
 
-    if (!MUTANT(checkpoint_without_local_rows)) count = put_local(c, rows);
+    for (; head_count && items[head_count - 1].keyspace == STORE_LOCAL_TABLE; head_count--) table_count++;
+    if (!MUTANT(checkpoint_without_local_rows)) count = put_local(c, items + head_count, table_count, rows);
     for (size_t i = 0; i < head_count; i++) rows[count++] = head_to_write(c, items[i].row);
     count += put_pages(c, pages, end, rows + count);
     mem_return_array(items, c->rows.count, sizeof *items);

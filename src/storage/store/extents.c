@@ -274,6 +274,7 @@ err extents_decode(str row, struct store_extents *out)
 
 void extents_whole_block(const struct store_options *o, struct store_extents *out)
 {
+    if (!o->keyspace_count) return;
     store_extents_add_rest(out, o->keyspace_first, o->keyspace_first + o->keyspace_count - 1);
     out->at[out->count - 1].is_rest = false;
 }

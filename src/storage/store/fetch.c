@@ -18,6 +18,7 @@ enum {
     BATCHES_MAX = 512,     /* of one store, in flight */
     KEY_BYTES_MAX = 1024,  /* a longer key is not fetched */
     ABSENT_PLACES = 2048,
+    RANGES_MAX = 512,
     WARM_PROBES_MAX = 4096, /* probing stops after so many in a row have missed no page */
 };
 
@@ -25,13 +26,18 @@ struct fetch_batch {
     struct env_job job;
     struct list link; /* in fetches.batches */
     struct kvs *kvs;
-    u64 ticket, epoch, dropped_lives;
+    u64 part, ticket, epoch, dropped_lives;
+    u32 range_rows;         /* of a range from `keys` to `values` */
     u32 count, first, done; /* keys; the latest run of the job has read [first, done) */
     struct fetched_row {
         size_t key_end, value_end; /* offsets in `keys` and `values` */
         bool found;
     } rows[BATCH_KEYS];
     struct buf keys, values; /* of a chunk of the resident table: its first key, and its rows */
+};
+
+struct fetched_range {
+    u64 hash, ticket;
 };
 
 static struct fetch_batch *batch_at(const struct list *link)
@@ -113,12 +119,14 @@ void fetches_invalidate(struct fetches *f)
 {
     if (MUTANT(fetch_outlives_a_checkpoint)) return;
     f->epoch++;
+    f->range_count = 0;
     forget_absent(f);
 }
 
 void fetches_done(struct fetches *f)
 {
     LIST_EACH_SAFE(at, &f->batches) free_batch(batch_at(at));
+    mem_free(f->ranges);
     forget_absent(f);
 }
 
@@ -135,12 +143,26 @@ bool store_may_miss(const struct store *s)
 static void read_batch(struct env_job *job)
 {
     struct fetch_batch *b = CONTAINER_OF(job, struct fetch_batch, job);
+    struct buf scratch = {0};
 
     for (; b->done < b->count && b->values.len < BATCH_BYTES; b->done++) {
         struct fetched_row *r = &b->rows[b->done];
-        if (b->kvs->ops->get(b->kvs, key_of(b, b->done), &b->values, &r->found)) return;
+        str key = stored_key(b->part, key_of(b, b->done), &scratch);
+        if (b->kvs->ops->get(b->kvs, key, &b->values, &r->found)) break;
         r->value_end = b->values.len;
     }
+    buf_done(&scratch);
+}
+
+/* On a worker thread. */
+static void read_range(struct env_job *job)
+{
+    struct fetch_batch *b = CONTAINER_OF(job, struct fetch_batch, job);
+    struct kvs_walk w;
+
+    kvs_walk_begin(&w, b->kvs, NULL, buf_str(&b->keys), buf_str(&b->values));
+    for (u32 i = 0; i < b->range_rows && kvs_walk_valid(&w); i++) kvs_walk_next(&w);
+    job->result = kvs_walk_end(&w);
 }
 
 /* On a worker thread. */
@@ -158,6 +180,7 @@ static struct fetch_batch *add_batch(struct store *s, void (*run)(struct env_job
 
     b->job = (struct env_job){.run = run, .is_read = true};
     b->kvs = s->kvs;
+    b->part = s->options.part;
     b->ticket = ++f->last_ticket;
     b->epoch = f->epoch;
     b->dropped_lives = f->dropped_lives;
@@ -173,7 +196,7 @@ static struct fetch_batch *open_batch(struct store *s)
     struct fetches *f = &s->fetches;
     struct fetch_batch *b = f->unsubmitted ? batch_at(f->batches.prev) : NULL;
 
-    if (b && b->count < BATCH_KEYS && b->epoch == f->epoch) return b;
+    if (b && b->job.run == read_batch && b->count < BATCH_KEYS && b->epoch == f->epoch) return b;
     return f->batch_count >= BATCHES_MAX ? NULL : add_batch(s, read_batch);
 }
 
@@ -227,6 +250,25 @@ u64 store_fetch(struct store *s, u32 keyspace, str key)
     head_key_append(&s->key, keyspace, position, key);
     (void)start_fetch(s, ks, at, &ticket);
     return ticket;
+}
+
+u64 fetches_read_range(struct store *s, struct kvs_range encoded, u32 rows)
+{
+    struct fetches *f = &s->fetches;
+    u64 hash = hash_mix(hash64(encoded.lower.at, encoded.lower.len), rows);
+
+    for (u32 i = 0; i < f->range_count; i++)
+        if (f->ranges[i].hash == hash)
+            return store_is_fetching(s, f->ranges[i].ticket) ? f->ranges[i].ticket : 0;
+    if (f->batch_count >= BATCHES_MAX) return f->last_ticket;
+    struct fetch_batch *b = add_batch(s, read_range);
+    buf_append_str(&b->keys, stored_key(b->part, encoded.lower, &s->stored_key));
+    buf_append_str(&b->values, stored_key(b->part, encoded.upper, &s->stored_key));
+    b->range_rows = rows;
+    f->ranges = mem_grow(f->ranges, f->range_count, &f->range_cap, sizeof *f->ranges);
+    u32 at = f->range_count < RANGES_MAX ? f->range_count++ : f->range_next++ % RANGES_MAX;
+    f->ranges[at] = (struct fetched_range){hash, b->ticket};
+    return b->ticket;
 }
 
 bool store_probe_begin(struct store *s, u32 keyspace)

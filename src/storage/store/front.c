@@ -192,7 +192,8 @@ err store_ask_kvs(struct store *s, bool only_cached, bool *found)
 
     buf_clear(&s->value);
     buf_reserve(&s->value, 1);
-    err e = (only_cached ? ops->get_cached : ops->get)(s->kvs, buf_str(&s->key), &s->value, found);
+    str key = stored_key(s->options.part, buf_str(&s->key), &s->stored_key);
+    err e = (only_cached ? ops->get_cached : ops->get)(s->kvs, key, &s->value, found);
     s->stats.kvs_reads += e != ERR_WOULD_BLOCK;
     return e;
 }

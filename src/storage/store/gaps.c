@@ -53,7 +53,13 @@ static bool meets_gap(const struct store *s, str first, str last)
 
 err gaps_note_read(struct store *s, str first, str last)
 {
-    if (MUTANT(replay_reads_lost_rows) || !meets_gap(s, first, last)) return OK;
+    struct buf lower = {0};
+
+    if (LIKELY(!s->gaps.ranges.count) || MUTANT(replay_reads_lost_rows)) return OK;
+    bool meets = meets_gap(s, stored_key(s->options.part, first, &lower),
+                           stored_key(s->options.part, last, &s->stored_key));
+    buf_done(&lower);
+    if (!meets) return OK;
     s->gaps.was_read = true;
     return s->gaps.is_guarded ? ERR_CORRUPT : OK;
 }

@@ -61,7 +61,7 @@ static err begin(struct store_install *in, str key, str value)
         if (e) return e;
         in->extents = mem_zalloc(sizeof *in->extents);
         extents_copy(in->extents, &wanted);
-    } else if (key.len) { /* an install of nothing takes nothing */
+    } else if (key.len && s->options.keyspace_count) { /* an install of nothing takes nothing */
         store_extents_add_rest(&wanted, s->options.keyspace_first,
                                s->options.keyspace_first + s->options.keyspace_count - 1);
     }
@@ -185,7 +185,7 @@ bool store_install_may_commit(const struct store_install *in)
     struct store_extents whole = {0};
     struct store_victims now;
 
-    if (!in->extents) {
+    if (!in->extents && in->store->options.keyspace_count) {
         store_extents_add_rest(&whole, in->store->options.keyspace_first,
                                in->store->options.keyspace_first + in->store->options.keyspace_count - 1);
     }

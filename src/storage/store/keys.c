@@ -140,6 +140,27 @@ bool local_key_is_of(str encoded, u64 part)
 /* Where rows lie in the order of their keys, all have one position. */
 u64 key_position(bool by_key, str key) { return by_key ? 0 : store_position(key); }
 
+str stored_key(u64 part, str encoded, struct buf *scratch)
+{
+    if (encoded.len < 5) return encoded;
+    bool is_end = encoded.at[0] == ZONE_HEAD + 1; /* keyspace_end_put */
+    if (LIKELY(!is_end && (encoded.at[0] != ZONE_HEAD || get_u32be(encoded.at + 1) != STORE_LOCAL_TABLE))) return encoded;
+    size_t prefix = size_min(encoded.len, HEAD_PREFIX_BYTES);
+    buf_clear(scratch);
+    store_local_key(part, STORE_LOCAL_MACHINE + is_end, str_from(encoded.at + prefix, encoded.len - prefix), scratch);
+    return buf_str(scratch);
+}
+
+void store_walk_begin(struct store *s, struct kvs_walk *w, str start, str end)
+{
+    struct buf lower = {0}, upper = {0};
+
+    start = stored_key(s->options.part, start, &lower);
+    kvs_walk_begin(w, s->kvs, NULL, start, lower.len ? stored_key(s->options.part, end, &upper) : end);
+    buf_done(&lower);
+    buf_done(&upper);
+}
+
 bool head_key_is_good(str encoded, bool by_key)
 {
     if (encoded.len < HEAD_PREFIX_BYTES || encoded.at[0] != ZONE_HEAD) return false;

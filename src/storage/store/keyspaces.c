@@ -87,7 +87,7 @@ static bool kvs_has_none(struct store *s, u8 zone, u32 id)
 
     keyspace_start_put(&start, zone, id);
     keyspace_end_put(&end, zone, id);
-    kvs_walk_begin(&w, s->kvs, NULL, buf_str(&start), buf_str(&end));
+    store_walk_begin(s, &w, buf_str(&start), buf_str(&end));
     while (dead < DEAD_MAX && kvs_walk_valid(&w) && kvs_walk_is_dead(&w)) {
         kvs_walk_next(&w);
         dead++;

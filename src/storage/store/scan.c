@@ -16,6 +16,7 @@ struct merge {
     bool is_complete; /* the front table is: nothing is below */
     str front, back;  /* encoded keys; empty: that side has ended */
     struct buf key;   /* of the row in front, if it has no such key */
+    struct buf local; /* the encoded key of a row of STORE_LOCAL_TABLE at the back */
     u64 dead;         /* deleted rows passed */
 };
 
@@ -34,6 +35,10 @@ static void merge_look(struct merge *m)
     }
     m->front = str_compare(key, m->end) < 0 ? key : (str){0};
     m->back = !m->is_complete && kvs_walk_valid(&m->below) ? kvs_walk_key(&m->below) : (str){0};
+    if (LIKELY(!m->back.len) || !store_snapshot_local(m->back, &(u8){0}, &key)) return;
+    buf_clear(&m->local);
+    head_key_append(&m->local, STORE_LOCAL_TABLE, 0, key);
+    m->back = buf_str(&m->local);
 }
 
 static bool front_is_next(const struct merge *m)
@@ -88,7 +93,7 @@ static void merge_open(struct merge *m, struct store *s, struct keyspace *ks, st
 {
     *m = (struct merge){.store = s, .start = start, .end = end, .is_complete = ks->complete};
     walk_seek(&m->walk, ks, start);
-    if (!m->is_complete) kvs_walk_begin(&m->below, s->kvs, NULL, start, end);
+    if (!m->is_complete) store_walk_begin(s, &m->below, start, end);
     merge_look(m);
 }
 
@@ -113,6 +118,7 @@ static err merge_close(struct merge *m)
     err e = m->is_complete ? OK : kvs_walk_end(&m->below);
 
     buf_done(&m->key);
+    buf_done(&m->local);
     return e ? e : in_gap;
 }
 

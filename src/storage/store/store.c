@@ -6,7 +6,7 @@ struct store *store_new(struct kvs *kvs, const struct store_options *options)
     struct store *s = mem_zalloc(sizeof *s);
     s->kvs = kvs;
     s->options = *options;
-    if (!s->options.keyspace_count) s->options.keyspace_count = UINT32_MAX;
+    if (!options->keyspace_count && options->keyspace_first != STORE_LOCAL_TABLE) s->options.keyspace_count = UINT32_MAX;
     if (!s->options.budget) {
         assert(options->memory_bytes_max > 0);
         s->own_budget.bytes_max = options->memory_bytes_max;
@@ -79,6 +79,7 @@ void store_free(struct store *s)
     life_set_done(&s->unswept);
     extents_done(&s->gaps.ranges);
     buf_done(&s->key);
+    buf_done(&s->stored_key);
     buf_done(&s->page);
     buf_done(&s->named.key);
     buf_done(&s->value);

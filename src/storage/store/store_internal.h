@@ -22,7 +22,7 @@
 #include "base/slab.h"
 #include "storage/store/kvs_walk.h"
 #include "storage/store/past.h"
-#include "storage/store/store.h"
+#include "storage/store/row_table.h"
 
 /* ---- keys.c ---- */
 
@@ -43,6 +43,9 @@ bool local_key_is_of(str encoded, u64 part);
 bool head_key_is_good(str encoded, bool by_key); /* its position is its key's */
 bool page_key_is_good(str encoded, bool by_key);
 u64 key_position(bool by_key, str key);
+/* The kvs's key for an encoded key or bound. Only those of STORE_LOCAL_TABLE differ, and replace `scratch`. */
+str stored_key(u64 part, str encoded, struct buf *scratch);
+void store_walk_begin(struct store *s, struct kvs_walk *w, str start, str end); /* over the stored keys of these */
 enum { LIFE_BYTES = 12, PAGE_NUMBER_BYTES = 6 };
 #define PAGES_MAX ((u64)1 << 48)
 void page_number_append(struct buf *out, u64 page);
@@ -320,6 +323,8 @@ struct fetches {
     u32 batch_count;
     u64 last_ticket, epoch;
     struct rcbuf **absent; /* encoded keys that the kvs lacks; NULL: none */
+    struct fetched_range *ranges; /* the latest ones of this epoch, as a ring */
+    u32 range_count, range_cap, range_next;
     u64 dropped_lives;     /* a fetched page is discarded if this has changed */
     u32 warm_probes;       /* since a page was last missing */
     bool is_probing;
@@ -329,6 +334,7 @@ void fetches_invalidate(struct fetches *f); /* what workers have read so far may
 bool fetches_take_absent(struct fetches *f, str encoded);
 /* For a probe that misses s->key, which belongs at `at`. False: a worker has to read it first. */
 bool fetches_probe(struct store *s, struct keyspace *ks, struct place at);
+u64 fetches_read_range(struct store *s, struct kvs_range encoded, u32 rows); /* returns a ticket */
 void fetches_done(struct fetches *f);
 
 /* ---- resident.c ---- */
@@ -425,7 +431,7 @@ struct store {
     } gaps;
 
     /* front.c */
-    struct buf key, value, edited; /* scratch */
+    struct buf key, stored_key, value, edited; /* scratch */
     struct buf page;       /* what the keys of the latest pages begin with, */
     struct named_life {    /* which are of this life */
         u32 keyspace, n;
