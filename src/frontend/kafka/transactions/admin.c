@@ -91,40 +91,76 @@ static bool is_wanted(struct kafka_call *call, const struct transaction *t)
          kafka_txn_age_us(call->frontend, t) / 1000 <= (u64)r->duration_filter))
         return false;
     return has_producer && listing->states & BIT(t->state) &&
-           (!listing->pattern || topic_regex_matches(listing->pattern, t->id)) &&
            kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TRANSACTIONAL_ID, t->id);
 }
 
-static void read_page(struct kafka_call *call, u64 *part, str from);
-
-static void on_page(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+/* On a worker. */
+static void match_page(void *context)
 {
-    struct kafka_list_transactions_response *response = call->response;
-    struct kafka_txn_listing *listing = call->state;
-    struct kafka_group_answer a = kafka_group_answer_of(call, STR(""), reply);
+    struct kafka_txn_listing *listing = context;
+    struct reader page = reader_of(buf_str(&listing->page));
+    struct buf matches = {0};
     struct transaction t;
 
-    if (a.error) response->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    while (!response->error_code && transaction_next(&a.reply.body, &t)) {
-        if (topic_regex_work(listing->pattern) > TOPIC_REGEX_WORK_MAX)
-            response->error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
-        if (response->error_code || !is_wanted(call, &t)) continue;
+    while (topic_regex_work(listing->pattern) <= TOPIC_REGEX_WORK_MAX &&
+           transaction_next(&page, &t))
+        if (topic_regex_matches(listing->pattern, t.id)) transaction_append(&t, &matches);
+    buf_done(&listing->page);
+    listing->page = matches;
+}
+
+static void read_page(struct kafka_call *call);
+
+static void take_page(struct kafka_call *call, void *context)
+{
+    struct kafka_list_transactions_response *response = call->response;
+    struct kafka_txn_listing *listing = context;
+    struct reader page = reader_of(buf_str(&listing->page));
+
+    if (topic_regex_work(listing->pattern) > TOPIC_REGEX_WORK_MAX)
+        response->error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
+    for (struct transaction t; !response->error_code && transaction_next(&page, &t);) {
         struct kafka_listed_transaction listed = {kafka_copy_str(&call->arena, t.id), t.producer.id,
                                                   str_of(transaction_state_name(t.state))};
         buf_append(&listing->found, &listed, sizeof listed);
         response->error_code = kafka_group_reserve(call, sizeof listed + t.id.len);
     }
-    if (!response->error_code && a.reply.flags & COORDINATOR_HAS_MORE)
-        read_page(call, context, a.reply.member);
+    read_page(call);
 }
 
-static void read_page(struct kafka_call *call, u64 *part, str from)
+static void on_page(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
-    struct buf *body = kafka_body(call);
+    struct kafka_list_transactions_response *response = call->response;
+    struct kafka_txn_listing *listing = context;
+    struct kafka_group_answer a = kafka_group_answer_of(call, STR(""), reply);
 
-    coordinator_request_encode(
-        &(struct coordinator_request){COORDINATOR_LIST_TRANSACTIONS, .group = from}, body);
-    kafka_read(call, *part, KAFKA_LEASE_READ, buf_str(body), on_page, part);
+    if (a.error) {
+        response->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        return;
+    }
+    buf_clear(&listing->page);
+    for (struct transaction t; transaction_next(&a.reply.body, &t);)
+        if (is_wanted(call, &t)) transaction_append(&t, &listing->page);
+    buf_clear(&listing->next);
+    buf_append_str(&listing->next, a.reply.member);
+    if (!(a.reply.flags & COORDINATOR_HAS_MORE)) listing->parts++;
+    if (listing->pattern)
+        kafka_run_job(call, match_page, take_page, listing);
+    else
+        take_page(call, listing);
+}
+
+static void read_page(struct kafka_call *call)
+{
+    const struct kafka_list_transactions_response *response = call->response;
+    struct kafka_txn_listing *listing = call->state;
+
+    if (response->error_code || !*listing->parts) return;
+    struct buf *body = kafka_body(call);
+    coordinator_request_encode(&(struct coordinator_request){COORDINATOR_LIST_TRANSACTIONS,
+                                                             .group = buf_str(&listing->next)},
+                               body);
+    kafka_read(call, *listing->parts, KAFKA_LEASE_READ, buf_str(body), on_page, listing);
 }
 
 static void respond_with_list(struct kafka_call *call)
@@ -176,15 +212,15 @@ void kafka_handle_list_transactions(struct kafka_call *call)
     if (r->transactional_id_pattern.len &&
         !(listing->pattern = topic_regex_new(r->transactional_id_pattern, &problem)))
         response->error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
-    for (u32 i = 0; coordinator && i < coordinator->part_count && !response->error_code; i++) {
+    listing->parts = kafka_alloc(call, coordinator ? coordinator->part_count + 1 : 1, sizeof(u64));
+    for (u32 i = 0, own = 0; coordinator && i < coordinator->part_count && !response->error_code;
+         i++) {
         node_id broker = kafka_broker_of(f, coordinator->parts[i]);
         if (!broker || !kafka_node_is_alive(f, broker))
             response->error_code = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-        if (broker != f->self->identity.node) continue;
-        u64 *part = kafka_alloc(call, 1, sizeof *part);
-        *part = coordinator->parts[i]->id;
-        read_page(call, part, STR(""));
+        if (broker == f->self->identity.node) listing->parts[own++] = coordinator->parts[i]->id;
     }
+    read_page(call);
     kafka_then(call, respond_with_list);
 }
 
@@ -193,5 +229,7 @@ void kafka_release_list_transactions(struct kafka_call *call)
     struct kafka_txn_listing *listing = call->state;
 
     topic_regex_free(listing->pattern);
+    buf_done(&listing->next);
+    buf_done(&listing->page);
     buf_done(&listing->found);
 }

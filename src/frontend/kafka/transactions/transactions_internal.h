@@ -54,6 +54,9 @@ void kafka_handle_write_markers(struct kafka_call *call); /* abort.c */
 struct kafka_txn_listing { /* call->state */
     struct kafka_group_batch batch;
     struct topic_regex *pattern;
-    u32 states; /* a bit for each that is wanted */
+    u32 states;      /* a bit for each that is wanted */
+    u64 *parts;      /* that remain to be read, one at a time, up to a 0 */
+    struct buf next; /* the id at which the first of them goes on */
+    struct buf page; /* the records that have passed the filters so far */
     struct buf found;
 };
