@@ -2,6 +2,7 @@
 #include "frontend/kafka/brokers.h"
 
 #include "model/core/topics.h"
+#include "server/gateway/live_leader.h"
 #include "server/peers/degraded.h"
 #include "server/peers/gossip.h"
 #include "server/peers/peers.h"
@@ -213,9 +214,8 @@ node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p)
 bool kafka_is_in_sync(struct kafka_frontend *f, const struct core_part *p, node_id leader,
                       const struct core_member *m)
 {
-    return m->role == CORE_VOTER && !core_member_is_lost(kafka_map(f), m) &&
-           kafka_node_is_alive(f, m->node) &&
-           !degraded_is_reported(node_peers(f->node), leader, p->id, m->node);
+    return kafka_node_is_alive(f, m->node) &&
+           member_is_in_sync(node_peers(f->node), kafka_map(f), p, leader, m);
 }
 
 bool kafka_is_electing(struct kafka_frontend *f, const struct core_part *p)

@@ -31,3 +31,10 @@ node_id live_leader(const struct peers *peers, node_id self, const struct core_p
     if (!is_voter && degraded_is_reported(peers, leader, p->id, DEGRADED_NO_LEADER)) return 0;
     return reached > voters / 2 || (is_voter && leader != self) ? leader : 0;
 }
+
+bool member_is_in_sync(const struct peers *peers, const struct core *map, const struct core_part *p,
+                       node_id leader, const struct core_member *m)
+{
+    return m->role == CORE_VOTER && !core_member_is_lost(map, m) &&
+           !degraded_is_reported(peers, leader, p->id, m->node);
+}

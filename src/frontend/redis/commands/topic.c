@@ -12,7 +12,6 @@
 #include "model/topic/reply.h"
 #include "server/access/bindings.h"
 #include "server/gateway/live_leader.h"
-#include "server/peers/degraded.h"
 #include "wire/kafka/compression.h"
 #include "wire/kafka/partitioner.h"
 
@@ -102,8 +101,8 @@ struct addition {
     struct kafka_record record;
     str routing_key; /* chooses the partition and names the lock: the record's key, or random bytes */
     struct buf headers;
-    size_t *shrink_budget; /* NULL: the record is only checked */
-    bool knows_time;       /* else the record takes the time of the partition's log */
+    struct record_use *use;
+    bool knows_time; /* else the record takes the time of the partition's log */
 };
 
 /* An empty argument is not null. */
@@ -154,8 +153,8 @@ static bool put_command(const struct core *map, const struct addition *a, struct
         .delay_ms_max = core_topic_lifetime_ms(map, a->topic)};
     struct kafka_batch_verdict verdict = kafka_batch_validate(buf_str(&batch), &rules, &scratch);
     if (!verdict.error) {
-        if (a->shrink_budget)
-            kafka_batch_shrink(&batch, core_topic_codec(map, a->topic), a->shrink_budget);
+        if (a->use->is_sent)
+            kafka_batch_shrink(&batch, core_topic_codec(map, a->topic), &a->use->shrink_budget);
         size_t at = out->len;
         buf_append_u32(out, a->topic->id);
         buf_append_u32(out, 0);
@@ -190,9 +189,8 @@ static bool has_min_insync(struct redis_door *d, const struct addition *a, struc
     const struct peers *peers = node_peers(d->node);
     node_id leader = live_leader(peers, d->config->self, p, parts_way(node_parts(d->node), p->id));
     for (const struct core_member *m = p->members; m < p->members + p->member_count; m++)
-        in_sync += leader && m->role == CORE_VOTER && !core_member_is_lost(map, m) &&
-                   (m->node == d->config->self || peers_is_connected(peers, m->node)) &&
-                   !degraded_is_reported(peers, leader, p->id, m->node);
+        in_sync += leader && member_is_in_sync(peers, map, p, leader, m) &&
+                   (m->node == d->config->self || peers_is_connected(peers, m->node));
     if (in_sync < needed)
         resp_errorf(
             w, "TRYAGAIN topic '%.*s' has fewer than min.insync.replicas in sync; nothing was done",
@@ -201,7 +199,7 @@ static bool has_min_insync(struct redis_door *d, const struct addition *a, struc
 }
 
 const struct core_part *redis_topic_make_record(struct client *c, const str *argv, u32 argc,
-                                                size_t *shrink_budget, struct buf *out,
+                                                struct record_use *use, struct buf *out,
                                                 struct resp_writer *w)
 {
     struct addition a = {.topic = redis_topic_find(c, KAFKA_OP_WRITE, argv[TOPIC_AT], w),
@@ -211,14 +209,14 @@ const struct core_part *redis_topic_make_record(struct client *c, const str *arg
                          .knows_time = node_knows_time(c->door->node)};
     bool is_valid = a.topic && read_options(argv, argc, &a, w);
 
-    a.shrink_budget = shrink_budget;
+    a.use = use;
     u8 random[sizeof(u64)];
     if (!a.record.key.at) put_u64(random, env_random(c->door->self->env));
     a.routing_key = a.record.key.at ? a.record.key : str_from(random, sizeof random);
     if (is_valid && !a.part)
         a.part = core_topic_partition(
             a.topic, (i32)kafka_partition_for_key(a.routing_key, a.topic->part_count));
-    is_valid = is_valid && (!shrink_budget || has_min_insync(c->door, &a, w)) &&
+    is_valid = is_valid && (!use->is_sent || has_min_insync(c->door, &a, w)) &&
                put_command(routes_map(c->door->routes), &a, out, w);
     buf_done(&a.headers);
     return is_valid ? a.part : NULL;
@@ -246,7 +244,9 @@ void door_q_topic_add(struct call *call)
 {
     struct buf exec = {0};
     const struct core_part *p = redis_topic_make_record(
-        call->client, call->argv, call->argc, &(size_t){KAFKA_SHRINK_BUDGET}, &exec, &call->w);
+        call->client, call->argv, call->argc,
+        &(struct record_use){.is_sent = true, .shrink_budget = KAFKA_SHRINK_BUDGET}, &exec,
+        &call->w);
 
     if (p) {
         put_u32(buf_bytes(&exec), 0);

@@ -17,9 +17,13 @@ struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const
                              void (*finish)(struct slot *s, const struct gateway_reply *reply));
 void redis_topic_put_refusal(u8 status, struct resp_writer *w);
 
+struct record_use {
+    bool is_sent;         /* else the record is only checked */
+    size_t shrink_budget; /* of kafka_batch_shrink, for all records of a request */
+};
+
 /* Checks a Q.TOPIC ADD, and appends `keyspace:u32 | len:u32 | command` for model/topic/participant.h.
- * NULL: the error is written.
- * `shrink_budget` is that of kafka_batch_shrink, or NULL if the record is only checked and not sent. */
+ * NULL: the error is written. */
 const struct core_part *redis_topic_make_record(struct client *c, const str *argv, u32 argc,
-                                                size_t *shrink_budget, struct buf *out,
+                                                struct record_use *use, struct buf *out,
                                                 struct resp_writer *w);

@@ -255,8 +255,8 @@ void redis_transaction_queue_record(struct call *call)
     struct transaction *t = c->tx;
     struct resp_writer w = redis_reply_begin(c);
     struct buf record = {0};
-    const struct core_part *p = redis_topic_make_record(c, call->argv, call->argc, NULL, &record,
-                                                        &w);
+    const struct core_part *p = redis_topic_make_record(
+        c, call->argv, call->argc, &(struct record_use){.is_sent = false}, &record, &w);
 
     if (!p || !redis_quota_admits_topic(c, p, t, &w) ||
         !redis_transaction_has_room(c, call->request_bytes, &w)) {
@@ -602,7 +602,7 @@ static bool leaves_keyspaces_whole(const struct transaction *t, struct resp_writ
 static bool make_records(struct call *call, const struct transaction *t, struct buf *records)
 {
     struct reader r = reader_of(buf_str(&t->locals));
-    size_t shrink_budget = KAFKA_SHRINK_BUDGET;
+    struct record_use use = {.is_sent = true, .shrink_budget = KAFKA_SHRINK_BUDGET};
     bool ok = true;
 
     if ((t->command_count || t->watch_count) && !redis_together_may(call->client)) {
@@ -617,8 +617,8 @@ static bool make_records(struct call *call, const struct transaction *t, struct 
         err e = entry_decode_command(&r, &args);
         assert(e == OK); /* we wrote it */
         if (step == STEP_RECORD)
-            ok = redis_topic_make_record(call->client, args.argv, args.argc, &shrink_budget,
-                                         records, &call->w);
+            ok = redis_topic_make_record(call->client, args.argv, args.argc, &use, records,
+                                         &call->w);
         entry_command_done(&args);
     }
     return ok;
