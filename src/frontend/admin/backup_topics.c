@@ -8,7 +8,9 @@
 #include "model/core/regions.h"
 #include "model/core/topics.h"
 
-_Static_assert(CORE_TOPIC_SETTINGS + 7 <= ADMIN_PARAMS_MAX, "a restore sends a topic at once");
+enum { CLUSTER_ONLY_SETTINGS = CORE_TOPIC_MAX_REQUESTS - CORE_TOPIC_AUTO_CREATE }; /* at least */
+_Static_assert(CORE_TOPIC_SETTINGS - CLUSTER_ONLY_SETTINGS + 7 <= ADMIN_PARAMS_MAX,
+               "a restore sends a topic at once");
 
 const struct core_keyspace *admin_backup_keyspace(const struct core *map, str label)
 {

@@ -21,16 +21,36 @@ enum coordinator_status coordinator_describe(struct coordinator_call *call)
     return COORDINATOR_OK;
 }
 
+bool coordinator_page_next(struct coordinator_call *call, struct row_cursor *rows, u32 taken)
+{
+    if (!row_cursor_next(rows)) return false;
+    if (taken + 1 < rows->rows && call->body.len < COORDINATOR_PAGE_BYTES) return true;
+    call->flags |= COORDINATOR_HAS_MORE;
+    buf_append_str(&call->member, coordinator_id_of(rows->key));
+    return false;
+}
+
 enum coordinator_status coordinator_list(struct coordinator_call *call)
 {
-    const struct coordinator *c = call->c;
-    u32 at = coordinator_group_place(c, call->request->group);
+    struct coordinator *c = call->c;
+    bool with_offsets = call->request->with_offsets;
+    str from = call->request->group;
+    struct row_cursor rows = with_offsets ? coordinator_groups_from(c, from)
+                                          : coordinator_rows_from(c, COORDINATOR_ROW_GROUP, from);
     struct buf offsets = {0};
 
-    for (; at < c->group_count && call->body.len < COORDINATOR_PAGE_BYTES; at++) {
-        const struct group *g = c->groups[at];
+    for (u32 taken = 0; coordinator_page_next(call, &rows, taken); taken++) {
+        const struct group *g = with_offsets
+                                    ? coordinator_group_at(c, &rows)
+                                    : coordinator_group_in_memory(c, coordinator_id_of(rows.key));
+        struct reader record = reader_of(rows.value);
+        struct group stored = {0};
+        if (!g) {
+            row_table_require(&c->table, coordinator_group_next(&record, &stored.is));
+            g = &stored;
+        }
         buf_clear(&offsets);
-        for (u32 i = 0; call->request->with_offsets && i < g->offset_count; i++) {
+        for (u32 i = 0; with_offsets && i < g->offset_count; i++) {
             struct coordinator_offset bare = g->offsets[i];
             bare.metadata = STR("");
             coordinator_offset_append(&bare, &offsets);
@@ -40,9 +60,7 @@ enum coordinator_status coordinator_list(struct coordinator_call *call)
             &call->body);
     }
     buf_done(&offsets);
-    if (at == c->group_count) return COORDINATOR_OK;
-    call->flags |= COORDINATOR_HAS_MORE;
-    buf_append_str(&call->member, c->groups[at]->is.id);
+    row_cursor_close(&rows);
     return COORDINATOR_OK;
 }
 

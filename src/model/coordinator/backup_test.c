@@ -34,14 +34,15 @@ static bool flush(struct restore_sink *s, struct buf *replies)
 
 static struct buf back_up(struct fixture *f)
 {
-    const struct coordinator *c = CONTAINER_OF(f->m, struct coordinator, base);
+    struct coordinator *c = CONTAINER_OF(f->m, struct coordinator, base);
+    struct row_cursor rows = row_cursor_open(&c->table, (struct row_range){STR("q"), 0, 100});
     struct buf records = {0};
     u64 from;
     bool told;
 
-    for (u32 i = 0; i < c->row_count; i++)
-        CHECK_OK(coordinator_backup_row(NULL, 1, c->rows[i]->key, c->rows[i]->value, &from,
-                                        &records, &told));
+    while (row_cursor_next(&rows))
+        CHECK_OK(coordinator_backup_row(NULL, 1, rows.key, rows.value, &from, &records, &told));
+    row_cursor_close(&rows);
     return records;
 }
 

@@ -31,24 +31,28 @@ static void compare_group(const struct group *kept, const struct group *loaded)
     compare_members(&kept->pending, &loaded->pending);
     compare_offsets(kept, loaded);
     assert(kept->bytes == loaded->bytes);
-    assert(list_is_empty(&kept->occupied) == list_is_empty(&loaded->occupied));
+    assert(kept->is_active == loaded->is_active);
 }
 
 static void compare_row(const struct transaction_row *kept, const struct transaction_row *loaded)
 {
     assert(str_equal(kept->key, loaded->key));
     assert(str_equal(kept->value, loaded->value));
-    assert(list_is_empty(&kept->unfinished) == list_is_empty(&loaded->unfinished));
 }
 
-static void compare(const struct coordinator *kept, const struct coordinator *loaded)
+static void compare(const struct coordinator *kept, struct coordinator *loaded)
 {
-    assert(kept->group_count == loaded->group_count);
-    for (u32 i = 0; i < kept->group_count; i++) compare_group(kept->groups[i], loaded->groups[i]);
+    for (u32 i = 0; i < kept->group_count; i++) {
+        const struct group *stored = coordinator_group_find(loaded, kept->groups[i]->is.id);
+        assert(stored);
+        compare_group(kept->groups[i], stored);
+    }
     assert(kept->row_count == loaded->row_count);
-    for (u32 i = 0; i < kept->row_count; i++) compare_row(kept->rows[i], loaded->rows[i]);
-    assert(kept->offset_count == loaded->offset_count);
+    for (u32 i = 0; i < kept->row_count; i++) compare_row(&kept->rows[i], &loaded->rows[i]);
+    assert(kept->backup_rows == loaded->backup_rows);
     assert(kept->bytes == loaded->bytes);
+    assert(kept->active_bytes == loaded->active_bytes);
+    assert(kept->cached_bytes == loaded->cached_bytes);
 }
 
 /* ---- Groups ---- */
@@ -105,7 +109,7 @@ static void check_transaction(struct transaction t)
     assert(t.writer.epoch == t.producer.epoch);
 }
 
-static void check_row(const struct coordinator *c, const struct transaction_row *row)
+static void check_row(struct coordinator *c, const struct transaction_row *row)
 {
     struct reader r = reader_of(row->value);
     struct staged_offsets staged;
@@ -124,13 +128,19 @@ static void check_row(const struct coordinator *c, const struct transaction_row 
 err coordinator_check(struct machine *base)
 {
     const struct coordinator *c = CONTAINER_OF(base, struct coordinator, base);
-    struct machine *restarted = coordinator_machine_new(c->store, c->keyspace);
+    struct machine *restarted = coordinator_machine_new(c->table.store, c->options);
     struct coordinator *loaded = CONTAINER_OF(restarted, struct coordinator, base);
+    struct row_cursor rows = row_cursor_open(&loaded->table, (struct row_range){STR(""), 0, 1024});
 
-    for (u32 i = 0; i < c->group_count; i++) check_group(c->groups[i]);
-    for (u32 i = 0; i < c->row_count; i++) check_row(c, c->rows[i]);
-    err e = coordinator_load(loaded);
+    err e = coordinator_load(loaded, true);
     if (!e) compare(c, loaded);
+    if (!e && c->is_paged && !(e = coordinator_load(loaded, false))) compare(c, loaded);
+    while (row_cursor_next(&rows)) {
+        if (rows.key.at[0] == COORDINATOR_ROW_GROUP)
+            check_group(coordinator_group_at(loaded, &rows));
+        check_row(loaded, &(struct transaction_row){rows.key, rows.value});
+    }
+    row_cursor_close(&rows);
     restarted->ops->free(restarted);
     return e;
 }

@@ -126,6 +126,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
     struct client clients[4] = {{.instance = "x"}, {.instance = "x"}, {.regex = ".*"}};
     struct producer producers[2] = {NEW_PRODUCER(false), NEW_PRODUCER(true)};
     struct fixture *f = fixture_new();
+    f->apply_ver = size % 2 ? ENTRY_APPLY_VER_3 : ENTRY_APPLY_VER_2;
     struct reader r = reader_of(str_from(data, size));
 
     for (u32 steps = 0; steps < 60; steps++) {

@@ -1,4 +1,5 @@
-/* The state of the coordinator. All of it is in memory, and every change is also written to a row.
+/* The state of the coordinator. Every change is written to a row. The active part stays in memory: groups
+ * with members, unfinished transactions and their staged offsets. The rest is read on demand.
  * Fields marked "soft" are neither stored nor replicated. They decide what the leader proposes and
  * what a read answers, but never what an entry does. */
 #pragma once
@@ -8,6 +9,7 @@
 #include "model/coordinator/reply.h"
 #include "model/coordinator/request.h"
 #include "replica/machine/machine.h"
+#include "storage/store/row_table.h"
 
 #define MICROS_MS             1000ULL
 #define COORDINATOR_ROW_BYTES 192 /* what a row counts beside its strings */
@@ -33,34 +35,38 @@ struct group {
     u32 offset_count, offset_cap;
     u64 bytes;
     u64 checked_map_epoch; /* soft: the target assignment is right for this cluster map */
-    struct list occupied;
+    bool is_active;        /* it has members or pending members */
+    struct list link;      /* in `active` or in `cached` */
 };
 
 #define COORDINATOR_PAGE_BYTES (256 * KIB) /* a list takes no further item beyond this */
 
-struct transaction_row { /* a transaction, or staged offsets */
+struct transaction_row { /* an unfinished transaction, or staged offsets before their marker */
     str key, value;
-    struct list unfinished;
 };
 
 struct coordinator {
     struct machine base;
-    struct store *store;
-    u32 keyspace;
+    struct coordinator_options options;
+    struct row_table table;
     u64 clock, ahead_us;
+    bool is_paged;          /* since the first entry of level 4: only the active part has a limit */
+    u64 bytes, backup_rows; /* of all rows */
+    u64 active_bytes, bytes_max;
 
-    struct group **groups; /* sorted by id */
+    struct group **groups; /* those in memory, sorted by id */
     u32 group_count, group_cap;
-    struct list occupied;          /* groups with members or pending members, in no defined order */
-    struct transaction_row **rows; /* sorted by key, so the transactions are last */
+    struct list active; /* in no defined order */
+    struct list cached; /* soft: the others, from the next to be evicted */
+    u64 cached_bytes;
+    struct transaction_row *rows; /* sorted by key, so the transactions are last */
     u32 row_count, row_cap;
-    struct list unfinished; /* transactions, in no defined order */
-    u64 bytes, offset_count;
 
-    u64 restarted_us;    /* soft: the log's time jumped, and all timeouts began again */
-    u32 next_to_age;     /* soft: the group whose offsets are looked at next */
-    u32 next_row_to_age; /* soft */
-    struct buf key, value;
+    u64 wanted_bytes_max; /* soft: the setting; 0: not known */
+    u64 restarted_us;     /* soft: the log's time jumped, and all timeouts began again */
+    struct buf next_group_to_age, next_row_to_age; /* soft */
+    struct buf absent; /* the latest key without a transaction row: the store does not cache that */
+    struct buf key, value, found;
 };
 
 /* A request while it runs. */
@@ -83,6 +89,7 @@ static inline i32 next_epoch(i32 epoch) { return epoch == INT32_MAX ? 1 : epoch 
 /* ---- state.c: the only file that changes groups, members and offsets ---- */
 
 enum coordinator_row {
+    COORDINATOR_ROW_ACTIVE = 'a', /* an index of the active transaction rows */
     COORDINATOR_ROW_GROUP = 'g',
     COORDINATOR_ROW_MEMBER = 'm',
     COORDINATOR_ROW_OFFSET = 'o',
@@ -93,11 +100,27 @@ enum coordinator_row {
 
 /* The value of a row whose key begins with COORDINATOR_ROW_OFFSET. */
 MUST_USE err coordinator_offset_row_decode(str value, str *group, struct coordinator_offset *out);
-MUST_USE err coordinator_load(struct coordinator *c);
+/* Reads the active part. A recount reads all rows, for the totals and in place of the index. */
+MUST_USE err coordinator_load(struct coordinator *c, bool recounts);
 void coordinator_clear(struct coordinator *c); /* the memory; rows stay */
 
-u32 coordinator_group_place(const struct coordinator *c, str id); /* of the first not below id */
-struct group *coordinator_group_find(const struct coordinator *c, str id);
+/* These borrow c->key. A range has the rows of one kind from `from` on, and a page for a list. */
+str coordinator_key(struct coordinator *c, enum coordinator_row kind, str id);
+struct row_range coordinator_range(struct coordinator *c, enum coordinator_row kind, str from);
+struct row_cursor coordinator_rows_from(struct coordinator *c, enum coordinator_row kind, str from);
+static inline str coordinator_id_of(str key) { return str_from(key.at + 1, key.len - 1); }
+
+/* A group that is not active stays in memory until the next coordinator_trim_cache. */
+struct group *coordinator_group_find(struct coordinator *c, str id);
+struct group *coordinator_group_in_memory(const struct coordinator *c, str id);
+void coordinator_trim_cache(struct coordinator *c);
+struct row_cursor coordinator_groups_from(struct coordinator *c, str id);
+/* The group of the cursor's row. Trims the cache first, and displaces nothing from it. */
+struct group *coordinator_group_at(struct coordinator *c, const struct row_cursor *at);
+/* Tickets of store_fetch: for a group, and for the page of groups from this id on. */
+u64 coordinator_group_fetch(struct coordinator *c, str id);
+u64 coordinator_groups_fetch(struct coordinator *c, str id);
+
 struct member *coordinator_member_find(const struct members *members, str id);
 struct member *coordinator_instance_find(const struct group *g, str instance); /* empty: NULL */
 struct coordinator_offset *coordinator_offset_find(const struct group *g,
@@ -119,10 +142,8 @@ void coordinator_offsets_delete(struct coordinator *c, struct group *g,
 /* What a record counts towards the limits. */
 u64 coordinator_member_bytes(struct coordinator *c, str group, const struct coordinator_member *is);
 u64 coordinator_offset_bytes(str group, const struct coordinator_offset *is);
-static inline bool coordinator_lacks_room(const struct coordinator *c, u64 bytes)
-{
-    return c->bytes + bytes > COORDINATOR_BYTES_MAX;
-}
+u64 coordinator_limited_bytes(const struct coordinator *c);
+bool coordinator_lacks_room(const struct coordinator *c, u64 bytes);
 /* May the call's group, which need not exist, grow by so much? */
 enum coordinator_status coordinator_room(const struct coordinator_call *call, u64 bytes);
 /* The same for a member's new record. `old` NULL: it is a further member. */
@@ -194,29 +215,28 @@ void coordinator_age_group(struct coordinator *c, struct group *g); /* may delet
 
 /* ---- transaction_rows.c: the only file that changes transactions and staged offsets ---- */
 
-bool coordinator_transaction_row_load(struct coordinator *c, str key,
-                                      str value); /* false: corrupt */
+bool coordinator_transaction_row_count(struct coordinator *c, str key,
+                                       str value); /* false: corrupt */
+void coordinator_transaction_rows_read_index(struct coordinator *c);
+void coordinator_transaction_rows_write_index(struct coordinator *c);
 void coordinator_transaction_rows_clear(struct coordinator *c);
-u32 coordinator_transaction_rows_in_backup(const struct coordinator *c);
 bool coordinator_transaction_row_has_aged(const struct transaction_row *row, u64 time_us);
 void coordinator_transaction_row_age(struct coordinator *c, str key); /* deletes it if it has */
 
-/* What these return borrows from the row. A put may borrow from the row that it replaces. */
+/* What these return is valid until the next find, or a change of the row. A put may borrow from it. */
 struct transaction coordinator_transaction_of(const struct transaction_row *row);
-u32 coordinator_transaction_place(struct coordinator *c, str id); /* of the first not below id */
+u32 coordinator_transaction_place(struct coordinator *c, str id); /* in c->rows */
 bool coordinator_transaction_find(struct coordinator *c, str id, struct transaction *out);
 void coordinator_transaction_put(struct coordinator *c, const struct transaction *t);
 bool coordinator_staged_find(struct coordinator *c, str group, i64 producer_id,
                              struct staged_offsets *out);
-/* *at is 0 at first. */
+str coordinator_staged_key(struct coordinator *c, str group, i64 producer_id);
+/* Those before their marker. *at is 0 at first. */
 bool coordinator_staged_next(struct coordinator *c, str group, u32 *at, struct staged_offsets *out);
 void coordinator_staged_put(struct coordinator *c, const struct staged_offsets *s);
 
 /* An empty record if there is none. A put of an empty one deletes the row. */
 struct coordinator_share coordinator_share_find(struct coordinator *c, str group);
-/* The records from this group on. *at is 0 at first. */
-bool coordinator_share_from(struct coordinator *c, str group, u32 *at,
-                            struct coordinator_share *out);
 void coordinator_share_put(struct coordinator *c, const struct coordinator_share *s);
 
 /* ---- share.c ---- */
@@ -251,6 +271,8 @@ void coordinator_discard_staged(struct coordinator *c, str group);
 /* ---- admin.c ---- */
 
 enum coordinator_status coordinator_describe(struct coordinator_call *call);
+/* Moves on in a list. False: the list or its page has ended, and the reply says where to go on. */
+bool coordinator_page_next(struct coordinator_call *call, struct row_cursor *rows, u32 taken);
 enum coordinator_status coordinator_list(struct coordinator_call *call);
 enum coordinator_status coordinator_delete(struct coordinator_call *call);
 
@@ -258,6 +280,7 @@ enum coordinator_status coordinator_delete(struct coordinator_call *call);
 
 void coordinator_timeouts_find(struct coordinator *c, const struct machine_look *look,
                                struct buf *body);
+u64 coordinator_timeouts_fetch(struct coordinator *c, str body);
 MUST_USE err coordinator_timeouts_apply(struct coordinator *c, str body);
 
 /* ---- check.c ---- */

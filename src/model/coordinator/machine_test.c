@@ -385,6 +385,8 @@ TEST(limits, refuse_growth_but_not_the_commits_of_a_full_group)
     str metadata = str_from(zeros, sizeof zeros - 1);
     u32 partition = 0;
 
+    f->options.cache_bytes = 0; /* the default, which keeps even this group */
+    fixture_fail_over(f);
     CHECK_EQ(commit_with(f, OUTSIDER, 0, 1, str_from(zeros, sizeof zeros)), COORDINATOR_MALFORMED);
     while (!commit_with(f, OUTSIDER, partition, 1, metadata)) partition++;
     CHECK_EQ(f->reply.status, COORDINATOR_GROUP_FULL);
@@ -427,12 +429,13 @@ TEST(loss, of_any_rows_lets_the_members_join_again)
         do {
             struct fixture *f = fixture_new();
             struct client before[3] = {0}, after[2] = {0};
+            f->apply_ver = is_classic ? ENTRY_APPLY_VER_3 : ENTRY_APPLY_VER_2;
             CHECK((is_classic ? rebalance : reconcile_all)(f, before, 3));
             CHECK_EQ(commit(f, before, 5), COORDINATOR_OK);
-            struct store_checkpoint *c = store_freeze(f->store, NULL, 0);
+            struct store_checkpoint *c = store_freeze(f->cold.store, NULL, 0);
             c->job.run(&c->job);
             CHECK_OK(store_checkpoint_done(c));
-            lose_rows(f->kvs, f->store, &lost);
+            lose_rows(f->cold.kvs, f->cold.store, &lost);
             fixture_fail_over(f);
             CHECK_OK(f->m->ops->loss.recount(f->m));
             CHECK_OK(f->m->ops->check(f->m));

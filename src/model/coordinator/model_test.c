@@ -143,6 +143,7 @@ static u32 run(u64 seed)
     i64 offset = -1;
     u32 commits = 0;
 
+    f->apply_ver = seed % 2 ? ENTRY_APPLY_VER_3 : ENTRY_APPLY_VER_2;
     follower = fixture_new();
     replicate(f);
     prng_init(&random, seed, 0);
@@ -179,6 +180,7 @@ static void run_mixed(u64 seed)
     struct prng random;
 
     f->may_mix = true;
+    f->apply_ver = seed % 2 ? ENTRY_APPLY_VER_3 : ENTRY_APPLY_VER_2;
     follower = fixture_new();
     replicate(f);
     prng_init(&random, seed, 0);

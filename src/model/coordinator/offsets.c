@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "model/coordinator/coordinator_internal.h"
 
+#define FORGET_OFFSETS 8192 /* more than a page of a list has before its last group */
 #define EMPTY_GROUP_US (600000 * MICROS_MS) /* a group without members and offsets stays so long */
 
 static enum coordinator_status check_classic(const struct coordinator_call *call)
@@ -161,11 +162,18 @@ static bool is_forgotten(const struct coordinator_offset *o, const void *request
 
 enum coordinator_status coordinator_forget_topic(struct coordinator_call *call)
 {
-    for (u32 i = 0; i < call->c->group_count; i++) {
-        struct group *g = call->c->groups[i];
-        coordinator_offsets_delete(call->c, g, is_forgotten, call->request);
-        coordinator_staged_delete(call->c, g->is.id, is_forgotten, call->request);
+    struct coordinator *c = call->c;
+    struct row_cursor rows = coordinator_groups_from(c,
+                                                     c->is_paged ? call->request->group : STR(""));
+
+    for (u64 groups = 0, offsets = 0; row_cursor_next(&rows); groups++) {
+        if (c->is_paged && (groups == c->options.page_groups || offsets >= FORGET_OFFSETS)) break;
+        struct group *g = coordinator_group_at(c, &rows);
+        offsets += g->offset_count;
+        coordinator_offsets_delete(c, g, is_forgotten, call->request);
+        coordinator_staged_delete(c, g->is.id, is_forgotten, call->request);
     }
+    row_cursor_close(&rows);
     return COORDINATOR_OK;
 }
 
@@ -186,7 +194,7 @@ static bool has_expired(const struct coordinator_offset *o, const void *context)
 static bool is_unused(struct coordinator *c, const struct group *g, u64 time_us)
 {
     return !g->offset_count && !g->pending.count && time_us >= g->is.phase_us + EMPTY_GROUP_US &&
-           !coordinator_share_find(c, g->is.id).topics.len;
+           (g->is.type != COORDINATOR_SHARE || !coordinator_share_find(c, g->is.id).topics.len);
 }
 
 bool coordinator_group_has_aged(struct coordinator *c, const struct group *g, u64 time_us)

@@ -3,13 +3,16 @@
 
 #include "model/coordinator/coordinator_internal.h"
 
-void coordinator_recovery_list(const struct machine *m, struct buf *out)
-{
-    const struct coordinator *c = CONTAINER_OF(m, struct coordinator, base);
+#define BATCH_ROWS 1024
 
-    for (u32 i = 0; i < c->row_count; i++)
-        if (c->rows[i]->key.at[0] == COORDINATOR_ROW_TRANSACTION)
-            buf_append_str(out, c->rows[i]->value);
+err coordinator_recovery_list(const struct machine *m, struct buf *out)
+{
+    struct coordinator *c = CONTAINER_OF(m, struct coordinator, base);
+    struct row_cursor rows = coordinator_rows_from(c, COORDINATOR_ROW_TRANSACTION, STR(""));
+
+    while (row_cursor_next(&rows)) buf_append_str(out, rows.value);
+    row_cursor_close(&rows);
+    return c->table.failed;
 }
 
 /* Topics may know later epochs of the producer. An exhausted epoch gives the next InitProducerId a
@@ -60,16 +63,34 @@ static void clamp_offsets(struct coordinator *c, struct group *g,
     }
 }
 
-void coordinator_recover(struct machine *m, const struct coordinator_recovery *recovery)
+err coordinator_recover(struct machine *m, const struct coordinator_recovery *recovery)
 {
     struct coordinator *c = CONTAINER_OF(m, struct coordinator, base);
+    struct row_cursor rows = row_cursor_open(
+        &c->table,
+        (struct row_range){coordinator_key(c, COORDINATOR_ROW_STAGED, STR("")), 0, BATCH_ROWS});
 
-    for (u32 i = 0; i < c->row_count; i++) {
-        u8 kind = c->rows[i]->key.at[0];
-        if (kind == COORDINATOR_ROW_TRANSACTION) fence_producer(c, c->rows[i]);
-        if (kind == COORDINATOR_ROW_STAGED) end_staged(c, c->rows[i], recovery);
+    while (row_cursor_next(&rows)) {
+        struct transaction_row row = {rows.key, rows.value};
+        if (row.key.at[0] == COORDINATOR_ROW_TRANSACTION) fence_producer(c, &row);
+        if (row.key.at[0] == COORDINATOR_ROW_STAGED) end_staged(c, &row, recovery);
     }
-    for (u32 i = 0; i < c->group_count; i++) clamp_offsets(c, c->groups[i], recovery);
+    row_cursor_close(&rows);
+    for (rows = coordinator_groups_from(c, STR("")); row_cursor_next(&rows);)
+        clamp_offsets(c, coordinator_group_at(c, &rows), recovery);
+    row_cursor_close(&rows);
+    return c->table.failed;
+}
+
+/* The row is of a member or an offset. */
+static void repair_group_row(struct coordinator *c, str value)
+{
+    struct reader r = reader_of(value);
+    str id;
+
+    if (coordinator_list_next(&r, &id) &&
+        !row_table_get(&c->table, coordinator_key(c, COORDINATOR_ROW_GROUP, id), &value))
+        coordinator_group_put(c, &(struct coordinator_group){.id = id});
 }
 
 static void repair_share_group(struct coordinator *c, const struct transaction_row *row)
@@ -101,9 +122,21 @@ static void remove_members(struct coordinator *c, struct group *g)
 err coordinator_repair(struct machine *m)
 {
     struct coordinator *c = CONTAINER_OF(m, struct coordinator, base);
+    struct row_cursor rows = row_cursor_open(&c->table, (struct row_range){STR(""), 0, BATCH_ROWS});
 
-    for (u32 i = 0; i < c->row_count; i++)
-        if (c->rows[i]->key.at[0] == COORDINATOR_ROW_SHARE) repair_share_group(c, c->rows[i]);
-    for (u32 i = 0; i < c->group_count; i++) remove_members(c, c->groups[i]);
-    return OK;
+    for (; row_cursor_next(&rows); coordinator_trim_cache(c)) {
+        u8 kind = rows.key.at[0];
+        if (kind == COORDINATOR_ROW_ACTIVE) row_table_delete(&c->table, rows.key);
+        if (kind == COORDINATOR_ROW_MEMBER || kind == COORDINATOR_ROW_OFFSET)
+            repair_group_row(c, rows.value);
+        if (kind == COORDINATOR_ROW_SHARE)
+            repair_share_group(c, &(struct transaction_row){rows.key, rows.value});
+    }
+    row_cursor_close(&rows);
+    for (rows = coordinator_groups_from(c, STR("")); row_cursor_next(&rows);)
+        remove_members(c, coordinator_group_at(c, &rows));
+    row_cursor_close(&rows);
+    err e = coordinator_load(c, true);
+    coordinator_transaction_rows_write_index(c);
+    return e;
 }

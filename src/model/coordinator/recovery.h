@@ -7,7 +7,7 @@
 struct machine;
 
 /* Appends the record of each transactional id. */
-void coordinator_recovery_list(const struct machine *m, struct buf *out);
+MUST_USE err coordinator_recovery_list(const struct machine *m, struct buf *out);
 
 struct coordinator_recovery {
     const void *context;
@@ -16,7 +16,7 @@ struct coordinator_recovery {
 };
 /* Aborts undecided transactions, fences their producers, ends staged offsets, and lowers each
  * committed offset to the end of its partition. */
-void coordinator_recover(struct machine *m, const struct coordinator_recovery *recovery);
+MUST_USE err coordinator_recover(struct machine *m, const struct coordinator_recovery *recovery);
 
 /* After an accepted loss of rows: a group and its members may not fit each other, so all members
  * must join again. */

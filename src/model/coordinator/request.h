@@ -16,7 +16,7 @@
 #define COORDINATOR_PROTOCOLS_MAX   16   /* of a member */
 #define COORDINATOR_MEMBERS_MAX     4096 /* of a group */
 #define COORDINATOR_GROUP_BYTES_MAX (16 * MIB)
-#define COORDINATOR_BYTES_MAX       (64 * MIB) /* of a partition */
+#define COORDINATOR_BYTES_MAX       (64 * MIB) /* of a partition; from level 4 on, the least setting */
 
 /* Stored numbers. After the semicolon: what follows the header of a successful reply. */
 enum coordinator_kind {
@@ -25,7 +25,8 @@ enum coordinator_kind {
     COORDINATOR_FETCH = 2,          /* read; the offsets that exist, in their order. The reply's
                                        `member` is the set of partitions with staged offsets */
     COORDINATOR_DELETE_OFFSETS = 3, /* write; refused unless `epoch` is still the group's */
-    COORDINATOR_FORGET_TOPIC = 4,   /* write, about all groups */
+    COORDINATOR_FORGET_TOPIC =
+        4, /* write; from level 4 on, about the page of groups from `group` on */
 
     /* The classic protocol. */
     COORDINATOR_JOIN = 5,        /* write; ask for the result next */

@@ -90,16 +90,16 @@ enum coordinator_status coordinator_share_config(struct coordinator_call *call)
 
 enum coordinator_status coordinator_share_list(struct coordinator_call *call)
 {
+    struct row_cursor rows = coordinator_rows_from(call->c, COORDINATOR_ROW_SHARE,
+                                                   call->request->group);
     struct coordinator_share share;
 
-    for (u32 at = 0; coordinator_share_from(call->c, call->request->group, &at, &share);) {
-        if (call->body.len >= COORDINATOR_PAGE_BYTES) {
-            call->flags |= COORDINATOR_HAS_MORE;
-            buf_append_str(&call->member, share.group);
-            break;
-        }
-        if (share.settings.len) coordinator_list_append(share.group, &call->body);
+    for (u32 i = 0; coordinator_page_next(call, &rows, i); i++) {
+        struct reader r = reader_of(rows.value);
+        if (coordinator_share_next(&r, &share) && share.settings.len)
+            coordinator_list_append(share.group, &call->body);
     }
+    row_cursor_close(&rows);
     return COORDINATOR_OK;
 }
 

@@ -131,8 +131,7 @@ void coordinator_discard_staged(struct coordinator *c, str group)
 {
     struct staged_offsets s;
 
-    for (u32 at = 0; coordinator_staged_next(c, group, &at, &s);) {
-        if (s.state != TRANSACTION_ONGOING) continue;
+    for (u32 at = 0; coordinator_staged_next(c, group, &at, &s); at = 0) {
         s.state = TRANSACTION_ABORTED;
         s.offsets = STR("");
         coordinator_staged_put(c, &s);

@@ -4,17 +4,18 @@
  *     'm' group id:string  member id       group id:string  member record
  *     'o' group id:string  partition       group id:string  offset record
  *
- * The rows are read only at a start and after a snapshot. */
+ * A group is in memory whole or not at all. */
 #include "base/mutant.h"
 #include "base/search.h"
 #include "model/coordinator/coordinator_internal.h"
-#include "storage/store/store.h"
 
-#define LOAD_ROWS 4096
+#define LOAD_ROWS     4096
+#define LIST_PAGES    16 /* a list without offsets takes this multiple of `page_groups` */
+#define LATEST_CACHES 8  /* the latest group may take this multiple of `cache_bytes` */
 
 /* ---- Lookups ---- */
 
-u32 coordinator_group_place(const struct coordinator *c, str id)
+static u32 group_place(const struct coordinator *c, str id)
 {
     u32 at;
 
@@ -22,9 +23,9 @@ u32 coordinator_group_place(const struct coordinator *c, str id)
     return at;
 }
 
-struct group *coordinator_group_find(const struct coordinator *c, str id)
+struct group *coordinator_group_in_memory(const struct coordinator *c, str id)
 {
-    u32 at = coordinator_group_place(c, id);
+    u32 at = group_place(c, id);
 
     return at < c->group_count && str_equal(c->groups[at]->is.id, id) ? c->groups[at] : NULL;
 }
@@ -90,6 +91,28 @@ static void account(struct coordinator *c, struct group *g, u64 added, u64 remov
 {
     g->bytes += added - removed;
     c->bytes += added - removed;
+    *(g->is_active ? &c->active_bytes : &c->cached_bytes) += added - removed;
+}
+
+static void set_active(struct coordinator *c, struct group *g, bool is_active)
+{
+    u64 bytes = g->bytes;
+
+    account(c, g, 0, bytes);
+    g->is_active = is_active;
+    account(c, g, bytes, 0);
+    list_remove(&g->link);
+    list_push(is_active ? &c->active : &c->cached, &g->link);
+}
+
+u64 coordinator_limited_bytes(const struct coordinator *c)
+{
+    return c->is_paged && !MUTANT(abandoned_groups_count) ? c->active_bytes : c->bytes;
+}
+
+bool coordinator_lacks_room(const struct coordinator *c, u64 bytes)
+{
+    return coordinator_limited_bytes(c) + bytes > c->bytes_max;
 }
 
 enum coordinator_status coordinator_room(const struct coordinator_call *call, u64 bytes)
@@ -119,15 +142,15 @@ enum coordinator_status coordinator_member_room(const struct coordinator_call *c
 
 static struct group *set_group(struct coordinator *c, const struct coordinator_group *is)
 {
-    struct group *g = coordinator_group_find(c, is->id);
+    struct group *g = coordinator_group_in_memory(c, is->id);
 
     if (g) {
         account(c, g, 0, record_bytes(g->is.id, g->record.len));
     } else {
-        u32 at = coordinator_group_place(c, is->id);
+        u32 at = group_place(c, is->id);
         c->groups = mem_insert(c->groups, at, &c->group_count, &c->group_cap, sizeof(void *));
         g = c->groups[at] = mem_zalloc(sizeof *g);
-        list_init(&g->occupied);
+        list_push(&c->cached, &g->link);
     }
     buf_clear(&c->value);
     coordinator_group_append(is, &c->value);
@@ -164,7 +187,7 @@ static struct member *set_member(struct coordinator *c, struct group *g,
     struct reader r = reader_of(m->record);
     coordinator_member_next(&r, &m->is);
     account(c, g, record_bytes(g->is.id, m->record.len), 0);
-    if (list_is_empty(&g->occupied)) list_push(&c->occupied, &g->occupied);
+    if (!g->is_active) set_active(c, g, true);
     return m;
 }
 
@@ -180,7 +203,7 @@ static void set_offset(struct coordinator *c, struct group *g, const struct coor
         u32 at = offset_place(g, &is->partition);
         g->offsets = mem_insert(g->offsets, at, &g->offset_count, &g->offset_cap, sizeof *o);
         o = &g->offsets[at];
-        c->offset_count++;
+        c->backup_rows++;
     }
     *o = *is;
     o->metadata = metadata;
@@ -205,7 +228,7 @@ static void free_group(struct group *g)
     free_members(&g->pending);
     for (u32 i = 0; i < g->offset_count; i++) str_free(&g->offsets[i].metadata);
     mem_free(g->offsets);
-    list_remove(&g->occupied);
+    list_remove(&g->link);
     str_free(&g->record);
     mem_free(g);
 }
@@ -217,16 +240,33 @@ void coordinator_clear(struct coordinator *c)
     mem_free(c->groups);
     c->groups = NULL;
     c->group_count = c->group_cap = 0;
-    c->bytes = c->offset_count = 0;
+    c->active_bytes = c->cached_bytes = 0;
+}
+
+static void evict(struct coordinator *c, struct group *g)
+{
+    mem_remove(c->groups, group_place(c, g->is.id), &c->group_count, sizeof(void *));
+    c->cached_bytes -= g->bytes;
+    free_group(g);
+}
+
+void coordinator_trim_cache(struct coordinator *c)
+{
+    while (c->cached_bytes > c->options.cache_bytes) {
+        struct group *g = CONTAINER_OF(c->cached.next, struct group, link);
+        if (g->bytes == c->cached_bytes && g->bytes / LATEST_CACHES <= c->options.cache_bytes)
+            return;
+        evict(c, g);
+    }
 }
 
 /* ---- Changes ---- */
 
-static str key_of(struct coordinator *c, enum coordinator_row kind, const struct group *g, str rest)
+static str key_of(struct coordinator *c, enum coordinator_row kind, str group, str rest)
 {
     buf_clear(&c->key);
     buf_append_u8(&c->key, (u8)kind);
-    if (kind != COORDINATOR_ROW_GROUP) coordinator_list_append(g->is.id, &c->key);
+    if (kind != COORDINATOR_ROW_GROUP) coordinator_list_append(group, &c->key);
     buf_append_str(&c->key, rest);
     return buf_str(&c->key);
 }
@@ -234,9 +274,10 @@ static str key_of(struct coordinator *c, enum coordinator_row kind, const struct
 static void put_row(struct coordinator *c, enum coordinator_row kind, const struct group *g,
                     str rest, str record)
 {
-    str key = key_of(c, kind, g, rest);
+    str key = key_of(c, kind, g->is.id, rest);
 
-    store_put(c->store, c->keyspace, key, str_from(key.at + 1, key.len - 1 - rest.len), record);
+    store_put(c->table.store, c->table.keyspace, key, str_from(key.at + 1, key.len - 1 - rest.len),
+              record);
 }
 
 static str partition_bytes(const struct coordinator_offset *o)
@@ -277,12 +318,12 @@ void coordinator_member_delete(struct coordinator *c, struct group *g, struct me
 {
     struct members *table = table_of(g, &m->is);
 
-    store_delete(c->store, c->keyspace, key_of(c, COORDINATOR_ROW_MEMBER, g, m->is.id));
+    row_table_delete(&c->table, key_of(c, COORDINATOR_ROW_MEMBER, g->is.id, m->is.id));
     mem_remove(table->at, member_place(table, m->is.id), &table->count, sizeof(void *));
     account(c, g, 0, record_bytes(g->is.id, m->record.len));
     free_member(m);
     if (!g->members.count && !g->pending.count && !MUTANT(empty_group_stays_occupied))
-        list_remove(&g->occupied);
+        set_active(c, g, false);
 }
 
 void coordinator_offsets_delete(struct coordinator *c, struct group *g,
@@ -297,11 +338,11 @@ void coordinator_offsets_delete(struct coordinator *c, struct group *g,
             g->offsets[kept++] = *o;
             continue;
         }
-        store_delete(c->store, c->keyspace,
-                     key_of(c, COORDINATOR_ROW_OFFSET, g, partition_bytes(o)));
+        row_table_delete(&c->table,
+                         key_of(c, COORDINATOR_ROW_OFFSET, g->is.id, partition_bytes(o)));
         account(c, g, 0, coordinator_offset_bytes(g->is.id, o));
         str_free(&o->metadata);
-        c->offset_count--;
+        c->backup_rows--;
     }
     g->offset_count = kept;
 }
@@ -317,10 +358,9 @@ void coordinator_group_delete(struct coordinator *c, struct group *g)
     assert(!g->members.count);
     while (g->pending.count) coordinator_member_delete(c, g, g->pending.at[0]);
     coordinator_offsets_delete(c, g, always, NULL);
-    store_delete(c->store, c->keyspace, key_of(c, COORDINATOR_ROW_GROUP, g, g->is.id));
-    mem_remove(c->groups, coordinator_group_place(c, g->is.id), &c->group_count, sizeof(void *));
+    row_table_delete(&c->table, key_of(c, COORDINATOR_ROW_GROUP, g->is.id, g->is.id));
     c->bytes -= g->bytes;
-    free_group(g);
+    evict(c, g);
 }
 
 /* ---- Loading ---- */
@@ -334,65 +374,166 @@ err coordinator_offset_row_decode(str value, str *group, struct coordinator_offs
     return reader_end(&r);
 }
 
-/* A group lacks its own row only after an operator has accepted the loss of rows. */
-static struct group *group_for_row(struct coordinator *c, str id)
+str coordinator_key(struct coordinator *c, enum coordinator_row kind, str id)
 {
-    struct group *g = coordinator_group_find(c, id);
-
-    return g ? g : set_group(c, &(struct coordinator_group){.id = id});
+    buf_clear(&c->key);
+    buf_append_u8(&c->key, (u8)kind);
+    buf_append_str(&c->key, id);
+    return buf_str(&c->key);
 }
 
-static bool load_row(struct coordinator *c, str key, str value)
+struct row_range coordinator_range(struct coordinator *c, enum coordinator_row kind, str from)
 {
-    u8 kind = key.at[0];
+    return (struct row_range){coordinator_key(c, kind, from), 1,
+                              LIST_PAGES * c->options.page_groups + 1};
+}
+
+struct row_cursor coordinator_rows_from(struct coordinator *c, enum coordinator_row kind, str from)
+{
+    return row_cursor_open(&c->table, coordinator_range(c, kind, from));
+}
+
+static struct row_range groups_range(struct coordinator *c, str from)
+{
+    return (struct row_range){coordinator_key(c, COORDINATOR_ROW_GROUP, from), 1,
+                              c->options.page_groups + 1};
+}
+
+struct row_cursor coordinator_groups_from(struct coordinator *c, str id)
+{
+    return row_cursor_open(&c->table, groups_range(c, id));
+}
+
+static struct row_range offsets_range(struct coordinator *c, str id)
+{
+    str prefix = key_of(c, COORDINATOR_ROW_OFFSET, id, STR(""));
+
+    return (struct row_range){prefix, prefix.len,
+                              COORDINATOR_GROUP_BYTES_MAX / COORDINATOR_ROW_BYTES};
+}
+
+/* The totals have counted these rows already. */
+static struct group *load_group(struct coordinator *c, str id, str record)
+{
+    u64 bytes = c->bytes, backup_rows = c->backup_rows;
+    struct reader r = reader_of(record);
+    struct coordinator_group is;
+    struct coordinator_offset offset;
+
+    if (!row_table_require(&c->table, coordinator_group_next(&r, &is)))
+        is = (struct coordinator_group){.id = id};
+    struct group *g = set_group(c, &is);
+    struct row_cursor rows = row_cursor_open(&c->table, offsets_range(c, id));
+    while (!MUTANT(group_loaded_without_offsets) && row_cursor_next(&rows) &&
+           row_table_require(&c->table, !coordinator_offset_row_decode(rows.value, &id, &offset)))
+        set_offset(c, g, &offset);
+    row_cursor_close(&rows);
+    c->bytes = bytes;
+    c->backup_rows = backup_rows;
+    return g;
+}
+
+struct group *coordinator_group_find(struct coordinator *c, str id)
+{
+    struct group *g = coordinator_group_in_memory(c, id);
+    str record;
+
+    if (g && !g->is_active) set_active(c, g, false); /* it is evicted last */
+    if (g || !row_table_get(&c->table, coordinator_key(c, COORDINATOR_ROW_GROUP, id), &record))
+        return g;
+    return load_group(c, id, record);
+}
+
+struct group *coordinator_group_at(struct coordinator *c, const struct row_cursor *at)
+{
+    coordinator_trim_cache(c);
+    struct group *g = coordinator_group_in_memory(c, coordinator_id_of(at->key));
+    if (g) return g;
+    g = load_group(c, coordinator_id_of(at->key), at->value);
+    list_remove(&g->link);
+    list_push(c->cached.next, &g->link); /* before the first */
+    return g;
+}
+
+u64 coordinator_group_fetch(struct coordinator *c, str id)
+{
+    if (coordinator_group_in_memory(c, id)) return 0;
+    u64 ticket = row_table_fetch(&c->table, coordinator_key(c, COORDINATOR_ROW_GROUP, id));
+    return u64_max(ticket, row_table_fetch_range(&c->table, offsets_range(c, id)));
+}
+
+u64 coordinator_groups_fetch(struct coordinator *c, str id)
+{
+    u64 ticket = row_table_fetch_range(&c->table, groups_range(c, id));
+
+    if (ticket || !store_may_miss(c->table.store)) return ticket;
+    struct row_cursor rows = coordinator_groups_from(c, id);
+    for (u32 i = 0; i < c->options.page_groups && row_cursor_next(&rows); i++) {
+        id = coordinator_id_of(rows.key);
+        if (!coordinator_group_in_memory(c, id))
+            ticket = u64_max(ticket, row_table_fetch_range(&c->table, offsets_range(c, id)));
+    }
+    row_cursor_close(&rows);
+    return ticket;
+}
+
+/* A group lacks its own row only after an operator has accepted the loss of rows. */
+static bool load_member(struct coordinator *c, str value)
+{
     struct reader r = reader_of(value);
-    struct coordinator_group group;
     struct coordinator_member member;
+    u64 bytes = c->bytes;
+    str id;
+
+    if (!coordinator_list_next(&r, &id) || !coordinator_member_next(&r, &member)) return false;
+    struct group *g = coordinator_group_find(c, id);
+    set_member(c, g ? g : set_group(c, &(struct coordinator_group){.id = id}), &member);
+    c->bytes = bytes;
+    return true;
+}
+
+static bool count_row(struct coordinator *c, str key, str value)
+{
     struct coordinator_offset offset;
     str id;
 
-    if (kind == COORDINATOR_ROW_SHARE || kind == COORDINATOR_ROW_STAGED ||
-        kind == COORDINATOR_ROW_TRANSACTION)
-        return coordinator_transaction_row_load(c, key, value);
-    if (kind == COORDINATOR_ROW_GROUP && coordinator_group_next(&r, &group))
-        set_group(c, &group);
-    else if (kind == COORDINATOR_ROW_MEMBER && coordinator_list_next(&r, &id) &&
-             coordinator_member_next(&r, &member))
-        set_member(c, group_for_row(c, id), &member);
-    else if (kind == COORDINATOR_ROW_OFFSET && !coordinator_offset_row_decode(value, &id, &offset))
-        set_offset(c, group_for_row(c, id), &offset);
-    else
-        return false;
-    return true;
+    switch (key.at[0]) {
+    case COORDINATOR_ROW_ACTIVE: return true;
+    case COORDINATOR_ROW_GROUP:
+        c->bytes += record_bytes(coordinator_id_of(key), value.len);
+        return true;
+    case COORDINATOR_ROW_MEMBER:
+        c->bytes += COORDINATOR_ROW_BYTES + value.len - sizeof(u32);
+        return true;
+    case COORDINATOR_ROW_OFFSET:
+        if (coordinator_offset_row_decode(value, &id, &offset)) return false;
+        c->bytes += coordinator_offset_bytes(id, &offset);
+        c->backup_rows++;
+        return true;
+    default: return coordinator_transaction_row_count(c, key, value);
+    }
 }
 
-struct loader {
-    struct coordinator *c;
-    bool is_corrupt;
-};
-
-static bool visit_row(void *context, str key, str value)
+static void recount(struct coordinator *c)
 {
-    struct loader *loader = context;
+    struct row_cursor rows = row_cursor_open(&c->table, (struct row_range){STR(""), 0, LOAD_ROWS});
 
-    loader->is_corrupt |= !key.len || !load_row(loader->c, key, value);
-    return true;
+    c->bytes = c->backup_rows = 0;
+    while (row_cursor_next(&rows))
+        row_table_require(&c->table, rows.key.len && count_row(c, rows.key, rows.value));
+    row_cursor_close(&rows);
 }
 
-err coordinator_load(struct coordinator *c)
+err coordinator_load(struct coordinator *c, bool recounts)
 {
-    struct loader loader = {.c = c};
-    struct buf from = {0};
-    err e = OK;
+    struct row_cursor rows = coordinator_rows_from(c, COORDINATOR_ROW_MEMBER, STR(""));
 
     coordinator_clear(c);
-    for (bool has_more = true; has_more && !e;) {
-        struct buf next = {0};
-        e = store_scan_keys(c->store, c->keyspace, buf_str(&from), STR(""), LOAD_ROWS, visit_row,
-                            &loader, &next, &has_more);
-        buf_done(&from);
-        from = next;
-    }
-    buf_done(&from);
-    return !e && loader.is_corrupt ? ERR_CORRUPT : e;
+    while (row_cursor_next(&rows)) row_table_require(&c->table, load_member(c, rows.value));
+    row_cursor_close(&rows);
+    if (recounts)
+        recount(c);
+    else
+        coordinator_transaction_rows_read_index(c);
+    return c->table.failed;
 }

@@ -19,6 +19,7 @@ enum timeout {
     TIMEOUT_AGE,
     TIMEOUT_TRANSACTION, /* `group` is the transactional id, and `seen_us` the serial */
     TIMEOUT_ROW_AGE,     /* `group` is the key of a row of transaction_rows.c */
+    TIMEOUT_LIMIT,       /* level 4; no timeout: `seen_us` is the new limit in bytes */
 };
 
 struct look {
@@ -70,33 +71,60 @@ static void look_at_group(const struct look *look, const struct group *g)
         add(look, TIMEOUT_DELAY, g->is.id, STR(""), 0);
 }
 
-static void look_at_ages(struct coordinator *c, const struct look *look)
+/* A share group with topics does not expire. */
+static u64 fetch_shares(struct coordinator *c, str from)
 {
-    for (u32 groups = 0, rows = 0; groups < c->group_count && rows < AGE_ROWS; groups++) {
-        if (c->next_to_age >= c->group_count) c->next_to_age = 0;
-        const struct group *g = c->groups[c->next_to_age++];
+    return row_table_fetch_range(&c->table, coordinator_range(c, COORDINATOR_ROW_SHARE, from));
+}
+
+/* Each look covers a page, once workers have read that. */
+static void look_at_group_ages(struct coordinator *c, const struct look *look)
+{
+    str from = buf_str(&c->next_group_to_age);
+    u64 ticket = fetch_shares(c, from);
+
+    if (coordinator_groups_fetch(c, from) || ticket) return;
+    struct row_cursor at = coordinator_groups_from(c, from);
+    buf_clear(&c->next_group_to_age);
+    for (u32 groups = 0, rows = 0; row_cursor_next(&at); groups++) {
+        if (groups == c->options.page_groups || rows >= AGE_ROWS) {
+            buf_append_str(&c->next_group_to_age, coordinator_id_of(at.key));
+            break;
+        }
+        const struct group *g = coordinator_group_at(c, &at);
         if (coordinator_group_has_aged(c, g, look->time_us))
             add(look, TIMEOUT_AGE, g->is.id, STR(""), 0);
         rows += 1 + (g->members.count ? 0 : g->offset_count);
     }
+    row_cursor_close(&at);
+}
+
+/* Staged offsets and transactions are the last rows of the table. */
+static void look_at_row_ages(struct coordinator *c, const struct look *look)
+{
+    if (!c->next_row_to_age.len) buf_append_u8(&c->next_row_to_age, COORDINATOR_ROW_STAGED);
+    struct row_range range = {buf_str(&c->next_row_to_age), 0, AGE_ROWS};
+    if (row_table_fetch_range(&c->table, range)) return;
+    struct row_cursor at = row_cursor_open(&c->table, range);
+    buf_clear(&c->next_row_to_age);
+    for (u32 rows = 1; rows <= AGE_ROWS && row_cursor_next(&at); rows++) {
+        if (rows == AGE_ROWS)
+            buf_append_str(&c->next_row_to_age, at.key);
+        else if (coordinator_transaction_row_has_aged(&(struct transaction_row){at.key, at.value},
+                                                      look->time_us))
+            add(look, TIMEOUT_ROW_AGE, at.key, STR(""), 0);
+    }
+    row_cursor_close(&at);
 }
 
 /* A transaction holds consumers back, so a failover does not extend its time. */
 static void look_at_transactions(struct coordinator *c, const struct look *look)
 {
-    LIST_EACH(link, &c->unfinished)
-    {
-        struct transaction t = coordinator_transaction_of(
-            CONTAINER_OF(link, struct transaction_row, unfinished));
+    for (u32 at = coordinator_transaction_place(c, STR("")); at < c->row_count; at++) {
+        struct transaction t = coordinator_transaction_of(&c->rows[at]);
         u64 since_us = u64_max(t.began_us, c->restarted_us);
         if (t.state == TRANSACTION_ONGOING && look->time_us >= since_us + t.timeout_ms * MICROS_MS)
             add(look, TIMEOUT_TRANSACTION, t.id, STR(""), t.serial);
-    }
-    for (u32 rows = 0; rows < c->row_count && rows < AGE_ROWS; rows++) {
-        if (c->next_row_to_age >= c->row_count) c->next_row_to_age = 0;
-        const struct transaction_row *row = c->rows[c->next_row_to_age++];
-        if (coordinator_transaction_row_has_aged(row, look->time_us))
-            add(look, TIMEOUT_ROW_AGE, row->key, STR(""), 0);
     }
 }
 
@@ -109,9 +137,15 @@ void coordinator_timeouts_find(struct coordinator *c, const struct machine_look 
     if (given->time_jumped) c->restarted_us = look.time_us;
     if (!MUTANT(group_failover_keeps_timeouts))
         look.serving_since_us = u64_max(look.time_us - serving_us, c->restarted_us);
-    LIST_EACH(link, &c->occupied) look_at_group(&look, CONTAINER_OF(link, struct group, occupied));
+    LIST_EACH(link, &c->active) look_at_group(&look, CONTAINER_OF(link, struct group, link));
     look_at_transactions(c, &look);
-    look_at_ages(c, &look);
+    if (c->is_paged && c->wanted_bytes_max && c->wanted_bytes_max != c->bytes_max)
+        add(&look, TIMEOUT_LIMIT, STR(""), STR(""), c->wanted_bytes_max);
+    store_sweep_begin(c->table.store);
+    look_at_row_ages(c, &look);
+    look_at_group_ages(c, &look);
+    store_sweep_end(c->table.store);
+    coordinator_trim_cache(c);
 }
 
 static void time_out_member(struct coordinator *c, struct group *g, str id, u64 seen_us)
@@ -120,6 +154,37 @@ static void time_out_member(struct coordinator *c, struct group *g, str id, u64 
 
     if (!m) m = coordinator_member_find(&g->pending, id);
     if (m && m->is.changed_us == seen_us) coordinator_evict(c, g, m);
+}
+
+struct timeout_item {
+    u8 kind;
+    str group, member;
+    u64 seen_us;
+};
+
+static bool next_item(struct reader *r, struct timeout_item *out)
+{
+    if (!reader_left(r)) return false;
+    out->kind = reader_u8(r);
+    out->group = reader_str(r, reader_u32(r));
+    out->member = reader_str(r, reader_u32(r));
+    out->seen_us = reader_u64(r);
+    return !r->bad;
+}
+
+u64 coordinator_timeouts_fetch(struct coordinator *c, str body)
+{
+    struct reader r = reader_of(body);
+    u64 ticket = 0, groups = 0;
+
+    if (reader_u32(&r) != TICK_TIMEOUTS) return 0;
+    for (struct timeout_item t; next_item(&r, &t);) {
+        if (t.kind == TIMEOUT_AGE && !groups++) ticket = u64_max(ticket, fetch_shares(c, t.group));
+        if (t.kind == TIMEOUT_AGE) ticket = u64_max(ticket, coordinator_group_fetch(c, t.group));
+        if (t.kind == TIMEOUT_ROW_AGE)
+            ticket = u64_max(ticket, row_table_fetch(&c->table, t.group));
+    }
+    return ticket;
 }
 
 err coordinator_timeouts_apply(struct coordinator *c, str body)
@@ -132,21 +197,19 @@ err coordinator_timeouts_apply(struct coordinator *c, str body)
         return OK;
     }
     if (type != TICK_TIMEOUTS) return ERR_UNSUPPORTED;
-    while (reader_left(&r)) {
-        u8 kind = reader_u8(&r);
-        str group = reader_str(&r, reader_u32(&r));
-        str member = reader_str(&r, reader_u32(&r));
-        u64 seen_us = reader_u64(&r);
-        if (r.bad) return ERR_MALFORMED;
-        if (kind < TIMEOUT_MEMBER || kind > TIMEOUT_ROW_AGE) return ERR_UNSUPPORTED;
-        if (kind == TIMEOUT_TRANSACTION) coordinator_time_out_transaction(c, group, seen_us);
-        if (kind == TIMEOUT_ROW_AGE) coordinator_transaction_row_age(c, group);
-        struct group *g = coordinator_group_find(c, group);
+    for (struct timeout_item t; next_item(&r, &t);) {
+        if (t.kind < TIMEOUT_MEMBER || t.kind > (c->is_paged ? TIMEOUT_LIMIT : TIMEOUT_ROW_AGE))
+            return ERR_UNSUPPORTED;
+        if (t.kind == TIMEOUT_TRANSACTION) coordinator_time_out_transaction(c, t.group, t.seen_us);
+        if (t.kind == TIMEOUT_ROW_AGE) coordinator_transaction_row_age(c, t.group);
+        if (t.kind == TIMEOUT_LIMIT) c->bytes_max = t.seen_us;
+        struct group *g = t.kind <= TIMEOUT_AGE ? coordinator_group_find(c, t.group) : NULL;
         if (!g) continue;
-        if (kind == TIMEOUT_MEMBER) time_out_member(c, g, member, seen_us);
-        if (kind == TIMEOUT_DELAY) coordinator_end_delay(c, g);
-        if (kind == TIMEOUT_PHASE && g->is.phase_us == seen_us) coordinator_end_phase(c, g);
-        if (kind == TIMEOUT_AGE) coordinator_age_group(c, g);
+        if (t.kind == TIMEOUT_MEMBER) time_out_member(c, g, t.member, t.seen_us);
+        if (t.kind == TIMEOUT_DELAY) coordinator_end_delay(c, g);
+        if (t.kind == TIMEOUT_PHASE && g->is.phase_us == t.seen_us) coordinator_end_phase(c, g);
+        if (t.kind == TIMEOUT_AGE) coordinator_age_group(c, g);
+        coordinator_trim_cache(c);
     }
-    return OK;
+    return r.bad ? ERR_MALFORMED : c->table.failed;
 }

@@ -1,12 +1,13 @@
-/* Transactions, staged offsets and the records of share groups in memory, and their rows. All are kept encoded, in one table that
- * is sorted by the keys of the rows:
+/* The rows of transactions, of staged offsets and of share groups. Active rows are also kept in memory,
+ * and from level 4 on they are in an index.
  *
+ *     'a' key of an active row
  *     'q' group id                             share record
  *     's' group id:string  producer id:i64     staged offsets
  *     't' transactional id                     transaction */
+#include "base/mutant.h"
 #include "base/search.h"
 #include "model/coordinator/coordinator_internal.h"
-#include "storage/store/store.h"
 
 #define STAGED_KEPT_US (900000 * MICROS_MS) /* after the marker; no request is that late */
 
@@ -14,94 +15,166 @@ static u32 place_of(const struct coordinator *c, str key)
 {
     u32 at;
 
-    LOWER_BOUND(at, c->row_count, str_compare(c->rows[at]->key, key) < 0);
+    LOWER_BOUND(at, c->row_count, str_compare(c->rows[at].key, key) < 0);
     return at;
 }
 
-static struct transaction_row *find(const struct coordinator *c, str key)
+static struct transaction_row *find_active(const struct coordinator *c, str key)
 {
     u32 at = place_of(c, key);
 
-    return at < c->row_count && str_equal(c->rows[at]->key, key) ? c->rows[at] : NULL;
+    return at < c->row_count && str_equal(c->rows[at].key, key) ? &c->rows[at] : NULL;
 }
 
-static u64 bytes_of(const struct transaction_row *row)
+static bool get(struct coordinator *c, str key, str *value)
 {
-    return COORDINATOR_ROW_BYTES + row->key.len + row->value.len;
+    const struct transaction_row *active = find_active(c, key);
+
+    if (active) *value = active->value;
+    if (active) return true;
+    if (str_equal(key, buf_str(&c->absent))) return false;
+    if (row_table_get(&c->table, key, value)) return true;
+    buf_clear(&c->absent);
+    buf_append_str(&c->absent, key);
+    return false;
+}
+
+/* The value is empty if there is no such row. A copy outlasts changes of other rows. */
+static struct transaction_row find(struct coordinator *c, str key)
+{
+    str value;
+
+    buf_clear(&c->found);
+    if (get(c, key, &value)) buf_append_str(&c->found, value);
+    return (struct transaction_row){key, buf_str(&c->found)};
+}
+
+struct row_facts {
+    bool is_valid, is_active, is_in_backup;
+    u64 bytes;
+};
+
+/* A backup leaves out staged offsets that have had their marker. */
+static struct row_facts facts_of(str key, str value)
+{
+    struct row_facts f = {.is_in_backup = true,
+                          .bytes = COORDINATOR_ROW_BYTES + key.len + value.len};
+    struct reader r = reader_of(value);
+    struct transaction t;
+    struct staged_offsets s;
+
+    if (key.at[0] == COORDINATOR_ROW_SHARE) {
+        f.is_valid = coordinator_share_next(&r, &(struct coordinator_share){0});
+    } else if (key.at[0] == COORDINATOR_ROW_TRANSACTION) {
+        f.is_valid = transaction_next(&r, &t);
+        f.is_active = f.is_valid && transaction_is_unfinished(&t);
+    } else if (key.at[0] == COORDINATOR_ROW_STAGED) {
+        f.is_valid = staged_offsets_next(&r, &s);
+        f.is_active = f.is_in_backup = f.is_valid && s.state == TRANSACTION_ONGOING;
+    }
+    return f;
+}
+
+static struct row_facts keep_if_active(struct coordinator *c, str key, str value)
+{
+    struct row_facts f = facts_of(key, value);
+    u32 at = place_of(c, key);
+
+    if (!f.is_active) return f;
+    c->rows = mem_insert(c->rows, at, &c->row_count, &c->row_cap, sizeof *c->rows);
+    c->rows[at] = (struct transaction_row){str_copy(key), str_copy(value)};
+    c->active_bytes += f.bytes;
+    return f;
+}
+
+bool coordinator_transaction_row_count(struct coordinator *c, str key, str value)
+{
+    struct row_facts f = keep_if_active(c, key, value);
+
+    c->bytes += f.bytes;
+    c->backup_rows += f.is_in_backup;
+    return f.is_valid;
 }
 
 static void free_row(struct transaction_row *row)
 {
-    list_remove(&row->unfinished);
     str_free(&row->key);
     str_free(&row->value);
-    mem_free(row);
 }
 
-static void set(struct coordinator *c, str key, str value, bool is_unfinished)
+/* Before the row is replaced or deleted. Returns whether it was active. */
+static bool uncount(struct coordinator *c, str key)
 {
-    struct transaction_row *row = find(c, key);
+    struct transaction_row *active = find_active(c, key);
+    str value;
 
-    if (row) {
-        c->bytes -= bytes_of(row);
-        str_free(&row->value);
-    } else {
-        u32 at = place_of(c, key);
-        c->rows = mem_insert(c->rows, at, &c->row_count, &c->row_cap, sizeof(void *));
-        row = c->rows[at] = mem_zalloc(sizeof *row);
-        row->key = str_copy(key);
-        list_init(&row->unfinished);
-    }
-    row->value = str_copy(value);
-    c->bytes += bytes_of(row);
-    list_remove(&row->unfinished);
-    if (is_unfinished) list_push(&c->unfinished, &row->unfinished);
+    if (!get(c, key, &value)) return false;
+    struct row_facts f = facts_of(key, value);
+    c->bytes -= f.bytes;
+    c->backup_rows -= f.is_in_backup;
+    if (!active) return false;
+    c->active_bytes -= f.bytes;
+    free_row(active);
+    mem_remove(c->rows, (u32)(active - c->rows), &c->row_count, sizeof *active);
+    return true;
 }
 
-static void put(struct coordinator *c, bool is_unfinished)
+static void update_index(struct coordinator *c, str key, bool is_active)
 {
-    store_put(c->store, c->keyspace, buf_str(&c->key), STR(""), buf_str(&c->value));
-    set(c, buf_str(&c->key), buf_str(&c->value), is_unfinished);
+    struct buf indexed = {0};
+
+    if (!c->is_paged || MUTANT(transaction_not_indexed)) return;
+    buf_append_u8(&indexed, COORDINATOR_ROW_ACTIVE);
+    buf_append_str(&indexed, key);
+    if (is_active)
+        row_table_put(&c->table, buf_str(&indexed), STR(""));
+    else
+        row_table_delete(&c->table, buf_str(&indexed));
+    buf_done(&indexed);
 }
 
-static void delete_row(struct coordinator *c, struct transaction_row *row)
+static void put(struct coordinator *c)
 {
-    store_delete(c->store, c->keyspace, row->key);
-    mem_remove(c->rows, place_of(c, row->key), &c->row_count, sizeof(void *));
-    c->bytes -= bytes_of(row);
-    free_row(row);
+    str key = buf_str(&c->key);
+    bool was_active = uncount(c, key);
+
+    buf_clear(&c->absent);
+    row_table_put(&c->table, key, buf_str(&c->value));
+    coordinator_transaction_row_count(c, key, buf_str(&c->value));
+    if (was_active != (find_active(c, key) != NULL)) update_index(c, key, !was_active);
 }
 
-bool coordinator_transaction_row_load(struct coordinator *c, str key, str value)
+static void delete_row(struct coordinator *c, str key) /* that is not active */
 {
-    struct reader r = reader_of(value);
-    struct transaction t = {0};
-    bool is_valid = key.at[0] == COORDINATOR_ROW_TRANSACTION ? transaction_next(&r, &t)
-                    : key.at[0] == COORDINATOR_ROW_SHARE
-                        ? coordinator_share_next(&r, &(struct coordinator_share){0})
-                        : staged_offsets_next(&r, &(struct staged_offsets){0});
+    uncount(c, key);
+    row_table_delete(&c->table, key);
+}
 
-    if (is_valid) set(c, key, value, transaction_is_unfinished(&t));
-    return is_valid;
+void coordinator_transaction_rows_write_index(struct coordinator *c)
+{
+    for (u32 i = 0; i < c->row_count; i++) update_index(c, c->rows[i].key, true);
+}
+
+void coordinator_transaction_rows_read_index(struct coordinator *c)
+{
+    struct row_cursor rows = coordinator_rows_from(c, COORDINATOR_ROW_ACTIVE, STR(""));
+
+    for (str value; row_cursor_next(&rows);)
+        if (row_table_get(&c->table, coordinator_id_of(rows.key), &value))
+            keep_if_active(c, coordinator_id_of(rows.key), value);
+    row_cursor_close(&rows);
 }
 
 void coordinator_transaction_rows_clear(struct coordinator *c)
 {
-    for (u32 i = 0; i < c->row_count; i++) free_row(c->rows[i]);
+    for (u32 i = 0; i < c->row_count; i++) free_row(&c->rows[i]);
+    buf_done(&c->absent);
     mem_free(c->rows);
     c->rows = NULL;
     c->row_count = c->row_cap = 0;
 }
 
 /* ---- Transactions ---- */
-
-static str transaction_key(struct coordinator *c, str id)
-{
-    buf_clear(&c->key);
-    buf_append_u8(&c->key, COORDINATOR_ROW_TRANSACTION);
-    buf_append_str(&c->key, id);
-    return buf_str(&c->key);
-}
 
 struct transaction coordinator_transaction_of(const struct transaction_row *row)
 {
@@ -114,15 +187,14 @@ struct transaction coordinator_transaction_of(const struct transaction_row *row)
 
 u32 coordinator_transaction_place(struct coordinator *c, str id)
 {
-    return place_of(c, transaction_key(c, id));
+    return place_of(c, coordinator_key(c, COORDINATOR_ROW_TRANSACTION, id));
 }
 
 bool coordinator_transaction_find(struct coordinator *c, str id, struct transaction *out)
 {
-    const struct transaction_row *row = find(c, transaction_key(c, id));
+    struct reader r = reader_of(find(c, coordinator_key(c, COORDINATOR_ROW_TRANSACTION, id)).value);
 
-    if (row) *out = coordinator_transaction_of(row);
-    return row;
+    return reader_left(&r) && transaction_next(&r, out);
 }
 
 void coordinator_transaction_put(struct coordinator *c, const struct transaction *t)
@@ -130,10 +202,10 @@ void coordinator_transaction_put(struct coordinator *c, const struct transaction
     struct transaction stamped = *t;
 
     stamped.changed_us = coordinator_time_us(c);
-    transaction_key(c, t->id);
+    coordinator_key(c, COORDINATOR_ROW_TRANSACTION, t->id);
     buf_clear(&c->value);
     transaction_append(&stamped, &c->value);
-    put(c, transaction_is_unfinished(t));
+    put(c);
 }
 
 /* ---- Staged offsets ---- */
@@ -146,7 +218,7 @@ static str staged_prefix(struct coordinator *c, str group)
     return buf_str(&c->key);
 }
 
-static str staged_key(struct coordinator *c, str group, i64 producer_id)
+str coordinator_staged_key(struct coordinator *c, str group, i64 producer_id)
 {
     staged_prefix(c, group);
     buf_append_u64(&c->key, (u64)producer_id);
@@ -163,15 +235,16 @@ static bool read_staged(const struct transaction_row *row, struct staged_offsets
 bool coordinator_staged_find(struct coordinator *c, str group, i64 producer_id,
                              struct staged_offsets *out)
 {
-    const struct transaction_row *row = find(c, staged_key(c, group, producer_id));
+    struct transaction_row row = find(c, coordinator_staged_key(c, group, producer_id));
 
-    return row && read_staged(row, out);
+    return row.value.len && read_staged(&row, out);
 }
 
 bool coordinator_staged_next(struct coordinator *c, str group, u32 *at, struct staged_offsets *out)
 {
     if (!*at) *at = place_of(c, staged_prefix(c, group));
-    return *at < c->row_count && read_staged(c->rows[(*at)++], out) && str_equal(out->group, group);
+    return *at < c->row_count && read_staged(&c->rows[(*at)++], out) &&
+           str_equal(out->group, group);
 }
 
 void coordinator_staged_put(struct coordinator *c, const struct staged_offsets *s)
@@ -179,37 +252,17 @@ void coordinator_staged_put(struct coordinator *c, const struct staged_offsets *
     struct staged_offsets stamped = *s;
 
     stamped.changed_us = coordinator_time_us(c);
-    staged_key(c, s->group, s->producer_id);
+    coordinator_staged_key(c, s->group, s->producer_id);
     buf_clear(&c->value);
     staged_offsets_append(&stamped, &c->value);
-    put(c, false);
-}
-
-/* A backup leaves out staged offsets that have had their marker. */
-u32 coordinator_transaction_rows_in_backup(const struct coordinator *c)
-{
-    struct staged_offsets s;
-    u32 count = 0;
-
-    for (u32 i = 0; i < c->row_count; i++)
-        count += !read_staged(c->rows[i], &s) || s.state == TRANSACTION_ONGOING;
-    return count;
+    put(c);
 }
 
 /* ---- Share groups ---- */
 
-static str share_key(struct coordinator *c, str group)
-{
-    buf_clear(&c->key);
-    buf_append_u8(&c->key, COORDINATOR_ROW_SHARE);
-    buf_append_str(&c->key, group);
-    return buf_str(&c->key);
-}
-
 struct coordinator_share coordinator_share_find(struct coordinator *c, str group)
 {
-    const struct transaction_row *row = find(c, share_key(c, group));
-    struct reader r = reader_of(row ? row->value : STR(""));
+    struct reader r = reader_of(find(c, coordinator_key(c, COORDINATOR_ROW_SHARE, group)).value);
     struct coordinator_share share;
 
     coordinator_share_next(&r, &share);
@@ -217,25 +270,16 @@ struct coordinator_share coordinator_share_find(struct coordinator *c, str group
     return share;
 }
 
-bool coordinator_share_from(struct coordinator *c, str group, u32 *at,
-                            struct coordinator_share *out)
-{
-    if (!*at) *at = place_of(c, share_key(c, group));
-    if (*at == c->row_count || c->rows[*at]->key.at[0] != COORDINATOR_ROW_SHARE) return false;
-    struct reader r = reader_of(c->rows[(*at)++]->value);
-    return coordinator_share_next(&r, out);
-}
-
 void coordinator_share_put(struct coordinator *c, const struct coordinator_share *s)
 {
-    struct transaction_row *row = find(c, share_key(c, s->group));
+    str key = coordinator_key(c, COORDINATOR_ROW_SHARE, s->group);
 
     buf_clear(&c->value);
     coordinator_share_append(s, &c->value);
     if (s->settings.len || s->topics.len)
-        put(c, false);
-    else if (row)
-        delete_row(c, row);
+        put(c);
+    else
+        delete_row(c, key);
 }
 
 /* ---- Expiry ---- */
@@ -244,7 +288,6 @@ bool coordinator_transaction_row_has_aged(const struct transaction_row *row, u64
 {
     struct staged_offsets s;
 
-    if (row->key.at[0] == COORDINATOR_ROW_SHARE) return false;
     if (read_staged(row, &s))
         return s.state != TRANSACTION_ONGOING && time_us >= s.changed_us + STAGED_KEPT_US;
     struct transaction t = coordinator_transaction_of(row);
@@ -253,8 +296,8 @@ bool coordinator_transaction_row_has_aged(const struct transaction_row *row, u64
 
 void coordinator_transaction_row_age(struct coordinator *c, str key)
 {
-    struct transaction_row *row = find(c, key);
-
-    if (row && coordinator_transaction_row_has_aged(row, coordinator_time_us(c)))
-        delete_row(c, row);
+    if (!key.len || key.at[0] < COORDINATOR_ROW_STAGED) return;
+    struct transaction_row row = find(c, key);
+    if (row.value.len && coordinator_transaction_row_has_aged(&row, coordinator_time_us(c)))
+        delete_row(c, key);
 }

@@ -215,19 +215,28 @@ enum coordinator_status coordinator_describe_transaction(struct coordinator_call
     return find(call, &t) ? reply_with(call, &t, COORDINATOR_OK) : COORDINATOR_UNKNOWN_PRODUCER;
 }
 
-enum coordinator_status coordinator_list_transactions(struct coordinator_call *call)
+static enum coordinator_status list_unfinished(struct coordinator_call *call)
 {
     struct coordinator *c = call->c;
-    bool wants_all = !(call->request->transaction.flags & TRANSACTION_ONLY_UNFINISHED);
     u32 at = coordinator_transaction_place(c, call->request->group);
 
-    if (!wants_all && list_is_empty(&c->unfinished)) return COORDINATOR_OK;
     for (; at < c->row_count && call->body.len < COORDINATOR_PAGE_BYTES; at++)
-        if (wants_all || !list_is_empty(&c->rows[at]->unfinished))
-            buf_append_str(&call->body, c->rows[at]->value);
+        buf_append_str(&call->body, c->rows[at].value);
     if (at == c->row_count) return COORDINATOR_OK;
     call->flags |= COORDINATOR_HAS_MORE;
-    buf_append_str(&call->member, coordinator_transaction_of(c->rows[at]).id);
+    buf_append_str(&call->member, coordinator_id_of(c->rows[at].key));
+    return COORDINATOR_OK;
+}
+
+enum coordinator_status coordinator_list_transactions(struct coordinator_call *call)
+{
+    if (call->request->transaction.flags & TRANSACTION_ONLY_UNFINISHED)
+        return list_unfinished(call);
+    struct row_cursor rows = coordinator_rows_from(call->c, COORDINATOR_ROW_TRANSACTION,
+                                                   call->request->group);
+    for (u32 i = 0; coordinator_page_next(call, &rows, i); i++)
+        buf_append_str(&call->body, rows.value);
+    row_cursor_close(&rows);
     return COORDINATOR_OK;
 }
 

@@ -133,8 +133,13 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                                    INT(3, 1, CORE_VOTERS_MAX),
                                                    .level = 4},
     [CORE_TOPIC_DISK_QUOTA] = {{"quorate.disk.quota.bytes"}, LONG(0, 0), .level = 4},
-    [CORE_TOPIC_WEIGHT] = {{"quorate.weight"}, INT(CORE_WEIGHT_DEFAULT, 1, CORE_WEIGHT_MAX), .level = 4},
+    [CORE_TOPIC_WEIGHT] = {{"quorate.weight"},
+                           INT(CORE_WEIGHT_DEFAULT, 1, CORE_WEIGHT_MAX),
+                           .level = 4},
     [CORE_TOPIC_PRIORITY] = {{"quorate.priority"}, WORD(priority_words), .level = 4},
+    [CORE_TOPIC_COORDINATOR_BYTES] = {{NULL, "quorate.coordinator.bytes"},
+                                      LONG(64 << 20, 64 << 20),
+                                      .level = 4},
 };
 _Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
 

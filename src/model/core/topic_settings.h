@@ -72,6 +72,7 @@ enum core_topic_setting {
     CORE_TOPIC_DISK_QUOTA,
     CORE_TOPIC_WEIGHT,
     CORE_TOPIC_PRIORITY,
+    CORE_TOPIC_COORDINATOR_BYTES, /* of the cluster alone, from level 4 */
     CORE_TOPIC_SETTINGS
 };
 

@@ -4,9 +4,7 @@
 #pragma once
 
 #include "model/topic/reply.h"
-#include "replica/machine/machine.h"
-
-#define TOPIC_ABORTED_ROW 'a' /* the first byte of a row's key */
+#include "model/topic/rows.h"
 
 struct aborted_range {
     u64 producer_id;
@@ -14,32 +12,25 @@ struct aborted_range {
     u64 stable;        /* the last stable offset after the marker: no later range begins below it */
 };
 
-struct topic_aborted { /* zero: empty */
-    struct aborted_range *items;
-    u32 count, cap;
-    u32 dropped; /* the number of leading items that are removed, but still have rows */
-    /* Both count from the first item. The rows of the items from `stored` on are yet to be written.
-     * The latest checkpoint has deleted the rows of the first `deleting`. */
-    u32 stored, deleting;
+struct topic_aborted {
+    struct topic_rows *rows;
+    u64 count;
+    u64 first, last; /* markers; 0 in an empty table */
 };
 
-void topic_aborted_done(struct topic_aborted *t);
-
-static inline u32 topic_aborted_count(const struct topic_aborted *t)
+static inline bool topic_aborted_has_before(const struct topic_aborted *t, u64 offset)
 {
-    return t->count - t->dropped;
+    return t->count && t->first < offset;
+}
+
+static inline bool topic_aborted_has_from(const struct topic_aborted *t, u64 offset)
+{
+    return t->count && t->last >= offset;
 }
 
 void topic_aborted_add(struct topic_aborted *t, const struct aborted_range *range); /* idempotent */
-void topic_aborted_drop_before(struct topic_aborted *t, u64 offset);
+void topic_aborted_drop_before(struct topic_aborted *t, u64 offset); /* from level 4 on, a page */
+void topic_aborted_recount(struct topic_aborted *t);
 
-/* Takes the next range that overlaps the offsets from `first` to `end`; NULL: there is no further
- * one. *at is 0 at first. */
-const struct aborted_range *topic_aborted_next(const struct topic_aborted *t, u64 first, u64 end,
-                                               u32 *at);
-
-/* For machine_ops.local_rows. */
-void topic_aborted_rows(struct topic_aborted *t, enum machine_rows which, machine_row_fn fn,
-                        void *context);
+bool topic_aborted_next(struct row_cursor *c, struct aborted_range *out);
 MUST_USE err topic_aborted_decode(str key, str value, struct aborted_range *out);
-MUST_USE err topic_aborted_restore(struct topic_aborted *t, str key, str value);

@@ -106,9 +106,10 @@ enum topic_status topic_read_header(const struct topic *t, const struct topic_pr
     return TOPIC_OK;
 }
 
-static enum topic_status admit(struct topic *t, const struct kafka_batch *batch, i64 timestamp,
-                               const struct topic_produce *request,
-                               const struct producer_batch **duplicate)
+/* *stored has the offset and the timestamp of a new batch, and gets those of a duplicate. */
+static enum topic_status admit(struct topic *t, const struct kafka_batch *batch,
+                               const struct topic_produce *request, struct producer_batch *stored,
+                               bool *is_duplicate)
 {
     u64 serial = request->serial;
     u32 first = (u32)batch->base_sequence;
@@ -118,31 +119,35 @@ static enum topic_status admit(struct topic *t, const struct kafka_batch *batch,
                                    .serial = serial,
                                    .may_continue = request->may_continue,
                                    .epoch = (u16)batch->producer_epoch,
-                                   .batch = {first, last, t->state.end, timestamp}};
+                                   .batch = {first, last, stored->base_offset, stored->timestamp}};
 
-    if (serial && topic_aborted_count(&t->aborted) >= t->options.aborted_max &&
+    if (serial && !t->rows.is_paged && t->aborted.count >= t->options.aborted_max &&
         topic_machine_open_serial(&t->base, write.id, write.epoch) != serial)
         return TOPIC_TOO_MANY_ABORTS;
     if (MUTANT(topic_offset_of_duplicate_is_zero)) write.batch.base_offset = 0;
-    return topic_producers_admit(&t->producers, &write, t->options.producers_max, duplicate);
+    enum topic_status status = topic_producers_admit(&t->producers, &write,
+                                                     t->options.producers_max, is_duplicate);
+    if (*is_duplicate) *stored = write.batch;
+    return status;
 }
 
 enum topic_status topic_produce(struct topic *t, const struct topic_produce *request, u64 term,
                                 struct topic_produced *out)
 {
     i64 timestamp = request->log_append_time ? (i64)topic_time_ms(t) : request->max_timestamp;
-    const struct producer_batch *duplicate = NULL;
+    struct producer_batch stored = {.base_offset = t->state.end, .timestamp = timestamp};
+    bool is_duplicate = false;
     struct kafka_batch batch;
     enum topic_status status = topic_read_header(t, request, &batch);
 
     if (!status && batch.producer_id >= 0)
-        status = admit(t, &batch, timestamp, request, &duplicate);
+        status = admit(t, &batch, request, &stored, &is_duplicate);
     if (status) return status;
-    if (duplicate) timestamp = duplicate->timestamp;
-    *out = (struct topic_produced){.base_offset = duplicate ? duplicate->base_offset : t->state.end,
-                                   .log_append_time = request->log_append_time ? timestamp : -1,
-                                   .is_duplicate = duplicate != NULL};
-    if (duplicate)
+    *out = (struct topic_produced){.base_offset = stored.base_offset,
+                                   .log_append_time = request->log_append_time ? stored.timestamp
+                                                                               : -1,
+                                   .is_duplicate = is_duplicate};
+    if (is_duplicate)
         t->counters.duplicate_batches++;
     else
         append_with_timestamp(t, batch, timestamp, request->log_append_time, term);

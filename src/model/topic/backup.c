@@ -13,7 +13,8 @@ void topic_backup_begin(const struct topic *t, struct buf *state, u64 *rows)
     buf_append_u64(state, t->state.start);
     buf_append_u64(state, t->state.end);
     buf_append_u64(state, t->producers.expired_end);
-    *rows = (u64)t->producers.live + topic_aborted_count(&t->aborted) + t->queues.live;
+    *rows = t->producers.count + t->aborted.count + t->queues.count;
+    for (u32 i = 0; i < t->queues.count; i++) *rows += t->queues.items[i].page_count;
 }
 
 void topic_backup_head(str state, struct buf *out, u64 *start)
@@ -27,7 +28,8 @@ err topic_backup_row(const struct machine_backup *b, u32 keyspace, str key, str 
 {
     (void)b;
     *from = 0;
-    *told = keyspace == MACHINE_OWN_ROW;
+    *told = keyspace == MACHINE_OWN_ROW && key.at[0] != TOPIC_OPEN_ROW &&
+            key.at[0] != TOPIC_PAGE_INDEX_ROW;
     if (*told)
         backup_row_encode(
             &(struct backup_row){.type = TOPIC_RECORD_PRODUCER, .key = key, .value = value}, out);
@@ -79,8 +81,8 @@ static enum topic_status load_producer(struct topic *t, struct reader *r)
         topic_aborted_add(&t->aborted, &range);
         return TOPIC_OK;
     }
-    if (key.len && key.at[0] == TOPIC_QUEUE_ROW)
-        return topic_queues_restore(&t->queues, key, value, true) ? TOPIC_MALFORMED : TOPIC_OK;
+    if (topic_key_is_of_queue(key))
+        return topic_queues_restore(&t->queues, key, value) ? TOPIC_OK : TOPIC_MALFORMED;
     return topic_producers_load(&t->producers, key, value, hlc_us(t->state.clock),
                                 t->options.producers_max);
 }
@@ -98,6 +100,15 @@ static enum topic_status finish(struct topic *t, struct reader *r)
     topic_trim(t, start);
     topic_compaction_look_soon(t);
     return TOPIC_OK;
+}
+
+u64 topic_load_fetch(const struct topic *t, str load)
+{
+    struct reader r = reader_of(load);
+
+    if (reader_u8(&r) != TOPIC_LOAD_PRODUCER) return 0;
+    str key = reader_str(&r, reader_u32(&r));
+    return r.bad ? 0 : row_table_fetch(&t->rows.table, key);
 }
 
 enum topic_status topic_load(struct topic *t, str load, u64 term)

@@ -44,51 +44,57 @@ static void check_batches(const struct topic *t, const struct topic_producer *p)
     if (p->open_from != PRODUCER_NOT_OPEN) assert(p->open_from < end);
 }
 
-static bool lists_open(const struct topic_producers *all, u64 offset)
+static bool lists_open(const struct topic_producers *all, const struct topic_producer *p)
 {
-    for (u32 i = 0; i < all->open_count; i++)
-        if (all->open[i] == offset) return true;
+    for (u32 i = 0; i < all->open_count; i++) {
+        const struct open_transaction *o = &all->open[i];
+        if (o->producer_id == p->id)
+            return o->first == p->open_from && o->serial == p->serial && o->epoch == p->epoch;
+    }
     return false;
 }
 
-static void check_producers(const struct topic *t)
+static void check_producers(struct topic *t)
 {
     const struct topic_producers *all = &t->producers;
-    u32 live = 0, open = 0;
+    struct topic_producers indexed = {.rows = &t->rows};
+    struct row_cursor c = topic_rows_from(&t->rows, TOPIC_PRODUCER_ROW, 0);
+    struct topic_producer p;
+    u64 count = 0, open = 0;
 
-    for (u32 i = 0; i < all->count; i++) {
-        const struct topic_producer *p = &all->items[i];
-        if (i) assert(p->id > p[-1].id);
-        if (p->is_expired) assert(p->id < all->expired_end);
-        live += !p->is_expired;
-        check_batches(t, p);
-        if (p->open_from == PRODUCER_NOT_OPEN) continue;
-        assert(p->serial);
-        assert(!p->is_expired);
-        assert(lists_open(all, p->open_from));
+    for (; row_cursor_next(&c) && !topic_producer_decode(c.key, c.value, &p); count++) {
+        check_batches(t, &p);
+        if (p.open_from == PRODUCER_NOT_OPEN) continue;
+        assert(lists_open(all, &p));
         open++;
     }
-    assert(live == all->live);
+    row_cursor_close(&c);
+    assert(count == all->count);
     assert(open == all->open_count);
-    for (u32 i = 1; i < open; i++) assert(all->open[i] > all->open[i - 1]);
+    for (u32 i = 1; i < open; i++) assert(all->open[i].first > all->open[i - 1].first);
+    topic_producers_read_index(&indexed);
+    assert(indexed.open_count == (t->rows.is_paged ? open : 0));
+    topic_producers_clear(&indexed);
 }
 
 /* A fetch stops its search at a range's `stable`, so no later range may begin below that. */
-static void check_aborted(const struct topic *t)
+static void check_aborted(struct topic *t)
 {
-    u64 stable = 0;
+    struct row_cursor c = topic_rows_from(&t->rows, TOPIC_ABORTED_ROW, 0);
+    struct aborted_range range = {0};
+    u64 count = 0;
 
-    for (u32 i = 0; i < t->aborted.count; i++) {
-        const struct aborted_range *range = &t->aborted.items[i];
-        assert((range->marker < t->state.start) == (i < t->aborted.dropped));
-        if (i) assert(range->marker > range[-1].marker);
-        assert(range->first >= stable);
-        assert(range->first < range->marker);
-        assert(range->marker < t->state.end);
-        assert(range->stable >= stable);
-        stable = range->stable;
+    for (u64 stable = 0; topic_aborted_next(&c, &range); stable = range.stable, count++) {
+        assert(count || range.marker == t->aborted.first);
+        assert(range.marker >= t->state.start || t->rows.is_paged);
+        assert(range.first >= stable);
+        assert(range.marker < t->state.end);
+        assert(range.stable >= stable);
     }
-    assert(stable <= topic_producers_oldest_open(&t->producers, t->state.end));
+    row_cursor_close(&c);
+    assert(count == t->aborted.count);
+    assert(range.marker == t->aborted.last);
+    assert(range.stable <= topic_producers_oldest_open(&t->producers, t->state.end));
 }
 
 static u64 overlap(const struct queue_range *r, u64 first, u64 end)
@@ -119,23 +125,31 @@ static void check_queue(const struct topic *t, const struct topic_queue *q)
     assert(in_state[QUEUE_REJECTED] + in_state[QUEUE_EXHAUSTED] == q->counts.dead);
 }
 
-static void check_queues(const struct topic *t)
+static void check_queues(struct topic *t)
 {
-    u32 live = 0;
+    struct topic_queues stored = {.rows = &t->rows};
+    struct row_cursor c = topic_rows_from(&t->rows, TOPIC_PAGE_ROW, 0);
+    u64 pages = 0;
 
+    topic_queues_read(&stored);
+    assert(stored.count == t->queues.count);
     for (u32 i = 0; i < t->queues.count; i++) {
         const struct topic_queue *q = &t->queues.items[i];
-        if (i) assert(str_compare(q->group, q[-1].group) > 0);
-        if (q->is_deleted) continue;
+        assert(str_equal(q->group, stored.items[i].group));
+        assert(q->ranges.count == stored.items[i].ranges.count);
+        assert(q->page_count == stored.items[i].page_count);
         check_queue(t, q);
-        live++;
+        pages += q->page_count;
     }
-    assert(live == t->queues.live);
+    while (row_cursor_next(&c)) pages--;
+    assert(!pages);
+    row_cursor_close(&c);
+    topic_queues_clear(&stored);
 }
 
 err topic_check(struct machine *base)
 {
-    const struct topic *t = CONTAINER_OF(base, struct topic, base);
+    struct topic *t = CONTAINER_OF(base, struct topic, base);
 
     assert(t->state.start <= t->state.end);
     check_files(t);
@@ -144,5 +158,5 @@ err topic_check(struct machine *base)
     check_producers(t);
     check_aborted(t);
     check_queues(t);
-    return OK;
+    return t->rows.table.failed;
 }

@@ -15,32 +15,28 @@ static int compare_ranges(const void *left, const void *right)
     return (a->marker > b->marker) - (a->marker < b->marker);
 }
 
-static void copy_aborted(struct cleaner *c, const struct topic_aborted *aborted)
+/* On the worker, before the first lookup. */
+static void sort_aborted(struct cleaner *c)
 {
-    const struct aborted_range *range;
-
-    for (u32 at = 0, cap = 0; (range = topic_aborted_next(aborted, 0, c->end, &at));) {
-        c->aborted = mem_grow(c->aborted, c->aborted_count, &cap, sizeof *range);
-        c->aborted[c->aborted_count++] = *range;
-    }
-    if (c->aborted) qsort(c->aborted, c->aborted_count, sizeof *range, compare_ranges);
+    if (c->aborted) qsort(c->aborted, c->aborted_count, sizeof *c->aborted, compare_ranges);
+    c->has_sorted_aborted = true;
 }
 
 /* True also of the marker. */
-static bool is_aborted(const struct cleaner *c, const struct kafka_batch *batch)
+static bool is_aborted(struct cleaner *c, const struct kafka_batch *batch)
 {
     struct aborted_range wanted = {(u64)batch->producer_id, .marker = (u64)batch->base_offset};
     u32 at;
 
     if (!(batch->attributes & KAFKA_BATCH_TRANSACTIONAL)) return false;
+    if (!c->has_sorted_aborted) sort_aborted(c);
     LOWER_BOUND(at, c->aborted_count, compare_ranges(&c->aborted[at], &wanted) < 0);
     return at < c->aborted_count && c->aborted[at].producer_id == wanted.producer_id &&
            c->aborted[at].first <= wanted.marker;
 }
 
-void cleaner_init(struct cleaner *c, u32 keys_max, const struct topic_aborted *aborted)
+void cleaner_init(struct cleaner *c, u32 keys_max)
 {
-    copy_aborted(c, aborted);
     assert(c->tombstones_before <= c->first);
     assert(c->first <= c->end);
     c->keys_left = c->keys_max = (u32)u64_min(c->end - c->first, keys_max);
@@ -266,6 +262,19 @@ static err write_batch(str bytes, struct segment_writer *out)
     return topic_next_batch(&bytes, &copy) ? segment_writer_add(out, &copy) : ERR_MALFORMED;
 }
 
+/* An earlier round has dropped the aborted batches below `first`, so this one lacks their ranges. */
+static bool is_needed_marker(struct cleaner *c, const struct kafka_batch *batch)
+{
+    struct kafka_records records;
+    struct kafka_record record;
+
+    if ((u64)batch->base_offset >= c->first || MUTANT(topic_clean_abort_marker_compacted))
+        return is_aborted(c, batch);
+    return (u64)batch->base_offset >= c->start &&
+           !kafka_records_open(batch, KAFKA_RECORDS_BYTES_MAX, &c->records, &records) &&
+           kafka_records_next(&records, &record) && str_equal(record.key, STR("\0\0\0\0"));
+}
+
 /* Without the last batch below it, a consumer would not reach the last stable offset. That is the
  * end offset unless a transaction is open. */
 static err copy_batch(struct cleaner *c, const struct kafka_batch *batch,
@@ -276,7 +285,7 @@ static err copy_batch(struct cleaner *c, const struct kafka_batch *batch,
     u32 kept;
 
     if (batch->attributes & KAFKA_BATCH_CONTROL) {
-        bool is_needed = is_aborted(c, batch) && !MUTANT(topic_abort_marker_compacted);
+        bool is_needed = is_needed_marker(c, batch) && !MUTANT(topic_abort_marker_compacted);
         if (is_decided && !is_needed && !is_last) return OK;
         return write_batch(batch->bytes, out);
     }

@@ -27,6 +27,8 @@ struct cleaner {
     u64 first, end;        /* the offsets to note. cleaner_note lowers `end` if the table is full */
     u64 tombstones_before; /* tombstones below it are dropped; at most `first` */
     u64 stable;            /* the batch that ends here stays, also without records */
+    struct aborted_range *aborted; /* owned; all that overlap the offsets to note */
+    u32 aborted_count;
 
     /* Results of cleaner_copy. */
     u64 removed_to; /* the greatest offset of a dropped tombstone + 1 */
@@ -35,8 +37,7 @@ struct cleaner {
 
     struct cleaner_slot *slots;
     u32 slot_count, keys_left;
-    struct aborted_range *aborted; /* a copy, by producer and offset */
-    u32 aborted_count;
+    bool has_sorted_aborted; /* by producer and offset */
     struct buf records, batch;
 
     /* After cleaner_begin_spill. */
@@ -52,7 +53,7 @@ struct cleaner {
 };
 
 /* No transaction with records below `end` is open. */
-void cleaner_init(struct cleaner *c, u32 keys_max, const struct topic_aborted *aborted);
+void cleaner_init(struct cleaner *c, u32 keys_max);
 void cleaner_done(struct cleaner *c);
 
 /* Both take whole batches, in the order of their offsets. ERR_FULL: the table is full, and nothing

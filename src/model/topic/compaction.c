@@ -11,8 +11,9 @@
 #include "model/topic/cleaner.h"
 #include "model/topic/topic_internal.h"
 
-#define NOTE_FORMAT 1
-#define RETRY_GAPS  30 /* after an error, such as a lack of space */
+#define NOTE_FORMAT   1
+#define ABORTED_PAGES 1024 /* of aborted ranges in a round: 8 MiB, or those of one file */
+#define RETRY_GAPS    30   /* after an error, such as a lack of space */
 
 struct compaction_round {
     struct segment_pass pass;
@@ -45,6 +46,7 @@ void topic_compaction_load(struct topic *t)
     struct reader r = reader_of(buf_str(&segments_list(t->segments)->note));
 
     if (c->round) c->round->is_abandoned = true;
+    topic_compaction_drop_aborted(c);
     *c = (struct topic_compaction){.round = c->round};
     r.bad |= reader_u8(&r) != NOTE_FORMAT;
     c->cleaned_to = reader_u64(&r);
@@ -61,6 +63,7 @@ void topic_compaction_forget_from(struct topic *t, u64 offset)
     struct topic_compaction *c = &t->compaction;
 
     if (c->round) c->round->is_abandoned = true;
+    topic_compaction_drop_aborted(c);
     topic_compaction_look_soon(t);
     if (c->cleaned_to <= offset) return;
     c->cleaned_to = offset;
@@ -184,8 +187,11 @@ static void begin_round(struct topic *t, u64 first, u64 end, u64 tombstones_befo
                                   .first = first,
                                   .end = end,
                                   .tombstones_before = tombstones_before,
-                                  .stable = topic_stable_offset(t)};
-    cleaner_init(&r->cleaner, t->options.compaction_keys, &t->aborted);
+                                  .stable = topic_stable_offset(t),
+                                  .aborted = t->compaction.aborted.at,
+                                  .aborted_count = t->compaction.aborted.count};
+    t->compaction.aborted = (struct aborted_copy){0};
+    cleaner_init(&r->cleaner, t->options.compaction_keys);
     t->compaction.round = r;
     if (first < end) r->pass.first = list->files[segment_list_find(list, first)].first;
     if (!(first < end ? segments_begin_pass(t->segments, &r->pass) : continue_round(r)))
@@ -256,6 +262,37 @@ static bool may_begin_round(const struct topic *t)
     return !segments_is_pinned(t->segments) && !segments_damaged_count(t->segments);
 }
 
+void topic_compaction_drop_aborted(struct topic_compaction *c)
+{
+    mem_free(c->aborted.at);
+    c->aborted = (struct aborted_copy){0};
+}
+
+/* Copies the next page of the aborted ranges that the round needs. True: the copy is whole. With very
+ * many ranges, the round ends at an earlier file. */
+static bool copy_aborted(struct topic *t, struct dirty_range *d)
+{
+    const struct segment_list *list = segments_list(t->segments);
+    struct aborted_copy *copy = &t->compaction.aborted;
+    struct aborted_range last = copy->count ? copy->at[copy->count - 1] : (struct aborted_range){0};
+    u64 from = u64_max(d->first, last.marker + 1);
+    u32 files = segment_list_find(list, last.stable);
+
+    if (copy->count / ABORTED_PAGES >= t->rows.page_rows && files &&
+        list->files[files - 1].end > d->first)
+        d->end = u64_min(d->end, list->files[files - 1].end);
+    if (last.stable >= d->end || !topic_aborted_has_from(&t->aborted, from)) return true;
+    copy->is_partial = true;
+    if (topic_rows_fetch(&t->rows, TOPIC_ABORTED_ROW, from, 0)) return false;
+    struct row_cursor c = topic_rows_from(&t->rows, TOPIC_ABORTED_ROW, from);
+    for (u32 i = 0; i < t->rows.page_rows && topic_aborted_next(&c, &last); i++) {
+        copy->at = mem_grow(copy->at, copy->count, &copy->cap, sizeof last);
+        copy->at[copy->count++] = last;
+    }
+    row_cursor_close(&c);
+    return last.stable >= d->end || last.marker == t->aborted.last;
+}
+
 /* Returns when to look again. */
 static u64 look(struct topic *t)
 {
@@ -266,7 +303,9 @@ static u64 look(struct topic *t)
     u64 due_ms = is_dirty_enough(t, &d) ? 0 : u64_min(d.overdue_at_ms, mark_due_ms(t, 0));
 
     due_ms = u64_max(due_ms, t->compaction.retry_at_ms);
-    if (due_ms <= t->now_ms && may_begin_round(t))
+    if (due_ms > t->now_ms || !may_begin_round(t))
+        topic_compaction_drop_aborted(&t->compaction);
+    else if (copy_aborted(t, &d))
         begin_round(t, d.first, d.end, expired_tombstones_end(t));
     return u64_min(due_ms, d.grows_at_ms);
 }
@@ -282,7 +321,8 @@ u64 topic_compaction_turn(struct topic *t)
     struct topic_compaction *c = &t->compaction;
 
     if (!t->settings.compacts || t->state.is_restoring) return TOPIC_UNLIMITED;
-    if (t->now_ms >= c->look_at_ms)
+    if (t->now_ms >= c->look_at_ms || c->aborted.is_partial)
         c->look_at_ms = u64_max(c->round ? 0 : look(t), t->now_ms + t->options.upkeep_gap_ms);
+    if (c->aborted.is_partial) c->look_at_ms = t->now_ms + 1;
     return c->look_at_ms;
 }

@@ -65,14 +65,30 @@ static err take_batches(struct topic *t, struct fetching *f, struct buf *out)
     return OK;
 }
 
-static void list_aborted(const struct topic *t, u64 first, u64 end, struct buf *out)
+static bool may_list_aborted(const struct topic *t, const struct topic_fetch *request)
 {
-    const struct aborted_range *range;
+    return request->flags & TOPIC_READ_COMMITTED &&
+           topic_aborted_has_from(&t->aborted, request->offset);
+}
 
-    for (u32 at = 0; (range = topic_aborted_next(&t->aborted, first, end, &at));) {
-        buf_append_u64(out, range->producer_id);
-        buf_append_u64(out, range->first);
+u64 topic_fetch_aborted_rows(const struct topic *t, const struct topic_fetch *request)
+{
+    u64 batches = u64_min(request->bytes_max, TOPIC_FETCH_BYTES_MAX) / KAFKA_BATCH_HEADER_BYTES;
+
+    if (!may_list_aborted(t, request)) return 0;
+    return topic_rows_fetch(&t->rows, TOPIC_ABORTED_ROW, request->offset, (u32)batches / 2);
+}
+
+static void list_aborted(struct topic *t, u64 first, u64 end, struct buf *out)
+{
+    struct row_cursor c = topic_rows_from(&t->rows, TOPIC_ABORTED_ROW, first);
+
+    for (struct aborted_range range = {0}; range.stable < end && topic_aborted_next(&c, &range);) {
+        if (range.first >= end) continue;
+        buf_append_u64(out, range.producer_id);
+        buf_append_u64(out, range.first);
     }
+    row_cursor_close(&c);
 }
 
 err topic_fetch(struct topic *t, const struct topic_fetch *request, struct buf *out)
@@ -97,7 +113,6 @@ err topic_fetch(struct topic *t, const struct topic_fetch *request, struct buf *
     put_u64(fetched, f.next);
     put_u32(fetched + sizeof(u64), (u32)bytes);
     t->counters.fetched_bytes += bytes;
-    if (bytes && request->flags & TOPIC_READ_COMMITTED)
-        list_aborted(t, request->offset, f.next, out);
+    if (bytes && may_list_aborted(t, request)) list_aborted(t, request->offset, f.next, out);
     return e;
 }

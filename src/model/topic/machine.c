@@ -1,4 +1,5 @@
 /* The operations of replica/machine/machine.h: framing of replies, and dispatch. */
+#include "base/mutant.h"
 #include "model/topic/backup.h"
 #include "model/topic/cleaner.h"
 #include "model/topic/topic_internal.h"
@@ -76,9 +77,8 @@ static void write_queue(struct topic *t, const struct topic_request *request, st
     buf_done(&body);
 }
 
-static err apply(struct machine *base, const struct entry *e, u64 ver, struct buf *out)
+static err run_entry(struct topic *t, const struct entry *e, u64 ver, struct buf *out)
 {
-    struct topic *t = mine(base);
     struct topic_request request;
 
     t->state.clock = u64_max(t->state.clock, e->hlc);
@@ -95,6 +95,49 @@ static err apply(struct machine *base, const struct entry *e, u64 ver, struct bu
     reply.status = (u8)(bad ? TOPIC_MALFORMED : run_write(t, &request, e->term, &reply));
     reply_with(t, &reply, out);
     return OK;
+}
+
+static err apply(struct machine *base, const struct entry *e, u64 ver, struct buf *out)
+{
+    struct topic *t = mine(base);
+
+    if (e->apply_ver >= ENTRY_APPLY_VER_3 && !t->rows.is_paged) topic_state_begin_paging(t);
+    err failed = run_entry(t, e, ver, out);
+    return failed ? failed : t->rows.table.failed;
+}
+
+static u64 fetch_pages(const struct topic *t, str group, u64 hlc)
+{
+    const struct topic_queue *q = topic_queues_find(&t->queues, group);
+    struct queue_context at = queue_context_at(t, hlc_us(hlc) - t->state.ahead_us);
+
+    return q ? delayed_fetch(&t->rows, q, &at) : 0;
+}
+
+static u64 fetch_rows(struct machine *base, const struct entry *e)
+{
+    const struct topic *t = mine(base);
+    struct topic_request r;
+    struct kafka_batch batch;
+
+    if (e->op == ENTRY_TICK) return topic_maintenance_fetch(t, e->body);
+    if (decode(e, &r)) return 0;
+    switch (r.kind) {
+    case TOPIC_PRODUCE:
+    case TOPIC_PRODUCE_IN_TRANSACTION:
+        if (kafka_batch_next(&r.produce.batch, &batch) || batch.producer_id < 0) return 0;
+        return MUTANT(topic_producer_not_fetched)
+                   ? 0
+                   : topic_producers_fetch(&t->producers, (u64)batch.producer_id);
+    case TOPIC_MARKER: return topic_producers_fetch(&t->producers, r.marker.producer_id);
+    case TOPIC_DELETE_RECORDS: return topic_trim_fetch(t, r.delete_before);
+    case TOPIC_LOAD: return topic_load_fetch(t, r.load);
+    case TOPIC_SHARE: return fetch_pages(t, r.share.group, e->hlc);
+    case TOPIC_FETCH: return topic_fetch_aborted_rows(t, &r.fetch);
+    case TOPIC_PRODUCERS:
+        return topic_rows_fetch(&t->rows, TOPIC_PRODUCER_ROW, 0, TOPIC_PRODUCERS_MAX);
+    default: return 0;
+    }
 }
 
 static bool newer(const struct machine *base, const struct entry *e, struct buf *name)
@@ -141,9 +184,9 @@ static struct topic_stats describe(const struct topic *t, u64 now_ms)
 
     stats.bytes = segments_bytes(t->segments);
     stats.files = list->count;
-    stats.producers = t->producers.live;
+    stats.producers = t->producers.count;
     stats.open_transactions = t->producers.open_count;
-    stats.aborted_transactions = topic_aborted_count(&t->aborted);
+    stats.aborted_transactions = t->aborted.count;
     stats.cleaned_to = t->compaction.cleaned_to;
     stats.removed_to = list->removed_to;
     topic_retention_describe(t, now_ms, &stats);
@@ -168,7 +211,8 @@ static err run_read(struct topic *t, const struct topic_request *request, u64 no
     default: reply.status = TOPIC_MALFORMED; break;
     }
     reply_with(t, &reply, out);
-    if (request->kind == TOPIC_PRODUCERS) topic_producers_describe(&t->producers, out);
+    if (request->kind == TOPIC_PRODUCERS)
+        topic_producers_describe(&t->producers, TOPIC_PRODUCERS_MAX, out);
     if (request->kind == TOPIC_QUEUES)
         topic_machine_queues(&t->base, request->share.group, now_us, out);
     return e;
@@ -190,7 +234,8 @@ static err read(struct machine *base, const struct entry *e, u64 now_us, u64 see
         refuse(t, request.kind, TOPIC_RESTORING, out);
     else
         failed = run_read(t, &request, now_us, out);
-    if (failed) buf_truncate(out, len);
+    if (failed || t->rows.table.failed) buf_truncate(out, len);
+    if (t->rows.table.failed) return t->rows.table.failed;
     if (failed != ERR_CORRUPT) return failed;
     refuse(t, request.kind, TOPIC_UNREADABLE, out);
     return OK;
@@ -201,6 +246,7 @@ static bool read_direct(struct machine *base, const struct entry *e, u64 now_us,
 {
     bool need_tick;
 
+    if (store_may_miss(mine(base)->rows.table.store) && fetch_rows(base, e)) return false;
     return read(base, e, now_us, seed, out, &need_tick) == OK;
 }
 
@@ -219,6 +265,7 @@ static void machine_free(struct machine *base)
     struct topic *t = mine(base);
 
     assert(!t->compaction.round); /* it ended with the segments */
+    topic_compaction_drop_aborted(&t->compaction);
     topic_state_clear(t);
     mem_free(t);
 }
@@ -235,20 +282,17 @@ static err state_decode(struct machine *base, str bytes)
     return topic_state_decode(mine(base), bytes);
 }
 
-static void rows(struct machine *base, enum machine_rows which, machine_row_fn fn, void *context)
+static err repair(struct machine *base)
 {
-    topic_state_rows(mine(base), which, fn, context);
-}
-
-static err row_restore(struct machine *base, str key, str value)
-{
-    return topic_state_restore_row(mine(base), key, value);
+    topic_producers_write_index(&mine(base)->producers);
+    topic_queues_repair(&mine(base)->queues);
+    return mine(base)->rows.table.failed;
 }
 
 static err digest(struct machine *base, u64 *out)
 {
     *out = topic_state_digest(mine(base));
-    return OK;
+    return mine(base)->rows.table.failed;
 }
 
 static u64 clock_hlc(const struct machine *base) { return mine(base)->state.clock; }
@@ -268,7 +312,8 @@ static bool may_expire(const struct machine *base)
 {
     const struct topic *t = mine(base);
 
-    return t->producers.live || (t->settings.deletes && t->state.start < t->state.end);
+    return t->producers.count || topic_aborted_has_before(&t->aborted, t->state.start) ||
+           (t->settings.deletes && t->state.start < t->state.end);
 }
 
 static void find_maintenance(const struct machine *base, const struct machine_look *look,
@@ -350,11 +395,6 @@ static const struct machine_files topic_files = {
     .drop_before = drop_before,
 };
 
-static const struct machine_local_rows_ops local_rows_ops = {
-    .each = rows,
-    .restore = row_restore,
-};
-
 static const struct machine_txn_ops txn_ops = {
     .waits = waits,
     .drain = drain,
@@ -384,12 +424,13 @@ static const struct machine_ops topic_ops = {
     .read = read,
     .growth = growth,
     .files = &topic_files,
-    .local_rows = &local_rows_ops,
     .txn = &txn_ops,
     .maintenance = &maintenance_ops,
     .backup = &backup_ops,
     .requests.newer = newer,
     .requests.keys = keys,
+    .requests.fetch = fetch_rows,
+    .loss.recount = repair,
     .reads.direct = read_direct,
     .reads.waits = read_waits,
     .ahead_us = ahead_us,
@@ -397,12 +438,15 @@ static const struct machine_ops topic_ops = {
     .check = topic_check,
 };
 
-struct machine *topic_machine_new(const struct topic_options *options)
+struct machine *topic_machine_new(struct store *store, const struct topic_options *options)
 {
     struct topic *t = mem_zalloc(sizeof *t);
 
     t->base.ops = &topic_ops;
     t->options = *options;
+    t->rows.table = (struct row_table){store, .keyspace = STORE_LOCAL_TABLE};
+    t->rows.page_rows = options->page_rows ? options->page_rows : TOPIC_PAGE_ROWS;
+    t->producers.rows = t->aborted.rows = t->queues.rows = &t->rows;
     if (!t->options.producers_max) t->options.producers_max = TOPIC_PRODUCERS_MAX;
     if (!t->options.aborted_max) t->options.aborted_max = TOPIC_ABORTED_MAX;
     if (!t->options.compaction_keys) t->options.compaction_keys = COMPACTION_KEYS;
@@ -443,8 +487,16 @@ bool topic_machine_offsets(const struct machine *base, struct topic_offsets *out
 u64 topic_machine_open_serial(const struct machine *base, u64 producer_id, u16 epoch)
 {
     if (base->ops != &topic_ops) return 0;
-    const struct topic_producer *p = topic_producers_find(&mine(base)->producers, producer_id);
-    return p && p->epoch == epoch && p->open_from != PRODUCER_NOT_OPEN ? p->serial : 0;
+    const struct topic_producers *all = &mine(base)->producers;
+    for (u32 i = 0; i < all->open_count; i++)
+        if (all->open[i].producer_id == producer_id && all->open[i].epoch == epoch)
+            return all->open[i].serial;
+    return 0;
+}
+
+u32 topic_machine_queue_count(const struct machine *base)
+{
+    return base->ops == &topic_ops ? mine(base)->queues.count : 0;
 }
 
 void topic_machine_queues(const struct machine *base, str group, u64 now_us, struct buf *out)

@@ -95,9 +95,9 @@ TEST(producers, expired_ones_lose_their_rows_also_after_a_failed_checkpoint)
     f->now_ms += 2 * TOPIC_DAY_MS;
     CHECK(fixture_maintain(f));
     fixture_fail_checkpoint(f);
-    CHECK_EQ(f->rows.count, 1);
+    CHECK_EQ(fixture_stored_rows(f), 1);
     fixture_checkpoint(f);
-    CHECK_EQ(f->rows.count, 0);
+    CHECK_EQ(fixture_stored_rows(f), 0);
     fixture_free(f);
 }
 
@@ -523,9 +523,10 @@ TEST(format, has_the_documented_vectors)
                                   "\0\0\0\xe4\x81\x41\xa2\x60\0\0\0\0\0\0\0\0"
                                   "\0\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
                                   "\1\0\0\0\3\0\0\0\0\0\0\0\0\0\0\0");
-    CHECK_STR(segments_rig_sub(&f->rows.at[0]), "p\0\0\0\0\0\0\0\7");
-    CHECK_STR(buf_str(&f->rows.at[0].value), "\0\x40\x1e\x18\x24\x0a\6\0\0\0"
-                                             "\0\0\0\0\1\0\0\0\0\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0");
+    buf_clear(&f->body);
+    CHECK_OK(store_local_get(f->cold.store, 3, STR("p\0\0\0\0\0\0\0\7"), &f->body, &(bool){0}));
+    CHECK_STR(buf_str(&f->body), "\0\x40\x1e\x18\x24\x0a\6\0\0\0"
+                                 "\0\0\0\0\1\0\0\0\0\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0");
     fixture_free(f);
 }
 

@@ -18,7 +18,7 @@ static u64 producers_due_ms(const struct topic *t)
     u64 span_ms = t->settings.producer_expiration_ms;
     u64 oldest_us = t->producers.oldest_us - u64_min(t->producers.oldest_us, t->state.ahead_us);
 
-    if (!t->producers.live) return TOPIC_UNLIMITED;
+    if (!t->producers.count) return TOPIC_UNLIMITED;
     return topic_after(topic_after(oldest_us / 1000 + 1, span_ms), span_ms / 10);
 }
 
@@ -26,6 +26,7 @@ u64 topic_maintenance_due_us(const struct topic *t)
 {
     u64 due_ms = u64_min(trim_due_ms(t), producers_due_ms(t));
 
+    if (topic_aborted_has_before(&t->aborted, t->state.start)) return 0;
     return due_ms > UINT64_MAX / 1000 ? UINT64_MAX : due_ms * 1000;
 }
 
@@ -43,7 +44,8 @@ void topic_maintenance_find(const struct topic *t, u64 now_us, struct buf *body)
     if (trim_due_ms(t) <= now_ms) start = topic_retention_start(t, now_ms);
     if (producers_due_ms(t) <= now_ms)
         idle_before_us = now_us + t->state.ahead_us - t->settings.producer_expiration_ms * 1000;
-    if (start > t->state.start || idle_before_us) encode_tick(start, idle_before_us, body);
+    if (start > t->state.start || idle_before_us || topic_aborted_has_before(&t->aborted, start))
+        encode_tick(start, idle_before_us, body);
 }
 
 /* The log's reserve holds few entries, so each must free a file. */
@@ -52,6 +54,17 @@ void topic_maintenance_find_space(const struct topic *t, u64 now_us, struct buf 
     u64 start = topic_retention_start(t, now_us / 1000);
 
     if (topic_trim_frees_file(t, start)) encode_tick(start, 0, body);
+}
+
+u64 topic_maintenance_fetch(const struct topic *t, str body)
+{
+    struct reader r = reader_of(body);
+
+    if (reader_u32(&r) != TICK_MAINTAINS) return 0;
+    u64 ticket = topic_trim_fetch(t, reader_u64(&r));
+    if (!reader_u64(&r)) return ticket;
+    return u64_max(ticket, topic_rows_fetch(&t->rows, TOPIC_PRODUCER_ROW, t->producers.pass_from,
+                                            t->rows.is_paged ? 0 : t->options.producers_max));
 }
 
 err topic_maintenance_apply(struct topic *t, str body)

@@ -25,26 +25,27 @@ static void append_marker(struct topic *t, const struct topic_marker *m, u64 ter
 
 enum topic_status topic_end_transaction(struct topic *t, const struct topic_marker *given, u64 term)
 {
-    const struct topic_producer *p = topic_producers_find(&t->producers, given->producer_id);
-    bool is_open = p && p->open_from != PRODUCER_NOT_OPEN;
+    struct topic_producer p;
+    bool is_known = topic_producers_find(&t->producers, given->producer_id, &p);
+    bool is_open = p.open_from != PRODUCER_NOT_OPEN;
     struct topic_marker m = *given;
 
     if (m.producer_id > INT64_MAX || m.epoch > INT16_MAX || t->state.end >= TOPIC_OFFSET_MAX)
         return TOPIC_MALFORMED;
     if (!m.serial) { /* from an operator */
         if (!is_open || m.commits) return TOPIC_TRANSACTION_ENDED;
-        if (m.epoch != p->epoch) return TOPIC_OLD_PRODUCER_EPOCH;
-        m.serial = p->serial;
+        if (m.epoch != p.epoch) return TOPIC_OLD_PRODUCER_EPOCH;
+        m.serial = p.serial;
     }
     if (m.spares_empty && !t->state.end) return TOPIC_OK;
-    if (is_open && MUTANT(topic_marker_ignores_serial)) m.serial = p->serial;
-    if (p && topic_producer_has_ended(p, m.serial)) return TOPIC_OK;
-    if (is_open && m.serial != p->serial) return TOPIC_TRANSACTION_OPEN;
+    if (is_open && MUTANT(topic_marker_ignores_serial)) m.serial = p.serial;
+    if (is_known && topic_producer_has_ended(&p, m.serial)) return TOPIC_OK;
+    if (is_open && m.serial != p.serial) return TOPIC_TRANSACTION_OPEN;
 
     /* A damaged backup may name a first offset beyond the end. That range would not decode. */
-    bool has_records = is_open && p->open_from < t->state.end;
-    struct aborted_range range = {m.producer_id, is_open ? p->open_from : 0, t->state.end, 0};
-    topic_producers_end(&t->producers, &m, hlc_us(t->state.clock));
+    bool has_records = is_open && p.open_from < t->state.end;
+    struct aborted_range range = {m.producer_id, is_open ? p.open_from : 0, t->state.end, 0};
+    topic_producers_end(&t->producers, p, &m, hlc_us(t->state.clock));
     append_marker(t, &m, term);
     range.stable = topic_producers_oldest_open(&t->producers, t->state.end);
     if (has_records && !m.commits && !MUTANT(topic_abort_not_recorded))

@@ -329,6 +329,7 @@ static void run(u64 seed, bool deletes, bool compacts)
 
     prng_init(&w->prng, seed, deletes + 2u * compacts);
     w->f = fixture_new(seed, (struct topic_options){.compaction_keys = seed % 2 ? 12 : 100,
+                                                    .page_rows = 2,
                                                     .upkeep_gap_ms = GAP_MS});
     struct topic_settings *set = &w->f->settings;
     set->deletes = deletes;
@@ -341,7 +342,10 @@ static void run(u64 seed, bool deletes, bool compacts)
     set->min_cleanable_dirty_ppm = (u32)below(w, 400000);
     fixture_configure(w->f);
     w->log_append_time = seed % 3 == 0;
-    for (u32 i = 0; i < STEPS; i++) step(w);
+    for (u32 i = 0; i < STEPS; i++) {
+        if (i == seed % 3 * STEPS / 2) w->f->apply_ver = ENTRY_APPLY_VER_3;
+        step(w);
+    }
     check_rest(w);
     fixture_free(w->f);
     mem_free(w);

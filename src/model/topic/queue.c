@@ -7,6 +7,42 @@
 
 static bool is_dead(const struct queue_range *r) { return r->state >= QUEUE_REJECTED; }
 
+void queue_ranges_append(struct queue_ranges *to, const struct queue_range *r)
+{
+    to->at = mem_grow(to->at, to->count, &to->cap, sizeof *r);
+    to->at[to->count++] = *r;
+}
+
+void queue_ranges_encode(const struct queue_ranges *ranges, struct buf *out)
+{
+    for (u32 i = 0; i < ranges->count; i++) {
+        const struct queue_range *r = &ranges->at[i];
+        buf_append_u64(out, r->first);
+        buf_append_u64(out, r->end);
+        buf_append_u64(out, r->until_us);
+        buf_append_u64(out, r->member);
+        buf_append_u16(out, r->deliveries);
+        buf_append_u8(out, r->state);
+    }
+}
+
+void queue_ranges_decode(struct reader *r, u64 next, struct queue_ranges *out)
+{
+    for (u64 end = 0; !r->bad && reader_left(r);) {
+        struct queue_range range = {.first = reader_u64(r)};
+        range.end = reader_u64(r);
+        range.until_us = reader_u64(r);
+        range.member = reader_u64(r);
+        range.deliveries = reader_u16(r);
+        range.state = reader_u8(r);
+        r->bad |= range.first < end || range.first >= range.end || range.end > next ||
+                  range.state >= QUEUE_STATES ||
+                  (range.state == QUEUE_LOCKED) != (range.member && range.deliveries);
+        queue_ranges_append(out, &range);
+        end = range.end;
+    }
+}
+
 /* Appends the part of `r` from `first` to `end`, if there is one. */
 static void push(struct queue_ranges *to, struct queue_range r, u64 first, u64 end)
 {
@@ -20,8 +56,7 @@ static void push(struct queue_ranges *to, struct queue_range r, u64 first, u64 e
         last->end = r.end;
         return;
     }
-    to->at = mem_grow(to->at, to->count, &to->cap, sizeof r);
-    to->at[to->count++] = r;
+    queue_ranges_append(to, &r);
 }
 
 static void replace(struct topic_queue *q, struct queue_ranges ranges)
@@ -34,6 +69,7 @@ void queue_reset(struct topic_queue *q, u64 start)
 {
     replace(q, (struct queue_ranges){0});
     q->next = start;
+    q->pages_due_us = UINT64_MAX;
     q->dead = (struct share_dead_letters){0};
     queue_recount(q, 0);
 }
@@ -292,6 +328,13 @@ struct share_summary queue_summary(const struct topic_queue *q, const struct que
 
     while (i < q->ranges.count && q->ranges.at[i].end <= at->offsets.start) i++;
     u64 start = i < q->ranges.count ? u64_max(q->ranges.at[i].first, at->offsets.start) : next;
+    for (i = 0; i < q->page_count; i++) {
+        const struct delayed_page *page = &q->pages[i];
+        u64 offsets = u64_min(page->offsets, minus(page->end, at->offsets.start));
+        if (offsets) start = u64_min(start, u64_max(page->first, at->offsets.start));
+        if (page->last_due_us > at->now_us) c.delayed += offsets;
+        depth += offsets;
+    }
     return (struct share_summary){q->group, start, depth, c.locked, c.delayed, c.dead};
 }
 
@@ -315,8 +358,9 @@ struct share_outlook queue_outlook(const struct topic_queue *q, const struct sha
     u64 old = minus(c->ready, ready_from(q, end, at->now_us));
     u64 ready = u64_min(old + u64_min(fresh, room_for_new(q, c, policy)),
                         minus(policy->window, c->locked));
-    bool is_stale = c->due_us <= at->now_us;
+    u64 due_us = u64_min(c->due_us, c->ready < policy->window ? q->pages_due_us : UINT64_MAX);
+    bool is_stale = due_us <= at->now_us;
 
-    return (struct share_outlook){is_stale ? UINT64_MAX : ready, old + fresh - ready, c->due_us,
+    return (struct share_outlook){is_stale ? UINT64_MAX : ready, old + fresh - ready, due_us,
                                   c->dead > 0, .exists = true};
 }

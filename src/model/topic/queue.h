@@ -1,5 +1,5 @@
 /* The delivery state of one share group in one partition. Every offset below `next` is finished unless
- * one of the ranges holds it. */
+ * one of the ranges holds it, here or in a page (delayed.h). */
 #pragma once
 
 #include "model/topic/reply.h"
@@ -25,14 +25,21 @@ struct queue_counts { /* follow from the ranges, and from a time */
     u64 due_us; /* the next end of a lock or a delay */
 };
 
+struct delayed_page { /* a summary of its ranges */
+    u64 first, end, offsets;
+    u64 due_us, last_due_us;
+};
+
 struct topic_queue {
     str group; /* owned */
     u64 next;
     struct queue_ranges ranges;
+    struct delayed_page *pages; /* by first offset */
+    u32 page_count, page_cap;
     struct share_dead_letters dead; /* its offsets stay in the ranges until it is written */
 
-    struct queue_counts counts;  /* as of the latest entry; not replicated */
-    bool is_changed, is_deleted; /* as in producers.h */
+    struct queue_counts counts; /* as of the latest entry; not replicated */
+    u64 pages_due_us;           /* the least of the pages, likewise */
 };
 
 /* The partition at an entry's time. */
@@ -40,6 +47,13 @@ struct queue_context {
     struct topic_offsets offsets;
     u64 now_us;
 };
+
+#define QUEUE_RANGE_BYTES ((size_t)35)
+
+void queue_ranges_append(struct queue_ranges *to, const struct queue_range *r);
+void queue_ranges_encode(const struct queue_ranges *ranges, struct buf *out);
+/* Appends the rest of the reader, which must be ascending ranges below `next`. */
+void queue_ranges_decode(struct reader *r, u64 next, struct queue_ranges *out);
 
 void queue_reset(struct topic_queue *q, u64 start);
 void queue_recount(struct topic_queue *q, u64 now_us);

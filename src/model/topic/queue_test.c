@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "base/testing/test.h"
+#include "storage/store/testing/cold_store.h"
 
 enum { OFFSETS = 120, MEMBERS = 3, STEPS = 400, SEEDS = 300, FINISHED = QUEUE_STATES };
 
@@ -21,7 +22,6 @@ struct world {
     u64 next;
     struct share_dead_letters pending;
     u64 producers;
-    struct buf row; /* as the checkpoints have left it */
 };
 
 static u64 below(struct world *w, u64 end) { return prng_below(&w->rng, end); }
@@ -208,37 +208,39 @@ static bool step_dead_letters(struct world *w)
            after->first == before.first && after->count == before.count;
 }
 
-static void restore_row(void *queues, str key, str value)
+struct stored_rows {
+    struct topic_rows rows;
+    struct cold_store cold;
+};
+
+static struct topic_queues new_queues(void)
 {
-    CHECK_OK(topic_queues_restore(queues, key, value, false));
+    struct stored_rows *s = mem_zalloc(sizeof *s);
+
+    s->cold = cold_store_new();
+    s->rows = (struct topic_rows){{s->cold.store, STORE_LOCAL_TABLE, OK}, .page_rows = 1};
+    return (struct topic_queues){.rows = &s->rows};
 }
 
-static void store_row(void *row, str key, str value)
+static void free_queues(struct topic_queues *t)
 {
-    (void)key;
-    buf_clear(row);
-    buf_append_str(row, value);
+    topic_queues_clear(t);
+    cold_store_free(&CONTAINER_OF(t->rows, struct stored_rows, rows)->cold);
+    mem_free(t->rows);
 }
 
-/* A checkpoint takes only the rows that are marked as changed. */
-static bool checkpoint_agrees(struct world *w)
+static str row_of(const struct topic_queues *t)
 {
-    struct buf wanted = {0};
+    str row;
 
-    topic_queues_rows(&w->queues, MACHINE_ROWS_CHANGED, store_row, &w->row);
-    topic_queues_rows(&w->queues, MACHINE_ROWS_ALL, store_row, &wanted);
-    bool is_same = str_equal(buf_str(&w->row), buf_str(&wanted));
-    buf_done(&wanted);
-    return is_same;
+    CHECK(row_table_get(&t->rows->table, STR("qg"), &row));
+    return row;
 }
 
 static void restart(struct world *w)
 {
-    struct topic_queues restored = {0};
-
-    topic_queues_rows(&w->queues, MACHINE_ROWS_ALL, restore_row, &restored);
-    topic_queues_done(&w->queues);
-    w->queues = restored;
+    topic_queues_clear(&w->queues);
+    topic_queues_read(&w->queues);
 }
 
 static void pass_time(struct world *w)
@@ -264,7 +266,7 @@ static bool summary_agrees(const struct world *w)
 
 static bool agrees(u64 seed)
 {
-    struct world w = {.at.now_us = 1};
+    struct world w = {.queues = new_queues(), .at.now_us = 1};
     bool is_same = true;
 
     prng_init(&w.rng, seed, 0);
@@ -276,11 +278,9 @@ static bool agrees(u64 seed)
         if (choice < 3) pass_time(&w);
         if (choice == 3) restart(&w);
         if (!below(&w, 100)) w.policy.flags ^= SHARE_READ_COMMITTED;
-        is_same = (choice < 8 ? deliver(&w) : step_dead_letters(&w)) && summary_agrees(&w) &&
-                  checkpoint_agrees(&w);
+        is_same = (choice < 8 ? deliver(&w) : step_dead_letters(&w)) && summary_agrees(&w);
     }
-    buf_done(&w.row);
-    topic_queues_done(&w.queues);
+    free_queues(&w.queues);
     return is_same;
 }
 
@@ -291,7 +291,7 @@ TEST(queue, agrees_with_the_model)
 
 TEST(queue, of_one_group_too_many_is_refused)
 {
-    struct topic_queues queues = {0};
+    struct topic_queues queues = new_queues();
     u8 name = 0;
 
     for (; name < SHARE_QUEUES_MAX; name++)
@@ -300,29 +300,29 @@ TEST(queue, of_one_group_too_many_is_refused)
     struct topic_request delete = {TOPIC_RESET_QUEUE, .share = {STR("a"), .start = SHARE_FROM_END}};
     CHECK_EQ(topic_queues_apply(&queues, &delete, &(struct queue_context){0}, NULL), TOPIC_OK);
     CHECK_EQ(topic_queues_begin(&queues, str_from(&name, 1)), TOPIC_OK);
-    topic_queues_done(&queues);
+    free_queues(&queues);
 }
 
 TEST(queue, is_restored_from_the_pieces_of_its_row_even_if_they_repeat)
 {
-    struct topic_queues source = {0}, target = {0};
-    struct buf acks = {0}, row = {0}, piece = {0}, copy = {0};
+    struct topic_queues source = new_queues(), target = new_queues();
+    struct buf acks = {0}, reply = {0}, piece = {0};
     struct queue_context at = {.offsets.end = 40000};
     u32 pieces = 0;
 
     for (u64 o = 0; o < at.offsets.end; o++)
         share_ack_append(&(struct share_ack){o, o + 1, SHARE_DEFER, o + 1}, &acks);
     CHECK_EQ(topic_queues_begin(&source, STR("g")), TOPIC_OK);
-    queue_deliver(source.items, &(struct share_delivery){1, .acks = buf_str(&acks)}, &at, NULL);
-    topic_queues_rows(&source, MACHINE_ROWS_ALL, store_row, &row);
-    for (; topic_queue_row_piece(buf_str(&row), pieces, &piece); pieces++, buf_clear(&piece))
+    struct topic_request defer = {TOPIC_SHARE,
+                                  .share = {STR("g"), .delivery = {1, .acks = buf_str(&acks)}}};
+    CHECK_EQ(topic_queues_apply(&source, &defer, &at, &reply), TOPIC_OK);
+    for (; topic_queue_row_piece(row_of(&source), pieces, &piece); pieces++, buf_clear(&piece))
         for (u32 i = 0; i < 2; i++)
-            CHECK_OK(topic_queues_restore(&target, STR("qg"), buf_str(&piece), true));
-    topic_queues_rows(&target, MACHINE_ROWS_ALL, store_row, &copy);
-    CHECK(pieces == 3 && str_equal(buf_str(&copy), buf_str(&row)));
-    buf_done(&acks), buf_done(&row), buf_done(&piece), buf_done(&copy);
-    topic_queues_done(&source);
-    topic_queues_done(&target);
+            CHECK(topic_queues_restore(&target, STR("qg"), buf_str(&piece)));
+    CHECK(pieces == 3 && str_equal(row_of(&target), row_of(&source)));
+    buf_done(&acks), buf_done(&reply), buf_done(&piece);
+    free_queues(&source);
+    free_queues(&target);
 }
 
 /* Another partition would refuse the producer's sequence, or take it for a repetition. */

@@ -15,19 +15,19 @@ u32 topic_recovery_open_transactions(const struct machine *m)
     return topic_of(m)->producers.open_count;
 }
 
-void topic_recover(struct machine *m, u64 term,
-                   bool (*has_committed)(const void *context, u64 producer, u64 serial),
-                   const void *context)
+err topic_recover(struct machine *m, u64 term,
+                  bool (*has_committed)(const void *context, u64 producer, u64 serial),
+                  const void *context)
 {
     struct topic *t = topic_of(m);
 
-    if (t->state.is_restoring) return;
+    if (t->state.is_restoring) return OK;
     t->producers.expired_end = UINT64_MAX;
-    for (u32 i = 0; i < t->producers.count; i++) {
-        const struct topic_producer *p = &t->producers.items[i];
-        if (p->is_expired || p->open_from == PRODUCER_NOT_OPEN) continue;
-        struct topic_marker marker = {p->id, p->serial, p->epoch,
-                                      .commits = has_committed(context, p->id, p->serial)};
+    for (u32 i = t->producers.open_count; i-- > 0;) {
+        const struct open_transaction *o = &t->producers.open[i];
+        struct topic_marker marker = {o->producer_id, o->serial, o->epoch,
+                                      .commits = has_committed(context, o->producer_id, o->serial)};
         (void)topic_end_transaction(t, &marker, term);
     }
+    return t->rows.table.failed;
 }

@@ -13,16 +13,15 @@ static bool is_head(str value)
 
 static err inspect(const struct backup_row *row, str previous_key, enum backup_item *out)
 {
-    struct topic scratch = {0};
-
     (void)previous_key;
     *out = BACKUP_ITEM_NONE;
     if (row->type == TOPIC_RECORD_HEAD) return is_head(row->value) ? OK : ERR_MALFORMED;
     if (row->type == TOPIC_RECORD_BATCHES)
         return topic_batches_end(row->value, 0, true) ? OK : ERR_MALFORMED;
-    err e = topic_state_restore_row(&scratch, row->key, row->value);
-    topic_state_clear(&scratch);
-    return e;
+    if (topic_key_is_of_queue(row->key))
+        return topic_queue_row_is_valid(row->key, row->value) ? OK : ERR_MALFORMED;
+    if (!topic_aborted_decode(row->key, row->value, &(struct aborted_range){0})) return OK;
+    return topic_producer_decode(row->key, row->value, &(struct topic_producer){0});
 }
 
 /* ---- In the command line ---- */

@@ -45,13 +45,19 @@ u64 topic_bytes_from(const struct topic *t, u64 offset)
     return c.extent ? segments_bytes(t->segments) - bytes_before(t, &c) : 0;
 }
 
+u64 topic_trim_fetch(const struct topic *t, u64 offset)
+{
+    if (!topic_aborted_has_before(&t->aborted, offset)) return 0;
+    return topic_rows_fetch(&t->rows, TOPIC_ABORTED_ROW, t->aborted.first, 0);
+}
+
 void topic_trim(struct topic *t, u64 offset)
 {
+    if (!MUTANT(topic_trim_keeps_aborted)) topic_aborted_drop_before(&t->aborted, offset);
     if (offset <= t->state.start) return;
     assert(offset <= t->state.end);
     t->state.start = offset;
     topic_epochs_drop_before(&t->epochs, offset);
-    if (!MUTANT(topic_trim_keeps_aborted)) topic_aborted_drop_before(&t->aborted, offset);
     segments_drop_before(t->segments, offset);
 }
 

@@ -1,12 +1,26 @@
 /* The replicated state in the checkpoint record (docs/formats/topic.md). Producers, aborted
  * transactions and queues have rows of their own. */
+#include "base/codec.h"
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "model/topic/topic_internal.h"
+#include "storage/store/gaps.h"
 
 #define STATE_FORMAT 1
 
-enum state_flags { STATE_RESTORING = BIT(0) };
+enum state_flags { STATE_RESTORING = BIT(0), STATE_PAGED = BIT(1) };
+
+/* With these totals, a start need not read the tables. */
+static void total_fields(struct codec c, struct topic_producers *p, struct topic_aborted *a)
+{
+    CODEC_FIXED(c, p->count);
+    CODEC_FIXED(c, p->oldest_us);
+    CODEC_FIXED(c, p->pass_from);
+    CODEC_FIXED(c, p->pass_oldest_us);
+    CODEC_FIXED(c, a->count);
+    CODEC_FIXED(c, a->first);
+    CODEC_FIXED(c, a->last);
+}
 
 struct topic_offsets topic_offsets_of(const struct topic *t)
 {
@@ -15,13 +29,18 @@ struct topic_offsets topic_offsets_of(const struct topic *t)
 
 void topic_state_encode(const struct topic *t, struct buf *out)
 {
+    struct topic_producers producers = t->producers;
+    struct topic_aborted aborted = t->aborted;
+
     buf_append_u8(out, STATE_FORMAT);
-    buf_append_u8(out, t->state.is_restoring ? STATE_RESTORING : 0);
+    buf_append_u8(out, (t->state.is_restoring ? STATE_RESTORING : 0) |
+                           (t->rows.is_paged ? STATE_PAGED : 0));
     buf_append_u64(out, t->state.clock);
     buf_append_u64(out, t->state.ahead_us);
     buf_append_u64(out, t->state.start);
     buf_append_u64(out, t->state.end);
     buf_append_u64(out, t->producers.expired_end);
+    if (t->rows.is_paged) total_fields((struct codec){.out = out}, &producers, &aborted);
     topic_epochs_encode(&t->epochs, out);
     if (kv_txns_have_state(t->prepared, t->state.clock))
         kv_txns_encode(t->prepared, t->state.clock, out);
@@ -31,11 +50,29 @@ void topic_state_clear(struct topic *t)
 {
     t->state = (struct topic_state){0};
     topic_epochs_done(&t->epochs);
-    topic_producers_done(&t->producers);
-    topic_aborted_done(&t->aborted);
-    topic_queues_done(&t->queues);
+    t->rows.is_paged = false;
+    t->rows.table.failed = OK;
+    topic_producers_clear(&t->producers);
+    t->aborted = (struct topic_aborted){.rows = &t->rows};
+    topic_queues_clear(&t->queues);
     kv_txns_free(t->prepared);
     t->prepared = NULL;
+}
+
+static err read_rows(struct topic *t)
+{
+    struct store *store = t->rows.table.store;
+    bool has_gap = store_has_local_gap(store, STORE_LOCAL_MACHINE, STR(""));
+
+    if (t->rows.is_paged && !has_gap) {
+        topic_producers_read_index(&t->producers);
+    } else {
+        topic_producers_recount(&t->producers);
+        topic_aborted_recount(&t->aborted);
+    }
+    topic_queues_read(&t->queues);
+    /* A replay must not append a batch before it finds that the producer's row is lost. */
+    return has_gap && !t->rows.table.failed ? store_read_all_gaps(store) : t->rows.table.failed;
 }
 
 err topic_state_decode(struct topic *t, str bytes)
@@ -46,7 +83,8 @@ err topic_state_decode(struct topic *t, str bytes)
     if (!bytes.len) return OK;
     if (reader_u8(&r) != STATE_FORMAT) return ERR_UNSUPPORTED;
     u8 flags = reader_u8(&r);
-    if (flags & ~STATE_RESTORING) return ERR_UNSUPPORTED;
+    if (flags & ~(STATE_RESTORING | STATE_PAGED)) return ERR_UNSUPPORTED;
+    t->rows.is_paged = flags & STATE_PAGED;
     t->state.is_restoring = flags & STATE_RESTORING;
     t->state.clock = reader_u64(&r);
     t->state.ahead_us = reader_u64(&r);
@@ -55,43 +93,34 @@ err topic_state_decode(struct topic *t, str bytes)
     if (MUTANT(topic_end_offset_from_files) && !segments_list(t->segments)->count)
         t->state.start = t->state.end = 0;
     t->producers.expired_end = reader_u64(&r);
+    if (t->rows.is_paged) total_fields((struct codec){.in = &r}, &t->producers, &t->aborted);
     topic_epochs_decode(&r, &t->epochs);
     if (!r.bad && reader_left(&r) && kv_txns_decode(&t->prepared, &r)) return ERR_MALFORMED;
     if (t->state.start > t->state.end || t->state.end > TOPIC_OFFSET_MAX) return ERR_MALFORMED;
-    return reader_end(&r);
+    return reader_end(&r) ? ERR_MALFORMED : read_rows(t);
 }
 
-void topic_state_rows(struct topic *t, enum machine_rows which, machine_row_fn fn, void *context)
+/* Replicas have had different bounds for the oldest producer, so the next expiry computes one. */
+void topic_state_begin_paging(struct topic *t)
 {
-    topic_aborted_rows(&t->aborted, which, fn, context);
-    topic_producers_rows(&t->producers, which, fn, context);
-    topic_queues_rows(&t->queues, which, fn, context);
-}
-
-err topic_state_restore_row(struct topic *t, str key, str value)
-{
-    if (key.len && key.at[0] == TOPIC_ABORTED_ROW)
-        return topic_aborted_restore(&t->aborted, key, value);
-    if (key.len && key.at[0] == TOPIC_QUEUE_ROW)
-        return topic_queues_restore(&t->queues, key, value, false);
-    return topic_producers_restore(&t->producers, key, value);
-}
-
-static void digest_row(void *context, str key, str value)
-{
-    u64 *digest = context;
-
-    *digest = hash_mix(hash_mix(*digest, hash64(key.at, key.len)), hash64(value.at, value.len));
+    t->rows.is_paged = true;
+    t->producers.oldest_us = t->producers.pass_oldest_us = 0;
+    topic_producers_write_index(&t->producers);
 }
 
 /* Records are left out, because replicas compact them at different times. */
 u64 topic_state_digest(struct topic *t)
 {
+    struct row_cursor c = row_cursor_open(&t->rows.table,
+                                          (struct row_range){STR(""), 0, TOPIC_PAGE_ROWS});
     struct buf state = {0};
 
     topic_state_encode(t, &state);
     u64 digest = hash64(buf_bytes(&state), state.len);
+    while (row_cursor_next(&c))
+        digest = hash_mix(hash_mix(digest, hash64(c.key.at, c.key.len)),
+                          hash64(c.value.at, c.value.len));
+    row_cursor_close(&c);
     buf_done(&state);
-    topic_state_rows(t, MACHINE_ROWS_ALL, digest_row, &digest);
     return digest;
 }

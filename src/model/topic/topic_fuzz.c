@@ -1,6 +1,8 @@
 /* The input is a run of steps, each action:u8 | len:u8 | bytes. A machine takes the bytes as an
  * entry, a read, a batch or a marker, while it compacts, expires and restarts. Its replies must
  * decode, and a restart must give the same state. The whole input also goes to every other decoder. */
+#include "model/topic/backup.h"
+#include "model/topic/delayed.h"
 #include "model/topic/testing/fixture.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
@@ -20,8 +22,15 @@ static void decode_as_stored(str input)
     assert(!f->body.len || str_equal(buf_str(&f->body), input));
     if (!topic_reply_decode(input, &reply) && !reply.status && reply.kind == TOPIC_PRODUCERS)
         while (topic_producer_info_next(&reply.producers, &info)) continue;
-    if (!f->m->ops->local_rows->restore(f->m, STR("p\0\0\0\0\0\0\0\1"), input)) fixture_digest(f);
-    if (!f->m->ops->local_rows->restore(f->m, STR("a\0\0\0\0\0\0\1\0"), input)) fixture_digest(f);
+    struct backup_row row = {.type = TOPIC_RECORD_PRODUCER, .value = input};
+    for (const char *kind = "aopqrs"; *kind; kind++) {
+        const u8 key[9] = {(u8)*kind, [7] = 1};
+        row.key = str_from(key, sizeof key);
+        (void)topic_backup_format.inspect(&row, STR(""), &(enum backup_item){0});
+    }
+    struct topic_queue queue = {0};
+    delayed_read_index(&queue, input);
+    mem_free(queue.pages);
     segments_set_note(f->rig->segments, str_from(input.at, input.len % SEGMENT_NOTE_BYTES_MAX));
     err e = f->m->ops->state_decode(f->m, STR(""));
     assert(!e);
@@ -78,6 +87,7 @@ static bool run_step(struct fixture *f, u8 action, str bytes)
     case 3:
         fixture_restart(f);
         f->term++;
+        if (action >= 128) f->apply_ver = ENTRY_APPLY_VER_3;
         return true;
     case 4: fixture_run(f, 3, bytes.len); return true;
     case 5: mark(f, action / 32, reader_of(bytes)); break;
@@ -91,8 +101,11 @@ static bool run_step(struct fixture *f, u8 action, str bytes)
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
 {
-    struct topic_options options = {
-        .producers_max = 3, .aborted_max = 3, .compaction_keys = 4, .upkeep_gap_ms = 1};
+    struct topic_options options = {.producers_max = 3,
+                                    .aborted_max = 3,
+                                    .page_rows = 1,
+                                    .compaction_keys = 4,
+                                    .upkeep_gap_ms = 1};
     struct fixture *f = fixture_new(1, options);
     struct reader r = reader_of(str_from(data, size));
 

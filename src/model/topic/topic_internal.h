@@ -7,6 +7,7 @@
 #include "model/topic/producers.h"
 #include "model/topic/queues.h"
 #include "model/txn/prepared.h"
+#include "replica/machine/machine.h"
 #include "storage/segments/segments.h"
 #include "wire/kafka/batch.h"
 
@@ -25,6 +26,12 @@ struct tombstone_mark {
     u64 end, time_ms;
 };
 
+struct aborted_copy { /* for the next round of compaction */
+    struct aborted_range *at;
+    u32 count, cap;
+    bool is_partial;
+};
+
 /* This replica's own. `cleaned_to` and the marks are stored as the note of its segments. */
 struct topic_compaction {
     u64 cleaned_to; /* below it no key occurs twice */
@@ -33,6 +40,7 @@ struct topic_compaction {
     u64 look_at_ms;    /* TOPIC_UNLIMITED: only after an append or new settings */
     u64 retry_at_ms;   /* after a round that failed */
     bool avoids_spill; /* a spill has failed, so the next round covers one table of keys */
+    struct aborted_copy aborted;
     struct compaction_round *round; /* under way */
 };
 
@@ -44,6 +52,7 @@ struct topic {
 
     struct topic_state state;
     struct topic_epochs epochs;
+    struct topic_rows rows;
     struct topic_producers producers;
     struct topic_aborted aborted;
     struct topic_queues queues;
@@ -90,9 +99,8 @@ static inline u64 topic_grace_ms(const struct topic *t)
 
 struct topic_offsets topic_offsets_of(const struct topic *t);
 void topic_state_encode(const struct topic *t, struct buf *out);
-MUST_USE err topic_state_decode(struct topic *t, str bytes); /* forgets the rows */
-void topic_state_rows(struct topic *t, enum machine_rows which, machine_row_fn fn, void *context);
-MUST_USE err topic_state_restore_row(struct topic *t, str key, str value);
+MUST_USE err topic_state_decode(struct topic *t, str bytes);
+void topic_state_begin_paging(struct topic *t);
 void topic_state_clear(struct topic *t);
 u64 topic_state_digest(struct topic *t);
 
@@ -157,8 +165,16 @@ MUST_USE err topic_maintenance_apply(struct topic *t, str body);
 
 void topic_compaction_load(struct topic *t); /* the files were exchanged as a whole */
 void topic_compaction_forget_from(struct topic *t, u64 offset); /* some were, from this offset */
+void topic_compaction_drop_aborted(struct topic_compaction *c);
 void topic_compaction_look_soon(struct topic *t);
 u64 topic_compaction_turn(struct topic *t); /* returns the time of the next, or TOPIC_UNLIMITED */
+
+/* ---- The rows that a request will read. Each function returns a ticket of store_fetch ---- */
+
+u64 topic_load_fetch(const struct topic *t, str load);
+u64 topic_fetch_aborted_rows(const struct topic *t, const struct topic_fetch *request);
+u64 topic_trim_fetch(const struct topic *t, u64 offset);
+u64 topic_maintenance_fetch(const struct topic *t, str body);
 
 /* ---- check.c ---- */
 

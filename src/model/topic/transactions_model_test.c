@@ -154,6 +154,7 @@ static void move_by_backup(struct world *w)
     struct target t = target_new(w->f->options);
     struct fixture *source = w->f;
 
+    t.f->apply_ver = source->apply_ver;
     t.f->now_ms = source->now_ms;
     t.f->settings = source->settings;
     fixture_configure(t.f);
@@ -256,7 +257,8 @@ static void check_all(struct world *w)
     CHECK_EQ(fixture_ask(w->f, latest).position.offset, stable(w));
     for (u64 offset = w->start; offset < w->end; offset++)
         markers += w->records[offset].fate == MARKER;
-    CHECK(fixture_describe(w->f).stats.aborted_transactions <= markers);
+    bool is_dropping = w->f->apply_ver && !w->f->m->ops->maintenance->due_us(w->f->m);
+    CHECK(is_dropping || fixture_describe(w->f).stats.aborted_transactions <= markers);
 }
 
 /* At rest a compacted partition has the last committed value of each key. Another one is empty. */
@@ -280,7 +282,7 @@ static void check_rest(struct world *w)
         CHECK_EQ(w->is_delivered[offset], !has_later[r->key] && !r->is_tombstone);
         has_later[r->key] = true;
     }
-    if (w->f->settings.deletes) CHECK(w->start == w->end && w->f->rows.count == PRODUCERS);
+    if (w->f->settings.deletes) CHECK(w->start == w->end && fixture_stored_rows(w->f) == PRODUCERS);
 }
 
 /* ---- Runs ---- */
@@ -323,6 +325,7 @@ static void run(u64 seed, bool deletes, bool compacts)
 
     prng_init(&w->prng, seed, deletes + 2u * compacts);
     w->f = fixture_new(seed, (struct topic_options){.compaction_keys = seed % 2 ? 12 : 100,
+                                                    .page_rows = 2,
                                                     .upkeep_gap_ms = GAP_MS});
     struct topic_settings *set = &w->f->settings;
     set->deletes = deletes;
@@ -334,7 +337,10 @@ static void run(u64 seed, bool deletes, bool compacts)
     set->min_cleanable_dirty_ppm = (u32)below(w, 400000);
     fixture_configure(w->f);
     for (u32 id = 0; id < PRODUCERS; id++) w->producers[id].serial = 1;
-    for (u32 i = 0; i < STEPS; i++) step(w);
+    for (u32 i = 0; i < STEPS; i++) {
+        if (i == seed % 3 * STEPS / 2) w->f->apply_ver = ENTRY_APPLY_VER_3;
+        step(w);
+    }
     check_rest(w);
     fixture_free(w->f);
     mem_free(w);

@@ -126,7 +126,7 @@ TEST(expiry, keeps_a_serial_for_fifteen_minutes)
     fixture_restart(f);
     CHECK_EQ(send(f, 7, 1, 0).status, TOPIC_TRANSACTION_ENDED);
     fixture_run(f, 2, MINUTE_MS);
-    CHECK(!fixture_describe(f).stats.producers && !f->rows.count);
+    CHECK(!fixture_describe(f).stats.producers && !fixture_stored_rows(f));
     CHECK_EQ(send(f, 7, 2, 30).status, TOPIC_OK);
     fixture_free(f);
 }

@@ -5,6 +5,7 @@
 #include "model/bucket/machine.h"
 #include "model/coordinator/backup.h"
 #include "model/coordinator/machine.h"
+#include "model/core/topic_settings.h"
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
@@ -57,8 +58,9 @@ static struct machine *topic_machine(void *context, struct store *store,
 {
     const struct node_config *c = &((const struct self *)context)->config;
 
-    (void)store, (void)place;
-    return topic_machine_new(&(struct topic_options){.producers_max = c->topic_producers_max,
+    (void)place;
+    return topic_machine_new(store,
+                             &(struct topic_options){.page_rows = c->kafka_page_rows,
                                                      .compaction_keys = c->topic_compaction_keys,
                                                      .upkeep_gap_ms = c->topic_upkeep_gap_ms});
 }
@@ -66,8 +68,19 @@ static struct machine *topic_machine(void *context, struct store *store,
 static struct machine *coordinator_machine(void *context, struct store *store,
                                            const struct parts_place *place)
 {
-    (void)context;
-    return coordinator_machine_new(store, place->keyspace_first);
+    const struct node_config *c = &((const struct self *)context)->config;
+
+    return coordinator_machine_new(store, (struct coordinator_options){place->keyspace_first,
+                                                                       c->kafka_page_rows,
+                                                                       c->coordinator_cache_bytes});
+}
+
+static void configure_coordinator(struct machine *m, const struct core *map,
+                                  const struct core_keyspace *k)
+{
+    (void)k;
+    coordinator_machine_set_limit(m,
+                                  (u64)core_topic_setting(map, NULL, CORE_TOPIC_COORDINATOR_BYTES));
 }
 
 static struct machine *bucket_machine(void *context, struct store *store,
@@ -83,7 +96,8 @@ static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_MVCC] = {mvcc_machine, .backup = &mvcc_backup_format},
     [REPLICA_TOPIC] = {topic_machine, &topic_txn_model, &topic_backup_format,
                        .configure = node_configure_topic},
-    [REPLICA_COORDINATOR] = {coordinator_machine, .backup = &coordinator_backup_format},
+    [REPLICA_COORDINATOR] = {coordinator_machine, .backup = &coordinator_backup_format,
+                             .configure = configure_coordinator},
     [REPLICA_BUCKET] = {bucket_machine, .backup = &bucket_backup_format},
 };
 

@@ -39,8 +39,8 @@ static err make_sole_voter(struct offline_node *o, const struct recovery_plan *p
 /* ---- Raft groups ---- */
 
 /* No log is replayed across these changes: the other replicas will begin with a snapshot. */
-static void recover_state(const struct recovery_plan *plan, struct part *p, u32 keyspace,
-                          u8 machine, bool has_lost_rows)
+static err recover_state(const struct recovery_plan *plan, struct part *p, u32 keyspace, u8 machine,
+                         bool has_lost_rows)
 {
     struct machine *m = part_machine(p);
 
@@ -53,13 +53,13 @@ static void recover_state(const struct recovery_plan *plan, struct part *p, u32 
             &(struct consumer_recovery){plan->map, plan, plan_topic_end, has_lost_rows});
         break;
     case REPLICA_MVCC: mvcc_recover(m, plan->term, plan->time_us); break;
-    case REPLICA_TOPIC: topic_recover(m, plan->term, plan_has_committed, plan); break;
+    case REPLICA_TOPIC: return topic_recover(m, plan->term, plan_has_committed, plan);
     case REPLICA_COORDINATOR:
-        coordinator_recover(
+        return coordinator_recover(
             m, &(struct coordinator_recovery){plan, plan_end_offset, plan_has_committed});
-        break;
     default: break;
     }
+    return OK;
 }
 
 /* NULL: the machine does not split. */
@@ -100,9 +100,9 @@ static err take_source(struct offline_node *o, const struct recovery_plan *plan,
     if (is_split_off) return OK;
     if (!p) return ERR_NOT_FOUND;
     if (!is_reconfigured(plan, p)) {
-        recover_state(plan, p, planned->row.keyspace, planned->source->machine,
-                      planned->source->is_damaged);
-        err e = make_sole_voter(o, plan, p);
+        err e = recover_state(plan, p, planned->row.keyspace, planned->source->machine,
+                              planned->source->is_damaged);
+        if (!e) e = make_sole_voter(o, plan, p);
         if (e) return e;
     }
     return kv_of(p) ? cut_out(o, p, &planned->row) : OK;
@@ -119,9 +119,9 @@ static err create_group(struct offline_node *o, const struct recovery_plan *plan
     struct part *p = offline_find(o, row->id);
     struct span span = routes_span(row);
     if (kv_of(p)) kv_recovery_set_span(kv_of(p), &span);
-    recover_state(plan, p, row->keyspace, replicas_find(&o->host->replicas, row->id)->machine,
-                  true);
-    return make_sole_voter(o, plan, p);
+    e = recover_state(plan, p, row->keyspace, replicas_find(&o->host->replicas, row->id)->machine,
+                      true);
+    return e ? e : make_sole_voter(o, plan, p);
 }
 
 static err build_group(struct offline_node *o, const struct recovery_plan *plan,

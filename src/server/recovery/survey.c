@@ -20,7 +20,7 @@ static void list_store_ids(const struct kv *kv, struct buf *out)
         for (u32 at = 0; kv_db_place(kv, db, &at, &place);) buf_append_u32(out, place.keyspace);
 }
 
-static void append_replica(const struct replica_row *row, struct part *p, struct buf *out)
+static err append_replica(const struct replica_row *row, struct part *p, struct buf *out)
 {
     const struct machine *m = part_machine(p);
     const struct kv_txns *txns = m->ops->txn ? m->ops->txn->table(m) : NULL;
@@ -45,21 +45,23 @@ static void append_replica(const struct replica_row *row, struct part *p, struct
         r.end_offset = topic_recovery_end(m);
         r.open_transactions += topic_recovery_open_transactions(m);
     }
-    if (row->machine == REPLICA_COORDINATOR) coordinator_recovery_list(m, &transactions);
+    err e = row->machine == REPLICA_COORDINATOR ? coordinator_recovery_list(m, &transactions) : OK;
     list_store_ids(kv_machine_kv(m), &store_ids);
     r.store_ids = buf_str(&store_ids);
     r.transactions = buf_str(&transactions);
     report_append_replica(r, out);
     buf_done(&store_ids);
     buf_done(&transactions);
+    return e;
 }
 
-static void append_report(struct offline_node *o, const struct core *map, struct buf *out)
+static err append_report(struct offline_node *o, const struct core *map, struct buf *out)
 {
     const struct self *self = o->host->self;
     const struct replicas *catalog = &o->host->replicas;
     struct buf page = {0}, replicas = {0}, unusable = {0};
     char peer[DOOR_TEXT_MAX];
+    err e = OK;
     struct recovery_report head = {.node = self->identity.node,
                                    .boot = self->identity.boot,
                                    .timeline = self->identity.timeline,
@@ -74,11 +76,11 @@ static void append_report(struct offline_node *o, const struct core *map, struct
         const struct node_member *m = &self->config.members[i];
         if (m->id == head.node) head.peer = address_print(peer, sizeof peer, m->host, m->peer_port);
     }
-    for (u32 i = 0; i < catalog->count; i++) {
+    for (u32 i = 0; i < catalog->count && !e; i++) {
         struct part *p = offline_find(o, catalog->rows[i].part);
         if (p) head.term = u64_max(head.term, raft_term(part_raft(p)));
         if (p && part_applied(p) && !replica_stands_in(catalog->rows[i].replica))
-            append_replica(&catalog->rows[i], p, &replicas);
+            e = append_replica(&catalog->rows[i], p, &replicas);
         if (p && !part_applied(p) && mending_has_unusable_rows(&catalog->rows[i], part_store(p)))
             buf_append_u64(&unusable, part_id(p));
     }
@@ -90,6 +92,7 @@ static void append_report(struct offline_node *o, const struct core *map, struct
     buf_done(&page);
     buf_done(&unusable);
     buf_done(&replicas);
+    return e;
 }
 
 static const struct core *newest_map(struct offline_node *o, const struct core *saved)
@@ -125,7 +128,7 @@ bool recovery_survey(struct recovery *r, struct buf *file)
     err e = offline_replay(&o);
     const struct core *map = e ? NULL : newest_map(&o, saved);
     if (map) e = adopt_children(&o, map);
-    if (!e) append_report(&o, map, &report);
+    if (!e) e = append_report(&o, map, &report);
     if (!e) report_seal(buf_str(&report), &r->master_keys, file);
     offline_done(&o);
     core_free(saved);

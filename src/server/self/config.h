@@ -106,8 +106,8 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     size_t etcd_stream_bytes_max; /* a stream pauses with this much unsent: 1 MiB */
     size_t etcd_ring_bytes;       /* of recent events, per keyspace: 32 MiB */
     size_t etcd_piece_bytes;      /* of one read of a Range or of changes: 1 MiB */
-    /* The same for topics (struct topic_options); 0: the default. */
-    u32 topic_producers_max, topic_compaction_keys, topic_upkeep_gap_ms;
+    /* The same for struct topic_options and struct coordinator_options; 0: the default. */
+    u32 kafka_page_rows, coordinator_cache_bytes, topic_compaction_keys, topic_upkeep_gap_ms;
     char kafka_host[NODE_HOST_MAX];
     u16 kafka_port;           /* 0: no listener */
     nanos kafka_idle_timeout; /* 10 min */

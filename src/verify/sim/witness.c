@@ -21,6 +21,7 @@
 #define WITNESS_CHECKS     512 /* of the invariants, spread evenly over a log */
 
 struct replay {
+    u32 page_rows;
     struct kvs_image *image;
     struct kvs *kvs;
     struct store *store;
@@ -161,7 +162,7 @@ static bool replay_entry(struct world *w, struct replay *r, const struct witness
 static struct machine *new_topic_machine(struct replay *r, const struct witness_log *log)
 {
     const struct segment_pool_options options = {.extent_bytes = 64 * KIB, .write_bytes = 64 * KIB};
-    struct machine *m = topic_machine_new(&(struct topic_options){0});
+    struct machine *m = topic_machine_new(r->store, &(struct topic_options){.page_rows = r->page_rows});
     err failed = segment_pool_open(log->env, &options, &r->pool);
 
     assert(!failed);
@@ -179,7 +180,7 @@ static struct machine *new_machine(struct replay *r, const struct witness_log *l
     switch (log->machine) {
     case REPLICA_MVCC: return mvcc_machine_new(r->store, &mo);
     case REPLICA_TOPIC: return new_topic_machine(r, log);
-    case REPLICA_COORDINATOR: return coordinator_machine_new(r->store, ko->keyspace_first);
+    case REPLICA_COORDINATOR: return coordinator_machine_new(r->store, (struct coordinator_options){ko->keyspace_first, .page_groups = r->page_rows});
     case REPLICA_BUCKET: return bucket_machine_new(r->store, ko->keyspace_first, ko->keyspace_count);
     default: return kv_machine_new(kv_new(r->store, ko));
     }
@@ -187,7 +188,7 @@ static struct machine *new_machine(struct replay *r, const struct witness_log *l
 
 void witness_run(struct world *w, const struct witness_log *log)
 {
-    struct replay r = {.image = kvs_image_new()};
+    struct replay r = {.image = kvs_image_new(), .page_rows = w->hosts[0]->config.kafka_page_rows};
     struct store_options so = {.part = log->part, .by_key = log->by_key || log->machine != REPLICA_REDIS, .memory_bytes_max = 1024 * MIB};
     struct kv_options ko = {.span.by_key = log->by_key,
                             .value_bytes_max = w->hosts[0]->config.value_bytes_max,

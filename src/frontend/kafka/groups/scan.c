@@ -12,6 +12,7 @@
 
 #define SCAN_EVERY     (5 * NANOS_SEC)
 #define PAUSE_PER_READ (2 * NANOS_MS) /* added, so that many partitions do not cost more CPU time */
+#define PAUSE_PER_PAGE (20 * NANOS_MS) /* likewise for many groups */
 #define READ_TIME      (2 * NANOS_SEC)
 #define SERIES_MAX     10000
 #define LISTED_MAX     (16 * MIB) /* bytes of groups and offsets that are kept for the metrics */
@@ -25,10 +26,10 @@ struct kafka_group_scan {
 
 struct pass {
     struct kafka_group_batch batch;
-    struct buf listed; /* of struct coordinator_listed */
-    struct buf wanted; /* the set of all partitions with a committed offset */
-    u64 *ends;         /* by partition of `wanted` */
-    u64 omitted;
+    struct buf listed[2]; /* of struct coordinator_listed: with members, and without */
+    struct buf wanted;    /* the set of all partitions with a committed offset */
+    u64 *ends;            /* by partition of `wanted` */
+    u64 omitted, pages;
 };
 
 struct kafka_group_scan *kafka_group_scan_new(void)
@@ -93,13 +94,15 @@ static void publish(struct kafka_call *call)
 {
     struct kafka_group_scan *scan = call->frontend->groups->scan;
     const struct pass *pass = call->state;
-    struct reader listed = reader_of(buf_str(&pass->listed));
+    struct reader active = reader_of(buf_str(&pass->listed[0]));
+    struct reader empty = reader_of(buf_str(&pass->listed[1]));
     struct coordinator_listed group;
 
     buf_done(&scan->members);
     buf_done(&scan->lags);
     scan->omitted = pass->omitted;
-    for (u32 series = 0; coordinator_listed_next(&listed, &group);) {
+    for (u32 series = 0;
+         coordinator_listed_next(&active, &group) || coordinator_listed_next(&empty, &group);) {
         scan->omitted += series >= SERIES_MAX;
         if (series >= SERIES_MAX) continue;
         begin_sample("members", group.group.id, &scan->members);
@@ -173,7 +176,7 @@ static void read_ends(struct kafka_call *call)
 
 struct partition_pass {
     u64 part;
-    struct kafka_uuid forgotten[64]; /* by this pass; the next one forgets further topics */
+    struct kafka_uuid forgotten[64]; /* in this page; the next pass forgets further topics */
     u32 forgotten_count;
 };
 
@@ -184,10 +187,11 @@ static void on_forgotten(struct kafka_call *call, void *context, const struct ka
     call->frontend->groups->scan->cleanups += !reply->error;
 }
 
-static void forget_if_deleted(struct kafka_call *call, struct partition_pass *p,
+static void forget_if_deleted(struct kafka_call *call, struct partition_pass *p, str group,
                               const struct coordinator_offset *o)
 {
     struct coordinator_request request = {.kind = COORDINATOR_FORGET_TOPIC,
+                                          .group = group,
                                           .forget.map_epoch = kafka_group_map_epoch(call)};
     const u8 *topic = o->partition.topic;
     const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend), topic);
@@ -210,18 +214,22 @@ static void read_page(struct kafka_call *call, struct partition_pass *p, str fro
 static void on_page(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
     struct pass *pass = call->state;
+    struct partition_pass *p = context;
     struct coordinator_reply page;
     struct coordinator_listed group;
     struct coordinator_offset o;
 
     if (reply->error || coordinator_reply_decode(reply->bytes, &page)) return;
+    p->forgotten_count = 0;
+    pass->pages++;
     while (coordinator_listed_next(&page.body, &group)) {
         struct reader offsets = reader_of(group.offsets);
-        bool is_kept = pass->listed.len < LISTED_MAX;
+        struct buf *listed = &pass->listed[!group.members];
+        bool is_kept = listed->len < LISTED_MAX;
         pass->omitted += !is_kept;
-        if (is_kept) coordinator_listed_append(&group, &pass->listed);
+        if (is_kept) coordinator_listed_append(&group, listed);
         while (coordinator_offset_next(&offsets, &o)) {
-            forget_if_deleted(call, context, &o);
+            forget_if_deleted(call, p, group.group.id, &o);
             if (is_kept) buf_append(&pass->wanted, &o.partition, sizeof o.partition);
         }
     }
@@ -243,8 +251,10 @@ static void release(struct kafka_call *call)
     struct kafka_frontend *f = call->frontend;
     struct pass *pass = call->state;
 
-    f->groups->scan->next_at = f->self->now + SCAN_EVERY + pass->batch.count * PAUSE_PER_READ;
-    buf_done(&pass->listed);
+    f->groups->scan->next_at = f->self->now + SCAN_EVERY + pass->batch.count * PAUSE_PER_READ +
+                               pass->pages * PAUSE_PER_PAGE;
+    buf_done(&pass->listed[0]);
+    buf_done(&pass->listed[1]);
     buf_done(&pass->wanted);
 }
 

@@ -5,8 +5,7 @@
 #include "model/coordinator/assignor.h"
 #include "model/coordinator/coordinator_internal.h"
 #include "replica/machine/testing/checks.h"
-#include "storage/store/kvs.h"
-#include "storage/store/store.h"
+#include "storage/store/testing/cold_store.h"
 
 #include <stdio.h>
 
@@ -17,9 +16,10 @@
 #define ID_BYTES     64
 
 struct fixture {
-    struct kvs_image *image;
-    struct kvs *kvs;
-    struct store *store;
+    struct cold_store cold;
+    struct coordinator_options options;
+    u8 apply_ver;
+    u64 blocking_reads; /* of single rows, while entries were applied */
     struct machine *m;
     struct machine_checks checks;
     u64 now_us, hlc, serving_since_us;
@@ -34,11 +34,9 @@ static inline struct fixture *fixture_new(void)
 {
     struct fixture *f = mem_zalloc(sizeof *f);
 
-    f->image = kvs_image_new();
-    f->kvs = kvs_memory_open(f->image);
-    f->store = store_new(
-        f->kvs, &(struct store_options){.part = 1, .by_key = true, .memory_bytes_max = 256 * MIB});
-    f->m = coordinator_machine_new(f->store, 1);
+    f->cold = cold_store_new();
+    f->options = (struct coordinator_options){.keyspace = 1, .cache_bytes = 1};
+    f->m = coordinator_machine_new(f->cold.store, f->options);
     f->now_us = f->serving_since_us = 1000000000;
     f->topics[0] = (struct assignor_topic){STR("a"), {1}, 4, true};
     f->topics[1] = (struct assignor_topic){STR("b"), {2}, 2, true};
@@ -49,9 +47,7 @@ static inline struct fixture *fixture_new(void)
 static inline void fixture_free(struct fixture *f)
 {
     f->m->ops->free(f->m);
-    store_free(f->store);
-    f->kvs->ops->close(f->kvs);
-    kvs_image_free(f->image);
+    cold_store_free(&f->cold);
     buf_done(&f->body);
     buf_done(&f->bytes);
     mem_free(f);
@@ -77,7 +73,7 @@ static inline void fixture_fail_over(struct fixture *f)
     buf_clear(&f->body);
     f->m->ops->state_encode(f->m, &f->body);
     f->m->ops->free(f->m);
-    f->m = coordinator_machine_new(f->store, 1);
+    f->m = coordinator_machine_new(f->cold.store, f->options);
     err e = f->m->ops->state_decode(f->m, buf_str(&f->body));
     assert(!e);
     f->serving_since_us = f->now_us;
@@ -87,8 +83,12 @@ static inline err fixture_apply(struct fixture *f, u8 op, str body)
 {
     f->hlc = u64_max(f->hlc + 1, hlc_from_us(f->now_us));
     buf_clear(&f->bytes);
-    err e = f->m->ops->apply(
-        f->m, &(struct entry){.op = op, .hlc = f->hlc, .seed = 7, .body = body}, f->hlc, &f->bytes);
+    struct entry entry = {
+        .apply_ver = f->apply_ver, .op = op, .hlc = f->hlc, .seed = 7, .body = body};
+    while (f->m->ops->requests.fetch(f->m, &entry)) cold_store_fetch(&f->cold);
+    u64 reads = store_stats(f->cold.store)->kvs_reads;
+    err e = f->m->ops->apply(f->m, &entry, f->hlc, &f->bytes);
+    f->blocking_reads += store_stats(f->cold.store)->kvs_reads - reads;
     machine_check_entry(f->m, &f->checks);
     return e;
 }
@@ -104,8 +104,11 @@ static inline u8 fixture_decode_reply(struct fixture *f)
 static inline u8 fixture_read_bytes(struct fixture *f, str body)
 {
     buf_clear(&f->bytes);
-    f->m->ops->reads.direct(f->m, &(struct entry){.op = ENTRY_COMMAND, .body = body}, f->now_us, 0,
-                            &f->bytes);
+    while (!f->m->ops->reads.direct(f->m, &(struct entry){.op = ENTRY_COMMAND, .body = body},
+                                    f->now_us, 0, &f->bytes)) {
+        bool has_fetched = cold_store_fetch(&f->cold);
+        assert(has_fetched);
+    }
     return fixture_decode_reply(f);
 }
 

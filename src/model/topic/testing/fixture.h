@@ -10,6 +10,7 @@
 #include "replica/machine/machine.h"
 #include "replica/machine/testing/checks.h"
 #include "storage/segments/testing/segments_rig.h"
+#include "storage/store/testing/cold_store.h"
 #include "wire/kafka/batch.h"
 
 #define FIXTURE_BEGINS_MS ((u64)1700000000000)
@@ -21,7 +22,10 @@ struct logged_entry {
 
 struct fixture {
     struct segments_rig *rig;
+    struct cold_store cold;
     struct machine *m;
+    u8 apply_ver;
+    u64 blocking_reads; /* of single rows, while entries were applied */
     struct machine_checks checks;
     struct topic_options options;
     struct topic_settings settings;
@@ -29,7 +33,6 @@ struct fixture {
     u64 turn_at_us; /* that the machine asked for; 0: none */
 
     struct buf state; /* of the last checkpoint */
-    struct segments_rig_rows rows;
     struct logged_entry *log;
     u32 log_count, log_cap;
 
@@ -46,12 +49,9 @@ FAKE void fixture_configure(struct fixture *f)
 
 FAKE void fixture_start(struct fixture *f)
 {
-    f->m = topic_machine_new(&f->options);
+    f->m = topic_machine_new(f->cold.store, &f->options);
     f->m->ops->files->attach(f->m, f->rig->segments);
     err e = f->m->ops->state_decode(f->m, buf_str(&f->state));
-    for (u32 i = 0; i < f->rows.count && !e; i++)
-        e = f->m->ops->local_rows->restore(f->m, segments_rig_sub(&f->rows.at[i]),
-                                           buf_str(&f->rows.at[i].value));
     assert(!e);
 }
 
@@ -60,6 +60,7 @@ FAKE struct fixture *fixture_new(u64 seed, struct topic_options options)
     struct fixture *f = mem_zalloc(sizeof *f);
 
     f->rig = segments_rig_new(seed, NULL);
+    f->cold = cold_store_new();
     f->options = options;
     f->settings = TOPIC_SETTINGS_DEFAULT;
     f->now_ms = FIXTURE_BEGINS_MS;
@@ -83,7 +84,7 @@ FAKE void fixture_free(struct fixture *f)
     f->m->ops->free(f->m);
     fixture_clear_log(f);
     mem_free(f->log);
-    segments_rig_clear_rows(&f->rows);
+    cold_store_free(&f->cold);
     buf_done(&f->state);
     buf_done(&f->body);
     buf_done(&f->reply);
@@ -98,9 +99,15 @@ FAKE err fixture_apply(struct fixture *f, u8 op, str body)
 
     f->hlc = u64_max(f->hlc + 1, hlc_from_us(f->now_ms * 1000));
     buf_append_str(&logged.body, body);
-    logged.entry = (struct entry){
-        .op = op, .hlc = f->hlc, .term = f->term, .body = buf_str(&logged.body)};
+    logged.entry = (struct entry){.apply_ver = f->apply_ver,
+                                  .op = op,
+                                  .hlc = f->hlc,
+                                  .term = f->term,
+                                  .body = buf_str(&logged.body)};
+    while (f->m->ops->requests.fetch(f->m, &logged.entry)) cold_store_fetch(&f->cold);
+    u64 reads = store_stats(f->cold.store)->kvs_reads;
     err e = f->m->ops->apply(f->m, &logged.entry, f->hlc, &logged.reply);
+    f->blocking_reads += store_stats(f->cold.store)->kvs_reads - reads;
     buf_clear(&f->reply);
     buf_append_str(&f->reply, buf_str(&logged.reply));
     f->log = mem_grow(f->log, f->log_count, &f->log_cap, sizeof *f->log);
@@ -227,38 +234,41 @@ FAKE void fixture_turn(struct fixture *f)
 {
     if (f->turn_at_us && f->turn_at_us <= f->now_ms * 1000)
         f->turn_at_us = f->m->ops->files->turn(f->m, f->now_ms * 1000);
+    while (cold_store_fetch(&f->cold))
+        f->turn_at_us = f->m->ops->files->turn(f->m, f->now_ms * 1000);
     err e = segments_rig_turn(f->rig);
     assert(!e);
 }
 
-FAKE void fixture_store_row(void *context, str key, str value)
+FAKE void fixture_count_row(void *count, str key, str value)
 {
-    struct fixture *f = context;
+    (void)key, (void)value;
+    ++*(u32 *)count;
+}
 
-    for (u32 i = 0; i < f->rows.count; i++)
-        if (str_equal(segments_rig_sub(&f->rows.at[i]), key)) segments_rig_remove_row(&f->rows, i);
-    if (value.at) segments_rig_add_row(&f->rows, 0, key, value);
+/* As of the last checkpoint. */
+FAKE u32 fixture_stored_rows(struct fixture *f)
+{
+    u32 count = 0;
+    err e = store_local_each(f->cold.store, STORE_LOCAL_MACHINE, fixture_count_row, &count);
+
+    assert(!e);
+    return count;
 }
 
 FAKE void fixture_checkpoint(struct fixture *f)
 {
     buf_clear(&f->state);
     f->m->ops->state_encode(f->m, &f->state);
-    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_CHANGED, fixture_store_row, f);
+    cold_store_checkpoint(&f->cold, OK);
     err e = segments_rig_checkpoint(f->rig);
     assert(!e);
     fixture_clear_log(f);
 }
 
-FAKE void fixture_ignore_row(void *context, str key, str value)
-{
-    (void)context, (void)key, (void)value;
-}
-
 FAKE void fixture_fail_checkpoint(struct fixture *f)
 {
-    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_CHANGED, fixture_ignore_row, NULL);
-    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_FAILED, NULL, NULL);
+    cold_store_checkpoint(&f->cold, ERR_NO_SPACE);
 }
 
 /* Lets time pass, in steps, with all that a leader does meanwhile. */
@@ -290,6 +300,7 @@ FAKE void fixture_restart(struct fixture *f)
 
     segments_rig_restart(f->rig, FAKE_TEAR);
     f->m->ops->free(f->m);
+    cold_store_restart(&f->cold);
     fixture_start(f);
     for (u32 i = 0; i < f->log_count; i++) {
         buf_clear(&f->reply);

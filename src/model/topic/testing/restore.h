@@ -69,10 +69,17 @@ FAKE void target_done(struct target *t)
     buf_done(&t->reason);
 }
 
-FAKE void back_up_row(void *context, str key, str value)
+FAKE u64 back_up_rows(struct fixture *f, struct buf *records)
 {
-    backup_row_encode(
-        &(struct backup_row){.type = TOPIC_RECORD_PRODUCER, .key = key, .value = value}, context);
+    struct row_table table = {f->cold.store, .keyspace = STORE_LOCAL_TABLE};
+    struct row_cursor c = row_cursor_open(&table, (struct row_range){STR(""), 0, 100});
+    u64 count = 0, from;
+
+    for (bool is_told; row_cursor_next(&c); count += is_told)
+        CHECK_OK(f->m->ops->backup->row(NULL, MACHINE_OWN_ROW, c.key, c.value, &from, records,
+                                        &is_told));
+    row_cursor_close(&c);
+    return count;
 }
 
 /* As replica/part/cut.c would, with a record for each batch. */
@@ -89,7 +96,7 @@ FAKE struct buf back_up(struct fixture *f)
                           &records);
         offset = got.next_offset;
     }
-    f->m->ops->local_rows->each(f->m, MACHINE_ROWS_ALL, back_up_row, &records);
+    CHECK_EQ(back_up_rows(f, &records), rows);
     buf_done(&state);
     return records;
 }

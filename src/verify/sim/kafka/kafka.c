@@ -28,6 +28,8 @@ void sim_kafka_configure(struct host *h)
     if (chance_one_in(p, 2)) c->log_bytes_max = 64 * KIB;
     c->topic_compaction_keys = 8u << prng_below(p, 6);
     c->topic_upkeep_gap_ms = (u32)prng_between(p, 50, 500);
+    c->kafka_page_rows = 1 + (u32)(h->world->seed % 3); /* the same on all nodes */
+    c->coordinator_cache_bytes = 1u << prng_below(p, 12);
 }
 
 /* ---- topics and clients ---- */
