@@ -96,7 +96,7 @@ static void write_reply(const struct core_call *call, struct buf *reply)
 static bool gave_numbers(const struct core_cluster *before, const struct core_cluster *now)
 {
     return now->next_node != before->next_node || now->next_keyspace != before->next_keyspace ||
-           now->next_part != before->next_part;
+           now->next_part != before->next_part || now->next_topic_part != before->next_topic_part;
 }
 
 void core_set_time(struct core *c, u64 us) { c->time_us = us; }

@@ -28,6 +28,8 @@
 #define CORE_NODE_ANY       UINT32_MAX /* of a pin that is to be none, where 0 says: as before */
 #define CORE_PARTS_MAX      100000
 #define CORE_PART_IDS_END   131072 /* ids are never reused, and a store has room for those below */
+/* From level 4 on, partitions of topics have ids from here on, without an end: their rows are local. */
+#define CORE_TOPIC_PART_IDS_FIRST 1000000
 #define CORE_HASH_PARTS_MAX 4096 /* of one keyspace, at its creation */
 #define CORE_VOTERS_MAX     7
 #define CORE_MEMBERS_MAX    8 /* and the replica that is being added */
@@ -247,9 +249,22 @@ struct core_cluster {
     u64 epoch;   /* of the map: one more for each change */
     u32 next_node, next_keyspace;
     u64 next_part, next_id[CORE_ID_KINDS];
+    u64 next_topic_part; /* 0: no such id was given out */
     u64 settings[CORE_CLUSTER_SETTINGS];
     struct core_topic_config topic_defaults;
 };
+
+/* A partition with such an id is in the map, is the child of a split, or is gone for ever. */
+static inline bool core_has_given_part_id(const struct core_cluster *c, u64 id)
+{
+    return id < c->next_part || (id >= CORE_TOPIC_PART_IDS_FIRST && id < c->next_topic_part);
+}
+
+/* Level 2 did not stop at CORE_PART_IDS_END. */
+static inline u64 core_next_topic_part(const struct core_cluster *c)
+{
+    return u64_max(c->next_topic_part, u64_max(c->next_part, CORE_TOPIC_PART_IDS_FIRST));
+}
 
 struct core_node {
     u32 id;

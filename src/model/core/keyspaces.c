@@ -24,13 +24,20 @@ bool core_keyspace_can_split(const struct core_keyspace *k)
     return core_engine_traits(k)->can_split && core_keyspace_model(k)->can_split;
 }
 
+static u64 take_part_id(struct core_cluster *c, const struct core_keyspace *k)
+{
+    if (k->settings[CORE_MODEL] != CORE_MODEL_TOPIC || c->version < 4 || MUTANT(topics_use_up_partition_ids)) return c->next_part++;
+    c->next_topic_part = core_next_topic_part(c);
+    return c->next_topic_part++;
+}
+
 struct core_part *core_make_part(struct core *c, const struct core_keyspace *k,
                                  struct core_node *const *nodes, u32 count)
 {
     struct core_part *p = mem_zalloc(sizeof *p);
 
     assert(count > 0);
-    p->id = c->cluster.next_part++;
+    p->id = take_part_id(&c->cluster, k);
     p->keyspace = k->id;
     p->next_replica = 1;
     p->is_chunk_group = k->settings[CORE_MODEL] == CORE_MODEL_POOL;

@@ -134,7 +134,7 @@ static bool part_is_good(const struct core *c, const struct core_part *p)
 {
     const struct core_keyspace *k = core_find_keyspace(c, p->keyspace);
 
-    if (!k || p->id >= c->cluster.next_part) return false;
+    if (!k || !core_has_given_part_id(&c->cluster, p->id)) return false;
     if (p->is_range != (k->settings[CORE_PARTITIONS] == 0)) return false;
     if (p->is_chunk_group != (k->settings[CORE_MODEL] == CORE_MODEL_POOL)) return false;
     bool may_have_observers = core_engine_traits(k)->has_leader &&

@@ -8,6 +8,7 @@
 #define ROW_FMT_EXTENDED 2 /* level 3; only for a row that format 1 cannot hold */
 #define ROW_FMT_CHUNK_GROUP 3 /* level 3: format 1, and the position of each member */
 #define ROW_FMT_LINEAGE 4 /* level 4: a prefix of a keyspace's row */
+#define ROW_FMT_TOPIC_IDS 5 /* level 4: a prefix of the cluster's row */
 
 /* As of the first release, whose rows always have so many. */
 #define CLUSTER_SETTINGS_FIRST  (CORE_SPLIT_LOAD + 1)
@@ -71,6 +72,10 @@ void core_cluster_encode(const struct core_cluster *o, struct buf *out)
     u64 normal[CORE_CLUSTER_SETTINGS];
 
     core_settings_default(normal);
+    if (o->next_topic_part) {
+        buf_append_u8(out, ROW_FMT_TOPIC_IDS);
+        buf_append_u64(out, o->next_topic_part);
+    }
     buf_append_u8(out, o->topic_defaults.is_set ? ROW_FMT_EXTENDED : ROW_FMT);
     put_uuid(out, &o->uuid);
     buf_append_u32(out, o->version);
@@ -91,6 +96,11 @@ err core_cluster_decode(str row, struct core_cluster *out)
     core_settings_default(out->settings);
     for (u32 i = 0; i < CORE_ID_KINDS; i++) out->next_id[i] = 1;
     u8 fmt = reader_u8(&r);
+    if (fmt == ROW_FMT_TOPIC_IDS) {
+        out->next_topic_part = reader_u64(&r);
+        r.bad |= !out->next_topic_part;
+        fmt = reader_u8(&r);
+    }
     if (fmt != ROW_FMT && fmt != ROW_FMT_EXTENDED) return ERR_UNSUPPORTED;
     get_uuid(&r, &out->uuid);
     out->version = reader_u32(&r);

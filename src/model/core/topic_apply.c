@@ -117,8 +117,11 @@ static void add_partitions(struct core_call *call, struct core_keyspace *k, str 
 {
     struct core *c = call->core;
     struct core_placer *placer = core_placer_new(call, k);
+    u64 created = c->cluster.next_part +
+                  u64_max(c->cluster.next_topic_part, CORE_TOPIC_PART_IDS_FIRST) -
+                  CORE_TOPIC_PART_IDS_FIRST;
 
-    core_placer_rotate(placer, (u32)c->cluster.next_part); /* small topics get different leaders */
+    core_placer_rotate(placer, (u32)created); /* small topics get different leaders */
     for (size_t next = 0; k->part_count < d->partitions; next += d->nodes_each) {
         struct core_node *nodes[CORE_VOTERS_MAX];
         u32 count = d->nodes_each;

@@ -105,7 +105,7 @@ static bool take_placement(struct check *k)
                   STR_ARG(d->datacentres));
 }
 
-static bool check_room(struct check *k, u32 keyspaces, u32 parts)
+static bool check_room(struct check *k, u32 keyspaces, u32 parts, bool needs_blocks)
 {
     const struct core *c = k->core;
 
@@ -120,7 +120,7 @@ static bool check_room(struct check *k, u32 keyspaces, u32 parts)
             "a cluster has at most %d partitions (limit=cluster.groups), and this one has "
             "%u: delete topics, or ask for fewer",
             CORE_PARTS_MAX, c->part_count);
-    if (c->cluster.next_part + parts > CORE_PART_IDS_END)
+    if (needs_blocks && c->cluster.next_part + parts > CORE_PART_IDS_END)
         return refuse(k, CORE_TOPIC_AT_LIMIT,
                       "a cluster creates at most %d partitions in its life "
                       "(limit=cluster.group-ids), and this one has created %llu: restore a backup "
@@ -143,7 +143,8 @@ static bool take_partitions(struct check *k, u32 count)
                       STR_ARG(core_str(&topic->name)), topic->part_count,
                       topic->part_count == 1 ? "" : "s");
     k->decision->partitions = count;
-    return check_room(k, !topic, count - (topic ? topic->part_count : 0));
+    return check_room(k, !topic, count - (topic ? topic->part_count : 0),
+                      k->core->cluster.version < 4);
 }
 
 /* Two replicas stop when either fails, so they become three where there are three nodes. */
@@ -389,7 +390,7 @@ static bool check_coordinator(struct check *k)
 {
     if (core_coordinator(k->core))
         return refuse(k, CORE_TOPIC_EXISTS, "the group coordinator already exists");
-    return check_room(k, 1, CORE_COORDINATOR_PARTITIONS);
+    return check_room(k, 1, CORE_COORDINATOR_PARTITIONS, true);
 }
 
 enum core_topic_refusal core_topic_decide(const struct core *c,

@@ -414,7 +414,31 @@ TEST(topics, every_deletion_is_remembered_and_marks_no_other_name)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(topics, take_all_values_of_kafka_from_level_4_on),
+TEST(topics, take_no_partition_ids_from_other_keyspaces_at_level_4)
+{
+    struct core_fixture f;
+    struct core_cluster decoded;
+    struct buf row = {0};
+    u64 last = 0;
+
+    start(&f, 1, 4);
+    for (u32 i = 0; i < 200; i++) {
+        CHECK_EQ(CREATE(&f, .partitions = 1000), CORE_TOPIC_ACCEPTED);
+        CHECK(events(&f)->parts[0]->id > last);
+        last = events(&f)->parts[999]->id;
+        CHECK_EQ(CHANGE(&f, CORE_TOPIC_DELETE, .id = events(&f)->topic_id), CORE_TOPIC_ACCEPTED);
+    }
+    CHECK_EQ(CHANGE(&f, CORE_TOPIC_CREATE_COORDINATOR), CORE_TOPIC_ACCEPTED);
+    core_cluster_encode(core_cluster(f.core), &row);
+    CHECK_OK(core_cluster_decode(buf_str(&row), &decoded));
+    CHECK(core_has_given_part_id(&decoded, last) && !core_has_given_part_id(&decoded, last + 1));
+    CHECK(!core_has_given_part_id(&decoded, decoded.next_part));
+    buf_done(&row);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(topics, take_no_partition_ids_from_other_keyspaces_at_level_4),
+          RUN(topics, take_all_values_of_kafka_from_level_4_on),
           RUN(topics, a_deleted_name_is_remembered_from_level_4_on),
           RUN(topics, every_deletion_is_remembered_and_marks_no_other_name),
           RUN(topics, added_partitions_keep_the_replicas_of_a_reassignment_from_level_4_on),

@@ -50,7 +50,7 @@ static bool may_exist(const struct core *map, u64 part)
 
     if (core_part(map, part)) return true;
     if (MUTANT(early_report_dropped)) return false;
-    if (!cluster || part >= cluster->next_part) return true;
+    if (!cluster || !core_has_given_part_id(cluster, part)) return true;
     const struct core_part *const *parts = core_parts(map, &count);
     for (u32 i = 0; i < count; i++)
         if (parts[i]->op.kind == CORE_OP_SPLIT && parts[i]->op.other == part) return true;

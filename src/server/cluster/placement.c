@@ -151,7 +151,7 @@ static bool has_block(struct cluster *c, const struct core_part *p)
 {
     _Static_assert(CORE_PART_IDS_END <= PARTITIONS_MAX, "each id that is given out has a block");
 
-    if (p->id < CORE_PART_IDS_END) return true;
+    if (p->id < CORE_PART_IDS_END || machine_of(c, p) == REPLICA_TOPIC) return true;
     if (p->keyspace > c->placement.keyspace_without_ids)
         env_log(c->env, LOG_ERROR,
                 "keyspace %u cannot run, as the cluster has used up its partition ids "

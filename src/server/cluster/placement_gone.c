@@ -157,7 +157,7 @@ err cluster_forget_replica(struct cluster *c, u64 part)
         return ERR_NOT_FOUND;
     /* After a start the map may be older than the ledger, and lack it for that reason. */
     const struct core *map = map_newest(c->map);
-    bool is_known = core_cluster(map) && part < core_cluster(map)->next_part;
+    bool is_known = core_cluster(map) && core_has_given_part_id(core_cluster(map), part);
     if ((!is_known && !MUTANT(ledger_forgotten_by_old_map)) || core_part(map, part))
         return ERR_STALE;
     placement_retire(c, h);
@@ -167,11 +167,11 @@ err cluster_forget_replica(struct cluster *c, u64 part)
 
 void placement_forget_gone(struct cluster *c, const struct core *map)
 {
-    u64 next = core_cluster(map)->next_part, first_child = first_child_of_split(map);
+    u64 first_child = first_child_of_split(map);
 
     for (u32 i = 0; i < parts_count(c->parts); i++) {
         struct partition *h = parts_at(c->parts, i);
-        if (h->id >= next || core_part(map, h->id)) continue;
+        if (!core_has_given_part_id(core_cluster(map), h->id) || core_part(map, h->id)) continue;
         if (h->id >= first_child && is_child_of_split(map, h->id)) continue;
         if (h->part && (is_kept(c, h) || was_merged_away(c, map, h))) {
             continue;

@@ -4,12 +4,16 @@
 
 #include "base/mutant.h"
 #include "replica/part/status.h"
+#include "storage/store/row_table.h"
 
 /* ---- a replica of the catalog ---- */
 
 void host_place_of(u64 part, u32 *keyspace_first, u32 *keyspace_count)
 {
-    assert(part && part < PARTITIONS_MAX);
+    assert(part);
+    *keyspace_first = STORE_LOCAL_TABLE;
+    *keyspace_count = 0;
+    if (part >= PARTITIONS_MAX) return;
     *keyspace_first = CORE_PART_KEYSPACE;
     *keyspace_count = 1;
     if (part == PART_CORE) return;

@@ -45,12 +45,12 @@ static void add_owner(void *context, u64 part)
 
     for (u32 i = 0; i < m->count; i++)
         if (m->owners[i].part == part) return;
-    if (part >= PARTITIONS_MAX) return;
     host_place_of(part, &place.keyspace_first, &place.keyspace_count);
     m->owners = mem_grow(m->owners, m->count, &m->cap, sizeof *m->owners);
-    m->owners[m->count++] = (struct row_holder){.part = part,
-                                           .replica = row ? row->replica : 0,
-                                           .store = parts_open_store(m->host->parts, part, &place)};
+    m->owners[m->count++] = (struct row_holder){
+        .part = part,
+        .replica = row ? row->replica : 0,
+        .store = parts_open_store(m->host->parts, part, &place)};
 }
 
 /* All that have rows here, also one that the catalog has not heard of yet: the child of a split. */

@@ -186,7 +186,8 @@ static void raise_counters(struct recovery_plan *plan)
         const struct reported_replica *r = plan->replicas[i];
         plan->fresh_replica = (u32)u64_max(plan->fresh_replica, r->next_replica);
         c->next_keyspace = (u32)u64_max(c->next_keyspace, r->keyspace + 1);
-        c->next_part = u64_max(c->next_part, r->part + 1);
+        u64 *next = r->part < CORE_PART_IDS_END ? &c->next_part : &c->next_topic_part;
+        *next = u64_max(*next, r->part + 1);
     }
     plan->term += TERM_GAP;
     c->version = (u32)u64_max(c->version, TIMELINE_LEVEL);
@@ -195,6 +196,7 @@ static void raise_counters(struct recovery_plan *plan)
     c->next_keyspace += KEYSPACE_GAP;
     c->next_part += u64_min(PART_GAP,
                             (CORE_PART_IDS_END - u64_min(c->next_part, CORE_PART_IDS_END)) / 2);
+    c->next_topic_part = core_next_topic_part(c) + CORE_PARTS_MAX;
     for (u32 i = 0; i < CORE_ID_KINDS; i++) c->next_id[i] += ID_GAP;
 }
 
@@ -281,7 +283,8 @@ bool plan_lacks_topic_index(const struct recovery_plan *plan, u32 node, u64 part
 
     LOWER_BOUND(at, r->replica_count, r->replicas[at].part < part);
     if (at < r->replica_count && r->replicas[at].part == part) return false;
-    if (!core_part(plan->map, part)) return part >= core_cluster(plan->old_map)->next_part;
+    if (!core_part(plan->map, part))
+        return !core_has_given_part_id(core_cluster(plan->old_map), part);
     for (u32 i = 0; p && i < p->member_count; i++) is_member |= p->members[i].node == node;
     return is_member && core_is_topic(core_keyspace(map, p->keyspace));
 }

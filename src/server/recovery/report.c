@@ -52,7 +52,8 @@ static void replica_fields(struct codec c, struct reported_replica *r)
     CODEC_FIXED(c, r->end_offset);
     codec_str(c, &r->store_ids);
     codec_str(c, &r->transactions);
-    codec_require(c, r->part < CORE_PART_IDS_END && r->store_ids.len % sizeof(u32) == 0);
+    codec_require(c, r->part < (r->machine == REPLICA_TOPIC ? INT64_MAX : CORE_PART_IDS_END) &&
+                         r->store_ids.len % sizeof(u32) == 0);
     codec_require(c, r->span.slot_first <= r->span.slot_last && r->span.slot_last < SLOTS);
     codec_require(c, size_max(r->span.from.len, r->span.to.len) <= CORE_KEY_BYTES_MAX);
 }

@@ -125,7 +125,7 @@ bool host_clock_is_wrong(const struct replica_host *h) { return (void)h, false; 
 bool host_is_blank(const struct replica_host *h) { return (void)h, false; }
 void host_place_of(u64 part, u32 *first, u32 *count)
 {
-    assert(part < PARTITIONS_MAX);
+    assert(part < PARTITIONS_MAX || part >= CORE_TOPIC_PART_IDS_FIRST);
     *first = (u32)part;
     *count = 1;
 }
