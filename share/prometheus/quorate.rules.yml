@@ -143,6 +143,17 @@ groups:
             on the node (`chronyc tracking` or `timedatectl`). `quorate status --node HOST:8379` shows which clock is
             wrong, and by how much.
 
+      - alert: QuorateLimitNear
+        expr: quorate_limit_warning == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has used 80% of the limit {{ $labels.limit }}"
+          description: >-
+            Applications share this limit, so one of them may soon keep the others out. `quorate status --node
+            {{ $labels.instance }}` names the remedy.
+
       - alert: QuorateLimitReached
         expr: >-
           increase(quorate_limit_reached_total{limit=~"client.connections|partition.submit-queue|raft.uncommitted-bytes|wal.backlog-bytes|node.writes|node.others|node.bytes|node.files"}[5m]) > 0

@@ -55,3 +55,27 @@ void admin_put_reached_quotas(struct buf *out, bool *first, struct node *n)
     if (count) buf_append_u8(out, ']');
     put_disk_quotas(out, first, n);
 }
+
+void admin_put_limit_warnings(struct buf *out, bool *first, struct node *n)
+{
+    struct limits_now now;
+    u32 count = 0;
+
+    node_limits(n, &now);
+    for (enum limit_id id = LIMIT_NONE; id < LIMIT_COUNT; id++) {
+        const char *remedy = limit_warning(id, &now.at[id]);
+        bool inner = true;
+        if (!remedy) continue;
+        if (!count++) {
+            json_put_name(out, first, "limit-warnings");
+            buf_append_u8(out, '[');
+        }
+        json_begin_element(out);
+        json_put_text(out, &inner, "limit", str_of(limit_rows[id].name));
+        json_put_number(out, &inner, "percent", now.at[id].use * 100 / now.at[id].value);
+        if (now.at[id].group) json_put_number(out, &inner, "group", now.at[id].group);
+        json_put_text(out, &inner, "remedy", str_of(remedy));
+        buf_append_u8(out, '}');
+    }
+    if (count) buf_append_u8(out, ']');
+}

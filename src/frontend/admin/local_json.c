@@ -185,6 +185,7 @@ void admin_get_local(struct admin_request *r)
     put_reactors(out, &first, node_self(r->door->node)->env);
     admin_put_tls(out, &first, node_self(r->door->node)->env);
     admin_put_reached_quotas(out, &first, r->door->node);
+    admin_put_limit_warnings(out, &first, r->door->node);
     node_put_door_status(r->door->node, out);
     owner_report_overdrafts(r->door->node, out);
     node_put_index_status(r->door->node, out);

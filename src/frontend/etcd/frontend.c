@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/slab.h"
 #include "frontend/etcd/door.h"
+#include "frontend/etcd/watch.h"
 #include "server/gateway/routes.h"
 
 #include <stdio.h>
@@ -256,4 +257,5 @@ const struct door_ops etcd_door_ops = {.name = "etcd",
                                        .stopping = stopping,
                                        .metrics = etcd_put_metrics,
                                        .status = etcd_put_status,
+                                       .limits = etcd_watch_limits,
                                        .counts = put_counts};

@@ -50,6 +50,16 @@ void etcd_waiter_cancel(struct etcd_waiter *waiter)
     if (waiter->watcher) watcher_free(waiter->watcher);
 }
 
+void etcd_watch_limits(const void *frontend, struct limits_now *out)
+{
+    const struct etcd_frontend *f = frontend;
+
+    for (const struct etcd_endpoint *e = f->endpoints; e < f->endpoints + ARRAY_LEN(f->endpoints);
+         e++)
+        limit_see(&out->at[LIMIT_ETCD_WATCHERS], WATCHERS_BYTES_MAX,
+                  e->watches ? e->watches->index.bytes : 0);
+}
+
 /* ---- requests ---- */
 
 static struct etcd_watcher *find_watcher(const struct watch_stream *s, i64 id)

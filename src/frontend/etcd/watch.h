@@ -13,3 +13,6 @@ struct etcd_waiter { /* zero is idle */
 void etcd_waiter_start(struct etcd_endpoint *e, struct etcd_waiter *waiter, struct mvcc_span span,
                        u64 after);
 void etcd_waiter_cancel(struct etcd_waiter *waiter); /* accepts an idle waiter */
+
+struct limits_now;
+void etcd_watch_limits(const void *frontend, struct limits_now *out); /* door_ops.limits */

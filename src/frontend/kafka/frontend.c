@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "frontend/kafka/door.h"
 #include "frontend/kafka/listener.h"
+#include "frontend/kafka/share/share.h"
 
 #include <stdio.h>
 
@@ -237,4 +238,5 @@ const struct door_ops kafka_door_ops = {.name = "kafka",
                                         .stopping = stopping,
                                         .metrics = kafka_put_metrics,
                                         .status = kafka_put_status,
+                                        .limits = kafka_share_limits,
                                         .counts = put_counts};

@@ -300,20 +300,33 @@ static u32 count_copy_records(const struct core *c, u32 keyspace)
     return records;
 }
 
+u32 core_count_definitions(const struct core *c, u32 keyspace)
+{
+    u32 count;
+
+    (void)core_definitions(c, keyspace, &count);
+    return count - count_copy_records(c, keyspace);
+}
+
+u64 core_catalogue_bytes(const struct core *c, const struct core_definition *except)
+{
+    u64 bytes = 0;
+
+    for (u32 i = 0; i < c->definition_count; i++)
+        if (c->definitions[i] != except)
+            bytes += 2 * sizeof(struct core_text) + c->definitions[i]->text.len;
+    return bytes;
+}
+
 static bool has_room(struct core_call *call, const struct core_definition *old)
 {
     const struct core *c = call->core;
-    u64 bytes = call->cmd->key.len;
-    u32 count;
+    u64 bytes = call->cmd->key.len + core_catalogue_bytes(c, old);
 
-    (void)core_definitions(c, call->cmd->keyspace, &count);
-    for (u32 i = 0; i < c->definition_count; i++)
-        if (c->definitions[i] != old)
-            bytes += 2 * sizeof(struct core_text) + c->definitions[i]->text.len;
     if (call->cmd->key.len > CORE_DEFINITION_BYTES_MAX)
         core_refuse(call, CORE_LIMIT, "a definition has at most %zu bytes",
                     CORE_DEFINITION_BYTES_MAX);
-    else if (!old && count - count_copy_records(c, call->cmd->keyspace) == CORE_DEFINITIONS_MAX)
+    else if (!old && core_count_definitions(c, call->cmd->keyspace) == CORE_DEFINITIONS_MAX)
         core_refuse(call, CORE_LIMIT, "a keyspace has at most %d definitions",
                     CORE_DEFINITIONS_MAX);
     else if (bytes > CORE_CATALOGUE_BYTES_MAX)

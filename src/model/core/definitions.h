@@ -36,3 +36,7 @@ const struct core_definition *core_view_of(const struct core *c, u32 keyspace); 
 const struct core_definition *core_origin_of(const struct core *c, u32 keyspace);
 /* Of kind CORE_MIRROR or CORE_CACHE_LINK, or NULL. */
 const struct core_definition *core_owning_link_of(const struct core *c, u32 keyspace);
+
+/* What counts towards CORE_DEFINITIONS_MAX and CORE_CATALOGUE_BYTES_MAX. `except` may be NULL. */
+u32 core_count_definitions(const struct core *c, u32 keyspace);
+u64 core_catalogue_bytes(const struct core *c, const struct core_definition *except);

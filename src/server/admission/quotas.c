@@ -183,7 +183,7 @@ void quotas_limits(const struct quotas *q, struct limits_now *out)
             if (row->has_use &&
                 room_of(row->value, row->use) <= room_of(a->connections_max, a->connections))
                 continue;
-            *row = (struct limit_now){a->connections_max, a->connections, row->reached, true};
+            *row = (struct limit_now){a->connections_max, a->connections, row->reached, true, 0};
         }
     }
 }

@@ -4,7 +4,11 @@
 #include "server/node/windows.h"
 #include "server/self/limits.h"
 
-#include "model/core/core.h"
+#include "model/coordinator/machine.h"
+#include "model/core/definitions.h"
+#include "model/core/topic_settings.h"
+#include "model/kv/redis/fixed_tables.h"
+#include "model/topic/machine.h"
 #include "model/kv/redis/machine.h"
 #include "replica/machine/long_reads.h"
 #include "replica/part/session.h"
@@ -21,7 +25,29 @@ static void most(struct limits_now *out, enum limit_id id, u64 value, u64 use, u
 {
     struct limit_now *l = &out->at[id];
 
-    *l = (struct limit_now){u64_max(l->value, value), u64_max(l->use, use), l->reached + reached, true};
+    *l = (struct limit_now){u64_max(l->value, value), u64_max(l->use, use), l->reached + reached, true, l->group};
+}
+
+/* The row names the partition that is closest to its limit. */
+static void fullest(struct limits_now *out, enum limit_id id, u64 group, u64 value, u64 use)
+{
+    struct limit_now *l = &out->at[id];
+
+    if (!l->group || (double)use * (double)l->value > (double)l->use * (double)value)
+        *l = (struct limit_now){value, use, l->reached, true, group};
+}
+
+static void see_machine(const struct machine *m, u64 group, struct limits_now *out)
+{
+    struct kv_fixed_tables kv;
+    u64 use, value;
+
+    if (coordinator_machine_usage(m, &use, &value)) fullest(out, LIMIT_COORDINATOR_BYTES, group, value, use);
+    fullest(out, LIMIT_TOPIC_QUEUES, group, SHARE_QUEUES_MAX, topic_machine_queue_count(m));
+    if (!kv_machine_fixed_tables(m, &kv)) return;
+    fullest(out, LIMIT_SCRIPTS_BYTES, group, KV_SCRIPTS_BYTES_MAX, kv.script_bytes);
+    fullest(out, LIMIT_PARTITION_SUBSCRIPTIONS, group, kv.subscriptions_max, kv.subscriptions);
+    fullest(out, LIMIT_PARTITION_FLUSHES, group, kv.databases_max, kv.databases);
 }
 
 static void see_followers(struct raft *r, const struct raft_options *o, struct limits_now *out)
@@ -45,13 +71,14 @@ static void see_replica(struct partition *h, size_t value_bytes_max, struct limi
 
     raft_pressure(r, &p);
     most(out, LIMIT_PARTITION_QUEUE, o->queue_bytes_max, s->queue_bytes, s->queue_refused);
-    most(out, LIMIT_PARTITION_WAITS, PART_WAITS_BYTES_MAX, s->wait_bytes, s->waits_refused);
+    fullest(out, LIMIT_PARTITION_WAITS, h->id, PART_WAITS_BYTES_MAX, s->wait_bytes);
+    out->at[LIMIT_PARTITION_WAITS].reached += s->waits_refused;
     most(out, LIMIT_PARTITION_HELD, PART_HELD_BYTES_MAX, s->held_bytes, s->held_full);
     most(out, LIMIT_PARTITION_REPLIES, value_bytes_max + MIB, s->reply_bytes, s->replies_full);
     most(out, LIMIT_KEYSPACE_MEMORY, part_cache(h->part)->bytes_max, part_used_bytes(h->part), s->memory_waits + s->memory_refused);
     most(out, LIMIT_PARTITION_DIRTY, o->dirty_bytes_max, store_dirty_bytes(h->store), s->apply_stalls);
     most(out, LIMIT_PARTITION_QUERIES, MACHINE_ASIDE_MAX, s->queries, s->queries_deferred);
-    most(out, LIMIT_PARTITION_SESSIONS, SESSION_CLIENTS_MAX, s->client_sessions, 0);
+    fullest(out, LIMIT_PARTITION_SESSIONS, h->id, SESSION_CLIENTS_MAX, s->client_sessions);
     most(out, LIMIT_RAFT_TAIL, o->raft.tail_bytes_max, raft_tail_bytes(r), s->tail_full);
     most(out, LIMIT_RAFT_UNCOMMITTED, o->raft.uncommitted_bytes_max, p.uncommitted_bytes, s->uncommitted_full);
     most(out, LIMIT_RAFT_INFLIGHT_MESSAGES, o->raft.inflight_messages_max, 0, p.windows_of_messages);
@@ -59,6 +86,7 @@ static void see_replica(struct partition *h, size_t value_bytes_max, struct limi
     most(out, LIMIT_RAFT_READS, p.reads_waiting_max, p.reads_waiting, s->reads_full);
     most(out, LIMIT_WAL_BACKLOG, 0, 0, s->wal_short);
     see_followers(r, &o->raft, out);
+    see_machine(part_machine(h->part), h->id, out);
 }
 
 static void see_wal(const struct node *n, struct limits_now *out)
@@ -86,21 +114,37 @@ static void see_peers(const struct node *n, struct limits_now *out)
     set(out, LIMIT_CLUSTER_MEMBERS, NODE_MEMBERS_MAX, n->self.config.member_count, 0);
 }
 
+static void see_definitions(const struct core *map, struct limits_now *out)
+{
+    u32 count;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->part_count)
+            fullest(out, LIMIT_KEYSPACE_DEFINITIONS, all[i]->parts[0]->id, CORE_DEFINITIONS_MAX, core_count_definitions(map, all[i]->id));
+    set(out, LIMIT_CLUSTER_DEFINITIONS, CORE_CATALOGUE_BYTES_MAX, core_catalogue_bytes(map, NULL), 0);
+}
+
 static void see_map(const struct node *n, struct limits_now *out)
 {
     const struct core *map = map_newest(node_map(n));
-    u32 nodes = 0, keyspaces = 0, parts = 0;
+    u32 nodes = 0, keyspaces = 0, parts = 0, users = 0;
 
     if (map) {
         core_nodes(map, &nodes);
         core_keyspaces(map, &keyspaces);
         core_parts(map, &parts);
+        core_users(map, &users);
+        see_definitions(map, out);
     }
     set(out, LIMIT_CLUSTER_NODES, CORE_NODES_MAX, nodes, 0);
     set(out, LIMIT_CLUSTER_KEYSPACES, map ? core_keyspaces_max(map) : CORE_KEYSPACES_MAX, keyspaces, 0);
     set(out, LIMIT_CLUSTER_GROUPS, CORE_PARTS_MAX, parts, 0);
     const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
     set(out, LIMIT_CLUSTER_GROUP_IDS, CORE_PART_IDS_END - 1, cluster ? cluster->next_part - 1 : 0, 0);
+    set(out, LIMIT_CLUSTER_USERS, CORE_USERS_MAX, users, 0);
+    if (cluster && !out->at[LIMIT_COORDINATOR_BYTES].group)
+        set(out, LIMIT_COORDINATOR_BYTES, (u64)core_topic_setting(map, NULL, CORE_TOPIC_COORDINATOR_BYTES), 0, 0);
     out->at[LIMIT_GROUP_REPLICAS].value = CORE_MEMBERS_MAX;
 }
 

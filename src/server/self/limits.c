@@ -2,6 +2,8 @@
 #include "server/self/limits.h"
 
 #include "base/assert.h"
+#include "base/mutant.h"
+#include "server/self/metric.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -225,12 +227,70 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
     [LIMIT_CLUSTER_GROUPS] =
         {"cluster.groups", "groups", CORE, FIXED,
          "partitions of all keyspaces; a further split or keyspace is refused"},
-    [LIMIT_CLUSTER_GROUP_IDS] =
-        {"cluster.group-ids", "groups", CORE, FIXED,
-         "partitions ever created, including dropped ones; a further split or keyspace is refused"},
+    [LIMIT_CLUSTER_GROUP_IDS] = {"cluster.group-ids", "groups", CORE, FIXED,
+                                 "partitions ever created, including dropped ones, but from format "
+                                 "level 4 on none of topics; "
+                                 "a further split or keyspace is refused"},
     [LIMIT_GROUP_REPLICAS] = {"group.replicas", "replicas", CORE, FIXED,
                               "replicas of one partition, including a replica that is being added"},
+    [LIMIT_CLUSTER_USERS] = {"cluster.users", "users", CORE, FIXED,
+                             "users and roles; creating another is refused"},
+    [LIMIT_CLUSTER_DEFINITIONS] = {"cluster.definition-bytes", "bytes", CORE, FIXED,
+                                   "definitions of all keyspaces; a further one is refused"},
+    [LIMIT_KEYSPACE_DEFINITIONS] = {"keyspace.definitions", "definitions", CORE, FIXED,
+                                    "indexes, consumers, links and other definitions of one "
+                                    "keyspace; a further one is refused"},
+    [LIMIT_PARTITION_SUBSCRIPTIONS] = {"partition.subscriptions", "subscriptions", GROUP, FIXED,
+                                       "subscriptions to the changes of one partition, also those "
+                                       "of consumers and links; a further one is refused"},
+    [LIMIT_PARTITION_FLUSHES] =
+        {"partition.flushes", "databases", GROUP, FIXED,
+         "databases of one partition, plus one for each that was ever "
+         "flushed: 16,384 except in partition 2; a further flush is refused"},
+    [LIMIT_TOPIC_QUEUES] = {"topic.share-groups", "groups", GROUP, FIXED,
+                            "share groups of one partition of a topic; POLICY_VIOLATION"},
+    [LIMIT_COORDINATOR_BYTES] =
+        {"coordinator.bytes", "bytes", GROUP, "quorate topic defaults quorate.coordinator.bytes=",
+         "groups with members, and unfinished transactions, in one "
+         "partition of the coordinator; requests that add more are refused"},
+    [LIMIT_KAFKA_SHARE_SESSIONS] = {"kafka.share-sessions", "bytes", NODE, MEMORY,
+                                    "sessions of share consumers; SHARE_SESSION_LIMIT_REACHED"},
+    [LIMIT_ETCD_WATCHERS] = {"etcd.watchers", "bytes", NODE, FIXED,
+                             "watchers of one etcd listener; a further one is cancelled"},
 };
+
+#define WARNING_PERCENT 80
+
+/* The limits that warn. */
+static const char *const remedies[LIMIT_COUNT] = {
+    [LIMIT_CLIENT_CONNECTIONS] = "close idle connections, or set quotas on connections",
+    [LIMIT_CLIENT_PREFIXES] = "track fewer prefixes",
+    [LIMIT_PARTITION_SESSIONS] = "close unused sessions",
+    [LIMIT_PARTITION_WAITS] = "block on fewer keys, or split the partition",
+    [LIMIT_MEMORY_SUBSCRIPTIONS] = "end unused subscriptions, or raise --memory",
+    [LIMIT_NODE_FILES] = "raise ulimit -n",
+    [LIMIT_SCRIPTS_BYTES] = "run SCRIPT FLUSH or FUNCTION DELETE",
+    [LIMIT_CLUSTER_MEMBERS] = "grow with larger nodes",
+    [LIMIT_CLUSTER_KEYSPACES] = "delete unused keyspaces, topics and buckets",
+    [LIMIT_CLUSTER_GROUPS] = "delete unused keyspaces, topics and buckets",
+    [LIMIT_CLUSTER_GROUP_IDS] = "reuse keyspaces and buckets, or plan a move to a new cluster",
+    [LIMIT_CLUSTER_USERS] = "delete unused users and roles",
+    [LIMIT_CLUSTER_DEFINITIONS] = "drop unused indexes, consumers and links",
+    [LIMIT_KEYSPACE_DEFINITIONS] = "drop unused indexes, consumers and links",
+    [LIMIT_PARTITION_SUBSCRIPTIONS] = "remove unused subscriptions, consumers and links",
+    [LIMIT_PARTITION_FLUSHES] = "drop the keyspace and create it again, in place of a flush",
+    [LIMIT_TOPIC_QUEUES] = "delete unused share groups",
+    [LIMIT_COORDINATOR_BYTES] = "stop unused consumers, or raise quorate.coordinator.bytes",
+    [LIMIT_KAFKA_SHARE_SESSIONS] = "stop unused share consumers, or raise --memory",
+    [LIMIT_ETCD_WATCHERS] = "cancel unused watchers, or spread the clients over more nodes",
+};
+
+const char *limit_warning(enum limit_id id, const struct limit_now *l)
+{
+    u64 percent = MUTANT(limit_warns_when_full) ? 100 : WARNING_PERCENT;
+
+    return l->value && l->use * 100 / l->value >= percent ? remedies[id] : NULL;
+}
 
 enum limit_id limit_find(str name)
 {
@@ -276,4 +336,10 @@ void limits_put_metrics(const struct limits_now *l, struct buf *out)
     family(l, out, "reached_total", "counter",
            "Times that the limit was reached, so that work was refused or had to wait.",
            reached_of);
+    metric_head(out, "limit_warning", "gauge",
+                "1 while a limit that applications share is used to 80% or more.");
+    for (enum limit_id id = LIMIT_NONE; id < LIMIT_COUNT; id++)
+        if (remedies[id])
+            buf_printf(out, "quorate_limit_warning{limit=\"%s\"} %d\n", limit_rows[id].name,
+                       limit_warning(id, &l->at[id]) != NULL);
 }

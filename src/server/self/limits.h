@@ -76,6 +76,15 @@ enum limit_id {
     LIMIT_CLUSTER_GROUPS,
     LIMIT_CLUSTER_GROUP_IDS,
     LIMIT_GROUP_REPLICAS,
+    LIMIT_CLUSTER_USERS,
+    LIMIT_CLUSTER_DEFINITIONS,
+    LIMIT_KEYSPACE_DEFINITIONS,
+    LIMIT_PARTITION_SUBSCRIPTIONS,
+    LIMIT_PARTITION_FLUSHES,
+    LIMIT_TOPIC_QUEUES,
+    LIMIT_COORDINATOR_BYTES,
+    LIMIT_KAFKA_SHARE_SESSIONS,
+    LIMIT_ETCD_WATCHERS,
     LIMIT_COUNT,
 };
 
@@ -103,7 +112,13 @@ struct limit_now {
     u64 value, use, reached;
     bool
         has_use; /* false: what it bounds is over as soon as it has begun, such as the size of one request */
+    u64 group; /* the partition with this use, of a limit with a remedy; 0: none */
 };
+
+/* A table that applications share, and that does not drain by itself, warns from 80% on. Returns what
+ * the operator can do. NULL: no warning. */
+const char *limit_warning(enum limit_id id, const struct limit_now *l);
+
 /* One of those that a limit is for: the row tells of the one that uses most. */
 static inline void limit_see(struct limit_now *l, u64 value, u64 use)
 {
@@ -117,5 +132,5 @@ struct limits_now {
 };
 struct node;
 void node_limits(struct node *n, struct limits_now *out);
-/* Three families of metrics, a label for each limit. */
+/* Four families of metrics, a label for each limit. */
 void limits_put_metrics(const struct limits_now *l, struct buf *out);

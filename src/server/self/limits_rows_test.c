@@ -67,6 +67,15 @@ TEST(limits, are_metrics_with_a_label_each)
     buf_done(&out);
 }
 
-TEST_MAIN(RUN(limits, each_has_a_name_a_unit_an_owner_what_it_bounds_and_where_to_change_it),
+TEST(limits, of_shared_tables_warn_from_four_fifths_on)
+{
+    CHECK(!limit_warning(LIMIT_CLUSTER_KEYSPACES, &(struct limit_now){10000, .use = 7999}));
+    CHECK(limit_warning(LIMIT_CLUSTER_KEYSPACES, &(struct limit_now){10000, .use = 8000}));
+    CHECK(!limit_warning(LIMIT_CLUSTER_KEYSPACES, &(struct limit_now){0}));
+    CHECK(!limit_warning(LIMIT_MEMORY_TABLES, &(struct limit_now){100, .use = 100}));
+}
+
+TEST_MAIN(RUN(limits, of_shared_tables_warn_from_four_fifths_on),
+          RUN(limits, each_has_a_name_a_unit_an_owner_what_it_bounds_and_where_to_change_it),
           RUN(limits, no_two_share_a_name), RUN(limits, are_found_in_the_errors_that_name_them),
           RUN(limits, are_metrics_with_a_label_each))

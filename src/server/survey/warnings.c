@@ -70,6 +70,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     warnings_of_groups(s, w);
     warn_of_tolerance(s, w);
     warnings_of_definitions(s, w);
+    warnings_of_limits(s, w);
     warnings_of_schedules(s, w);
     warn_of_unset_drop(&s->cluster, w);
     warn_of_restores(&s->cluster, w);

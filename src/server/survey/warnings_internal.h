@@ -7,6 +7,7 @@
 void warnings_add(struct warnings *w, enum warning_kind kind, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
+void warnings_of_limits(const struct survey *s, struct warnings *w);
 void warnings_of_nodes(const struct survey *s, struct warnings *w);
 /* `node` is an item of `nodes`. `local` is NULL if the node does not answer. */
 void warnings_of_storage(const struct json *nodes, u32 node, const struct json *local,

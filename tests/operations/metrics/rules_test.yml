@@ -95,6 +95,8 @@ tests:
         values: '1000x60'
       - series: 'quorate_disk_free_bytes{job="quorate",instance="filling"}'
         values: '400-2x60'
+      - series: 'quorate_limit_warning{job="quorate",instance="limited",limit="cluster.users"}'
+        values: '1x60'
       - series: 'quorate_limit_reached_total{job="quorate",instance="limited",limit="partition.submit-queue"}'
         values: '0+1x60'
     promql_expr_test:
@@ -140,6 +142,8 @@ tests:
           - labels: 'ALERTS{alertname="QuorateDiskFilling",alertstate="firing",severity="warning",job="quorate",instance="little-left"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateDiskFilling",alertstate="firing",severity="warning",job="quorate",instance="filling"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateLimitNear",alertstate="firing",severity="warning",job="quorate",instance="limited",limit="cluster.users"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateLimitReached",alertstate="firing",severity="warning",job="quorate",instance="limited",limit="partition.submit-queue"}'
             value: 1

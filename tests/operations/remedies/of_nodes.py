@@ -306,6 +306,16 @@ def reached_disk_quota(site):
     site.await_reply("OK", "SET", "k", "v", keyspace="shop")
 
 
+@follows("LIMIT_NEAR")
+def nearly_full_table(site):
+    for i in range(52):
+        site.must("Q.FEED", "SUBSCRIBE", f"s{i}", "unused")
+    advice = site.warning("LIMIT_NEAR")
+    expect("group 2: the limit partition.subscriptions is 81% used" in advice[0], advice[0])
+    expect(site.node(1).metric('limit_warning{limit="partition.subscriptions"}'), "no metric warns")
+    site.must("Q.FEED", "UNSUBSCRIBE", "s0")
+
+
 @follows("QUOTA_REACHED")
 def reached_quota(site):
     site.add_keyspace("shop", "max-requests=1")

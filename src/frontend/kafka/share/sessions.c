@@ -25,12 +25,25 @@ struct share_session *share_session_find(struct kafka_frontend *f, str group, u6
     return NULL;
 }
 
+static size_t bytes_max(const struct kafka_frontend *f)
+{
+    return f->self->config.memory_bytes / 64;
+}
+
+void kafka_share_limits(const void *frontend, struct limits_now *out)
+{
+    const struct kafka_frontend *f = frontend;
+
+    limit_see(&out->at[LIMIT_KAFKA_SHARE_SESSIONS], bytes_max(f),
+              f->shares ? f->shares->session_bytes : 0);
+}
+
 /* False: the sessions would exceed their part of the node's memory. */
 static bool resize(struct kafka_frontend *f, struct share_session *s, size_t bytes)
 {
     size_t total = f->shares->session_bytes - s->bytes + bytes;
 
-    if (bytes > s->bytes && total > f->self->config.memory_bytes / 64) return false;
+    if (bytes > s->bytes && total > bytes_max(f)) return false;
     f->shares->session_bytes = total;
     s->bytes = bytes;
     return true;

@@ -7,6 +7,8 @@
 
 extern const struct kafka_service kafka_share_service;
 
+void kafka_share_limits(const void *frontend, struct limits_now *out); /* door_ops.limits */
+
 /* ---- settings.c ---- */
 
 /* Appends a change of one setting to `changes`; a null value resets it. False: the item has failed. */

@@ -101,6 +101,16 @@ void kv_scripts_reply_full(struct resp_writer *w)
                 KV_SCRIPTS_BYTES_MAX);
 }
 
+size_t scripts_pinned_bytes(const struct kept *k)
+{
+    size_t bytes = k->bytes;
+    str key, value;
+
+    for (u32 at = 0; kept_next(k, &at, STR("s"), &key, &value) && key.at[0] == 's';)
+        if (is_guest(value)) bytes -= key.len + value.len;
+    return bytes;
+}
+
 /* ---- EVAL ---- */
 
 static const char not_a_number[] = "ERR value is not an integer or out of range";

@@ -37,3 +37,5 @@ bool kv_script_is_short(struct resp_writer *w, str text); /* else the error is w
 void kv_reply_engines(struct resp_writer *w, const struct kv_script_counts *n);
 bool kv_scripts_make_room(struct kept *k, size_t bytes);
 void kv_scripts_reply_full(struct resp_writer *w);
+
+size_t scripts_pinned_bytes(const struct kept *k); /* that no eviction frees */
