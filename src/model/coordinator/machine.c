@@ -312,6 +312,11 @@ static u64 ahead_us(const struct machine *base) { return mine(base)->ahead_us; }
 
 static u64 bytes(const struct machine *base) { return mine(base)->bytes; }
 
+static u64 pinned_bytes(const struct machine *base)
+{
+    return mine(base)->active_bytes + mine(base)->cached_bytes;
+}
+
 static void backup_begin(const struct machine *base, struct buf *state, u64 *rows)
 {
     (void)state;
@@ -337,7 +342,7 @@ static const struct machine_ops coordinator_ops = {
     .apply = apply,
     .read = read,
     .growth = growth,
-    .pinned_bytes = bytes,
+    .pinned_bytes = pinned_bytes,
     .maintenance = &maintenance_ops,
     .backup = &backup_ops,
     .requests.newer = newer,

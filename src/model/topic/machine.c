@@ -301,6 +301,18 @@ static u64 ahead_us(const struct machine *base) { return mine(base)->state.ahead
 
 static u64 bytes(const struct machine *base) { return segments_bytes(mine(base)->segments); }
 
+static u64 pinned_bytes(const struct machine *base)
+{
+    const struct topic *t = mine(base);
+    u64 sum = t->producers.open_cap * sizeof *t->producers.open;
+
+    for (u32 i = 0; i < t->queues.count; i++) {
+        const struct topic_queue *q = &t->queues.items[i];
+        sum += q->ranges.cap * sizeof *q->ranges.at + q->page_cap * sizeof *q->pages;
+    }
+    return sum;
+}
+
 static void backup_begin(const struct machine *base, struct buf *state, u64 *count)
 {
     topic_backup_begin(mine(base), state, count);
@@ -435,6 +447,7 @@ static const struct machine_ops topic_ops = {
     .reads.waits = read_waits,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .pinned_bytes = pinned_bytes,
     .check = topic_check,
 };
 
