@@ -405,7 +405,8 @@ TEST(limits, a_turn_parses_a_bounded_number_of_requests_and_every_connection_get
     struct buf pings = {0};
 
     append_times(&pings, "PING\r\n", 8000);
-    for (u32 i = 0; i < 3; i++) fixture_connect(f);
+    for (u32 i = 0; i < 3; i++)
+        admission_establish(&((struct client *)fixture_connect(f)->stream->owner)->admission);
     for (u32 i = 0; i < 3; i++) fixture_deliver(f, &f->ends[i], buf_str(&pings));
     CHECK(admission_turn(&f->admission)); /* there is more */
     u64 first = f->door->stats.commands;

@@ -133,7 +133,7 @@ TEST(rows, have_the_bytes_of_the_format_page)
         .name = {7, "default"},
         .settings = {3, 1, 0, 0, 16 << 20, [CORE_SAMPLES] = 5, [CORE_HISTORY_BYTES] = 64 * MIB,
                      [CORE_STREAM_NODE_ENTRIES] = 100, [CORE_STREAM_NODE_BYTES] = 4096,
-                     [CORE_CODE] = CORE_CODE_SETTING(1, 2)},
+                     [CORE_CODE] = CORE_CODE_SETTING(1, 2), [CORE_WEIGHT] = 100},
         .changed = 1};
     struct core_part part = {
         .id = 2,

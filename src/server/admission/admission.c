@@ -147,7 +147,7 @@ void admission_conn_init(struct admission_conn *c, struct admission_frontend *f,
     c->stream = stream;
     c->is_rejected = is_rejected;
     buf_init(&stream->in, c->admission->input.base_bytes);
-    list_init(&c->schedule.link);
+    list_init(&c->schedule.ready.link);
     list_init(&c->input.link);
     list_push(&f->connections, &c->link);
     scheduler_join(c, keyspace);

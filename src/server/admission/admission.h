@@ -118,15 +118,15 @@ struct admission_conn {
     struct list link;
     u64 consumed;         /* bytes of input since the connection opened */
     size_t demultiplexed; /* input that waits for `serve` outside stream->in */
-    bool is_rejected, is_closed, is_established;
-    bool writes;         /* the latest request did; a reader does not wait for the write window */
-    bool is_late;        /* the latest parsed request is part of the `late` input */
-    bool late_continues; /* reading had paused, so more `late` input is still in the socket */
-    u8 slow_checks;      /* memory.c: in a row */
-    struct {             /* scheduler.c */
+    bool is_rejected : 1, is_closed : 1, is_established : 1;
+    bool writes : 1;  /* the latest request did; a reader does not wait for the write window */
+    bool is_late : 1; /* the latest parsed request is part of the `late` input */
+    bool late_continues : 1; /* reading had paused, so more `late` input is still in the socket */
+    u8 slow_checks;          /* memory.c: in a row */
+    u32 transferred;         /* memory.c: bytes in both directions at the latest check; wraps */
+    struct {                 /* scheduler.c */
         struct flow *flow;
-        struct fair_item ready; /* in the run queue, */
-        struct list link;       /* or in the flow's blocked queue, or in neither */
+        struct fair_item ready; /* without a lane, its link may be in the flow's blocked queue */
         nanos blocked_at;
         u64 partition;  /* whose gateway has no room for the next request; 0: none */
         u64 shed_until; /* an input offset: the requests before it are refused */
@@ -140,9 +140,8 @@ struct admission_conn {
         size_t wanted;  /* the stream->in.limit that the request needs; 0: none */
         size_t granted; /* counted in the budget */
     } input;
-    struct {             /* memory.c */
-        size_t unread;   /* bytes of replies, counted in the budget */
-        u64 transferred; /* bytes in both directions, at the latest check */
+    struct {           /* memory.c */
+        size_t unread; /* bytes of replies, counted in the budget */
     } memory;
 };
 
@@ -189,7 +188,7 @@ void admission_conn_init(struct admission_conn *c, struct admission_frontend *f,
 void admission_accept(struct admission_conn *c, void *pending); /* of ENV_ACCEPTED */
 /* The connection stays open only to read a refusal, and stops counting towards the limit. */
 void admission_reject(struct admission_conn *c);
-/* Takes the connection out of its queue: call it from `serve`, or wake the connection afterwards. */
+/* A change takes the connection out of its queue: call it from `serve`, or wake the connection afterwards. */
 void admission_set_keyspace(struct admission_conn *c, u32 keyspace);
 struct owner *admission_owner(const struct admission_conn *c); /* of that keyspace */
 void admission_on_received(struct admission_conn *c);          /* ENV_RECEIVED */
@@ -201,7 +200,7 @@ void admission_conn_done(struct admission_conn *c);
 
 static inline bool admission_is_queued(const struct admission_conn *c)
 {
-    return c->schedule.ready.lane || !list_is_empty(&c->schedule.link);
+    return !list_is_empty(&c->schedule.ready.link);
 }
 
 /* Queues the connection for `serve`, unless it has no input or is queued already. */

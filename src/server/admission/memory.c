@@ -100,9 +100,9 @@ static void check_speed(struct admission_conn *c)
     struct admission_progress p = progress_of(c);
     u64 transferred = c->consumed + s->in.len + p.written_bytes - s->out.len - s->unsent;
     admission_count_replies(c, p.held_bytes);
-    bool is_slow = evictable_bytes(c) && transferred < c->memory.transferred + SLOW_BYTES;
+    bool is_slow = evictable_bytes(c) && (i32)((u32)transferred - c->transferred) < (i32)SLOW_BYTES;
     c->slow_checks = is_slow ? (u8)u64_min(c->slow_checks + 1u, SLOW_CHECKS) : 0;
-    c->memory.transferred = transferred;
+    c->transferred = (u32)transferred;
 }
 
 void memory_reclaim(struct admission *a, bool has_waiters)

@@ -34,7 +34,7 @@ struct flow {
 
 static struct admission_conn *conn_at(const struct list *link)
 {
-    return CONTAINER_OF(link, struct admission_conn, schedule.link);
+    return CONTAINER_OF(link, struct admission_conn, schedule.ready.link);
 }
 
 static size_t waiting_bytes(const struct admission_conn *c)
@@ -84,7 +84,7 @@ u32 scheduler_keyspace(const struct admission_conn *c) { return c->schedule.flow
 void scheduler_leave(struct admission_conn *c)
 {
     fair_item_remove(&c->schedule.ready);
-    list_remove(&c->schedule.link);
+    list_remove(&c->schedule.ready.link);
     flow_release(c->schedule.flow);
     c->schedule.flow = NULL;
 }
@@ -95,7 +95,7 @@ static void make_ready(struct admission_conn *c)
 {
     bool is_known = c->is_established && !MUTANT(keyspaces_take_no_turns);
 
-    list_remove(&c->schedule.link);
+    list_remove(&c->schedule.ready.link);
     run_queue_push(is_known ? admission_owner(c) : c->admission->scheduler.unauthenticated,
                    RUN_CONNECTIONS, &c->schedule.ready);
 }
@@ -103,8 +103,8 @@ static void make_ready(struct admission_conn *c)
 static void block(struct admission_conn *c)
 {
     fair_item_remove(&c->schedule.ready);
-    list_remove(&c->schedule.link);
-    list_push(&c->schedule.flow->blocked, &c->schedule.link);
+    list_remove(&c->schedule.ready.link);
+    list_push(&c->schedule.flow->blocked, &c->schedule.ready.link);
     c->schedule.blocked_at = c->admission->self->now;
 }
 
