@@ -6,6 +6,9 @@
 
 #define NORMAL_FACTOR 16u /* without an active high owner, the least window is so much larger */
 #define SMALL_DIVISOR 16u /* this part of the least window is a few bytes */
+/* A full window would never see the least delay. So it drains now and then, as in BBR's ProbeRTT. */
+#define PROBE_EVERY (2 * NANOS_SEC)
+#define PROBE_TIME  (100 * NANOS_MS)
 
 struct byte_lane { /* of one owner at one window */
     struct fair_lane fair;
@@ -44,9 +47,10 @@ static u64 bytes_min(const struct byte_window *w) { return w->env->owners->windo
 u64 byte_window_bytes(const struct byte_window *w, nanos now)
 {
     bool has_high = w->has_high || now < w->env->owners->active.high_until;
+    u64 least = bytes_min(w) * (has_high ? 1 : NORMAL_FACTOR);
 
-    return u64_max(u64_min(w->estimate.bytes, bytes_min(w) * BYTE_WINDOW_GROWTH_MAX),
-                   bytes_min(w) * (has_high ? 1 : NORMAL_FACTOR));
+    if (has_high && now % PROBE_EVERY < PROBE_TIME) return least;
+    return u64_max(u64_min(w->estimate.bytes, bytes_min(w) * BYTE_WINDOW_GROWTH_MAX), least);
 }
 
 bool byte_window_applies(const struct byte_window *w, nanos now)
@@ -162,7 +166,7 @@ bool byte_claim_take(struct byte_claim *c, u64 bytes, nanos now)
     if (c->granted && bytes > c->granted) charge(lane, bytes - c->granted);
     if (!c->held && !c->is_untimed) {
         c->timed_from = now;
-        c->found_empty = w->held == w->granted;
+        c->found_empty = w->held == w->granted && bytes <= bytes_min(w) / 2;
     }
     count(c, c->held + bytes, 0, now);
     return true;
@@ -173,7 +177,7 @@ void byte_claim_lower(struct byte_claim *c, u64 bytes, nanos now)
     struct byte_window *w = c->lane->window;
 
     if (bytes >= c->held) return;
-    /* A delay behind the window's own queue must not raise the least one, and with it the window. */
+    /* A queue or a large batch must not raise the least delay, and with it the window. */
     if (c->timed_from && (c->found_empty || now - c->timed_from < delay_least(&w->delay)))
         delay_note(&w->delay, now, now - c->timed_from);
     c->timed_from = 0;
