@@ -107,7 +107,7 @@ void run_queue_defer(struct run_round *round, struct owner *o)
 {
     if (o == round->env->owners->run.solo) return;
     charge(round->env);
-    o->run.is_deferred = o == owner_running(round->env);
+    o->run.is_deferred = o == round->env->owners->run.running;
     if (round->deferred_time && round->deferred_time <= o->run.time) return;
     round->deferred_id = o->id;
     round->deferred_time = o->run.time;
