@@ -23,14 +23,13 @@ static void end_period(struct memory_watch *w, struct env *env, nanos now)
 }
 
 /* Evicted rows lower the resident memory only when the allocator returns their pages. */
-static void trim_under_pressure(struct memory_watch *w, struct env *env,
-                                const struct node_config *c)
+static void trim(struct memory_watch *w, struct env *env, struct node *node)
 {
     nanos began = env_mono(env);
 
     heap_rest(&w->heap, true);
-    nanos pause = c->is_memory_strict ? LOOK_EVERY : PERIOD;
-    w->trim_at = began + u64_max(pause, u64_min(TRIM_PART * (env_mono(env) - began), PERIOD));
+    w->trim_at = began + u64_min(TRIM_PART * (env_mono(env) - began), PERIOD);
+    w->unexplained = node_set_resident(node, heap_resident());
 }
 
 void memory_watch_turn(struct memory_watch *w, struct env *env, struct node *node)
@@ -42,10 +41,9 @@ void memory_watch_turn(struct memory_watch *w, struct env *env, struct node *nod
     const struct node_config *c = &node_self(node)->config;
     w->look_at = now + (c->is_memory_strict ? LOOK_STRICTLY_EVERY : LOOK_EVERY);
     if (now >= w->period_began + PERIOD) end_period(w, env, now);
-    u64 resident = heap_resident();
-    if (now >= w->trim_at && resident > c->memory_bytes / 4 * (c->is_memory_strict ? 3 : 4)) {
-        trim_under_pressure(w, env, c);
-        resident = heap_resident();
-    }
-    node_set_resident(node, resident);
+    u64 resident = heap_resident(), unexplained = node_set_resident(node, resident);
+    bool is_short = resident > c->memory_bytes / (c->is_memory_strict ? 2 : 1);
+    w->unexplained = u64_min(w->unexplained, unexplained);
+    if (is_short && now >= w->trim_at && unexplained > w->unexplained + c->memory_bytes / 16)
+        trim(w, env, node);
 }

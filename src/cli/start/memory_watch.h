@@ -10,6 +10,7 @@ struct node;
 struct memory_watch { /* zero to begin with */
     struct heap heap;
     nanos look_at, trim_at, period_began;
+    u64 unexplained; /* the least since the latest trim */
     u64 busy_us;     /* of the event loop, when the period began */
     bool has_worked; /* since free memory was last returned */
 };

@@ -35,7 +35,10 @@ static void divide(struct node *n)
     b->used[MEMORY_INDEXES] = n->indexes.bytes;
     parts_memory_used(n->host.parts, b->used);
     objects_memory_used(n->objects, b->used);
+    /* The limit of rows falls in steps, or owners within their share would evict as well. */
+    u64 rows_min = u64_min(b->limit[MEMORY_ROWS], b->used[MEMORY_ROWS] / 16 * 15);
     memory_budget_divide(b, c);
+    b->limit[MEMORY_ROWS] = u64_max(b->limit[MEMORY_ROWS], rows_min);
     if (!c->is_memory_strict) {
         b->limit[MEMORY_WORK] = UINT64_MAX;
         if (!stores_indexes(n)) b->limit[MEMORY_INDEXES] = memory_ceiling(c, MEMORY_INDEXES);
@@ -46,10 +49,11 @@ static void divide(struct node *n)
     objects_limit_memory(n->objects, b->limit);
 }
 
-void node_set_resident(struct node *n, u64 bytes)
+u64 node_set_resident(struct node *n, u64 bytes)
 {
     n->memory.budget.resident = bytes;
     if (n->memory.census_at) divide(n);
+    return memory_unexplained(&n->memory.budget);
 }
 
 /* ---- Shares by owner ---- */
@@ -87,10 +91,13 @@ bool node_is_overdrawn_by(const struct node *n, const struct owner *o)
 }
 
 /* The replicas of an owner divide its share in proportion to what they hold. */
-static u64 index_share(const struct node_memory *m, const struct owner *o, u64 bytes)
+static u64 index_share(const struct node *n, const struct owner *o, u64 bytes)
 {
-    if (m->index_owners < 2 || MUTANT(growing_index_gives_way)) return 0;
-    if (!exceeds(o, indexes_of(o), m->index_level)) return UINT64_MAX;
+    const struct node_memory *m = &n->memory;
+    bool is_shared = m->index_owners > 1 && !MUTANT(growing_index_gives_way);
+
+    if (!exceeds(o, indexes_of(o), m->index_level)) return is_shared ? UINT64_MAX : 0;
+    if (!is_shared && !n->self.config.is_memory_strict) return 0;
     return 1 + bytes / KIB * (m->index_level * o->weight * KIB / indexes_of(o));
 }
 
@@ -100,7 +107,7 @@ static void apply_shares(struct node *n, struct partition *h, u64 index_bytes)
     const struct owner *o = h->owner;
     bool is_strict = n->self.config.is_memory_strict && o->is_tenant;
     bool delays = is_strict && exceeds(o, dirty_of(o), m->dirty_level);
-    u64 share = index_share(m, o, index_bytes);
+    u64 share = index_share(n, o, index_bytes);
 
     store_spare(h->store, !exceeds(o, rows_of(o), m->rows_level) && !MUTANT(rows_evicted_from_all));
     part_set_memory_pressure(h->part, delays, is_strict && node_is_overdrawn_by(n, o));

@@ -19,8 +19,9 @@ struct node_memory { /* zero at first */
     u32 index_owners;
 };
 
-bool node_memory_turn(struct node *n);             /* true: the census continues */
-void node_set_resident(struct node *n, u64 bytes); /* only a real process knows them */
+bool node_memory_turn(struct node *n); /* true: the census continues */
+/* Only a real process knows its resident bytes. Returns those that no account explains. */
+u64 node_set_resident(struct node *n, u64 bytes);
 struct work_budget *node_work_budget(const struct node *n);
 /* Pinned state exceeds its limit, and this owner is above its share of that limit. */
 bool node_is_overdrawn_by(const struct node *n, const struct owner *o);

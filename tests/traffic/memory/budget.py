@@ -29,6 +29,10 @@ def held(node, owner, kind):
     return next(o for o in node.ask("/v1/owners")["owners"] if o["owner"] == owner)["memory"][kind]
 
 
+def await_census(node, least):
+    wait_until(lambda: held(node, "hog", "rows") > least, "the census counts the rows")
+
+
 def rows(directory):
     value = "v" * (100 * KIB)
     with tenants(directory, "128MB", "--checkpoint-every", "100ms") as (node, shop, hog):
@@ -36,7 +40,10 @@ def rows(directory):
             shop.must("SET", number, value)
         for number in range(800):
             hog.must("SET", number, value)
-        wait_until(lambda: held(node, "hog", "rows") > 5 * MIB, "the census counts the rows")
+            if number % 40 == 0:  # dirty rows cannot give way
+                wait_until(lambda: node.metric("store_dirty_bytes") < MIB, "a checkpoint ends")
+            if number in (100, 200):
+                await_census(node, number * len(value) // 2 + MIB)
         expect(held(node, "hog", "rows") < 75 * MIB, "no row was evicted")
         expect(held(node, "shop", "rows") > 30 * len(value), "the small keyspace has lost rows")
 
@@ -49,10 +56,12 @@ def indexes(directory):
     with tenants(directory, "128MB") as (node, shop, hog):
         for client in shop, hog:
             client.must("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+            fill(client, 0, 1)
         count = 0
         while node.metric("index_bytes") < 20 * MIB:  # 24 MiB may stay in memory
             fill(hog, count, 50)
             count += 50
+            expect(count < 10000, "the index has left memory early")
         fill(shop, 0, count // 3)
         wait_until(lambda: node.metric("index_bytes") < 24 * MIB, "an index leaves memory")
         expect(node.metric("index_bytes") < 12 * MIB, "the small index has left memory")
