@@ -19,10 +19,10 @@ static u32 slot_of(const struct wal_parts *p, u64 id)
     return slot;
 }
 
-static void table_grow(struct wal_parts *p)
+static void table_build(struct wal_parts *p, u32 size)
 {
     mem_free(p->table);
-    p->table_size = p->table_size ? p->table_size * 2 : 64;
+    p->table_size = size;
     p->table = mem_zalloc_array(p->table_size, sizeof *p->table);
     for (u32 i = 0; i < p->count; i++) p->table[slot_of(p, p->parts[i].id)] = i + 1;
 }
@@ -31,7 +31,7 @@ static void table_grow(struct wal_parts *p)
 static u32 part_at(struct wal_parts *p, u64 id)
 {
     if (p->last < p->count && p->parts[p->last].id == id) return p->last;
-    if ((p->count + 1) * 2 > p->table_size) table_grow(p);
+    if ((p->count + 1) * 2 > p->table_size) table_build(p, p->table_size ? p->table_size * 2 : 64);
 
     u32 slot = slot_of(p, id);
     if (!p->table[slot]) {
@@ -40,6 +40,7 @@ static u32 part_at(struct wal_parts *p, u64 id)
         p->table[slot] = ++p->count;
     }
     p->last = p->table[slot] - 1;
+    p->parts[p->last].is_forgotten = false;
     return p->last;
 }
 
@@ -123,18 +124,61 @@ static void forget_hard_state(struct wal_part *part)
     part->hard_seq = part->hard_lsn = part->next_seq = part->next_lsn = part->safe_seq = 0;
 }
 
+/* `moved` has the new index of each part, or UINT32_MAX. */
+static void renumber_uses(struct wal_parts *p, struct wal_segment *s, const u32 *moved)
+{
+    u32 kept = 0;
+
+    for (u32 i = 0; i < s->use_count; i++) {
+        struct wal_use use = s->uses[i];
+        use.part = moved[use.part];
+        if (use.part == UINT32_MAX) continue;
+        if (p->parts[use.part].use_seq == s->seq) p->parts[use.part].use_at = kept;
+        s->uses[kept++] = use;
+    }
+    s->use_count = kept;
+}
+
+/* Partitions of topics come and go without a limit, so the table drops the forgotten ones. */
+static void sweep(struct wal *w)
+{
+    struct wal_parts *p = &w->parts;
+    u32 kept = 0;
+
+    if (!p->count) return;
+    u32 *moved = mem_zalloc_array(p->count, sizeof *moved);
+    for (u32 i = 0; i < p->count; i++) {
+        moved[i] = p->parts[i].is_forgotten ? UINT32_MAX : kept;
+        if (p->parts[i].is_forgotten)
+            mem_free(p->parts[i].hard);
+        else
+            p->parts[kept++] = p->parts[i];
+    }
+    p->count = kept;
+    p->forgotten = 0;
+    table_build(p, p->table_size);
+    for (u32 i = 0; i < w->segments.count; i++) renumber_uses(p, w->segments.at[i], moved);
+    mem_free(moved);
+}
+
 void wal_reclaim_forget(struct wal *w, u64 part)
 {
-    u32 at = part_at(&w->parts, part);
+    struct wal_parts *p = &w->parts;
+    u32 at = part_at(p, part);
 
     forget_uses(w, at);
-    forget_hard_state(&w->parts.parts[at]);
+    forget_hard_state(&p->parts[at]);
+    p->parts[at].is_forgotten = true;
+    p->last = UINT32_MAX; /* so that the next lookup clears the flag */
+    if (++p->forgotten > p->count / 2) sweep(w);
 }
 
 void wal_reclaim_forget_others(struct wal *w, bool (*is_known)(void *context, u64 part), void *context)
 {
-    for (u32 i = 0; i < w->parts.count; i++)
-        if (!is_known(context, w->parts.parts[i].id)) wal_reclaim_forget(w, w->parts.parts[i].id);
+    struct wal_parts *p = &w->parts;
+
+    for (u32 i = 0; i < p->count; i++) p->parts[i].is_forgotten = !is_known(context, p->parts[i].id);
+    sweep(w);
 }
 
 /* Another replica of the part, by its number, which may be a lower one: its indexes begin anew, and nothing of the one before is

@@ -304,7 +304,30 @@ TEST(reclaim, knows_thousands_of_parts)
     rig_free(r);
 }
 
-TEST_MAIN(RUN(reclaim, a_file_stays_until_every_part_released_it),
+TEST(reclaim, forgotten_parts_leave_the_table_and_free_no_file_of_another)
+{
+    struct rig *r = rig_new(9);
+    static const u8 bytes[100];
+    str payload = str_from(bytes, sizeof bytes);
+    enum { KEPT = 7, PARTS = 3000 };
+
+    r->config.segment_bytes = 32 * 4096;
+    CHECK_OK(rig_open(r));
+    for (u64 part = 1; part < 2 * PARTS; part++) {
+        wal_stage(r->w, &(struct wal_frame){.type = WAL_ENTRY, .part = part, .index = 1}, &payload, 1);
+        if (part > 1 && part - 1 != KEPT) wal_forget(r->w, part - 1);
+        if (part % 50 == 0) CHECK_OK(rig_settle(r));
+        CHECK(r->w->parts.count < 8);
+        if (part != PARTS) continue;
+        CHECK(oldest(r) == 1 && wal_reclaim_holder(r->w) == KEPT);
+        wal_release(r->w, KEPT, 1);
+    }
+    CHECK(oldest(r) > 1);
+    rig_free(r);
+}
+
+TEST_MAIN(RUN(reclaim, forgotten_parts_leave_the_table_and_free_no_file_of_another),
+          RUN(reclaim, a_file_stays_until_every_part_released_it),
           RUN(reclaim, a_file_whose_last_entry_is_not_released_stays),
           RUN(reclaim, the_newest_hard_state_is_written_again_and_durable_before_its_file_goes),
           RUN(reclaim, an_older_hard_state_keeps_no_file),

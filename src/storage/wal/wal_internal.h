@@ -226,6 +226,7 @@ struct wal_part {
     u64 safe_seq;           /* and where the newest is that was */
     u64 use_seq;            /* the segment last used, and this part's place in its uses */
     u32 use_at;
+    bool is_forgotten; /* and not looked up since */
 };
 
 struct wal_parts {
@@ -234,6 +235,7 @@ struct wal_parts {
     u32 *table; /* open addressing: index + 1 into parts, 0 free */
     u32 table_size;
     u32 last; /* index of the part looked up last */
+    u32 forgotten; /* times since the last sweep */
 };
 
 /* Remember what a frame, placed at `lsn` in `s`, means for reclaiming. */
