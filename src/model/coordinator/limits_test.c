@@ -92,6 +92,7 @@ TEST(abandoned, groups_and_ids_refuse_nobody_and_expire_from_disk)
         CHECK(looks < abandoned_count() / 10);
         fixture_pass(f, 600000);
         cold_store_fetch(&f->cold);
+        if (looks % 256 == 255) cold_store_checkpoint(&f->cold, OK);
     }
     CHECK_EQ(f->blocking_reads, 0);
     fixture_free(f);

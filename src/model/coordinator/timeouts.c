@@ -99,22 +99,29 @@ static void look_at_group_ages(struct coordinator *c, const struct look *look)
     row_cursor_close(&at);
 }
 
-/* Staged offsets and transactions are the last rows of the table. */
-static void look_at_row_ages(struct coordinator *c, const struct look *look)
+static bool look_at_row(void *context, str key, str value)
 {
+    const struct look *look = context;
+
+    if (coordinator_transaction_row_has_aged(&(struct transaction_row){key, value}, look->time_us))
+        add(look, TIMEOUT_ROW_AGE, key, STR(""), 0);
+    return true;
+}
+
+/* Staged offsets and transactions are the last rows of the table. Unlike a cursor, this scan also
+ * stops after many deleted rows. */
+static void look_at_row_ages(struct coordinator *c, struct look *look)
+{
+    struct buf next = {0};
+
     if (!c->next_row_to_age.len) buf_append_u8(&c->next_row_to_age, COORDINATOR_ROW_STAGED);
-    struct row_range range = {buf_str(&c->next_row_to_age), 0, AGE_ROWS};
-    if (row_table_fetch_range(&c->table, range)) return;
-    struct row_cursor at = row_cursor_open(&c->table, range);
-    buf_clear(&c->next_row_to_age);
-    for (u32 rows = 1; rows <= AGE_ROWS && row_cursor_next(&at); rows++) {
-        if (rows == AGE_ROWS)
-            buf_append_str(&c->next_row_to_age, at.key);
-        else if (coordinator_transaction_row_has_aged(&(struct transaction_row){at.key, at.value},
-                                                      look->time_us))
-            add(look, TIMEOUT_ROW_AGE, at.key, STR(""), 0);
-    }
-    row_cursor_close(&at);
+    str from = buf_str(&c->next_row_to_age);
+    if (c->table.failed || row_table_fetch_range(&c->table, (struct row_range){from, 0, AGE_ROWS}))
+        return;
+    c->table.failed = store_scan_keys(c->table.store, c->table.keyspace, from, STR(""), AGE_ROWS,
+                                      look_at_row, look, &next, &(bool){0});
+    buf_done(&c->next_row_to_age);
+    c->next_row_to_age = next;
 }
 
 /* A transaction holds consumers back, so a failover does not extend its time. */
