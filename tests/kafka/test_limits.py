@@ -144,3 +144,14 @@ def test_leftovers_refuse_nobody_through_an_upgrade_kills_snapshots_and_a_restor
             application.check(target)
             application.writer.commit()
             wait_until(lambda a=application: a.committed(target) == ["open"], "the commit shows")
+
+
+def test_the_setting_raises_the_limit_of_the_coordinator(tmp_path):
+    with KafkaCluster(str(tmp_path), 1, LONG_REQUEST_TIMEOUT) as cluster:
+        node = cluster.start()
+        cluster.create_topic("orders")
+        Producer(cluster, "open").write("orders", ["x"])
+        assert node.metric('limit_use{limit="coordinator.bytes"}')
+        administer(cluster, "topic", "defaults", f"quorate.coordinator.bytes={1 << 30}")
+        wait_until(lambda: node.metric('limit_value{limit="coordinator.bytes"}') == 1 << 30,
+                   "the partition has logged the limit", 0.1)

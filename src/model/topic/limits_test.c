@@ -2,6 +2,7 @@
  * LONG=1 runs a million producers, aborted transactions and delayed records. */
 #include "model/topic/testing/restore.h"
 #include "model/topic/topic_internal.h"
+#include "storage/store/testing/lost_rows.h"
 
 #include <stdlib.h>
 
@@ -253,7 +254,39 @@ TEST(delayed, records_come_once_and_on_time_through_restarts_backups_and_an_upgr
     for (u64 seed = 0; seed < 20; seed++) run_delays(seed);
 }
 
-TEST_MAIN(RUN(producers, beyond_the_old_limit_stay_on_disk_and_repeat_nothing),
+TEST(loss, of_any_rows_leaves_totals_and_indexes_that_fit_the_rest)
+{
+    struct lost_rows lost = {0};
+
+    do {
+        struct fixture *f = at_level_4((struct topic_options){.page_rows = 1});
+        struct buf acks = {0};
+        reset(f, 0);
+        for (u64 id = 0; id < 3; id++) {
+            send(f, id, 1);
+            share_ack_append(
+                &(struct share_ack){id, id + 1, SHARE_DEFER, (f->now_ms + 1 + id) * 1000}, &acks);
+        }
+        fixture_mark(f, (struct topic_marker){0, .serial = 1});
+        deliver(f, &acks, 0);
+        fixture_checkpoint(f);
+        lose_rows(f->cold.kvs, f->cold.store, &lost);
+        CHECK_OK(f->m->ops->state_decode(f->m, buf_str(&f->state)));
+        CHECK(store_has_read_gap(f->cold.store));
+        CHECK_OK(f->m->ops->loss.recount(f->m));
+        fixture_checkpoint(f);
+        CHECK_OK(store_clear_gaps(f->cold.store));
+        fixture_restart(f);
+        CHECK_OK(f->m->ops->check(f->m));
+        f->now_ms += 10;
+        deliver(f, &acks, 5);
+        CHECK_EQ(summary(f).delayed, 0);
+        fixture_free(f);
+    } while (lost_rows_next(&lost));
+}
+
+TEST_MAIN(RUN(loss, of_any_rows_leaves_totals_and_indexes_that_fit_the_rest),
+          RUN(producers, beyond_the_old_limit_stay_on_disk_and_repeat_nothing),
           RUN(limits, end_with_the_first_entry_of_level_4),
           RUN(aborted, ranges_are_listed_from_disk_and_dropped_by_pages),
           RUN(delayed, records_hold_back_no_other_and_leave_memory),
