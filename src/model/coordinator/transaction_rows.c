@@ -136,8 +136,9 @@ static void update_index(struct coordinator *c, str key, bool is_active)
 static void put(struct coordinator *c)
 {
     str key = buf_str(&c->key);
-    bool was_active = uncount(c, key);
 
+    assert(key.at);
+    bool was_active = uncount(c, key);
     buf_clear(&c->absent);
     row_table_put(&c->table, key, buf_str(&c->value));
     coordinator_transaction_row_count(c, key, buf_str(&c->value));
@@ -222,6 +223,7 @@ str coordinator_staged_key(struct coordinator *c, str group, i64 producer_id)
 {
     staged_prefix(c, group);
     buf_append_u64(&c->key, (u64)producer_id);
+    assert(buf_bytes(&c->key));
     return buf_str(&c->key);
 }
 

@@ -9,11 +9,6 @@ static bool note(struct row_table *t, err e)
     return !e;
 }
 
-bool row_table_require(struct row_table *t, bool is_valid)
-{
-    return note(t, is_valid ? OK : ERR_CORRUPT);
-}
-
 bool row_table_get(struct row_table *t, str key, str *value)
 {
     bool found;

@@ -24,7 +24,13 @@ struct row_table {
 bool row_table_get(struct row_table *t, str key, str *value); /* borrows as store_get does */
 void row_table_put(struct row_table *t, str key, str value);
 void row_table_delete(struct row_table *t, str key);
-bool row_table_require(struct row_table *t, bool is_valid); /* else ERR_CORRUPT. Returns is_valid */
+
+/* For the content of a row. Returns is_valid. */
+static inline bool row_table_require(struct row_table *t, bool is_valid)
+{
+    if (!is_valid && !t->failed) t->failed = ERR_CORRUPT;
+    return is_valid;
+}
 
 struct row_range { /* the keys from `from` on that share its first `prefix_len` bytes */
     str from;
