@@ -47,7 +47,7 @@ static u64 no_clock(const struct machine *m)
 }
 
 static const struct machine_ops machine_ops = {.clock_hlc = no_clock};
-static struct machine machine = {&machine_ops};
+static struct machine machine = {.ops = &machine_ops};
 
 static const struct env_ops env_ops = {.mono = no_time};
 

@@ -80,7 +80,7 @@ static const struct machine_ops machine_ops = {
     .read = read_ok,
     .long_reads = &long_reads_ops,
 };
-static struct machine machine = {&machine_ops};
+static struct machine machine = {.ops = &machine_ops};
 static const struct env_ops env_ops = {.mono = mono, .wall_us = wall};
 
 static void world_open(void)

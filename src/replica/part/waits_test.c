@@ -66,7 +66,7 @@ static const struct machine_ops machine_ops = {
     .clock_hlc = clock_of,
     .feed = &feed_ops,
 };
-static struct machine machine = {&machine_ops};
+static struct machine machine = {.ops = &machine_ops};
 static u64 wall(struct env *env) { return (void)env, w.f.now / 1000; }
 static const struct env_ops env_ops = {.mono = mono, .wall_us = wall};
 

@@ -54,7 +54,7 @@ u32 peers_level(const struct peers *p, node_id of)
 struct machine *part_machine(struct part *p)
 {
     static const struct machine_ops none;
-    static struct machine some = {&none};
+    static struct machine some = {.ops = &none};
     return (void)p, w.machine ? w.machine : &some;
 }
 u64 part_age_us(struct part *p, u64 hlc)
