@@ -10,7 +10,8 @@ from lib.cluster import ROOT
 FIELDS = {
     "core_cluster": {
         "restored": "settings topic_defaults",
-        "identifies the cluster": "uuid version epoch next_node next_keyspace next_part next_topic_part next_id",
+        "identifies the cluster": "uuid version epoch next_node next_keyspace next_part "
+        "next_topic_part next_id",
     },
     "core_keyspace": {
         "restored": "name settings texts accepted_risk key topic_id topic_config number lineage",

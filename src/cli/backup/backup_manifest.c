@@ -94,7 +94,8 @@ static void put_ledger(struct buf *out, const struct json *j, u32 k, const struc
 {
     static const char *const numbers[] = {"id", "number", "lineage"};
     static const char *const texts[] = {"name",      "description",  "datacentres",
-                                        "residency", "max-requests", "max-connections", "weight", "priority"};
+                                        "residency", "max-requests", "max-connections",
+                                        "weight",    "priority"};
     const struct backup_key *key = backup_keys_of(keys, json_get_u64(j, k, "id"));
     bool first = false;
 

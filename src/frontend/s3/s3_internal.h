@@ -64,12 +64,11 @@ struct s3_call {
     /* The request */
     struct s3_head head;
     u64 length; /* of its body, or HTTP_LENGTH_UNKNOWN */
-    bool awaits_continue;
     struct s3_request request;
     enum s3_operation operation;
     struct buf input; /* of the body, not decoded yet */
     size_t input_max, input_wanted;
-    bool input_ended;
+    bool awaits_continue, input_ended;
     nanos input_ended_at;
 
     /* auth.c */

@@ -48,7 +48,7 @@ static void decode_all(struct fixture *f, str input)
 static bool run_bytes(struct fixture *f, str body)
 {
     u64 digest = fixture_digest(f);
-    u8 kind = body.len > 1 ? body.at[1] : 0;
+    u8 kind = body.at && body.len > 1 ? body.at[1] : 0;
 
     /* The invariants assume that a restored transaction comes from a backup. */
     f->checks.is_off |= kind == COORDINATOR_RESTORE_TRANSACTION;
