@@ -27,8 +27,8 @@ struct fiber {
     void *context;
     bool ended;
     void *asan_self, *asan_resumer; /* what the sanitizer keeps of each stack */
-    const void *resumer_stack;
-    size_t resumer_bytes;
+    const void *resumer_stack, *paused_stack;
+    size_t resumer_bytes, paused_bytes;
 };
 
 /* The sanitizer must know on which stack a frame lies. */
@@ -93,6 +93,8 @@ void fiber_begin(struct fiber *f, void (*run)(void *context), void *context)
 
     assert(f->ended);
     f->ended = false;
+    f->paused_stack = f->stack;
+    f->paused_bytes = f->stack_bytes;
     f->run = run;
     f->context = context;
     int failed = getcontext(&f->self);
@@ -106,10 +108,10 @@ void fiber_begin(struct fiber *f, void (*run)(void *context), void *context)
 bool fiber_resume(struct fiber *f)
 {
     assert(!f->ended);
-    leaving(&f->asan_resumer, f->stack, f->stack_bytes);
+    leaving(&f->asan_resumer, f->paused_stack, f->paused_bytes);
     int failed = swapcontext(&f->resumer, &f->self);
     assert(!failed);
-    arrived(f->asan_resumer, NULL, NULL);
+    arrived(f->asan_resumer, &f->paused_stack, &f->paused_bytes);
     return !f->ended;
 }
 

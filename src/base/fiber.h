@@ -14,4 +14,4 @@ void fiber_free(
 
 void fiber_begin(struct fiber *f, void (*run)(void *context), void *context);
 bool fiber_resume(struct fiber *f); /* false: it has ended */
-void fiber_pause(struct fiber *f);  /* by what runs on it */
+void fiber_pause(struct fiber *f);  /* by what runs on it, or on a fiber that it has resumed */

@@ -396,6 +396,7 @@ static const struct machine_ops bucket_ops = {
     .bytes = bytes,
     .usage = bucket_usage,
     .check = bucket_check,
+    .is_preemptible = true,
 };
 
 struct machine *bucket_machine_new(struct store *store, u32 keyspace_first, u32 keyspace_count)

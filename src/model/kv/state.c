@@ -56,6 +56,7 @@ struct kv *kv_new(struct store *store, const struct kv_options *options)
     struct kv *kv = mem_zalloc(sizeof *kv);
 
     kv->store = store;
+    kv->work = store_meter(store);
     store_set_heads(store, &kv_heads);
     kv->options = *options;
     if (!kv->options.keyspace_count) {

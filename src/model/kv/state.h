@@ -43,7 +43,8 @@ struct kv_txns;
 
 struct kv {
     struct store *store;
-    struct feed *feed; /* what somebody waits for; NULL: nobody does */
+    struct meter *work; /* the store's */
+    struct feed *feed;  /* what somebody waits for; NULL: nobody does */
     struct kv_options options;
 
     /* the state, besides rows: kv_state_encode */

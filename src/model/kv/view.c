@@ -470,8 +470,13 @@ err kv_watch(struct kv *kv, u8 db, str key, u64 now_us, bool *exists, u64 *ver)
     return v.failed;
 }
 
+struct meter *view_meter(struct view *v) { return v->kv->work; }
+
+void view_work(struct view *v, u64 units) { meter_work(v->kv->work, units); }
+
 bool view_charge(struct view *v, u64 steps)
 {
+    view_work(v, u64_min(steps, UINT32_MAX) * METER_STEP);
     v->steps += steps;
     return LIKELY(v->steps <= v->steps_max) || v->is_settling || (v->more && v->more(v));
 }

@@ -164,6 +164,10 @@ void kv_prefetch(struct kv *kv, u8 db, str key);
 /* The same for a row on disk: store_fetch. */
 u64 kv_fetch(struct kv *kv, u8 db, str key);
 
+/* Reports to the work meter alone (base/meter.h). */
+void view_work(struct view *v, u64 units);
+struct meter *view_meter(struct view *v);
+
 /* Count steps. False: an applied entry takes more than it may. */
 bool view_charge(struct view *v, u64 steps);
 

@@ -466,6 +466,7 @@ static const struct machine_ops mvcc_ops = {
     .ahead_us = ahead_us,
     .bytes = bytes,
     .check = check,
+    .is_preemptible = true,
 };
 
 struct machine *mvcc_machine_new(struct store *store, const struct mvcc_options *options)

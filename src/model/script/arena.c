@@ -118,11 +118,15 @@ size_t arena_size(const struct arena *a) { return state_of(a)->top; }
 
 void arena_save(const struct arena *a, u8 *out) { memcpy(out, a->base, state_of(a)->top); }
 
+void arena_discard(struct arena *a, size_t next_bytes)
+{
+    if (LIKELY(a->touched <= KEPT_MAX + next_bytes)) return;
+    madvise(a->base + KEPT_MAX, RESERVED - KEPT_MAX, MADV_DONTNEED);
+    a->touched = KEPT_MAX;
+}
+
 void arena_load(struct arena *a, const u8 *image, size_t bytes)
 {
-    if (a->touched > KEPT_MAX + bytes) {
-        madvise(a->base + KEPT_MAX, RESERVED - KEPT_MAX, MADV_DONTNEED);
-        a->touched = KEPT_MAX;
-    }
+    arena_discard(a, bytes);
     memcpy(a->base, image, bytes);
 }

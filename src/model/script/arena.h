@@ -38,3 +38,5 @@ void arena_count_from_here(struct arena *a);
 size_t arena_size(const struct arena *a);
 void arena_save(const struct arena *a, u8 *out);
 void arena_load(struct arena *a, const u8 *image, size_t bytes);
+/* Gives the memory of a large script back. Only arena_load may follow. */
+void arena_discard(struct arena *a, size_t next_bytes);

@@ -127,6 +127,7 @@ enum script_end script_run(struct script_engine *e, const struct script *s,
     if (failed && e->end == SCRIPT_DONE) e->end = SCRIPT_OUT_OF_MEMORY;
     e->script = NULL;
     if (e->end == SCRIPT_DONE) buf_append_str(w->out, buf_str(&e->out));
+    arena_discard(&e->arena, 0);
     if (e->out.cap > MIB) buf_done(&e->out);
     if (e->reply.cap > MIB) buf_done(&e->reply);
     return e->end;

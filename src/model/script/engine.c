@@ -128,9 +128,11 @@ void script_engine_use(struct script_engine *e, enum script_api api)
     e->api = api;
 }
 
-void script_engine_free(struct script_engine *e)
+/* Returns the next of its pool. */
+static struct script_engine *free_one(struct script_engine *e)
 {
-    if (!e) return;
+    struct script_engine *next = e->next;
+
     for (u32 i = 0; i < e->image_count; i++) mem_free(e->images[i].bytes);
     mem_free(e->images);
     for (u32 i = 0; i < SCRIPT_APIS; i++) mem_free(e->clean[i].bytes);
@@ -139,6 +141,30 @@ void script_engine_free(struct script_engine *e)
     buf_done(&e->out);
     arena_done(&e->arena);
     mem_free(e);
+    return next;
+}
+
+void script_engine_free(struct script_engine *e)
+{
+    while (e) e = free_one(e);
+}
+
+struct script_engine *script_engine_idle(struct script_engine **pool, struct meter *meter)
+{
+    enum { IDLE_MAX = 4 };
+    struct script_engine *found = NULL;
+
+    for (u32 idle = 0; *pool;) {
+        bool is_idle = !(*pool)->script && !(*pool)->is_at_meter;
+        if (is_idle && !found) found = *pool;
+        if (is_idle && ++idle > IDLE_MAX)
+            *pool = free_one(*pool);
+        else
+            pool = &(*pool)->next;
+    }
+    if (!found) found = *pool = script_engine_new();
+    found->meter = meter;
+    return found;
 }
 
 /* ---- compiled scripts ---- */

@@ -31,6 +31,10 @@ struct script_engine {
     size_t image_bytes;
     u64 now; /* counts runs: who was used last */
     lua_CFunction builtins[BUILTINS];
+    struct script_engine *next; /* script_engine_idle */
+    struct meter *meter;        /* of its latest user; may be NULL */
+    u64 unmetered_steps;
+    bool is_at_meter;
 
     /* of the run */
     const struct script *script;

@@ -4,8 +4,13 @@
  * library. */
 #include "model/script/limits.h"
 
+#include "base/meter.h"
+
 #include <stdlib.h>
 #include <string.h>
+
+/* Most steps take 10 ns, but `^` takes a hundred times that. */
+enum { UNITS_PER_STEP = 40 };
 
 int script_stop(lua_State *L, enum script_end why)
 {
@@ -22,8 +27,18 @@ void script_go_on(lua_State *L)
     if (UNLIKELY(end != SCRIPT_DONE)) script_stop(L, end);
 }
 
+static void report_work(struct script_engine *e)
+{
+    e->is_at_meter = true;
+    if (e->meter) meter_work(e->meter, u64_min(e->unmetered_steps, UINT32_MAX) * UNITS_PER_STEP);
+    e->is_at_meter = false;
+    e->unmetered_steps = 0;
+}
+
 static bool charge(struct script_engine *e, u64 steps)
 {
+    e->unmetered_steps += steps;
+    if (UNLIKELY(e->unmetered_steps >= SCRIPT_LOOK_EVERY)) report_work(e);
     e->steps += steps;
     if (LIKELY(!e->script || e->steps <= e->steps_max)) return true;
     if (e->host && e->host->more && e->end == SCRIPT_DONE) {

@@ -14,7 +14,10 @@
 /* One interpreter, for one thread. It keeps compiled scripts, so it is best shared by many keyspaces. */
 struct script_engine;
 struct script_engine *script_engine_new(void);
-void script_engine_free(struct script_engine *e); /* NULL is accepted */
+void script_engine_free(struct script_engine *e); /* NULL is accepted; with the rest of its pool */
+/* An engine of the pool that no suspended caller uses. Its work goes to `meter`. *pool begins as NULL. */
+struct meter;
+struct script_engine *script_engine_idle(struct script_engine **pool, struct meter *meter);
 
 /* What scripts find in their globals. Step counts depend on it, so a released version never changes. */
 enum script_api {

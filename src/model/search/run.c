@@ -17,6 +17,7 @@ static bool charge(struct doc_meter *m, u64 bytes)
     /* The results will be encoded, and then decoded for the merge. */
     v->held_bytes = 3 * (r->results.bytes + r->results.groups.bytes) + r->results.scratch.bytes;
     v->steps += bytes / BYTES_PER_STEP;
+    view_work(v, bytes);
     view_rest(v);
     return !v->failed;
 }

@@ -75,6 +75,9 @@ struct machine_ops {
     /* Asserts the invariants of the state and all rows, between entries. An err is the store's. Only
      * tests and the simulator call this hook. */
     err (*check)(struct machine *m);
+    /* The machine may be suspended at its store's meter (replica/part/preempt.h): nothing outside
+     * its replica uses its store, or acts on the state of a half-applied entry. */
+    bool is_preemptible;
 };
 
 /* Asserts that the required operations are set, and that each capability is whole. */

@@ -30,7 +30,9 @@ static err run(struct part *p, const struct entry *e, u64 ver, struct buf *reply
     case ENTRY_SESSION_CLOSE:
         tell(session_close(p->sessions, e) ? OUTCOME_OK : OUTCOME_SESSION_UNKNOWN, reply, status);
         return OK;
-    default: return p->machine->ops->apply(p->machine, e, ver, reply);
+    default:
+        preempt_begin(p);
+        return preempt_end(p, p->machine->ops->apply(p->machine, e, ver, reply));
     }
 }
 
@@ -285,7 +287,7 @@ err apply_turn(struct part *p, bool *more)
         *more = true;
         return OK;
     }
-    u64 entries = 0, bytes = 0, unhinted = p->apply.applied + 1;
+    u64 entries = 0, bytes = 0, unhinted = p->apply.applied + 1, suspensions = p->preempt.suspensions;
 
     if (UNLIKELY(p->apply.applied == 0) && p->apply.target && (!part_gathered(p) || merge_took_rows(p))) return OK;
     while (p->apply.applied < p->apply.target && !read_holds_apply(p) && !cut_holds_apply(p) && !track_holds_apply(p) &&
@@ -297,7 +299,7 @@ err apply_turn(struct part *p, bool *more)
             break;
         }
         p->apply.stalled = false;
-        if (entries == APPLY_ENTRIES_PER_TURN || bytes > APPLY_BYTES_PER_TURN) {
+        if (entries == APPLY_ENTRIES_PER_TURN || bytes > APPLY_BYTES_PER_TURN || p->preempt.suspensions != suspensions) {
             *more = true;
             break;
         }

@@ -368,6 +368,7 @@ void part_checkpoint(struct part *p)
 
 bool part_stopping(struct part *p)
 {
+    part_finish_turn(p);
     p->checkpoint.stopping = true;
     part_set_memory(p, false); /* and the next start may know that nothing is in doubt */
     return !raft_is_volatile(p->raft) && !p->checkpoint.running && !p->shipping.in.committing &&

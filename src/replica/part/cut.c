@@ -67,6 +67,7 @@ static bool may_cut(struct part *p)
 
 bool part_cut_drain(struct part *p, nanos until, bool *is_drained)
 {
+    part_finish_turn(p);
     bool may = may_cut(p);
 
     p->cut.drain_until = may ? until : 0;
@@ -76,6 +77,7 @@ bool part_cut_drain(struct part *p, nanos until, bool *is_drained)
 
 bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc)
 {
+    part_finish_turn(p);
     if (!may_cut(p)) return false;
     if (UNLIKELY(has_open_txn(p)) && !MUTANT(backup_takes_half)) {
         p->cut.drain_until = p->now + DRAIN_FOR;
@@ -86,6 +88,7 @@ bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc)
 
 bool part_cut_hold_undrained(struct part *p, u64 id, nanos until, u64 *last_hlc)
 {
+    part_finish_turn(p);
     if (!may_cut(p)) return false;
     give_up(p, PART_CUT_HELD);
     p->cut.id = id;
@@ -113,6 +116,7 @@ bool cut_holds_writes(const struct part *p)
 
 bool part_cut_make(struct part *p, u64 id, u64 stamp)
 {
+    part_finish_turn(p);
     p->now = env_mono(p->env);
     if (!is_held(p) || id != p->cut.id || stamp + p->cut.lead < stamp_last_hlc(p) ||
         hlc_us(stamp) > stamp_common_us(p) + STAMP_AHEAD_US) {
@@ -210,6 +214,7 @@ enum part_cut_state part_cut_state(const struct part *p, u64 *stamp, u64 *index)
 
 void part_cut_end(struct part *p)
 {
+    if (p->cut.state != PART_CUT_NONE) part_finish_turn(p);
     give_up(p, PART_CUT_NONE);
 }
 
@@ -222,6 +227,7 @@ struct part_rows *part_cut_rows(struct part *p)
 
 struct part_rows *part_cut_take(struct part *p)
 {
+    part_finish_turn(p);
     struct part_rows *r = part_cut_rows(p);
 
     if (r) p->cut.rows = NULL;

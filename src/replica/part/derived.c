@@ -21,7 +21,8 @@ err derived_turn(struct part *p, bool *more)
 
     if (LIKELY(o && o->is_idle) || !p->machine->ops->derive || p->shipping.in.committing) return OK;
     if (o) report_space(p, o);
-    return p->machine->ops->derive(p->machine, more);
+    preempt_begin(p);
+    return preempt_end(p, p->machine->ops->derive(p->machine, more));
 }
 
 /* A merge deletes the rows of a frozen partition, and a checkpoint would bring some back. An install

@@ -5,6 +5,7 @@
 
 static bool is_plain(const struct part *p)
 {
+    if (p->preempt.defers) return false;
     if (p->failed || p->work.entry || p->read.walking || p->read.no_more) return false;
     if (p->has_txns || locked_is_in_use(p) || p->track || p->options.has_siblings) return false;
     return p->machine->ops->reads.direct && !merge_is_frozen(p) && !read_has_read_much(p) &&

@@ -137,6 +137,7 @@ void members_on_peer_lost(struct part *p, node_id node, bool restarted)
 
 bool part_on_support(struct part *p, node_id node)
 {
+    part_finish_turn(p);
     const struct raft_config *c = raft_config(p->raft);
     replica_id there[RAFT_MEMBERS_MAX + ARRAY_LEN(p->members.contacts)];
     u32 count = 0;
@@ -194,6 +195,7 @@ enum raft_change_reason part_change_check(struct part *p, const struct raft_conf
 void part_change_members(struct part *p, const struct raft_config *target,
                          const struct part_waiter *from)
 {
+    part_finish_turn(p);
     char text[PART_CHANGE_TEXT_MAX];
 
     enum raft_change_reason reason = part_change_check(p, target, text);

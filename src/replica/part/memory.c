@@ -75,6 +75,7 @@ static err accept_own_loss(struct part *p)
 
 err part_recover(struct part *p)
 {
+    part_finish_turn(p);
     struct raft_event ev = {.kind = RAFT_RECOVER};
 
     p->now = env_mono(p->env);

@@ -31,6 +31,7 @@ bool part_cannot_replay(const struct part *p) { return p->apply.target && merge_
 
 void part_ask_for_snapshot(struct part *p)
 {
+    part_finish_turn(p);
     struct raft_event ev = {.kind = RAFT_NEEDS_SNAPSHOT};
 
     p->now = env_mono(p->env);
@@ -120,6 +121,7 @@ static bool others_have(const struct part *p, u8 roles, u64 index, nanos within)
 
 void part_freeze(struct part *right, u64 left, const struct part_waiter *from)
 {
+    part_finish_turn(right);
     struct buf body = {0};
 
     /* Who is silent now would be waited for, and nothing is written meanwhile. One that was asked for before, perhaps of another leader, freezes
@@ -146,6 +148,7 @@ err part_final_decode(str reply, struct log_pos *out)
 
 void part_unfreeze(struct part *right, const struct part_waiter *from)
 {
+    part_finish_turn(right);
     ticks_operation(right, ENTRY_UNFREEZE, str_from("", 0), from);
 }
 
@@ -206,6 +209,7 @@ static struct part *local_right(struct part *p, u64 id)
 
 void part_merge(struct part *left, const struct part_merge *m, const struct part_waiter *from)
 {
+    part_finish_turn(left);
     wait_for(left, from);
     left->merge.planned = m->right;
     left->merge.planned_final = m->final;
@@ -240,6 +244,7 @@ static void propose_planned(struct part *p)
 
 void part_merge_cancel(struct part *left, const struct part_merge *m, const struct part_waiter *from)
 {
+    part_finish_turn(left);
     struct buf body = {0};
 
     put_body(m, &body);
@@ -301,6 +306,7 @@ static bool has_logged(const struct part *right, struct log_pos final)
  * up to F is committed, whether its own leader has said so or not. */
 static bool is_at_its_end(struct part *right, struct log_pos final)
 {
+    if (right->preempt.turn) return false;
     if (right->merge.absorbed || right->shipping.in.committing) return false;
     if (right->apply.applied < final.index) {
         if (has_logged(right, final)) right->apply.target = u64_max(right->apply.target, final.index);

@@ -82,6 +82,8 @@ static void drop_queued(struct fifo *f)
 void part_free(struct part *p)
 {
     if (!p) return;
+    part_cancel_turn(p);
+    mem_free(p->preempt.read);
     err lost = work_forget(p); /* with the process, and the next start has the log */
     (void)lost;
     work_drop_killers(p);
@@ -181,6 +183,13 @@ static err on_raft_frame(struct part *p, node_id node, replica_id from, str body
 
 err part_on_frame(struct part *p, node_id from, const struct frame *f, str body)
 {
+    if (LIKELY(!p->preempt.defers)) return part_take_frame(p, from, f, body);
+    preempt_defer_frame(p, from, f, body);
+    return OK;
+}
+
+err part_take_frame(struct part *p, node_id from, const struct frame *f, str body)
+{
     replica_id sender;
 
     p->now = env_mono(p->env);
@@ -200,6 +209,8 @@ err part_on_frame(struct part *p, node_id from, const struct frame *f, str body)
 
 void part_on_peer_lost(struct part *p, node_id peer, bool restarted)
 {
+    if (p->preempt.defers) preempt_drop_frames(p, peer);
+    part_finish_turn(p);
     p->now = env_mono(p->env);
     members_on_peer_lost(p, peer, restarted);
     waits_on_peer_lost(p, peer);
@@ -208,6 +219,7 @@ void part_on_peer_lost(struct part *p, node_id peer, bool restarted)
 
 void part_on_founding(struct part *p)
 {
+    part_finish_turn(p);
     struct raft_event ev = {.kind = RAFT_FOUNDING};
 
     p->now = env_mono(p->env);
@@ -235,6 +247,7 @@ bool part_is_full(const struct part *p)
 
 void part_on_disk_full(struct part *p, bool full)
 {
+    part_finish_turn(p);
     p->now = env_mono(p->env);
     p->log_full = full;
     watch_space(p);
@@ -281,6 +294,7 @@ void part_resign(struct part *p)
 
 void part_transfer(struct part *p, replica_id to)
 {
+    part_finish_turn(p);
     struct raft_event ev = {.kind = RAFT_TRANSFER, .peer = to};
 
     if (clock_is_wrong(p, members_node(p, to))) return; /* it would hand leadership back */
@@ -290,6 +304,11 @@ void part_transfer(struct part *p, replica_id to)
 }
 
 err part_on_job(struct part *p, struct env_job *job)
+{
+    return preempt_takes_job(p, job) ? OK : part_take_job(p, job);
+}
+
+err part_take_job(struct part *p, struct env_job *job)
 {
     p->now = env_mono(p->env);
     if (catch_up_takes_job(p, job)) return OK;
@@ -322,6 +341,7 @@ static err step_raft(struct part *p)
 
 nanos part_control(struct part *p)
 {
+    if (p->preempt.defers) return NANOS_NEVER;
     p->now = env_mono(p->env);
     if (p->merge.absorbed || step_raft(p) || members_is_silent(p)) return NANOS_NEVER;
     return raft_deadline(p->raft);
@@ -352,15 +372,15 @@ static err turn_beside_work(struct part *p)
     checkpoint_start_held(p);
     read_turn_beside_work(p);
     err e = shipping_turn(p);
+    if (e) return e;
     catch_up_turn(p);
     waits_turn(p);
     track_turn(p); /* answers of writes before it may wait for clients with copies */
-    return e ? e : p->failed;
+    return p->failed;
 }
 
-err part_turn(struct part *p, bool *more)
+static err turn(struct part *p, bool *more)
 {
-    p->now = env_mono(p->env);
     p->read.bytes = 0;
     p->read.direct_at = 0;
     if (p->merge.absorbed) return absorbed_turn(p, more);
@@ -375,10 +395,11 @@ err part_turn(struct part *p, bool *more)
     fetch_for_reads(p, &p->submit.queue);
     fetch_for_reads(p, &p->follow.reads);
     if (!e) e = submit_turn(p);
+    if (e) return e;
     if (UNLIKELY(p->flow != NULL)) flow_end_turn(p);
     fetch_for_entries(p);
     fetch_submit(p);
-    if (!e && !p->shipping.in.committing) e = apply_turn(p, more);
+    if (!p->shipping.in.committing) e = apply_turn(p, more);
     if (UNLIKELY(p->deltas.tick == DELTAS_PENDING) && !e) deltas_propose(p, more);
     if (UNLIKELY(p->work.entry)) return e ? e : turn_beside_work(p);
     bool held = read_holds_apply(p);
@@ -398,16 +419,25 @@ err part_turn(struct part *p, bool *more)
     if (!e) merge_turn(p);
     if (!e) waits_turn(p);
     if (!e) track_turn(p);
-    if (UNLIKELY(p->has_txns) && p->host.on_txns && raft_is_leader(p->raft)) p->host.on_txns(p->host.context, p->options.id);
+    if (!e && UNLIKELY(p->has_txns) && p->host.on_txns && raft_is_leader(p->raft)) p->host.on_txns(p->host.context, p->options.id);
     if (!e && store_tidy(p->store, 256)) *more = true;
     p->has_only_background = derives && !*more && derived_is_behind(p);
     *more |= derives;
     return e ? e : p->failed;
 }
 
+err part_turn(struct part *p, bool *more)
+{
+    p->now = env_mono(p->env);
+    if (UNLIKELY(p->work.ready_at)) p->work.descheduled += p->now - p->work.ready_at;
+    err e = preempt_turn(p, turn, more);
+    p->work.ready_at = UNLIKELY(p->work.entry) && *more ? env_mono(p->env) : 0;
+    return e;
+}
+
 nanos part_deadline(const struct part *p)
 {
-    if (p->merge.absorbed) return NANOS_NEVER;
+    if (p->merge.absorbed || p->preempt.defers) return NANOS_NEVER;
     if (UNLIKELY(p->work.entry)) /* the rest waits for its end */
         return u64_max(p->now + NANOS_MS, u64_min(raft_deadline(p->raft), p->now + 5 * NANOS_MS));
     nanos at = u64_min(shipping_deadline(p), cut_deadline(p));
@@ -490,6 +520,7 @@ const struct part_stats *part_stats(struct part *p)
 }
 bool part_may_be_freed(const struct part *p)
 {
+    if (p->preempt.turn || p->preempt.read) return false;
     if (p->files.segments && segments_is_busy(p->files.segments)) return false;
     return !p->checkpoint.running && !p->shipping.in.committing && !catch_up_is_reading(p) &&
            !store_checkpoint_running(p->store) && !store_is_fetching(p->store, UINT64_MAX);
@@ -497,7 +528,10 @@ bool part_may_be_freed(const struct part *p)
 
 bool part_gathered(const struct part *p) { return !p->host.gathered || p->host.gathered(p->host.context); }
 
-bool part_may_settle(const struct part *p) { return !p->work.entry && !p->read.walking && !p->read.aside.count; }
+bool part_may_settle(const struct part *p)
+{
+    return !p->preempt.turn && !p->work.entry && !p->read.walking && !p->read.aside.count;
+}
 
 void part_hurry(struct part *p) { p->read.no_more = true; }
 
@@ -549,6 +583,7 @@ struct machine *part_machine(struct part *p)
 
 err part_digest(struct part *p, u64 *out)
 {
+    part_finish_turn(p);
     return p->machine->ops->digest(p->machine, out);
 }
 

@@ -137,7 +137,8 @@ struct part_host {
     void (*log)(void *context, enum log_level level, const char *line);
     /* One for all partitions of a thread, NULL to begin; its owner frees it. */
     struct raft_actions **scratch;
-    struct segment_pool *segment_pool; /* needed for machines with files */
+    struct preemption **spare_preemption; /* likewise. Optional: turns are never suspended */
+    struct segment_pool *segment_pool;    /* needed for machines with files */
 
     /* Room and place for one frame to a peer: append the body, then peer_end. NULL: not connected
      * or its queue is full, the frame is dropped (Raft repairs that). */

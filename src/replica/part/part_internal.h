@@ -2,6 +2,7 @@
 #pragma once
 
 #include "replica/part/part_state.h"
+#include "replica/part/preempt.h"
 
 /* part.c */
 bool part_gathered(const struct part *p); /* host.gathered */
@@ -52,6 +53,7 @@ void boot_before_healing(struct part *p, struct raft_message *m); /* one that ca
 /* submit.c */
 /* A place for it in one of the partition's queues, which share their bytes. NULL: there is none, it was answered OVERLOADED. */
 struct queued *submit_queue(struct part *p, struct fifo *queue, struct part_request *req);
+void submit_refuse_as_full(struct part *p, struct part_request *req);
 void submit_unqueue(struct part *p, const struct part_request *req); /* its bytes are free again */
 err submit_turn(struct part *p);
 void submit_on_leadership_end(struct part *p);

@@ -210,7 +210,16 @@ struct part {
         struct fifo killers; /* struct part_request */
         bool killed;         /* somebody wanted its end, and was told that it takes a while */
         struct buf reply;
+        nanos ready_at,
+            descheduled; /* since when it waits for other replicas, and how long in all */
     } work;
+
+    struct {                        /* preempt.c */
+        struct preemption *turn;    /* NULL: between turns, or without a fiber */
+        struct blocking_read *read; /* until its job is done */
+        bool defers;                /* inputs go to the inbox */
+        u64 suspensions;
+    } preempt;
 
     struct {               /* submit.c */
         struct fifo queue; /* struct queued: writes and reads as they came */

@@ -124,11 +124,16 @@ err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *r
     if (q->req.after && !session_has_run(p->sessions, &e.session, q->req.after)) return OK;
     buf_clear(reply);
     if (q->req.level.kind == LEVEL_LOCAL || q->req.level.kind == LEVEL_STALE) e.flags |= ENTRY_HIDES_EXPIRED;
+    u64 suspensions = p->preempt.suspensions;
+    preempt_begin(p);
     if (q->req.kind == PART_VERSIONS)
         failed = ops->reads.versions ? ops->reads.versions(p->machine, &e, now_us, reply) : ERR_UNSUPPORTED;
     else
         failed = ops->read(p->machine, &e, now_us, q->req.from.number, reply, &need_tick);
+    failed = preempt_end(p, failed);
+    if (p->preempt.suspensions != suspensions) p->read.bytes += BYTES_PER_TURN + 1; /* the inbox is next */
     if (UNLIKELY(failed)) {
+        if (failed == ERR_CANCELLED) rcbuf_unref(q->req.entry);
         *result = READ_PARKED;
         return failed == ERR_WOULD_BLOCK && p->files.segments ? OK : failed;
     }
@@ -285,7 +290,9 @@ static err run_aside(struct part *p)
             continue;
         }
         buf_clear(reply);
-        err e = ops->long_reads->resume(p->machine, q.aside, reply, &need_tick, &ended);
+        preempt_begin(p);
+        err e = preempt_end(p, ops->long_reads->resume(p->machine, q.aside, reply, &need_tick, &ended));
+        if (e == ERR_CANCELLED) rcbuf_unref(q.req.entry);
         if (e && e != ERR_STALE) return e;
         if (e)
             finish_aside(p, &q, PART_NOT_LEADER, str_from("", 0)); /* whoever asked asks again */

@@ -125,10 +125,27 @@ bool shipping_lacks_marker(const struct part *p, struct outgoing *o, str chunk, 
     return lacks || (last && !o->has_marker);
 }
 
+struct chunk_read {
+    struct outgoing *outgoing;
+    struct sent_chunk *chunk;
+    size_t bytes;
+    err result;
+};
+
+static void run_chunk_read(void *context)
+{
+    struct chunk_read *r = context;
+
+    r->result = store_snapshot_chunk(r->outgoing->snapshot, &r->outgoing->cursor, r->bytes, &r->chunk->bytes, &r->chunk->last);
+}
+
 static err read_chunk(struct part *p, struct outgoing *o, struct sent_chunk *c)
 {
     buf_init(&c->bytes, 0);
-    err e = store_snapshot_chunk(o->snapshot, &o->cursor, p->options.snapshot_chunk_bytes, &c->bytes, &c->last);
+    struct chunk_read read = {o, c, p->options.snapshot_chunk_bytes, OK};
+    preempt_begin(p);
+    meter_block(store_meter(p->store), run_chunk_read, &read);
+    err e = preempt_end(p, read.result);
     if (!e) serve_omit_local_rows(p, &c->bytes, &o->cursor, &c->last);
     if (!e && shipping_lacks_marker(p, o, buf_str(&c->bytes), c->last)) {
         p->host.log(p->host.context, LOG_ERROR,
@@ -353,6 +370,10 @@ static bool victims_are_still(struct part *p, bool still)
     for (u32 i = 0; i < v->count; i++) {
         struct part *other = p->host.replica ? p->host.replica(p->host.context, v->part[i]) : NULL;
         if (!other) continue;
+        if (other->preempt.turn) {
+            all = false;
+            continue;
+        }
         other->merge.absorbed = still;
         if (still && work_forget(other)) p->failed = ERR_START_AGAIN;
         all &= part_may_be_freed(other);

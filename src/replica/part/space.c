@@ -65,7 +65,8 @@ err space_count_usage(struct part *p, bool *more)
     u64 bytes = 0;
 
     if (!p->machine->ops->usage || p->shipping.in.committing) return OK;
-    err e = p->machine->ops->usage(p->machine, COUNTED_ROWS, &bytes);
+    preempt_begin(p);
+    err e = preempt_end(p, p->machine->ops->usage(p->machine, COUNTED_ROWS, &bytes));
     *more |= bytes == UINT64_MAX;
     return e;
 }

@@ -38,6 +38,7 @@ static const char *why_not(struct part *p, const struct part_split *s)
 
 void part_split(struct part *p, const struct part_split *s, const struct part_waiter *from)
 {
+    part_finish_turn(p);
     struct buf body = {0};
     const char *why = why_not(p, s);
 
@@ -212,7 +213,11 @@ void split_turn(struct part *p)
     store_hand_over(p->store, NULL); /* what the host did not take */
 }
 
-err part_middle(struct part *p, struct buf *key) { return p->machine->ops->sharding->middle(p->machine, key); }
+err part_middle(struct part *p, struct buf *key)
+{
+    part_finish_turn(p);
+    return p->machine->ops->sharding->middle(p->machine, key);
+}
 
 const struct span *part_span(const struct part *p)
 {

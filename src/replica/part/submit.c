@@ -70,14 +70,20 @@ static bool is_near(const struct part_request *r)
     return r->kind == PART_READ && !level_is_leaders(r->level) && !r->after;
 }
 
+void submit_refuse_as_full(struct part *p, struct part_request *req)
+{
+    struct part_waiter from = req->from;
+
+    rcbuf_unref(req->entry);
+    p->stats.queue_refused++;
+    if (req->kind == PART_WRITE) waits_on_pop_done(p, &from, req->index);
+    part_answer(p, &from, PART_OVERLOADED, 0, STR("partition.submit-queue"));
+}
+
 struct queued *submit_queue(struct part *p, struct fifo *queue, struct part_request *req)
 {
     if (p->submit.queue_bytes + request_bytes(req) > p->options.queue_bytes_max) {
-        struct part_waiter from = req->from;
-        rcbuf_unref(req->entry);
-        p->stats.queue_refused++;
-        if (req->kind == PART_WRITE) waits_on_pop_done(p, &from, req->index);
-        part_answer(p, &from, PART_OVERLOADED, 0, STR("partition.submit-queue"));
+        submit_refuse_as_full(p, req);
         return NULL;
     }
     struct queued *q = fifo_push(queue);
@@ -125,6 +131,14 @@ static bool may_overtake(const struct part *p, const struct queued *q)
 }
 
 void part_submit(struct part *p, struct part_request *req)
+{
+    if (UNLIKELY(p->preempt.defers))
+        preempt_defer_request(p, req);
+    else
+        submit_request(p, req);
+}
+
+void submit_request(struct part *p, struct part_request *req)
 {
     if (UNLIKELY(p->work.entry) && work_answers(p, req)) return;
     if (refuses_length(p, req)) return;
@@ -456,6 +470,7 @@ err submit_turn(struct part *p)
     }
     if (accepts && !p->disk_full && !raft_is_read_only(p->raft) && !work_is_under_way(p)) {
         sweep_turn(p);
+        if (p->failed) return p->failed;
         evict_turn(p);
         past_turn(p);
     } else {

@@ -101,7 +101,8 @@ static u32 sweep(struct part *p, u32 rows)
     u32 found = 0;
 
     store_sweep_begin(p->store);
-    err e = p->machine->ops->expiry->find(p->machine, now_us, rows, &body, &found);
+    preempt_begin(p);
+    err e = preempt_end(p, p->machine->ops->expiry->find(p->machine, now_us, rows, &body, &found));
     store_sweep_end(p->store);
     if (e) p->failed = e;
     struct reader keys = reader_of(buf_str(&body));

@@ -26,7 +26,7 @@ bool work_begins(struct part *p, const struct raft_entry *re)
     p->work.scanned = re->pos.index;
     p->work.since = p->work.told_at = p->now;
     p->work.dirty_before = store_dirty_bytes(p->store);
-    p->work.asked = 0;
+    p->work.asked = p->work.descheduled = 0;
     p->stats.long_entries++;
     return true;
 }
@@ -114,7 +114,8 @@ static bool is_too_big(const struct part *p, const struct machine_work *w)
 static enum machine_stop why_it_ends(const struct part *p, const struct machine_work *w)
 {
     if (is_too_big(p, w)) return MACHINE_TOO_BIG;
-    if (p->options.entry_time_max && p->now > p->work.since + p->options.entry_time_max)
+    if (p->options.entry_time_max &&
+        p->now > p->work.since + p->work.descheduled + p->options.entry_time_max)
         return MACHINE_TOO_LONG;
     return p->work.killers.count || p->work.killed ? MACHINE_KILLED : MACHINE_FORGET;
 }
@@ -189,7 +190,10 @@ static void forget(struct part *p)
 
 err work_stop(struct part *p, struct buf *reply)
 {
-    return p->machine->ops->long_entries->stop(p->machine, (enum machine_stop)p->work.why, reply);
+    enum machine_stop why = (enum machine_stop)p->work.why;
+
+    preempt_begin(p);
+    return preempt_end(p, p->machine->ops->long_entries->stop(p->machine, why, reply));
 }
 
 /* Who wanted it to end asks once more if it came to its end by itself: nothing is at work any more. */

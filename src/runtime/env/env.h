@@ -308,6 +308,8 @@ struct env {
     const char *disk_how;   /* "io_uring", "thread" or "sim": for the log and /metrics */
     struct log_ring *logs;  /* the latest lines of the log; NULL: none are kept (the simulator) */
     struct owners *owners;  /* owners.h */
+    const struct stall_stats *stalls; /* stalls.h; NULL: this loop has no detector */
+    u32 slice_units;        /* for tests: a time slice ends after so much metered work; 0: by the clock */
     u32 restless;           /* for tests: what can move between reactors does, whether it helps or not; 0: by load */
 };
 

@@ -384,13 +384,15 @@ static struct cache cache_of(const struct core *map, const struct core_keyspace 
     return c;
 }
 
+static void carry_out_deferred_settings(void *cluster, u64 part);
+
 /* Acknowledgements wait for what the keyspace says now. Never memory for the map itself. */
 static void carry_out_settings(struct cluster *c, const struct core *map, struct partition *h)
 {
     const struct core_part *p = h->part && h->id != PART_CORE ? core_part(map, h->id) : NULL;
     const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
 
-    if (!k) return;
+    if (!k || part_defer_call(h->part, carry_out_deferred_settings, c)) return;
     part_set_first_term(h->part, k->first_term);
     part_set_memory(h->part, k->settings[CORE_DURABILITY] != 0);
     struct cache cache = cache_of(map, k, p);
@@ -409,6 +411,14 @@ static void carry_out_settings(struct cluster *c, const struct core *map, struct
     host_configure_fn configure = c->host->configure[core_keyspace_model(k)->machine];
     if (configure) configure(part_machine(h->part), map, k);
     parts_touch(c->parts, h);
+}
+
+static void carry_out_deferred_settings(void *cluster, u64 part)
+{
+    struct cluster *c = cluster;
+    const struct core *map = map_newest(c->map);
+
+    if (map) carry_out_settings(c, map, parts_find(c->parts, part));
 }
 
 /* The list of nodes is replaced by the maps that follow. One that a start finds in an old store

@@ -19,6 +19,7 @@ struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_ma
     ps->host = *host;
     ps->ways = *ways;
     ps->host.scratch = &ps->scratch;
+    ps->host.spare_preemption = &ps->spare_preemption;
     ps->budget.bytes_max = memory_bytes_max;
     ps->work.bytes_max = UINT64_MAX;
     tail_budget_init(&ps->tails, UINT64_MAX);
@@ -44,6 +45,12 @@ static void partition_free(struct parts *ps, struct partition *h)
     mem_free(h);
 }
 
+void parts_cancel_turns(struct parts *ps)
+{
+    for (u32 i = 0; ps && i < ps->count; i++)
+        if (!ps->items[i]->lodging.at && ps->items[i]->part) part_cancel_turn(ps->items[i]->part);
+}
+
 void parts_free(struct parts *ps)
 {
     if (!ps) return;
@@ -57,6 +64,7 @@ void parts_free(struct parts *ps)
     schedule_done(&ps->schedule);
     owner_release(ps->background);
     mem_free(ps->scratch);
+    preemption_free(ps->spare_preemption);
     mem_free(ps);
 }
 

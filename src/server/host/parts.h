@@ -6,6 +6,7 @@
 
 #include "base/memory_kinds.h"
 #include "replica/part/part.h"
+#include "replica/part/preempt.h"
 #include "runtime/env/fair_queue.h"
 #include "server/host/schedule.h"
 #include "server/host/snapshot_slots.h"
@@ -101,6 +102,7 @@ struct parts_ways {
 };
 struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_max,
                         const struct part_host *host, const struct parts_ways *ways);
+void parts_cancel_turns(struct parts *ps); /* part_cancel_turn; accepts NULL */
 void parts_free(struct parts *ps);
 
 /* ---- replicas come ---- */

@@ -14,6 +14,7 @@ struct parts {
     struct part_host host;
     struct parts_ways ways;
     struct raft_actions *scratch;
+    struct preemption *spare_preemption;
     struct partition **items; /* by id */
     u32 count, cap;
     u64 changes; /* of which partitions there are */

@@ -256,6 +256,7 @@ err node_new(struct env *env, const struct node_config *config, const struct doo
 void node_free(struct node *n)
 {
     if (!n) return;
+    parts_cancel_turns(n->host.parts);
     joiner_free(n->joiner);
     for (u32 i = 0; i < n->door_count; i++) n->doors[i].ops->free(n->doors[i].door);
     if (n->reaper) tasks_free(n->reaper);

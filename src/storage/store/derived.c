@@ -91,14 +91,14 @@ void derived_batch_free(struct derived_batch *b)
 
 /* ---- Reading ---- */
 
-struct derived_source derived_source_of(const struct store *s)
+struct derived_source derived_source_of(struct store *s)
 {
-    return (struct derived_source){s->kvs, s->options.part, NULL};
+    return (struct derived_source){s->kvs, s->options.part, NULL, &s->meter};
 }
 
-struct derived_source derived_pin(const struct store *s, u64 part)
+struct derived_source derived_pin(struct store *s, u64 part)
 {
-    return (struct derived_source){s->kvs, part, s->kvs->ops->snapshot_new(s->kvs)};
+    return (struct derived_source){s->kvs, part, s->kvs->ops->snapshot_new(s->kvs), &s->meter};
 }
 
 void derived_unpin(struct derived_source *source)
@@ -114,9 +114,7 @@ err derived_get(const struct derived_source *source, str key, struct buf *value,
 
     buf_clear(value);
     store_local_key(source->part, STORE_LOCAL_DERIVED, key, &encoded);
-    err e = source->snapshot
-                ? k->ops->snapshot_get(k, source->snapshot, buf_str(&encoded), value, found)
-                : k->ops->get(k, buf_str(&encoded), value, found);
+    err e = kvs_get(k, source->meter, source->snapshot, buf_str(&encoded), value, found);
     buf_done(&encoded);
     return e;
 }
@@ -137,7 +135,8 @@ err derived_scan(const struct derived_source *source, struct buf *from, str to,
 
     store_local_key(source->part, STORE_LOCAL_DERIVED, buf_str(from), &lower);
     store_local_key(source->part, STORE_LOCAL_DERIVED, to, &upper);
-    kvs_walk_begin(&w, source->kvs, source->snapshot, buf_str(&lower), buf_str(&upper));
+    kvs_walk_begin_metered(&w, source->kvs, source->meter, source->snapshot, buf_str(&lower),
+                           buf_str(&upper));
     for (bool goes_on = true; goes_on && kvs_walk_valid(&w); kvs_walk_next(&w))
         goes_on = kvs_walk_is_dead(&w) ? ++dead < DEAD_ROWS_MAX
                                        : visit(context, key_at(&w), kvs_walk_value(&w));

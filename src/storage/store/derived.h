@@ -51,11 +51,12 @@ struct derived_source {
     struct kvs *kvs;
     u64 part;
     struct kvs_snapshot *snapshot; /* NULL: the latest checkpoint */
+    struct meter *meter;           /* of the reading store; NULL in a job */
 };
 
-struct derived_source derived_source_of(const struct store *s);
+struct derived_source derived_source_of(struct store *s);
 /* The present rows of another replica on this node. They stay readable until derived_unpin. */
-struct derived_source derived_pin(const struct store *s, u64 part);
+struct derived_source derived_pin(struct store *s, u64 part);
 void derived_unpin(struct derived_source *source);
 
 /* Replaces *value. */

@@ -239,7 +239,7 @@ u64 store_fetch(struct store *s, u32 keyspace, str key)
     struct keyspace *ks = store_keyspace(s, keyspace);
     u64 ticket = 0;
 
-    if (!ks || ks->complete || key.len > KEY_BYTES_MAX) return 0;
+    if (!ks || ks->complete || s->open_scans || key.len > KEY_BYTES_MAX) return 0;
     u64 position = key_position(s->options.by_key, key);
     struct place at = table_locate(ks, position, key);
     if (at.found) {
@@ -339,7 +339,7 @@ static void take_row(struct store *s, const struct fetch_batch *b, u32 i)
 bool store_fetch_done(struct store *s, struct env_job *job)
 {
     struct fetch_batch *b = CONTAINER_OF(job, struct fetch_batch, job);
-    bool is_current = b->epoch == s->fetches.epoch;
+    bool is_current = b->epoch == s->fetches.epoch && !s->open_scans;
 
     if (job->run == read_chunk)
         resident_end_chunk(s, job->result, is_current, buf_str(&b->values), buf_str(&b->keys));

@@ -125,6 +125,7 @@ static void count_write(struct store *s, str head, str body)
 static void write_row(struct store *s, enum row_kind kind, struct keyspace *ks, u64 position,
                       str key, str head, str body)
 {
+    meter_work(&s->meter, METER_ROW + (head.len + body.len) / 4);
     struct place at = table_locate(ks, position, key);
     count_write(s, head, body);
     if (UNLIKELY(s->moments.active)) moments_keep(s, ks, at, position, key);
@@ -186,14 +187,16 @@ struct row *store_cache_row(struct store *s, struct keyspace *ks, struct place a
     return r;
 }
 
+struct meter *store_meter(struct store *s) { return &s->meter; }
+
 err store_ask_kvs(struct store *s, bool only_cached, bool *found)
 {
-    const struct kvs_ops *ops = s->kvs->ops;
+    str key = stored_key(s->options.part, buf_str(&s->key), &s->stored_key);
 
     buf_clear(&s->value);
     buf_reserve(&s->value, 1);
-    str key = stored_key(s->options.part, buf_str(&s->key), &s->stored_key);
-    err e = (only_cached ? ops->get_cached : ops->get)(s->kvs, key, &s->value, found);
+    err e = only_cached ? s->kvs->ops->get_cached(s->kvs, key, &s->value, found)
+                        : kvs_get(s->kvs, &s->meter, NULL, key, &s->value, found);
     s->stats.kvs_reads += e != ERR_WOULD_BLOCK;
     return e;
 }
@@ -269,6 +272,7 @@ static inline err answer(struct store *s, struct row *r, str *value, bool *found
 static inline err read_row(struct store *s, struct keyspace *ks, u64 position, str key, str *value,
                            bool *found)
 {
+    meter_work(&s->meter, METER_ROW);
     if (UNLIKELY(s->moments.reader) && moments_get(s, ks, position, key, value, found))
         return s->moments.failed;
     struct place at = table_locate(ks, position, key);

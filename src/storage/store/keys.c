@@ -156,7 +156,7 @@ void store_walk_begin(struct store *s, struct kvs_walk *w, str start, str end)
     struct buf lower = {0}, upper = {0};
 
     start = stored_key(s->options.part, start, &lower);
-    kvs_walk_begin(w, s->kvs, NULL, start, lower.len ? stored_key(s->options.part, end, &upper) : end);
+    kvs_walk_begin_metered(w, s->kvs, &s->meter, NULL, start, lower.len ? stored_key(s->options.part, end, &upper) : end);
     buf_done(&lower);
     buf_done(&upper);
 }

@@ -82,7 +82,7 @@ static err keep_from_kvs(struct store *s, struct keyspace *ks, str encoded)
     err e = OK;
 
     buf_clear(&s->value);
-    if (!ks->complete) e = s->kvs->ops->get(s->kvs, encoded, &s->value, &found);
+    if (!ks->complete) e = kvs_get(s->kvs, &s->meter, NULL, encoded, &s->value, &found);
     if (e) return e;
     struct row *r = row_new(
         found ? ROW_VALUE : ROW_TOMBSTONE, ks, get_u64be(encoded.at + 5),

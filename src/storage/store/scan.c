@@ -52,6 +52,7 @@ static void merge_step(struct merge *m)
 {
     int order = !m->front.len ? 1 : !m->back.len ? -1 : str_compare(m->front, m->back);
     m->store->stats.rows_scanned++;
+    meter_work(&m->store->meter, METER_ROW);
     if (order <= 0) walk_next(&m->walk);
     if (order >= 0) kvs_walk_next(&m->below);
     merge_look(m);
@@ -92,6 +93,8 @@ static void merge_skip_dead(struct merge *m, u64 dead_max)
 static void merge_open(struct merge *m, struct store *s, struct keyspace *ks, str start, str end)
 {
     *m = (struct merge){.store = s, .start = start, .end = end, .is_complete = ks->complete};
+    meter_work(&s->meter, METER_ROW);
+    s->open_scans += !MUTANT(tables_change_under_paused_scan);
     walk_seek(&m->walk, ks, start);
     if (!m->is_complete) store_walk_begin(s, &m->below, start, end);
     merge_look(m);
@@ -117,6 +120,7 @@ static err merge_close(struct merge *m)
     err in_gap = gaps_note_read(m->store, m->start, merge_at_end(m) ? m->end : merge_key(m));
     err e = m->is_complete ? OK : kvs_walk_end(&m->below);
 
+    m->store->open_scans -= !MUTANT(tables_change_under_paused_scan);
     buf_done(&m->key);
     buf_done(&m->local);
     return e ? e : in_gap;

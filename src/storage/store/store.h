@@ -9,6 +9,7 @@
  * tombstone. Clean rows are a CLOCK cache; dirty ones are pinned until a checkpoint wrote them. */
 #pragma once
 
+#include "base/meter.h"
 #include "runtime/env/env.h"
 #include "storage/store/kvs.h"
 
@@ -39,6 +40,8 @@ struct store_options {
 
 struct store *store_new(struct kvs *kvs, const struct store_options *options);
 void store_free(struct store *s);
+/* Reads, writes and scans of rows report to this meter, and so does the state machine above. */
+struct meter *store_meter(struct store *s);
 
 /* What values of heads begin with may be shorter in memory than it is stored. Either function gives the other form of the first *taken
  * bytes of a value, and its length. Set before the first row is read or written. */

@@ -174,7 +174,7 @@ static bool can_evict(struct store *s)
     return (over_budget(s) || s->evicts_all) && s->clean_rows > protected_rows(s) && !s->held;
 }
 
-bool store_is_evicting(struct store *s) { return can_evict(s); }
+bool store_is_evicting(struct store *s) { return !s->meter.is_suspended && can_evict(s); }
 
 void store_hold(struct store *s, bool held) { s->held = held; }
 
@@ -251,7 +251,7 @@ static u32 turn_clock(struct store *s, u32 steps)
 
 bool store_evict_clean(struct store *s)
 {
-    if (s->held || s->moments.active) return false;
+    if (s->held || s->moments.active || s->meter.is_suspended) return false;
     store_settle_all(s);
     s->evicts_all = true;
     turn_clock(s, UINT32_MAX);
@@ -326,7 +326,7 @@ static u32 earned_steps(struct store *s)
 
 bool store_tidy(struct store *s, u32 steps)
 {
-    if (s->moments.active) return true;
+    if (s->moments.active || s->open_scans || s->meter.is_suspended) return true;
     s->moments.in_a_row = 0;
     u32 earned = earned_steps(s);
     steps = settle(s, steps + earned / 2);

@@ -316,6 +316,7 @@ struct host *host_new(struct world *w, u32 id, bool is_node)
     ops_fill(ops);
     h->env.ops = ops;
     h->env.disk_how = "sim";
+    h->env.slice_units = NANOS_MS / 4;
     h->world = w;
     h->id = id;
     h->is_node = is_node;

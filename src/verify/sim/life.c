@@ -17,6 +17,7 @@
 #include "verify/sim/reactors.h"
 #include "verify/sim/settings.h"
 #include "verify/sim/sides.h"
+#include "verify/sim/swarm/swarm.h"
 
 #include <stdio.h>
 
@@ -96,6 +97,7 @@ static void fire_start(struct world *w, void *context, u64 number)
     h->turn = node_program;
     h->config.pid = 1000 * h->id + h->boot;
     settings_at_start(h);
+    swarm_choose_slice(h);
     if (w->options->etcd && !h->is_unobserved) sim_etcd_configure(h);
     if (w->options->kafka && !h->is_unobserved) sim_kafka_configure(h);
     if (w->options->s3 && !h->is_unobserved) sim_s3_configure(h);

@@ -40,7 +40,7 @@ struct kv_machine {
     bool has_purged;                          /* by the latest entry: subjects.c */
     struct claims claims;                     /* of a leader; no part of the state */
     struct search_indexes *indexes;           /* search.h; NULL: outside a serving node */
-    struct script_engine **engine;            /* of scripts: a shared one, or own_engine */
+    struct script_engine **engine; /* the pool for scripts: a shared one, or own_engine */
     struct script_engine *own_engine;
     const char *value_limit; /* of a scratch keyspace: what errors say in place of --value-max */
     bool reads_by_old_rules; /* of a scratch keyspace whose reads decide what a log's entry does */

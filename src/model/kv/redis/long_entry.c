@@ -22,8 +22,7 @@ struct long_entry {
     struct buf reply;
     u64 steps_max; /* in all, as far as is known */
     u64 mark;
-    u64 kept_before;               /* changes of the machine's scripts */
-    struct script_engine **shared; /* others of the thread go on with it */
+    u64 kept_before; /* changes of the machine's scripts */
     bool rests;
     enum machine_stop why;
     err failed;
@@ -102,9 +101,6 @@ static void end(struct long_entry *l)
 {
     struct kv_machine *m = l->machine;
 
-    script_engine_free(m->own_engine);
-    m->own_engine = NULL;
-    m->engine = l->shared;
     m->long_entry = NULL;
     store_hold(m->kv->store, false);
     fiber_free(l->fiber);
@@ -140,8 +136,6 @@ err kv_long_entry_begin(struct kv_call *c, const struct entry *e, struct buf *ou
     l->view.steps_max = kv_options(m->kv)->turn_steps;
     l->call = kv_call_of(m, &l->view, e, &l->reply);
     if (l->view.old_rules) l->call.no_memory = false; /* apply rules 1 let a long script write */
-    l->shared = m->engine;
-    m->engine = &m->own_engine;
     store_hold(m->kv->store, true);
     l->fiber = fiber_new(KV_STACK);
     fiber_begin(l->fiber, run, l);

@@ -24,7 +24,6 @@ struct long_read {
     struct view view;
     struct buf body, reply; /* its own: the request's do not stay */
     struct buf scratch, kept;
-    struct script_engine **engine, *own_engine; /* of a script: others may run while it rests */
     struct work_memory memory;
     err failed;
     bool rests;
@@ -64,10 +63,6 @@ static void swap(struct buf *a, struct buf *b)
 
 static void exchange(struct long_read *l)
 {
-    struct script_engine **engine = l->machine->engine;
-
-    l->machine->engine = l->engine;
-    l->engine = engine;
     swap(&l->scratch, &l->machine->scratch);
     swap(&l->kept, &l->machine->kv->kept);
 }
@@ -130,7 +125,6 @@ static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 
     if (!m->long_read) {
         m->long_read = mem_zalloc(sizeof *m->long_read);
         m->long_read->fiber = fiber_new(KV_STACK);
-        m->long_read->engine = &m->long_read->own_engine;
         m->long_read->machine = m;
     }
     struct long_read *l = m->long_read;
@@ -163,8 +157,6 @@ static err finish(struct long_read *l, struct buf *out, bool *need_tick)
     }
     if (l->reply.cap > MIB) buf_done(&l->reply);
     if (l->body.cap > MIB) buf_done(&l->body);
-    script_engine_free(l->own_engine);
-    l->own_engine = NULL;
     return l->failed;
 }
 
@@ -204,7 +196,6 @@ void kv_read_forget(struct machine *m)
 static void free_read(struct long_read *l)
 {
     fiber_free(l->fiber);
-    script_engine_free(l->own_engine);
     buf_done(&l->body);
     buf_done(&l->reply);
     buf_done(&l->scratch);

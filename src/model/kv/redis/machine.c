@@ -712,6 +712,7 @@ static const struct machine_ops kv_ops = {
     .derive = kv_build_indexes,
     .bytes = bytes,
     .usage = usage,
+    .is_preemptible = true,
 };
 
 struct machine *kv_machine_new(struct kv *kv)

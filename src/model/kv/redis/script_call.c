@@ -41,11 +41,10 @@ struct host {
 
 struct script_engine *kv_script_engine(const struct kv_call *c)
 {
-    struct kv_machine *m = c->machine;
+    struct script_engine *e = script_engine_idle(c->machine->engine, view_meter(c->view));
 
-    if (!*m->engine) *m->engine = script_engine_new();
-    script_engine_use(*m->engine, c->view->old_rules ? SCRIPT_API_1 : SCRIPT_API_2);
-    return *m->engine;
+    script_engine_use(e, c->view->old_rules ? SCRIPT_API_1 : SCRIPT_API_2);
+    return e;
 }
 
 /* ---- commands that a connection answers elsewhere ---- */

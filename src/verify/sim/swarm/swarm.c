@@ -183,6 +183,13 @@ void swarm_configure(struct world *w, struct node_config *config)
     config->turn_steps = prng_between(p, 50, 300);
 }
 
+/* From a row to a hundred rows, so replicas are suspended at different points. */
+void swarm_choose_slice(struct host *h)
+{
+    if (swarm_has(h->world, FEATURE_SMALL_LIMITS))
+        h->env.slice_units = 200U << prng_between(world_chance(h->world, CHANCE_SWARM), 0, 7);
+}
+
 void swarm_make_clients(struct world *w)
 {
     nanos think = chance_between(world_chance(w, CHANCE_SWARM), 10 * NANOS_MS, 60 * NANOS_MS);

@@ -24,6 +24,7 @@ bool swarm_has_room_for(const char *features); /* for the clients that this comm
 /* Draws the features, sets w->swarm, and points w->options at the options of this seed. */
 void swarm_draw(struct world *w);
 /* Applies the drawn limits and the master key to the settings that all nodes share. */
+void swarm_choose_slice(struct host *h); /* at each start */
 void swarm_configure(struct world *w, struct node_config *config);
 void swarm_make_clients(struct world *w);
 
