@@ -317,7 +317,7 @@ static void start_again(const struct running *r, bool wants_space)
 
 static int run(struct running *r)
 {
-    env_real_run(r->env, r->injector ? turn_with_faults : turn, r);
+    env_real_run_watched(r->env, r->injector ? turn_with_faults : turn, r);
     const char *failure = node_failure(r->node);
     if (!failure && node_begins_again(r->node)) {
         become_new(r, AGAIN_MAX);

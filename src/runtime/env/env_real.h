@@ -81,6 +81,8 @@ typedef bool (*env_turn_fn)(void *context);
 
 /* Run turns until one of them has called env_real_stop. */
 void env_real_run(struct env *env, env_turn_fn turn, void *context);
+/* The same under a stall detector (stalls.h), of which a process has one. */
+void env_real_run_watched(struct env *env, env_turn_fn turn, void *context);
 void env_real_stop(struct env *env);
 
 /* One more reactor of the node: sockets, posts, a timer and the log, for a thread of its own. At most REACTORS_MAX with the first. All

@@ -448,7 +448,8 @@ struct real_env {
     struct posts posts;
     struct security security;
     struct proxied proxied;
-    struct injector *injector; /* injector.c; NULL: there is none */
+    struct injector *injector;     /* injector.c; NULL: there is none */
+    struct stall_detector *stalls; /* may be NULL */
 };
 
 static inline struct real_env *real_of(struct env *env)

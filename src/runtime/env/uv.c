@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "runtime/env/log_ring.h"
 #include "runtime/env/owners.h"
+#include "runtime/env/stalls.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -372,13 +373,26 @@ void env_real_run(struct env *env, env_turn_fn turn, void *context)
         if (!more) more = !posts_may_sleep(r);
         uv_run(&r->loop, more ? UV_RUN_NOWAIT : UV_RUN_ONCE);
         posts_woke(r);
-        bool due = r->wish != NANOS_NEVER && mono_now(env) >= r->wish;
+        nanos now = mono_now(env);
+        bool due = now >= r->wish;
         if (!more && !due && !has_events(r)) continue;
         if (due) r->wish = NANOS_NEVER; /* a wish is good for one turn */
+        if (r->stalls) stall_detector_begin(r->stalls, now);
         more = turn(context);
         conn_settle(r);
+        if (r->stalls) stall_detector_end(r->stalls, mono_now(env));
         more = more || has_events(r);
     }
+}
+
+void env_real_run_watched(struct env *env, env_turn_fn turn, void *context)
+{
+    struct real_env *r = real_of(env);
+
+    r->stalls = stall_detector_new(env);
+    env_real_run(env, turn, context);
+    stall_detector_free(r->stalls);
+    r->stalls = NULL;
 }
 
 void env_real_stop(struct env *env) { real_of(env)->run_ends = true; }

@@ -2,6 +2,7 @@
 #include "server/node/process_metrics.h"
 
 #include "base/heap.h"
+#include "runtime/env/stalls.h"
 #include "server/node/node_state.h"
 #include "server/self/metric.h"
 
@@ -28,6 +29,15 @@ static void put_process(struct env *env, struct buf *out)
     put(out, "max_fds", "gauge", "Maximum number of open file descriptors.", (double)files.max);
     put(out, "start_time_seconds", "gauge", "Start time of the process, in seconds since 1970.",
         (double)env->ops->started_us(env) / 1e6);
+}
+
+static void put_loop(const struct stall_stats *s, struct buf *out)
+{
+    metric_head(out, "loop_iteration_seconds", "histogram",
+                "Duration of the iterations of the main event loop.");
+    metric_timings(out, "loop_iteration_seconds", STR(""), &s->iterations);
+    metric_counter(out, "loop_stalls_total",
+                   "Iterations of the main event loop that took 20 ms or more.", s->stalls);
 }
 
 static void put_disk(const struct node *n, struct buf *out)
@@ -59,6 +69,7 @@ void process_metrics(const struct node *n, struct buf *out)
                node_level_max(&n->self.config));
     if (!n->self.env->ops->cpu_us) return; /* a simulated node has neither process nor disk */
     put_process(n->self.env, out);
+    if (n->self.env->stalls) put_loop(n->self.env->stalls, out);
     put_disk(n, out);
     disks_put_metrics(&n->disks, out);
 }
