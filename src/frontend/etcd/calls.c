@@ -197,6 +197,7 @@ static void on_get(struct grpc_call *grpc, str path, str query)
 static void free_call(struct etcd_call *call)
 {
     etcd_request_cancel(&call->request);
+    if (UNLIKELY(call->encoding != NULL)) offload_cancel(call->encoding);
     list_remove(&call->link);
     if (UNLIKELY(call->key_wait.name.len)) access_cancel(&call->key_wait);
     list_remove(&call->held_link);

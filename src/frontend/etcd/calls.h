@@ -19,6 +19,7 @@
 #include "algorithms/consistency/level.h"
 #include "frontend/etcd/errors.h"
 #include "model/mvcc/reply.h"
+#include "runtime/env/offload.h"
 #include "server/access/access.h"
 #include "server/cluster/wish.h"
 #include "server/grpc/server.h"
@@ -83,7 +84,8 @@ struct etcd_frontend {
     struct slabs *slabs;    /* of calls */
     struct list timers;     /* of calls, in no order */
     u32 requests;           /* submitted and not answered */
-    size_t gathered_bytes;  /* of ranges that are read in pieces */
+    size_t gathered_bytes;  /* of ranges that are read in pieces, or wait for their encoding */
+    struct offloads encodings;
     nanos stop_at;          /* NANOS_NEVER: the node is not stopping */
     struct buf body;        /* etcd_body */
     struct mem_arena arena; /* for one response; its user resets it */
@@ -178,6 +180,7 @@ struct etcd_call {
     struct etcd_audit *audit;             /* permissions.c */
     struct etcd_lease_check *lease_check; /* permissions.c */
     struct request_trace *trace;          /* owned; NULL: the call is not traced */
+    struct offload *encoding; /* kv_send.c */
     struct etcd_request request;
     etcd_reply_fn on_reply;
     /* The write in call->request goes on if the call ends, and on_reply still gets its reply. The

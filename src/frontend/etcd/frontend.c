@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define RETRY_INTERVAL (5 * NANOS_MS) /* while something waits for the keyspace */
+#define ENCODING_THREADS 2
 #define STOP_WAIT_MAX  (3 * NANOS_SEC)
 /* A message up to this much above the limit gets etcd's error, and a larger one gRPC's. */
 #define MESSAGE_SLACK_BYTES (512 * KIB)
@@ -77,6 +78,7 @@ static void *make(struct node *n, u32 kind)
     f->stop_at = NANOS_NEVER;
     wishes_init(&f->wishes, f->self);
     list_init(&f->timers);
+    offloads_init(&f->encodings, f->self->env, ENCODING_THREADS);
     f->endpoint_count = f->self->config.etcd_count;
     for (u32 i = 0; i < f->endpoint_count; i++) {
         struct etcd_endpoint *e = &f->endpoints[i];
@@ -137,6 +139,7 @@ static void free_frontend(void *door)
         stop_listening(e);
         routes_release(e->route);
     }
+    offloads_done(&f->encodings);
     routes_free(f->routes);
     slabs_unref(f->slabs);
     mem_arena_done(&f->arena);
@@ -227,7 +230,7 @@ static bool stopping(void *door)
         {
             struct etcd_call *call = CONTAINER_OF(at, struct etcd_call, link);
             bool is_stream = call->method->grpc.server_streams;
-            if (is_stream || !call->request.entry) etcd_call_fail(call, ETCD_STOPPED);
+            if (is_stream || !(call->request.entry || call->encoding)) etcd_call_fail(call, ETCD_STOPPED);
         }
     }
     return is_idle || f->self->now >= f->stop_at;

@@ -6,17 +6,6 @@
 
 #define SWEEP_POLL_INTERVAL (20 * NANOS_MS)
 
-static struct mem_arena *arena_of(struct etcd_call *call)
-{
-    return &call->endpoint->frontend->arena;
-}
-
-static void send_response(struct etcd_call *call, const ProtobufCMessage *response)
-{
-    grpc_call_reply(&call->grpc, response);
-    mem_arena_reset(arena_of(call));
-}
-
 static void write_or_fail(struct etcd_call *call, enum etcd_error error, const struct buf *body,
                           etcd_reply_fn on_reply)
 {
@@ -28,23 +17,31 @@ static void write_or_fail(struct etcd_call *call, enum etcd_error error, const s
 
 /* ---- Put and DeleteRange ---- */
 
+static const ProtobufCMessage *build_written(struct mem_arena *arena, struct etcd_response *r)
+{
+    if (r->result.kind == MVCC_PUT) {
+        Etcdserverpb__PutResponse *response = etcd_put_response(arena, &r->result);
+        response->header = &r->header;
+        return &response->base;
+    }
+    Etcdserverpb__DeleteRangeResponse *response = etcd_delete_response(arena, &r->result);
+    response->header = &r->header;
+    return &response->base;
+}
+
 static void on_written(struct etcd_call *call, struct mvcc_reply *reply)
 {
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
     struct mvcc_result result;
 
     if (!mvcc_result_next(&reply->body, &result)) {
         etcd_call_fail(call, ETCD_INTERNAL);
     } else if (result.kind == MVCC_PUT && !reader_left(&result.rows)) {
         etcd_call_reply_header(call, reply->revision);
-    } else if (result.kind == MVCC_PUT) {
-        Etcdserverpb__PutResponse *response = etcd_put_response(arena_of(call), &result);
-        response->header = &header;
-        send_response(call, &response->base);
     } else {
-        Etcdserverpb__DeleteRangeResponse *response = etcd_delete_response(arena_of(call), &result);
-        response->header = &header;
-        send_response(call, &response->base);
+        struct etcd_response r = {.build = build_written,
+                                  .header = etcd_header(call->endpoint, reply->revision),
+                                  .result = result};
+        etcd_send_response(call, &r, (struct buf){0});
     }
 }
 
@@ -79,19 +76,24 @@ static struct etcd_txn *txn_of(struct etcd_call *call)
     return &CONTAINER_OF(call, struct txn_call, call)->txn;
 }
 
+static const ProtobufCMessage *build_txn(struct mem_arena *arena, struct etcd_response *r)
+{
+    const struct etcd_op *ops = (const struct etcd_op *)r->ops.at;
+    Etcdserverpb__TxnResponse *response = etcd_txn_response(arena, ops, r->result.rows);
+
+    if (!response) return NULL;
+    response->header = &r->header;
+    return &response->base;
+}
+
 static void on_txn(struct etcd_call *call, struct mvcc_reply *reply)
 {
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
-    Etcdserverpb__TxnResponse *response = etcd_txn_response(arena_of(call), txn_of(call),
-                                                            reply->body);
+    struct etcd_response r = {.build = build_txn,
+                              .header = etcd_header(call->endpoint, reply->revision),
+                              .result.rows = reply->body,
+                              .ops = buf_str(&txn_of(call)->ops)};
 
-    if (!response) {
-        mem_arena_reset(arena_of(call));
-        etcd_call_fail(call, ETCD_INTERNAL);
-        return;
-    }
-    response->header = &header;
-    send_response(call, &response->base);
+    etcd_send_response(call, &r, (struct buf){0});
 }
 
 static void txn(struct etcd_call *call, const ProtobufCMessage *message)

@@ -1,5 +1,5 @@
 /* The KV service's files: kv_request.c checks and encodes requests, kv_reply.c builds responses,
- * range.c reads in pieces, and kv.c has the other methods. */
+ * kv_send.c sends them, range.c reads in pieces, and kv.c has the other methods. */
 #pragma once
 
 #include "frontend/etcd/calls.h"
@@ -48,11 +48,26 @@ Etcdserverpb__PutResponse *etcd_put_response(struct mem_arena *arena,
 Etcdserverpb__DeleteRangeResponse *etcd_delete_response(struct mem_arena *arena,
                                                         const struct mvcc_result *result);
 /* NULL: the results do not fit the operations. */
-Etcdserverpb__TxnResponse *etcd_txn_response(struct mem_arena *arena, const struct etcd_txn *txn,
-                                             struct reader results);
+Etcdserverpb__TxnResponse *etcd_txn_response(struct mem_arena *arena, const struct etcd_op *ops,
+ struct reader results);
 /* `count` encoded rows, sorted. *count becomes at most the limit. */
 struct mvcc_row *etcd_sort_rows(struct mem_arena *arena, const struct etcd_range_options *options,
                                 struct reader rows, size_t *count);
+
+/* ---- kv_send.c ---- */
+
+struct etcd_response {
+    /* Runs on any thread. NULL: the result is malformed. */
+    const ProtobufCMessage *(*build)(struct mem_arena *arena, struct etcd_response *r);
+    void (*then)(struct etcd_call *call); /* after the send; NULL: the call ends */
+    Etcdserverpb__ResponseHeader header;
+    struct mvcc_result result; /* of a transaction, `rows` has all results */
+    struct etcd_range_options options;
+    str ops; /* of a transaction */
+};
+
+/* Frees `rows`, which is empty, or is the buffer that r->result.rows reads. */
+void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows);
 
 /* ---- range.c ---- */
 

@@ -182,10 +182,9 @@ static void fill_response(struct mem_arena *arena, const struct etcd_op *op,
     }
 }
 
-Etcdserverpb__TxnResponse *etcd_txn_response(struct mem_arena *arena, const struct etcd_txn *txn,
+Etcdserverpb__TxnResponse *etcd_txn_response(struct mem_arena *arena, const struct etcd_op *ops,
                                              struct reader results)
 {
-    const struct etcd_op *ops = (const struct etcd_op *)buf_bytes(&txn->ops);
     struct open_response open[ETCD_TXN_OPS_MAX + 1];
     struct mvcc_result result;
     u32 depth = 1;

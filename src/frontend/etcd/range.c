@@ -38,13 +38,23 @@ static void read_piece(struct etcd_range_call *r)
     etcd_call_read(&r->call, encode_piece(r), r->level, on_piece);
 }
 
-static void drop_rows(struct etcd_range_call *r)
+static struct buf take_rows(struct etcd_range_call *r)
 {
-    r->call.endpoint->frontend->gathered_bytes -= r->rows.len;
+    struct buf rows = r->rows;
+
+    r->call.endpoint->frontend->gathered_bytes -= rows.len;
     if (r->memory.bytes)
         work_memory_count(node_work_budget(r->call.endpoint->frontend->node), &r->memory, 0);
-    buf_done(&r->rows);
+    r->rows = (struct buf){0};
     r->row_count = 0;
+    return rows;
+}
+
+static void drop_rows(struct etcd_range_call *r)
+{
+    struct buf rows = take_rows(r);
+
+    buf_done(&rows);
 }
 
 /* Only the best `limit` rows of a sorted range can be in the response. */
@@ -88,21 +98,47 @@ static bool gather_rows(struct etcd_range_call *r, const struct mvcc_result *pie
     return true;
 }
 
+static const ProtobufCMessage *build_range(struct mem_arena *arena, struct etcd_response *r)
+{
+    Etcdserverpb__RangeResponse *response = etcd_range_response(arena, &r->options, &r->result);
+
+    if (!r->then) response->header = &r->header;
+    return &response->base;
+}
+
+static const ProtobufCMessage *build_streamed(struct mem_arena *arena, struct etcd_response *r)
+{
+    Etcdserverpb__RangeStreamResponse *message = mem_arena_alloc(arena, sizeof *message);
+
+    etcdserverpb__range_stream_response__init(message);
+    message->range_response = (Etcdserverpb__RangeResponse *)build_range(arena, r);
+    return &message->base;
+}
+
+static void read_when_writable(struct etcd_call *call)
+{
+    struct etcd_range_call *r = range_of(call);
+
+    r->is_paused = streams(r) && !grpc_call_is_writable(&call->grpc);
+    if (r->is_paused)
+        grpc_call_want_writable(&call->grpc);
+    else
+        read_piece(r);
+}
+
 /* In a stream, only the last message has the header, `count` and `more`. */
 static void send_rows(struct etcd_range_call *r, struct mvcc_result result, bool is_last)
 {
-    struct mem_arena *arena = &r->call.endpoint->frontend->arena;
-    Etcdserverpb__ResponseHeader header = etcd_header(r->call.endpoint, r->revision);
-    Etcdserverpb__RangeStreamResponse message = ETCDSERVERPB__RANGE_STREAM_RESPONSE__INIT;
+    struct etcd_response response = {.build = streams(r) ? build_streamed : build_range,
+                                     .then = is_last ? NULL : read_when_writable,
+                                     .header = etcd_header(r->call.endpoint, r->revision),
+                                     .result = result,
+                                     .options = r->options};
 
-    result.count = is_last ? r->count : 0;
-    result.matched = is_last ? r->matched : 0;
-    message.range_response = etcd_range_response(arena, &r->options, &result);
-    if (is_last) message.range_response->header = &header;
-    grpc_call_send(&r->call.grpc, streams(r) ? &message.base : &message.range_response->base);
-    if (is_last) grpc_call_finish(&r->call.grpc, GRPC_OK, NULL);
-    mem_arena_reset(arena);
+    response.result.count = is_last ? r->count : 0;
+    response.result.matched = is_last ? r->matched : 0;
     r->has_sent = true;
+    etcd_send_response(&r->call, &response, take_rows(r));
 }
 
 static void advance(struct etcd_range_call *r, const struct mvcc_result *piece)
@@ -129,22 +165,17 @@ static void on_piece(struct etcd_call *call, struct mvcc_reply *reply)
     r->count += piece.count;
     r->matched += piece.matched;
     bool is_last = !piece.resume.len;
-    if ((is_last && !r->row_count) || (streams(r) && !r->options.is_sorted)) {
-        if (is_last || piece.row_count) send_rows(r, piece, is_last);
+    if (!is_last) advance(r, &piece);
+    if (is_last ? !r->row_count : streams(r) && !r->options.is_sorted && piece.row_count) {
+        send_rows(r, piece, is_last);
     } else if (!gather_rows(r, &piece)) {
         return;
     } else if (is_last) {
         struct mvcc_result all = {.row_count = r->row_count, .rows = reader_of(buf_str(&r->rows))};
         send_rows(r, all, true);
-        drop_rows(r);
+    } else {
+        read_when_writable(call);
     }
-    if (is_last) return;
-    advance(r, &piece);
-    r->is_paused = streams(r) && !grpc_call_is_writable(&call->grpc);
-    if (r->is_paused)
-        grpc_call_want_writable(&call->grpc);
-    else
-        read_piece(r);
 }
 
 /* The client of a range at the current revision has not asked for one that can be compacted. Nor is

@@ -82,8 +82,7 @@ static void *make(struct node *n, u32 kind)
     list_init(&f->unrouted);
     list_init(&f->dirty);
     list_init(&f->paused);
-    job_class_init(&f->jobs.queue, JOBS_RUNNING_MAX);
-    list_init(&f->jobs.running);
+    offloads_init(&f->jobs, f->self->env, JOBS_RUNNING_MAX);
     EACH_SERVICE(s)
     {
         list_handlers(f, *s);
@@ -133,7 +132,7 @@ static void free_listener(struct kafka_frontend *f)
         cancel_all(&conn_at(at)->calls);
     }
     cancel_all(&f->background);
-    kafka_jobs_done(f);
+    offloads_done(&f->jobs);
     kafka_calls_free_ended(f);
     LIST_EACH_SAFE(at, &f->admission.connections) kafka_conn_free(conn_at(at));
     cancel_all(&f->background); /* what the services began for the closed connections */

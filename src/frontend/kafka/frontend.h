@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/hash_table.h"
-#include "runtime/env/job_queue.h"
+#include "runtime/env/offload.h"
 #include "server/admission/admission.h"
 #include "server/cluster/wish.h"
 #include "server/gateway/routes.h"
@@ -86,10 +86,7 @@ struct kafka_frontend {
     u64 access_version;     /* at the latest check of the connections */
     nanos next_idle_check, next_resume, stop_at;
     nanos awaits_elections_from; /* metadata.c */
-    struct {                     /* steps.c */
-        struct job_class queue;
-        struct list running;
-    } jobs;
+    struct offloads jobs; /* steps.c */
     struct { /* conn.c: lines in the log */
         nanos until;
         u32 count;

@@ -48,7 +48,6 @@ struct kafka_step {
 void kafka_step_begin(struct kafka_call *call, struct kafka_step *s,
                       void (*cancel)(struct kafka_step *s));
 void kafka_timers_turn(struct kafka_frontend *f);
-void kafka_jobs_done(struct kafka_frontend *f); /* the workers have stopped */
 void kafka_requests_turn(struct kafka_frontend *f);
 
 /* ---- metrics.c ---- */

@@ -1,7 +1,6 @@
 /* The steps of a call that reach no partition: sleeps, commands to the cluster map, and jobs. */
 #include "base/mem.h"
 #include "frontend/kafka/listener.h"
-#include "runtime/env/owners.h"
 
 void kafka_step_begin(struct kafka_call *call, struct kafka_step *s,
                       void (*cancel)(struct kafka_step *s))
@@ -115,85 +114,51 @@ void kafka_change_map(struct kafka_call *call, const struct core_command *comman
 
 struct job {
     struct kafka_step step;
-    struct env_job work;
-    struct list link; /* in the frontend's running jobs */
+    struct offload offload;
     void (*run)(void *context);
     kafka_step_fn done;
     void *context;
-    bool is_running, is_cancelled;
 };
 
-static void run_job(struct env_job *work)
+static void run_job(struct offload *o)
 {
-    struct job *j = CONTAINER_OF(work, struct job, work);
+    struct job *j = CONTAINER_OF(o, struct job, offload);
 
     j->run(j->context);
 }
 
-static void start_jobs(struct kafka_frontend *f)
+/* The call's memory has to outlive a job that has started. */
+static void cancel_job(struct kafka_step *step)
 {
-    for (struct env_job *work; (work = job_class_next(&f->jobs.queue));) {
-        struct job *j = CONTAINER_OF(work, struct job, work);
-        list_push(&f->jobs.running, &j->link);
-        j->is_running = true;
-        j->step.call->internal.jobs++;
-        env_job_submit(f->self->env, &j->work);
-    }
+    struct job *j = CONTAINER_OF(step, struct job, step);
+
+    step->call->internal.jobs += j->offload.has_started;
+    offload_cancel(&j->offload);
 }
 
-static void free_job(struct job *j)
+static void on_job_done(struct offload *o)
 {
-    list_remove(j->is_running ? &j->link : &j->work.link);
-    if (j->is_running) {
-        job_class_release(&j->step.call->frontend->jobs.queue, &j->work);
+    struct job *j = CONTAINER_OF(o, struct job, offload);
+
+    if (!o->is_cancelled) {
+        list_remove(&j->step.link);
+        if (j->done) j->done(j->step.call, j->context);
+        kafka_call_settle(j->step.call);
+    } else if (o->has_started) {
         kafka_call_end_job(j->step.call);
     }
     mem_free(j);
 }
 
-static void cancel_job(struct kafka_step *step)
-{
-    struct job *j = CONTAINER_OF(step, struct job, step);
-
-    if (j->is_running)
-        j->is_cancelled = true;
-    else
-        free_job(j);
-}
-
-static void on_job_done(struct env_job *work)
-{
-    struct kafka_frontend *f = work->owner;
-    struct job *j = CONTAINER_OF(work, struct job, work);
-
-    if (!j->is_cancelled) {
-        list_remove(&j->step.link);
-        if (j->done) j->done(j->step.call, j->context);
-        kafka_call_settle(j->step.call);
-    }
-    free_job(j);
-    start_jobs(f);
-}
-
 void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_step_fn done,
                    void *context)
 {
-    struct kafka_frontend *f = call->frontend;
-
     if (call->internal.has_ended) return;
     struct job *j = mem_alloc(sizeof *j);
-    *j = (struct job){.work = {.run = run_job, .done = on_job_done, .owner = f, .is_read = true},
+    *j = (struct job){.offload = {.run = run_job, .done = on_job_done},
                       .run = run,
                       .done = done,
                       .context = context};
-    owners_charge_job(f->self->env, &j->work);
     kafka_step_begin(call, &j->step, cancel_job);
-    list_push(&f->jobs.queue.waiting, &j->work.link);
-    start_jobs(f);
-}
-
-void kafka_jobs_done(struct kafka_frontend *f)
-{
-    assert(list_is_empty(&f->jobs.queue.waiting));
-    LIST_EACH_SAFE(at, &f->jobs.running) free_job(CONTAINER_OF(at, struct job, link));
+    offload_start(&call->frontend->jobs, &j->offload);
 }

@@ -2,6 +2,7 @@
 #include "frontend/redis/door.h"
 
 #include "base/mem.h"
+#include "frontend/redis/gather.h"
 #include "model/core/hidden.h"
 #include "server/node/node_calls.h"
 #include "frontend/redis/blocking.h"
@@ -98,6 +99,7 @@ void *redis_door_new(struct node *n, u32 kind)
     list_init(&d->parted);
     list_init(&d->pause.waiting);
     redis_jobs_init(&d->jobs);
+    offloads_init(&d->merges, d->self->env, GATHER_THREADS);
     redis_calls_init(&d->calls);
     redis_audit_init(d);
     redis_slow_log_init(&d->slow_log);
@@ -134,6 +136,7 @@ void redis_door_free(void *door)
     for (u32 i = 0; i < ARRAY_LEN(d->wording); i++) buf_done(&d->wording[i]);
     redis_tracking_done(d);
     hash_table_done(&d->clients.by_id);
+    offloads_done(&d->merges);
     redis_slots_done(&d->slots);
     redis_parsers_done(&d->parsers);
     buf_done(&d->stale_read.key);

@@ -1,6 +1,7 @@
 /* The door itself, for the files of this folder. */
 #pragma once
 
+#include "runtime/env/offload.h"
 #include "server/cluster/wish.h"
 #include "server/node/latency.h"
 #include "server/node/sample.h"
@@ -83,6 +84,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct latency_events events; /* latency_events.c */
     struct list monitors;         /* monitor.c: clients */
     struct pause pause;           /* pause.c */
+    struct offloads merges;       /* gather.c */
     struct jobs jobs;             /* jobs.c */
 };
 

@@ -7,6 +7,8 @@
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/place.h"
 
+#define INLINE_BYTES (32 * KIB)
+
 struct gather_ask {
     struct gateway_request req;
     struct gather *gather;
@@ -36,6 +38,8 @@ struct gather {
     bool is_step; /* redis_gather_step */
     u64 failed_part;
     struct buf error; /* the first one */
+    struct buf reply;
+    struct offload merge; /* without `run`, the loop makes the reply */
     struct gather_ask asks[GATHER_WIDTH];
 };
 
@@ -48,6 +52,8 @@ static void gather_free(struct gather *g)
     buf_done(&g->entry);
     buf_done(&g->error);
     buf_done(&g->result.items);
+    buf_done(&g->result.request);
+    buf_done(&g->reply);
     for (u32 i = 0; i < g->target_count; i++) rcbuf_unref(g->targets[i].entry);
     mem_free((void *)g->targets);
     mem_free(g);
@@ -119,20 +125,31 @@ static void reply_failure(const struct gather *g, struct resp_writer *w)
                 STR_ARG(error));
 }
 
-static void finish_gather(struct gather *g)
+static void make_reply(struct offload *o)
 {
-    struct slot *s = g->slot;
-    struct buf out;
-    struct resp_writer w = {&out, g->result.proto};
-    bool goes_on = g->is_step || (!g->failed && !g->rule->finish);
+    struct gather *g = CONTAINER_OF(o, struct gather, merge);
+    struct resp_writer w = {&g->reply, g->result.proto};
 
-    buf_init(&out, 0);
     if (g->failed)
         reply_failure(g, &w);
     else if (!g->rule->finish)
-        buf_append_str(&out, buf_str(&g->result.items));
+        buf_append_str(w.out, buf_str(&g->result.items));
     else
         g->rule->finish(&g->result, &w);
+}
+
+static void give_reply(struct offload *o)
+{
+    struct gather *g = CONTAINER_OF(o, struct gather, merge);
+    struct slot *s = g->slot;
+    struct buf out = g->reply;
+    bool goes_on = g->is_step || (!g->failed && !g->rule->finish);
+
+    if (o->is_cancelled) {
+        gather_free(g);
+        return;
+    }
+    g->reply = (struct buf){0};
     s->gather = NULL;
     gather_free(g);
     if (goes_on)
@@ -140,6 +157,21 @@ static void finish_gather(struct gather *g)
     else
         redis_slot_answer(s, buf_str(&out));
     buf_done(&out);
+}
+
+static void finish_gather(struct gather *g)
+{
+    const struct gather_result *r = &g->result;
+
+    if (!g->failed && r->request.len && r->request.len + r->items.len > INLINE_BYTES) {
+        routes_release(g->keyspace);
+        g->keyspace = NULL;
+        g->merge = (struct offload){.run = make_reply, .done = give_reply};
+        offload_start(&g->slot->client->door->merges, &g->merge);
+        return;
+    }
+    make_reply(&g->merge);
+    give_reply(&g->merge);
 }
 
 static void on_answer(struct gateway_request *req, const struct gateway_reply *reply);
@@ -390,5 +422,8 @@ void redis_gather_cancel(struct slot *s)
 
     s->gather = NULL;
     cancel_all(g);
-    gather_free(g);
+    if (g->merge.run)
+        offload_cancel(&g->merge);
+    else
+        gather_free(g);
 }

@@ -10,6 +10,7 @@
 #include "wire/resp/resp.h"
 
 #define GATHER_WIDTH 32 /* partitions that one command asks at a time */
+#define GATHER_THREADS 2
 
 struct slot;
 
@@ -21,6 +22,8 @@ struct gather_result {
     bool too_big;
     size_t bytes_max;
     struct buf items;
+    /* Optional: what `finish` needs in place of the slot. A worker then finishes a large result. */
+    struct buf request;
 };
 struct gather_rule {
     const char *name;

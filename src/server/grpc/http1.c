@@ -95,11 +95,13 @@ static void write_output(struct grpc_exchange *x, size_t bytes)
     exchange_on_sent(x, bytes);
 }
 
-/* A message of a stream is a line. Some clients parse each chunk as exactly one message. */
+/* A message of a stream is a line. Some clients parse each chunk as exactly one message.
+ * A single large response leaves in pieces. */
 static void write_line(struct grpc_exchange *x)
 {
     str line = buf_str(&x->stream.out);
     assert(line.at);
+    if (!x->method->server_streams) line.len = size_min(line.len, GRPC_SOCKET_BYTES);
     const u8 *end = memchr(line.at, '\n', line.len);
 
     if (end) line.len = (size_t)(end - line.at) + 1;
@@ -113,6 +115,7 @@ static void flush(struct grpc_conn *c)
 
     if (!x || !x->output.http_status || !(x->is_finished || x->method->server_streams)) return;
     if (!x->output.is_head_sent) {
+        bool is_streamed = !x->is_finished || (x->method && x->stream.out.len > GRPC_SOCKET_BYTES);
         char seconds[12];
         (void)snprintf(seconds, sizeof seconds, "%u", (x->output.retry_ms + 999) / 1000);
         const struct http_field retry = {STR("Retry-After"), str_of(seconds)};
@@ -120,12 +123,12 @@ static void flush(struct grpc_conn *c)
                                                .fields = {&retry, x->output.retry_ms != 0},
                                                .content_type = x->output.content_type,
                                                .body = buf_str(&x->stream.out),
-                                               .is_streamed = !x->is_finished,
-                                               .length = HTTP_LENGTH_UNKNOWN};
+                                               .is_streamed = is_streamed,
+                                               .length = x->is_finished ? x->stream.out.len : HTTP_LENGTH_UNKNOWN};
         x->output.is_head_sent = true;
         err e = http_conn_respond(&c->http, &response);
         assert(!e);
-        if (x->is_finished) write_output(x, x->stream.out.len);
+        if (!is_streamed) write_output(x, x->stream.out.len);
     }
     while (x->stream.out.len && http_conn_is_writable(&c->http)) write_line(x);
     if (!x->is_finished) http_conn_set_timeout(&c->http, NANOS_NEVER);

@@ -102,22 +102,42 @@ static void note_message(struct grpc_exchange *x, size_t before)
     note_output(x, before);
 }
 
+void grpc_frame_response(const struct grpc_method *method, bool is_json,
+                         const ProtobufCMessage *message, struct buf *out)
+{
+    assert(message->descriptor == method->response);
+    if (!is_json) {
+        grpc_frame_put(message, out);
+        return;
+    }
+    if (method->server_streams) buf_append_text(out, "{\"result\":");
+    protobuf_to_json(message, out);
+    if (method->server_streams) buf_append_text(out, "}\n");
+}
+
 void grpc_call_send(struct grpc_call *call, const ProtobufCMessage *message)
 {
     if (!grpc_call_is_open(call)) return;
     struct grpc_exchange *x = call->exchange;
-    struct buf *out = &x->stream.out;
-    size_t before = out->len;
+    size_t before = x->stream.out.len;
 
-    assert(message->descriptor == x->method->response);
-    if (x->format == EXCHANGE_GRPC) {
-        grpc_frame_put(message, out);
-    } else {
-        if (is_server_stream(x)) buf_append_text(out, "{\"result\":");
-        protobuf_to_json(message, out);
-        if (is_server_stream(x)) buf_append_text(out, "}\n");
-    }
+    grpc_frame_response(x->method, x->format != EXCHANGE_GRPC, message, &x->stream.out);
     note_message(x, before);
+}
+
+void grpc_call_send_framed(struct grpc_call *call, struct buf *framed)
+{
+    if (!grpc_call_is_open(call)) return;
+    struct grpc_exchange *x = call->exchange;
+    struct buf before = x->stream.out;
+
+    if (before.len) {
+        buf_append_str(&x->stream.out, buf_str(framed));
+    } else {
+        x->stream.out = *framed;
+        *framed = before;
+    }
+    note_message(x, before.len);
 }
 
 static void send_encoded_as_json(struct grpc_call *call, const str *pieces, u32 count)

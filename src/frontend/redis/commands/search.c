@@ -66,15 +66,25 @@ void search_merge_done(struct search_merge *m)
     mem_free(m->words);
 }
 
-static bool merge_items(struct search_merge *m, const struct gather_result *g,
-                        struct problem *error)
+/* command:u8 | words */
+static void keep_request(struct gather_result *g)
 {
+    if (g->request.len) return;
     const struct search_slot *query = g->slot->state;
-    str words = str_from(buf_bytes(&g->slot->bytes) + query->words_at,
-                         g->slot->bytes.len - query->words_at);
+    buf_append_u8(&g->request, (u8)query->command);
+    buf_append(&g->request, buf_bytes(&g->slot->bytes) + query->words_at,
+               g->slot->bytes.len - query->words_at);
+}
+
+static bool merge_items(struct search_merge *m, struct gather_result *g, struct problem *error)
+{
+    keep_request(g);
+    struct reader request = reader_of(buf_str(&g->request));
+    enum search_command command = reader_u8(&request);
+    str words = reader_str(&request, reader_left(&request));
     str items = buf_str(&g->items), whole, share;
 
-    if (!search_merge_begin(m, query->command, words, g->bytes_max, error)) return false;
+    if (!search_merge_begin(m, command, words, g->bytes_max, error)) return false;
     m->results.is_too_big = g->too_big;
     while (items.len) {
         if (resp_take_bulk(&items, &whole, &share) && search_results_merge(&m->results, share))
@@ -97,6 +107,7 @@ static bool take_share(struct gather_result *g, u64 part, str reply)
     struct buf share = {0};
 
     (void)part;
+    keep_request(g);
     buf_append_str(&g->items, reply);
     if (g->items.len <= 2 * g->bytes_max) return true;
     if (!merge_items(&m, g, &error)) return false; /* the reply will say why */
@@ -142,6 +153,7 @@ static void put_page(struct slot *s, str reply, struct resp_writer *w)
     buf_append_str(w->out, buf_str(&result));
     buf_done(&result);
     buf_done(&g.items);
+    buf_done(&g.request);
 }
 
 static void finish_page(struct slot *s, const struct gateway_reply *reply)
