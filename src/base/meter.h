@@ -3,10 +3,11 @@
  * caller's data meanwhile. So the caller must only hold nothing that it shares with other callers
  * on its thread.
  *
- * A unit is roughly a nanosecond. Units decide when work runs, never its result. */
+ * A unit is roughly a nanosecond. Units decide when work runs, never its result. Each function
+ * accepts a NULL meter. */
 #pragma once
 
-#include "base/types.h"
+#include "base/str.h"
 
 enum {
     METER_PERIOD = 20000, /* the units between two checks */
@@ -30,11 +31,17 @@ void meter_check(struct meter *m);
 
 static inline void meter_work(struct meter *m, u64 units)
 {
+    if (!m) return;
     m->left -= (i64)units;
     if (UNLIKELY(m->left < 0)) meter_check(m);
 }
 
-/* Calls `run`, perhaps on another thread, and returns after it. `m` may be NULL. */
+/* qsort and glob_match. */
+void meter_sort(struct meter *m, void *base, size_t count, size_t size,
+                int (*compare)(const void *, const void *));
+bool meter_glob(struct meter *m, str pattern, str text);
+
+/* Calls `run`, perhaps on another thread, and returns after it. */
 void meter_block(struct meter *m, void (*run)(void *context), void *context);
 
 static inline bool meter_uses_workers(const struct meter *m)

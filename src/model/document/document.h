@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/meter.h"
 
 #define DOC_DEPTH_MAX 128 /* of nested arrays and objects */
 
@@ -19,6 +20,7 @@ struct doc_meter {
     bool (*charge)(struct doc_meter *m, u64 bytes);
     u64 total, charged;
     bool is_stopped;
+    struct meter *work; /* optional: for loops that spend their bytes in advance */
 };
 
 #define DOC_METER_BATCH 4096

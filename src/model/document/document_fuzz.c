@@ -32,7 +32,7 @@ static void use_path(const struct doc_path *path, str document)
         doc_edit_remove(&edits, m->item_at, m->at + m->len);
     }
     buf_clear(&out);
-    (void)doc_edits_apply(&edits, document, &out);
+    (void)doc_edits_apply(&edits, document, NULL, &out);
     check_canonical(buf_str(&out));
     buf_done(&out);
     doc_edits_done(&edits);

@@ -42,12 +42,12 @@ static int by_offset(const void *a, const void *b)
     return (x->text_at > y->text_at) - (x->text_at < y->text_at);
 }
 
-u32 doc_edits_apply(struct doc_edits *e, str document, struct buf *out)
+u32 doc_edits_apply(struct doc_edits *e, str document, struct meter *m, struct buf *out)
 {
     size_t copied = 0, previous = SIZE_MAX;
     u32 applied = 0;
 
-    if (e->count > 1) qsort(e->at, e->count, sizeof *e->at, by_offset);
+    meter_sort(m, e->at, e->count, sizeof *e->at, by_offset);
     for (const struct doc_edit *x = e->at; x && x < e->at + e->count; x++) {
         if (x->at < copied || x->at == previous) continue;
         buf_append(out, document.at + copied, x->at - copied);
@@ -91,7 +91,7 @@ static int by_name(const void *a, const void *b)
     return str_compare(((const struct change *)a)->name, ((const struct change *)b)->name);
 }
 
-static void begin_object(struct merging *o, str target, str patch, struct buf *out)
+static void begin_object(struct merging *o, str target, str patch, struct meter *m, struct buf *out)
 {
     struct doc_items items = doc_items_of(patch);
     struct doc_item item;
@@ -105,8 +105,9 @@ static void begin_object(struct merging *o, str target, str patch, struct buf *o
     while (doc_next_item(&items, &item)) {
         o->changes = mem_grow(o->changes, o->count, &cap, sizeof *o->changes);
         o->changes[o->count++] = (struct change){item.name, item.value, false};
+        meter_work(m, METER_STEP + item.value.len);
     }
-    if (o->count > 1) qsort(o->changes, o->count, sizeof *o->changes, by_name);
+    meter_sort(m, o->changes, o->count, sizeof *o->changes, by_name);
 }
 
 /* The patch's value for this name, once. Empty: it has none, or that is done. */
@@ -149,7 +150,7 @@ err doc_merge(str target, str patch, struct doc_meter *m, struct buf *out)
         if (!doc_spend(m, 2 * (target.len + patch.len))) break;
         if (patch.at[0] == '{') {
             assert(depth < DOC_DEPTH_MAX);
-            begin_object(&open[depth++], target, patch, out);
+            begin_object(&open[depth++], target, patch, m->work, out);
         } else {
             buf_append_str(out, patch);
         }
@@ -178,8 +179,7 @@ err doc_merge_matches(str document, struct doc_matches *matches, str patch, size
     size_t copied = 0;
     err e = OK;
 
-    if (matches->count > 1)
-        qsort(matches->at, matches->count, sizeof *matches->at, by_match_offset);
+    meter_sort(m->work, matches->at, matches->count, sizeof *matches->at, by_match_offset);
     for (u32 next = 0, depth = 0;
          (next < matches->count || depth) && !e && out->len <= bytes_max;) {
         size_t begin = next < matches->count ? matches->at[next].at : document.len;

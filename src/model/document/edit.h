@@ -23,7 +23,7 @@ void doc_edit_append(struct doc_edits *e, str document, const struct doc_match *
 
 /* Appends the new document. A splice inside text that another one drops has no effect, nor has a
  * second one at the same offset. Returns the number of splices that had effect. */
-u32 doc_edits_apply(struct doc_edits *e, str document, struct buf *out);
+u32 doc_edits_apply(struct doc_edits *e, str document, struct meter *m, struct buf *out);
 void doc_edits_done(struct doc_edits *e);
 
 /* Appends `target` with a merge patch applied (RFC 7396). An empty target is an absent one. */

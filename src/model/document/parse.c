@@ -147,11 +147,11 @@ static bool names_differ(const struct member *members, u32 count)
 }
 
 /* True: some names were equal. The members are sorted by name afterwards. */
-static bool merge_equal_names(struct member *members, u32 count)
+static bool merge_equal_names(struct meter *m, struct member *members, u32 count)
 {
     bool found = false;
 
-    qsort(members, count, sizeof *members, by_name);
+    meter_sort(m, members, count, sizeof *members, by_name);
     for (u32 i = 1, first = 0; i < count; i++) {
         if (!str_equal(name_of(&members[i]), name_of(&members[first]))) {
             first = i;
@@ -183,8 +183,8 @@ static void drop_equal_names(struct parser *p, const struct open_container *obje
     }
     if (count <= MEMBERS_SMALL && names_differ(members, count)) return;
     (void)doc_spend(p->meter, 64 * (u64)count);
-    if (!merge_equal_names(members, count)) return;
-    qsort(members, count, sizeof *members, by_position);
+    if (!merge_equal_names(p->meter->work, members, count)) return;
+    meter_sort(p->meter->work, members, count, sizeof *members, by_position);
     for (u32 i = 0; i < count; i++) {
         if (!members[i].value_len) continue;
         if (kept.len) buf_append_u8(&kept, ',');

@@ -31,7 +31,7 @@ static void check(const char *path_text, bool removes, const char *expected)
         if (!removes)
             buf_printf(&out, "%s%.*s", out.len ? " " : "", STR_ARG(doc_match_value(document, m)));
     }
-    if (removes) (void)doc_edits_apply(&edits, document, &out);
+    if (removes) (void)doc_edits_apply(&edits, document, NULL, &out);
     if (!str_equal(buf_str(&out), with_quotes(expected, &texts[2])))
         fail_msg("%s gives %.*s, not %s", path_text, STR_ARG(buf_str(&out)), expected);
     for (u32 i = 0; i < ARRAY_LEN(texts); i++) buf_done(&texts[i]);

@@ -30,7 +30,7 @@ void script_go_on(lua_State *L)
 static void report_work(struct script_engine *e)
 {
     e->is_at_meter = true;
-    if (e->meter) meter_work(e->meter, u64_min(e->unmetered_steps, UINT32_MAX) * UNITS_PER_STEP);
+    meter_work(e->meter, u64_min(e->unmetered_steps, UINT32_MAX) * UNITS_PER_STEP);
     e->is_at_meter = false;
     e->unmetered_steps = 0;
 }

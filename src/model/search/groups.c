@@ -52,7 +52,7 @@ static int compare_values(const void *a, const void *b)
 }
 
 /* The caller frees the array. */
-static struct search_value *sorted_values(str encoded, u32 *count)
+static struct search_value *sorted_values(struct meter *m, str encoded, u32 *count)
 {
     struct reader r = reader_of(encoded);
     u32 cap = 0;
@@ -60,16 +60,16 @@ static struct search_value *sorted_values(str encoded, u32 *count)
 
     for (*count = 0; search_value_decode(&r, &values[*count]);)
         values = mem_grow(values, ++*count, &cap, sizeof *values);
-    qsort(values, *count, sizeof *values, compare_values);
+    meter_sort(m, values, *count, sizeof *values, compare_values);
     return values;
 }
 
 /* Returns how many values are left. */
-static u32 remove_duplicates(struct state *s)
+static u32 remove_duplicates(struct meter *m, struct state *s)
 {
     struct buf distinct = {0};
     u32 count, left = 0;
-    struct search_value *values = sorted_values(buf_str(&s->values), &count);
+    struct search_value *values = sorted_values(m, buf_str(&s->values), &count);
 
     for (u32 i = 0; i < count; i++) {
         if (i && !search_value_compare(values[i - 1], values[i])) continue;
@@ -113,7 +113,7 @@ static void merge_state(struct search_groups *g, const struct search_reducer *x,
     if (x->kind == REDUCE_FIRST_VALUE) buf_clear(&s->values);
     buf_append_str(&s->values, values);
     if (is_distinct(x) && s->values.len > COMPACT_FROM + s->compacted + s->compacted / 2)
-        (void)remove_duplicates(s);
+        (void)remove_duplicates(g->work, s);
     g->bytes += s->values.len;
 }
 
@@ -146,7 +146,7 @@ static void add_row(struct search_groups *g, const struct search_reducer *x, str
 static struct search_value quantile_of(const struct state *s, double quantile)
 {
     u32 count;
-    struct search_value *values = sorted_values(buf_str(&s->values), &count),
+    struct search_value *values = sorted_values(NULL, buf_str(&s->values), &count),
                         found = search_number(NAN);
 
     if (count) found = values[(u32)fmax(ceil(quantile * count), 1) - 1];
@@ -170,8 +170,8 @@ static struct search_value result_of(const struct search_reducer *x, struct stat
     case REDUCE_STDDEV:
         return search_number(m->count > 1 ? sqrt(m->squares / (double)(m->count - 1)) : 0);
     case REDUCE_QUANTILE: return quantile_of(s, x->quantile);
-    case REDUCE_COUNT_DISTINCT: return search_number(remove_duplicates(s));
-    case REDUCE_TOLIST: (void)remove_duplicates(s); return search_list(buf_str(&s->values));
+    case REDUCE_COUNT_DISTINCT: return search_number(remove_duplicates(NULL, s));
+    case REDUCE_TOLIST: (void)remove_duplicates(NULL, s); return search_list(buf_str(&s->values));
     case REDUCE_FIRST_VALUE: break;
     }
     for (u32 i = 0; i < 3; i++) (void)search_value_decode(&first, &v);
@@ -220,6 +220,7 @@ void search_groups_add(struct search_groups *g, const struct search_value *row, 
     struct key_cursor keys[SEARCH_KEYS_MAX];
     u32 kept = 0; /* keys that do not start again */
 
+    g->work = meter->work;
     do {
         buf_clear(&g->scratch);
         for (u32 i = 0; i < step->key_count; i++) {
@@ -248,6 +249,7 @@ static void put_text(str text, struct buf *out)
 void search_groups_encode(struct search_groups *g, struct buf *out)
 {
     for (u32 n = 0; n < g->count; n++) {
+        meter_work(g->work, METER_ROW);
         put_text(g->at[n]->key, out);
         for (u32 i = 0; i < g->step->reducer_count; i++) {
             const struct state *s = &g->at[n]->states[i];
@@ -288,6 +290,7 @@ void search_groups_done(struct search_groups *g)
 {
     for (u32 n = 0; n < g->count; n++) {
         for (u32 i = 0; i < g->step->reducer_count; i++) buf_done(&g->at[n]->states[i].values);
+        meter_work(g->work, METER_ROW);
         str_free(&g->at[n]->key);
         mem_free(g->at[n]);
     }

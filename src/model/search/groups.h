@@ -15,6 +15,7 @@ struct search_groups { /* zero, with `step` set, is empty */
     size_t bytes;
     bool is_in_order; /* the rows come from an earlier step, and FIRST_VALUE takes the first */
     struct buf scratch;
+    struct meter *work; /* that of search_groups_add */
 };
 
 /* A row with lists among its keys joins a group for each combination of their elements. Stops

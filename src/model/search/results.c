@@ -31,6 +31,7 @@ static void drop_rows_from(struct search_results *r, u64 first)
     while (r->count > first) {
         r->bytes -= r->rows[--r->count]->bytes;
         mem_free(r->rows[r->count]);
+        meter_work(r->meter->work, METER_STEP);
     }
 }
 
@@ -59,8 +60,10 @@ static int compare_rows(const struct search_step *sort, const struct search_valu
 static int compare_for_qsort(const void *a, const void *b, void *results)
 {
     const struct search_row *const *x = a, *const *y = b;
+    const struct search_results *r = results;
 
-    return compare_rows(((struct search_results *)results)->barrier, (*x)->values, (*y)->values);
+    meter_work(r->meter->work, METER_STEP);
+    return compare_rows(r->barrier, (*x)->values, (*y)->values);
 }
 
 static void sort_rows(struct search_results *r)
@@ -228,6 +231,7 @@ void search_results_encode(struct search_results *r, void (*complete)(void *cont
     if (r->barrier->kind == STEP_SORT) trim(r);
     for (u32 n = 0; n < r->count && out->len <= end_max; n++) {
         load_row(r, r->rows[n]);
+        meter_work(r->meter->work, METER_ROW);
         complete(context);
         for (u32 i = 0; i < r->request->column_count && out->len <= end_max; i++)
             search_value_encode(r->row[i], out);

@@ -138,7 +138,7 @@ void kvs_walk_begin_metered(struct kvs_walk *w, struct kvs *k, struct meter *met
     *w = (struct kvs_walk){.kvs = k, .meter = meter};
     if (!meter_uses_workers(meter)) {
         seek(w, s, from, end);
-        if (meter) meter_work(meter, METER_PERIOD);
+        meter_work(meter, METER_PERIOD);
         return;
     }
     w->ahead = mem_alloc(sizeof *w->ahead);
@@ -161,7 +161,7 @@ bool kvs_walk_is_dead(const struct kvs_walk *w)
 void kvs_walk_next(struct kvs_walk *w)
 {
     assert(kvs_walk_valid(w));
-    if (w->meter) meter_work(w->meter, METER_ROW);
+    meter_work(w->meter, METER_ROW);
     if (w->ahead)
         take_row(w);
     else

@@ -3,8 +3,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#include <stdlib.h>
-
 static int compare_places(const void *a, const void *b)
 {
     u32 x = *(const u32 *)a, y = *(const u32 *)b;
@@ -12,35 +10,35 @@ static int compare_places(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static u32 sort_and_drop_equal(u32 *places, u32 count)
+static u32 sort_and_drop_equal(struct meter *m, u32 *places, u32 count)
 {
     u32 kept = 0;
 
-    qsort(places, count, sizeof *places, compare_places);
+    meter_sort(m, places, count, sizeof *places, compare_places);
     for (u32 i = 0; i < count; i++)
         if (!kept || places[i] != places[kept - 1]) places[kept++] = places[i];
     return kept;
 }
 
 /* Draw until there are enough different ones: soon, for half of all at most. */
-static u32 *draw(struct prng *p, u32 size, u32 count)
+static u32 *draw(struct meter *m, struct prng *p, u32 size, u32 count)
 {
     u32 *places = mem_zalloc_array(count + 1, sizeof *places);
 
     for (u32 have = 0; have < count;) {
         for (u32 i = have; i < count; i++) places[i] = (u32)prng_below(p, size);
-        have = sort_and_drop_equal(places, count);
+        have = sort_and_drop_equal(m, places, count);
     }
     return places;
 }
 
-u32 *chance_places(struct prng *p, u32 size, u32 count)
+u32 *chance_places(struct meter *m, struct prng *p, u32 size, u32 count)
 {
     assert(count <= size);
-    if (count <= size / 2) return draw(p, size, count);
+    if (count <= size / 2) return draw(m, p, size, count);
 
     u32 left_out = size - count, next = 0, made = 0;
-    u32 *without = draw(p, size, left_out);
+    u32 *without = draw(m, p, size, left_out);
     u32 *places = mem_zalloc_array(count + 1, sizeof *places);
     for (u32 i = 0; i < size; i++) {
         if (next < left_out && without[next] == i)
@@ -52,13 +50,13 @@ u32 *chance_places(struct prng *p, u32 size, u32 count)
     return places;
 }
 
-u32 *chance_repeated_places(struct prng *p, u32 size, u64 count, size_t reply_bytes)
+u32 *chance_repeated_places(struct meter *m, struct prng *p, u32 size, u64 count, size_t reply_bytes)
 {
     count = u64_min(count, reply_bytes / sizeof "$0\r\n\r" + 1);
     u32 *places = mem_zalloc_array(count + 1, sizeof *places);
 
     for (u64 i = 0; i < count; i++) places[i] = (u32)prng_below(p, size);
-    qsort(places, count, sizeof *places, compare_places);
+    meter_sort(m, places, count, sizeof *places, compare_places);
     return places;
 }
 

@@ -275,7 +275,7 @@ static bool search(struct geo_query *q, struct places *found)
         if (!search_cell(q, cells[i], found)) return false;
     if (!kv_charge(q->call, found->count)) return false;
     if (sorts && found->count)
-        qsort(found->all, found->count, sizeof *found->all,
+        meter_sort(view_meter(q->call->view), found->all, found->count, sizeof *found->all,
               q->flags & DESC ? compare_backwards : compare_places);
     if (q->count && found->count > (u64)q->count) found->count = (u32)q->count;
     return true;
@@ -293,7 +293,7 @@ static void store(struct geo_query *q, const struct places *found)
         members_put(&all, p->member, &is_new)->score = q->flags & KEEP_DIST ? p->distance / q->unit
                                                                             : p->score;
     }
-    struct zset_member *sorted = zsets_sort(&all);
+    struct zset_member *sorted = zsets_sort(q->call->view, &all);
     zsets_store(q->call, *q->to, sorted, all.count);
     mem_free(sorted);
     members_done(&all);

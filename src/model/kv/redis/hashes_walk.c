@@ -99,9 +99,9 @@ static void reply_some(struct kv_call *c, struct value *x, i64 wanted, u32 parts
     prng_init(&p, c->view->seed, 0);
     u32 *places = NULL;
     if (wanted > 0)
-        places = chance_places(&p, (u32)size, (u32)count);
+        places = chance_places(view_meter(c->view), &p, (u32)size, (u32)count);
     else if (!hash_seeks(x)) /* one way through it must do */
-        places = chance_repeated_places(&p, (u32)size, count, kv_reply_bytes_max(c->machine->kv));
+        places = chance_repeated_places(view_meter(c->view), &p, (u32)size, count, kv_reply_bytes_max(c->machine->kv));
     reply_places(c, x, places, count, size, parts);
     mem_free(places);
 }

@@ -20,7 +20,7 @@ static bool charge(struct doc_meter *m, u64 bytes)
 void json_begin(struct json_call *j, struct kv_call *c)
 {
     *j = (struct json_call){
-        .call = c, .meter = {.limit = WORK_MAX, .charge = charge}, .reply_at = c->w.out->len};
+        .call = c, .meter = {.limit = WORK_MAX, .charge = charge, .work = view_meter(c->view)}, .reply_at = c->w.out->len};
 }
 
 void json_end(struct json_call *j)
@@ -148,7 +148,7 @@ bool json_save(struct json_call *j, u32 *applied)
         return false;
     if (!j->edits.count) return true;
     buf_clear(&j->scratch);
-    u32 count = doc_edits_apply(&j->edits, j->row.value, &j->scratch);
+    u32 count = doc_edits_apply(&j->edits, j->row.value, j->meter.work, &j->scratch);
     if (applied) *applied = count;
     doc_edits_done(&j->edits);
     return json_store(j, buf_str(&j->scratch));

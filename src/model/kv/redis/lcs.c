@@ -47,11 +47,12 @@ static u32 *cell(const struct lcs *l, size_t i, size_t j)
     return &l->table[(l->b.len + 1) * i + j];
 }
 
-static void fill_table(struct lcs *l)
+static void fill_table(struct lcs *l, struct view *v)
 {
     for (size_t i = 1; i <= l->a.len; i++) {
         const u32 *above = cell(l, i - 1, 0);
         u32 *row = cell(l, i, 0);
+        view_work(v, 4 * l->b.len);
         for (size_t j = 1; j <= l->b.len; j++) {
             if (l->a.at[i - 1] == l->b.at[j - 1])
                 row[j] = above[j - 1] + 1;
@@ -157,7 +158,7 @@ void cmd_lcs(struct kv_call *c)
     }
     if (!kv_charge(c, cells / STEP_CELLS)) return;
     l.table = mem_zalloc_array(cells, sizeof *l.table);
-    fill_table(&l);
+    fill_table(&l, c->view);
     reply_lcs(c, &l, &o);
     mem_free(l.table);
 }

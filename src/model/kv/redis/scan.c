@@ -4,7 +4,7 @@
 
 #include "security/auth/auth.h"
 #include "model/kv/redis/call.h"
-#include "base/glob.h"
+#include "base/meter.h"
 #include "model/kv/redis/types.h"
 
 #include "base/mutant.h"
@@ -64,7 +64,7 @@ static bool visit_key(void *context, str key, str value)
     k->refused = !k->is_over && !kv_charge(k->call, 1);
     if (k->refused) return false;
     if (k->hands_out) k->behind = store_position(key);
-    if (!str_equal(k->pattern, STR("*")) && !glob_match(k->pattern, key)) return true;
+    if (!str_equal(k->pattern, STR("*")) && !meter_glob(view_meter(k->call->view), k->pattern, key)) return true;
     if (!kv_may_see(k->call, key, k->access)) return true;
     if (!head_decode(value, &row)) {
         k->call->view->failed = ERR_CORRUPT;

@@ -2,7 +2,7 @@
 
 #include "model/kv/element.h"
 #include "model/kv/hash.h"
-#include "base/glob.h"
+#include "base/meter.h"
 #include "model/kv/redis/scan.h"
 #include "model/kv/redis/types.h"
 
@@ -51,7 +51,7 @@ static err visit(void *context, const str *texts, u32 count)
     struct element_scan *s = context;
 
     (void)count;
-    if (s->refused || !glob_match(s->pattern, texts[0])) return OK;
+    if (s->refused || !meter_glob(view_meter(s->call->view), s->pattern, texts[0])) return OK;
     err e = OK;
     if (s->names_only)
         resp_bulk(&s->call->w, texts[0]);

@@ -57,7 +57,7 @@ static void reply_some(struct kv_call *c, struct value *x, i64 wanted)
     if (!kv_reply_may_have(c, count)) return;
     resp_array(&c->w, count);
     if (!count) return;
-    u32 *places = wanted < 0 ? NULL : chance_places(&p, x->head.count, (u32)count);
+    u32 *places = wanted < 0 ? NULL : chance_places(view_meter(c->view), &p, x->head.count, (u32)count);
     reply_places(c, x, places, count, &p, start);
     mem_free(places);
 }
@@ -103,7 +103,7 @@ static void pop_some(struct kv_call *c, struct value *x, u32 count)
     err e = OK;
 
     prng_init(&p, c->view->seed, 0);
-    u32 *places = chance_places(&p, x->head.count, count);
+    u32 *places = chance_places(view_meter(c->view), &p, x->head.count, count);
     resp_set(&c->w, count);
     if (reply_places(c, x, places, count, &p, start)) {
         for (u32 i = count; i-- && !e;) e = set_remove_at(x, places[i]);

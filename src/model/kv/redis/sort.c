@@ -203,6 +203,7 @@ static void merge(const struct job *j, const struct item *from, u32 left, u32 ri
     for (u32 i = left; i < end; i++) {
         bool take_left = b == end || (a < right && compare(j, &from[a], &from[b]) <= 0);
         to[i] = from[take_left ? a++ : b++];
+        view_work(j->c->view, METER_STEP);
     }
 }
 

@@ -56,7 +56,7 @@ MUST_USE err zsets_remove_range(struct value *x, const struct zsets_range *r);
 /* ---- Results that are put together before they are replied with, or kept ---- */
 
 /* In the order of a sorted set. Members lie in `m`; to be freed with mem_free. */
-struct zset_member *zsets_sort(const struct members *m);
+struct zset_member *zsets_sort(struct view *v, const struct members *m);
 /* A new sorted set in place of whatever the key has; none if count is 0. Replies with the count. */
 void zsets_store(struct kv_call *c, str key, const struct zset_member *all, u32 count);
 

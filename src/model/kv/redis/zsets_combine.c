@@ -290,7 +290,7 @@ static void finish(struct combination *q, u64 count)
         return;
     }
     if (!kv_charge(c, q->result.count)) return; /* sorting */
-    struct zset_member *all = zsets_sort(&q->result);
+    struct zset_member *all = zsets_sort(q->call->view, &q->result);
     if (q->to)
         zsets_store(c, *q->to, all, q->result.count);
     else

@@ -225,7 +225,7 @@ static void store_range(struct kv_call *c, struct value *x, const struct zsets_r
     struct members found = {0};
 
     if (collect_range(c, x, r, &found)) {
-        struct zset_member *all = zsets_sort(&found);
+        struct zset_member *all = zsets_sort(c->view, &found);
         zsets_store(c, c->argv[1], all, found.count);
         mem_free(all);
     }

@@ -3,8 +3,6 @@
 
 #include "base/mem.h"
 
-#include <stdlib.h>
-
 static int compare_members(const void *a, const void *b)
 {
     const struct zset_member *x = a, *y = b;
@@ -13,13 +11,13 @@ static int compare_members(const void *a, const void *b)
     return str_compare(x->member, y->member);
 }
 
-struct zset_member *zsets_sort(const struct members *m)
+struct zset_member *zsets_sort(struct view *v, const struct members *m)
 {
     struct zset_member *all = mem_zalloc_array((size_t)m->count + 1, sizeof *all);
 
     for (u32 i = 0; i < m->count; i++)
         all[i] = (struct zset_member){members_text(m, &m->all[i]), m->all[i].score};
-    qsort(all, m->count, sizeof *all, compare_members);
+    meter_sort(view_meter(v), all, m->count, sizeof *all, compare_members);
     return all;
 }
 
