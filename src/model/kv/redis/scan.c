@@ -64,7 +64,8 @@ static bool visit_key(void *context, str key, str value)
     k->refused = !k->is_over && !kv_charge(k->call, 1);
     if (k->refused) return false;
     if (k->hands_out) k->behind = store_position(key);
-    if (!str_equal(k->pattern, STR("*")) && !meter_glob(view_meter(k->call->view), k->pattern, key)) return true;
+    if (!str_equal(k->pattern, STR("*")) && !meter_glob(view_meter(k->call->view), k->pattern, key))
+        return true;
     if (!kv_may_see(k->call, key, k->access)) return true;
     if (!head_decode(value, &row)) {
         k->call->view->failed = ERR_CORRUPT;
@@ -288,17 +289,39 @@ void cmd_q_scan(struct kv_call *c)
     buf_done(&from);
 }
 
-/* A reader rests between two pieces of the walk. */
+/* False: the walk has ended. Writes renumber the cursors of a keyspace by range, so a reader goes on
+ * at a key there. */
+static bool walk_on(struct walk *k, u64 *cursor, struct buf *from)
+{
+    struct kv_call *c = k->call;
+    const struct kv *kv = c->machine->kv;
+    u64 rows = kv_options(kv)->walk_rows_max;
+    struct buf next = {0};
+    bool more;
+
+    if (!kv_span(kv)->by_key || !c->view->rest || c->view->failed) {
+        walk(k, *cursor, rows ? rows : UINT64_MAX, cursor);
+        return *cursor;
+    }
+    err e = kv_scan_range(kv, c->db, buf_str(from), kv_span(kv)->to, rows, visit_key, k, &next,
+                          &more);
+    if (e) c->view->failed = e;
+    buf_done(from);
+    *from = next;
+    return more;
+}
+
+/* A reader pauses between two pieces of the walk, and keeps its snapshot while writes go on. */
 void cmd_keys(struct kv_call *c)
 {
     const struct kv *kv = c->machine->kv;
-    struct buf items = {0};
+    struct buf items = {0}, from = {0};
     struct walk k = {.call = c, .pattern = c->argv[1], .items = {&items, c->w.proto}};
-    u64 cursor = 0, rows = kv_options(kv)->walk_rows_max;
+    u64 cursor = 0;
+    bool more;
 
-    c->view->scans = true;
     do { /* a scan may return early where very many rows were deleted */
-        walk(&k, cursor, rows ? rows : UINT64_MAX, &cursor);
+        more = walk_on(&k, &cursor, &from);
         if (items.len > kv_reply_bytes_max(kv) && !k.refused && !c->view->failed) {
             resp_errorf(&c->w,
                         "TOOBIG limit=command.reply-bytes the names of these keys have more than "
@@ -307,7 +330,8 @@ void cmd_keys(struct kv_call *c)
             k.refused = true;
         }
         view_rest(c->view);
-    } while (cursor && !k.refused && !c->view->failed);
+    } while (more && !k.refused && !c->view->failed);
     if (!k.refused && !c->view->failed) reply_items(&k);
     buf_done(&items);
+    buf_done(&from);
 }
