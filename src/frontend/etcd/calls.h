@@ -81,10 +81,10 @@ struct etcd_frontend {
     u32 endpoint_count;
     struct etcd_endpoint endpoints[NODE_ETCD_LISTENERS_MAX];
 
-    struct slabs *slabs;    /* of calls */
-    struct list timers;     /* of calls, in no order */
-    u32 requests;           /* submitted and not answered */
-    size_t gathered_bytes;  /* of ranges that are read in pieces, or wait for their encoding */
+    struct slabs *slabs;   /* of calls */
+    struct list timers;    /* of calls, in no order */
+    u32 requests;          /* submitted and not answered */
+    size_t gathered_bytes; /* of ranges that are read in pieces, or wait for their encoding */
     struct offloads encodings;
     nanos stop_at;          /* NANOS_NEVER: the node is not stopping */
     struct buf body;        /* etcd_body */
@@ -180,7 +180,7 @@ struct etcd_call {
     struct etcd_audit *audit;             /* permissions.c */
     struct etcd_lease_check *lease_check; /* permissions.c */
     struct request_trace *trace;          /* owned; NULL: the call is not traced */
-    struct offload *encoding; /* kv_send.c */
+    struct offload *encoding;             /* kv_send.c */
     struct etcd_request request;
     etcd_reply_fn on_reply;
     /* The write in call->request goes on if the call ends, and on_reply still gets its reply. The

@@ -9,9 +9,9 @@
 
 #include <stdio.h>
 
-#define RETRY_INTERVAL (5 * NANOS_MS) /* while something waits for the keyspace */
+#define RETRY_INTERVAL   (5 * NANOS_MS) /* while something waits for the keyspace */
 #define ENCODING_THREADS 2
-#define STOP_WAIT_MAX  (3 * NANOS_SEC)
+#define STOP_WAIT_MAX    (3 * NANOS_SEC)
 /* A message up to this much above the limit gets etcd's error, and a larger one gRPC's. */
 #define MESSAGE_SLACK_BYTES (512 * KIB)
 
@@ -230,7 +230,8 @@ static bool stopping(void *door)
         {
             struct etcd_call *call = CONTAINER_OF(at, struct etcd_call, link);
             bool is_stream = call->method->grpc.server_streams;
-            if (is_stream || !(call->request.entry || call->encoding)) etcd_call_fail(call, ETCD_STOPPED);
+            if (is_stream || !(call->request.entry || call->encoding))
+                etcd_call_fail(call, ETCD_STOPPED);
         }
     }
     return is_idle || f->self->now >= f->stop_at;

@@ -49,7 +49,7 @@ Etcdserverpb__DeleteRangeResponse *etcd_delete_response(struct mem_arena *arena,
                                                         const struct mvcc_result *result);
 /* NULL: the results do not fit the operations. */
 Etcdserverpb__TxnResponse *etcd_txn_response(struct mem_arena *arena, const struct etcd_op *ops,
- struct reader results);
+                                             struct reader results);
 /* `count` encoded rows, sorted. *count becomes at most the limit. */
 struct mvcc_row *etcd_sort_rows(struct mem_arena *arena, const struct etcd_range_options *options,
                                 struct reader rows, size_t *count);

@@ -86,8 +86,8 @@ struct kafka_frontend {
     u64 access_version;     /* at the latest check of the connections */
     nanos next_idle_check, next_resume, stop_at;
     nanos awaits_elections_from; /* metadata.c */
-    struct offloads jobs; /* steps.c */
-    struct { /* conn.c: lines in the log */
+    struct offloads jobs;        /* steps.c */
+    struct {                     /* conn.c: lines in the log */
         nanos until;
         u32 count;
     } warnings;

@@ -9,7 +9,7 @@
 #include "server/gateway/gateway.h"
 #include "wire/resp/resp.h"
 
-#define GATHER_WIDTH 32 /* partitions that one command asks at a time */
+#define GATHER_WIDTH   32 /* partitions that one command asks at a time */
 #define GATHER_THREADS 2
 
 struct slot;

@@ -98,7 +98,9 @@ static bool compute(struct search_indexes *x, struct local_index *l, const struc
                     struct resp_writer *w)
 {
     struct run r = {
-        .call = call, .view = call->view, .meter = {.limit = UINT64_MAX, .charge = charge, .work = view_meter(call->view)}};
+        .call = call,
+        .view = call->view,
+        .meter = {.limit = UINT64_MAX, .charge = charge, .work = view_meter(call->view)}};
     struct problem error = {0};
 
     r.source = (struct search_source){.view = r.view, .meter = &r.meter};

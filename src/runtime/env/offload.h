@@ -4,8 +4,8 @@
 
 #include "runtime/env/job_queue.h"
 
-struct offload {                    /* embedded; the caller sets the two functions */
-    void (*run)(struct offload *o); /* on a worker */
+struct offload {                     /* embedded; the caller sets the two functions */
+    void (*run)(struct offload *o);  /* on a worker */
     void (*done)(struct offload *o); /* on the loop, exactly once; may free `o` */
     bool has_started, is_cancelled;
     struct env_job job;
@@ -20,4 +20,5 @@ void offloads_init(struct offloads *set, struct env *env, u32 threads);
 void offloads_done(struct offloads *set); /* all are cancelled, and the workers have stopped */
 
 void offload_start(struct offloads *set, struct offload *o);
-void offload_cancel(struct offload *o); /* calls `done` at once, unless the computation has started */
+void offload_cancel(
+    struct offload *o); /* calls `done` at once, unless the computation has started */

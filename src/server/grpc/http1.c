@@ -124,7 +124,8 @@ static void flush(struct grpc_conn *c)
                                                .content_type = x->output.content_type,
                                                .body = buf_str(&x->stream.out),
                                                .is_streamed = is_streamed,
-                                               .length = x->is_finished ? x->stream.out.len : HTTP_LENGTH_UNKNOWN};
+                                               .length = x->is_finished ? x->stream.out.len
+                                                                        : HTTP_LENGTH_UNKNOWN};
         x->output.is_head_sent = true;
         err e = http_conn_respond(&c->http, &response);
         assert(!e);

@@ -50,7 +50,8 @@ u32 *chance_places(struct meter *m, struct prng *p, u32 size, u32 count)
     return places;
 }
 
-u32 *chance_repeated_places(struct meter *m, struct prng *p, u32 size, u64 count, size_t reply_bytes)
+u32 *chance_repeated_places(struct meter *m, struct prng *p, u32 size, u64 count,
+                            size_t reply_bytes)
 {
     count = u64_min(count, reply_bytes / sizeof "$0\r\n\r" + 1);
     u32 *places = mem_zalloc_array(count + 1, sizeof *places);

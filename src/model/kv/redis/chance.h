@@ -11,4 +11,5 @@ bool chance_get_count(struct kv_call *c, str arg, i64 *out);
  * freed with mem_free. */
 u32 *chance_places(struct meter *m, struct prng *p, u32 size, u32 count);
 /* With repetitions, ascending, too. No more than fit a reply of so many bytes. */
-u32 *chance_repeated_places(struct meter *m, struct prng *p, u32 size, u64 count, size_t reply_bytes);
+u32 *chance_repeated_places(struct meter *m, struct prng *p, u32 size, u64 count,
+                            size_t reply_bytes);

@@ -276,7 +276,7 @@ static bool search(struct geo_query *q, struct places *found)
     if (!kv_charge(q->call, found->count)) return false;
     if (sorts && found->count)
         meter_sort(view_meter(q->call->view), found->all, found->count, sizeof *found->all,
-              q->flags & DESC ? compare_backwards : compare_places);
+                   q->flags & DESC ? compare_backwards : compare_places);
     if (q->count && found->count > (u64)q->count) found->count = (u32)q->count;
     return true;
 }

@@ -101,7 +101,8 @@ static void reply_some(struct kv_call *c, struct value *x, i64 wanted, u32 parts
     if (wanted > 0)
         places = chance_places(view_meter(c->view), &p, (u32)size, (u32)count);
     else if (!hash_seeks(x)) /* one way through it must do */
-        places = chance_repeated_places(view_meter(c->view), &p, (u32)size, count, kv_reply_bytes_max(c->machine->kv));
+        places = chance_repeated_places(view_meter(c->view), &p, (u32)size, count,
+                                        kv_reply_bytes_max(c->machine->kv));
     reply_places(c, x, places, count, size, parts);
     mem_free(places);
 }

@@ -20,7 +20,9 @@ static bool charge(struct doc_meter *m, u64 bytes)
 void json_begin(struct json_call *j, struct kv_call *c)
 {
     *j = (struct json_call){
-        .call = c, .meter = {.limit = WORK_MAX, .charge = charge, .work = view_meter(c->view)}, .reply_at = c->w.out->len};
+        .call = c,
+        .meter = {.limit = WORK_MAX, .charge = charge, .work = view_meter(c->view)},
+        .reply_at = c->w.out->len};
 }
 
 void json_end(struct json_call *j)

@@ -57,7 +57,8 @@ static void reply_some(struct kv_call *c, struct value *x, i64 wanted)
     if (!kv_reply_may_have(c, count)) return;
     resp_array(&c->w, count);
     if (!count) return;
-    u32 *places = wanted < 0 ? NULL : chance_places(view_meter(c->view), &p, x->head.count, (u32)count);
+    u32 *places = wanted < 0 ? NULL
+                             : chance_places(view_meter(c->view), &p, x->head.count, (u32)count);
     reply_places(c, x, places, count, &p, start);
     mem_free(places);
 }

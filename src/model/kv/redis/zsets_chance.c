@@ -32,7 +32,8 @@ static void reply_some(struct kv_call *c, struct value *x, i64 wanted, enum zset
     prng_init(&p, c->view->seed, 0);
     if (!x->head.count) count = 0;
     if (!kv_reply_may_have(c, count)) return;
-    u32 *places = wanted < 0 ? NULL : chance_places(view_meter(c->view), &p, x->head.count, (u32)count);
+    u32 *places = wanted < 0 ? NULL
+                             : chance_places(view_meter(c->view), &p, x->head.count, (u32)count);
     reply_places(c, x, places, count, form);
     mem_free(places);
 }
