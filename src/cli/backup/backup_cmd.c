@@ -72,8 +72,8 @@ static bool take_users(struct backup *b, struct buf *manifest)
     return list_extra(b, is_taken, &core, &w, "users and roles", manifest);
 }
 
-/* Every partition has all that was loaded into its keyspace, so the first one is asked, and the
- * others only for their subscriptions and cursors. Eventual
+/* Every partition has all that was loaded into its keyspace, so only the first one's file is kept,
+ * and those with subscriptions or cursors, which any partition may have alone. Eventual
  * keyspaces have their libraries among their rows, and registers have none. */
 static bool take_scripts(struct backup *b, struct progress *progress, struct buf *manifest)
 {
@@ -90,13 +90,15 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
         if (g == end || g->is_eventual || g->is_ledger || g->majority) continue;
         snprintf(what, sizeof what, "the functions of %.*s", STR_ARG(json_get_str(j, k, "name")));
         u64 keyspace = g->keyspace;
-        for (bool needs_all = false; g < end; g++) {
+        for (const struct backup_group *first = g; g < end; g++) {
             if (g->keyspace != keyspace) continue;
             bool is_taken = backup_take_scripts(&b->cut, g, b->dir, progress, &w);
             if (w.broke_off && !w.is_unknown) backup_cut_note_failed_read(&b->cut, g);
-            if (!list_extra(b, is_taken, g, &w, what, manifest)) return false;
-            needs_all |= w.has_feed_state;
-            if (!needs_all) break;
+            if (is_taken && g != first && !w.has_feed_state)
+                target_remove(w.path);
+            else if (!list_extra(b, is_taken, g, &w, what, manifest))
+                return false;
+            if (w.is_unknown) break;
         }
     }
     return true;

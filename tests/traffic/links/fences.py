@@ -14,10 +14,10 @@ NAME = "unlogged"
 
 
 @contextlib.contextmanager
-def switched(shared, prepare=lambda _: None, undo=lambda _: None, nodes=1):
+def switched(shared, prepare=lambda _: None, undo=lambda _: None, nodes=1, partitions=2):
     """The source's backup and cold copy are older than the link."""
     directory = tempfile.mkdtemp(dir=shared.dir)
-    with own_cluster(os.path.join(directory, "a"), nodes=nodes) as a, \
+    with own_cluster(os.path.join(directory, "a"), nodes=nodes, partitions=partitions) as a, \
             own_cluster(os.path.join(directory, "b"), dials=a, nodes=nodes) as b:
         call(a, "SET", "k", "old")
         prepare(a)
@@ -114,7 +114,7 @@ def restored(shared, _):
         with a.connect(NAME) as client:
             eventually(client, "OK", "SET", "k", "free")
 
-    with switched(shared) as (a, b):
+    with switched(shared, partitions=32) as (a, b):  # only one of them has the consent
         a.quorate("link", "drop", NAME)
         with stays_writable():  # the consent survives a flush and a restore
             call(a, "FLUSHALL")

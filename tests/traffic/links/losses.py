@@ -39,14 +39,14 @@ def recover(cluster, keyspace):
 
 
 @contextlib.contextmanager
-def own_cluster(directory, dials=None, nodes=1):
+def own_cluster(directory, dials=None, nodes=1, partitions=2):
     with Side(directory, free_offset(nodes), nodes) as side:
         if dials:
             side.may_dial(dials)
         side.start()
         del os.environ["QUORATE_USER"], os.environ["QUORATE_PASSWORD"]
         side.add_users()
-        side.make_keyspace("unlogged", "partitions=hash:2", f"replicas={nodes}")
+        side.make_keyspace("unlogged", f"partitions=hash:{partitions}", f"replicas={nodes}")
         yield side
 
 
