@@ -58,6 +58,7 @@ static bool has_open_txn(const struct part *p)
 
 static bool may_cut(struct part *p)
 {
+    if (raft_is_leader(p->raft)) part_finish_turn(p);
     p->now = env_mono(p->env);
     if (!p->machine->ops->backup) return false;
     /* The barrier has to find the span that the caller sees now. */
@@ -67,7 +68,6 @@ static bool may_cut(struct part *p)
 
 bool part_cut_drain(struct part *p, nanos until, bool *is_drained)
 {
-    part_finish_turn(p);
     bool may = may_cut(p);
 
     p->cut.drain_until = may ? until : 0;
@@ -77,7 +77,6 @@ bool part_cut_drain(struct part *p, nanos until, bool *is_drained)
 
 bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc)
 {
-    part_finish_turn(p);
     if (!may_cut(p)) return false;
     if (UNLIKELY(has_open_txn(p)) && !MUTANT(backup_takes_half)) {
         p->cut.drain_until = p->now + DRAIN_FOR;
@@ -88,7 +87,6 @@ bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc)
 
 bool part_cut_hold_undrained(struct part *p, u64 id, nanos until, u64 *last_hlc)
 {
-    part_finish_turn(p);
     if (!may_cut(p)) return false;
     give_up(p, PART_CUT_HELD);
     p->cut.id = id;

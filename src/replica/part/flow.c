@@ -131,6 +131,19 @@ void flow_resume(struct part *p)
         byte_claim_return(&c->claim, UINT64_MAX, p->now);
 }
 
+static void give_up(struct byte_claim *c, nanos now)
+{
+    fair_item_remove(&c->item);
+    byte_claim_return(c, 0, now);
+}
+
+void flow_give_way(struct part *p)
+{
+    give_up(&p->flow->log, p->now);
+    for (struct follower_claim *c = p->flow->followers; c; c = c->next) give_up(&c->claim, p->now);
+    p->flow->has_appends = true;
+}
+
 void flow_end_turn(struct part *p)
 {
     byte_claim_return(&p->flow->log, UINT64_MAX, p->now);

@@ -17,10 +17,11 @@ u64 flow_batch_bytes(const struct part *p);
 bool flow_may_propose(struct part *p, u64 bytes);
 bool flow_may_append(void *part, replica_id to, u64 bytes); /* raft_liveness.may_append */
 
-/* These four only if p->flow is set. */
+/* These five only if p->flow is set. */
 void flow_on_refused(struct part *p); /* Raft has not taken the batch of flow_may_propose */
 void flow_on_step(struct part *p);    /* gives back what is durable or acknowledged */
 void flow_resume(struct part *p);     /* sends the appends whose wait is over */
+void flow_give_way(struct part *p);   /* a long turn takes no acknowledgement and uses no grant */
 void flow_end_turn(struct part *p);   /* after the proposals */
 
 void flow_free(struct part *p);

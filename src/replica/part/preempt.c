@@ -3,6 +3,7 @@
 
 #include "base/fiber.h"
 #include "base/meter.h"
+#include "replica/part/flow.h"
 #include "replica/part/part_internal.h"
 #include "runtime/env/owners.h"
 
@@ -39,7 +40,7 @@ struct preemption { /* of one turn at a time */
     err (*turn)(struct part *p, bool *more);
     err result;
     bool more, must_finish, is_cancelled, awaits_read;
-    nanos slice_began;
+    nanos began, slice_began;
     i64 period, slice_units;
     struct fifo inbox; /* struct input */
     size_t request_bytes, frame_bytes;
@@ -263,6 +264,12 @@ void preemption_free(struct preemption *t)
     mem_free(t);
 }
 
+static void note_long_turn(struct part *p)
+{
+    if (p->flow) flow_give_way(p);
+    if (p->owner) owner_note_active(p->owner, p->now);
+}
+
 static err run_slice(struct part *p, bool *more)
 {
     struct preemption *t = p->preempt.turn, **spare = p->host.spare_preemption;
@@ -274,6 +281,7 @@ static err run_slice(struct part *p, bool *more)
     t->scheduler.uses_workers = !t->must_finish && owners_contend(p->env, p->now);
     fiber_resume(t->fiber);
     if (t->meter->is_suspended) {
+        if (p->now >= t->began + SLICE_ALONE) note_long_turn(p);
         *more |= !t->awaits_read;
         return OK;
     }
@@ -295,6 +303,7 @@ err preempt_turn(struct part *p, err (*turn)(struct part *p, bool *more), bool *
     t = p->preempt.turn = *spare ? *spare : preemption_new();
     *spare = NULL;
     t->part = p;
+    t->began = p->now;
     t->meter = store_meter(p->store);
     t->turn = turn;
     t->more = t->must_finish = t->is_cancelled = false;

@@ -183,8 +183,11 @@ void sweep_turn(struct part *p)
         return;
     }
     nanos began = env_mono(p->env);
+    u64 suspensions = p->preempt.suspensions;
     u32 rows = p->sweep.rows, found = sweep(p, rows);
     nanos spent = env_mono(p->env) - began;
+    if (p->preempt.suspensions != suspensions)
+        spent = u64_min(spent, WHILE / 2); /* others have run */
     p->sweep.rows = ROWS_MIN;
     if (found * DENSE < rows || MUTANT(expired_keys_removed_at_one_pace)) return;
     if (spent < WHILE / 2) p->sweep.rows = (u32)u64_min(rows * 2, ROWS_MAX);

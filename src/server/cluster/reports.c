@@ -110,7 +110,7 @@ static bool tell_middle(struct cluster *c, struct group_told *g, struct part *p,
 
     if (!span || !span->by_key) return false;
     if (now->bytes <= settings[CORE_SPLIT_BYTES] && (!load || now->load <= load)) return false;
-    if (c->now < g->middle_at) return true;
+    if (c->now < g->middle_at + (part_is_suspended(p) ? 10 * MIDDLE_EVERY : 0)) return true;
     g->middle_at = c->now + MIDDLE_EVERY;
     err e = part_middle(p, &key);
     if (!e && key.len && to == c->self->config.self) {

@@ -223,7 +223,7 @@ static bool has_applied(struct node *n, struct partition *h)
     const struct core_part *row = core_part(map_newest(&n->map), h->id);
 
     if (!h->part) return !h->store;
-    if (!row || h->retiring) return false;
+    if (!row || h->retiring || part_is_suspended(h->part)) return false;
     if (row->keyspace == n->purge.request.keyspace &&
         subjects_marks_of(part_machine(h->part)).purged < n->purge.request.mark)
         return false;

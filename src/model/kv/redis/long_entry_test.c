@@ -291,15 +291,7 @@ static void stop_all(const char *const *lines, u32 count, bool by_key)
         begin(&f[i], TURN);
         if (!by_key) keep(&f[i], HOUR_US, 64 * MIB);
         if (!by_key) apply(&f[i], "Q.FEED BEGIN");
-        if (by_key) {
-            struct store_options so = {.part = 1, .memory_bytes_max = 256 * MIB, .by_key = true};
-            struct kv_options ko = *kv_options(f[i].kv);
-            ko.span = (struct span){.by_key = true};
-            f[i].machine->ops->free(f[i].machine);
-            store_free(f[i].store);
-            f[i].store = store_new(f[i].kvs, &so);
-            fixture_open(&f[i], &ko);
-        }
+        if (by_key) fixture_order_by_key(&f[i]);
         for (u32 key = 0; key < 500; key++) {
             char line[32];
             snprintf(line, sizeof line, "SET %u before", key);
@@ -339,6 +331,30 @@ TEST(long_entry, that_is_stopped_leaves_the_same_pieces_everywhere)
     const char *const lines[] = {"EVAL \"for i = 1, 100 do redis.call('set', -i, i) end\" 0",
                                  endless};
     stop_all(lines, 2, true);
+}
+
+/* A finished checkpoint lets the store free its tombstones, at a different moment on each replica. */
+TEST(long_entry, that_pauses_inside_a_scan_sees_each_key_once)
+{
+    struct machine_work w;
+    struct kv_fixture f;
+    char line[32];
+
+    begin(&f, TURN);
+    for (u32 key = 0; key < 3000; key++) {
+        snprintf(line, sizeof line, key < 2000 ? "SET %u v" : "DEL %u", key % 2000);
+        apply(&f, line);
+    }
+    struct store_checkpoint *c = store_freeze(f.store, NULL, 0);
+    c->job.run(&c->job);
+    CHECK_OK(store_checkpoint_done(c));
+    add(&f, "EVAL \"return #redis.call('keys', '*')\" 0");
+    for (first_piece(&f, ENTRY_COMMAND); works(&f, &w); go_on(&f, ENTRY_COMMAND)) {
+        if (w.waits) f.machine->ops->long_entries->allow(f.machine, w.steps_max + BUDGET);
+        store_tidy(f.store, 300);
+    }
+    CHECK_STR(buf_str(&f.out), ":1000\r\n");
+    fixture_done(&f);
 }
 
 /* All of a transaction, or nothing, though its other commands keep no old rows by themselves. */
@@ -433,7 +449,8 @@ TEST(long_entry, that_may_take_no_memory_is_refused_as_a_short_one_is)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(long_entry, leaves_the_same_past_as_one_that_never_rests),
+TEST_MAIN(RUN(long_entry, that_pauses_inside_a_scan_sees_each_key_once),
+          RUN(long_entry, leaves_the_same_past_as_one_that_never_rests),
           RUN(long_entry, that_emptied_a_database_tells_what_stays),
           RUN(long_entry, ends_as_one_that_never_rests),
           RUN(long_entry, rests_the_sooner_the_more_pages_it_needs),

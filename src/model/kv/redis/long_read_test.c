@@ -126,6 +126,42 @@ TEST(long_read, sees_the_state_as_it_was_while_others_write)
     }
 }
 
+static void change_keys(struct kv_fixture *f, const char *command, u32 first, u32 count)
+{
+    char line[100];
+
+    for (u32 i = first; i < first + count; i++) {
+        snprintf(line, sizeof line, "%s %x", command, i * 2654435761U);
+        apply(f, line);
+    }
+}
+
+TEST(long_read, lists_the_keys_as_they_were_while_others_write)
+{
+    for (u32 by_key = 0; by_key < 2; by_key++) {
+        struct kv_fixture f;
+        struct buf whole = {0}, out = {0};
+        bool need_tick, ended = false;
+        fixture_init(&f);
+        if (by_key) fixture_order_by_key(&f);
+        change_keys(&f, "INCR", 0, ELEMENTS);
+        buf_append_str(&whole, read_now(&f, "KEYS *"));
+        f.kv->options.walk_rows_max = 50;
+        read_at(&f, "KEYS *", 0, &need_tick);
+        u64 aside = kv_read_set_aside(f.machine);
+        for (u32 round = 0; !ended; round++) {
+            change_keys(&f, "DEL", 70 * round, 70);
+            change_keys(&f, "INCR", ELEMENTS + 200 * round, 200);
+            store_tidy(f.store, 100);
+            CHECK_OK(kv_read_on(f.machine, aside, &out, &need_tick, &ended));
+        }
+        CHECK(str_equal(buf_str(&out), buf_str(&whole)));
+        buf_done(&whole);
+        buf_done(&out);
+        fixture_done(&f);
+    }
+}
+
 TEST(long_read, begins_again_when_its_database_was_emptied)
 {
     struct kv_fixture f;
@@ -178,7 +214,8 @@ TEST(long_read, that_ends_within_an_entry_leaves_its_changes_alone)
     CHECK_EQ(digest[0], digest[1]);
 }
 
-TEST_MAIN(RUN(long_read, answers_as_if_it_had_not_rested),
+TEST_MAIN(RUN(long_read, lists_the_keys_as_they_were_while_others_write),
+          RUN(long_read, answers_as_if_it_had_not_rested),
           RUN(long_read, sees_the_state_as_it_was_while_others_write),
           RUN(long_read, that_ends_within_an_entry_leaves_its_changes_alone),
           RUN(long_read, begins_again_when_its_database_was_emptied),

@@ -45,6 +45,19 @@ static inline void fixture_init(struct kv_fixture *f)
     resp_parser_init(&f->words, 64 * MIB, 0);
 }
 
+/* Makes the empty keyspace one with partitions=range. */
+static inline void fixture_order_by_key(struct kv_fixture *f)
+{
+    struct store_options so = {.part = 1, .memory_bytes_max = 256 * MIB, .by_key = true};
+    struct kv_options ko = *kv_options(f->kv);
+
+    ko.span = (struct span){.by_key = true};
+    f->machine->ops->free(f->machine);
+    store_free(f->store);
+    f->store = store_new(f->kvs, &so);
+    fixture_open(f, &ko);
+}
+
 static inline void fixture_done(struct kv_fixture *f)
 {
     f->machine->ops->free(f->machine);
