@@ -89,7 +89,12 @@ endif()
 
 # Debian's Lua, in the program itself. Where it calls these functions of C it calls ours
 # (src/model/script/limits.h): they count what they do, and answer the same on every machine.
-find_library(LUA_STATIC liblua5.1.a REQUIRED)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+    include(tools/lua.cmake)
+    set(LUA_STATIC $<TARGET_FILE:lua_source>)
+else()
+    find_library(LUA_STATIC liblua5.1.a REQUIRED)
+endif()
 set(lua_own ${CMAKE_BINARY_DIR}/liblua_own.a)
 foreach(name memcpy memcmp pow strcoll strtod strtoul)
     list(APPEND lua_renamed --redefine-sym ${name}=script_lua_${name})

@@ -15,7 +15,7 @@ static bool load(struct planner *p, struct libraries *l, str code, str *name)
 
     if (!l->engine) {
         l->engine = script_engine_new();
-        script_engine_use(l->engine, p->cluster->level < 3 ? SCRIPT_API_1 : SCRIPT_API_2);
+        script_engine_use(l->engine, p->cluster->level < 3 ? SCRIPT_API_1 : SCRIPT_API_3);
     }
     bool ok = library_load(l->engine, &l->kept, code, LIBRARY_REPLACES,
                            &(struct resp_writer){&reply, 2}, name);

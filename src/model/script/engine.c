@@ -135,7 +135,7 @@ static struct script_engine *free_one(struct script_engine *e)
 
     for (u32 i = 0; i < e->image_count; i++) mem_free(e->images[i].bytes);
     mem_free(e->images);
-    for (u32 i = 0; i < SCRIPT_APIS; i++) mem_free(e->clean[i].bytes);
+    for (u32 i = 0; i < ARRAY_LEN(e->clean); i++) mem_free(e->clean[i].bytes);
     buf_done(&e->arguments);
     buf_done(&e->reply);
     buf_done(&e->out);
@@ -189,7 +189,9 @@ static void begin(struct script_engine *e)
 
 void script_load_clean(struct script_engine *e)
 {
-    arena_load(&e->arena, e->clean[e->api].bytes, e->clean[e->api].len);
+    const struct image *clean = &e->clean[e->api == SCRIPT_API_3 ? SCRIPT_API_2 : e->api];
+
+    arena_load(&e->arena, clean->bytes, clean->len);
     begin(e);
 }
 

@@ -25,7 +25,7 @@ struct script_engine {
     lua_State *running; /* or the coroutine that has come to work */
     lua_State *lua;     /* lies in the arena, at the same place whenever it is loaded */
     enum script_api api;
-    struct image clean[SCRIPT_APIS]; /* the arena with the libraries alone */
+    struct image clean[SCRIPT_API_2 + 1]; /* the arena with the libraries alone */
     struct image *images;
     u32 image_count, image_cap;
     size_t image_bytes;
@@ -92,6 +92,7 @@ void script_protect_other(lua_State *L);
 
 /* ---- Values ---- */
 
+static inline bool script_follows_x86(lua_State *L) { return engine_of(L)->api >= SCRIPT_API_3; }
 /* As a conversion does on x86-64: what does not fit is the least number. */
 i64 script_to_i64(double v);
 /* Integer arguments by that rule. luaL_checkinteger and its kin depend on the processor. */

@@ -1,6 +1,7 @@
 /* The library `math`. Random numbers are those of POSIX's lrand48, as in Redis. */
 #include "model/script/engine.h"
 #include "model/script/limits.h"
+#include "model/script/operators.h"
 
 #include "base/exact.h"
 
@@ -84,6 +85,16 @@ static double with_x86_nan(double result, double x, double y)
     return isnan(result) && !isnan(x) && !isnan(y) ? copysign(NAN, -1) : result;
 }
 
+/* gcc's inline floor and ceil for x86-64 leave a signalling NaN as it is. Others make it quiet. */
+static bool keeps_nan(lua_State *L, double x) { return isnan(x) && script_follows_x86(L); }
+
+static double remainder_of(lua_State *L, double x, double y)
+{
+    double result = with_x86_nan(fmod(x, y), x, y);
+
+    return isnan(result) && script_follows_x86(L) ? script_lua_nan(L, x, y) : result;
+}
+
 #define OF_ONE(name, value)                                                                        \
     static int math_##name(lua_State *L)                                                           \
     {                                                                                              \
@@ -104,8 +115,8 @@ static double with_x86_nan(double result, double x, double y)
 #define PI 3.14159265358979323846
 
 OF_ONE(abs, fabs(x))
-OF_ONE(ceil, ceil(x))
-OF_ONE(floor, floor(x))
+OF_ONE(ceil, keeps_nan(L, x) ? x : ceil(x))
+OF_ONE(floor, keeps_nan(L, x) ? x : floor(x))
 OF_ONE(sqrt, with_x86_nan(sqrt(x), x, x))
 OF_ONE(deg, x / (PI / 180.0))
 OF_ONE(rad, x *(PI / 180.0))
@@ -122,7 +133,7 @@ OF_ONE(sinh, exact_sinh(x))
 OF_ONE(cosh, exact_cosh(x))
 OF_ONE(tanh, exact_tanh(x))
 OF_TWO(atan2, exact_atan2(x, y))
-OF_TWO(fmod, with_x86_nan(fmod(x, y), x, y))
+OF_TWO(fmod, remainder_of(L, x, y))
 OF_TWO(pow, exact_pow(x, y))
 
 double script_lua_pow(double x, double y) { return exact_pow(x, y); }

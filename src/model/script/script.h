@@ -23,6 +23,7 @@ struct script_engine *script_engine_idle(struct script_engine **pool, struct met
 enum script_api {
     SCRIPT_API_1, /* of Redis 7.0; a new engine has this one */
     SCRIPT_API_2, /* with what Redis 8 and Valkey added */
+    SCRIPT_API_3, /* the same globals; every processor computes as x86-64 does */
     SCRIPT_APIS
 };
 /* For the calls that follow. */

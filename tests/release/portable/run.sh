@@ -71,25 +71,15 @@ on_debian13() {
         unit_tests /build '^(base_(f80|exact)_|script_|store_|frontend_admin_|wire_http_)'
 }
 
-# Lua's 0/0 is "-nan" on x86-64 and "nan" on arm64 (docs/how-to/install.md). One list of scripts.txt has it.
-golden_replies_on_arm64() {
-    local said
-    said=$(inside qemu-aarch64 -L /arm64 /build-arm64/kv_redis_golden_test 2>&1)
-    echo "$said"
-    grep -q '^ 1 FAILED TEST' <<<"$said" && grep -q 'FAILED.*golden__scripts$' <<<"$said" &&
-        ! grep '^tests/.*: > ' <<<"$said" | grep -v 'scripts.txt:.* > LRANGE numbers '
-}
-
 on_arm64() {
-    local tests=(base_f80_test base_exact_test base_fiber_test script_tests kv_redis_scripts_test)
+    local tests=(base_f80_test base_exact_test base_fiber_test script_tests kv_redis_scripts_test kv_redis_golden_test)
     check "a cross compiler and the arm64 libraries install" inside tests/release/portable/sysroot.sh || return
     check "cmake configures for arm64" inside cmake -S . -B /build-arm64 -G Ninja \
         --toolchain tests/release/portable/arm64.cmake || return
     check "the unit tests of numbers, scripts and replies build for arm64" \
-        inside ninja -C /build-arm64 "${tests[@]}" kv_redis_golden_test || return
-    check "the unit tests of numbers and scripts pass under qemu-user" \
+        inside ninja -C /build-arm64 "${tests[@]}" || return
+    check "the unit tests of numbers, scripts and replies pass under qemu-user" \
         unit_tests /build-arm64 "^($(IFS='|' && echo "${tests[*]%_tests}"))"
-    check "the golden replies are the same there, but for the sign of 0/0" golden_replies_on_arm64
     check "the program builds for arm64" inside ninja -C /build-arm64 quorate || return
     check "the main job runs under qemu-user, also on data from this machine's build" \
         tests/release/portable/main_job.py "$root" arm64

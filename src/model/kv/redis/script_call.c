@@ -39,11 +39,18 @@ struct host {
     struct buf stop; /* the error by which the origin or a PUBSUB has stopped it */
 };
 
+/* A read is never replayed, so it follows the newest rules. */
+static enum script_api api_of(const struct view *v)
+{
+    if (v->old_rules) return SCRIPT_API_1;
+    return v->has_rules_3 || !v->applying ? SCRIPT_API_3 : SCRIPT_API_2;
+}
+
 struct script_engine *kv_script_engine(const struct kv_call *c)
 {
     struct script_engine *e = script_engine_idle(c->machine->engine, view_meter(c->view));
 
-    script_engine_use(e, c->view->old_rules ? SCRIPT_API_1 : SCRIPT_API_2);
+    script_engine_use(e, api_of(c->view));
     return e;
 }
 

@@ -212,6 +212,22 @@ TEST(scripts, of_a_transaction_share_its_steps)
     fixture_done(&f);
 }
 
+TEST(scripts, compute_by_the_rules_of_their_entry)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    CHECK_STR(apply(&f, "EVAL \"return 1e17 % 3\" 0"), ":0\r\n");
+    CHECK_STR(read_now(&f, "EVAL_RO \"return 1e17 % 3\" 0"), ":0\r\n");
+    f.apply_ver = ENTRY_APPLY_VER_2;
+#ifdef __aarch64__
+    CHECK_STR(apply(&f, "EVAL \"return 1e17 % 3\" 0"), ":4\r\n");
+#else
+    CHECK_STR(apply(&f, "EVAL \"return 1e17 % 3\" 0"), ":0\r\n");
+#endif
+    fixture_done(&f);
+}
+
 TEST(scripts, that_read_change_nothing)
 {
     struct kv_fixture f;
@@ -362,7 +378,7 @@ TEST(scripts, come_to_the_same_on_all_replicas)
 }
 
 TEST_MAIN(RUN(scripts, keep_what_they_wrote_before_an_error),
-          RUN(scripts, see_replies_of_each_type),
+          RUN(scripts, compute_by_the_rules_of_their_entry), RUN(scripts, see_replies_of_each_type),
           RUN(scripts, name_the_command_that_they_cannot_use),
           RUN(scripts, publish_with_their_reply), RUN(scripts, see_no_time_pass),
           RUN(scripts, leave_nothing_when_they_do_not_end),
