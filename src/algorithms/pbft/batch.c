@@ -12,7 +12,7 @@ err pbft_batch_decode(str bytes, struct pbft_batch *out)
     b.count = reader_u16(&r);
     str hashes = reader_str(&r, b.count * sizeof *b.requests);
     if (reader_end(&r) || b.count > PBFT_BATCH_MAX ||
-        b.flags > (PBFT_MARKED | PBFT_CONFIG | PBFT_RULES_2))
+        b.flags > (PBFT_MARKED | PBFT_CONFIG | PBFT_RULES_2 | PBFT_RULES_3))
         return ERR_MALFORMED;
     b.requests = (const struct digest *)(const void *)hashes.at; /* bytes */
     *out = b;

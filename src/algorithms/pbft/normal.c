@@ -257,6 +257,7 @@ static bool is_in_order(struct pbft *p, const struct pbft_slot *s, const struct 
     if (s->is_free || s->committed || count_prepares(p, s) >= quorum(p) - 1) return true;
     if (!is_timely(p, b->time_us)) return false;
     if (b->flags & PBFT_RULES_2 && !p->has_level_3) return false;
+    if (b->flags & PBFT_RULES_3 && !p->has_level_4) return false;
     if (b->flags & PBFT_CONFIG && !ends_rightly(p, b)) return false;
     return b->flags & PBFT_MARKED || s->index - p->marked < p->options.mark_batches;
 }
@@ -349,6 +350,7 @@ void propose_waiting(struct pbft *p)
         if (is_config) b.flags = PBFT_CONFIG | PBFT_MARKED;
         if (marks || s->index - p->marked >= p->options.mark_batches / 2) b.flags |= PBFT_MARKED;
         if (p->has_level_3) b.flags |= PBFT_RULES_2;
+        if (p->has_level_4) b.flags |= PBFT_RULES_3;
         struct rcbuf *batch = pbft_batch_encode(&b);
         struct digest hash;
         digest_of(rcbuf_str(batch), &hash);

@@ -10,7 +10,7 @@
 struct member {
     struct pbft *core;
     struct pbft_actions *out;
-    bool has_level_3;
+    u8 level;
     nanos now;
 };
 
@@ -27,9 +27,9 @@ static struct rcbuf *no_batch(void *context, const struct digest *hash)
 }
 
 /* Member 0 is the primary. */
-static struct member start_from(u8 self, const struct pbft_boot *boot, bool has_level_3)
+static struct member start_from(u8 self, const struct pbft_boot *boot, u8 level)
 {
-    struct member m = {mem_zalloc(pbft_bytes()), mem_zalloc(sizeof *m.out), has_level_3, NANOS_SEC};
+    struct member m = {mem_zalloc(pbft_bytes()), mem_zalloc(sizeof *m.out), level, NANOS_SEC};
     struct pbft_options options = {.self = self,
                                    .f = 1,
                                    .patience = NANOS_SEC,
@@ -47,9 +47,9 @@ static struct member start_from(u8 self, const struct pbft_boot *boot, bool has_
     return m;
 }
 
-static struct member start(u8 self, u64 time_us, bool has_level_3)
+static struct member start(u8 self, u64 time_us, u8 level)
 {
-    return start_from(self, &(struct pbft_boot){.time_us = time_us}, has_level_3);
+    return start_from(self, &(struct pbft_boot){.time_us = time_us}, level);
 }
 
 static void stop(struct member *m)
@@ -64,16 +64,17 @@ static const struct pbft_message *step(struct member *m, struct pbft_event event
 {
     event.now = m->now += 10 * NANOS_MS;
     event.wall_us = WALL;
-    event.has_level_3 = m->has_level_3;
+    event.has_level_3 = m->level >= 3;
+    event.has_level_4 = m->level >= 4;
     CHECK_OK(pbft_step(m->core, &event, m->out));
     for (u32 i = 0; i < m->out->send_after_save.count; i++)
         if (m->out->send_after_save.items[i].kind == kind) return &m->out->send_after_save.items[i];
     return NULL;
 }
 
-static struct pbft_batch proposed_batch(u64 ledger_us, bool has_level_3)
+static struct pbft_batch proposed_batch(u64 ledger_us, u8 level)
 {
-    struct member m = start(0, ledger_us, has_level_3);
+    struct member m = start(0, ledger_us, level);
     struct pbft_event request = {.kind = PBFT_REQUEST, .hash = {{1}}, .bytes = 100};
     struct pbft_batch batch = {0};
 
@@ -84,14 +85,11 @@ static struct pbft_batch proposed_batch(u64 ledger_us, bool has_level_3)
     return batch;
 }
 
-static u64 proposed(u64 ledger_us, bool has_level_3)
-{
-    return proposed_batch(ledger_us, has_level_3).time_us;
-}
+static u64 proposed(u64 ledger_us, u8 level) { return proposed_batch(ledger_us, level).time_us; }
 
-static bool accepts_batch(u64 ledger_us, const struct pbft_batch *batch, bool has_level_3)
+static bool accepts_batch(u64 ledger_us, const struct pbft_batch *batch, u8 level)
 {
-    struct member m = start(1, ledger_us, has_level_3);
+    struct member m = start(1, ledger_us, level);
     struct pbft_message proposal = {.kind = PBFT_PROPOSE, .index = 1};
 
     proposal.batch = pbft_batch_encode(batch);
@@ -103,42 +101,52 @@ static bool accepts_batch(u64 ledger_us, const struct pbft_batch *batch, bool ha
     return prepares;
 }
 
-static bool accepts(u64 ledger_us, u64 time_us, bool has_level_3)
+static bool accepts(u64 ledger_us, u64 time_us, u8 level)
 {
-    return accepts_batch(ledger_us, &(struct pbft_batch){.time_us = time_us}, has_level_3);
+    return accepts_batch(ledger_us, &(struct pbft_batch){.time_us = time_us}, level);
 }
 
 TEST(normal, apply_rules_2_need_level_3_at_the_primary_and_the_backups)
 {
     const struct pbft_batch newer = {.time_us = WALL, .flags = PBFT_RULES_2};
 
-    CHECK(proposed_batch(0, true).flags & PBFT_RULES_2);
-    CHECK(!(proposed_batch(0, false).flags & PBFT_RULES_2));
-    CHECK(accepts_batch(0, &newer, true));
-    CHECK(!accepts_batch(0, &newer, false));
+    CHECK(proposed_batch(0, 3).flags & PBFT_RULES_2);
+    CHECK(!(proposed_batch(0, 2).flags & PBFT_RULES_2));
+    CHECK(accepts_batch(0, &newer, 3));
+    CHECK(!accepts_batch(0, &newer, 2));
+}
+
+TEST(normal, apply_rules_3_need_level_4_at_the_primary_and_the_backups)
+{
+    const struct pbft_batch newer = {.time_us = WALL, .flags = PBFT_RULES_3};
+
+    CHECK(proposed_batch(0, 4).flags & PBFT_RULES_3);
+    CHECK(!(proposed_batch(0, 3).flags & PBFT_RULES_3));
+    CHECK(accepts_batch(0, &newer, 4));
+    CHECK(!accepts_batch(0, &newer, 3));
 }
 
 TEST(normal, time_that_is_far_ahead_is_set_back_in_a_new_era)
 {
-    CHECK_EQ(proposed(AHEAD, true), LEDGER_ERA + WALL);
-    CHECK(accepts(AHEAD, LEDGER_ERA + WALL, true));
-    CHECK_EQ(proposed(LEDGER_ERA + WALL - SECOND, true), LEDGER_ERA + WALL);
-    CHECK(accepts(LEDGER_ERA + WALL - SECOND, LEDGER_ERA + WALL, true));
+    CHECK_EQ(proposed(AHEAD, 3), LEDGER_ERA + WALL);
+    CHECK(accepts(AHEAD, LEDGER_ERA + WALL, 3));
+    CHECK_EQ(proposed(LEDGER_ERA + WALL - SECOND, 3), LEDGER_ERA + WALL);
+    CHECK(accepts(LEDGER_ERA + WALL - SECOND, LEDGER_ERA + WALL, 3));
 }
 
 TEST(normal, time_stands_still_where_a_member_may_not_know_eras)
 {
-    CHECK_EQ(proposed(AHEAD, false), AHEAD + 1);
-    CHECK(!accepts(AHEAD, LEDGER_ERA + WALL, false));
-    CHECK(accepts(AHEAD, AHEAD + 1, true));
+    CHECK_EQ(proposed(AHEAD, 2), AHEAD + 1);
+    CHECK(!accepts(AHEAD, LEDGER_ERA + WALL, 2));
+    CHECK(accepts(AHEAD, AHEAD + 1, 3));
 }
 
 TEST(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups)
 {
-    CHECK(!accepts(WALL + 10 * SECOND, LEDGER_ERA + WALL, true));
-    CHECK(!accepts(AHEAD, LEDGER_ERA + WALL - 60 * SECOND, true));
-    CHECK(!accepts(AHEAD, 2 * LEDGER_ERA + WALL, true));
-    CHECK(!accepts(LEDGER_ERA + WALL - 60 * SECOND, LEDGER_ERA + WALL - 60 * SECOND + 1, true));
+    CHECK(!accepts(WALL + 10 * SECOND, LEDGER_ERA + WALL, 3));
+    CHECK(!accepts(AHEAD, LEDGER_ERA + WALL - 60 * SECOND, 3));
+    CHECK(!accepts(AHEAD, 2 * LEDGER_ERA + WALL, 3));
+    CHECK(!accepts(LEDGER_ERA + WALL - 60 * SECOND, LEDGER_ERA + WALL - 60 * SECOND + 1, 3));
 }
 
 static void receive_from(struct member *m, u8 from, struct pbft_message message)
@@ -162,7 +170,7 @@ static u32 echoes_within_a_second(struct member *m)
 
 TEST(normal, a_backup_stops_waiting_for_a_withdrawn_request)
 {
-    struct member m = start(1, WALL, false);
+    struct member m = start(1, WALL, 2);
     const struct digest hash = {{7}};
 
     (void)step(&m, (struct pbft_event){.kind = PBFT_REQUEST, .hash = hash, .bytes = 100}, 0);
@@ -178,7 +186,7 @@ TEST(normal, a_backup_stops_waiting_for_a_withdrawn_request)
 /* The host ran the batch in a state transfer, so the checkpoint is complete before the core executes it. */
 TEST(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes)
 {
-    struct member m = start(1, WALL - SECOND, false);
+    struct member m = start(1, WALL - SECOND, 2);
     struct rcbuf *batch = pbft_batch_encode(
         &(struct pbft_batch){.time_us = WALL, .flags = PBFT_MARKED});
     struct pbft_message commit = {.kind = PBFT_COMMIT, .index = 1};
@@ -204,7 +212,7 @@ static u32 commits_after_restart(struct pbft_hard_state hard, u64 executed, u64 
     const struct pbft_boot boot = {
         .hard = hard, .executed = executed, .records = &prepared, .record_count = 1};
     const struct pbft_message behind = {.kind = PBFT_STATE, .view = 3};
-    struct member m = start_from(1, &boot, false);
+    struct member m = start_from(1, &boot, 2);
     u32 count = 0;
 
     for (u32 round = 0; round < 500; round++) {
@@ -234,6 +242,7 @@ TEST_MAIN(RUN(normal, a_restarted_member_repeats_its_commits_to_one_that_stays_b
           RUN(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes),
           RUN(normal, a_backup_stops_waiting_for_a_withdrawn_request),
           RUN(normal, apply_rules_2_need_level_3_at_the_primary_and_the_backups),
+          RUN(normal, apply_rules_3_need_level_4_at_the_primary_and_the_backups),
           RUN(normal, time_that_is_far_ahead_is_set_back_in_a_new_era),
           RUN(normal, time_stands_still_where_a_member_may_not_know_eras),
           RUN(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups))

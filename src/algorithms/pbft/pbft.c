@@ -133,6 +133,7 @@ err pbft_step(struct pbft *p, const struct pbft_event *event, struct pbft_action
     p->now = event->now;
     p->wall_us = event->wall_us;
     p->has_level_3 = event->has_level_3;
+    p->has_level_4 = event->has_level_4;
     p->out = out;
     clear_actions(out);
     switch (event->kind) {

@@ -35,6 +35,7 @@ enum pbft_batch_flags {
     PBFT_MARKED = 1,  /* a checkpoint is taken behind it */
     PBFT_CONFIG = 2,  /* it ends this set of members: nothing comes behind it */
     PBFT_RULES_2 = 4, /* its commands run by apply rules 2, from level 3 on */
+    PBFT_RULES_3 = 8, /* by apply rules 3 instead, from level 4 on */
 };
 
 enum pbft_kind { /* numbers are those of the frames */
@@ -101,6 +102,7 @@ struct pbft_event {
     nanos now;        /* time enters here and nowhere else */
     u64 wall_us;      /* the same as people tell it: batches carry it */
     bool has_level_3; /* all members know eras (merkle/certificate.h) and PBFT_RULES_2 */
+    bool has_level_4; /* all members know PBFT_RULES_3 */
     enum pbft_event_kind kind;
     const struct pbft_message *message;
     struct digest hash;

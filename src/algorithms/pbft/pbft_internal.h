@@ -77,7 +77,7 @@ struct pbft {
     u32 members;
     nanos now;
     u64 wall_us;
-    bool has_level_3;
+    bool has_level_3, has_level_4;
     struct pbft_actions *out;
 
     struct pbft_hard_state hard, saved; /* view_change.c */

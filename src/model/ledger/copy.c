@@ -180,7 +180,7 @@ struct machine *ledger_copy_new(struct store *store, const struct ledger_options
 
     l->base.ops = &copy_ops;
     l->is_copy = true;
-    l->apply_ver = ENTRY_APPLY_VER_2;
+    l->apply_ver = ENTRY_APPLY_VER_3;
     runner_use_rules(l->runner, l->apply_ver);
     return &l->base;
 }

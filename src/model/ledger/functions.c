@@ -111,9 +111,12 @@ static err open_libraries(struct ledger *l)
     scratch_name_value_limit(l->functions->keys, "on a ledger a key holds at most 1 MiB");
     const str restore[] = {STR("function"), STR("restore"), row.dump};
     if (!row.dump.len || ask(l, restore, 3).at[0] != '-') return OK;
-    /* A library may need the Lua API of apply rules 2, whatever rules this batch has. */
-    scratch_use_rules(l->functions->keys, ENTRY_APPLY_VER_2);
-    return ask(l, restore, 3).at[0] == '-' ? ERR_CORRUPT : OK;
+    /* A library may need the Lua of later apply rules, whatever rules this batch has. */
+    for (u8 rules = ENTRY_APPLY_VER_2; rules <= ENTRY_APPLY_VER_MAX; rules++) {
+        scratch_use_rules(l->functions->keys, rules);
+        if (ask(l, restore, 3).at[0] != '-') return OK;
+    }
+    return ERR_CORRUPT;
 }
 
 /* Who was restarted has them from the row, so all others take them from there, too: else they might tell them in another order. */

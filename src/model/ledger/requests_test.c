@@ -111,13 +111,15 @@ TEST(requests, run_by_the_apply_rules_of_their_batch)
     CHECK_STR(run_words(&f, "set k w ifne x"), "-ERR syntax error\r\n");
     CHECK_STR(run_words(&f, "set k w ifeq v"), "+OK\r\n");
     CHECK_EQ(run_command(&f, ++f.number, load, 3).at[0], '-');
-    f.has_rules_2 = true;
+    f.rules = PBFT_RULES_2;
     CHECK_STR(run_words(&f, "delex k ifeq w"), ":1\r\n");
     CHECK_STR(run_command(&f, ++f.number, load, 3), "$1\r\nl\r\n");
     restart(&f);
-    f.has_rules_2 = false; /* a primary that does not know the level yet */
+    f.rules = 0; /* a primary that does not know the level yet */
     CHECK_EQ(run_words(&f, "fcall f 0").at[0], '-');
-    f.has_rules_2 = true;
+    f.rules = PBFT_RULES_2;
+    CHECK_STR(run_words(&f, "fcall f 0"), ":7\r\n");
+    f.rules = PBFT_RULES_3;
     CHECK_STR(run_words(&f, "fcall f 0"), ":7\r\n");
     teardown(&f);
 }

@@ -425,7 +425,9 @@ static err run_batch(struct ledger *l, const struct digest *hash, const struct p
     l->at.time_us = u64_max(l->at.time_us, b->time_us);
     find_previous(l, &previous);
     l->chance = get_u64(previous.at);
-    l->apply_ver = b->flags & PBFT_RULES_2 ? ENTRY_APPLY_VER_2 : ENTRY_APPLY_VER;
+    l->apply_ver = b->flags & PBFT_RULES_3   ? ENTRY_APPLY_VER_3
+                   : b->flags & PBFT_RULES_2 ? ENTRY_APPLY_VER_2
+                                             : ENTRY_APPLY_VER;
     runner_use_rules(l->runner, l->apply_ver);
     effects_clear(&l->effects);
     buf_append_u32(out, b->count);

@@ -8,7 +8,7 @@
 #include "algorithms/pbft/pbft.h"
 
 struct fixture {
-    bool has_rules_2; /* the batches of run_command */
+    u8 rules; /* PBFT_RULES_* in the batches of run_command */
     struct kvs_image *image;
     struct kvs *kvs;
     struct store *store;
@@ -126,7 +126,7 @@ static inline str run_command(struct fixture *f, u64 number, const str *argv, u3
 
     add_command(&entries, argv, argc);
     struct digest hash = add_request(f, number, &entries);
-    run_batch(f, &hash, 1, PBFT_MARKED | (f->has_rules_2 ? PBFT_RULES_2 : 0));
+    run_batch(f, &hash, 1, PBFT_MARKED | f->rules);
     buf_done(&entries);
     struct reader r = reader_of(buf_str(&f->reply));
     CHECK_EQ(reader_u32(&r), 1);

@@ -138,6 +138,7 @@ bool ledgers_step(struct ledgers *l, struct pbft_event event)
     event.wall_us = env_wall_us(self->env);
     const struct core_cluster *cluster = core_cluster(map_newest(l->set.front->map));
     event.has_level_3 = cluster && cluster->version >= 3;
+    event.has_level_4 = cluster && cluster->version >= 4;
     l->stepped_at = event.now;
     err e = pbft_step(l->core, &event, out);
     if (e) return false;
