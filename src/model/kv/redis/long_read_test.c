@@ -54,6 +54,21 @@ TEST(long_read, answers_as_if_it_had_not_rested)
     fixture_done(&f);
 }
 
+/* The first attempt is cancelled with a part of the elements. */
+TEST(long_read, sorts_all_elements)
+{
+    struct kv_fixture f;
+    bool need_tick;
+
+    fixture_init(&f);
+    fill(&f);
+    f.kv->options.walk_rows_max = 10;
+    do read_at(&f, "SORT_RO l ALPHA LIMIT 2999 1", 0, &need_tick);
+    while (kv_read_goes_on(f.machine));
+    CHECK_STR(buf_str(&f.out), "*1\r\n$10\r\nelement999\r\n");
+    fixture_done(&f);
+}
+
 TEST(long_read, is_forgotten_without_a_trace)
 {
     struct kv_fixture f;
@@ -214,7 +229,8 @@ TEST(long_read, that_ends_within_an_entry_leaves_its_changes_alone)
     CHECK_EQ(digest[0], digest[1]);
 }
 
-TEST_MAIN(RUN(long_read, lists_the_keys_as_they_were_while_others_write),
+TEST_MAIN(RUN(long_read, sorts_all_elements),
+          RUN(long_read, lists_the_keys_as_they_were_while_others_write),
           RUN(long_read, answers_as_if_it_had_not_rested),
           RUN(long_read, sees_the_state_as_it_was_while_others_write),
           RUN(long_read, that_ends_within_an_entry_leaves_its_changes_alone),

@@ -123,7 +123,7 @@ static bool load(struct job *j)
 {
     err e = j->x.found ? type_of(j->x.head.type)->each(&j->x, 0, take_element, j) : OK;
 
-    return e == ERR_CANCELLED || kv_ok(j->c, e);
+    return (e == ERR_CANCELLED && !j->c->view->failed) || kv_ok(j->c, e);
 }
 
 /* As strtod, from a text that may have no end. Nothing at all is 0. */
