@@ -21,7 +21,7 @@
 #ifdef __GLIBC__
 void heap_begin(struct heap *h)
 {
-    h->begin = h->end = sbrk(0);
+    *h = (struct heap){.begin = sbrk(0), .end = sbrk(0)};
     mallopt(M_MMAP_THRESHOLD, (int)OWN_MAPPING);
     mallopt(M_TRIM_THRESHOLD, (int)(2 * OWN_MAPPING));
     mallopt(M_TOP_PAD, (int)GROWTH);
