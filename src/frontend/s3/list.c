@@ -118,7 +118,10 @@ static enum s3_error gather(struct listing *l, str marker, const struct object_i
         if (!error) error = s3_keep_alive(l->call);
         if (error) return error;
         struct reader entries = reader_of(reply->list);
-        while (!l->is_truncated && bucket_entry_next(&entries, &entry)) take_entry(l, &entry);
+        for (u32 i = 1; !l->is_truncated && bucket_entry_next(&entries, &entry); i++) {
+            take_entry(l, &entry);
+            s3_pace_list(l->call, i);
+        }
         request.name = reply->next;
     } while (!l->is_truncated && reply->has_more && continue_at(l, &request.name));
     return S3_OK;

@@ -8,7 +8,8 @@
 #define WAIT_CONTENDED    (5 * NANOS_MS) /* while others wait for a grant */
 #define FAST_INPUT_BYTES  MIB
 #define OUTPUT_STEP_BYTES (128 * KIB) /* what a stalled reader leaves unsent */
-#define STACK_BYTES       (32 * KIB)  /* that a coroutine has touched */
+#define LIST_STEP_ITEMS   64
+#define STACK_BYTES       (32 * KIB) /* that a coroutine has touched */
 
 typedef bool ready_fn(const struct s3_call *call);
 
@@ -33,6 +34,11 @@ static bool await_briefly(struct s3_call *call, ready_fn *is_ready)
     while (!await(call, is_ready, coroutine_now(call->co) + WAIT_CONTENDED))
         if (coroutine_now(call->co) >= until || transfer_has_waiters(&call->transfer)) return false;
     return true;
+}
+
+void s3_pace_list(struct s3_call *call, u32 items)
+{
+    if (items % LIST_STEP_ITEMS == 0) (void)coroutine_wait(call->co, coroutine_now(call->co) + 1);
 }
 
 /* ---- The grant ---- */

@@ -188,7 +188,9 @@ enum s3_error s3_delete_objects(struct s3_call *call)
     delete_all(&b);
     bool is_quiet = str_is_word(s3_xml_text(root, "Quiet"), "true");
     s3_xml_begin(&call->body, "DeleteResult");
-    for (u32 i = 0; i < b.count; i++)
+    for (u32 i = 0; i < b.count; i++) {
         if (b.all[i].error || !is_quiet) put_result(&call->body, &b.all[i]);
+        s3_pace_list(call, i + 1);
+    }
     return s3_respond_xml(call, "DeleteResult");
 }

@@ -146,6 +146,8 @@ MUST_USE enum s3_error s3_write(struct s3_call *call, str piece, bool is_last);
 
 /* ---- pacing.c: waiting for the client, and the memory of a transfer ---- */
 
+/* After each item of a response: now and then, waits for the next iteration of the event loop. */
+void s3_pace_list(struct s3_call *call, u32 items);
 /* Begins a transfer, which lasts until the call ends. Only the first reservation of a call counts. */
 MUST_USE enum s3_error s3_reserve(struct s3_call *call, size_t bytes);
 /* Each of the next three may park the transfer. This one lets others run between two batches. */

@@ -110,12 +110,22 @@ bool s3_xml_is(const struct s3_element *element, const char *name)
 /* ---- Writing ---- */
 
 /* A parser would turn a plain \r into \n. A byte that is not UTF-8 becomes U+FFFD. */
+static size_t count_plain(str text)
+{
+    size_t n = 0;
+
+    while (n < text.len && text.at[n] >= ' ' && text.at[n] < 0x80 && text.at[n] != '&' &&
+           text.at[n] != '<' && text.at[n] != '>')
+        n++;
+    return n;
+}
+
 void s3_xml_put(struct buf *out, const char *name, str text)
 {
     buf_printf(out, "<%s>", name);
-    for (u32 len; text.len; text = str_from(text.at + len, text.len - len)) {
+    for (size_t len; text.len; text = str_from(text.at + len, text.len - len)) {
         u8 c = text.at[0];
-        u32 valid = c < 0x80 ? 1 : str_utf8(text);
+        size_t valid = c < 0x80 ? count_plain(text) : str_utf8(text);
         len = valid ? valid : 1;
         if (c == '&' || c == '<' || c == '>')
             buf_append_text(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
