@@ -5,9 +5,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "runtime/env/owners.h"
 
 enum {
-    SCAN_STEPS = 2000, /* for one response */
+    SHARED_TURN_STEPS = 8000, /* while tenants contend */
+    SCAN_STEPS = 2000,        /* for one response */
     FIELD_WATCH_ID = 2,
     FIELD_FRAGMENT = 7,
     FIELD_EVENTS = 11,
@@ -266,7 +268,9 @@ void watch_delivery_turn(struct etcd_watches *ws)
         watcher_free(waiter->watcher);
         waiter->wake(waiter);
     }
-    for (u32 steps = 0; steps < WATCH_TURN_STEPS && !list_is_empty(&ws->ready);) {
+    bool is_shared = owners_contend(ws->endpoint->frontend->self->env, watch_now(ws));
+    for (u32 steps = 0; steps < (is_shared ? SHARED_TURN_STEPS : WATCH_TURN_STEPS) &&
+                        !list_is_empty(&ws->ready);) {
         struct watch_stream *s = CONTAINER_OF(ws->ready.next, struct watch_stream, queued);
         list_remove(&s->queued);
         steps += serve_stream(s);
