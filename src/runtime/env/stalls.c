@@ -6,6 +6,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <link.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -117,12 +118,12 @@ void stall_detector_begin(struct stall_detector *d, nanos now)
 static void put_stack(const struct stall_detector *d, struct buf *out)
 {
     for (u32 i = 0; i < d->frame_count; i++) {
-        Dl_info in;
-        if (!dladdr(d->frames[i], &in)) return;
-        const char *file = strrchr(in.dli_fname, '/');
+        struct dl_find_object found;
+        if (_dl_find_object(d->frames[i], &found)) return;
+        const char *library = strrchr(found.dlfo_link_map->l_name, '/');
         if (i) buf_append_u8(out, ',');
-        if (file && strstr(file, ".so")) buf_printf(out, "%s+", file + 1);
-        buf_printf(out, "0x%zx", (size_t)((u8 *)d->frames[i] - (u8 *)in.dli_fbase));
+        if (library) buf_printf(out, "%s+", library + 1);
+        buf_printf(out, "0x%lx", (uintptr_t)d->frames[i] - found.dlfo_link_map->l_addr);
     }
 }
 
