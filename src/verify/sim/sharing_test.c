@@ -140,6 +140,13 @@ static void move_leaders_to_node_1(struct world *w, const struct core_keyspace *
     }
 }
 
+/* A replica's first write would wait for a worker to find the disk empty. */
+static void warm_up(struct host *h, const struct core_keyspace *k)
+{
+    for (u32 i = 0; i < k->part_count; i++)
+        CHECK_OK(part_digest(groups_part(h, k->parts[i]->id), &(u64){0}));
+}
+
 static struct world *begin(struct sim_options *o, u32 nodes, struct tenant tenants[TENANTS])
 {
     static const struct door_ops *const doors[] = {&load_ops, NULL};
@@ -172,6 +179,8 @@ static struct world *begin(struct sim_options *o, u32 nodes, struct tenant tenan
     }
     l->tenants = tenants;
     pass(w, 4 * NANOS_SEC);
+    for (u32 i = 0; i < nodes * TENANTS; i++)
+        warm_up(w->hosts[i / TENANTS], keyspace_of(&tenants[i % TENANTS]));
     for (u32 t = 0; t < TENANTS; t++) move_leaders_to_node_1(w, keyspace_of(&tenants[t]));
     pass(w, 50 * NANOS_MS);
     return w;

@@ -233,10 +233,12 @@ void parts_forget(struct parts *ps, struct partition *h) { (void)ps, (void)h; }
 void parts_retire(struct parts *ps, struct partition *h) { (void)ps, h->retiring = true; }
 bool parts_take_erased(struct parts *ps) { return (void)ps, false; }
 void part_boot_new_group(struct part *p, nanos node_started_at, bool campaigns_first) { (void)p, (void)node_started_at, (void)campaigns_first; }
-bool part_defer_call(struct part *p, void (*call)(void *, u64), void *context)
+/* These two give way in a test that links a real replica. */
+__attribute__((weak)) bool part_defer_call(struct part *p, void (*call)(void *, u64), void *context)
 {
     return (void)p, (void)call, (void)context, false;
 }
+__attribute__((weak)) bool part_is_suspended(const struct part *p) { return (void)p, false; }
 void part_set_first_term(struct part *p, u64 term) { (void)p, (void)term; }
 void parts_touch(struct parts *ps, struct partition *h) { (void)ps, (void)h, lone.touches++; }
 node_id partition_leader(const struct partition *h) { return h->leader_hint; }
