@@ -17,6 +17,7 @@ struct hash_link {
 struct hash_table {
     struct hash_link **buckets;
     u32 cap, count;
+    u32 unsplit; /* the first so many buckets still have the links of their twins in the upper half */
 };
 
 void hash_table_add(struct hash_table *t, struct hash_link *l, u64 hash);
@@ -29,9 +30,16 @@ static inline struct hash_link *hash_table_skip(struct hash_link *l, u64 hash)
     return l;
 }
 
+static inline struct hash_link **hash_table_bucket(const struct hash_table *t, u64 hash)
+{
+    u64 low = hash & (t->cap / 2 - 1);
+
+    return &t->buckets[low < t->unsplit ? low : hash & (t->cap - 1)];
+}
+
 static inline struct hash_link *hash_table_find(const struct hash_table *t, u64 hash)
 {
-    return t->cap ? hash_table_skip(t->buckets[hash & (t->cap - 1)], hash) : NULL;
+    return t->cap ? hash_table_skip(*hash_table_bucket(t, hash), hash) : NULL;
 }
 
 static inline struct hash_link *hash_table_next(struct hash_link *l)
