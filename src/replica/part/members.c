@@ -90,6 +90,7 @@ struct buf *members_begin(struct part *p, replica_id to, struct frame *f)
 {
     node_id node = members_node(p, to);
     if (!node || node == p->options.self || p->members.silent) return NULL;
+    if (UNLIKELY(p->preempt.defers) && preempt_hides_loss(p, node)) return NULL;
     f->part = p->options.id;
     f->src_repl = p->options.replica;
     f->dst_repl = to;
@@ -137,7 +138,13 @@ void members_on_peer_lost(struct part *p, node_id node, bool restarted)
 
 bool part_on_support(struct part *p, node_id node)
 {
-    part_finish_turn(p);
+    if (!p->preempt.defers) return members_take_support(p, node);
+    preempt_defer_support(p, node);
+    return false;
+}
+
+bool members_take_support(struct part *p, node_id node)
+{
     const struct raft_config *c = raft_config(p->raft);
     replica_id there[RAFT_MEMBERS_MAX + ARRAY_LEN(p->members.contacts)];
     u32 count = 0;

@@ -209,8 +209,11 @@ err part_take_frame(struct part *p, node_id from, const struct frame *f, str bod
 
 void part_on_peer_lost(struct part *p, node_id peer, bool restarted)
 {
-    if (p->preempt.defers) preempt_drop_frames(p, peer);
-    part_finish_turn(p);
+    (p->preempt.defers ? preempt_defer_loss : part_take_loss)(p, peer, restarted);
+}
+
+void part_take_loss(struct part *p, node_id peer, bool restarted)
+{
     p->now = env_mono(p->env);
     members_on_peer_lost(p, peer, restarted);
     waits_on_peer_lost(p, peer);

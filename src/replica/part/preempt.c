@@ -16,7 +16,16 @@
 #define INBOX_FRAME_BYTES (32 * MIB)
 
 struct input {
-    enum { INPUT_DROPPED, INPUT_REQUEST, INPUT_REFUSED, INPUT_FRAME, INPUT_JOB, INPUT_CALL } kind;
+    enum {
+        INPUT_DROPPED,
+        INPUT_REQUEST,
+        INPUT_REFUSED,
+        INPUT_FRAME,
+        INPUT_JOB,
+        INPUT_CALL,
+        INPUT_SUPPORT,
+        INPUT_LOSS
+    } kind;
     union {
         struct part_request request;
         struct env_job *job;
@@ -26,6 +35,7 @@ struct input {
         };
         struct {
             node_id from;
+            bool restarted;
             struct frame frame;
             struct rcbuf *body;
         };
@@ -44,6 +54,7 @@ struct preemption { /* of one turn at a time */
     i64 period, slice_units;
     struct fifo inbox; /* struct input */
     size_t request_bytes, frame_bytes;
+    u32 losses; /* in the inbox */
 };
 
 struct blocking_read {
@@ -185,15 +196,33 @@ static void drop(struct input *in)
     in->kind = INPUT_DROPPED;
 }
 
+void preempt_defer_support(struct part *p, node_id peer)
+{
+    defer(p, (struct input){INPUT_SUPPORT, .from = peer});
+}
+
 /* The peer may return with another disk, which its earlier frames say nothing about. */
-void preempt_drop_frames(struct part *p, node_id from)
+void preempt_defer_loss(struct part *p, node_id peer, bool restarted)
 {
     struct fifo *inbox = &p->preempt.turn->inbox;
 
     for (size_t i = 0; i < inbox->count; i++) {
         struct input *in = fifo_at(inbox, i);
-        if (in->kind == INPUT_FRAME && in->from == from) drop(in);
+        if (in->kind == INPUT_FRAME && in->from == peer) drop(in);
     }
+    p->preempt.turn->losses++;
+    defer(p, (struct input){INPUT_LOSS, .from = peer, .restarted = restarted});
+}
+
+bool preempt_hides_loss(const struct part *p, node_id peer)
+{
+    struct preemption *t = p->preempt.turn;
+
+    for (size_t i = 0; t->losses && i < t->inbox.count; i++) {
+        const struct input *in = fifo_at(&t->inbox, i);
+        if (in->kind == INPUT_LOSS && in->from == peer) return true;
+    }
+    return false;
 }
 
 bool preempt_takes_job(struct part *p, struct env_job *job)
@@ -215,6 +244,8 @@ static err deliver(struct part *p, struct input *in)
     case INPUT_REQUEST: submit_request(p, &in->request); break;
     case INPUT_REFUSED: submit_refuse_as_full(p, &in->request); break;
     case INPUT_CALL: in->call(in->context, p->options.id); break;
+    case INPUT_SUPPORT: members_take_support(p, in->from); break;
+    case INPUT_LOSS: part_take_loss(p, in->from, in->restarted); break;
     case INPUT_JOB: return part_take_job(p, in->job);
     case INPUT_FRAME:
         if (part_take_frame(p, in->from, &in->frame, rcbuf_str(in->body)))
@@ -231,6 +262,7 @@ static void empty_inbox(struct preemption *t)
     while (t->inbox.count) {
         struct input in = *(struct input *)fifo_first(&t->inbox);
         fifo_pop(&t->inbox);
+        t->losses -= in.kind == INPUT_LOSS;
         if (t->result)
             drop(&in);
         else

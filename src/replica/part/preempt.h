@@ -2,8 +2,8 @@
  * suspended when its time slice ends, or while a worker reads the disk for it. The event loop then
  * serves other replicas.
  *
- * The replica cannot tell a suspended turn from a slow one: requests, frames and finished jobs wait
- * in an inbox, and every other call that changes the replica first finishes the turn. Others may
+ * The replica cannot tell a suspended turn from a slow one: requests, frames, news of peers and
+ * finished jobs wait in an inbox, and every other call that changes the replica first finishes the turn. Others may
  * read the replica's counters meanwhile, but not its store; the meter asserts that. */
 #pragma once
 
@@ -32,10 +32,14 @@ MUST_USE err preempt_end(struct part *p, err result);
 /* While p->preempt.defers is set. */
 void preempt_defer_request(struct part *p, const struct part_request *req);
 void preempt_defer_frame(struct part *p, node_id from, const struct frame *f, str body);
-void preempt_drop_frames(struct part *p, node_id from);
+void preempt_defer_support(struct part *p, node_id peer);
+void preempt_defer_loss(struct part *p, node_id peer, bool restarted);
+bool preempt_hides_loss(const struct part *p, node_id peer); /* then no frame may go to the peer */
 bool preempt_takes_job(struct part *p, struct env_job *job); /* at any time */
 
 /* The inbox ends in these. */
 void submit_request(struct part *p, struct part_request *req);
+bool members_take_support(struct part *p, node_id node);
+void part_take_loss(struct part *p, node_id peer, bool restarted);
 MUST_USE err part_take_frame(struct part *p, node_id from, const struct frame *f, str body);
 MUST_USE err part_take_job(struct part *p, struct env_job *job);

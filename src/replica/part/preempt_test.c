@@ -79,6 +79,19 @@ TEST(preempt, a_long_entry_takes_many_turns_and_later_requests_keep_their_order)
     end(o);
 }
 
+TEST(preempt, news_of_a_peer_waits_for_the_end_of_the_turn)
+{
+    struct one *o = begin_suspended();
+
+    part_on_support(o->part, 2);
+    part_on_peer_lost(o->part, 2, true);
+    CHECK(part_is_suspended(o->part));
+    CHECK(preempt_hides_loss(o->part, 2) && !preempt_hides_loss(o->part, 3));
+    run(o, "k c");
+    check_text(o, "k", "abc");
+    end(o);
+}
+
 TEST(preempt, a_call_that_needs_the_state_finishes_the_turn)
 {
     struct one *o = begin_suspended();
@@ -145,7 +158,8 @@ TEST(preempt, workers_read_the_rows_that_an_entry_misses)
     end(o);
 }
 
-TEST_MAIN(RUN(preempt, a_long_entry_takes_many_turns_and_later_requests_keep_their_order),
+TEST_MAIN(RUN(preempt, news_of_a_peer_waits_for_the_end_of_the_turn),
+          RUN(preempt, a_long_entry_takes_many_turns_and_later_requests_keep_their_order),
           RUN(preempt, a_call_that_needs_the_state_finishes_the_turn),
           RUN(preempt, a_cancelled_turn_answers_nothing),
           RUN(preempt, workers_read_the_rows_that_an_entry_misses))

@@ -38,7 +38,10 @@ static bool more(struct view *v)
         fiber_pause(l->fiber);
         l->rests = false;
     } while (v->steps > l->steps_max || v->is_over);
-    v->steps_max = u64_min(l->steps_max, v->steps + kv_options(l->machine->kv)->turn_steps);
+    /* The replica hears from its peers only between two pieces, and other tenants stretch each. */
+    u64 piece = kv_options(l->machine->kv)->turn_steps;
+    if (meter_uses_workers(view_meter(v))) piece = piece / 16 + 1;
+    v->steps_max = u64_min(l->steps_max, v->steps + piece);
     return true;
 }
 
