@@ -98,7 +98,7 @@ struct doc_layout {
 };
 /* ERR_TOO_BIG: the result is longer than `bytes_max`. */
 MUST_USE err doc_print(str value, const struct doc_layout *layout, size_t bytes_max,
-                       struct buf *out);
+                       struct meter *m, struct buf *out);
 
 /* ---- Numbers: number.c ---- */
 

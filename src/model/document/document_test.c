@@ -149,9 +149,9 @@ TEST(document, a_layout_leaves_strings_and_empty_containers_alone)
     struct doc_layout layout = {STR("_"), STR("|"), STR(" ")};
     struct buf out = {0};
 
-    CHECK_OK(doc_print(STR("{\"a,\\\"\":[1,[]],\"b\":{}}"), &layout, 100, &out));
+    CHECK_OK(doc_print(STR("{\"a,\\\"\":[1,[]],\"b\":{}}"), &layout, 100, NULL, &out));
     check_text(&out, "{|_\"a,\\\"\": [|__1,|__[]|_],|_\"b\": {}|}", "a document");
-    CHECK_EQ(doc_print(STR("[1,2,3]"), &layout, 8, &out), ERR_TOO_BIG);
+    CHECK_EQ(doc_print(STR("[1,2,3]"), &layout, 8, NULL, &out), ERR_TOO_BIG);
     buf_done(&out);
 }
 

@@ -197,7 +197,8 @@ static void start_line(const struct doc_layout *layout, u32 depth, size_t end_ma
     for (u32 i = 0; i < depth && out->len <= end_max; i++) buf_append_str(out, layout->indent);
 }
 
-err doc_print(str value, const struct doc_layout *layout, size_t bytes_max, struct buf *out)
+err doc_print(str value, const struct doc_layout *layout, size_t bytes_max, struct meter *m,
+              struct buf *out)
 {
     const u8 *at = value.at, *end = at + value.len;
     size_t end_max = out->len + bytes_max;
@@ -212,6 +213,7 @@ err doc_print(str value, const struct doc_layout *layout, size_t bytes_max, stru
         if (opens && !is_empty) start_line(layout, ++depth, end_max, out);
         if (c == ',') start_line(layout, depth, end_max, out);
         if (c == ':') buf_append_str(out, layout->space);
+        meter_work(m, METER_STEP);
         at = next;
     }
     return out->len <= end_max ? OK : ERR_TOO_BIG;

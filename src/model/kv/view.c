@@ -20,6 +20,7 @@
 _Static_assert((KV_DELETE_BUCKETS & (KV_DELETE_BUCKETS - 1)) == 0, "buckets are picked by a mask");
 
 #define STEP_BYTES     1024 /* writing so many bytes is one step more */
+#define PAGE_UNITS     2500 /* for the meter: a walk over the elements of a page */
 #define PAGE_STEPS     20   /* finding a page, and the search in it */
 #define KEPT_BYTES_MAX MIB  /* of scratch memory, between two views */
 
@@ -367,6 +368,7 @@ static err find_page(struct view *v, u32 keyspace, const struct store_life *life
                      str *out, bool *found)
 {
     view_tire(v, PAGE_STEPS);
+    view_work(v, PAGE_UNITS);
     return v->failed ? v->failed : store_page_get(v->kv->store, keyspace, life, page, out, found);
 }
 
@@ -468,6 +470,34 @@ err kv_watch(struct kv *kv, u8 db, str key, u64 now_us, bool *exists, u64 *ver)
     *ver = *exists ? watch_token(kv, db, key, &row) : kv->applied_ver;
     view_end(&v);
     return v.failed;
+}
+
+static void cancel(struct view *v)
+{
+    v->is_long = true;
+    v->failed = ERR_CANCELLED;
+    v->rest = NULL;
+}
+
+static bool refuse_steps(struct view *v)
+{
+    cancel(v);
+    v->is_short = true; /* so that no error is replied */
+    return false;
+}
+
+void view_cancel_at_pause(struct view *v, u64 steps)
+{
+    v->rest = cancel;
+    v->rest_at = steps;
+}
+
+void view_cancel_at_charge(struct view *v)
+{
+    enum { STEPS_MAX = 1000 };
+
+    v->more = refuse_steps;
+    v->steps_max = STEPS_MAX;
 }
 
 struct meter *view_meter(struct view *v) { return v->kv->work; }

@@ -164,6 +164,11 @@ void kv_prefetch(struct kv *kv, u8 db, str key);
 /* The same for a row on disk: store_fetch. */
 u64 kv_fetch(struct kv *kv, u8 db, str key);
 
+/* For a read that cannot pause. Either function cancels a long read, and sets is_long: the first
+ * where the read would pause, and the second before work that is charged in advance. */
+void view_cancel_at_pause(struct view *v, u64 steps);
+void view_cancel_at_charge(struct view *v);
+
 /* Reports to the work meter alone (base/meter.h). */
 void view_work(struct view *v, u64 units);
 struct meter *view_meter(struct view *v);

@@ -112,6 +112,9 @@ bool kv_reply_may_have(struct kv_call *c, u64 elements)
 {
     const u64 shortest = 6; /* $0 and two ends of lines */
 
+    /* See view_cancel_at_charge. The steps of an entry must not change. */
+    if (!c->view->applying && c->view->more && !kv_charge(c, u64_min(elements, UINT32_MAX)))
+        return false;
     return is_short(c, elements > UINT64_MAX / shortest ? UINT64_MAX : elements * shortest);
 }
 

@@ -153,6 +153,7 @@ static u64 find_bit(str s, struct bit_range r, u32 bit)
 
     for (; at < r.to && at % 8; at++)
         if (bit_at(s, at) == bit) return at;
+    while (at + 64 <= r.to && get_u64(s.at + at / 8) == (bit ? 0 : UINT64_MAX)) at += 64;
     while (at + 8 <= r.to && s.at[at / 8] == other) at += 8;
     for (; at < r.to; at++)
         if (bit_at(s, at) == bit) return at;

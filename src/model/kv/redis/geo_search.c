@@ -308,6 +308,7 @@ static void reply(struct geo_query *q, const struct places *found)
     resp_array(&c->w, found->count);
     for (u32 i = 0; i < found->count && kv_reply_fits(c, start); i++) {
         const struct place *p = &found->all[i];
+        view_work(c->view, METER_ROW);
         if (more) resp_array(&c->w, 1 + more);
         resp_bulk(&c->w, p->member);
         if (q->flags & WITH_DIST) geo_reply_distance(c, p->distance / q->unit);

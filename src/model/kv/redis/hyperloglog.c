@@ -82,6 +82,7 @@ static bool merge_keys(struct kv_call *c, u8 registers[HLL_REGISTERS], bool *den
         if (!find_sketch(c, i, &row, &found)) return false;
         if (!found) continue;
         if (!kv_charge(c, COUNT_STEPS)) return false;
+        view_work(c->view, HLL_REGISTERS);
         if (!hll_merge(row.value, registers)) {
             reply_corrupt(c);
             return false;

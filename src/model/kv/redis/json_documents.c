@@ -231,7 +231,8 @@ static void reply_text(struct json_call *j, const struct doc_layout *layout, str
 
     if (layout->indent.len || layout->newline.len || layout->space.len) {
         /* What is too long is refused below. */
-        err too_long = doc_print(text, layout, kv_reply_bytes_max(c->machine->kv), &j->scratch);
+        err too_long = doc_print(text, layout, kv_reply_bytes_max(c->machine->kv), j->meter.work,
+                                 &j->scratch);
         (void)too_long;
         text = buf_str(&j->scratch);
     }

@@ -18,12 +18,6 @@ enum {
 
 #define COLLECTIONS (ACL_HASH | ACL_LIST | ACL_SET | ACL_SORTEDSET | ACL_STREAM | ACL_GEO)
 
-static void stop(struct view *v)
-{
-    v->failed = ERR_CANCELLED;
-    v->rest = NULL;
-}
-
 static void run_read(struct machine *base, struct view *v, const struct entry_command *c)
 {
     struct buf reply = {0};
@@ -34,8 +28,8 @@ static void run_read(struct machine *base, struct view *v, const struct entry_co
                            .argc = c->argc,
                            .db = c->db};
 
-    v->rest = stop;
-    v->rest_at = STEPS_MAX;
+    view_cancel_at_pause(v, STEPS_MAX);
+    view_cancel_at_charge(v);
     kv_run(&call);
     buf_done(&reply);
 }

@@ -6,17 +6,10 @@
 
 #define INLINE_STEPS 256 /* a read that takes more starts again on a fiber */
 
-static void give_up(struct view *v)
-{
-    v->is_long = true;
-    v->failed = ERR_CANCELLED;
-    v->rest = NULL;
-}
-
 /* Runs a read on the caller's stack. ERR_WOULD_BLOCK: it is too long for that. Unless the result is
  * OK without *need_tick, nothing was appended. */
 static err read_inline(struct kv_machine *m, const struct entry *e, u64 now_us, u64 seed,
-                       struct buf *out, bool *need_tick)
+                       bool is_direct, struct buf *out, bool *need_tick)
 {
     const struct kv_options *options = kv_options(m->kv);
     size_t before = out->len;
@@ -26,9 +19,9 @@ static err read_inline(struct kv_machine *m, const struct entry *e, u64 now_us, 
     view_begin_read(&v, m->kv, now_us, seed);
     v.old_rules = m->reads_by_old_rules;
     v.hides_expired = e->flags & ENTRY_HIDES_EXPIRED;
+    if (is_direct) view_cancel_at_charge(&v);
     if (kv_may_be_long(m, e)) {
-        v.rest = give_up;
-        v.rest_at = u64_min(options->walk_rows_max, INLINE_STEPS);
+        view_cancel_at_pause(&v, u64_min(options->walk_rows_max, INLINE_STEPS));
     } else {
         v.is_short = e->op == ENTRY_COMMAND && options->turn_steps; /* a script: its end is not in sight */
     }
@@ -56,7 +49,7 @@ static err read_now(struct machine *base, const struct entry *e, u64 now_us, u64
     assert(e->op == ENTRY_COMMAND || e->op == ENTRY_EXEC);
     note_read(m, now_us);
     err failure = kv_read_needs_fiber(m, e) ? ERR_WOULD_BLOCK
-                                            : read_inline(m, e, now_us, seed, out, need_tick);
+                                            : read_inline(m, e, now_us, seed, false, out, need_tick);
     return failure == ERR_WOULD_BLOCK ? kv_long_read(m, e, now_us, seed, out, need_tick) : failure;
 }
 
@@ -69,7 +62,7 @@ bool kv_read_direct(struct machine *base, const struct entry *e, u64 now_us, u64
     assert(e->op == ENTRY_COMMAND && !(e->flags & ENTRY_PAST));
     note_read(m, now_us);
     store_memory_only(m->kv->store, true);
-    err failure = read_inline(m, e, now_us, seed, out, &need_tick);
+    err failure = read_inline(m, e, now_us, seed, true, out, &need_tick);
     store_memory_only(m->kv->store, false);
     return !failure && !need_tick;
 }

@@ -22,7 +22,9 @@ void zsets_reply_member(struct kv_call *c, const struct zset_member *m, enum zse
 {
     if (in_pairs(c, form)) resp_array(&c->w, 2);
     resp_bulk(&c->w, m->member);
-    if (form != ZSETS_MEMBERS) resp_double(&c->w, m->score);
+    if (form == ZSETS_MEMBERS) return;
+    view_work(c->view, METER_ROW);
+    resp_double(&c->w, m->score);
 }
 
 bool zsets_reply_range(struct kv_call *c, struct value *x, const struct zsets_range *r,
