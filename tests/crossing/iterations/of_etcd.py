@@ -1,0 +1,64 @@
+"""Long etcd requests: many keys, and many operations or a sort."""
+import contextlib
+import json
+import re
+from pathlib import Path
+
+from lib.cluster import ROOT
+from lib.etcd import b64
+from lib.report import expect
+
+SIZE, OPERATIONS, LEASE = 20_000, 100, 7
+ALL = {"key": b64("k"), "range_end": b64("l")}
+SORTED = ALL | {"sort_order": "DESCEND", "sort_target": "VALUE"}
+CASES = {
+    "Range": ("kv/range", ALL),
+    "Range sorted": ("kv/range", SORTED),
+    "Range sorted with a limit": ("kv/range", SORTED | {"limit": 5000}),
+    "Txn that reads": ("kv/txn", {"success": [{"request_range": SORTED}]}),
+    "Txn that writes": ("kv/txn", {"compare": [ALL | {"target": "MOD", "result": "GREATER"}],
+                                   "success": [{"request_range": ALL | {"count_only": True}}] * 3
+                                   + [{"request_put": {"key": b64("x")}}]}),
+    "Watch": ("watch", {"create_request": ALL | {"start_revision": 1}}),
+    "Hash": ("maintenance/hash", {}),
+    "HashKV": ("maintenance/hashkv", {}),
+    "Snapshot": ("maintenance/snapshot", {}),
+    "LeaseTimeToLive": ("lease/timetolive", {"ID": LEASE, "keys": True}),
+    "LeaseLeases": ("lease/leases", {}),
+    "Leader": ("election/leader", {"name": b64("k")}),
+    "DeleteRange": ("kv/deleterange", {"key": b64("k/1"), "range_end": b64("k/2"), "prev_kv": True}),
+    "LeaseRevoke": ("lease/revoke", {"ID": LEASE}),
+    "Compact": ("kv/compaction", {"revision": SIZE // OPERATIONS + 4, "physical": True}),
+    "Defragment": ("maintenance/defragment", {}),
+}
+LEFT_OUT = {
+    "it has one key or none": r"Put|LeaseGrant|LeaseKeepAlive|Unlock|Proclaim|Resign|Status|Alarm|Check",
+    "it is about the cluster map": r"(Auth|User|Role|Member)\w+|MoveLeader|Downgrade",
+    "it reads as Leader or Range does": r"Lock|Campaign|Observe|RangeStream",
+}
+
+
+def load(cluster):
+    protos = "".join(path.read_text() for path in Path(ROOT, "src/wire/etcd").glob("*.proto"))
+    covered = "|".join([*LEFT_OUT.values(), *(name.split()[0] for name in CASES)])
+    missing = [name for name in re.findall(r"rpc (\w+)", protos) if not re.fullmatch(covered, name)]
+    expect(not missing, f"no case for {missing}")
+    cluster.etcd("lease/grant", ID=LEASE, TTL=36000)
+    for first in range(0, SIZE, OPERATIONS):
+        cluster.etcd("kv/txn", success=[
+            {"request_put": {"key": b64(f"k/{i}"), "value": b64(str(i * 7919 % SIZE)), "lease": LEASE}}
+            for i in range(first, first + OPERATIONS)])
+
+
+def send(cluster, path, body):
+    with contextlib.closing(cluster.http()) as connection:
+        connection.request("POST", f"/v3/{path}", json.dumps(body))
+        response, events = connection.getresponse(), 0
+        expect(response.status == 200, f"{path}: {response.status}")
+        while events < SIZE and (line := response.readline()):
+            events += line.count(b'"kv":')
+
+
+def cases(cluster):
+    for name, request in CASES.items():
+        yield name, lambda request=request: send(cluster, *request)

@@ -1,0 +1,53 @@
+"""Each Kafka API of the product's table, with many elements in its arrays, nested ones included."""
+import contextlib
+
+from lib import kafka_wire
+from lib.kafka import now_ms
+
+TOPICS, ELEMENTS = 30, 900
+
+
+def value_of(codec, field, number, elements):
+    if field.struct:
+        return fields_of(codec, field.struct, number, elements)
+    if field.kind == "STRING":
+        return f"t{number}"
+    if field.name == "records":
+        return BATCH
+    if field.kind == "INT32" and (field.array or "partition" in field.name or field.name == "index"):
+        return 2**20 if "bytes" in field.name else number
+    return {"acks": -1, "timeout_ms": 60_000, "validate_only": True,
+            "allow_auto_topic_creation": False}.get(field.name)
+
+
+def fields_of(codec, struct, number, elements):
+    values = {}
+    for field in codec.fields(struct):
+        if not field.array:
+            values[field.name] = value_of(codec, field, number, elements)
+            continue
+        is_outer = field.struct and any(inner.array for inner in codec.fields(field.struct))
+        count = min(elements, TOPICS) if is_outer else elements
+        values[field.name] = [value_of(codec, field, i, elements // count) for i in range(count)]
+    return values
+
+
+BATCH = kafka_wire.batch(["x"] * 20, now_ms())
+
+
+def load(cluster):
+    for i in range(TOPICS):
+        cluster.create_topic(f"t{i}", partitions=3)
+
+
+def send(cluster, api):
+    newest = 3 if api == "ApiVersions" else 12  # later versions name topics by id
+    version = min(kafka_wire.APIS[api].max, newest)
+    fields = fields_of(kafka_wire.Codec(version), f"{kafka_wire.APIS[api].prefix}_request", 0, ELEMENTS)
+    with cluster.connect() as c, contextlib.suppress(kafka_wire.Closed):
+        c.call(api, version, **fields)
+
+
+def cases(cluster):
+    for api in sorted(kafka_wire.APIS, key=lambda name: name.startswith("Delete")):
+        yield api, lambda api=api: send(cluster, api)
