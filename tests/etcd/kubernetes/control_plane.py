@@ -36,7 +36,7 @@ class ControlPlane(contextlib.ExitStack):
         self.callback(child.kill)
         self.children.append(child)
 
-    def start(self, endpoints):
+    def start(self, endpoints, elects=False):
         port, token = EXTRA_PORT + free_offset(0, 1), secrets.token_hex()
         key, tokens, certs = self.dir / "accounts.key", self.dir / "tokens.csv", self.dir / "certs"
         run_limited(["openssl", "genrsa", "-out", key, "2048"]).check_returncode()
@@ -57,7 +57,7 @@ class ControlPlane(contextlib.ExitStack):
         wait_until(lambda: self.kubectl("get", "--raw", "/readyz").stdout == "ok",
                    "kube-apiserver is ready", 1, CONVERGENCE)
         self.spawn("kube-controller-manager", f"--kubeconfig={self.config}", "--secure-port=0",
-                   "--leader-elect=false", f"--controllers={CONTROLLERS}")
+                   f"--leader-elect={elects}", f"--controllers={CONTROLLERS}")
 
     def kubectl(self, *words):
         for child in self.children:
