@@ -250,15 +250,23 @@ void redis_tracking_done(struct redis_door *d)
     hash_table_done(&d->tracking.copies);
 }
 
-static void put_once(struct buf *all, str prefix, u32 *count)
+u32 redis_prefixes_merge(struct buf *all, str more)
 {
-    struct reader r = reader_of(buf_str(all));
-    str before;
+    struct reader left = reader_of(buf_str(all)), right = reader_of(more);
+    struct buf merged = {0};
+    str a, b;
+    bool has_a = track_next_prefix(&left, &a), has_b = track_next_prefix(&right, &b);
+    u32 count = 0;
 
-    while (track_next_prefix(&r, &before))
-        if (str_equal(before, prefix)) return;
-    track_put_prefix(prefix, all);
-    ++*count;
+    for (; has_a || has_b; count++) {
+        int order = !has_b ? -1 : !has_a ? 1 : str_compare(a, b);
+        track_put_prefix(order <= 0 ? a : b, &merged);
+        if (order <= 0) has_a = track_next_prefix(&left, &a);
+        if (order >= 0) has_b = track_next_prefix(&right, &b);
+    }
+    buf_done(all);
+    *all = merged;
+    return count;
 }
 
 bool redis_tracking_gather_prefixes(struct redis_door *d)
@@ -266,13 +274,11 @@ bool redis_tracking_gather_prefixes(struct redis_door *d)
     struct tracking *t = &d->tracking;
     struct buf all = {0};
     u32 count = 0;
-    str prefix;
 
     LIST_EACH(at, &t->clients)
     {
-        struct reader r = reader_of(buf_str(&client_at(at)->tracking.prefixes));
-        while (all.len <= TRACKING_PREFIXES_MAX && track_next_prefix(&r, &prefix))
-            put_once(&all, prefix, &count);
+        str own = buf_str(&client_at(at)->tracking.prefixes);
+        if (own.len && all.len <= TRACKING_PREFIXES_MAX) count = redis_prefixes_merge(&all, own);
     }
     bool fits = all.len <= TRACKING_PREFIXES_MAX,
          same = str_equal(buf_str(&all), buf_str(&t->keeper.prefixes));

@@ -68,6 +68,8 @@ void redis_tracking_end(struct client *c);
 void redis_tracking_move(struct client *c); /* it is in another keyspace now */
 /* The error for a client whose keyspace sends no invalidations. */
 const char *redis_tracking_refusal(const struct client *c);
+/* The union of two sorted lists of prefixes. Returns its count. */
+u32 redis_prefixes_merge(struct buf *all, str more);
 /* The prefixes of some client are other ones. False: all together are too long. */
 bool redis_tracking_gather_prefixes(struct redis_door *d);
 

@@ -3,6 +3,8 @@
 #include "frontend/redis/dispatch.h"
 #include "wire/peer/track.h"
 
+#include <stdlib.h>
+
 static void refuse_switch(struct call *call, const char *mode)
 {
     resp_errorf(&call->w,
@@ -86,11 +88,51 @@ static bool find_overlap(str prefix, struct reader others, str *out)
     return false;
 }
 
+static int compare_prefixes(const void *a, const void *b)
+{
+    return str_compare(*(const str *)a, *(const str *)b);
+}
+
+/* The list ends with the first prefix beyond the node's limit. */
+static struct buf sorted_prefixes(str list)
+{
+    struct reader r = reader_of(list);
+    struct buf sorted = {0};
+    str *all = NULL, prefix;
+    u32 count = 0, cap = 0;
+
+    while (list.len - reader_left(&r) <= TRACKING_PREFIXES_MAX && track_next_prefix(&r, &prefix)) {
+        all = mem_grow(all, count, &cap, sizeof *all);
+        all[count++] = prefix;
+    }
+    if (count) qsort(all, count, sizeof *all, compare_prefixes);
+    for (u32 i = 0; i < count; i++) track_put_prefix(all[i], &sorted);
+    mem_free(all);
+    return sorted;
+}
+
+/* If any two prefixes overlap, then two neighbours in sorted order do. */
+static bool has_overlap(str own, str more)
+{
+    struct buf all = sorted_prefixes(more);
+    size_t bytes = all.len + own.len;
+
+    redis_prefixes_merge(&all, own);
+    struct reader r = reader_of(buf_str(&all));
+    bool found = all.len < bytes;
+    for (str before = {0}, prefix; !found && track_next_prefix(&r, &prefix); before = prefix)
+        found = before.at && overlap(before, prefix);
+    buf_done(&all);
+    return found;
+}
+
 static bool prefixes_are_apart(struct call *call, const struct client_tracking *t)
 {
     struct reader r = reader_of(buf_str(&t->prefixes));
     str prefix, other;
 
+    if (t->prefixes.len > TRACKING_PREFIXES_MAX) return true; /* add_prefixes refuses them */
+    if (!has_overlap(buf_str(&call->client->tracking.prefixes), buf_str(&t->prefixes))) return true;
     while (track_next_prefix(&r, &prefix)) {
         bool is_new = !find_overlap(prefix, reader_of(buf_str(&call->client->tracking.prefixes)),
                                     &other);
@@ -105,40 +147,14 @@ static bool prefixes_are_apart(struct call *call, const struct client_tracking *
     return true;
 }
 
-static int compare(str a, str b)
-{
-    int by_bytes = memcmp(a.at, b.at, size_min(a.len, b.len));
-    return by_bytes ? by_bytes : a.len < b.len ? -1 : a.len > b.len;
-}
-
-/* In their order, as they are told. */
-static void add_prefix(struct client_tracking *t, str prefix)
-{
-    struct reader r = reader_of(buf_str(&t->prefixes));
-    struct buf all = {0};
-    bool added = false;
-    str before;
-
-    while (track_next_prefix(&r, &before)) {
-        if (!added && compare(prefix, before) <= 0) track_put_prefix(prefix, &all);
-        added |= compare(prefix, before) <= 0;
-        if (compare(prefix, before)) track_put_prefix(before, &all);
-    }
-    if (!added) track_put_prefix(prefix, &all);
-    buf_done(&t->prefixes);
-    t->prefixes = all;
-}
-
 static bool add_prefixes(struct call *call, const struct client_tracking *t)
 {
     struct client_tracking *own = &call->client->tracking;
-    struct reader r = reader_of(buf_str(&t->prefixes));
-    struct buf before = {0};
-    str prefix;
+    struct buf before = own->prefixes;
 
-    buf_append_str(&before, buf_str(&own->prefixes));
-    while (track_next_prefix(&r, &prefix)) add_prefix(own, prefix);
-    if (!t->prefixes.len) add_prefix(own, STR(""));
+    own->prefixes = sorted_prefixes(buf_str(&t->prefixes));
+    if (!t->prefixes.len) track_put_prefix(STR(""), &own->prefixes);
+    redis_prefixes_merge(&own->prefixes, buf_str(&before));
     if (redis_tracking_gather_prefixes(call->door)) {
         buf_done(&before);
         return true;
