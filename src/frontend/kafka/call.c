@@ -93,6 +93,15 @@ static void count_memory(struct kafka_call *call, size_t bytes)
     call->internal.counted_bytes = bytes;
 }
 
+bool kafka_call_reserve(struct kafka_call *call, size_t bytes)
+{
+    size_t total = call->internal.counted_bytes + bytes;
+
+    if (total > MIB && admission_is_overdrawn(call->frontend->admission.admission)) return false;
+    count_memory(call, total);
+    return true;
+}
+
 err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, str frame)
 {
     struct kafka_frontend *f = c->frontend;

@@ -35,6 +35,8 @@ MUST_USE err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *
 void kafka_call_cancel(struct kafka_call *call); /* its connection closes in place of a response */
 void kafka_call_settle(struct kafka_call *call); /* after a step: perhaps runs its `then` */
 void kafka_call_end_job(struct kafka_call *call);
+/* Counts bytes of a growing response. False: the response is large, and the node has no room. */
+bool kafka_call_reserve(struct kafka_call *call, size_t bytes);
 void kafka_calls_free_ended(struct kafka_frontend *f);
 
 /* ---- steps.c, requests.c ---- */

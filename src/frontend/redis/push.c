@@ -5,6 +5,7 @@
 
 /* So much leaves before the end of the turn: thousands are sent the same messages in one. */
 #define FLUSH_BYTES (16 * KIB)
+#define LARGE_BYTES (64 * KIB)
 
 void redis_push_limits_init(struct push_limits *l)
 {
@@ -27,21 +28,30 @@ static bool is_too_slow(struct client *c)
     return now - c->push.slow_since > l->slow_for;
 }
 
+static void drop(struct client *c, enum limit_id limit, const char *why)
+{
+    c->door->stats.pushes_dropped++;
+    redis_door_count_limit(c->door, limit);
+    redis_client_drop(c, why);
+    buf_done(&c->stream.out);
+}
+
+/* Each subscriber gets its own copy, so one large message could exhaust the node within an iteration. */
 void redis_push(struct client *c, str bytes)
 {
     struct redis_door *d = c->door;
 
     if (c->gone || c->closed) return;
     assert(!d->reply.is_open);
-    buf_append_str(&c->stream.out, bytes);
-    c->queue.written += bytes.len;
-    d->stats.bytes_out += bytes.len;
-    if (c->stream.out.len > FLUSH_BYTES) env_flush(d->env, &c->stream);
-    if (UNLIKELY(is_too_slow(c))) {
-        d->stats.pushes_dropped++;
-        redis_door_count_limit(d, LIMIT_CLIENT_PUSH);
-        redis_client_drop(c, "does not read its messages");
-        buf_done(&c->stream.out);
+    if (UNLIKELY(bytes.len > LARGE_BYTES) && admission_is_overdrawn(c->admission.admission)) {
+        drop(c, LIMIT_MEMORY_REPLIES, "gets a message for which the node has no memory");
+    } else {
+        buf_append_str(&c->stream.out, bytes);
+        c->queue.written += bytes.len;
+        d->stats.bytes_out += bytes.len;
+        if (c->stream.out.len > FLUSH_BYTES) env_flush(d->env, &c->stream);
+        if (UNLIKELY(is_too_slow(c))) drop(c, LIMIT_CLIENT_PUSH, "does not read its messages");
+        if (bytes.len > LARGE_BYTES && !c->stream.out.len) buf_done(&c->stream.out);
     }
     redis_memory_recount(c);
     redis_client_touch(c);

@@ -293,6 +293,8 @@ static inline bool admission_has_large_input(const struct admission_conn *c)
     return c->input.wanted || c->input.granted;
 }
 
+/* The connections with the most unread replies will be evicted in the next iteration. */
+bool admission_is_overdrawn(const struct admission *a);
 /* A large request waits, so a frontend that buffers input itself should evict its slow uploads. */
 bool admission_needs_input_memory(const struct admission *a);
 

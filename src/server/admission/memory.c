@@ -30,6 +30,13 @@ bool admission_reply_fits(const struct admission_conn *c, size_t bytes)
     return !c->memory.unread || (own <= PIPELINE_BYTES_MAX && own + bytes <= room_free(r));
 }
 
+bool admission_is_overdrawn(const struct admission *a)
+{
+    const struct room *r = &a->bulkhead.room;
+
+    return r->bytes > OVERDRAFT_FACTOR * r->bytes_max && !MUTANT(replies_without_room);
+}
+
 void admission_await_memory(struct admission *a)
 {
     admission_wake_at(a, a->self->now + CHECK_INTERVAL);
@@ -109,7 +116,7 @@ void memory_reclaim(struct admission *a, bool has_waiters)
 {
     const struct room *r = &a->bulkhead.room;
 
-    if (r->bytes > OVERDRAFT_FACTOR * r->bytes_max && !MUTANT(replies_without_room)) {
+    if (admission_is_overdrawn(a)) {
         admission_count_limit(a, LIMIT_MEMORY_CONNECTIONS);
         evict_largest(a, 0, 1);
     }

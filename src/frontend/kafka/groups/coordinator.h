@@ -52,7 +52,7 @@ struct kafka_group_batch {
 };
 void kafka_group_each(struct kafka_call *call, u32 count, bool (*start)(struct kafka_call *, u32),
                       kafka_call_fn finish);
-/* Counts bytes that the response of such a request will hold. KAFKA_MESSAGE_TOO_LARGE: too many. */
+/* Counts bytes that the response of such a request will hold. An error: they are too many. */
 enum kafka_error kafka_group_reserve(struct kafka_call *call, size_t bytes);
 
 /* ---- sets.c ---- */

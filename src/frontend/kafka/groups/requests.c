@@ -3,6 +3,7 @@
 #include "frontend/kafka/admin/admin.h"
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listener.h"
 
 /* Shorter than a session, so that a member of an isolated broker finds the new coordinator. */
 #define HEARTBEAT_TIME     (2 * NANOS_SEC)
@@ -233,5 +234,6 @@ enum kafka_error kafka_group_reserve(struct kafka_call *call, size_t bytes)
     struct kafka_group_batch *batch = call->state;
 
     batch->response_bytes += bytes;
-    return batch->response_bytes > RESPONSE_BYTES_MAX ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_NONE;
+    if (batch->response_bytes > RESPONSE_BYTES_MAX) return KAFKA_MESSAGE_TOO_LARGE;
+    return kafka_call_reserve(call, bytes) ? KAFKA_NONE : KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
