@@ -126,14 +126,19 @@ static bool take_events(struct etcd_watches *ws, const struct mvcc_reply *reply)
 {
     struct mvcc_events events;
     struct mvcc_event event;
+    u64 steps = 0;
 
     if (mvcc_events_decode(reply->body, &events) || events.through <= ws->head) return false;
     ring_trim(ws, watch_config(ws)->etcd_ring_bytes);
     while (mvcc_event_next(&events.events, &event)) {
         struct watch_event *e = watch_event_new(&event);
         ring_add(ws, e);
-        watch_index_visit(&ws->index, &e->key, e->revision, watch_group_wake);
+        if (steps < WATCH_TURN_STEPS)
+            steps += watch_index_visit(&ws->index, &e->key, e->revision, watch_group_wake);
     }
+    /* With very many overlapping ranges, each watcher searches the batch in a turn of its own. */
+    if (steps >= WATCH_TURN_STEPS)
+        watch_index_visit(&ws->index, NULL, events.through, wake_all_until);
     move_head(ws, events.through);
     return true;
 }

@@ -91,13 +91,16 @@ static struct watch_group *find_range(struct watch_group *root, struct mvcc_span
 }
 
 /* A NULL key visits all. */
-static void visit_ranges(struct watch_group *root, const str *key, u64 revision, watch_group_fn fn)
+static u64 visit_ranges(struct watch_group *root, const str *key, u64 revision, watch_group_fn fn)
 {
+    u64 steps = 0;
+
     for (; root && (!key || ends_after(root->furthest->span, *key)); root = root->children[1]) {
-        visit_ranges(root->children[0], key, revision, fn);
-        if (key && str_compare(root->span.key, *key) > 0) return;
+        steps += 1 + visit_ranges(root->children[0], key, revision, fn);
+        if (key && str_compare(root->span.key, *key) > 0) break;
         if (!key || ends_after(root->span, *key)) fn(root, revision);
     }
+    return steps;
 }
 
 /* ---- the index ---- */
@@ -167,13 +170,14 @@ void watch_index_done(struct watch_index *index)
     hash_table_done(&index->keys);
 }
 
-void watch_index_visit(struct watch_index *index, const str *key, u64 revision, watch_group_fn fn)
+u64 watch_index_visit(struct watch_index *index, const str *key, u64 revision, watch_group_fn fn)
 {
     struct watch_group *group = key ? find_key(index, *key) : NULL;
 
     if (group) fn(group, revision);
-    visit_ranges(index->ranges, key, revision, fn);
+    u64 steps = visit_ranges(index->ranges, key, revision, fn);
     for (u32 i = 0; !key && i < index->keys.cap; i++)
         for (struct hash_link *l = index->keys.buckets[i]; l; l = l->next)
             fn(CONTAINER_OF(l, struct watch_group, by_key), revision);
+    return steps;
 }

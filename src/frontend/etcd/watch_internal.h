@@ -142,7 +142,8 @@ typedef void (*watch_group_fn)(struct watch_group *group, u64 revision);
 struct watch_group *watch_index_hold(struct watch_index *index, struct mvcc_span span);
 void watch_index_release(struct watch_index *index, struct watch_group *group);
 /* Visits the groups whose span has the key. A NULL key visits all. */
-void watch_index_visit(struct watch_index *index, const str *key, u64 revision, watch_group_fn fn);
+u64 watch_index_visit(struct watch_index *index, const str *key, u64 revision,
+                      watch_group_fn fn); /* returns the ranges looked at */
 void watch_index_done(struct watch_index *index);
 
 /* ---- watch_feed.c ---- */
