@@ -1,5 +1,6 @@
 """Heavy jobs of other teams, for a cluster whose keyspace `etcd` belongs to a bystander."""
 import contextlib
+import http.client
 import json
 import os
 import subprocess
@@ -120,7 +121,7 @@ def json_update(cluster):
 
 def other_etcd(cluster, method, request):
     url = f"http://127.0.0.1:{cluster.other_port}/v3/kv/{method}"
-    with contextlib.suppress(OSError), \
+    with contextlib.suppress(OSError, http.client.IncompleteRead), \
             urllib.request.urlopen(url, json.dumps(request).encode(), WATCHDOG) as response:
         return response.read()
     return None

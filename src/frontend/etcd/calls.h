@@ -61,6 +61,7 @@ struct etcd_endpoint {
     struct list held;    /* calls that wait for the keyspace */
     struct list waiting; /* requests that wait for the keyspace or its partition */
 
+    size_t gathered_bytes; /* of ranges that are read in pieces, or wait for their encoding */
     u64 leader_changes, failed_writes; /* for metrics */
 
     u64 watchers;                         /* counted by the Watch service */
@@ -81,10 +82,9 @@ struct etcd_frontend {
     u32 endpoint_count;
     struct etcd_endpoint endpoints[NODE_ETCD_LISTENERS_MAX];
 
-    struct slabs *slabs;   /* of calls */
-    struct list timers;    /* of calls, in no order */
-    u32 requests;          /* submitted and not answered */
-    size_t gathered_bytes; /* of ranges that are read in pieces, or wait for their encoding */
+    struct slabs *slabs; /* of calls */
+    struct list timers;  /* of calls, in no order */
+    u32 requests;        /* submitted and not answered */
     struct offloads encodings;
     nanos stop_at;          /* NANOS_NEVER: the node is not stopping */
     struct buf body;        /* etcd_body */

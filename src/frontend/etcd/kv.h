@@ -66,6 +66,10 @@ struct etcd_response {
     str ops; /* of a transaction */
 };
 
+/* Responses may hold half of the node's memory budget. Beyond that, an endpoint gets its equal part. */
+size_t etcd_gathered_bytes_max(const struct etcd_endpoint *e);
+bool etcd_may_gather(const struct etcd_endpoint *e, size_t bytes);
+
 /* Frees `rows`, which is empty, or is the buffer that r->result.rows reads. */
 void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows);
 
@@ -80,7 +84,7 @@ struct etcd_range_call {
     struct mvcc_range first; /* `range` as the client asked */
     u64 revision;            /* for the header; 0: no piece has arrived */
     u64 count, matched;
-    struct buf rows; /* gathered, and counted in the frontend's gathered_bytes */
+    struct buf rows; /* gathered, and counted in the endpoint's gathered_bytes */
     struct work_memory memory;
     u32 row_count, restarts;
     bool has_sent, is_paused;

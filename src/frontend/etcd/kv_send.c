@@ -9,7 +9,7 @@
 struct encoding {
     struct offload offload;
     struct etcd_call *call; /* only for the loop, and until a cancellation */
-    struct etcd_frontend *frontend;
+    struct etcd_endpoint *endpoint;
     const struct grpc_method *method;
     bool is_json;
     struct etcd_response response;
@@ -17,6 +17,20 @@ struct encoding {
     size_t gathered_bytes;
     struct work_memory memory;
 };
+
+size_t etcd_gathered_bytes_max(const struct etcd_endpoint *e)
+{
+    return size_min(e->frontend->self->config.memory_bytes / 2, INT32_MAX);
+}
+
+bool etcd_may_gather(const struct etcd_endpoint *e, size_t bytes)
+{
+    const struct etcd_frontend *f = e->frontend;
+    size_t own = e->gathered_bytes + bytes, all = bytes;
+
+    for (u32 i = 0; i < f->endpoint_count; i++) all += f->endpoints[i].gathered_bytes;
+    return size_min(all, own * f->endpoint_count) <= etcd_gathered_bytes_max(e);
+}
 
 static void conclude(struct etcd_call *call, const struct etcd_response *r, bool is_sent)
 {
@@ -44,8 +58,8 @@ static void on_encoded(struct offload *o)
     struct encoding *e = CONTAINER_OF(o, struct encoding, offload);
     bool has_message = e->encoded.len;
 
-    e->frontend->gathered_bytes -= e->gathered_bytes;
-    work_memory_count(node_work_budget(e->frontend->node), &e->memory, 0);
+    e->endpoint->gathered_bytes -= e->gathered_bytes;
+    work_memory_count(node_work_budget(e->endpoint->frontend->node), &e->memory, 0);
     if (!o->is_cancelled) e->call->encoding = NULL;
     if (!o->is_cancelled && grpc_call_is_open(&e->call->grpc)) {
         if (has_message) grpc_call_send_framed(&e->call->grpc, &e->encoded);
@@ -64,7 +78,7 @@ static void start_encoding(struct etcd_call *call, const struct etcd_response *r
 
     *e = (struct encoding){.offload = {.run = encode, .done = on_encoded},
                            .call = call,
-                           .frontend = f,
+                           .endpoint = call->endpoint,
                            .method = call->grpc.method,
                            .is_json = grpc_call_is_json(&call->grpc),
                            .response = *r,
@@ -73,7 +87,7 @@ static void start_encoding(struct etcd_call *call, const struct etcd_response *r
     buf_append_str(&e->ops, r->ops);
     e->response.ops = buf_str(&e->ops);
     e->response.result.rows = reader_of(buf_str(&e->rows));
-    f->gathered_bytes += rows.len;
+    call->endpoint->gathered_bytes += rows.len;
     work_memory_count(node_work_budget(f->node), &e->memory, MEMORY_FACTOR * rows.len);
     call->encoding = &e->offload;
     offload_start(&f->encodings, &e->offload);
@@ -82,12 +96,17 @@ static void start_encoding(struct etcd_call *call, const struct etcd_response *r
 void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows)
 {
     struct etcd_frontend *f = call->endpoint->frontend;
-    const struct node_config *config = &f->self->config;
-    size_t bytes = reader_left(&r->result.rows);
+    size_t bytes = reader_left(&r->result.rows), piece = f->self->config.etcd_piece_bytes;
+    bool is_large = bytes > piece / INLINE_PIECE_DIVISOR;
+    bool fits = is_large && (rows.len || !call->endpoint->gathered_bytes ||
+                             etcd_may_gather(call->endpoint, MEMORY_FACTOR * bytes));
 
-    /* Beyond the limit the loop encodes, and admission control then holds the client back. */
-    if (bytes > config->etcd_piece_bytes / INLINE_PIECE_DIVISOR &&
-        f->gathered_bytes < config->memory_bytes / 8) {
+    /* A write has happened, so the loop encodes its response even then. */
+    if (!fits && bytes > 2 * piece && !call->request.is_write) {
+        etcd_call_fail(call, ETCD_TOO_MANY_REQUESTS);
+        return;
+    }
+    if (fits) {
         if (!rows.len) buf_append_str(&rows, reader_str(&r->result.rows, bytes));
         start_encoding(call, r, rows);
         return;

@@ -42,7 +42,7 @@ static struct buf take_rows(struct etcd_range_call *r)
 {
     struct buf rows = r->rows;
 
-    r->call.endpoint->frontend->gathered_bytes -= rows.len;
+    r->call.endpoint->gathered_bytes -= rows.len;
     if (r->memory.bytes)
         work_memory_count(node_work_budget(r->call.endpoint->frontend->node), &r->memory, 0);
     r->rows = (struct buf){0};
@@ -71,27 +71,26 @@ static void prune_rows(struct etcd_range_call *r)
     drop_rows(r);
     r->rows = kept;
     r->row_count = (u32)count;
-    f->gathered_bytes += kept.len;
+    r->call.endpoint->gathered_bytes += kept.len;
 }
 
-/* All ranges of a node together may gather half of its memory budget. False: the call has failed. */
+/* False: the call has failed. */
 static bool gather_rows(struct etcd_range_call *r, const struct mvcc_result *piece)
 {
     struct etcd_frontend *f = r->call.endpoint->frontend;
     struct reader reader = piece->rows;
     str rows = reader_str(&reader, reader_left(&reader));
-    size_t budget = size_min(f->self->config.memory_bytes / 2, INT32_MAX);
     struct work_budget *work = node_work_budget(f->node);
 
     work_memory_count(work, &r->memory, 3 * (r->rows.len + rows.len)); /* with the response */
-    if (f->gathered_bytes + rows.len > budget || work_memory_refuses(work, &r->memory)) {
-        bool is_alone = r->rows.len + rows.len > budget;
+    if (!etcd_may_gather(r->call.endpoint, rows.len) || work_memory_refuses(work, &r->memory)) {
+        bool is_alone = r->rows.len + rows.len > etcd_gathered_bytes_max(r->call.endpoint);
         drop_rows(r);
         etcd_call_fail(&r->call, is_alone ? ETCD_REPLY_TOO_LARGE : ETCD_TOO_MANY_REQUESTS);
         return false;
     }
     buf_append_str(&r->rows, rows);
-    f->gathered_bytes += rows.len;
+    r->call.endpoint->gathered_bytes += rows.len;
     r->row_count += piece->row_count;
     if (r->options.is_sorted && r->options.limit && r->row_count / 2 > r->options.limit)
         prune_rows(r);

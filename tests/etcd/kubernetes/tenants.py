@@ -1,9 +1,7 @@
 """A control plane with a leader election, beside all jobs of lib/neighbours.py."""
 import json
 import os
-import re
 import time
-from pathlib import Path
 
 from control_plane import CONVERGENCE, ControlPlane
 
@@ -24,11 +22,6 @@ def terms(cluster):
     return {group["id"]: group["term"] for group in cluster.node(1).ask("/v1/local")["groups"]}
 
 
-def peak_bytes(node):
-    status = Path(f"/proc/{node.process.pid}/status").read_text()
-    return 1024 * int(re.search(r"VmHWM:\s*(\d+)", status)[1])
-
-
 def beside_tenants(directory):
     """The controller manager exits when it loses its lease, and ControlPlane notices that."""
     with SharedCluster(f"{directory}/tenants", 3, FLAGS) as cluster, \
@@ -41,7 +34,7 @@ def beside_tenants(directory):
             before = terms(cluster)
             time.sleep(SECONDS)
             last, after = lease_of(plane), terms(cluster)
-        peak = max(peak_bytes(node) for node in cluster.nodes) / MEMORY
+        peak = max(1024 * node.memory_kb("VmHWM") for node in cluster.nodes) / MEMORY
         counts = ", ".join(f"{name} {sum(each)}/{len(each)}" for name, each in rounds.items())
         print(f"    peak memory {peak:.2f} of --memory; rounds that succeeded: {counts}")
         expect(last["acquireTime"] == first["acquireTime"] and last != first, f"the lease is {last}")

@@ -6,12 +6,14 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 import budget
+import fan_out
 import slow_clients
 from lib.report import run
 
 
 def body(suite):
-    for number, (claim, case) in enumerate(suite.selected([*slow_clients.CASES, *budget.CASES])):
+    cases = [*slow_clients.CASES, *budget.CASES, *fan_out.CASES]
+    for number, (claim, case) in enumerate(suite.selected(cases)):
         with suite.case(claim):
             case(f"{suite.dir}/{number}")
 

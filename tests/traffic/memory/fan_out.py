@@ -1,0 +1,78 @@
+"""Small requests whose replies together exceed the node's memory."""
+
+import contextlib
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+from budget import SMALL
+from lib.etcd import b64
+from lib.neighbours import SharedCluster, other_etcd
+from lib.report import expect
+from lib.s3 import KIB, MIB, same
+
+
+@contextlib.contextmanager
+def small_node(directory):
+    flags = [*SMALL, "--memory", "128MB"]
+    with SharedCluster(directory, 1, flags) as cluster, contextlib.ExitStack() as stack:
+        cluster.start()
+        yield cluster, stack.enter_context
+        peak = cluster.node(1).memory_kb("VmHWM")
+        expect(peak < 400 * KIB, f"the node took {peak} KiB")
+
+
+def one_message(directory):
+    with small_node(directory) as (cluster, keep):
+        for _ in range(500):
+            keep(cluster.node(1).client()).must("SUBSCRIBE", "news")
+        same(keep(cluster.node(1).client()).must("PUBLISH", "news", bytes(2 * MIB - KIB)), 500)
+
+
+def offsets(directory):
+    with small_node(directory) as (cluster, keep):
+        cluster.create_topic("t", 200)
+        cluster.commit("g", "t", {0: 1})
+        rows = [{"partition_index": i, "committed_metadata": "x" * 4000} for i in range(200)]
+        cluster.call("OffsetCommit", 8, group_id="g", generation_id_or_member_epoch=-1,
+                     topics=[{"name": "t", "partitions": rows}])
+        connections = [keep(cluster.connect()) for _ in range(15)]
+        for c in connections:
+            c.send("OffsetFetch", 8, groups=[{"group_id": "g", "topics": None}] * 80)
+        for c in connections:
+            with contextlib.suppress(ConnectionError):
+                c.socket.recv(1)
+
+
+def ranges(directory):
+    everything = {"key": b64("k"), "range_end": b64("l")}
+    with small_node(directory) as (cluster, _), ThreadPoolExecutor(20) as pool:
+        cluster.run_load("etcd", "--fill --keys 100 --size 100000 --duration 0s")
+        for i in range(30):
+            cluster.etcd("kv/put", key=b64(f"k{i}"), value=b64("v" * 100_000))
+        for _ in range(3):
+            others = [pool.submit(other_etcd, cluster, "range", everything) for _ in range(20)]
+            while not all(other.done() for other in others):
+                same(len(cluster.etcd("kv/range", **everything)["kvs"]), 30)
+
+
+def overlapping_watchers(directory):
+    with small_node(directory) as (cluster, keep):
+        connection = keep(contextlib.closing(cluster.http()))
+        spans = [{"key": b64("k"), "range_end": b64(f"l{i}"), "filters": ["NOPUT"]}
+                 for i in range(1500)] + [{"key": b64("k99")}]
+        connection.request("POST", "/v3/watch",
+                           "\n".join(json.dumps({"create_request": span}) for span in spans))
+        response = connection.getresponse()
+        for _ in spans:
+            expect(b"created" in response.readline(), "a watcher was refused")
+        cluster.etcd("kv/txn", success=[{"request_put": {"key": b64(f"k{i}")}} for i in range(100)])
+        events = json.loads(response.readline())["result"]["events"]
+        same([event["kv"]["key"] for event in events], [b64("k99")])
+
+
+CASES = [
+    ("fan-out: a large message to many subscribers", one_message),
+    ("fan-out: many copies of a group's offsets", offsets),
+    ("fan-out: the ranges of one keyspace leave room for another's", ranges),
+    ("fan-out: a watcher gets its event beside many overlapping ranges", overlapping_watchers),
+]
