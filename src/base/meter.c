@@ -11,10 +11,8 @@
 void meter_check(struct meter *m)
 {
     assert(!m->is_suspended);
-    if (m->scheduler)
-        m->scheduler->check(m->scheduler);
-    else
-        m->left = METER_PERIOD;
+    if (m->scheduler) m->scheduler->check(m->scheduler);
+    if (m->left < 0) m->left = METER_PERIOD;
 }
 
 void meter_block(struct meter *m, void (*run)(void *context), void *context)

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "frontend/redis/gather.h"
 #include "model/core/hidden.h"
+#include "runtime/env/run_queue.h"
 #include "server/node/node_calls.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/commands/acl_change.h"
@@ -13,7 +14,7 @@
 #include "frontend/redis/monitor.h"
 #include "frontend/redis/rights.h"
 #include "server/self/guard.h"
-#include "frontend/redis/txn/workplace.h"
+#include "frontend/redis/txn/workplaces.h"
 
 #include <stdio.h>
 
@@ -83,7 +84,7 @@ void *redis_door_new(struct node *n, u32 kind)
     d->bulkhead = &d->admission->bulkhead;
     d->access = node_access(n);
     d->txns = node_txns(n);
-    d->workplace = workplace_new(d->config->value_bytes_max);
+    d->workplaces = workplaces_new(d->self->env, d->config->value_bytes_max);
     d->routes = routes_new(node_map(n), node_parts(n));
     d->routes->policies_of = redis_policies_of;
     d->keyspace = routes_hold(d->routes, CORE_KEYSPACE_DEFAULT);
@@ -150,7 +151,7 @@ void redis_door_free(void *door)
     redis_direct_reads_done(&d->direct);
     buf_done(&d->exec);
     rcblock_unref(d->entries);
-    workplace_free(d->workplace);
+    workplaces_free(d->workplaces);
     routes_release(d->keyspace);
     routes_free(d->routes);
     mem_free(d);
@@ -296,6 +297,7 @@ static void note_map_epoch(struct redis_door *d)
 
 void redis_door_flush(void *door)
 {
+    workplaces_turn(((struct redis_door *)door)->workplaces);
     sentinel_turn(door);
     redis_clients_flush(door);
     if (UNLIKELY(redis_jobs_turn(door))) redis_clients_flush(door);
@@ -309,6 +311,7 @@ nanos redis_door_deadline(const void *door)
     const struct redis_door *d = door;
     nanos at = u64_min(u64_min(d->slots.wake_at, d->stop_at), redis_tracking_deadline(d));
 
+    if (UNLIKELY(run_queue_has(d->env, RUN_WORKPLACES))) return 0;
     return u64_min(u64_min(at, d->jobs.wake_at), wishes_deadline(&d->wishes));
 }
 

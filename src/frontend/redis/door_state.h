@@ -40,7 +40,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct access *access;
     u64 users_version; /* rights.c */
     struct txns *txns;
-    struct workplace *workplace; /* txn/workplace.h */
+    struct workplaces *workplaces; /* txn/workplaces.h */
     struct routes *routes;
     struct keyspace_routes *keyspace; /* "default", where connections begin */
 

@@ -184,7 +184,7 @@ static u64 latest(const struct txn_result *r)
 /* The same transaction again, which has not begun. */
 static struct txn *copy_of(struct redis_door *d, const struct txn *t)
 {
-    struct txn *copy = redis_txn_new(d->txns, d->workplace, &t->spec, false);
+    struct txn *copy = redis_txn_new(d->txns, d->workplaces, &t->spec, false);
 
     for (struct reader r = reader_of(buf_str(&t->watches)); reader_left(&r);) {
         u32 keyspace = reader_u32(&r);
@@ -302,7 +302,7 @@ static struct together *together_new(struct slot *s, struct txn_spec spec, bool 
     spec.context = s;
     spec.done = on_done;
     g->slot = s;
-    g->txn = redis_txn_new(d->txns, d->workplace, &spec, is_apart);
+    g->txn = redis_txn_new(d->txns, d->workplaces, &spec, is_apart);
     g->is_new = spec.all_new;
     g->has_records = spec.awaits_commit;
     g->share = admission_charge(&c->admission, GATEWAY_WRITE, s->request_bytes);

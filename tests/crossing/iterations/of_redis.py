@@ -110,6 +110,7 @@ JSON.ARRINDEX document $.list -1
 JSON.OBJKEYS document $.items
 JSON.DEL document $..on
 EVAL <power> 0
+SELECT spread; EVAL <power> 3 a b c; SELECT 0
 EVAL <sort> 0
 EVAL <json> 0 <document>
 EVAL <keys> 0
@@ -117,6 +118,7 @@ EVAL_RO <find> 0
 SCRIPT LOAD <long>
 FUNCTION LOAD <library>; FCALL f 0; FCALL_RO f 0
 MULTI; HGETALL hash; SET x 1; KEYS *; EXEC
+FT.CREATE index PREFIX 1 doc: SCHEMA n NUMERIC t TAG
 FT.SEARCH index * SORTBY n LIMIT 0 10000
 FT.SEARCH index @t:{{*e1*}} LIMIT 0 0
 FT.AGGREGATE index * GROUPBY 1 @t REDUCE COUNT 0 SORTBY 1 @t
@@ -125,6 +127,7 @@ FT.TAGVALS index t
 FT.INFO index
 FT.DROPINDEX index
 PUBLISH <name> x; PUBSUB CHANNELS <pattern>
+CLIENT TRACKING ON BCAST PREFIX,p#:; CLIENT TRACKING OFF
 FLUSHALL
 """
 
@@ -141,7 +144,7 @@ LEFT_OUT = {
         lindex lmove lset object pfdebug psetex q.invalidate q.set randomkey rpoplpush setbit setex
         setrange substr xgroup""",
     "it changes or lists definitions": """ft._list ft.aliasadd ft.aliasdel ft.aliaslist
-        ft.aliasupdate ft.alter ft.create function psubscribe punsubscribe q.dataset q.origin
+        ft.aliasupdate ft.alter function psubscribe punsubscribe q.dataset q.origin
         script ssubscribe subscribe sunsubscribe unsubscribe xinfo""",
     "not measured: it needs a keyspace or a definition of its own": """q.consumer q.dp q.feed
         q.graph q.ledger q.link q.paillier q.proof q.restore q.snapshot q.subject q.sum restore""",
@@ -158,19 +161,19 @@ def words_of(request):
 
 def load(cluster):
     elements = [f"e{i * 7919 % SIZE}" for i in range(SIZE)] + [LONG_NAME]
+    cluster.make_keyspace("spread", "partitions=hash:4", "replicas=1")
     with cluster.node(1).client() as c:
         check_coverage(read_table(c))
-        c.must("FT.CREATE", "index", "PREFIX", 1, "doc:", "SCHEMA", "n", "NUMERIC", "t", "TAG")
         c.must("MSET", "string", bytes(2**21), "a", "ab" * 700, "b", "ba" * 700, LONG_NAME, 1)
         c.must("MSET", *(word for i in range(SIZE) for word in (f"key:{i}", i)))
         c.must("HSET", "hash", *(word for e in elements for word in (e, 1)))
         c.must("ZADD", "zset", *(word for i, e in enumerate(elements) for word in (f"{i}.5", e)))
         c.must("SADD", "set", *elements)
         c.must("RPUSH", "list", *range(SIZE))
-        for first in range(0, SIZE, MANY):
-            c.pipeline([command for i in range(first, first + MANY)
-                        for command in (("XADD", "stream", f"{i}-1", "f", "v"),
-                                        ("HSET", f"doc:{i}", "n", i, "t", elements[i]))])
+        c.must("EVAL", "for i, e in ipairs(ARGV) do redis.call('XADD', 'stream', i, 'f', 'v') end",
+               0, *elements)
+        c.must("EVAL", "for i, e in ipairs(ARGV) do "
+                       "redis.call('HSET', 'doc:' .. i, 'n', i, 't', e) end", 0, *elements[:-1])
 
 
 def check_coverage(table):

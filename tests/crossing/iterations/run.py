@@ -54,7 +54,7 @@ def check(directory, protocol, only=""):
 
 
 run_cases("iterations", [
-    ("a script and a pattern yield", lambda d: check(d, of_redis, "^EVAL <power>|^SSCAN")),
+    ("a script and a pattern yield", lambda d: check(d, of_redis, "EVAL <power>|^SSCAN")),
     ("each Redis command yields", lambda d: check(d, of_redis)),
     ("each etcd request yields", lambda d: check(d, of_etcd)),
     ("each Kafka request yields", lambda d: check(d, of_kafka)),

@@ -89,15 +89,15 @@ static void free_state(struct txn *t)
     mem_free(x);
 }
 
-struct txn *redis_txn_new(struct txns *ts, struct workplace *workplace, const struct txn_spec *spec,
-                          bool is_apart)
+struct txn *redis_txn_new(struct txns *ts, struct workplaces *workplaces,
+                          const struct txn_spec *spec, bool is_apart)
 {
     static const struct txn_strategy strategy = {
         .attempt = attempt, .retry_refused = retry_refused, .free = free_state};
     struct redis_txn *x = mem_zalloc(sizeof *x);
     struct txn_spec own = *spec;
 
-    *x = (struct redis_txn){.workplace = workplace, .is_apart = is_apart};
+    *x = (struct redis_txn){.workplaces = workplaces, .is_apart = is_apart};
     own.strategy = &strategy;
     own.strategy_state = x;
     return txn_new(ts, &own);

@@ -5,13 +5,13 @@
 
 #include "server/txn/txn.h"
 
-struct workplace;
+struct workplaces;
 
-/* txn_new with this strategy. `workplace` must last as long as `ts` takes turns.
+/* txn_new with this strategy. `workplaces` must last as long as `ts` takes turns.
  *
  *   is_apart   a script of the transaction is known to use keys of several partitions
  *
  * The transaction may have commands of other models, too. It then ends with TXN_SPREAD if the keys
  * of one command lie in several partitions. */
-struct txn *redis_txn_new(struct txns *ts, struct workplace *workplace, const struct txn_spec *spec,
-                          bool is_apart);
+struct txn *redis_txn_new(struct txns *ts, struct workplaces *workplaces,
+                          const struct txn_spec *spec, bool is_apart);

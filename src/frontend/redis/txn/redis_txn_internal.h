@@ -14,7 +14,7 @@ struct txn_scripts { /* those that a transaction names: scripts.c */
 };
 
 struct redis_txn { /* txn_spec.strategy_state */
-    struct workplace *workplace;
+    struct workplaces *workplaces;
     bool is_apart;
     bool never_copies; /* an inner one of plan.c: it ends with TXN_SPREAD instead */
     struct txn_scripts scripts;

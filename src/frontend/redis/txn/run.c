@@ -26,6 +26,7 @@ void txn_run_free(struct txns *ts, struct txn_run *run)
     buf_done(&run->watches);
     buf_done(&run->replies);
     buf_done(&run->messages);
+    buf_done(&run->work.copies);
     mem_free(run);
 }
 
@@ -95,7 +96,7 @@ struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
     spec.trace = t->spec.trace;
     spec.context = t;
     spec.done = done;
-    struct txn *inner = redis_txn_new(t->txns, redis_txn_of(t)->workplace, &spec, false);
+    struct txn *inner = redis_txn_new(t->txns, redis_txn_of(t)->workplaces, &spec, false);
     inner->started = t->started;
     return inner;
 }
@@ -181,8 +182,7 @@ static bool is_dropped(str reply) { return reply.len > 7 && mem_equal(reply.at, 
 /* *error: what a partition said in place of a value. */
 static err take_copies(struct txn *t, str replies, str *error)
 {
-    struct workplace *place = redis_txn_of(t)->workplace;
-    const struct core *map = routes_map(t->txns->routes);
+    struct workplace *place = run_of(t)->work.place;
     struct command_walk w = run_commands_of(t);
     str whole, value, rest;
     err e = OK;
@@ -197,6 +197,7 @@ static err take_copies(struct txn *t, str replies, str *error)
         }
         if (!resp_take_bulk(&dump, &whole, &value)) value = (str){0};
         (void)resp_take_number(time, ':', &ends, &rest);
+        const struct core *map = routes_map(t->txns->routes);
         /* A copy that expired here would read as nil, although the origin has the key. */
         if (ends > 0 && map && core_origin_of(map, run_of(t)->keys.all[i]->keyspace)) ends = -1;
         e = workplace_put(place, run_of(t)->keys.all[i], value, ends);
@@ -235,9 +236,10 @@ static err run_some(struct txn *t, u32 keyspace, str commands, u32 count, u32 be
     u8 flags = t->spec.entry_flags | (run->no_memory ? ENTRY_NO_MEMORY : 0);
     const struct core *map = routes_map(t->txns->routes);
     const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
-    extension_prepare_txn(redis_txn_of(t)->workplace, map, keyspace);
-    err e = workplace_run(redis_txn_of(t)->workplace, keyspace,
-                          k ? core_stream_nodes(k->settings) : 0, flags, commands, count, &reply);
+    u32 stream_nodes = k ? core_stream_nodes(k->settings) : 0;
+    extension_prepare_txn(run_of(t)->work.place, map, keyspace);
+    err e = workplace_run(run_of(t)->work.place, keyspace, stream_nodes, flags, commands, count,
+                          &reply);
     if (!e) {
         str all = parcel_open(buf_str(&reply), &messages);
         *done = resp_take_number(all, '*', &many, &all) && many >= 0;
@@ -371,7 +373,7 @@ static err make_changes(struct txn *t, struct txn **out)
     for (u32 i = 0; i < run_of(t)->keys.count && !e; i++) {
         const struct copy *c = run_of(t)->keys.all[i];
         buf_clear(&command);
-        e = workplace_change(redis_txn_of(t)->workplace, c, level, &command);
+        e = workplace_change(run_of(t)->work.place, c, level, &command);
         const str exists[] = {STR("exists"), c->key};
         if (!e && command.len)
             txn_add_command(inner, c->keyspace, buf_str(&command));
@@ -416,8 +418,6 @@ static u64 hash_of_values(const struct txn_run *run, str replies)
 
 /* ---- from one to the next ---- */
 
-enum next { END_DONE, END_REFUSED, WRITE, COPY_MORE };
-
 /* Empty: the commands may run again with more keys. */
 static str why_no_more_keys(const struct txn *t)
 {
@@ -433,8 +433,7 @@ static str why_no_more_keys(const struct txn *t)
     return STR("");
 }
 
-/* *inner: of WRITE. *error: of END_REFUSED. */
-static enum next work_on_copies(struct txn *t, str replies, struct txn **inner, str *error)
+static enum run_next work_on_copies(struct txn *t, str replies, struct txn **inner, str *error)
 {
     struct txn_run *run = run_of(t);
     bool done;
@@ -456,11 +455,44 @@ static enum next work_on_copies(struct txn *t, str replies, struct txn **inner, 
     return error->len ? END_REFUSED : *inner ? WRITE : END_DONE;
 }
 
+static void run_task(struct workplace_task *task, struct workplace *place)
+{
+    struct txn_run *run = CONTAINER_OF(task, struct txn_run, work.task);
+
+    run->work.place = place;
+    run->work.inner = NULL;
+    run->work.error = (str){0};
+    workplace_enter(place, &run->keys, run->time_us, run->seed);
+    run->work.next = work_on_copies(run->work.txn, buf_str(&run->work.copies), &run->work.inner,
+                                    &run->work.error);
+    workplace_leave(place);
+}
+
+static void on_task_done(struct workplace_task *task)
+{
+    struct txn_run *run = CONTAINER_OF(task, struct txn_run, work.task);
+    struct txn *t = run->work.txn;
+
+    if (run->work.next != END_REFUSED) buf_done(&run->work.copies);
+    if (run->work.next != COPY_MORE) run->values_hash = 0;
+    switch (run->work.next) {
+    case END_DONE: end_done(t); break;
+    case END_REFUSED:
+        txn_end(t, &(struct txn_result){.end = TXN_DENIED, .replies = run->work.error});
+        break;
+    case WRITE: txn_begin(run->work.inner); break;
+    case COPY_MORE:
+        run->rounds++;
+        txn_unlock(t->txns, &run->locks);
+        copy_keys(t);
+        break;
+    }
+}
+
 static void on_copied(void *context, const struct txn_result *r)
 {
-    struct txn *t = context, *inner = NULL;
+    struct txn *t = context;
     struct txn_run *run = run_of(t);
-    str error = {0};
 
     txn_note_marks(t, r);
     if (r->end == TXN_CHANGED) { /* while they were read: a try in vain, too */
@@ -476,18 +508,9 @@ static void on_copied(void *context, const struct txn_result *r)
     /* A script that builds a name from the time, or from an id of XADD, must build it again. */
     u64 values_hash = hash_of_values(run, r->replies);
     if (values_hash != run->values_hash) run->time_us = time_us(t);
-    workplace_enter(redis_txn_of(t)->workplace, &run->keys, run->time_us, run->seed);
-    enum next next = work_on_copies(t, r->replies, &inner, &error);
-    workplace_leave(redis_txn_of(t)->workplace);
-    run->values_hash = next == COPY_MORE ? values_hash : 0;
-    run->rounds += next == COPY_MORE;
-    switch (next) {
-    case END_DONE: end_done(t); break;
-    case END_REFUSED: txn_end(t, &(struct txn_result){.end = TXN_DENIED, .replies = error}); break;
-    case WRITE: txn_begin(inner); break;
-    case COPY_MORE:
-        txn_unlock(t->txns, &run->locks);
-        copy_keys(t);
-        break;
-    }
+    run->values_hash = values_hash;
+    run->work.task = (struct workplace_task){.run = run_task, .done = on_task_done};
+    run->work.txn = t;
+    buf_append_str(&run->work.copies, r->replies);
+    workplaces_start(redis_txn_of(t)->workplaces, t->keyspace, &run->work.task);
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "frontend/redis/txn/redis_txn_internal.h"
-#include "frontend/redis/txn/workplace.h"
+#include "frontend/redis/txn/workplaces.h"
 
 struct plan;
 
@@ -19,6 +19,16 @@ struct txn_run {
     struct buf messages;    /* that they publish */
     struct txn_locks locks; /* on the keys, before they were copied */
     bool no_memory;         /* a partition had none left: commands run by the rules for that */
+
+    struct { /* the commands, on their way through a workplace */
+        struct workplace_task task;
+        struct txn *txn;
+        struct workplace *place;
+        struct buf copies; /* as the partitions have replied */
+        enum run_next { END_DONE, END_REFUSED, WRITE, COPY_MORE } next;
+        struct txn *inner; /* of WRITE */
+        str error;         /* of END_REFUSED */
+    } work;
 };
 
 static inline struct txn_run *run_of(const struct txn *t) { return redis_txn_of(t)->run; }

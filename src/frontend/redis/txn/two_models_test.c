@@ -279,7 +279,7 @@ TEST(two_models, the_redis_strategy_runs_a_script_beside_a_counter)
     struct world w = world_open();
     struct result r = {0};
     struct txn_spec spec = spec_for(&r);
-    struct txn *t = redis_txn_new(w.f->txns, w.f->door->workplace, &spec, false);
+    struct txn *t = redis_txn_new(w.f->txns, w.f->door->workplaces, &spec, false);
 
     cluster_run(&w.cf, w.client, "SCRIPT LOAD \"return redis.call('incr', KEYS[1])\"\r\n");
     char sha[41];
@@ -299,7 +299,7 @@ TEST(two_models, a_command_over_two_partitions_does_not_run_beside_a_counter)
     struct world w = world_open();
     struct result r = {0};
     struct txn_spec spec = spec_for(&r);
-    struct txn *t = redis_txn_new(w.f->txns, w.f->door->workplace, &spec, false);
+    struct txn *t = redis_txn_new(w.f->txns, w.f->door->workplaces, &spec, false);
 
     cluster_run(&w.cf, w.client, "SET foo 1\r\n");
     CHECK_GOT(w.client, "+OK\r\n");

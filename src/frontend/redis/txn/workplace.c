@@ -7,11 +7,12 @@
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/rdb.h"
 #include "model/kv/redis/scratch.h"
+#include "model/kv/state.h"
 #include "model/kv/view.h"
 #include "replica/machine/stream_nodes.h"
 #include "wire/resp/resp.h"
 
-#define STEPS_MAX (500 * 1000) /* as those of an entry: a turn is no longer */
+#define STEPS_MAX (500 * 1000) /* as those of an entry */
 #define BYTES_MAX (8 * MIB)    /* of what is left of earlier ones; then it begins anew */
 
 /* ---- keys ---- */
@@ -64,17 +65,19 @@ struct room { /* for those of one keyspace */
 
 struct workplace {
     size_t value_bytes_max;
+    struct meter_scheduler *scheduler;
     struct room **rooms;
     u32 count, cap;
     struct read_set *keys;
     u64 now_us, seed;
 };
 
-struct workplace *workplace_new(size_t value_bytes_max)
+struct workplace *workplace_new(size_t value_bytes_max, struct meter_scheduler *scheduler)
 {
     struct workplace *w = mem_zalloc(sizeof *w);
 
     w->value_bytes_max = value_bytes_max;
+    w->scheduler = scheduler;
     return w;
 }
 
@@ -111,6 +114,7 @@ static struct room *room_of(struct workplace *w, u32 keyspace)
     if (r->rows) return r;
     r->rows = scratch_new(w->value_bytes_max, STEPS_MAX);
     scratch_use_rules(r->rows, ENTRY_APPLY_VER_MAX);
+    rows_of(r)->work->scheduler = w->scheduler;
     kv_is_copy(rows_of(r), on_lack, r);
     r->functions = 0;
     return r;

@@ -26,8 +26,9 @@ struct read_set { /* of a transaction */
 void read_set_want(struct read_set *c, u32 keyspace, u8 db, str key); /* nothing, if it is known */
 void read_set_done(struct read_set *c);
 
-struct workplace; /* of a node: one transaction at a time, and nothing stays between two */
-struct workplace *workplace_new(size_t value_bytes_max);
+struct meter_scheduler;
+struct workplace; /* one transaction at a time, and nothing stays between two */
+struct workplace *workplace_new(size_t value_bytes_max, struct meter_scheduler *scheduler);
 void workplace_free(struct workplace *w); /* NULL is accepted */
 
 /* First of all; until workplace_leave `copies` is used. */
