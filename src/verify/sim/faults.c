@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "runtime/env/owners.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/disk.h"
 #include "verify/sim/engine.h"
@@ -540,6 +541,9 @@ void faults_heal(struct world *w, bool keep_one)
         disk_die_in(h->disk, 0);
         disk_mend(h->disk);
         h->pause_in_calls = 0;
+        /* A window of one entry for each flush is a fault too: the clients may write faster than that. */
+        h->config.window_bytes_min = u64_max(h->config.window_bytes_min, KIB);
+        if (h->env.owners) h->env.owners->windows.bytes_min = h->config.window_bytes_min;
     }
     /* One whose disk has lost something is no good for the others' quorum: it is the one. */
     u32 away = f->atlas_used ? f->atlas_node : 1 + (u32)prng_below(p, w->nodes);
