@@ -88,7 +88,8 @@ def kafka_produce(cluster):
 
 def s3_puts(cluster):
     cluster.make_keyspace("photos", "model=bucket", f"replicas={len(cluster.nodes)}")
-    return flood(cluster, "s3", "--bucket photos --reads 0 --size 8MB --keys 50 --connections 8")
+    return lambda: cluster.run_load(
+        "s3", "--bucket photos --size 8MB --keys 50 --connections 8 --fill --duration 0s")
 
 
 def keys(cluster):

@@ -25,7 +25,7 @@ LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "op
            "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
            "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
 # Outside programs with a short time limit of their own. They run last, on an idle machine.
-ALONE = ["kafka/self-test"]
+ALONE = ["kafka/self-test", "etcd/tenants"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 SHOWN_LINES = 120

@@ -6,7 +6,6 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from control_plane import control_plane, forced_recovery
 from storage import storage_tests
-from tenants import beside_tenants
 
 from lib.report import run_cases
 
@@ -15,5 +14,4 @@ if __name__ == "__main__":
         ("Kubernetes' storage tests pass", storage_tests),
         ("a Deployment gets its pods and is deleted while leaders are killed", control_plane),
         ("a control plane continues after a recovery from one node of three", forced_recovery),
-        ("a leader keeps its lease beside the jobs of other tenants", beside_tenants),
     ])

@@ -1,12 +1,17 @@
+#!/usr/bin/python3
 """A control plane with a leader election, beside all jobs of lib/neighbours.py."""
 import json
 import os
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "kubernetes"))
 from control_plane import CONVERGENCE, ControlPlane
 
 from lib.neighbours import JOBS, SharedCluster, running
-from lib.report import expect, wait_until
+from lib.report import expect, run_cases, wait_until
 
 MEMORY = 2**30
 SECONDS = 600 if os.environ.get("LONG") else 60
@@ -40,4 +45,9 @@ def beside_tenants(directory):
         expect(last["acquireTime"] == first["acquireTime"] and last != first, f"the lease is {last}")
         elected = [group for group, term in before.items() if term and after[group] != term]
         expect(not elected, f"elections in the groups {elected}")
+        expect(all(any(each) for each in rounds.values()), "a job has always failed")
         expect(peak <= 1.1, f"a node has used {peak:.2f} times --memory")
+
+
+if __name__ == "__main__":
+    run_cases("tenants", [("a leader keeps its lease beside other tenants' jobs", beside_tenants)])
