@@ -78,10 +78,10 @@ static void suspend(struct preemption *t)
 static bool slice_has_ended(const struct preemption *t)
 {
     struct env *env = t->part->env;
+    nanos slice = t->scheduler.uses_workers ? SLICE_CONTENDED : SLICE_ALONE;
 
-    if (env->slice_units) return t->slice_units >= env->slice_units;
-    return env_mono(env) - t->slice_began >=
-           (t->scheduler.uses_workers ? SLICE_CONTENDED : SLICE_ALONE);
+    if (env->slice_units) return (u64)t->slice_units >= slice / SLICE_CONTENDED * env->slice_units;
+    return env_mono(env) - t->slice_began >= slice;
 }
 
 static void check(struct meter_scheduler *s)
