@@ -74,7 +74,8 @@ def etcd_puts(cluster):
         has_written = puts()
         status = other_etcd(cluster, "range", {"key": b64("k")})
         if status:
-            other_etcd(cluster, "compaction", {"revision": json.loads(status)["header"]["revision"]})
+            other_etcd(cluster, "compaction",
+                       {"revision": json.loads(status)["header"]["revision"]})
         return has_written
     return work
 

@@ -2,8 +2,6 @@
 #include "replica/part/testing/one_group.h"
 #include "runtime/env/owners.h"
 
-#include <pthread.h>
-
 enum { SLICE_UNITS = 1000, SLICES = 10, KEYS = 50 };
 
 static struct machine_ops ops;
@@ -112,12 +110,12 @@ TEST(preempt, a_cancelled_turn_answers_nothing)
 }
 
 static const struct kvs_ops *engine;
-static pthread_t loop;
+static _Thread_local bool is_loop;
 static _Atomic u32 reads_on_loop, reads_on_workers;
 
 static err counted_get(struct kvs *k, str key, struct buf *out, bool *found)
 {
-    ++*(pthread_equal(pthread_self(), loop) ? &reads_on_loop : &reads_on_workers);
+    ++*(is_loop ? &reads_on_loop : &reads_on_workers);
     return engine->get(k, key, out, found);
 }
 
@@ -149,7 +147,7 @@ TEST(preempt, workers_read_the_rows_that_an_entry_misses)
     counted.get = counted_get;
     counted.get_cached = never_cached;
     o->kvs->ops = &counted;
-    loop = pthread_self();
+    is_loop = true;
     submit(o, 'k', KEYS);
     fixture_run(&o->f, has_answers);
     CHECK_EQ(reads_on_loop, 0);

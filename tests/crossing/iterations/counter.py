@@ -16,7 +16,8 @@ EXEMPT = re.compile(r"^_*mem(cpy|move|set)|crc32")
 
 
 def prefix(directory):
-    return ["valgrind", f"--log-file={directory}/valgrind", "--tool=exp-bbv", "--fair-sched=yes", f"--interval-size={INTERVAL}",
+    return ["valgrind", f"--log-file={directory}/valgrind", "--tool=exp-bbv", "--fair-sched=yes",
+            f"--interval-size={INTERVAL}",
             f"--bb-out-file={directory}/blocks", f"--pc-out-file={directory}/functions"]
 
 

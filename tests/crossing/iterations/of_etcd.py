@@ -26,13 +26,15 @@ CASES = {
     "LeaseTimeToLive": ("lease/timetolive", {"ID": LEASE, "keys": True}),
     "LeaseLeases": ("lease/leases", {}),
     "Leader": ("election/leader", {"name": b64("k")}),
-    "DeleteRange": ("kv/deleterange", {"key": b64("k/1"), "range_end": b64("k/2"), "prev_kv": True}),
+    "DeleteRange": ("kv/deleterange",
+                    {"key": b64("k/1"), "range_end": b64("k/2"), "prev_kv": True}),
     "LeaseRevoke": ("lease/revoke", {"ID": LEASE}),
     "Compact": ("kv/compaction", {"revision": SIZE // OPERATIONS + 4, "physical": True}),
     "Defragment": ("maintenance/defragment", {}),
 }
 LEFT_OUT = {
-    "it has one key or none": r"Put|LeaseGrant|LeaseKeepAlive|Unlock|Proclaim|Resign|Status|Alarm|Check",
+    "it has one key or none":
+        r"Put|LeaseGrant|LeaseKeepAlive|Unlock|Proclaim|Resign|Status|Alarm|Check",
     "it is about the cluster map": r"(Auth|User|Role|Member)\w+|MoveLeader|Downgrade",
     "it reads as Leader or Range does": r"Lock|Campaign|Observe|RangeStream",
 }
@@ -46,7 +48,8 @@ def load(cluster):
     cluster.etcd("lease/grant", ID=LEASE, TTL=36000)
     for first in range(0, SIZE, OPERATIONS):
         cluster.etcd("kv/txn", success=[
-            {"request_put": {"key": b64(f"k/{i}"), "value": b64(str(i * 7919 % SIZE)), "lease": LEASE}}
+            {"request_put": {"key": b64(f"k/{i}"), "value": b64(str(i * 7919 % SIZE)),
+                             "lease": LEASE}}
             for i in range(first, first + OPERATIONS)])
 
 

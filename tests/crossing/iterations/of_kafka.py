@@ -14,7 +14,8 @@ def value_of(codec, field, number, elements):
         return f"t{number}"
     if field.name == "records":
         return BATCH
-    if field.kind == "INT32" and (field.array or "partition" in field.name or field.name == "index"):
+    if field.kind == "INT32" and (field.array or "partition" in field.name
+                                  or field.name == "index"):
         return 2**20 if "bytes" in field.name else number
     return {"acks": -1, "timeout_ms": 60_000, "validate_only": True,
             "allow_auto_topic_creation": False}.get(field.name)
@@ -43,7 +44,8 @@ def load(cluster):
 def send(cluster, api):
     newest = 3 if api == "ApiVersions" else 12  # later versions name topics by id
     version = min(kafka_wire.APIS[api].max, newest)
-    fields = fields_of(kafka_wire.Codec(version), f"{kafka_wire.APIS[api].prefix}_request", 0, ELEMENTS)
+    fields = fields_of(kafka_wire.Codec(version),
+                       f"{kafka_wire.APIS[api].prefix}_request", 0, ELEMENTS)
     with cluster.connect() as c, contextlib.suppress(kafka_wire.Closed):
         c.call(api, version, **fields)
 

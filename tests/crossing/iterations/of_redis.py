@@ -110,7 +110,7 @@ JSON.ARRINDEX document $.list -1
 JSON.OBJKEYS document $.items
 JSON.DEL document $..on
 EVAL <power> 0
-SELECT spread; EVAL <power> 3 a b c; SELECT 0
+SELECT spread; EVAL <power> 3 a b c; SELECT default
 EVAL <sort> 0
 EVAL <json> 0 <document>
 EVAL <keys> 0

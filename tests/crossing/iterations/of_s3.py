@@ -30,8 +30,10 @@ LEFT_OUT = {
 
 
 def load(cluster):
-    table = re.findall(r"^OPERATION\((\w+)", Path(ROOT, "src/wire/s3/operations.def").read_text(), re.M)
-    missing = [name for name in table if not re.fullmatch("|".join([*CASES, *LEFT_OUT.values()]), name)]
+    table = re.findall(r"^OPERATION\((\w+)",
+                       Path(ROOT, "src/wire/s3/operations.def").read_text(), re.M)
+    missing = [name for name in table
+               if not re.fullmatch("|".join([*CASES, *LEFT_OUT.values()]), name)]
     expect(not missing, f"no case for {missing}")
     cluster.must_s3("PUT", "/long")
     for key in KEYS:

@@ -42,7 +42,8 @@ def beside_tenants(directory):
         peak = max(1024 * node.memory_kb("VmHWM") for node in cluster.nodes) / MEMORY
         counts = ", ".join(f"{name} {sum(each)}/{len(each)}" for name, each in rounds.items())
         print(f"    peak memory {peak:.2f} of --memory; rounds that succeeded: {counts}")
-        expect(last["acquireTime"] == first["acquireTime"] and last != first, f"the lease is {last}")
+        expect(last["acquireTime"] == first["acquireTime"] and last != first,
+               f"the lease is {last}")
         elected = [group for group, term in before.items() if term and after[group] != term]
         expect(not elected, f"elections in the groups {elected}")
         expect(all(any(each) for each in rounds.values()), "a job has always failed")

@@ -344,10 +344,11 @@ TEST(long_entry, that_pauses_inside_a_scan_sees_each_key_once)
     for (u32 key = 0; key < 3000; key++) {
         snprintf(line, sizeof line, key < 2000 ? "SET %u v" : "DEL %u", key % 2000);
         apply(&f, line);
+        if (key % 1000 != 999) continue;
+        struct store_checkpoint *c = store_freeze(f.store, NULL, 0);
+        c->job.run(&c->job);
+        CHECK_OK(store_checkpoint_done(c));
     }
-    struct store_checkpoint *c = store_freeze(f.store, NULL, 0);
-    c->job.run(&c->job);
-    CHECK_OK(store_checkpoint_done(c));
     add(&f, "EVAL \"return #redis.call('keys', '*')\" 0");
     for (first_piece(&f, ENTRY_COMMAND); works(&f, &w); go_on(&f, ENTRY_COMMAND)) {
         if (w.waits) f.machine->ops->long_entries->allow(f.machine, w.steps_max + BUDGET);
