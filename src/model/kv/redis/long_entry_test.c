@@ -340,11 +340,13 @@ TEST(long_entry, that_pauses_inside_a_scan_sees_each_key_once)
     struct kv_fixture f;
     char line[32];
 
-    begin(&f, TURN);
+    begin(&f, 7);
+    fixture_order_by_key(&f);
     for (u32 key = 0; key < 3000; key++) {
-        snprintf(line, sizeof line, key < 2000 ? "SET %u v" : "DEL %u", key % 2000);
+        snprintf(line, sizeof line, key < 2000 ? "SET %x v" : "DEL %x", key % 2000 * 2654435761U);
         apply(&f, line);
         if (key % 1000 != 999) continue;
+        store_tidy(f.store, 0); /* spends the steps that the writes have earned */
         struct store_checkpoint *c = store_freeze(f.store, NULL, 0);
         c->job.run(&c->job);
         CHECK_OK(store_checkpoint_done(c));
@@ -352,7 +354,7 @@ TEST(long_entry, that_pauses_inside_a_scan_sees_each_key_once)
     add(&f, "EVAL \"return #redis.call('keys', '*')\" 0");
     for (first_piece(&f, ENTRY_COMMAND); works(&f, &w); go_on(&f, ENTRY_COMMAND)) {
         if (w.waits) f.machine->ops->long_entries->allow(f.machine, w.steps_max + BUDGET);
-        store_tidy(f.store, 300);
+        store_tidy(f.store, 8);
     }
     CHECK_STR(buf_str(&f.out), ":1000\r\n");
     fixture_done(&f);
