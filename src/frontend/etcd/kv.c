@@ -1,4 +1,4 @@
-/* The KV service: Put, DeleteRange, Txn and Compact. range.c has the two reads. */
+/* The KV service: its table of methods, Put, DeleteRange and Compact. */
 #include "frontend/etcd/kv.h"
 
 #include "frontend/etcd/frontend.h"
@@ -6,8 +6,8 @@
 
 #define SWEEP_POLL_INTERVAL (20 * NANOS_MS)
 
-static void write_or_fail(struct etcd_call *call, enum etcd_error error, const struct buf *body,
-                          etcd_reply_fn on_reply)
+void etcd_write_or_fail(struct etcd_call *call, enum etcd_error error, const struct buf *body,
+                        etcd_reply_fn on_reply)
 {
     if (error)
         etcd_call_fail(call, error);
@@ -52,7 +52,7 @@ static void put(struct etcd_call *call, const ProtobufCMessage *message)
 
     etcd_sample_key(call, request->key);
     if (etcd_call_begin_txn(call, body))
-        write_or_fail(call, etcd_encode_put(request, body), body, on_written);
+        etcd_write_or_fail(call, etcd_encode_put(request, body), body, on_written);
 }
 
 static void delete_range(struct etcd_call *call, const ProtobufCMessage *message)
@@ -61,58 +61,8 @@ static void delete_range(struct etcd_call *call, const ProtobufCMessage *message
     struct buf *body = etcd_body(call->endpoint);
 
     if (etcd_call_begin_txn(call, body))
-        write_or_fail(call, etcd_encode_delete(request, body), body, on_written);
+        etcd_write_or_fail(call, etcd_encode_delete(request, body), body, on_written);
 }
-
-/* ---- Txn ---- */
-
-struct txn_call {
-    struct etcd_call call;
-    struct etcd_txn txn;
-};
-
-static struct etcd_txn *txn_of(struct etcd_call *call)
-{
-    return &CONTAINER_OF(call, struct txn_call, call)->txn;
-}
-
-static const ProtobufCMessage *build_txn(struct mem_arena *arena, struct etcd_response *r)
-{
-    const struct etcd_op *ops = (const struct etcd_op *)r->ops.at;
-    Etcdserverpb__TxnResponse *response = etcd_txn_response(arena, ops, r->result.rows);
-
-    if (!response) return NULL;
-    response->header = &r->header;
-    return &response->base;
-}
-
-static void on_txn(struct etcd_call *call, struct mvcc_reply *reply)
-{
-    struct etcd_response r = {.build = build_txn,
-                              .header = etcd_header(call->endpoint, reply->revision),
-                              .result.rows = reply->body,
-                              .ops = buf_str(&txn_of(call)->ops)};
-
-    etcd_send_response(call, &r, (struct buf){0});
-}
-
-static void txn(struct etcd_call *call, const ProtobufCMessage *message)
-{
-    struct etcd_txn *t = txn_of(call);
-    struct buf *body = etcd_body(call->endpoint);
-
-    if (!etcd_call_begin_txn(call, body)) return;
-    enum etcd_error error = etcd_encode_txn((const Etcdserverpb__TxnRequest *)message, body, t);
-    if (error || t->is_write) {
-        write_or_fail(call, error, body, on_txn);
-        return;
-    }
-    struct level level = etcd_read_level(t->is_serializable, t->has_spans);
-    if (etcd_call_level(call, &level) && etcd_may_request(call, buf_str(body)))
-        etcd_call_read(call, buf_str(body), level, on_txn);
-}
-
-static void close_txn(struct etcd_call *call) { buf_done(&txn_of(call)->ops); }
 
 /* ---- Compact ---- */
 
@@ -164,7 +114,7 @@ static void compact(struct etcd_call *call, const ProtobufCMessage *message)
     if (request->physical)
         CONTAINER_OF(call, struct compact_call, call)->sweep_to = (u64)request->revision;
     mvcc_encode_compact((u64)request->revision, body);
-    write_or_fail(call, request->revision < 0 ? ETCD_COMPACTED : ETCD_OK, body, on_compacted);
+    etcd_write_or_fail(call, request->revision < 0 ? ETCD_COMPACTED : ETCD_OK, body, on_compacted);
 }
 
 static const struct etcd_method methods[] = {
@@ -185,9 +135,9 @@ static const struct etcd_method methods[] = {
                         delete_range_response),
      .on_message = delete_range},
     {.grpc = ETCD_UNARY("KV/Txn", "/v3/kv/txn", txn_request, txn_response),
-     .call_bytes = sizeof(struct txn_call),
-     .on_message = txn,
-     .on_close = close_txn},
+     .call_bytes = sizeof(struct etcd_txn_call),
+     .on_message = etcd_txn_on_message,
+     .on_close = etcd_txn_on_close},
     {.grpc = ETCD_UNARY("KV/Compact", "/v3/kv/compaction", compaction_request, compaction_response),
      .call_bytes = sizeof(struct compact_call),
      .on_message = compact},

@@ -1,11 +1,12 @@
 /* The KV service's files: kv_request.c checks and encodes requests, kv_reply.c builds responses,
- * kv_send.c sends them, range.c reads in pieces, and kv.c has the other methods. */
+ * kv_send.c sends them, range.c reads in pieces, txn.c has Txn, and kv.c the other methods. */
 #pragma once
 
 #include "frontend/etcd/calls.h"
 #include "replica/machine/work_memory.h"
 
-#define ETCD_TXN_OPS_MAX 128
+#define ETCD_TXN_OPS_MAX        128
+#define ETCD_RANGE_RESTARTS_MAX 8
 
 struct etcd_range_options { /* what the frontend applies to the rows of a range */
     u8 sort_target;         /* as in RangeRequest */
@@ -20,6 +21,7 @@ struct etcd_op {
     u8 kind;                     /* MVCC_IF, MVCC_RANGE, MVCC_PUT or MVCC_DELETE */
     u32 parent, else_at, end_at; /* indexes; the last two of an IF */
     struct etcd_range_options range;
+    bool has_run, succeeded; /* txn.c */
 };
 
 struct etcd_txn {
@@ -56,10 +58,14 @@ struct mvcc_row *etcd_sort_rows(struct mem_arena *arena, const struct etcd_range
 
 /* ---- kv_send.c ---- */
 
+struct etcd_response;
+/* Runs on any thread. NULL: the result is malformed. */
+typedef const ProtobufCMessage *etcd_build_fn(struct mem_arena *arena, struct etcd_response *r);
+
 struct etcd_response {
-    /* Runs on any thread. NULL: the result is malformed. */
-    const ProtobufCMessage *(*build)(struct mem_arena *arena, struct etcd_response *r);
+    etcd_build_fn *build;
     void (*then)(struct etcd_call *call); /* after the send; NULL: the call ends */
+    void (*on_pruned)(struct etcd_call *call, str rows);
     Etcdserverpb__ResponseHeader header;
     struct mvcc_result result; /* of a transaction, `rows` has all results */
     struct etcd_range_options options;
@@ -72,6 +78,9 @@ bool etcd_may_gather(const struct etcd_endpoint *e, size_t bytes);
 
 /* Frees `rows`, which is empty, or is the buffer that r->result.rows reads. */
 void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows);
+
+/* Gives r->on_pruned the best r->options.limit rows, and frees `rows`. */
+void etcd_prune_rows(struct etcd_call *call, const struct etcd_response *r, struct buf rows);
 
 /* ---- range.c ---- */
 
@@ -88,11 +97,34 @@ struct etcd_range_call {
     struct work_memory memory;
     u32 row_count, restarts;
     bool has_sent, is_paused;
+    void (*on_gathered)(struct etcd_call *call); /* NULL: the rows are sent */
 };
 
 void etcd_range_on_message(struct etcd_call *call, const ProtobufCMessage *message);
 void etcd_range_on_writable(struct etcd_call *call);
 void etcd_range_on_close(struct etcd_call *call);
 
+/* Appends the range's rows to r->rows, sets the three counts, and calls r->on_gathered. */
+void etcd_range_read(struct etcd_range_call *r, struct mvcc_range range);
+bool etcd_range_gather(struct etcd_range_call *r, str rows); /* false: the call has failed */
+struct buf etcd_range_take_rows(struct etcd_range_call *r);
+
 /* The level of a read that the client has not chosen by quorate-level. */
 struct level etcd_read_level(bool is_serializable, bool has_spans);
+
+/* ---- txn.c and kv.c ---- */
+
+struct etcd_txn_call {
+    struct etcd_range_call pieces;
+    struct etcd_txn txn;
+    /* Of a read with spans: */
+    struct buf request, first_reply;
+    struct reader items, results; /* the rest of these two */
+    u32 next_op;
+    size_t result_at; /* of the current span, in pieces.rows */
+};
+
+void etcd_txn_on_message(struct etcd_call *call, const ProtobufCMessage *message);
+void etcd_txn_on_close(struct etcd_call *call);
+void etcd_write_or_fail(struct etcd_call *call, enum etcd_error error, const struct buf *body,
+                        etcd_reply_fn on_reply);

@@ -53,6 +53,18 @@ static void encode(struct offload *o)
     buf_done(&e->rows);
 }
 
+static void prune(struct offload *o)
+{
+    struct encoding *e = CONTAINER_OF(o, struct encoding, offload);
+    const struct etcd_response *r = &e->response;
+    struct mem_arena arena = {0};
+    size_t count = r->result.row_count;
+    const struct mvcc_row *rows = etcd_sort_rows(&arena, &r->options, r->result.rows, &count);
+
+    for (size_t i = 0; i < count; i++) mvcc_row_encode(&rows[i], &e->encoded);
+    mem_arena_done(&arena);
+}
+
 static void on_encoded(struct offload *o)
 {
     struct encoding *e = CONTAINER_OF(o, struct encoding, offload);
@@ -61,7 +73,10 @@ static void on_encoded(struct offload *o)
     e->endpoint->gathered_bytes -= e->gathered_bytes;
     work_memory_count(node_work_budget(e->endpoint->frontend->node), &e->memory, 0);
     if (!o->is_cancelled) e->call->encoding = NULL;
-    if (!o->is_cancelled && grpc_call_is_open(&e->call->grpc)) {
+    bool is_open = !o->is_cancelled && grpc_call_is_open(&e->call->grpc);
+    if (is_open && o->run == prune) {
+        e->response.on_pruned(e->call, buf_str(&e->encoded));
+    } else if (is_open) {
         if (has_message) grpc_call_send_framed(&e->call->grpc, &e->encoded);
         conclude(e->call, &e->response, has_message);
     }
@@ -71,12 +86,13 @@ static void on_encoded(struct offload *o)
     mem_free(e);
 }
 
-static void start_encoding(struct etcd_call *call, const struct etcd_response *r, struct buf rows)
+static void start(void (*run)(struct offload *o), struct etcd_call *call,
+                  const struct etcd_response *r, struct buf rows)
 {
     struct etcd_frontend *f = call->endpoint->frontend;
     struct encoding *e = mem_alloc(sizeof *e);
 
-    *e = (struct encoding){.offload = {.run = encode, .done = on_encoded},
+    *e = (struct encoding){.offload = {.run = run, .done = on_encoded},
                            .call = call,
                            .endpoint = call->endpoint,
                            .method = call->grpc.method,
@@ -91,6 +107,11 @@ static void start_encoding(struct etcd_call *call, const struct etcd_response *r
     work_memory_count(node_work_budget(f->node), &e->memory, MEMORY_FACTOR * rows.len);
     call->encoding = &e->offload;
     offload_start(&f->encodings, &e->offload);
+}
+
+void etcd_prune_rows(struct etcd_call *call, const struct etcd_response *r, struct buf rows)
+{
+    start(prune, call, r, rows);
 }
 
 void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows)
@@ -108,7 +129,7 @@ void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct 
     }
     if (fits) {
         if (!rows.len) buf_append_str(&rows, reader_str(&r->result.rows, bytes));
-        start_encoding(call, r, rows);
+        start(encode, call, r, rows);
         return;
     }
     const ProtobufCMessage *message = r->build(&f->arena, r);

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "frontend/etcd/audit_data.h"
 #include "frontend/etcd/frontend.h"
+#include "frontend/etcd/kv.h"
 #include "frontend/etcd/permissions.h"
 
 #define ID_BYTES       8
@@ -105,26 +106,41 @@ static void revoke_lease(struct etcd_call *call, const ProtobufCMessage *message
 
 /* ---- LeaseTimeToLive and LeaseLeases ---- */
 
+static void send_listing(struct etcd_call *call, const struct mvcc_reply *reply,
+                         etcd_build_fn *build)
+{
+    struct etcd_response r = {.build = build,
+                              .header = etcd_header(call->endpoint, reply->revision),
+                              .result.rows = reply->body};
+
+    etcd_send_response(call, &r, (struct buf){0});
+}
+
+static const ProtobufCMessage *build_time_to_live(struct mem_arena *arena, struct etcd_response *r)
+{
+    Etcdserverpb__LeaseTimeToLiveResponse *response = mem_arena_alloc(arena, sizeof *response);
+    struct mvcc_lease_info info;
+    str key;
+
+    if (mvcc_lease_info_decode(r->result.rows, &info)) return NULL;
+    etcdserverpb__lease_time_to_live_response__init(response);
+    response->header = &r->header;
+    response->id = info.id;
+    response->ttl = info.remaining_s;
+    response->grantedttl = info.granted_s;
+    for (struct reader keys = info.keys; mvcc_key_next(&keys, &key);) response->n_keys++;
+    response->keys = mem_arena_alloc(arena, (response->n_keys + 1) * sizeof *response->keys);
+    for (size_t i = 0; mvcc_key_next(&info.keys, &key); i++)
+        response->keys[i] = protobuf_bytes(key);
+    return &response->base;
+}
+
 static void on_time_to_live(struct etcd_call *call, struct mvcc_reply *reply)
 {
     struct mvcc_lease_info info;
     if (!decode_info(call, reply, &info) || !may_use_keys(call, info.keys, etcd_can_read)) return;
     etcd_audit_lease(call, reply);
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
-    Etcdserverpb__LeaseTimeToLiveResponse response =
-        ETCDSERVERPB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
-    response.header = &header;
-    response.id = info.id;
-    response.ttl = info.remaining_s;
-    response.grantedttl = info.granted_s;
-    u32 count = 0, cap = 0;
-    for (str key; mvcc_key_next(&info.keys, &key);) {
-        response.keys = mem_grow(response.keys, count, &cap, sizeof *response.keys);
-        response.keys[count++] = protobuf_bytes(key);
-    }
-    response.n_keys = count;
-    grpc_call_reply(&call->grpc, &response.base);
-    mem_free(response.keys);
+    send_listing(call, reply, build_time_to_live);
 }
 
 static void time_to_live(struct etcd_call *call, const ProtobufCMessage *message)
@@ -133,23 +149,25 @@ static void time_to_live(struct etcd_call *call, const ProtobufCMessage *message
     read_lease(call, request->id, request->keys, on_time_to_live);
 }
 
+static const ProtobufCMessage *build_leases(struct mem_arena *arena, struct etcd_response *r)
+{
+    Etcdserverpb__LeaseLeasesResponse *response = mem_arena_alloc(arena, sizeof *response);
+
+    etcdserverpb__lease_leases_response__init(response);
+    response->header = &r->header;
+    response->n_leases = reader_left(&r->result.rows) / ID_BYTES;
+    response->leases = mem_arena_alloc(arena, (response->n_leases + 1) * sizeof(void *));
+    for (size_t i = 0; i < response->n_leases; i++) {
+        response->leases[i] = mem_arena_alloc(arena, sizeof **response->leases);
+        etcdserverpb__lease_status__init(response->leases[i]);
+        response->leases[i]->id = (i64)reader_u64(&r->result.rows);
+    }
+    return &response->base;
+}
+
 static void on_leases(struct etcd_call *call, struct mvcc_reply *reply)
 {
-    size_t count = reader_left(&reply->body) / ID_BYTES;
-    Etcdserverpb__LeaseStatus *leases = mem_zalloc_array(count + 1, sizeof *leases);
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
-    Etcdserverpb__LeaseLeasesResponse response = ETCDSERVERPB__LEASE_LEASES_RESPONSE__INIT;
-    response.header = &header;
-    response.n_leases = count;
-    response.leases = mem_zalloc_array(count + 1, sizeof(void *));
-    for (size_t i = 0; i < count; i++) {
-        etcdserverpb__lease_status__init(&leases[i]);
-        leases[i].id = (i64)reader_u64(&reply->body);
-        response.leases[i] = &leases[i];
-    }
-    grpc_call_reply(&call->grpc, &response.base);
-    mem_free(response.leases);
-    mem_free(leases);
+    send_listing(call, reply, build_leases);
 }
 
 static void list_leases(struct etcd_call *call, const ProtobufCMessage *message)

@@ -5,8 +5,6 @@
 #include "frontend/etcd/permissions.h"
 #include "server/node/memory.h"
 
-enum { RESTARTS_MAX = 8 };
-
 static struct etcd_range_call *range_of(struct etcd_call *call)
 {
     return CONTAINER_OF(call, struct etcd_range_call, call);
@@ -38,7 +36,7 @@ static void read_piece(struct etcd_range_call *r)
     etcd_call_read(&r->call, encode_piece(r), r->level, on_piece);
 }
 
-static struct buf take_rows(struct etcd_range_call *r)
+struct buf etcd_range_take_rows(struct etcd_range_call *r)
 {
     struct buf rows = r->rows;
 
@@ -52,35 +50,21 @@ static struct buf take_rows(struct etcd_range_call *r)
 
 static void drop_rows(struct etcd_range_call *r)
 {
-    struct buf rows = take_rows(r);
+    struct buf rows = etcd_range_take_rows(r);
 
     buf_done(&rows);
 }
 
-/* Only the best `limit` rows of a sorted range can be in the response. */
-static void prune_rows(struct etcd_range_call *r)
+void etcd_range_read(struct etcd_range_call *r, struct mvcc_range range)
 {
-    struct etcd_frontend *f = r->call.endpoint->frontend;
-    size_t count = r->row_count;
-    struct buf kept = {0};
-
-    const struct mvcc_row *rows = etcd_sort_rows(&f->arena, &r->options,
-                                                 reader_of(buf_str(&r->rows)), &count);
-    for (size_t i = 0; i < count; i++) mvcc_row_encode(&rows[i], &kept);
-    mem_arena_reset(&f->arena);
-    drop_rows(r);
-    r->rows = kept;
-    r->row_count = (u32)count;
-    r->call.endpoint->gathered_bytes += kept.len;
+    r->range = range;
+    r->count = r->matched = r->row_count = 0;
+    read_piece(r);
 }
 
-/* False: the call has failed. */
-static bool gather_rows(struct etcd_range_call *r, const struct mvcc_result *piece)
+bool etcd_range_gather(struct etcd_range_call *r, str rows)
 {
-    struct etcd_frontend *f = r->call.endpoint->frontend;
-    struct reader reader = piece->rows;
-    str rows = reader_str(&reader, reader_left(&reader));
-    struct work_budget *work = node_work_budget(f->node);
+    struct work_budget *work = node_work_budget(r->call.endpoint->frontend->node);
 
     work_memory_count(work, &r->memory, 3 * (r->rows.len + rows.len)); /* with the response */
     if (!etcd_may_gather(r->call.endpoint, rows.len) || work_memory_refuses(work, &r->memory)) {
@@ -91,9 +75,6 @@ static bool gather_rows(struct etcd_range_call *r, const struct mvcc_result *pie
     }
     buf_append_str(&r->rows, rows);
     r->call.endpoint->gathered_bytes += rows.len;
-    r->row_count += piece->row_count;
-    if (r->options.is_sorted && r->options.limit && r->row_count / 2 > r->options.limit)
-        prune_rows(r);
     return true;
 }
 
@@ -137,7 +118,7 @@ static void send_rows(struct etcd_range_call *r, struct mvcc_result result, bool
     response.result.count = is_last ? r->count : 0;
     response.result.matched = is_last ? r->matched : 0;
     r->has_sent = true;
-    etcd_send_response(&r->call, &response, take_rows(r));
+    etcd_send_response(&r->call, &response, etcd_range_take_rows(r));
 }
 
 static void advance(struct etcd_range_call *r, const struct mvcc_result *piece)
@@ -149,6 +130,30 @@ static void advance(struct etcd_range_call *r, const struct mvcc_result *piece)
     if (!r->range.limit) return;
     r->range.limit -= u64_min(piece->row_count, r->range.limit);
     if (!r->range.limit) r->range.flags |= MVCC_COUNT_ONLY;
+}
+
+static void on_pruned(struct etcd_call *call, str rows)
+{
+    struct etcd_range_call *r = range_of(call);
+
+    r->row_count = (u32)r->options.limit;
+    if (etcd_range_gather(r, rows)) read_when_writable(call);
+}
+
+static void continue_gathered(struct etcd_range_call *r, bool is_last)
+{
+    struct mvcc_result all = {.row_count = r->row_count, .rows = reader_of(buf_str(&r->rows))};
+
+    if (is_last && r->on_gathered) {
+        r->on_gathered(&r->call);
+    } else if (is_last) {
+        send_rows(r, all, true);
+    } else if (r->options.is_sorted && r->options.limit && r->row_count / 2 > r->options.limit) {
+        struct etcd_response best = {.on_pruned = on_pruned, .result = all, .options = r->options};
+        etcd_prune_rows(&r->call, &best, etcd_range_take_rows(r));
+    } else {
+        read_when_writable(&r->call);
+    }
 }
 
 static void on_piece(struct etcd_call *call, struct mvcc_reply *reply)
@@ -165,15 +170,13 @@ static void on_piece(struct etcd_call *call, struct mvcc_reply *reply)
     r->matched += piece.matched;
     bool is_last = !piece.resume.len;
     if (!is_last) advance(r, &piece);
-    if (is_last ? !r->row_count : streams(r) && !r->options.is_sorted && piece.row_count) {
+    bool can_send = is_last ? !r->row_count
+                            : streams(r) && !r->options.is_sorted && piece.row_count;
+    if (can_send && !r->on_gathered) {
         send_rows(r, piece, is_last);
-    } else if (!gather_rows(r, &piece)) {
-        return;
-    } else if (is_last) {
-        struct mvcc_result all = {.row_count = r->row_count, .rows = reader_of(buf_str(&r->rows))};
-        send_rows(r, all, true);
-    } else {
-        read_when_writable(call);
+    } else if (etcd_range_gather(r, reader_str(&piece.rows, reader_left(&piece.rows)))) {
+        r->row_count += piece.row_count;
+        continue_gathered(r, is_last);
     }
 }
 
@@ -185,7 +188,7 @@ static void on_error(struct etcd_call *call, enum etcd_error error)
     bool is_overtaken = error == ETCD_COMPACTED && !r->first.revision && !r->has_sent;
     bool is_replica_behind = error == ETCD_FUTURE_REVISION && r->revision;
 
-    if (!(is_overtaken || is_replica_behind) || r->restarts++ == RESTARTS_MAX) {
+    if (!(is_overtaken || is_replica_behind) || r->restarts++ == ETCD_RANGE_RESTARTS_MAX) {
         etcd_call_fail(call, error);
         return;
     }

@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-enum { READ_ROWS = 2000 };
+enum { READ_ROWS = 2000, JSON_READ_BYTES = 8 * KIB /* JSON costs ten times more than protobuf */ };
 
 static struct etcd_watcher *watcher_of(struct list *link)
 {
@@ -188,6 +188,7 @@ static void start_read(struct watch_catch_up *c, const struct etcd_watcher *want
                                    .budget = {(u32)watch_config(ws)->etcd_piece_bytes, READ_ROWS}};
     bool asks_leader = wanted->is_unverified && watch_now(ws) >= c->local_until;
 
+    if (grpc_call_is_json(&wanted->stream->call.grpc)) changes.budget.bytes_max = JSON_READ_BYTES;
     if (wanted->group) {
         changes.span = wanted->group->span;
         c->group = watch_index_hold(&ws->index, changes.span);

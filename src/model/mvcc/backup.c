@@ -4,7 +4,8 @@
 
 #include "model/mvcc/mvcc_internal.h"
 
-#define EXPORT_HOLD_US (30 * (u64)MICROS_SEC) /* after each piece but the last */
+#define EXPORT_PIECE_BYTES (64 * KIB) /* the frontend hashes and encodes a piece at once */
+#define EXPORT_HOLD_US     (30 * (u64)MICROS_SEC) /* after each piece but the last */
 
 static void append_number_record(u8 type, str key, u64 number, struct buf *out)
 {
@@ -150,7 +151,7 @@ enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *expor
     buf_append_u64(out, 0); /* the number of records, and their bytes */
     u32 count = export->revision ? 0 : export_leases(m, out);
     for (mvcc_cursor_open(&c, m, MVCC_TABLE_KEYS, export->resume, STR("")); mvcc_cursor_next(&c);) {
-        if (visited++ == MVCC_PIECE_ROWS || out->len - at >= MVCC_PIECE_BYTES) {
+        if (visited++ == MVCC_PIECE_ROWS || out->len - at >= EXPORT_PIECE_BYTES) {
             resume = c.key;
             break;
         }

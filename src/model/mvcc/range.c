@@ -36,6 +36,26 @@ static bool version_under(struct mvcc *m, const struct mvcc_cursor *c, u64 revis
     return mvcc_key_parse(m, c->value, &row) && mvcc_version_at(m, c->key, &row, revision, out);
 }
 
+void mvcc_range_result_begin(u64 revision, u64 read_revision, struct buf *out)
+{
+    buf_append_u8(out, MVCC_RANGE);
+    buf_append_u64(out, revision);
+    buf_append_u64(out, 0);
+    buf_append_u64(out, 0);
+    buf_append_u64(out, read_revision);
+    buf_append_u64(out, 0);
+}
+
+void mvcc_range_result_end(struct buf *out, size_t at, u64 count, u64 matched, u32 rows)
+{
+    u8 *result = buf_bytes(out) + at;
+
+    put_u64(result + AT_COUNT, count);
+    put_u64(result + AT_MATCHED, matched);
+    put_u32(result + AT_ROW_COUNT, rows);
+    put_u32(result + AT_ROW_BYTES, (u32)(out->len - at - AT_ROWS));
+}
+
 bool mvcc_range_run(struct mvcc *m, const struct mvcc_range *range,
                     const struct mvcc_budget *budget, size_t out_max, struct buf *out)
 {
@@ -47,12 +67,7 @@ bool mvcc_range_run(struct mvcc *m, const struct mvcc_range *range,
     struct mvcc_cursor c;
     struct mvcc_version version;
 
-    buf_append_u8(out, MVCC_RANGE);
-    buf_append_u64(out, m->state.revision);
-    buf_append_u64(out, 0);
-    buf_append_u64(out, 0);
-    buf_append_u64(out, revision);
-    buf_append_u64(out, 0);
+    mvcc_range_result_begin(m->state.revision, revision, out);
     for (mvcc_cursor_open_span(&c, m, range->span); out->len <= out_max && mvcc_cursor_next(&c);) {
         if (budget &&
             (visited++ == budget->rows_max || out->len - at - AT_ROWS >= budget->bytes_max)) {
@@ -71,11 +86,7 @@ bool mvcc_range_run(struct mvcc *m, const struct mvcc_range *range,
         mvcc_row_encode(&version.row, out);
         rows++;
     }
-    u8 *result = buf_bytes(out) + at;
-    put_u64(result + AT_COUNT, count);
-    put_u64(result + AT_MATCHED, matched);
-    put_u32(result + AT_ROW_COUNT, rows);
-    put_u32(result + AT_ROW_BYTES, (u32)(out->len - at - AT_ROWS));
+    mvcc_range_result_end(out, at, count, matched, rows);
     mvcc_append_bytes(out, resume);
     mvcc_cursor_close(&c);
     return out->len <= out_max;

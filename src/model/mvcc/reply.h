@@ -65,6 +65,11 @@ struct mvcc_result {
 };
 bool mvcc_result_next(struct reader *body, struct mvcc_result *out); /* false: the end, or bad */
 
+/* To write the result of a range at offset `at`: begin, append the rows, end, append `resume`. */
+void mvcc_range_result_begin(u64 revision, u64 read_revision, struct buf *out);
+void mvcc_range_result_end(struct buf *out, size_t at, u64 count, u64 matched, u32 rows);
+#define MVCC_NO_RESUME STR("\0\0\0\0")
+
 /* ---- CHANGES. It fails with MVCC_COMPACTED if `from` is below the compaction revision ---- */
 
 struct mvcc_events {

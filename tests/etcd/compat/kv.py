@@ -1,6 +1,7 @@
 """The KV service through the JSON gateway, and the life of an endpoint's keyspace."""
 import contextlib
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 from lib.cluster import http_get
 from lib.etcd import EtcdApiCluster, RealEtcd, b64, expect_line
@@ -75,6 +76,34 @@ def long_ranges(directory):
         expect([kv["key"] for kv in streamed["kvs"]] == keys and streamed["count"] == 30, "stream")
 
 
+def long_ranges_in_txn(directory):
+    span = {"key": b64("k"), "range_end": b64("l")}
+    ranges = [span | options for options in (
+        {}, {"limit": 3}, {"limit": 100}, {"count_only": True}, {"range_end": b64("k001")},
+        {"min_mod_revision": 4}, {"limit": 2, "sort_target": "MOD", "sort_order": "DESCEND"})]
+    reads = [{"request_range": each} for each in ranges]
+    never = [{"key": b64("absent"), "target": "VERSION", "version": 1}]
+    nested = {"compare": never, "success": [{"request_txn": {"failure": reads}}], "failure": reads}
+    with EtcdApiCluster(directory + "/txn", flags=FLAGS) as cluster:
+        def put(i):
+            cluster.post("/v3/kv/put", {"key": b64(f"k{i % 150:03}"), "value": b64("x" * 8000)})
+
+        cluster.start()
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(put, range(150)))
+            writes = pool.map(put, range(900))
+            replies = [cluster.post("/v3/kv/txn", {"success": [{"request_txn": nested}, reads[0]]},
+                                    node)[1] for node in cluster.nodes]
+            list(writes)
+        for reply in replies:
+            inner, last = reply["responses"]
+            at = {"revision": reply["header"]["revision"]}
+            for request, got in zip([*ranges, span], [*inner["response_txn"]["responses"], last],
+                                    strict=True):
+                wanted = cluster.post("/v3/kv/range", request | at)[1] | {"header": at}
+                expect(got["response_range"] == wanted, f"{request} differs from a Range at {at}")
+
+
 def without_quorum(directory):
     with EtcdApiCluster(directory + "/quorum", flags=FLAGS) as cluster:
         cluster.start()
@@ -129,6 +158,7 @@ def keyspace_changes(directory):
 CASES = [
     ("KV requests in JSON get etcd's answers", same_as_etcd),
     ("a range in several pieces has the right rows, count and order", long_ranges),
+    ("long ranges in a Txn have one revision beside writes", long_ranges_in_txn),
     ("a serializable read sees its endpoint's writes, and needs no quorum", without_quorum),
     ("a dropped keyspace is created again, and one of another model is refused", keyspace_changes),
 ]
