@@ -5,8 +5,9 @@
 #include "frontend/kafka/listener.h"
 #include "wire/kafka/messages/security.h"
 
-#define TIMEOUT_MS_MIN 1000
-#define TIMEOUT_MS_MAX 60000
+#define TIMEOUT_MS_MIN     1000
+#define TIMEOUT_MS_MAX     60000
+#define INLINE_ARENA_BYTES (128 * KIB)
 
 static struct kafka_call *call_at(struct list *link)
 {
@@ -277,14 +278,19 @@ static void encode(struct kafka_call *call, struct buf *out)
     buf_append_str(out, response->auth_bytes);
 }
 
+static void set_throttle(struct kafka_call *call)
+{
+    u32 ms = throttle(call);
+
+    if (ms) kafka_set_throttle(kafka_schema_of(call->handler->key), call->response, ms);
+}
+
 void kafka_respond(struct kafka_call *call)
 {
     struct kafka_conn *c = call->conn;
 
     if (call->internal.has_ended) return;
-    u32 throttle_ms = throttle(call);
-    if (throttle_ms)
-        kafka_set_throttle(kafka_schema_of(call->handler->key), call->response, throttle_ms);
+    set_throttle(call);
     if (c->is_closing) {
         /* The client cannot read it. */
     } else if (c->calls.next == &call->internal.link) {
@@ -296,6 +302,32 @@ void kafka_respond(struct kafka_call *call)
         c->backlog.reply_bytes += call->internal.output.len;
     }
     end(call);
+}
+
+static void encode_on_worker(void *context)
+{
+    struct kafka_call *call = context;
+
+    encode(call, &call->internal.encoded);
+}
+
+static void on_encoded(struct kafka_call *call, void *context)
+{
+    (void)context;
+    call->internal.output = call->internal.encoded;
+    call->internal.encoded = (struct buf){0};
+    call->conn->backlog.reply_bytes += call->internal.output.len;
+    end(call);
+}
+
+void kafka_respond_owned(struct kafka_call *call)
+{
+    if (call->internal.has_ended || mem_arena_used(&call->arena) <= INLINE_ARENA_BYTES) {
+        kafka_respond(call);
+        return;
+    }
+    set_throttle(call);
+    kafka_run_job(call, encode_on_worker, on_encoded, call);
 }
 
 void kafka_finish(struct kafka_call *call)
@@ -332,6 +364,7 @@ void kafka_calls_free_ended(struct kafka_frontend *f)
         }
         count_memory(call, 0);
         buf_done(&call->internal.output);
+        buf_done(&call->internal.encoded);
         mem_arena_done(&call->arena);
         mem_free(call);
     }

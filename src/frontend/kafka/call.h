@@ -121,6 +121,8 @@ void *kafka_alloc(struct kafka_call *call, size_t count, size_t bytes);
  * kafka_respond encodes call->response before it returns, so the response may borrow from the
  * cluster map or from a reply. It also sets throttle_time_ms. */
 void kafka_respond(struct kafka_call *call);
+/* For a response that borrows nothing outside the call. A worker thread encodes a large one. */
+void kafka_respond_owned(struct kafka_call *call);
 void kafka_finish(struct kafka_call *call); /* without a response: acks=0, or a background call */
 /* The protocol has no error for this request: close the connection after the earlier responses.
  * `why` is logged. */
@@ -187,6 +189,10 @@ typedef void (*kafka_step_fn)(struct kafka_call *call, void *context);
 
 /* `done` runs at `at` or soon after. It may be NULL, for a delay before kafka_then. */
 void kafka_sleep_until(struct kafka_call *call, nanos at, kafka_step_fn done, void *context);
+
+/* Calls `each` for the indexes below `count`, a few in each iteration. It may start steps. */
+typedef void (*kafka_item_fn)(struct kafka_call *call, void *context, u32 index);
+void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void *context);
 
 /* A sleep that ends early when `signal` is raised, which its owner does before it frees it.
  * `signal` may be NULL. */

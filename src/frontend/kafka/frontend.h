@@ -77,6 +77,7 @@ struct kafka_frontend {
     struct admission_frontend admission; /* has the list of connections */
     struct wishes wishes;
     struct schedule timers; /* of steps */
+    nanos items_at;         /* the iteration of kafka_for_each's latest batch */
     struct list background; /* calls */
     struct list ended;      /* calls that the flush frees */
     struct list unrouted;   /* steps whose partition has no gateway yet */
@@ -143,6 +144,7 @@ struct kafka_call_internal {
     u32 holds, jobs;
     void (*then)(struct kafka_call *call);
     struct buf output;    /* the response, while an earlier one is missing */
+    struct buf encoded;   /* by a worker thread */
     size_t counted_bytes; /* in the node's memory budget */
     bool is_bare, has_ended;
     bool is_shed; /* by admission control: its writes are refused */

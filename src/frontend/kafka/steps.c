@@ -162,3 +162,42 @@ void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_st
     kafka_step_begin(call, &j->step, cancel_job);
     offload_start(&call->frontend->jobs, &j->offload);
 }
+
+/* ---- long lists ---- */
+
+#define ITEMS_PER_ITERATION 16
+
+struct items {
+    u32 next, count;
+    kafka_item_fn each;
+    void *context;
+};
+
+static void run_items(struct kafka_call *call, void *context)
+{
+    struct items *all = context;
+
+    if (!kafka_map(call->frontend)) {
+        kafka_disconnect(call, "this node has no cluster map");
+        return;
+    }
+    struct kafka_frontend *f = call->frontend;
+    u32 most = f->items_at == f->self->now ? 1 : ITEMS_PER_ITERATION;
+    f->items_at = f->self->now;
+    for (u32 i = 0; i < most && all->next < all->count; i++)
+        all->each(call, all->context, all->next++);
+    if (all->next == all->count) return;
+    size_t counted = call->internal.counted_bytes;
+    if (kafka_call_reserve(call, size_max(mem_arena_used(&call->arena), counted) - counted))
+        kafka_sleep_until(call, call->frontend->self->now + 1, run_items, all);
+    else
+        kafka_disconnect(call, "the node has no memory for the response");
+}
+
+void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void *context)
+{
+    struct items *all = kafka_alloc(call, 1, sizeof *all);
+
+    *all = (struct items){0, count, each, context};
+    run_items(call, all);
+}

@@ -145,10 +145,12 @@ static bool may_describe_broker(struct kafka_admin_item item, str name)
            kafka_admin_fail(item, KAFKA_INVALID_REQUEST, "no broker has this id");
 }
 
-static void describe_resource(struct kafka_call *call,
-                              const struct kafka_describe_configs_resource *resource,
-                              struct kafka_describe_configs_result *result)
+static void describe_resource(struct kafka_call *call, void *results, u32 index)
 {
+    const struct kafka_describe_configs_request *request = call->request;
+    const struct kafka_describe_configs_resource *resource = &request->resources.at[index];
+    struct kafka_describe_configs_result *result = (struct kafka_describe_configs_result *)results +
+                                                   index;
     struct kafka_admin_item item = KAFKA_ADMIN_ITEM(call, result);
     str name = resource->resource_name;
     const struct core_keyspace *topic;
@@ -192,9 +194,8 @@ void kafka_handle_describe_configs(struct kafka_call *call)
         return;
     }
     response->results = KAFKA_NEW_ARRAY(&call->arena, describe_configs_result, count);
-    for (u32 i = 0; i < count; i++)
-        describe_resource(call, &request->resources.at[i], &response->results.at[i]);
-    kafka_then(call, kafka_respond);
+    kafka_for_each(call, count, describe_resource, response->results.at);
+    kafka_then(call, kafka_respond_owned);
 }
 
 /* ---- ListConfigResources ---- */

@@ -108,7 +108,27 @@ static void respond_with_ids(struct kafka_call *call)
         if (topic && !result->error_code)
             mem_copy(result->topic_id.bytes, topic->topic_id.bytes, sizeof result->topic_id.bytes);
     }
-    kafka_respond(call);
+    kafka_respond_owned(call);
+}
+
+static void create_topic(struct kafka_call *call, void *repeats, u32 index)
+{
+    const struct kafka_create_topics_request *request = call->request;
+    struct kafka_create_topics_response *response = call->response;
+    const struct kafka_creatable_topic *topic = &request->topics.at[index];
+    struct kafka_creatable_topic_result *result = &response->topics.at[index];
+    struct kafka_admin_item item = KAFKA_ADMIN_ITEM(call, result);
+    struct core_topic_change change = {.action = CORE_TOPIC_CREATE, .name = topic->name};
+    struct buf assignment = {0};
+
+    result->name = topic->name;
+    if (((const bool *)repeats)[index]) {
+        fail_repeated(item);
+    } else if (take_creation(item, topic, &assignment, &change)) {
+        describe_creation(call, &change, result);
+        if (!request->validate_only) kafka_admin_submit(item, &change, change.name);
+    }
+    buf_done(&assignment);
 }
 
 void kafka_handle_create_topics(struct kafka_call *call)
@@ -118,24 +138,10 @@ void kafka_handle_create_topics(struct kafka_call *call)
     const struct kafka_creatable_topic *topics = request->topics.at;
     u32 count = request->topics.count;
     const bool *repeats = kafka_admin_find_repeats(call, &topics->name, sizeof *topics, count);
-    struct buf assignment = {0};
 
     kafka_set_timeout(call, request->timeout_ms);
     response->topics = KAFKA_NEW_ARRAY(&call->arena, creatable_topic_result, count);
-    for (u32 i = 0; i < count; i++) {
-        struct kafka_creatable_topic_result *result = &response->topics.at[i];
-        struct kafka_admin_item item = KAFKA_ADMIN_ITEM(call, result);
-        struct core_topic_change change = {.action = CORE_TOPIC_CREATE, .name = topics[i].name};
-        result->name = topics[i].name;
-        buf_clear(&assignment);
-        if (repeats[i]) {
-            fail_repeated(item);
-        } else if (take_creation(item, &topics[i], &assignment, &change)) {
-            describe_creation(call, &change, result);
-            if (!request->validate_only) kafka_admin_submit(item, &change, change.name);
-        }
-    }
-    buf_done(&assignment);
+    kafka_for_each(call, count, create_topic, (void *)repeats);
     kafka_then(call, respond_with_ids);
 }
 
