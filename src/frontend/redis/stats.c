@@ -96,8 +96,7 @@ void redis_door_limits(const void *door, struct limits_now *out)
 
     see_clients(d, out);
     out->at[LIMIT_CLIENT_PUSH].value = d->push.drop;
-    limit_see(&out->at[LIMIT_CLIENT_PREFIXES], TRACKING_PREFIXES_MAX,
-              d->tracking.keeper.prefixes.len);
+    limit_see(&out->at[LIMIT_CLIENT_PREFIXES], TRACKING_PREFIXES_MAX, d->tracking.longest_prefixes);
     out->at[LIMIT_CLIENT_VALUE].value = d->config->value_bytes_max;
     out->at[LIMIT_CLIENT_REQUEST].value = request;
     out->at[LIMIT_CLIENT_TRANSACTION].value = request;

@@ -269,20 +269,25 @@ u32 redis_prefixes_merge(struct buf *all, str more)
     return count;
 }
 
-bool redis_tracking_gather_prefixes(struct redis_door *d)
+void redis_tracking_gather_prefixes(struct redis_door *d)
 {
     struct tracking *t = &d->tracking;
     struct buf all = {0};
     u32 count = 0;
 
+    t->longest_prefixes = 0;
     LIST_EACH(at, &t->clients)
     {
         str own = buf_str(&client_at(at)->tracking.prefixes);
+        t->longest_prefixes = size_max(t->longest_prefixes, own.len);
         if (own.len && all.len <= TRACKING_PREFIXES_MAX) count = redis_prefixes_merge(&all, own);
     }
-    bool fits = all.len <= TRACKING_PREFIXES_MAX,
-         same = str_equal(buf_str(&all), buf_str(&t->keeper.prefixes));
-    if (fits && !same) {
+    if (all.len >
+        TRACKING_PREFIXES_MAX) { /* the leaders report every key, and `broadcast` filters */
+        buf_clear(&all);
+        track_put_prefix(STR(""), &all);
+    }
+    if (!str_equal(buf_str(&all), buf_str(&t->keeper.prefixes))) {
         buf_done(&t->keeper.prefixes);
         t->keeper.prefixes = all;
         t->keeper.prefixes_version++;
@@ -291,7 +296,6 @@ bool redis_tracking_gather_prefixes(struct redis_door *d)
     } else {
         buf_done(&all);
     }
-    return fits;
 }
 
 /* A write may be waiting until it is told, so its socket has to be with this reactor (reactor/home.h). */

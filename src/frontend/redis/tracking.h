@@ -8,7 +8,7 @@
 
 #define TRACKING_RECENT 1024
 
-#define TRACKING_PREFIXES_MAX (64 * KIB) /* of all clients of a node */
+#define TRACKING_PREFIXES_MAX (64 * KIB) /* of one client, and of the list that a node sends */
 
 struct client;
 struct gateway_reply;
@@ -41,6 +41,7 @@ struct tracking { /* of the door; each thread that serves clients can have its o
     struct keeper keeper;
     struct list clients, waiting;
     u32 client_count, prefix_count;
+    size_t longest_prefixes; /* the bytes of one client */
     struct hash_table copies;
     u64 bytes;
     u64 items, keys_max; /* clients of all keys; tracking-table-max-keys */
@@ -70,8 +71,8 @@ void redis_tracking_move(struct client *c); /* it is in another keyspace now */
 const char *redis_tracking_refusal(const struct client *c);
 /* The union of two sorted lists of prefixes. Returns its count. */
 u32 redis_prefixes_merge(struct buf *all, str more);
-/* The prefixes of some client are other ones. False: all together are too long. */
-bool redis_tracking_gather_prefixes(struct redis_door *d);
+/* The prefixes of some client are other ones. */
+void redis_tracking_gather_prefixes(struct redis_door *d);
 
 /* Before anything is said to a client that keeps copies: if they are not good any more, that comes first. */
 void redis_tracking_look(struct redis_door *d);

@@ -49,7 +49,7 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
     [LIMIT_CLIENT_TRANSACTION] = {"client.transaction-bytes", "bytes", DOOR, "--value-max",
                                   "queued commands and watched keys of one MULTI; -TOOBIG"},
     [LIMIT_CLIENT_PREFIXES] = {"client.tracking-prefixes", "bytes", DOOR, FIXED,
-                               "CLIENT TRACKING prefixes of all clients of a node; -OVERLOADED"},
+                               "CLIENT TRACKING prefixes of one client; -OVERLOADED"},
     [LIMIT_CLIENT_SESSION_CALLS] =
         {"client.session-calls", "calls", GROUP, FIXED,
          "calls of one client session ahead of its oldest unanswered call; -SESSION"},

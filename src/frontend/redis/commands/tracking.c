@@ -155,7 +155,8 @@ static bool add_prefixes(struct call *call, const struct client_tracking *t)
     own->prefixes = sorted_prefixes(buf_str(&t->prefixes));
     if (!t->prefixes.len) track_put_prefix(STR(""), &own->prefixes);
     redis_prefixes_merge(&own->prefixes, buf_str(&before));
-    if (redis_tracking_gather_prefixes(call->door)) {
+    if (own->prefixes.len <= TRACKING_PREFIXES_MAX) {
+        redis_tracking_gather_prefixes(call->door);
         buf_done(&before);
         return true;
     }
