@@ -7,6 +7,7 @@
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/place.h"
+#include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/rights.h"
 #include "model/mvcc/reply.h"
 #include "security/auth/range.h"
@@ -15,6 +16,7 @@
 #include "wire/resp/error_texts.h"
 
 #define SCAN_COUNT       10
+#define INLINE_MATCH_MAX 500000 /* the bytes of a pattern times those of the keys */
 #define CURSORS_MAX      4096
 #define CURSOR_BYTES_MAX (8 * MIB)
 
@@ -359,7 +361,9 @@ static void put_txn(const struct translation *t, struct reader *results, struct 
     }
 }
 
-static void put_scan(struct slot *s, struct reader *results, struct resp_writer *w)
+/* `matches` has a byte for each row. */
+static void put_scan(struct slot *s, struct reader *results, const u8 *matches,
+                     struct resp_writer *w)
 {
     const struct translation *t = s->state;
     struct client *c = s->client;
@@ -377,7 +381,7 @@ static void put_scan(struct slot *s, struct reader *results, struct resp_writer 
 
     bool has_rows = mvcc_result_next(results, &result) && !t->is_other_type;
     while (has_rows && mvcc_row_next(&result.rows, &row)) {
-        if (t->has_pattern && !glob_match(buf_str(&s->bytes), row.key)) continue;
+        if (t->has_pattern && !*matches++) continue;
         if (!covers_key(ranges, AUTH_READ, row.key) &&
             !(has_patterns && redis_rights_see(c, row.key)))
             continue;
@@ -392,6 +396,72 @@ static void put_scan(struct slot *s, struct reader *results, struct resp_writer 
     buf_done(&keys);
     auth_keys_free(ranges);
     rights_question_done(&q);
+}
+
+struct scan { /* a page on its way through the pattern */
+    struct awaited awaited;
+    struct offload offload;
+    struct buf pattern, results, matches;
+    bool is_matched;
+};
+
+static void match_keys(struct offload *o)
+{
+    struct scan *x = CONTAINER_OF(o, struct scan, offload);
+    struct reader results = reader_of(buf_str(&x->results));
+    struct mvcc_result result;
+
+    if (!mvcc_result_next(&results, &result)) return;
+    for (struct mvcc_row row; mvcc_row_next(&result.rows, &row);)
+        buf_append_u8(&x->matches, glob_match(buf_str(&x->pattern), row.key));
+}
+
+static void answer_scan(struct awaited *a)
+{
+    struct scan *x = CONTAINER_OF(a, struct scan, awaited);
+    const struct translation *t = a->slot->state;
+    struct reader results = reader_of(buf_str(&x->results));
+    struct buf out = {0};
+
+    put_scan(a->slot, &results, buf_bytes(&x->matches), &(struct resp_writer){&out, t->proto});
+    redis_slot_answer(a->slot, buf_str(&out));
+    buf_done(&out);
+}
+
+static void leave_scan(struct awaited *a)
+{
+    struct scan *x = CONTAINER_OF(a, struct scan, awaited);
+
+    if (!x->is_matched) offload_cancel(&x->offload);
+}
+
+static void on_matched(struct offload *o)
+{
+    struct scan *x = CONTAINER_OF(o, struct scan, offload);
+
+    x->is_matched = true;
+    if (!o->is_cancelled) awaited_close(&x->awaited);
+    buf_done(&x->pattern);
+    buf_done(&x->results);
+    buf_done(&x->matches);
+    mem_free(x);
+}
+
+static void finish_scan(struct slot *s, struct reader results)
+{
+    struct scan *x = mem_alloc(sizeof *x);
+
+    *x = (struct scan){.awaited = {.answer = answer_scan, .free = leave_scan},
+                       .offload = {.run = match_keys, .done = on_matched}};
+    buf_append_str(&x->pattern, buf_str(&s->bytes));
+    buf_append_str(&x->results, reader_str(&results, reader_left(&results)));
+    awaited_begin(&x->awaited, s);
+    if (x->pattern.len * x->results.len > INLINE_MATCH_MAX) {
+        offload_start(&s->client->door->merges, &x->offload);
+    } else {
+        match_keys(&x->offload);
+        on_matched(&x->offload);
+    }
 }
 
 static void put_failure(u8 status, struct resp_writer *w)
@@ -418,10 +488,10 @@ static void finish(struct slot *s, const struct gateway_reply *answer)
     else if (reply.status)
         put_failure(reply.status, &w);
     else if (t->operation == OP_SCAN)
-        put_scan(s, &reply.body, &w);
+        finish_scan(s, reply.body);
     else
         put_txn(t, &reply.body, &w);
-    redis_slot_answer(s, buf_str(&out));
+    if (out.len) redis_slot_answer(s, buf_str(&out));
     buf_done(&out);
 }
 
