@@ -18,7 +18,7 @@ void meter_check(struct meter *m)
 void meter_block(struct meter *m, void (*run)(void *context), void *context)
 {
     assert(!m || !m->is_suspended);
-    if (m && m->scheduler)
+    if (m && m->scheduler && m->scheduler->block)
         m->scheduler->block(m->scheduler, run, context);
     else
         run(context);

@@ -8,6 +8,7 @@
 #include "frontend/redis/commands/subjects.h"
 #include "frontend/redis/commands/subscription_rights.h"
 #include "frontend/redis/extension.h"
+#include "frontend/redis/pubsub/backlog.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/levels.h"
 #include "model/kv/redis/refusals.h"
@@ -671,7 +672,10 @@ static bool must_be_first(const struct client *c, const struct redis_command *cm
 {
     if (!cmd || !c->queue.count || MUTANT(message_passes_earlier_ones)) return false;
     if (queues) return cmd->serve == door_exec && c->tx->publishes;
-    if (cmd->flags & CMD_MESSAGE) return c->queue.count > c->queue.messages;
+    if (cmd->flags & CMD_MESSAGE)
+        return c->queue.count > c->queue.messages ||
+               (c->queue.count &&
+                sliced_bytes(&c->door->backlog, c->keyspace->id) > BACKLOG_BYTES_PIPELINED);
     return cmd->flags & CMD_WHEN_IDLE;
 }
 

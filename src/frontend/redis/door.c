@@ -1,6 +1,7 @@
 /* The door itself: who connects, whose turn it is, and when to stop. */
 #include "frontend/redis/door.h"
 
+#include "base/fiber.h"
 #include "base/mem.h"
 #include "frontend/redis/gather.h"
 #include "model/core/hidden.h"
@@ -14,7 +15,7 @@
 #include "frontend/redis/monitor.h"
 #include "frontend/redis/rights.h"
 #include "server/self/guard.h"
-#include "frontend/redis/txn/workplaces.h"
+#include "frontend/redis/txn/workplace.h"
 
 #include <stdio.h>
 
@@ -84,6 +85,7 @@ void *redis_door_new(struct node *n, u32 kind)
     d->bulkhead = &d->admission->bulkhead;
     d->access = node_access(n);
     d->txns = node_txns(n);
+    sliced_init(&d->backlog, d->self->env, FIBER_STACK);
     d->workplaces = workplaces_new(d->self->env, d->config->value_bytes_max);
     d->routes = routes_new(node_map(n), node_parts(n));
     d->routes->policies_of = redis_policies_of;
@@ -132,6 +134,7 @@ void redis_door_free(void *door)
         redis_client_free(CONTAINER_OF(at, struct client, admission.link));
     admission_frontend_done(&d->frontend);
     stop_listening(d);
+    sliced_done(&d->backlog);
     others_done(&d->others);
     subscriptions_done(&d->subscriptions);
     for (u32 i = 0; i < ARRAY_LEN(d->wording); i++) buf_done(&d->wording[i]);
@@ -295,9 +298,23 @@ static void note_map_epoch(struct redis_door *d)
     d->map_epoch = map ? core_cluster(map)->epoch : 0;
 }
 
+static bool has_sliced_work(const struct redis_door *d)
+{
+    return run_queue_has(d->env, RUN_SLICED) || !list_is_empty(&d->others.own_replies);
+}
+
+bool redis_door_turn(void *door)
+{
+    struct redis_door *d = door;
+
+    if (LIKELY(!has_sliced_work(d))) return false;
+    sliced_turn(d->env);
+    others_take_own_replies(d);
+    return true;
+}
+
 void redis_door_flush(void *door)
 {
-    workplaces_turn(((struct redis_door *)door)->workplaces);
     sentinel_turn(door);
     redis_clients_flush(door);
     if (UNLIKELY(redis_jobs_turn(door))) redis_clients_flush(door);
@@ -311,7 +328,7 @@ nanos redis_door_deadline(const void *door)
     const struct redis_door *d = door;
     nanos at = u64_min(u64_min(d->slots.wake_at, d->stop_at), redis_tracking_deadline(d));
 
-    if (UNLIKELY(run_queue_has(d->env, RUN_WORKPLACES))) return 0;
+    if (UNLIKELY(has_sliced_work(d))) return 0;
     return u64_min(u64_min(at, d->jobs.wake_at), wishes_deadline(&d->wishes));
 }
 
@@ -350,6 +367,7 @@ const struct door_ops redis_door_ops = {
     .on_frame = redis_door_on_frame,
     .on_lost = redis_door_on_lost,
     .on_notices = redis_door_on_notices,
+    .turn = redis_door_turn,
     .flush = redis_door_flush,
     .deadline = redis_door_deadline,
     .stopping = redis_door_stopping,

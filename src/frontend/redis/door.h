@@ -18,6 +18,7 @@ void redis_door_on_event(void *door, const struct env_event *ev);
 MUST_USE err redis_door_on_frame(void *door, node_id from, const struct frame *f, str body);
 void redis_door_on_lost(void *door, node_id peer);
 void redis_door_on_notices(void *door, u64 part, const struct feed *feed); /* pubsub/notices.c */
+bool redis_door_turn(void *door);
 void redis_door_flush(void *door);
 nanos redis_door_deadline(const void *door);
 bool redis_door_stopping(void *door);

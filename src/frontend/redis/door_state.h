@@ -2,6 +2,7 @@
 #pragma once
 
 #include "runtime/env/offload.h"
+#include "runtime/env/sliced.h"
 #include "server/cluster/wish.h"
 #include "server/node/latency.h"
 #include "server/node/sample.h"
@@ -40,7 +41,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct access *access;
     u64 users_version; /* rights.c */
     struct txns *txns;
-    struct workplaces *workplaces; /* txn/workplaces.h */
+    struct workplaces *workplaces; /* txn/workplace.h */
     struct routes *routes;
     struct keyspace_routes *keyspace; /* "default", where connections begin */
 
@@ -57,9 +58,10 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct open_reply reply;            /* reply.c */
     struct push_limits push;            /* push.c */
     struct tracking tracking;           /* tracking.c */
-    struct subscriptions subscriptions; /* pubsub/, as the next four */
+    struct subscriptions subscriptions; /* pubsub/, as the next five */
     size_t subscriptions_counted;       /* of their bytes, in the node's room */
     struct others others;
+    struct sliced backlog;
     struct slot *publisher; /* of the message that is being delivered; NULL: no request here */
     struct buf wording[2];  /* of a message on its way to clients */
     struct list delayed;    /* again.c: clients whose reads wait for room */

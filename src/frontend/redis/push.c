@@ -36,6 +36,8 @@ static void drop(struct client *c, enum limit_id limit, const char *why)
     buf_done(&c->stream.out);
 }
 
+void redis_push_drop(struct client *c, const char *why) { drop(c, LIMIT_CLIENT_PUSH, why); }
+
 /* Each subscriber gets its own copy, so one large message could exhaust the node within an iteration. */
 void redis_push(struct client *c, str bytes)
 {
@@ -50,7 +52,7 @@ void redis_push(struct client *c, str bytes)
         c->queue.written += bytes.len;
         d->stats.bytes_out += bytes.len;
         if (c->stream.out.len > FLUSH_BYTES) env_flush(d->env, &c->stream);
-        if (UNLIKELY(is_too_slow(c))) drop(c, LIMIT_CLIENT_PUSH, "does not read its messages");
+        if (UNLIKELY(is_too_slow(c))) redis_push_drop(c, "does not read its messages");
         if (bytes.len > LARGE_BYTES && !c->stream.out.len) buf_done(&c->stream.out);
     }
     redis_memory_recount(c);

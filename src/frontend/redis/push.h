@@ -25,3 +25,4 @@ void redis_push_limits_init(struct push_limits *l);
 /* Whole values of RESP, in the client's protocol. They count as nobody's reply, so CLIENT REPLY OFF
  * does not keep them back. No reply of this client may be open (reply.h). */
 void redis_push(struct client *c, str bytes);
+void redis_push_drop(struct client *c, const char *why); /* as at its limit */

@@ -25,8 +25,8 @@ enum run_stage { /* run_queue.h */
                  RUN_FETCHES,   /* of Kafka, after a wait */
                  RUN_TRANSFERS, /* the coroutines of objects */
                  RUN_REPLICAS,
-                 RUN_JOBS,       /* of the Redis frontend */
-                 RUN_WORKPLACES, /* its commands over several partitions */
+                 RUN_JOBS,   /* of the Redis frontend */
+                 RUN_SLICED, /* sliced.h */
                  RUN_STAGES
 };
 

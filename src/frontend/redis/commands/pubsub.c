@@ -267,12 +267,14 @@ static void publish_and_count(struct call *call, const struct message *m)
 static void publish_here(struct call *call, const struct message *m)
 {
     struct client *c = call->client;
+    /* A slot holds the client's own message back. */
+    bool needs_slot = c->subscriber && redis_version(call->door) >= REDIS_7_2;
+    u32 receivers;
 
-    if (c->subscriber && redis_version(call->door) >= REDIS_7_2) {
-        publish_and_count(call, m); /* a slot holds the client's own message back */
+    if (needs_slot || !messages_deliver(call->door, m, NULL, &receivers)) {
+        publish_and_count(call, m);
         return;
     }
-    u32 receivers = messages_deliver(call->door, m);
     u8 text[RESP_I64_TEXT + 3];
 
     if (!c->queue.count) {

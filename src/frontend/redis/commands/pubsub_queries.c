@@ -3,9 +3,9 @@
 
 #include "base/mem.h"
 #include "frontend/redis/dispatch.h"
-#include "frontend/redis/pubsub/awaited.h"
+#include "frontend/redis/pubsub/backlog.h"
 #include "frontend/redis/pubsub/deliver.h"
-#include "frontend/redis/pubsub/others.h"
+#include "frontend/redis/pubsub/publish.h"
 
 #include <stdlib.h>
 
@@ -16,11 +16,11 @@ enum form {
 };
 
 struct listing {
-    struct awaited awaited;
-    struct question question;
+    struct gap gap;
+    struct awaited awaited; /* not inside MULTI */
     enum form form;
-    u32 names;       /* that were asked for */
-    struct buf rows; /* of all nodes, one after the other */
+    u32 names; /* that were asked for */
+    size_t bytes_max;
     bool too_many;
     pubsub_reply_fn *done; /* NULL: the listing is the slot's reply */
     void *context;
@@ -86,7 +86,7 @@ static void put_listing(struct resp_writer *w, const struct listing *l)
                       "name a narrower pattern");
         return;
     }
-    struct row *rows = rows_of(buf_str(&l->rows), &count);
+    struct row *rows = rows_of(buf_str(&l->gap.replies), &count);
     if (l->form == FORM_ROWS)
         put_rows(w, rows, count, l->names);
     else
@@ -94,19 +94,24 @@ static void put_listing(struct resp_writer *w, const struct listing *l)
     mem_free(rows);
 }
 
+static void put_gap(struct gap *g, struct resp_writer *w)
+{
+    put_listing(w, CONTAINER_OF(g, struct listing, gap));
+}
+
 static void on_answered(struct question *q, str reply)
 {
-    struct listing *l = CONTAINER_OF(q, struct listing, question);
+    struct listing *l = CONTAINER_OF(q, struct listing, gap.question);
 
-    if (l->rows.len + reply.len > l->awaited.slot->client->door->config->value_bytes_max)
+    if (l->gap.replies.len + reply.len > l->bytes_max)
         l->too_many = true;
     else
-        buf_append_str(&l->rows, reply);
+        buf_append_str(&l->gap.replies, reply);
 }
 
 static void on_all_answered(struct question *q)
 {
-    awaited_close(&CONTAINER_OF(q, struct listing, question)->awaited);
+    awaited_close(&CONTAINER_OF(q, struct listing, gap.question)->awaited);
 }
 
 static void answer(struct awaited *a)
@@ -129,8 +134,8 @@ static void listing_free(struct awaited *a)
     struct listing *l = CONTAINER_OF(a, struct listing, awaited);
 
     if (l->done) l->done(NULL, l->context, STR(""));
-    question_cancel(&l->question);
-    buf_done(&l->rows);
+    question_cancel(&l->gap.question);
+    buf_done(&l->gap.replies);
     mem_free(l);
 }
 
@@ -160,16 +165,19 @@ static struct listing *begin_listing(struct redis_door *d, u32 keyspace, bool as
     }
     struct listing *l = mem_zalloc(sizeof *l);
     l->form = q->form;
+    l->bytes_max = d->config->value_bytes_max;
+    l->gap.put = put_gap;
     l->names = argc - 2;
-    l->question.answered = on_answered;
-    l->question.done = on_all_answered;
+    l->gap.question.answered = on_answered;
+    l->gap.question.done = on_all_answered;
     l->awaited.answer = answer;
     l->awaited.free = listing_free;
     if (q->form == FORM_ROWS && !l->names) return l;
     for (u32 i = 2; i < argc; i++) channel_row_put(&names, argv[i], 0);
     struct channels_ask a = {keyspace, q->kind, q->form != FORM_ROWS, buf_str(&names)};
-    messages_put_channels(d, &a, &l->rows);
-    if (asks_others) others_ask_channels(d, &a, &l->question);
+    if (!messages_put_channels(d, &a, NULL, &l->gap.replies))
+        backlog_add_listing(d, &a, others_ask_self(d, &l->gap.question));
+    if (asks_others) others_ask_channels(d, &a, &l->gap.question);
     buf_done(&names);
     return l;
 }
@@ -180,9 +188,13 @@ static void list_channels(struct call *call)
                                       call->argv, call->argc, &call->w);
 
     if (!l) return;
-    if (!question_is_open(&l->question)) {
+    if (!question_is_open(&l->gap.question)) {
         put_listing(&call->w, l);
         listing_free(&l->awaited);
+        return;
+    }
+    if (call->in_exec) {
+        counted_add_gap(call->counted, &l->gap, call->w.out);
         return;
     }
     redis_reply_leave(call->door);
@@ -205,7 +217,7 @@ void redis_pubsub_query(struct slot *s, const str *argv, u32 argc, void *context
     l->done = done;
     l->context = context;
     awaited_begin(&l->awaited, s);
-    if (!question_is_open(&l->question)) awaited_close(&l->awaited);
+    if (!question_is_open(&l->gap.question)) awaited_close(&l->awaited);
 }
 
 void door_pubsub_channels(struct call *call) { list_channels(call); }

@@ -7,6 +7,19 @@
 #include "frontend/redis/version.h"
 #include "model/core/hidden.h"
 
+/* In units of the meter. */
+#define INLINE_MAX 500000u /* for one keyspace in one iteration */
+#define PUSH_COST  100u
+
+/* The cost is an upper bound. */
+static bool may_run_inline(struct redis_door *d, struct keyspace_channels *k, u64 cost)
+{
+    if (k->spent_at != d->self->now) k->spent = 0;
+    k->spent_at = d->self->now;
+    k->spent += cost;
+    return !cost || (k->spent <= INLINE_MAX && !sliced_bytes(&d->backlog, k->keyspace));
+}
+
 struct wording {
     const struct message *message;
     const struct channel *pattern; /* that it matched; NULL: it is for the channel itself */
@@ -37,101 +50,137 @@ enum audience { ALL, SELECTED_BY_NUMBER, SELECTED_OTHERWISE, NOBODY };
 
 /* From Redis 7.2 on, a client gets its own messages after the reply. Beyond the limit of pushes,
  * redis_push drops the client anyway. */
-static bool follows_reply(const struct redis_door *d, const struct client *c)
+static struct slot *reply_before(struct redis_door *d, const struct delivery *late,
+                                 const struct client *c)
 {
-    const struct slot *s = d->publisher;
+    struct slot *s = late ? others_publisher(d, late->question) : d->publisher;
 
-    return s && s->client == c && redis_version(d) >= REDIS_7_2 &&
-           (!d->push.drop || s->tracking.behind.len <= d->push.drop);
+    if (!s || s->client != c || redis_version(d) < REDIS_7_2) return NULL;
+    return !d->push.drop || s->tracking.behind.len <= d->push.drop ? s : NULL;
 }
 
-static u32 push_to(struct redis_door *d, const struct channel *ch, const struct message *m,
-                   bool by_pattern, enum audience audience)
+/* The caller of a late delivery has pinned the channel. */
+static u32 push_to(struct redis_door *d, struct channel *ch, const struct message *m,
+                   enum audience audience, struct delivery *late)
 {
-    struct wording words = {m, by_pattern ? ch : NULL, d->wording};
+    struct wording words = {m, ch->kind == CHANNEL_PATTERN ? ch : NULL,
+                            late ? late->wording : d->wording};
+    struct list *own, **next = late ? &ch->resume : &own;
     u32 count = 0;
 
-    buf_clear(&d->wording[0]);
-    buf_clear(&d->wording[1]);
-    LIST_EACH(l, &ch->subscriptions)
-    {
-        struct client *c = CONTAINER_OF(l, struct subscription, of_channel)->client;
-        if (c->gone || c->closed) continue;
-        if (audience == NOBODY) break;
+    buf_clear(&words.bytes[0]);
+    buf_clear(&words.bytes[1]);
+    for (*next = ch->subscriptions.next; *next != &ch->subscriptions && audience != NOBODY;) {
+        const struct subscription *x = CONTAINER_OF(*next, struct subscription, of_channel);
+        struct client *c = x->client;
+        *next = x->of_channel.next;
+        if (c->gone || c->closed || (late && x->serial > late->serial_max)) continue;
         if (audience == (c->settings.by_number ? SELECTED_OTHERWISE : SELECTED_BY_NUMBER)) continue;
         str push = words_for(&words, c->settings.proto);
-        if (follows_reply(d, c))
-            buf_append_str(&d->publisher->tracking.behind, push);
+        struct slot *reply = reply_before(d, late, c);
+        if (reply)
+            buf_append_str(&reply->tracking.behind, push);
         else
             redis_push(c, push);
         count++;
+        if (late) meter_work(&late->meter, PUSH_COST + push.len);
     }
     return count;
 }
 
-/* `other_name` is empty, or the channel's other name: patterns that match it too serve `if_both`. */
-static u32 deliver(struct redis_door *d, const struct message *m, str other_name,
-                   enum audience if_both)
-{
-    const struct subscriptions *s = &d->subscriptions;
-    const struct channel *ch = subscriptions_find(s, m->keyspace, (enum channel_kind)m->kind,
-                                                  m->channel);
-    u32 count = ch ? push_to(d, ch, m, false, ALL) : 0;
+struct naming { /* a message under one name of its channel */
+    struct message message;
+    str other_name; /* may be empty; the patterns that match it too serve `if_both` */
+    enum audience if_both;
+};
 
-    if (m->kind == CHANNEL_PLAIN && s->counts[CHANNEL_PATTERN]) {
-        const struct keyspace_channels *k = subscriptions_in(s, m->keyspace);
-        if (!k) return count;
-        LIST_EACH(l, &k->of[CHANNEL_PATTERN])
-        {
-            ch = CONTAINER_OF(l, struct channel, of_keyspace);
-            if (!glob_match(channel_name(ch), m->channel)) continue;
-            bool matches_both = other_name.len && glob_match(channel_name(ch), other_name);
-            count += push_to(d, ch, m, true, matches_both ? if_both : ALL);
-        }
+static struct channel *channel_of(struct redis_door *d, const struct message *m)
+{
+    return subscriptions_find(&d->subscriptions, m->keyspace, (enum channel_kind)m->kind,
+                              m->channel);
+}
+
+static u64 cost_of(struct redis_door *d, const struct keyspace_channels *k, const struct message *m)
+{
+    const struct channel *ch = channel_of(d, m);
+    u64 pushes = (ch ? ch->subscribers : 0) + k->subscriptions[CHANNEL_PATTERN];
+
+    return pushes * (PUSH_COST + (m->channel.len + m->text.len) / 4) +
+           k->name_bytes[CHANNEL_PATTERN] * m->channel.len;
+}
+
+static u32 deliver(struct redis_door *d, const struct naming *n, struct delivery *late)
+{
+    struct subscriptions *s = &d->subscriptions;
+    struct meter *meter = late ? &late->meter : NULL;
+    const struct message *m = &n->message;
+    struct channel *ch = channel_of(d, m);
+    u32 count = 0;
+
+    if (ch) {
+        ch->pins++;
+        count = push_to(d, ch, m, ALL, late);
+        subscriptions_unpin(s, ch);
     }
-    for (u32 i = 0; i < ARRAY_LEN(d->wording); i++)
-        if (d->wording[i].cap > MIB) buf_done(&d->wording[i]);
+    if (m->kind != CHANNEL_PLAIN || !s->counts[CHANNEL_PATTERN]) return count;
+    for (ch = NULL; (ch = subscriptions_next(s, m->keyspace, CHANNEL_PATTERN, ch));) {
+        meter_work(meter, METER_STEP);
+        if (!meter_glob(meter, channel_name(ch), m->channel)) continue;
+        bool matches_both = n->other_name.len && meter_glob(meter, channel_name(ch), n->other_name);
+        count += push_to(d, ch, m, matches_both ? n->if_both : ALL, late);
+    }
     return count;
 }
 
-u32 messages_deliver(struct redis_door *d, const struct message *m)
+/* A notification also has the keyspace's number in its name, and its id, which SELECT takes too. */
+static u32 name_message(struct redis_door *d, const struct message *m, struct buf texts[2],
+                        struct naming out[3])
 {
-    struct message numbered = *m;
-    struct buf name = {0};
+    out[0] = (struct naming){*m, {0}, SELECTED_OTHERWISE};
+    if (m->keyspace < CORE_KEYSPACE_FIRST || m->kind != CHANNEL_PLAIN) return 1;
+    u32 number = core_number_of(routes_map(d->routes), m->keyspace);
+    if (!event_channel_renumber(m->channel, 0, number, &texts[0])) return 1;
+    out[1] = (struct naming){*m, m->channel, SELECTED_BY_NUMBER};
+    out[0].other_name = out[1].message.channel = buf_str(&texts[0]);
+    if (number == m->keyspace) return 2;
+    (void)event_channel_renumber(m->channel, 0, m->keyspace, &texts[1]);
+    out[2] = (struct naming){*m, m->channel, NOBODY};
+    out[2].message.channel = buf_str(&texts[1]);
+    return 3;
+}
 
+bool messages_deliver(struct redis_door *d, const struct message *m, struct delivery *late,
+                      u32 *count)
+{
+    struct keyspace_channels *k = subscriptions_in(&d->subscriptions, m->keyspace);
+    struct buf texts[2] = {0};
+    struct naming namings[3];
+    u64 cost = 0;
+
+    *count = 0;
     /* A client that could publish here would send Sentinel clients, and their passwords, anywhere. */
-    if (UNLIKELY(str_equal(m->channel, STR(SENTINEL_SWITCH_CHANNEL)))) return 0;
-    bool has_two_names = m->keyspace >= CORE_KEYSPACE_FIRST && m->kind == CHANNEL_PLAIN &&
-                         event_channel_renumber(m->channel, 0,
-                                                core_number_of(routes_map(d->routes), m->keyspace),
-                                                &name);
-    numbered.channel = buf_str(&name);
-    u32 count = deliver(d, m, numbered.channel, SELECTED_OTHERWISE);
-    if (has_two_names) count += deliver(d, &numbered, m->channel, SELECTED_BY_NUMBER);
-    if (has_two_names && core_number_of(routes_map(d->routes), m->keyspace) != m->keyspace) {
-        buf_clear(&name); /* SELECT takes the id too */
-        (void)event_channel_renumber(m->channel, 0, m->keyspace, &name);
-        numbered.channel = buf_str(&name);
-        count += deliver(d, &numbered, m->channel, NOBODY);
-    }
-    buf_done(&name);
-    return count;
+    if (!k || UNLIKELY(str_equal(m->channel, STR(SENTINEL_SWITCH_CHANNEL)))) return true;
+    u32 names = name_message(d, m, texts, namings);
+    for (u32 i = 0; i < names; i++) cost += cost_of(d, k, &namings[i].message);
+    bool runs = late || may_run_inline(d, k, cost);
+    for (u32 i = 0; runs && i < names; i++) *count += deliver(d, &namings[i], late);
+    for (u32 i = 0; i < ARRAY_LEN(texts); i++) buf_done(&texts[i]);
+    return runs;
 }
 
 void messages_announce(struct redis_door *d, const struct message *m, bool to_stars)
 {
     const struct keyspace_channels *k = subscriptions_in(&d->subscriptions, m->keyspace);
-    const struct channel *ch = subscriptions_find(&d->subscriptions, m->keyspace, CHANNEL_PLAIN,
-                                                  m->channel);
+    struct channel *ch = channel_of(d, m);
 
-    if (ch) push_to(d, ch, m, false, ALL);
+    if (ch) push_to(d, ch, m, ALL, NULL);
     if (!k) return;
     LIST_EACH(l, &k->of[CHANNEL_PATTERN])
     {
         ch = CONTAINER_OF(l, struct channel, of_keyspace);
         str pattern = channel_name(ch);
         if ((to_stars || !memchr(pattern.at, '*', pattern.len)) && glob_match(pattern, m->channel))
-            push_to(d, ch, m, true, ALL);
+            push_to(d, ch, m, ALL, NULL);
     }
 }
 
@@ -149,25 +198,28 @@ static void put_named(struct redis_door *d, const struct channels_ask *a, struct
     }
 }
 
-void messages_put_channels(struct redis_door *d, const struct channels_ask *a, struct buf *out)
+bool messages_put_channels(struct redis_door *d, const struct channels_ask *a,
+                           struct delivery *late, struct buf *out)
 {
-    const struct keyspace_channels *k = subscriptions_in(&d->subscriptions, a->keyspace);
+    struct subscriptions *s = &d->subscriptions;
+    struct keyspace_channels *k = subscriptions_in(s, a->keyspace);
+    struct meter *meter = late ? &late->meter : NULL;
     struct reader r = reader_of(a->names);
-    size_t from = out->len;
-    str pattern = {0};
+    size_t end = out->len + d->config->value_bytes_max; /* beyond it, the asker sees too many */
+    str pattern = STR("*");
     u32 none;
 
     if (a->names.len && !a->by_pattern) {
         put_named(d, a, out);
-        return;
+        return true;
     }
-    bool all = !channel_row_next(&r, &pattern, &none);
-    if (!k) return;
-    LIST_EACH(l, &k->of[a->kind])
-    {
-        const struct channel *ch = CONTAINER_OF(l, struct channel, of_keyspace);
-        if (out->len - from > d->config->value_bytes_max) return; /* too many, the asker sees */
-        if (all || glob_match(pattern, channel_name(ch)))
+    if (a->names.len) (void)channel_row_next(&r, &pattern, &none);
+    if (k && !late && !may_run_inline(d, k, k->name_bytes[a->kind] * (pattern.len + 1)))
+        return false;
+    for (struct channel *ch = NULL; (ch = subscriptions_next(s, a->keyspace, a->kind, ch));) {
+        meter_work(meter, METER_STEP);
+        if (out->len <= end && meter_glob(meter, pattern, channel_name(ch)) && ch->subscribers)
             channel_row_put(out, channel_name(ch), ch->subscribers);
     }
+    return true;
 }

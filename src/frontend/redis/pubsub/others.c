@@ -8,12 +8,14 @@
 #include "model/core/hidden.h"
 #include "server/node/node_calls.h"
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/pubsub/backlog.h"
 #include "frontend/redis/pubsub/deliver.h"
 #include "frontend/redis/pubsub/event_channel.h"
 
-#define LEVEL       2         /* that brought these frames */
-#define SWEEP_EVERY NANOS_SEC /* who subscribes again soon need not wait */
-#define SILENCE_MAX NANOS_SEC /* of a node whose answer somebody waits for */
+#define LEVEL          2         /* that brought these frames */
+#define LEVEL_REORDERS 4         /* whose nodes take replies in any order */
+#define SWEEP_EVERY    NANOS_SEC /* who subscribes again soon need not wait */
+#define SILENCE_MAX    NANOS_SEC /* of a node whose answer somebody waits for */
 #define ANSWER_MAX                                                                                 \
     NANOS_SEC /* it may be lost: who has just come back is asked by those who have no way to it yet */
 #define WAY_FULL  (64 * MIB) /* to one node: no more is taken from publishers */
@@ -34,14 +36,19 @@ struct other {
 struct asked { /* a node, one question */
     struct list of_node, of_question;
     struct question *question;
+    struct hash_link by_number;
+    struct others *of;
+    node_id node;
     u64 number;
     nanos at;
+    struct buf own_reply;
 };
 
 void others_init(struct others *o)
 {
     list_init(&o->nodes);
     list_init(&o->hearings);
+    list_init(&o->own_replies);
 }
 
 static struct other *other_of(struct others *o, node_id id)
@@ -186,21 +193,40 @@ static void look_at_hearings(struct redis_door *d)
 
 /* ---- questions ---- */
 
+/* `x` NULL: this node. */
 static void ask(struct redis_door *d, struct other *x, struct question *q)
 {
     struct asked *a = mem_zalloc(sizeof *a);
 
     a->question = q;
+    a->of = &d->others;
+    a->node = x ? x->id : 0;
     a->number = d->others.last_number;
     a->at = d->self->now;
-    list_push(&x->asked, &a->of_node);
+    list_init(&a->of_node);
+    if (x) list_push(&x->asked, &a->of_node);
+    if (!q->asked.next) list_init(&q->asked);
     list_push(&q->asked, &a->of_question);
+    hash_table_add(&a->of->asked, &a->by_number, hash_mix(a->node, a->number));
+}
+
+static struct asked *find_asked(const struct others *o, node_id node, u64 number)
+{
+    struct hash_link *l = hash_table_find(&o->asked, hash_mix(node, number));
+
+    for (; l; l = hash_table_next(l)) {
+        struct asked *a = CONTAINER_OF(l, struct asked, by_number);
+        if (a->node == node && a->number == number) return a;
+    }
+    return NULL;
 }
 
 static void asked_free(struct asked *a)
 {
+    hash_table_remove(&a->of->asked, &a->by_number);
     list_remove(&a->of_node);
     list_remove(&a->of_question);
+    buf_done(&a->own_reply);
     mem_free(a);
 }
 
@@ -208,8 +234,8 @@ static void answer(struct asked *a, str *reply)
 {
     struct question *q = a->question;
 
-    asked_free(a);
     if (reply && q->answered) q->answered(q, *reply);
+    asked_free(a);
     if (!question_is_open(q) && q->done) q->done(q);
 }
 
@@ -227,16 +253,49 @@ static void give_up(struct other *x)
     while ((l = list_first(&x->asked))) answer(CONTAINER_OF(l, struct asked, of_node), NULL);
 }
 
-static void take_reply(struct other *x, u64 number, str reply)
+static void take_reply(struct others *o, node_id from, u64 number, str reply)
 {
-    struct list *l;
+    struct asked *a = find_asked(o, from, number);
 
-    while ((l = list_first(&x->asked))) {
+    if (a) answer(a, &reply);
+}
+
+struct asker others_ask_self(struct redis_door *d, struct question *q)
+{
+    d->others.last_number++;
+    ask(d, NULL, q);
+    return (struct asker){.number = d->others.last_number};
+}
+
+struct slot *others_publisher(struct redis_door *d, u64 number)
+{
+    const struct asked *a = find_asked(&d->others, 0, number);
+
+    return a ? a->question->publisher : NULL;
+}
+
+void others_reply(struct redis_door *d, struct asker to, str reply)
+{
+    struct frame f = {.type = FRAME_MESSAGES_REPLY, .req = to.number, .dst_boot = to.boot};
+    struct asked *own = to.node ? NULL : find_asked(&d->others, 0, to.number);
+
+    if (own) {
+        buf_append_str(&own->own_reply, reply);
+        list_push(&d->others.own_replies, &own->of_node);
+    }
+    struct buf *out = to.node && to.number ? peers_begin(node_peers(d->node), to.node, &f, false)
+                                           : NULL;
+    if (!out) return;
+    buf_append_str(out, reply);
+    peers_end(node_peers(d->node));
+}
+
+void others_take_own_replies(struct redis_door *d)
+{
+    for (struct list *l; (l = list_first(&d->others.own_replies));) {
         struct asked *a = CONTAINER_OF(l, struct asked, of_node);
-        if (a->number > number) return; /* an answer that came too late */
-        bool is_its = a->number == number;
-        answer(a, is_its ? &reply : NULL);
-        if (is_its) return;
+        str reply = buf_str(&a->own_reply);
+        answer(a, &reply);
     }
 }
 
@@ -301,7 +360,6 @@ void others_publish(struct redis_door *d, const struct message *m, struct questi
     node_id ids[NODE_MEMBERS_MAX];
     u32 count = connected(d, ids);
 
-    if (q) list_init(&q->asked);
     d->others.last_number++;
     for (u32 i = 0; i < count; i++) {
         struct other *x = other_of(&d->others, ids[i]);
@@ -318,7 +376,6 @@ void others_ask_channels(struct redis_door *d, const struct channels_ask *a, str
     node_id ids[NODE_MEMBERS_MAX];
     u32 count = connected(d, ids);
 
-    list_init(&q->asked);
     for (u32 i = 0; i < count; i++) {
         struct buf *out = peers_begin(node_peers(d->node), ids[i], &f, false);
         if (!out) continue;
@@ -330,11 +387,16 @@ void others_ask_channels(struct redis_door *d, const struct channels_ask *a, str
 
 /* ---- frames ---- */
 
-/* Room for an answer; NULL: it is not wanted, or has no way. */
-static struct buf *reply_begin(struct redis_door *d, node_id to, const struct frame *f, u16 type)
+static struct asker asker_of(const struct other *x, const struct frame *f)
 {
-    struct frame reply = {.type = type, .req = f->req, .dst_boot = f->src_boot};
-    return f->req ? peers_begin(node_peers(d->node), to, &reply, false) : NULL;
+    return (struct asker){x->id, f->src_boot, f->req};
+}
+
+/* An older node takes a reply for the loss of all earlier ones. */
+static void keep_order_for(struct redis_door *d, const struct other *x, u32 keyspace)
+{
+    if (peers_level(node_peers(d->node), x->id) >= LEVEL_REORDERS) return;
+    while (sliced_bytes(&d->backlog, keyspace)) sliced_run_now(&d->backlog, keyspace);
 }
 
 /* It told us at once; our own connection to it may come a moment later. */
@@ -367,11 +429,14 @@ static err take_message(struct redis_door *d, struct other *x, const struct fram
     err e = message_decode(body, &m);
     if (e) return e;
     if (m.kind != CHANNEL_PLAIN && m.kind != CHANNEL_SHARD) return ERR_MALFORMED;
-    u32 receivers = messages_deliver(d, &m);
-    struct buf *out = reply_begin(d, x->id, f, FRAME_MESSAGES_REPLY);
-    if (out) {
-        buf_append_u32(out, receivers);
-        peers_end(node_peers(d->node));
+    u32 receivers;
+    u8 reply[sizeof receivers];
+    if (messages_deliver(d, &m, NULL, &receivers)) {
+        put_u32(reply, receivers);
+        others_reply(d, asker_of(x, f), str_from(reply, sizeof reply));
+    } else {
+        backlog_add_message(d, &m, asker_of(x, f));
+        keep_order_for(d, x, m.keyspace);
     }
     if (f->part == NOT_KNOWN) {
         if (!d->others.version) note_change(&d->others);
@@ -388,10 +453,14 @@ static err take_channels_ask(struct redis_door *d, struct other *x, const struct
     err e = channels_ask_decode(body, &a);
     if (e) return e;
     if (a.kind >= CHANNEL_KINDS) return ERR_MALFORMED;
-    struct buf *out = reply_begin(d, x->id, f, FRAME_MESSAGES_REPLY);
-    if (!out) return OK;
-    messages_put_channels(d, &a, out);
-    peers_end(node_peers(d->node));
+    struct buf rows = {0};
+    if (messages_put_channels(d, &a, NULL, &rows)) {
+        others_reply(d, asker_of(x, f), buf_str(&rows));
+    } else {
+        backlog_add_listing(d, &a, asker_of(x, f));
+        keep_order_for(d, x, a.keyspace);
+    }
+    buf_done(&rows);
     return OK;
 }
 
@@ -403,7 +472,7 @@ err others_on_frame(struct redis_door *d, node_id from, const struct frame *f, s
     case FRAME_LISTENS: return take_classes(d, x, f, body);
     case FRAME_PUBLISH: return take_message(d, x, f, body);
     case FRAME_CHANNELS: return take_channels_ask(d, x, f, body);
-    case FRAME_MESSAGES_REPLY: take_reply(x, f->req, body); return OK;
+    case FRAME_MESSAGES_REPLY: take_reply(&d->others, from, f->req, body); return OK;
     case FRAME_LISTENS_REPLY:
         x->heard = u64_max(x->heard, f->req);
         look_at_hearings(d);
@@ -474,4 +543,5 @@ void others_done(struct others *o)
         list_remove(l);
         mem_free(x);
     }
+    hash_table_done(&o->asked);
 }

@@ -25,6 +25,13 @@ struct question {      /* to some nodes; zero to begin */
     struct list asked; /* those that have not answered; NULL: nobody was asked */
     void (*answered)(struct question *q, str reply); /* by one of them */
     void (*done)(struct question *q);                /* all have, or are gone */
+    struct slot *publisher;                          /* NULL: it is about no message */
+};
+
+struct asker {
+    node_id node; /* 0: this one */
+    u32 boot;
+    u64 number; /* of its question; 0: it wants no reply */
 };
 
 struct others { /* of the door */
@@ -36,8 +43,10 @@ struct others { /* of the door */
     u64 connects;                   /* connections to other nodes that were looked at */
     nanos swept_at;                 /* classes without listeners ended */
     u64 last_number;                /* of questions */
-    struct list hearings;           /* by version */
-    u64 lost;                       /* messages that found no room on the way to a node */
+    struct hash_table asked;        /* by node and number: a backlog reorders replies */
+    struct list own_replies;
+    struct list hearings; /* by version */
+    u64 lost;             /* messages that found no room on the way to a node */
 };
 
 void others_init(struct others *o);
@@ -63,6 +72,12 @@ enum others_listening others_listening(struct redis_door *d, const struct messag
 /* To all that may have subscribers. q NULL: nobody wants to know how many there were. */
 void others_publish(struct redis_door *d, const struct message *m, struct question *q);
 void others_ask_channels(struct redis_door *d, const struct channels_ask *a, struct question *q);
+/* The question also waits for this node's backlog, without a time limit. */
+struct asker others_ask_self(struct redis_door *d, struct question *q);
+struct slot *others_publisher(struct redis_door *d, u64 number); /* of such a question, or NULL */
+/* A reply to this node itself waits for others_take_own_replies. */
+void others_reply(struct redis_door *d, struct asker to, str reply);
+void others_take_own_replies(struct redis_door *d);
 static inline bool question_is_open(const struct question *q)
 {
     return q->asked.next && !list_is_empty(&q->asked);

@@ -3,21 +3,20 @@
 
 #include "base/mem.h"
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/pubsub/backlog.h"
 #include "frontend/redis/pubsub/deliver.h"
 
 struct number { /* of receivers, in a reply */
-    struct question question;
-    struct list link;
-    struct counted *reply;
-    size_t at; /* in its text */
+    struct gap gap;
     u64 count;
 };
 
-static void number_free(struct number *n)
+static void gap_free(struct gap *g)
 {
-    question_cancel(&n->question);
-    list_remove(&n->link);
-    mem_free(n);
+    question_cancel(&g->question);
+    list_remove(&g->link);
+    buf_done(&g->replies);
+    mem_free(g);
 }
 
 static void counted_free(struct awaited *a)
@@ -25,7 +24,7 @@ static void counted_free(struct awaited *a)
     struct counted *r = CONTAINER_OF(a, struct counted, awaited);
     struct list *l;
 
-    while ((l = list_first(&r->numbers))) number_free(CONTAINER_OF(l, struct number, link));
+    while ((l = list_first(&r->gaps))) gap_free(CONTAINER_OF(l, struct gap, link));
     hearing_cancel(&r->hearing);
     buf_done(&r->text);
     mem_free(r);
@@ -39,12 +38,12 @@ static void answer(struct awaited *a)
     struct resp_writer w = {&out, 2};
     size_t from = 0;
 
-    LIST_EACH(l, &r->numbers)
+    LIST_EACH(l, &r->gaps)
     {
-        const struct number *n = CONTAINER_OF(l, struct number, link);
-        buf_append(&out, text.at + from, n->at - from);
-        resp_integer(&w, (i64)n->count);
-        from = n->at;
+        struct gap *g = CONTAINER_OF(l, struct gap, link);
+        buf_append(&out, text.at + from, g->at - from);
+        g->put(g, &w);
+        from = g->at;
     }
     buf_append(&out, text.at + from, text.len - from);
     redis_slot_answer(a->slot, buf_str(&out));
@@ -55,7 +54,7 @@ struct counted *counted_new(struct slot *s)
 {
     struct counted *r = mem_zalloc(sizeof *r);
 
-    list_init(&r->numbers);
+    list_init(&r->gaps);
     r->awaited.answer = answer;
     r->awaited.free = counted_free;
     awaited_begin(&r->awaited, s);
@@ -65,29 +64,43 @@ struct counted *counted_new(struct slot *s)
 static void on_answered(struct question *q, str reply)
 {
     struct reader r = reader_of(reply);
-    CONTAINER_OF(q, struct number, question)->count += reader_u32(&r);
+    CONTAINER_OF(q, struct number, gap.question)->count += reader_u32(&r);
 }
 
 static void on_all_answered(struct question *q)
 {
-    awaited_close(&CONTAINER_OF(q, struct number, question)->reply->awaited);
+    awaited_close(&CONTAINER_OF(q, struct gap, question)->of->awaited);
+}
+
+void counted_add_gap(struct counted *r, struct gap *g, const struct buf *text)
+{
+    g->of = r;
+    g->at = text->len;
+    g->question.done = on_all_answered;
+    list_push(&r->gaps, &g->link);
+    if (question_is_open(&g->question)) r->awaited.open++;
+}
+
+static void put_number(struct gap *g, struct resp_writer *w)
+{
+    resp_integer(w, (i64)CONTAINER_OF(g, struct number, gap)->count);
 }
 
 void counted_publish(struct counted *r, const struct message *m, struct buf *text)
 {
     struct redis_door *d = r->awaited.slot->client->door;
     struct number *n = mem_zalloc(sizeof *n);
+    struct question *q = &n->gap.question;
+    u32 here;
 
-    n->reply = r;
-    n->at = text->len;
-    n->question.answered = on_answered;
-    n->question.done = on_all_answered;
-    list_push(&r->numbers, &n->link);
-    others_publish(d, m, &n->question);
-    d->publisher = r->awaited.slot;
-    n->count += messages_deliver(d, m);
+    n->gap.put = put_number;
+    q->answered = on_answered;
+    others_publish(d, m, q);
+    d->publisher = q->publisher = r->awaited.slot;
+    if (!messages_deliver(d, m, NULL, &here)) backlog_add_message(d, m, others_ask_self(d, q));
     d->publisher = NULL;
-    if (question_is_open(&n->question)) r->awaited.open++;
+    n->count += here;
+    counted_add_gap(r, &n->gap, text);
 }
 
 static void on_heard(struct hearing *h)
@@ -106,6 +119,8 @@ void counted_seal(struct counted *r, str text)
 
 void messages_publish(struct redis_door *d, const struct message *m)
 {
+    u32 here;
+
     others_publish(d, m, NULL);
-    messages_deliver(d, m);
+    if (!messages_deliver(d, m, NULL, &here)) backlog_add_message(d, m, (struct asker){0});
 }

@@ -6,18 +6,30 @@
 
 #include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/pubsub/others.h"
+#include "wire/resp/resp.h"
 
 struct redis_door;
 
 struct counted { /* a reply with such numbers */
     struct awaited awaited;
-    struct list numbers; /* in the order of the text */
+    struct list gaps; /* in the order of the text */
     struct buf text;
     bool has_subscribed;
     struct hearing hearing;
 };
 
+struct gap { /* the first member of what fills it; zero to begin */
+    struct question question;
+    void (*put)(struct gap *g, struct resp_writer *w);
+    struct buf replies; /* of the nodes, one after the other */
+    struct list link;
+    struct counted *of;
+    size_t at; /* in its text */
+};
+
 struct counted *counted_new(struct slot *s);
+/* The gap belongs to the end of `text`, and is freed with the reply. Its question has been asked. */
+void counted_add_gap(struct counted *r, struct gap *g, const struct buf *text);
 /* Publishes. The number belongs to the end of `text`, where counted_seal will find it. */
 void counted_publish(struct counted *r, const struct message *m, struct buf *text);
 /* This is the reply but for its numbers. It leaves now, or later. */

@@ -1,6 +1,8 @@
 /* Doors of three nodes that hand each other their frames: who gets what, in which order, and what is counted. */
+#include "frontend/redis/pubsub/backlog.h"
 #include "replica/machine/parcel.h"
 #include "frontend/redis/testing/door_fixture.h"
+#include "runtime/env/owners.h"
 
 enum { NODES = 3 };
 
@@ -353,7 +355,98 @@ TEST(pubsub, frames_that_make_no_sense_close_the_connection)
     net_close(&n);
 }
 
-TEST_MAIN(RUN(pubsub, a_message_reaches_all_nodes_in_its_publishers_order_and_counts_them),
+/* ---- the backlog ---- */
+
+/* `before`, a word of 1,000 bytes that begins with `first`, and `after`. */
+static const char *with_long_word(const char *before, const char *first, const char *after)
+{
+    static char text[1200];
+
+    snprintf(text, sizeof text, "%s%s%01000d%s", before, first, 0, after);
+    return text;
+}
+
+TEST(backlog, messages_keep_their_order_and_counts_on_every_node)
+{
+    for (u32 node = 0; node < 2; node++) {
+        struct net n = net_open();
+        struct far_end *a = fixture_connect(n.nodes[0]),
+                       *b = listener(&n, node, "PSUBSCRIBE a*\r\n");
+
+        n.nodes[node]->env.slice_units = 1;
+        listener(&n, node, with_long_word("PSUBSCRIBE ", "*", "\r\n"));
+        listener(&n, node, with_long_word("SUBSCRIBE ", "a", "\r\n"));
+        send(&n, 0, a, with_long_word("PUBLISH ", "a", " 1\r\nPUBLISH a 2\r\n"));
+        CHECK_GOT(a, ":3\r\n:1\r\n");
+        CHECK(n.nodes[node]->door->backlog.spare != NULL);
+        CHECK(b->got.len > 1000 && buf_bytes(&b->got)[b->got.len - 3] == '2');
+        send(&n, 0, a,
+             with_long_word("MULTI\r\nPUBSUB CHANNELS ", "*b", "\r\nPUBLISH a 3\r\nEXEC\r\n"));
+        CHECK_GOT(a, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n*0\r\n:1\r\n");
+        net_close(&n);
+    }
+}
+
+static const u8 zeros[32 * KIB];
+
+static struct message large_message(const struct fixture *f)
+{
+    return (struct message){f->door->keyspace->id, CHANNEL_PLAIN, STR("a"), {zeros, sizeof zeros}};
+}
+
+/* Each slice serves one subscriber. */
+TEST(backlog, subscribers_may_leave_and_come_during_a_delivery)
+{
+    for (u32 run = 0; run < 16; run++) {
+        struct net n = net_open();
+        struct fixture *f = n.nodes[0];
+        struct message m = large_message(f);
+        enum channel_kind kind = run & 8 ? CHANNEL_PATTERN : CHANNEL_PLAIN;
+        struct far_end *ends[3];
+
+        for (u32 i = 0; i < 3; i++)
+            ends[i] = listener(&n, 0, run & 8 ? "PSUBSCRIBE a\r\n" : "SUBSCRIBE a\r\n");
+        f->env.slice_units = 1;
+        backlog_add_message(f->door, &m, (struct asker){0});
+        sliced_run_now(&f->door->backlog, m.keyspace);
+        for (u32 i = 0; i < 3; i++)
+            if (run & BIT(i))
+                CHECK(subscriptions_remove(&f->door->subscriptions,
+                                           redis_client_find(f->door, i + 1), kind, m.channel));
+        for (u32 i = 0; i < 3; i++)
+            subscriptions_add(&f->door->subscriptions, redis_client_find(f->door, i + 1), kind,
+                              m.channel);
+        settle(&n);
+        for (u32 i = 0; i < 3; i++)
+            CHECK_EQ(ends[i]->got.len / sizeof zeros, !i || !(run & BIT(i)));
+        net_close(&n);
+    }
+}
+
+TEST(backlog, a_flood_drops_subscribers_only_beside_another_tenant)
+{
+    for (u32 contends = 0; contends < 2; contends++) {
+        struct net n = net_open();
+        struct fixture *f = n.nodes[0];
+        struct message m = large_message(f);
+
+        for (u32 i = 0; i < 5; i++) listener(&n, 0, "SUBSCRIBE a\r\n");
+        f->env.slice_units = 1;
+        if (contends) f->env.owners->active.others_until = NANOS_NEVER;
+        for (u32 i = 0; i < 4 * BACKLOG_BYTES_HIGH / sizeof zeros; i++) {
+            backlog_add_message(f->door, &m, (struct asker){0});
+            CHECK(sliced_bytes(&f->door->backlog, m.keyspace) < 2 * BACKLOG_BYTES_HIGH + MIB);
+            for (u32 j = 0; j < f->end_count; j++) buf_clear(&f->ends[j].got);
+        }
+        CHECK_EQ(f->door->stats.pushes_dropped, contends ? 5 : 0);
+        net_close(&n);
+    }
+}
+
+TEST_MAIN(RUN(backlog, messages_keep_their_order_and_counts_on_every_node),
+          RUN(backlog, subscribers_may_leave_and_come_during_a_delivery),
+          RUN(backlog, a_flood_drops_subscribers_only_beside_another_tenant),
+          RUN(pubsub, a_message_reaches_all_nodes_in_its_publishers_order_and_counts_them),
           RUN(pubsub, nodes_where_nobody_listens_are_not_asked),
           RUN(pubsub, a_subscription_is_confirmed_when_all_nodes_know_of_it),
           RUN(pubsub, a_node_that_dies_takes_its_subscribers_numbers_with_it),

@@ -26,7 +26,7 @@ static struct keyspace_channels *keyspace_find(const struct subscriptions *s, u3
     return NULL;
 }
 
-const struct keyspace_channels *subscriptions_in(const struct subscriptions *s, u32 keyspace)
+struct keyspace_channels *subscriptions_in(const struct subscriptions *s, u32 keyspace)
 {
     return keyspace_find(s, keyspace);
 }
@@ -40,7 +40,6 @@ static struct keyspace_channels *keyspace_of(struct subscriptions *s, u32 keyspa
     k->keyspace = keyspace;
     for (u32 i = 0; i < CHANNEL_KINDS; i++) list_init(&k->of[i]);
     hash_table_add(&s->keyspaces, &k->in_table, hash_mix(0, keyspace));
-    s->bytes += sizeof *k;
     return k;
 }
 
@@ -63,8 +62,8 @@ static struct channel *channel_find(const struct subscriptions *s, u32 keyspace,
     return NULL;
 }
 
-const struct channel *subscriptions_find(const struct subscriptions *s, u32 keyspace,
-                                         enum channel_kind kind, str name)
+struct channel *subscriptions_find(const struct subscriptions *s, u32 keyspace,
+                                   enum channel_kind kind, str name)
 {
     return s->counts[kind] ? channel_find(s, keyspace, kind, name) : NULL;
 }
@@ -76,6 +75,7 @@ static struct channel *channel_new(struct subscriptions *s, u32 keyspace, enum c
 
     ch->keyspace = keyspace_of(s, keyspace);
     ch->keyspace->count++;
+    ch->keyspace->name_bytes[kind] += name.len;
     ch->kind = (u8)kind;
     ch->name_bytes = (u32)name.len;
     mem_copy(ch->name, name.at, name.len);
@@ -87,19 +87,45 @@ static struct channel *channel_new(struct subscriptions *s, u32 keyspace, enum c
     return ch;
 }
 
-static void channel_free(struct subscriptions *s, struct channel *ch)
+static void free_if_unused(struct subscriptions *s, struct channel *ch)
 {
     struct keyspace_channels *k = ch->keyspace;
 
+    if (ch->subscribers || ch->pins) return;
     list_remove(&ch->of_keyspace);
-    hash_table_remove(&s->channels, &ch->in_table);
-    s->counts[ch->kind]--;
-    s->bytes -= sizeof *ch + ch->name_bytes;
+    k->name_bytes[ch->kind] -= ch->name_bytes;
     mem_free(ch);
     if (--k->count) return;
     hash_table_remove(&s->keyspaces, &k->in_table);
-    s->bytes -= sizeof *k;
     mem_free(k);
+}
+
+static void channel_end(struct subscriptions *s, struct channel *ch)
+{
+    hash_table_remove(&s->channels, &ch->in_table);
+    s->counts[ch->kind]--;
+    s->bytes -= sizeof *ch + ch->name_bytes;
+    free_if_unused(s, ch);
+}
+
+void subscriptions_unpin(struct subscriptions *s, struct channel *ch)
+{
+    ch->pins--;
+    free_if_unused(s, ch);
+}
+
+struct channel *subscriptions_next(struct subscriptions *s, u32 keyspace, enum channel_kind kind,
+                                   struct channel *after)
+{
+    struct keyspace_channels *k = after ? after->keyspace : keyspace_find(s, keyspace);
+
+    if (!k) return NULL;
+    struct list *at = after ? after->of_keyspace.next : k->of[kind].next;
+    struct channel *next = at == &k->of[kind] ? NULL
+                                              : CONTAINER_OF(at, struct channel, of_keyspace);
+    if (next) next->pins++;
+    if (after) subscriptions_unpin(s, after);
+    return next;
 }
 
 /* ---- subscriptions ---- */
@@ -141,11 +167,13 @@ bool subscriptions_add(struct subscriptions *s, struct client *c, enum channel_k
     struct subscription *x = mem_zalloc(sizeof *x);
     x->client = c;
     x->channel = ch;
+    x->serial = ++s->last_serial;
     list_push(&by->of[kind], &x->of_client);
     list_push(&ch->subscriptions, &x->of_channel);
     hash_table_add(&s->all, &x->in_table, hash_of_pair(c, ch));
     by->counts[kind]++;
     ch->subscribers++;
+    ch->keyspace->subscriptions[kind]++;
     s->bytes += sizeof *x;
     return true;
 }
@@ -157,12 +185,14 @@ static void subscription_free(struct subscriptions *s, struct subscription *x)
 
     hash_table_remove(&s->all, &x->in_table);
     list_remove(&x->of_client);
+    if (ch->resume == &x->of_channel) ch->resume = x->of_channel.next;
     list_remove(&x->of_channel);
     c->subscriber->counts[ch->kind]--;
     ch->subscribers--;
+    ch->keyspace->subscriptions[ch->kind]--;
     s->bytes -= sizeof *x;
     mem_free(x);
-    if (!ch->subscribers) channel_free(s, ch);
+    if (!ch->subscribers) channel_end(s, ch);
     if (subscriptions_count(c)) return;
     s->bytes -= sizeof *c->subscriber;
     mem_free(c->subscriber);

@@ -20,7 +20,9 @@ struct channel {
     struct list of_keyspace; /* in the order in which somebody began to listen, as the next one */
     struct list subscriptions;
     struct keyspace_channels *keyspace;
+    struct list *resume; /* the next subscription of a suspended delivery */
     u32 subscribers, name_bytes;
+    u32 pins; /* they keep a channel without subscribers in its keyspace's list */
     u8 kind;
     u8 name[];
 };
@@ -29,6 +31,9 @@ struct keyspace_channels { /* those that somebody listens to, in one keyspace */
     struct hash_link in_table;
     u32 keyspace, count;
     struct list of[CHANNEL_KINDS];
+    u64 name_bytes[CHANNEL_KINDS], subscriptions[CHANNEL_KINDS];
+    u64 spent; /* by deliver.c, in the iteration that began at: */
+    nanos spent_at;
 };
 
 struct subscription {
@@ -36,6 +41,7 @@ struct subscription {
     struct list of_client, of_channel;
     struct client *client;
     struct channel *channel;
+    u64 serial;
 };
 
 struct subscriber { /* a client that has subscriptions; it has none of these otherwise */
@@ -47,6 +53,7 @@ struct subscriptions { /* of the door; zero to begin */
     struct hash_table keyspaces, channels, all;
     u32 counts[CHANNEL_KINDS]; /* channels and patterns of all keyspaces */
     size_t bytes;              /* that they hold */
+    u64 last_serial;
 };
 
 void subscriptions_done(struct subscriptions *s); /* no client has any */
@@ -65,9 +72,14 @@ u32 subscriptions_of(const struct client *c, enum channel_kind kind);
 u32 subscriptions_count(const struct client *c);
 
 /* NULL: nobody listens. */
-const struct channel *subscriptions_find(const struct subscriptions *s, u32 keyspace,
-                                         enum channel_kind kind, str name);
-const struct keyspace_channels *subscriptions_in(const struct subscriptions *s, u32 keyspace);
+struct channel *subscriptions_find(const struct subscriptions *s, u32 keyspace,
+                                   enum channel_kind kind, str name);
+struct keyspace_channels *subscriptions_in(const struct subscriptions *s, u32 keyspace);
+/* A walk that may be suspended. It pins the channel that it returns, and unpins `after`, which is NULL
+ * at first. */
+struct channel *subscriptions_next(struct subscriptions *s, u32 keyspace, enum channel_kind kind,
+                                   struct channel *after);
+void subscriptions_unpin(struct subscriptions *s, struct channel *ch);
 /* About so much one more takes. */
 size_t subscriptions_bytes_for(str name);
 

@@ -213,6 +213,11 @@ bool peers_is_connected(const struct peers *p, node_id to)
 {
     return ((struct fixture *)(void *)p)->unreachable != to;
 }
+__attribute__((weak)) u32 peers_level(const struct peers *p, node_id of)
+{
+    return (void)p, (void)of, 4;
+}
+
 u32 peers_connected(const struct peers *p, u32 level, node_id out[NODE_MEMBERS_MAX])
 {
     const struct fixture *f = (const struct fixture *)(const void *)p;
@@ -596,6 +601,7 @@ static inline void fixture_turn(struct fixture *f)
     do {
         if (f->txns) txns_turn(f->txns);
         more = admission_turn(&f->admission);
+        more |= redis_door_turn(f->door);
         redis_door_flush(f->door);
         more |= fixture_deadline(f) <= f->self.now;
         more |= f->txns && txns_deadline(f->txns) <= f->self.now;

@@ -455,24 +455,25 @@ static enum run_next work_on_copies(struct txn *t, str replies, struct txn **inn
     return error->len ? END_REFUSED : *inner ? WRITE : END_DONE;
 }
 
-static void run_task(struct workplace_task *task, struct workplace *place)
+static void run_task(struct sliced_task *task, struct meter_scheduler *scheduler)
 {
     struct txn_run *run = CONTAINER_OF(task, struct txn_run, work.task);
 
-    run->work.place = place;
     run->work.inner = NULL;
     run->work.error = (str){0};
-    workplace_enter(place, &run->keys, run->time_us, run->seed);
+    run->work.place = workplace_enter(redis_txn_of(run->work.txn)->workplaces, scheduler,
+                                      &run->keys, run->time_us, run->seed);
     run->work.next = work_on_copies(run->work.txn, buf_str(&run->work.copies), &run->work.inner,
                                     &run->work.error);
-    workplace_leave(place);
+    workplace_leave(run->work.place);
 }
 
-static void on_task_done(struct workplace_task *task)
+static void on_task_done(struct sliced_task *task, bool is_cancelled)
 {
     struct txn_run *run = CONTAINER_OF(task, struct txn_run, work.task);
     struct txn *t = run->work.txn;
 
+    if (is_cancelled) return;
     if (run->work.next != END_REFUSED) buf_done(&run->work.copies);
     if (run->work.next != COPY_MORE) run->values_hash = 0;
     switch (run->work.next) {
@@ -509,8 +510,8 @@ static void on_copied(void *context, const struct txn_result *r)
     u64 values_hash = hash_of_values(run, r->replies);
     if (values_hash != run->values_hash) run->time_us = time_us(t);
     run->values_hash = values_hash;
-    run->work.task = (struct workplace_task){.run = run_task, .done = on_task_done};
+    run->work.task = (struct sliced_task){.run = run_task, .done = on_task_done};
     run->work.txn = t;
     buf_append_str(&run->work.copies, r->replies);
-    workplaces_start(redis_txn_of(t)->workplaces, t->keyspace, &run->work.task);
+    sliced_start(&redis_txn_of(t)->workplaces->tasks, t->keyspace, &run->work.task);
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "frontend/redis/txn/redis_txn_internal.h"
-#include "frontend/redis/txn/workplaces.h"
+#include "frontend/redis/txn/workplace.h"
 
 struct plan;
 
@@ -21,7 +21,7 @@ struct txn_run {
     bool no_memory;         /* a partition had none left: commands run by the rules for that */
 
     struct { /* the commands, on their way through a workplace */
-        struct workplace_task task;
+        struct sliced_task task;
         struct txn *txn;
         struct workplace *place;
         struct buf copies; /* as the partitions have replied */

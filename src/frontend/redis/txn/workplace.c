@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/kv/origin.h"
+#include "model/kv/redis/call.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/rdb.h"
 #include "model/kv/redis/scratch.h"
@@ -64,7 +65,7 @@ struct room { /* for those of one keyspace */
 };
 
 struct workplace {
-    size_t value_bytes_max;
+    struct workplaces *of;
     struct meter_scheduler *scheduler;
     struct room **rooms;
     u32 count, cap;
@@ -72,16 +73,7 @@ struct workplace {
     u64 now_us, seed;
 };
 
-struct workplace *workplace_new(size_t value_bytes_max, struct meter_scheduler *scheduler)
-{
-    struct workplace *w = mem_zalloc(sizeof *w);
-
-    w->value_bytes_max = value_bytes_max;
-    w->scheduler = scheduler;
-    return w;
-}
-
-void workplace_free(struct workplace *w)
+static void workplace_free(struct workplace *w)
 {
     if (!w) return;
     for (u32 i = 0; i < w->count; i++) {
@@ -90,6 +82,22 @@ void workplace_free(struct workplace *w)
     }
     mem_free(w->rooms);
     mem_free(w);
+}
+
+struct workplaces *workplaces_new(struct env *env, size_t value_bytes_max)
+{
+    struct workplaces *set = mem_zalloc(sizeof *set);
+
+    sliced_init(&set->tasks, env, KV_STACK);
+    set->value_bytes_max = value_bytes_max;
+    return set;
+}
+
+void workplaces_free(struct workplaces *set)
+{
+    sliced_done(&set->tasks);
+    workplace_free(set->spare);
+    mem_free(set);
 }
 
 static void on_lack(void *context, u8 db, str key)
@@ -112,7 +120,7 @@ static struct room *room_of(struct workplace *w, u32 keyspace)
     }
     struct room *r = w->rooms[at];
     if (r->rows) return r;
-    r->rows = scratch_new(w->value_bytes_max, STEPS_MAX);
+    r->rows = scratch_new(w->of->value_bytes_max, STEPS_MAX);
     scratch_use_rules(r->rows, ENTRY_APPLY_VER_MAX);
     rows_of(r)->work->scheduler = w->scheduler;
     kv_is_copy(rows_of(r), on_lack, r);
@@ -120,12 +128,25 @@ static struct room *room_of(struct workplace *w, u32 keyspace)
     return r;
 }
 
-void workplace_enter(struct workplace *w, struct read_set *keys, u64 now_us, u64 seed)
+static void set_scheduler(struct workplace *w, struct meter_scheduler *scheduler)
 {
-    assert(!w->keys);
+    w->scheduler = scheduler;
+    for (u32 i = 0; i < w->count; i++)
+        if (w->rooms[i]->rows) rows_of(w->rooms[i])->work->scheduler = scheduler;
+}
+
+struct workplace *workplace_enter(struct workplaces *set, struct meter_scheduler *scheduler,
+                                  struct read_set *keys, u64 now_us, u64 seed)
+{
+    struct workplace *w = set->spare ? set->spare : mem_zalloc(sizeof *w);
+
+    set->spare = NULL;
+    w->of = set;
     w->keys = keys;
     w->now_us = now_us;
     w->seed = seed;
+    set_scheduler(w, scheduler);
+    return w;
 }
 
 static err call(struct workplace *w, struct room *r, u8 db, const str *argv, u32 argc,
@@ -159,6 +180,9 @@ void workplace_leave(struct workplace *w)
     }
     buf_done(&reply);
     w->keys = NULL;
+    set_scheduler(w, NULL);
+    workplace_free(w->of->spare);
+    w->of->spare = w;
 }
 
 static err look(struct workplace *w, const struct copy *c, bool *exists, u64 *ver)

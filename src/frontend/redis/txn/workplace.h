@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/hash_table.h"
+#include "runtime/env/sliced.h"
 
 struct copy {
     struct hash_link in_table;
@@ -26,13 +27,19 @@ struct read_set { /* of a transaction */
 void read_set_want(struct read_set *c, u32 keyspace, u8 db, str key); /* nothing, if it is known */
 void read_set_done(struct read_set *c);
 
-struct meter_scheduler;
 struct workplace; /* one transaction at a time, and nothing stays between two */
-struct workplace *workplace_new(size_t value_bytes_max, struct meter_scheduler *scheduler);
-void workplace_free(struct workplace *w); /* NULL is accepted */
 
-/* First of all; until workplace_leave `copies` is used. */
-void workplace_enter(struct workplace *w, struct read_set *keys, u64 now_us, u64 seed);
+struct workplaces {      /* of a node */
+    struct sliced tasks; /* by keyspace */
+    size_t value_bytes_max;
+    struct workplace *spare;
+};
+struct workplaces *workplaces_new(struct env *env, size_t value_bytes_max);
+void workplaces_free(struct workplaces *set);
+
+/* First of all; until workplace_leave `keys` is used. The scheduler may suspend any later call. */
+struct workplace *workplace_enter(struct workplaces *set, struct meter_scheduler *scheduler,
+                                  struct read_set *keys, u64 now_us, u64 seed);
 void workplace_leave(struct workplace *w);
 
 /* DUMP's and PEXPIRETIME's word; dump.at NULL: it does not exist. */
