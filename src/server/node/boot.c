@@ -176,6 +176,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
                                             .model = txn_model_of_keyspace,
                                             .time_us = time_of,
                                             .is_silent = is_silent,
+.work = parts_work_budget(n->host.parts),
                                             .context = n});
     disks_init(&n->disks, &n->self);
     n->objects = objects_new(

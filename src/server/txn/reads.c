@@ -37,6 +37,13 @@ static void put_versions(struct member *m, str versions)
     buf_done(&exec);
 }
 
+/* The values are copied twice more on their way to the client. */
+static bool may_keep(struct txn *t, size_t bytes)
+{
+    work_memory_count(t->txns->calls.work, &t->memory, t->memory.bytes + 3 * bytes);
+    return !work_memory_refuses(t->txns->calls.work, &t->memory);
+}
+
 static void on_read(struct gateway_request *req, const struct gateway_reply *reply)
 {
     struct member *m = CONTAINER_OF(req, struct member, req);
@@ -45,6 +52,11 @@ static void on_read(struct gateway_request *req, const struct gateway_reply *rep
 
     txn_note_answer(m, reply);
     bool good = !reply->failed && !reply->outcome.kind && bytes.len;
+    if (good && t->asked_all && !may_keep(t, bytes.len)) {
+        struct outcome full = {.kind = OUTCOME_OVERLOADED, .name = STR("memory.node")};
+        txn_end(t, &(struct txn_result){.end = TXN_FAILED, .outcome = full});
+        return;
+    }
     if (!good)
         m->vote = 0;
     else if (t->asked_all)

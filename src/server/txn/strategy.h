@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "model/txn/model.h"
+#include "replica/machine/work_memory.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
 #include "server/self/self.h"
@@ -84,6 +85,7 @@ struct txn {
     u32 member_count, member_cap, unanswered;
     u32 *places; /* by command: its member */
     u32 tries;
+    struct work_memory memory; /* of the members' replies */
     u64 contested; /* the partition that refused the latest try: it is asked first, and may let wait; 0: none */
     u64 queued_at; /* the contested partition whose locks this attempt waits for; 0: none */
     bool has_begun, asked_all;

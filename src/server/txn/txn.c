@@ -62,6 +62,7 @@ void txn_forget_members(struct txn *t)
         buf_done(&t->members[i].commands);
         buf_done(&t->members[i].replies);
     }
+    work_memory_count(t->txns->calls.work, &t->memory, 0);
     mem_free(t->members);
     mem_free(t->places);
     t->members = NULL;

@@ -86,6 +86,7 @@ struct txns_calls { /* what it asks of the node */
     u64 (*time_us)(const void *context);                  /* the cluster's */
     bool (*is_silent)(const void *context, node_id node); /* it may be dead */
     const void *context;
+    struct work_budget *work; /* for the values of reads */
 };
 struct txns *txns_new(struct self *self, const struct map *map, struct parts *parts,
                       const struct txns_calls *calls);
