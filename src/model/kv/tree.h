@@ -85,6 +85,10 @@ struct tree_cursor {
     } path[TREE_HEIGHT_MAX + 1]; /* a leaf first, the root last */
 };
 
+/* The cursor then borrows its pages from the arena alone. */
+struct mem_arena;
+void tree_cursor_copy_pages(struct tree_cursor *c, struct mem_arena *arena);
+
 /* `root` is what tree_root gave, borrowed until tree_done; empty: a new tree. Refused roots leave nothing to free. */
 MUST_USE err tree_open(struct tree *t, struct tree_pages *pages, u8 id, u8 shape, u8 page_log2,
                        str root);

@@ -1,6 +1,8 @@
 /* All pages of a tree, leaf by leaf. */
 #include "model/kv/tree_page.h"
 
+#include "base/arena.h"
+
 /* The page of one step, and those of its long keys and values. */
 static err visit_step(struct tree *t, const struct tree_step *s, tree_page_fn each, void *context)
 {
@@ -44,5 +46,13 @@ err tree_each_page(struct tree *t, tree_page_fn each, void *context)
         c.rank += count;
         c.path[0].at = count;
         e = tree_settle(&c);
+    }
+}
+
+void tree_cursor_copy_pages(struct tree_cursor *c, struct mem_arena *arena)
+{
+    for (u32 level = 0; level < tree_page_height(tree_root(c->tree)); level++) {
+        str *page = &c->path[level].bytes;
+        page->at = memcpy(mem_arena_alloc(arena, page->len), page->at, page->len);
     }
 }

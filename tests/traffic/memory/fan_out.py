@@ -12,8 +12,8 @@ from lib.s3 import KIB, MIB, same
 
 
 @contextlib.contextmanager
-def small_node(directory):
-    flags = [*SMALL, "--memory", "128MB"]
+def small_node(directory, *flags):
+    flags = [*SMALL, "--memory", "128MB", *flags]
     with SharedCluster(directory, 1, flags) as cluster, contextlib.ExitStack() as stack:
         cluster.start()
         yield cluster, stack.enter_context
@@ -70,7 +70,48 @@ def overlapping_watchers(directory):
         same([event["kv"]["key"] for event in events], [b64("k99")])
 
 
+def list_search(directory):
+    with small_node(directory) as (cluster, keep):
+        node = cluster.node(1)
+        c = keep(node.client())
+        for i in range(200):
+            c.must("RPUSH", "list", i, *(bytes(size) for size in range(0, 4000, 8)))
+        node.terminate()
+        cluster.start()
+        c = keep(node.client())
+        same(c.must("LREM", "list", 0, 100), 1)
+        same(c.must("LPOS", "list", 1, "RANK", -1), 501)
+        expect(node.memory_kb("VmHWM") < 160 * KIB, f"the node took {node.memory_kb('VmHWM')} KiB")
+
+
+def values_of_partitions(directory):
+    with small_node(directory, "--memory-strict") as (cluster, keep):
+        cluster.make_keyspace("spread", "partitions=hash:8", "replicas=1")
+        clients = [keep(cluster.node(1).client()) for _ in range(20)]
+        for i, c in enumerate(clients):
+            c.must("SELECT", "spread")
+            c.must("SET", i, bytes(MIB))
+        replies = keep(ThreadPoolExecutor(20)).map(lambda c: c.call("MGET", *range(20)), clients)
+        refusals = [reply for reply in replies if reply != [bytes(MIB)] * 20]
+        expect(refusals and all("limit=memory.node" in each for each in refusals), f"{refusals}")
+        same(clients[0].must("MGET", 0, 1), [bytes(MIB)] * 2)
+
+
+def tracking_prefixes(directory):
+    with small_node(directory) as (cluster, keep):
+        clients = {name * 40_000: keep(cluster.node(1).client()) for name in (b"a", b"b", b"c")}
+        for prefix, c in clients.items():
+            c.must("HELLO", 3)
+            c.must("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", prefix)
+        for prefix, c in clients.items():
+            keep(cluster.node(1).client()).must("SET", prefix, 1)
+            same(list(c.receive()), [b"invalidate", [prefix]])
+
+
 CASES = [
+    ("fan-out: a search in a list beyond memory", list_search),
+    ("fan-out: a strict node bounds the values of several partitions", values_of_partitions),
+    ("fan-out: one client's tracking prefixes leave room for another's", tracking_prefixes),
     ("fan-out: a large message to many subscribers", one_message),
     ("fan-out: many copies of a group's offsets", offsets),
     ("fan-out: the ranges of one keyspace leave room for another's", ranges),

@@ -1,28 +1,49 @@
 /* Elements by their value: LPOS, LREM, LINSERT. Each element looked at is a step. */
 #include "model/kv/redis/lists.h"
 
+#include "base/arena.h"
+#include "base/mutant.h"
+#include "model/kv/state.h"
+
 /* A walk that compares. */
 struct search {
     struct kv_list_walk walk;
     str wanted;
-    u32 left; /* elements not looked at */
+    u32 left;              /* elements not looked at */
+    struct mem_arena path; /* the walk's pages, once the cache is full; the caller frees it */
 };
+
+/* Nothing is evicted during a command, so the pages of a list beyond memory must bypass the cache. */
+static bool compare_next(struct kv_call *c, struct search *s, bool *found)
+{
+    struct store *store = c->view->kv->store;
+    struct mem_arena pages = {0};
+    str element;
+
+    if (!MUTANT(list_search_fills_cache)) (void)store_overflow_to(store, &pages);
+    err e = kv_list_walk_next(&s->walk, &element);
+    (void)store_overflow_to(store, NULL);
+    *found = !e && str_equal(element, s->wanted);
+    if (UNLIKELY(pages.blocks != NULL)) {
+        if (!e) tree_cursor_copy_pages(&s->walk.cursor, &pages);
+        mem_arena_done(&s->path);
+        s->path = pages;
+    }
+    return kv_ok(c, e);
+}
 
 /* *found: at the next one of that value, which the walk has just left. False: as kv_ok. */
 static bool find_next(struct kv_call *c, struct search *s, bool *found)
 {
-    str element;
-
-    for (*found = false; s->left && !*found; s->left--) {
-        if (!kv_charge(c, 1) || !kv_ok(c, kv_list_walk_next(&s->walk, &element))) return false;
-        *found = str_equal(element, s->wanted);
-    }
+    for (*found = false; s->left && !*found; s->left--)
+        if (!kv_charge(c, 1) || !compare_next(c, s, found)) return false;
     return true;
 }
 
 static bool begin_search(struct kv_call *c, struct search *s, struct value *x, str wanted,
                          bool backwards)
 {
+    s->path = (struct mem_arena){0};
     s->wanted = wanted;
     s->left = kv_list_count(x);
     return kv_ok(c, kv_list_walk_begin(&s->walk, x, backwards ? s->left : 0, backwards));
@@ -81,10 +102,9 @@ static bool get_lpos_options(struct kv_call *c, struct lpos_options *o)
 }
 
 /* Places are appended to the reply, integers as they are. *first: of them; -1: there is none. */
-static bool find_places(struct kv_call *c, struct value *x, const struct lpos_options *o,
-                        i64 *first, u32 *places)
+static bool find_places(struct kv_call *c, struct search *s, struct value *x,
+                        const struct lpos_options *o, i64 *first, u32 *places)
 {
-    struct search s;
     bool backwards = o->rank < 0, found;
     u32 all = kv_list_count(x);
     u64 skip = (u64)(backwards ? -o->rank : o->rank) - 1;
@@ -92,17 +112,17 @@ static bool find_places(struct kv_call *c, struct value *x, const struct lpos_op
 
     *first = -1;
     *places = 0;
-    if (!begin_search(c, &s, x, c->argv[2], backwards)) return false;
+    if (!begin_search(c, s, x, c->argv[2], backwards)) return false;
     u32 unseen = o->most && o->most < all ? all - (u32)o->most : 0;
-    s.left -= unseen;
+    s->left -= unseen;
     while (!o->count || *places < o->count) {
-        if (!find_next(c, &s, &found)) return false;
+        if (!find_next(c, s, &found)) return false;
         if (!found) break;
         if (skip) {
             skip--;
             continue;
         }
-        u32 left = s.left + unseen;
+        u32 left = s->left + unseen;
         i64 place = backwards ? left : all - 1 - left;
         if (!*places) *first = place;
         (*places)++;
@@ -115,6 +135,7 @@ static bool find_places(struct kv_call *c, struct value *x, const struct lpos_op
 void cmd_lpos(struct kv_call *c)
 {
     struct lpos_options o;
+    struct search s;
     struct value x;
     i64 first;
     u32 places;
@@ -122,7 +143,8 @@ void cmd_lpos(struct kv_call *c)
 
     if (!get_lpos_options(c, &o)) return;
     if (!kv_open(c, c->argv[1], HEAD_TYPE_LIST, &x)) return;
-    bool good = find_places(c, &x, &o, &first, &places);
+    bool good = find_places(c, &s, &x, &o, &first, &places);
+    mem_arena_done(&s.path);
     value_close(&x);
     if (good && o.counted) {
         kv_reply_set_aside(c, before);
@@ -174,6 +196,7 @@ void cmd_lrem(struct kv_call *c)
         u32 place = backwards ? s.left : kv_list_count(&x) - 1 - s.left;
         if (good && found) buf_append_u32(places, place);
     }
+    mem_arena_done(&s.path);
     u32 removed = (u32)(places->len / 4);
     if (good && removed)
         good = lists_save(c, &x, remove_places(&x, buf_bytes(places), removed, !backwards));
@@ -186,7 +209,7 @@ void cmd_lrem(struct kv_call *c)
 void cmd_linsert(struct kv_call *c)
 {
     struct value x;
-    struct search s;
+    struct search s = {0};
     bool found, before = str_is_word(c->argv[2], "before");
 
     if (!before && !str_is_word(c->argv[2], "after")) {
@@ -203,5 +226,6 @@ void cmd_linsert(struct kv_call *c)
         else if (lists_save(c, &x, kv_list_insert(&x, place, c->argv[4])))
             resp_integer(&c->w, kv_list_count(&x));
     }
+    mem_arena_done(&s.path);
     value_close(&x);
 }

@@ -34,8 +34,10 @@ static bool more(struct view *v)
 
     do {
         if (v->is_over) return false;
+        struct mem_arena *overflow = store_overflow_to(v->kv->store, NULL);
         l->rests = true;
         fiber_pause(l->fiber);
+        (void)store_overflow_to(v->kv->store, overflow);
         l->rests = false;
     } while (v->steps > l->steps_max || v->is_over);
     /* The replica hears from its peers only between two pieces, and other tenants stretch each. */
