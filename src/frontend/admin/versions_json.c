@@ -2,6 +2,7 @@
 #include "model/core/core.h"
 #include "replica/machine/entry.h"
 #include "frontend/admin/admin_internal.h"
+#include "replica/part/preempt.h"
 #include "server/gateway/engine.h"
 #include "server/node/node_state.h"
 #include "wire/json/bytes.h"
@@ -62,6 +63,7 @@ void admin_get_versions(struct admin_request *r)
     json_put_bool(out, &first, "has-replica", has_replica);
     json_put_name(out, &first, "versions");
     buf_append_u8(out, '[');
+    if (has_replica) part_finish_turn(h->part);
     err e = has_replica ? engine->versions(m, key, put_version, &list) : OK;
     buf_append_text(out, "]}\n");
     if (e)

@@ -2,7 +2,7 @@
 #include "model/ring/ttl.h"
 
 #include "base/bytes.h"
-#include "base/glob.h"
+#include "base/meter.h"
 #include "model/kv/redis/command.h"
 
 void ring_del(struct ring_call *c)
@@ -133,7 +133,7 @@ static void take_key(struct walk *w, str prefix)
 
     buf_clear(&w->key);
     ring_key_of(prefix, &w->key);
-    if (!glob_match(w->pattern, buf_str(&w->key))) return;
+    if (!meter_glob(store_meter(w->call->ring->store), w->pattern, buf_str(&w->key))) return;
     const struct auth_key key = {.name = buf_str(&w->key)};
     if (w->call->asker && !auth_may_see(w->call->asker, (str){0}, &key)) return;
     resp_bulk(&out, buf_str(&w->key));

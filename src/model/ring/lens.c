@@ -29,6 +29,7 @@ struct lens *lens_new(const struct ring *r)
     struct lens *l = mem_zalloc(sizeof *l);
 
     l->keys = scratch_new(r->options.value_bytes_max, r->options.step_budget);
+    scratch_report_to(l->keys, store_meter(r->store));
     return l;
 }
 

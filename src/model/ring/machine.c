@@ -1,4 +1,5 @@
 /* The replica as src/replica/part sees it. */
+#include "base/meter.h"
 #include "model/ring/mirrors.h"
 #include "model/ring/ttl.h"
 
@@ -208,6 +209,8 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     struct entry told = *e;
     u64 ahead;
 
+    /* The engine acts on the clock, so a write pauses only where long.c lets it. */
+    store_meter(r->store)->scheduler = NULL;
     r->latest.applying = ver;
     r->has_put_off = false;
     if (ring_works(r)) return ring_work_go_on(r, out);
@@ -370,6 +373,7 @@ static const struct machine_ops ring_ops = {
     .loss.lost = lost,
     .ahead_us = ahead_us,
     .bytes = bytes,
+    .is_preemptible = true,
 };
 
 struct machine *ring_machine_new(struct store *store, const struct ring_options *options)

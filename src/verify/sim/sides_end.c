@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "model/core/core.h"
 #include "replica/machine/entry.h"
+#include "replica/part/preempt.h"
 #include "replica/part/status.h"
 #include "model/ring/ring.h"
 #include "server/node/node_state.h"
@@ -235,6 +236,7 @@ static void ask(const struct verdict *v, const str *argv, u32 argc, struct buf *
     entry_encode_command(0, argv, argc, &body);
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)};
     buf_clear(out);
+    part_finish_turn(v->at->part);
     if (m->ops->read(m, &e, 1, 1, out, &need_tick))
         world_violation(v->world, "n%u cannot read its own state", v->at->host);
     buf_done(&body);

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "replica/machine/entry.h"
+#include "replica/part/preempt.h"
 #include "replica/part/status.h"
 #include "verify/sim/host.h"
 #include "wire/resp/resp.h"
@@ -44,6 +45,7 @@ static void read_key(const struct side *r, const char *command, str key, u64 now
 
     entry_encode_command(0, argv, ARRAY_LEN(argv), &body);
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)};
+    part_finish_turn(r->part);
     if (m->ops->read(m, &e, now_us, 1, out, &need_tick))
         world_violation(r->sides->world, "n%u cannot read its own state", r->host);
     buf_done(&body);

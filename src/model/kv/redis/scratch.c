@@ -2,10 +2,13 @@
 #include "model/kv/redis/scratch.h"
 
 #include "base/mem.h"
+#include "base/meter.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/state.h"
 
 struct scratch {
+    struct meter_scheduler forward;
+    struct meter *outer;
     struct kvs_image *image;
     struct kvs *kvs;
     struct store *store;
@@ -37,6 +40,18 @@ void scratch_free(struct scratch *s)
     s->kvs->ops->close(s->kvs);
     kvs_image_free(s->image);
     mem_free(s);
+}
+
+static void forward_work(struct meter_scheduler *forward)
+{
+    meter_work(CONTAINER_OF(forward, struct scratch, forward)->outer, METER_PERIOD);
+}
+
+void scratch_report_to(struct scratch *s, struct meter *outer)
+{
+    s->outer = outer;
+    s->forward.check = forward_work;
+    store_meter(s->store)->scheduler = &s->forward;
 }
 
 void scratch_use_rules(struct scratch *s, u8 apply_ver) { s->apply_ver = apply_ver; }

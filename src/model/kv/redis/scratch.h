@@ -8,7 +8,8 @@
 struct scratch;
 
 struct scratch *scratch_new(size_t value_bytes_max, u64 step_budget);
-void scratch_free(struct scratch *s); /* NULL is accepted */
+void scratch_free(struct scratch *s);                           /* NULL is accepted */
+void scratch_report_to(struct scratch *s, struct meter *outer); /* which may suspend its work */
 /* It begins with apply rules 1. Every node that reproduces its results must use the same ones. */
 void scratch_use_rules(struct scratch *s, u8 apply_ver);
 /* What errors say where its longest value is not --value-max. The text is borrowed for good. */

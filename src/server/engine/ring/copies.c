@@ -5,6 +5,7 @@
 #include "model/core/conflict.h"
 #include "model/ring/restore.h"
 #include "model/ring/ring.h"
+#include "replica/part/preempt.h"
 #include "server/engine/ring/inspect.h"
 
 #define MAP_WAITS (500 * NANOS_MS) /* until a newer map is here, at most */
@@ -374,6 +375,8 @@ static void set_own(struct copies *c)
     char room[CORE_CONFLICT_FUNCTION_MAX];
 
     if (!k || !c->set.front->partition->part) return;
+    if (part_is_suspended(c->set.front->partition->part))
+        return; /* its answer brings another turn */
     ring_machine_merge_by(part_machine(c->set.front->partition->part),
                           core_conflict_function(k->settings[CORE_CONFLICT], room));
     part_set_ahead(c->set.front->partition->part, !c->is_causal);

@@ -6,6 +6,7 @@
 #include "server/engine/ring/copies_internal.h"
 
 #include "base/bytes.h"
+#include "replica/part/preempt.h"
 #include "replica/part/status.h"
 #include "model/ring/ring.h"
 #include "model/ring/salvage.h"
@@ -408,8 +409,12 @@ void ended_turn(struct copies *c, nanos now)
     if (now < c->sweep.at || !may_sweep(c)) return;
     c->sweep.at = now + LOOK_EVERY;
     u64 before_us = own ? known_to_us(c, now) : 0;
-    if (!before_us) return;
     const struct partition *h = c->set.front->partition;
+    if (!before_us) return;
+    if (part_is_suspended(h->part)) {
+        c->sweep.at = now + NANOS_MS;
+        return;
+    }
     store_sweep_begin(h->store);
     err e = ring_machine_find_ended(part_machine(h->part), before_us, LOOK_ROWS, &keys);
     store_sweep_end(h->store);

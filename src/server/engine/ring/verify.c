@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "model/ring/ring.h"
+#include "replica/part/preempt.h"
 
 #define LOOK_EVERY (10 * NANOS_SEC)
 #define LOOK_ROWS  1000
@@ -33,7 +34,7 @@ void verify_turn(struct copies *c, nanos now)
     if (c->verify.is_under_way || now < c->verify.at || !own || !has_rows(c)) return;
     bool is_first = c->verify.at == 0; /* not all partitions of a node that starts, at once */
     c->verify.at = now + LOOK_EVERY;
-    if (is_first) return;
+    if (is_first || part_is_suspended(c->set.front->partition->part)) return;
     if (!ring_machine_find_rot(part_machine(c->set.front->partition->part), LOOK_ROWS, &leaf))
         return;
     put_u32(number, leaf);

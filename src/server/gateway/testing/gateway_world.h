@@ -4,6 +4,7 @@
 
 #include "base/testing/test.h"
 #include "replica/machine/entry.h"
+#include "replica/part/preempt.h"
 #include "replica/part/status.h"
 #include "server/gateway/gateway_internal.h"
 
@@ -119,6 +120,7 @@ bool part_read_direct(struct part *p, const struct entry *e, nanos now, struct b
 u64 part_applied(const struct part *p) { return (void)p, 1; }
 u64 part_durable(const struct part *p) { return (void)p, 1; }
 u64 part_last_index(const struct part *p) { return (void)p, 1; }
+__attribute__((weak)) bool part_is_suspended(const struct part *p) { return (void)p, false; }
 void part_set_ahead(struct part *p, bool ahead) { (void)p, (void)ahead; }
 bool part_has_session(const struct part *p, u64 session) { return (void)p, session != 0; }
 
