@@ -108,6 +108,7 @@ static err open_libraries(struct ledger *l)
     err e = find_libraries(l, &row);
     if (e) return e;
     l->functions->keys = scratch_new(2 * (size_t)REGISTER_BYTES_MAX, STEPS);
+    scratch_report_to(l->functions->keys, store_meter(l->store));
     scratch_name_value_limit(l->functions->keys, "on a ledger a key holds at most 1 MiB");
     const str restore[] = {STR("function"), STR("restore"), row.dump};
     if (!row.dump.len || ask(l, restore, 3).at[0] != '-') return OK;

@@ -105,7 +105,9 @@ err ledger_get(struct ledger *l, enum ledger_row kind, str name, str *value, boo
 {
     name_row(l, kind, name);
     *value = STR("");
-    return store_get(l->store, l->keyspace, buf_str(&l->name), value, found);
+    err e = store_get(l->store, l->keyspace, buf_str(&l->name), value, found);
+    meter_work(store_meter(l->store), 4 * value->len); /* callers copy and hash the row */
+    return e;
 }
 
 void ledger_put(struct ledger *l, enum ledger_row kind, str name, str value)
@@ -305,6 +307,7 @@ static const struct machine_ops ledger_ops = {
     .loss.lost = lost,
     .backup = &ledger_backup_ops,
     .bytes = ledger_kept_bytes,
+    .is_preemptible = true,
 };
 
 struct machine *ledger_machine_new(struct store *store, const struct ledger_options *options)

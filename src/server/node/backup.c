@@ -1,6 +1,7 @@
 #include "server/node/backup.h"
 
 #include "replica/part/backup.h"
+#include "replica/part/preempt.h"
 #include "replica/part/reshape.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
@@ -44,6 +45,7 @@ static struct partition *source_at(struct node *n, u32 i, struct backup_group *o
     if (!h || !h->gateway || !has_span_of_map(n, h)) return NULL;
     *out = (struct backup_group){.group = h->id};
     if (gateway_may_back_up(h->gateway)) return h;
+    if (engines_status(part_machine(h->part)).counts_batches) part_finish_turn(h->part);
     out->unconfirmed_batch = engines_at(CORE_ENGINE_LEDGER)->backup_batch(part_machine(h->part));
     return out->unconfirmed_batch ? h : NULL;
 }

@@ -13,11 +13,12 @@ void liar_fetched(struct buf *frame, size_t from);
 #define liar_fetched(frame, from) (void)0
 #endif
 
-#define REQUEST_BYTES   (256 * KIB)
-#define REQUEST_COUNT   1024
-#define ENTRY_BYTES_MAX (MIB + 4 * KIB) /* with some others it has to fit into LEDGER_REQUEST_MAX */
-#define UNKNOWN_YET     UINT64_MAX
-#define GATHER_MAX      (50 * NANOS_MS)
+#define REQUEST_BYTES      (256 * KIB)
+#define REQUEST_COUNT      1024
+#define ENTRY_BYTES_MAX    (MIB + 4 * KIB) /* with some others it has to fit into LEDGER_REQUEST_MAX */
+#define DEFERRED_BYTES_MAX (32 * MIB)      /* further frames are lost, and sent again */
+#define UNKNOWN_YET        UINT64_MAX
+#define GATHER_MAX         (50 * NANOS_MS)
 #define AHEAD_MAX                                                                                  \
     4000 /* numbers behind the oldest one without an answer: the replica takes 4,096 */
 
@@ -75,9 +76,8 @@ static bool is_of_older_members(const struct ledgers *l, str frame)
     return !r.bad && number < l->frames->config.number;
 }
 
-static void ledgers_on_frame(struct engine *e, node_id from, str body)
+static void take_frame(struct ledgers *l, node_id from, str body)
 {
-    struct ledgers *l = ledgers_from(e);
     struct pbft_message m;
     struct reader r = reader_of(body);
     u8 kind = reader_u8(&r);
@@ -103,6 +103,29 @@ static void ledgers_on_frame(struct engine *e, node_id from, str body)
         follow_show(l, from);
     else if (proven_open(l->frames, body, &m) == OK && m.from != l->frames->self)
         ledgers_step(l, (struct pbft_event){.kind = PBFT_RECEIVED, .message = &m});
+}
+
+static void ledgers_on_frame(struct engine *e, node_id from, str body)
+{
+    struct ledgers *l = ledgers_from(e);
+
+    if (!ledgers_is_suspended(l) && !l->deferred.len) {
+        take_frame(l, from, body);
+    } else if (l->deferred.len < DEFERRED_BYTES_MAX) {
+        buf_append_u32(&l->deferred, from);
+        buf_append_u32(&l->deferred, (u32)body.len);
+        buf_append_str(&l->deferred, body);
+        l->sends_now = true;
+    }
+}
+
+static void take_deferred(struct ledgers *l)
+{
+    for (struct reader r = reader_of(buf_str(&l->deferred)); reader_left(&r);) {
+        node_id from = reader_u32(&r);
+        take_frame(l, from, reader_str(&r, reader_u32(&r)));
+    }
+    buf_done(&l->deferred);
 }
 
 /* ---- The core ---- */
@@ -489,6 +512,8 @@ static void ledgers_turn(struct engine *e, nanos now)
 {
     struct ledgers *l = ledgers_from(e);
 
+    if (ledgers_is_suspended(l)) return;
+    take_deferred(l);
     (void)replica_set_look_at_map(&l->set);
     disk_look_for_replica(l);
     l->sends_now = false;
@@ -516,6 +541,7 @@ static nanos ledgers_deadline(const struct engine *e)
     const struct ledgers *l = ledgers_from(e);
     nanos now = ledgers_self(l)->now, at = u64_min(now + 50 * NANOS_MS, fetch_deadline(l));
 
+    if (ledgers_is_suspended(l)) return NANOS_NEVER; /* the replica brings the next turn */
     if (l->sends_now) return u64_min(now, replica_set_deadline(&l->set));
     if (l->holds_until) at = u64_min(at, l->holds_until);
     if (l->core) at = u64_min(at, u64_max(pbft_deadline(l->core), now + NANOS_MS / 10));
@@ -533,6 +559,7 @@ static void ledgers_fail_all(struct engine *e)
 {
     struct ledgers *l = ledgers_from(e);
 
+    if (ledgers_is_suspended(l)) part_finish_turn(l->set.front->partition->part);
     disk_stop(l);
     for (struct list *at; (at = list_first(&l->queue));)
         refuse(l, CONTAINER_OF(at, struct asked, link), OUTCOME_NO_QUORUM);
@@ -556,6 +583,7 @@ static void ledgers_free(struct engine *e)
         texts_forget(l, CONTAINER_OF(at, struct text, link));
     hash_table_done(&l->texts);
     for (u32 i = 0; i < RECENT_MAX; i++) buf_done(&l->recent[i].replies);
+    buf_done(&l->deferred);
     buf_done(&l->first);
     buf_done(&l->config_row);
     buf_done(&l->headers);

@@ -239,7 +239,7 @@ bool ledgers_needs_node(struct engine *e, node_id node)
     str row;
 
     if (!m || l->follows || l->is_wrong) return false;
-    if (!l->is_ready) return true; /* it does not know yet */
+    if (!l->is_ready || ledgers_is_suspended(l)) return true; /* it does not know yet */
     ledger_position(m, &at);
     if (!ledger_find_config(m, at.config, &row)) return false;
     struct reader r = reader_of(row);
@@ -250,5 +250,7 @@ bool ledgers_may_leave(struct engine *e)
 {
     struct ledgers *l = ledgers_from(e);
     struct machine *m = ledgers_machine(l);
+
+    if (ledgers_is_suspended(l)) return false;
     return !m || ledger_lacks(m) || l->is_wrong || l->follows || !ledgers_is_founded(l);
 }

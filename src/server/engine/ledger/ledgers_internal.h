@@ -6,6 +6,7 @@
 #include "model/ledger/frames.h"
 #include "model/ledger/ledger.h"
 #include "replica/part/part.h"
+#include "replica/part/preempt.h"
 #include "server/engine/ledger/ledgers.h"
 #include "server/engine/replica_set/replica_set.h"
 
@@ -105,6 +106,7 @@ struct ledgers {
     u32 recent_at;
     size_t recent_long_bytes; /* of the long replies among them */
     bool sends_now;
+    struct buf deferred; /* frames that came during a suspension: from:u32 | len:u32 | body */
 
     /* ledgers_fetch.c */
     struct pbft_mark wanted;
@@ -186,6 +188,13 @@ static inline struct machine *ledgers_machine(const struct ledgers *l)
 {
     struct part *p = l->set.front->partition->part;
     return p && ledger_is_machine(part_machine(p)) ? part_machine(p) : NULL;
+}
+
+/* The engine reads its replica's rows, so it does nothing while the replica is inside an entry. */
+static inline bool ledgers_is_suspended(const struct ledgers *l)
+{
+    struct part *p = l->set.front->partition->part;
+    return p && part_is_suspended(p);
 }
 
 /* ledgers.c */

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "model/core/core.h"
 #include "model/ledger/ledger.h"
+#include "replica/part/preempt.h"
 #include "replica/part/status.h"
 #include "server/node/node_state.h"
 #include "verify/sim/groups.h"
@@ -39,7 +40,8 @@ static bool members_converged(struct world *w, const struct core_part *p, char *
         struct part *replica = h ? groups_part(h, p->id) : NULL;
         if (replica) ledger_position(part_machine(replica), &position);
         if (replica && m == 0) first = position;
-        if (!replica || position.executed != first.executed || position.marked != first.marked) {
+        if (!replica || part_is_suspended(replica) || position.executed != first.executed ||
+            position.marked != first.marked) {
             (void)snprintf(why, size, "ledger %llu: the members on nodes %u and %u are not level",
                            part, p->members[0].node, p->members[m].node);
             return false;
