@@ -1,9 +1,12 @@
 /* Requests of one register that run together: a batch goes through rounds (paxos/proposer.c) until it is chosen, and is answered. */
 #include "server/engine/registers/proposers_internal.h"
 
-#define BATCH_MAX      64
-#define SESSION_MAX_US (31 * 24 * 3600 * 1000000ULL)
-#define LOOK_AGAIN     (50 * NANOS_MS) /* whether enough members are in reach */
+#include "runtime/env/owners.h"
+
+#define BATCH_MAX          64
+#define SHARED_BATCH_BYTES (2 * MIB)
+#define SESSION_MAX_US     (31 * 24 * 3600 * 1000000ULL)
+#define LOOK_AGAIN         (50 * NANOS_MS) /* whether enough members are in reach */
 
 /* ---- answers ---- */
 
@@ -303,12 +306,21 @@ static enum proposer_does send(struct keyed *k)
     return does;
 }
 
+/* A batch runs at once, and each of its requests may copy the value. */
+static size_t batch_max(const struct keyed *k)
+{
+    const struct self *self = proposers_self(k->all);
+
+    if (!owners_contend(self->env, self->now)) return BATCH_MAX;
+    return size_min(BATCH_MAX, 1 + SHARED_BATCH_BYTES / (k->proposer.state.len + 1));
+}
+
 enum proposer_does keyed_begin_batch(struct keyed *k)
 {
     bool only_reads = true;
 
     if (list_is_empty(&k->queue) || !proposers_time_us(k->all)) return PROPOSER_RESTS;
-    while (!list_is_empty(&k->queue) && k->batch_count < BATCH_MAX) {
+    while (!list_is_empty(&k->queue) && k->batch_count < batch_max(k)) {
         struct asked *a = CONTAINER_OF(list_first(&k->queue), struct asked, link);
         only_reads &= !a->turn.changes;
         list_remove(&a->link);
