@@ -236,7 +236,7 @@ static bool upsert(struct postgres *pg, const struct postgres_table *t, const ch
     struct doc_items fields = doc_items_of(object);
     bool ok = pg_run(pg, columns_sql, 1, (const char *[]){t->name});
 
-    u->values = mem_zalloc_array(doc_count_items(object) + 1, sizeof(char *));
+    u->values = mem_zalloc_array(doc_count_items(object, NULL) + 1, sizeof(char *));
     u->is_listed = mem_zalloc_array((size_t)PQntuples(pg->result) + 1, sizeof *u->is_listed);
     u->values[u->count++] = mem_strdup(key);
     for (struct doc_item field; ok && doc_next_item(&fields, &field);)

@@ -73,6 +73,7 @@ size_t doc_length(str text); /* of the value with which the text begins */
 struct doc_items {
     const u8 *at, *end;
     bool is_object;
+    struct meter *meter;
 };
 struct doc_item {
     const u8 *begin; /* of the name's quote, or of the element */
@@ -80,9 +81,13 @@ struct doc_item {
     str value;
 };
 /* `container` may go on after its closing bracket. */
-struct doc_items doc_items_of(str container);
+struct doc_items doc_items_metered(str container, struct meter *m);
+static inline struct doc_items doc_items_of(str container)
+{
+    return doc_items_metered(container, NULL);
+}
 bool doc_next_item(struct doc_items *items, struct doc_item *out);
-u64 doc_count_items(str container);
+u64 doc_count_items(str container, struct meter *m);
 
 /* Between the bytes of a string and its canonical form, both without quotes. */
 void doc_escape(str bytes, struct buf *out);

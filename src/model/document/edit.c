@@ -49,6 +49,7 @@ u32 doc_edits_apply(struct doc_edits *e, str document, struct meter *m, struct b
 
     meter_sort(m, e->at, e->count, sizeof *e->at, by_offset);
     for (const struct doc_edit *x = e->at; x && x < e->at + e->count; x++) {
+        meter_work(m, METER_STEP);
         if (x->at < copied || x->at == previous) continue;
         buf_append(out, document.at + copied, x->at - copied);
         if (x->text_len) buf_append(out, buf_bytes(&e->texts) + x->text_at, x->text_len);
@@ -93,19 +94,18 @@ static int by_name(const void *a, const void *b)
 
 static void begin_object(struct merging *o, str target, str patch, struct meter *m, struct buf *out)
 {
-    struct doc_items items = doc_items_of(patch);
+    struct doc_items items = doc_items_metered(patch, m);
     struct doc_item item;
     u32 cap = 0;
 
     buf_append_u8(out, '{');
     *o = (struct merging){
-        .target = doc_items_of(target.len && target.at[0] == '{' ? target : STR("{}")),
+        .target = doc_items_metered(target.len && target.at[0] == '{' ? target : STR("{}"), m),
         .patch = items,
         .begin = out->len};
     while (doc_next_item(&items, &item)) {
         o->changes = mem_grow(o->changes, o->count, &cap, sizeof *o->changes);
         o->changes[o->count++] = (struct change){item.name, item.value, false};
-        meter_work(m, METER_STEP + item.value.len);
     }
     meter_sort(m, o->changes, o->count, sizeof *o->changes, by_name);
 }

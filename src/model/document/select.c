@@ -37,7 +37,7 @@ static struct positions positions_of(struct selection *s, const struct selector 
 
     if (x->start >= 0 && (x->kind == SELECT_INDEX || x->end >= 0)) return p;
     (void)doc_spend(s->meter, 2 * doc_length(array));
-    i64 count = (i64)doc_count_items(array);
+    i64 count = (i64)doc_count_items(array, s->meter->work);
     if (x->start < 0) p.from += count;
     if (x->kind == SELECT_INDEX) return (struct positions){p.from, p.from + 1, 1};
     if (p.from < 0) p.from = 0;
@@ -49,7 +49,7 @@ static struct positions positions_of(struct selection *s, const struct selector 
 static void select_items(struct selection *s, const struct selector *x, str container, u32 depth,
                          struct doc_matches *out)
 {
-    struct doc_items items = doc_items_of(container);
+    struct doc_items items = doc_items_metered(container, s->meter->work);
     bool by_position = x->kind == SELECT_INDEX || x->kind == SELECT_SLICE;
     struct positions p = {0, INT64_MAX, 1};
     struct doc_item item;
@@ -83,6 +83,7 @@ static void select_below(struct selection *s, const struct step *step, str rest,
         u8 c = rest.at[0];
         size_t len = c == '"' ? doc_length(rest) : 1;
         if (doc_is_container(rest)) select_in(s, step, rest, depth++, out);
+        if (c == ',') meter_work(s->meter->work, METER_STEP);
         depth -= c == ']' || c == '}';
         rest = str_from(rest.at + len, rest.len - len);
     }

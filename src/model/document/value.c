@@ -39,7 +39,7 @@ static const u8 *skip_string(const u8 *at, const u8 *end)
     return end;
 }
 
-static const u8 *skip_value(const u8 *at, const u8 *end)
+static const u8 *skip_value(const u8 *at, const u8 *end, struct meter *m)
 {
     u32 depth = 0;
 
@@ -47,6 +47,7 @@ static const u8 *skip_value(const u8 *at, const u8 *end)
         u8 c = *at;
         bool closes = c == ']' || c == '}';
         if (!depth && (closes || c == ',')) break;
+        if (c == ',') meter_work(m, METER_STEP);
         at = c == '"' ? skip_string(at, end) : at + 1;
         depth += (u32)(c == '[' || c == '{') - closes;
         if (!depth && (closes || c == '"')) break;
@@ -54,12 +55,15 @@ static const u8 *skip_value(const u8 *at, const u8 *end)
     return at;
 }
 
-size_t doc_length(str text) { return (size_t)(skip_value(text.at, text.at + text.len) - text.at); }
+size_t doc_length(str text)
+{
+    return (size_t)(skip_value(text.at, text.at + text.len, NULL) - text.at);
+}
 
-struct doc_items doc_items_of(str container)
+struct doc_items doc_items_metered(str container, struct meter *m)
 {
     return (struct doc_items){container.at + 1, container.at + container.len,
-                              container.at[0] == '{'};
+                              container.at[0] == '{', m};
 }
 
 bool doc_next_item(struct doc_items *items, struct doc_item *out)
@@ -74,14 +78,15 @@ bool doc_next_item(struct doc_items *items, struct doc_item *out)
         if (end - at < 2) return false;
         out->name = str_from(out->begin + 1, (size_t)(at++ - out->begin) - 2);
     }
-    items->at = skip_value(at, end);
+    meter_work(items->meter, METER_STEP);
+    items->at = skip_value(at, end, items->meter);
     out->value = str_from(at, (size_t)(items->at - at));
     return out->value.len > 0;
 }
 
-u64 doc_count_items(str container)
+u64 doc_count_items(str container, struct meter *m)
 {
-    struct doc_items items = doc_items_of(container);
+    struct doc_items items = doc_items_metered(container, m);
     struct doc_item item;
     u64 count = 0;
 
@@ -135,9 +140,9 @@ void doc_unescape(str canonical, struct buf *out)
 
 /* ---- Equality ---- */
 
-static bool find_member(str object, str name, str *value)
+static bool find_member(str object, str name, struct meter *m, str *value)
 {
-    struct doc_items items = doc_items_of(object);
+    struct doc_items items = doc_items_metered(object, m);
     struct doc_item item;
 
     while (doc_next_item(&items, &item)) {
@@ -162,7 +167,7 @@ static bool next_pair(struct comparison *c, str *a, str *b, struct doc_meter *m,
     *a = x.value;
     *b = y.value;
     if (str_equal(x.name, y.name)) return true;
-    *differs = !doc_spend(m, c->whole_b.len) || !find_member(c->whole_b, x.name, b);
+    *differs = !doc_spend(m, c->whole_b.len) || !find_member(c->whole_b, x.name, m->work, b);
     return !*differs;
 }
 
@@ -179,10 +184,12 @@ bool doc_equal(str a, str b, struct doc_meter *m)
         } else if (doc_is_number(a) && doc_is_number(b)) {
             if (doc_compare_numbers(a, b)) return false;
         } else if (!doc_is_container(a) || a.at[0] != b.at[0] || depth == DOC_DEPTH_MAX ||
-                   !doc_spend(m, 2 * (a.len + b.len)) || doc_count_items(a) != doc_count_items(b)) {
+                   !doc_spend(m, 2 * (a.len + b.len)) ||
+                   doc_count_items(a, m->work) != doc_count_items(b, m->work)) {
             return false;
         } else {
-            open[depth++] = (struct comparison){doc_items_of(a), doc_items_of(b), b};
+            open[depth++] = (struct comparison){doc_items_metered(a, m->work),
+                                                doc_items_metered(b, m->work), b};
         }
         while (depth && !next_pair(&open[depth - 1], &a, &b, m, &differs) && !differs) depth--;
     } while (depth && !differs);

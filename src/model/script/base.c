@@ -279,7 +279,7 @@ static int base_loadstring(lua_State *L)
     script_charge(L, code.len);
     if (code.len && code.at[0] == LUA_SIGNATURE[0])
         code = STR(" " LUA_SIGNATURE); /* behind a space it is read as text, and refused */
-    int status = luaL_loadbuffer(L, (const char *)code.at, code.len, name);
+    int status = script_parse(L, code, name);
     script_go_on(L);
     if (status == 0) return 1;
     lua_pushnil(L);

@@ -232,7 +232,7 @@ static int compile(lua_State *L)
 {
     const struct compiling *c = lua_touserdata(L, 1);
 
-    int status = luaL_loadbuffer(L, (const char *)c->body.at, c->body.len, c->name);
+    int status = script_parse(L, c->body, c->name);
     lua_rawseti(L, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
     if (status == LUA_ERRMEM) return script_stop(L, SCRIPT_OUT_OF_MEMORY);
     return 0;

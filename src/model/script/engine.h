@@ -61,6 +61,7 @@ static inline struct script_engine *engine_of(lua_State *L)
 
 /* Work that no instruction stands for. It does not come back if there are no steps left. */
 void script_charge(lua_State *L, u64 steps);
+int script_parse(lua_State *L, str source, const char *name); /* luaL_loadbuffer with the meter */
 /* So much was looked at or copied. */
 static inline void script_charge_bytes(lua_State *L, size_t bytes) { script_charge(L, bytes / 64); }
 /* After whatever may have caught an error: that the script has to end is not to be caught. */

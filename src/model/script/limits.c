@@ -27,6 +27,8 @@ void script_go_on(lua_State *L)
     if (UNLIKELY(end != SCRIPT_DONE)) script_stop(L, end);
 }
 
+#define SOURCE_PIECE_BYTES (4 * KIB)
+
 static void report_work(struct script_engine *e)
 {
     e->is_at_meter = true;
@@ -53,6 +55,24 @@ static bool charge(struct script_engine *e, u64 steps)
 void script_charge(lua_State *L, u64 steps)
 {
     if (UNLIKELY(!charge(engine_of(L), steps))) script_stop(L, SCRIPT_OUT_OF_STEPS);
+}
+
+static const char *next_piece(lua_State *L, void *context, size_t *len)
+{
+    str *rest = context;
+    const char *piece = (const char *)rest->at;
+
+    *len = size_min(rest->len, SOURCE_PIECE_BYTES);
+    if (!*len) return NULL;
+    *rest = str_from(rest->at + *len, rest->len - *len);
+    engine_of(L)->unmetered_steps += *len;
+    if (rest->len) report_work(engine_of(L));
+    return piece;
+}
+
+int script_parse(lua_State *L, str source, const char *name)
+{
+    return lua_load(L, next_piece, &source, name);
 }
 
 void script_look(lua_State *L, lua_Debug *unused)

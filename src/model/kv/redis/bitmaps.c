@@ -107,11 +107,15 @@ static u64 count_bytes(const u8 *at, size_t len)
     return count;
 }
 
-static u64 count_range(str s, struct bit_range r)
+static u64 count_range(struct view *v, str s, struct bit_range r)
 {
     if (r.from == r.to) return 0;
     u64 first = r.from / 8, behind = (r.to + 7) / 8;
-    u64 count = count_bytes(s.at + first, behind - first);
+    u64 count = 0;
+    for (u64 at = first, len; (len = u64_min(behind - at, METER_PERIOD)); at += len) {
+        count += count_bytes(s.at + at, len);
+        view_work(v, len);
+    }
     count -= count_ones(s.at[first] & ~(0xffu >> r.from % 8));
     if (r.to % 8) count -= count_ones(s.at[behind - 1] & (0xffu >> r.to % 8));
     return count;
@@ -142,7 +146,7 @@ void cmd_bitcount(struct kv_call *c)
     }
     struct bit_range r = range_of(start, end, unit, row.value.len);
     if (kv_charge(c, (r.to - r.from) / 8 / STEP_BYTES))
-        resp_integer(&c->w, (i64)count_range(row.value, r));
+        resp_integer(&c->w, (i64)count_range(c->view, row.value, r));
 }
 
 /* The first such bit in it, or its end. */

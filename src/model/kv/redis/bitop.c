@@ -27,22 +27,26 @@ static bool get_op(struct kv_call *c, enum bitop *op)
     return false;
 }
 
-static void combine(enum bitop op, u8 *to, const u8 *from, size_t len)
+static void combine(struct view *v, enum bitop op, u8 *to, const u8 *from, size_t len)
 {
-    if (op == BITOP_AND)
-        for (size_t i = 0; i < len; i++) to[i] &= from[i];
-    if (op == BITOP_OR)
-        for (size_t i = 0; i < len; i++) to[i] |= from[i];
-    if (op == BITOP_XOR)
-        for (size_t i = 0; i < len; i++) to[i] ^= from[i];
+    for (size_t at = 0; at < len; at += METER_PERIOD) {
+        size_t end = size_min(len, at + METER_PERIOD);
+        if (op == BITOP_AND)
+            for (size_t i = at; i < end; i++) to[i] &= from[i];
+        if (op == BITOP_OR)
+            for (size_t i = at; i < end; i++) to[i] |= from[i];
+        if (op == BITOP_XOR)
+            for (size_t i = at; i < end; i++) to[i] ^= from[i];
+        view_work(v, end - at);
+    }
 }
 
-static void add_string(enum bitop op, struct buf *result, str more)
+static void add_string(struct view *v, enum bitop op, struct buf *result, str more)
 {
     size_t common = size_min(result->len, more.len);
     u8 *bytes = buf_bytes(result);
 
-    combine(op, bytes, more.at, common);
+    combine(v, op, bytes, more.at, common);
     if (op == BITOP_AND && result->len > common) memset(bytes + common, 0, result->len - common);
     if (more.len <= common) return;
     size_t rest = more.len - common;
@@ -66,7 +70,7 @@ static bool collect(struct kv_call *c, enum bitop op, struct buf *result)
         if (i == 3)
             buf_append_str(result, value);
         else
-            add_string(op, result, value);
+            add_string(c->view, op, result, value);
     }
     u8 *bytes = buf_bytes(result);
     if (op == BITOP_NOT)
@@ -97,7 +101,7 @@ static bool collect_two(struct kv_call *c, enum bitop op, struct buf *x, struct 
         pad(y, value.len);
         u8 *once = buf_bytes(x), *twice = buf_bytes(y);
         for (size_t i = 0; op == BITOP_ONE && i < value.len; i++) twice[i] |= once[i] & value.at[i];
-        combine(BITOP_OR, op == BITOP_ONE || at == 3 ? once : twice, value.at, value.len);
+        combine(c->view, BITOP_OR, op == BITOP_ONE || at == 3 ? once : twice, value.at, value.len);
     }
     return true;
 }

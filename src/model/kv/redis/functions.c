@@ -1,6 +1,6 @@
 /* FUNCTION and FCALL. Libraries belong to a keyspace, and each of its partitions has them all. */
 #include "base/crc.h"
-#include "base/glob.h"
+#include "base/meter.h"
 #include "model/kv/redis/libraries.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/rdb.h"
@@ -185,10 +185,10 @@ void cmd_function_list(struct kv_call *c)
 
     if (!read_listing(c, &wanted)) return;
     for (u32 at = 0; library_next(k, &at, &l);)
-        count += !wanted.pattern.at || glob_match(wanted.pattern, l.name);
+        count += !wanted.pattern.at || meter_glob(view_meter(c->view), wanted.pattern, l.name);
     resp_array(&c->w, count);
     for (u32 at = 0; library_next(k, &at, &l);)
-        if (!wanted.pattern.at || glob_match(wanted.pattern, l.name))
+        if (!wanted.pattern.at || meter_glob(view_meter(c->view), wanted.pattern, l.name))
             reply_library(c, &l, wanted.with_code);
     (void)kv_reply_fits(c, before);
 }

@@ -142,9 +142,9 @@ static size_t offset_of(const struct typed_call *t, const u8 *at)
     return (size_t)(at - t->j.row.value.at);
 }
 
-static str element_at(str array, i64 index)
+static str element_at(struct typed_call *t, str array, i64 index)
 {
-    struct doc_items items = doc_items_of(array);
+    struct doc_items items = doc_items_metered(array, t->j.meter.work);
     struct doc_item item = {0};
 
     for (i64 i = 0; i <= index && doc_next_item(&items, &item); i++) {
@@ -162,7 +162,7 @@ static i64 clamp_index(i64 index, i64 count, i64 most)
 static bool reply_item_count(struct typed_call *t, const struct doc_match *m, str value)
 {
     (void)m;
-    resp_integer(writer_of(t), (i64)doc_count_items(value));
+    resp_integer(writer_of(t), (i64)doc_count_items(value, t->j.meter.work));
     return true;
 }
 
@@ -185,7 +185,7 @@ static bool insert_at(struct typed_call *t, const struct doc_match *m, str array
         buf_clear(&j->scratch);
         buf_append_str(&j->scratch, buf_str(&j->values));
         buf_append_u8(&j->scratch, ',');
-        doc_edit_splice(&j->edits, offset_of(t, element_at(array, index).at), 0,
+        doc_edit_splice(&j->edits, offset_of(t, element_at(t, array, index).at), 0,
                         buf_str(&j->scratch));
     }
     resp_integer(writer_of(t), count + t->numbers[1]);
@@ -194,7 +194,7 @@ static bool insert_at(struct typed_call *t, const struct doc_match *m, str array
 
 static bool append(struct typed_call *t, const struct doc_match *m, str array)
 {
-    i64 count = (i64)doc_count_items(array);
+    i64 count = (i64)doc_count_items(array, t->j.meter.work);
 
     return insert_at(t, m, array, count, count);
 }
@@ -211,7 +211,7 @@ void cmd_json_arrappend(struct kv_call *c)
 
 static bool insert(struct typed_call *t, const struct doc_match *m, str array)
 {
-    i64 count = (i64)doc_count_items(array), index = t->numbers[0];
+    i64 count = (i64)doc_count_items(array, t->j.meter.work), index = t->numbers[0];
 
     if (index < -count || index > count) return json_refuse(&t->j, "ERR index out of bounds");
     return insert_at(t, m, array, index < 0 ? index + count : index, count);
@@ -230,10 +230,10 @@ void cmd_json_arrinsert(struct kv_call *c)
 /* numbers: where to start, and where to stop; 0 is the end. An integer never equals a float. */
 static bool find(struct typed_call *t, const struct doc_match *m, str array)
 {
-    struct doc_items items = doc_items_of(array);
+    struct doc_items items = doc_items_metered(array, t->j.meter.work);
     struct doc_item item;
     str wanted = buf_str(&t->j.values);
-    i64 count = (i64)doc_count_items(array), found = -1;
+    i64 count = (i64)doc_count_items(array, t->j.meter.work), found = -1;
     i64 start = clamp_index(t->numbers[0], count, count - 1);
     i64 stop = t->numbers[1] ? clamp_index(t->numbers[1], count, count) : count;
 
@@ -257,14 +257,14 @@ void cmd_json_arrindex(struct kv_call *c)
 
 static bool pop(struct typed_call *t, const struct doc_match *m, str array)
 {
-    i64 count = (i64)doc_count_items(array);
+    i64 count = (i64)doc_count_items(array, t->j.meter.work);
 
     (void)m;
     if (!count) {
         resp_null(writer_of(t));
         return true;
     }
-    str element = element_at(array, clamp_index(t->numbers[0], count, count - 1));
+    str element = element_at(t, array, clamp_index(t->numbers[0], count, count - 1));
     doc_edit_remove(&t->j.edits, offset_of(t, element.at), offset_of(t, element.at) + element.len);
     resp_bulk(writer_of(t), element);
     return true;
@@ -288,7 +288,7 @@ static void drop_bytes(struct typed_call *t, const u8 *from, const u8 *to)
 /* numbers: the first and the last element to keep. */
 static bool trim(struct typed_call *t, const struct doc_match *m, str array)
 {
-    i64 count = (i64)doc_count_items(array);
+    i64 count = (i64)doc_count_items(array, t->j.meter.work);
     i64 first = clamp_index(t->numbers[0], count, count);
     i64 last = clamp_index(t->numbers[1], count, count - 1);
     const u8 *begin = array.at + 1, *end = array.at + array.len - 1;
@@ -299,8 +299,8 @@ static bool trim(struct typed_call *t, const struct doc_match *m, str array)
         resp_integer(writer_of(t), 0);
         return true;
     }
-    str final = element_at(array, last);
-    drop_bytes(t, begin, element_at(array, first).at);
+    str final = element_at(t, array, last);
+    drop_bytes(t, begin, element_at(t, array, first).at);
     drop_bytes(t, final.at + final.len, end);
     resp_integer(writer_of(t), last - first + 1);
     return true;
@@ -333,11 +333,11 @@ static str unescaped(struct typed_call *t, str canonical)
 
 static bool reply_names(struct typed_call *t, const struct doc_match *m, str object)
 {
-    struct doc_items items = doc_items_of(object);
+    struct doc_items items = doc_items_metered(object, t->j.meter.work);
     struct doc_item item;
 
     (void)m;
-    resp_array(writer_of(t), doc_count_items(object));
+    resp_array(writer_of(t), doc_count_items(object, t->j.meter.work));
     while (doc_next_item(&items, &item)) resp_bulk(writer_of(t), unescaped(t, item.name));
     return true;
 }
