@@ -249,6 +249,28 @@ TEST(compare, rows_that_rotted_are_taken_from_others)
     ring_world_done(&w);
 }
 
+TEST(compare, a_large_collection_is_scrubbed_in_pieces_beside_writes)
+{
+    struct ring_world w;
+    u32 leaf, spoiled, laps = 0;
+
+    ring_world_init(&w, 1);
+    copy_all(&w, 1);
+    spoil(&w, 0, "key:0", "zzz");
+    CHECK(ring_machine_find_rot(w.nodes[0].machine, 10, &spoiled));
+    for (u32 i = 0; i < 2000; i++) {
+        u32 member = i * 7919 % 101;
+        const str argv[] = {i % 3 ? STR("sadd") : STR("srem"), STR("set"),
+                            str_from(&member, sizeof member)};
+        ring_do(&w, &w.nodes[0], true, argv, ARRAY_LEN(argv));
+        if (!ring_machine_find_rot(w.nodes[0].machine, 10, &leaf)) continue;
+        CHECK_EQ(leaf, spoiled);
+        laps++;
+    }
+    CHECK(laps > 100 && laps < 500);
+    ring_world_done(&w);
+}
+
 /* Three values of the maximum size are sent one at a time. */
 TEST(compare, mending_keeps_the_values_that_the_sender_left_out)
 {
@@ -271,7 +293,8 @@ TEST(compare, mending_keeps_the_values_that_the_sender_left_out)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(compare, ten_differences_cost_less_than_a_megabyte),
+TEST_MAIN(RUN(compare, a_large_collection_is_scrubbed_in_pieces_beside_writes),
+          RUN(compare, ten_differences_cost_less_than_a_megabyte),
           RUN(compare, only_rows_that_differed_count_as_repaired),
           RUN(compare, who_missed_many_writes_has_the_same_rows_at_once),
           RUN(compare, a_member_of_a_large_set_is_found_too),

@@ -1,5 +1,6 @@
 /* The replica as src/replica/part sees it. */
 #include "base/meter.h"
+#include "model/kv/redis/call.h"
 #include "model/ring/mirrors.h"
 #include "model/ring/ttl.h"
 
@@ -55,6 +56,7 @@ static void machine_free(struct machine *m)
     merkle_done(&r->sums.tree);
     buf_done(&r->scratch);
     buf_done(&r->looked_to);
+    buf_done(&r->scrub.next);
     mem_free(r->latest.by_place);
     mem_free(stamped_of(m));
 }
@@ -203,14 +205,22 @@ static err accept_loss(struct ring *r)
     return c.failed;
 }
 
+/* The engine reads the clock of a suspended replica. Inside these entries, it sees a part of the new
+ * dots, as if the others were still in the log. */
+static bool only_adds_dots(const struct ring *r, const struct entry *e)
+{
+    if (e->op != ENTRY_COMMAND || r->lacks) return false;
+    str name = kv_first_word(e);
+    return !str_begins(name, STR("ring.")) || str_is_word(name, "ring.merge") || str_is_word(name, "ring.see");
+}
+
 static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *out)
 {
     struct ring *r = ring_of(m);
     struct entry told = *e;
     u64 ahead;
 
-    /* The engine acts on the clock, so a write pauses only where long.c lets it. */
-    store_meter(r->store)->scheduler = NULL;
+    if (!only_adds_dots(r, e)) store_meter(r->store)->scheduler = NULL;
     r->latest.applying = ver;
     r->has_put_off = false;
     if (ring_works(r)) return ring_work_go_on(r, out);

@@ -52,19 +52,44 @@ static u64 count_all(struct ring_call *c)
     return n.rows;
 }
 
+/* Adds further rows of the leaf to the scrub's sum. False: the leaf has more. */
+static bool scrub_leaf(struct ring_call *c, u32 leaf, u32 *rows_left)
+{
+    struct ring *r = c->ring;
+    struct buf to = {0}, next = {0};
+    struct row_count n = {0};
+    bool more = false;
+
+    if (!r->scrub.next.len) {
+        ring_leaf_from(leaf, &r->scrub.next);
+        r->scrub.sum = 0;
+    }
+    ring_leaf_from(leaf + 1, &to);
+    ring_note(c, store_scan_keys(r->store, r->options.keyspace_first, buf_str(&r->scrub.next),
+                                 buf_str(&to), STORE_EXACT | *rows_left, ring_count_row, &n, &next,
+                                 &more));
+    *rows_left -= (u32)u64_min(n.rows, *rows_left);
+    r->scrub.sum += n.sum;
+    buf_done(&r->scrub.next);
+    if (more && !c->failed) buf_append_str(&r->scrub.next, buf_str(&next));
+    buf_done(&next);
+    buf_done(&to);
+    return !more;
+}
+
 bool ring_machine_find_rot(struct machine *m, u32 rows, u32 *leaf)
 {
-    struct ring_call c = {.ring = ring_of(m)};
+    struct ring *r = ring_of(m);
+    struct ring_call c = {.ring = r};
     const struct merkle *t = sums_ready(&c);
-    u32 seen = 0;
 
-    for (u32 i = 0; i < MERKLE_LEAVES && seen < rows && !c.failed; i++) {
-        *leaf = c.ring->sums.looked_to++ % MERKLE_LEAVES;
+    for (u32 i = 0; i < MERKLE_LEAVES && rows && !c.failed; i++) {
+        *leaf = r->sums.looked_to % MERKLE_LEAVES;
         u64 written = merkle_sum(t, *leaf, *leaf + 1);
-        struct row_count n = {0};
-        if (written) n = count_leaf(&c, *leaf);
-        if (!c.failed && n.sum != written) return true;
-        seen += n.rows;
+        bool has_rows = written || r->scrub.next.len;
+        if (has_rows && !scrub_leaf(&c, *leaf, &rows)) break;
+        r->sums.looked_to++;
+        if (has_rows && !c.failed && r->scrub.sum != written) return true;
     }
     return false; /* a store that cannot be read tells its partition by itself */
 }

@@ -574,7 +574,7 @@ void ring_put_news(struct ring_call *c, struct buf *out)
         put_news(out, &n, buf_str(&c->items));
     } else {
         for (u32 i = 0; i < c->item_count; i++) ring_note(c, ring_next_item(&r, &all[i]));
-        qsort(all, c->item_count, sizeof *all, compare_items);
+        meter_sort(store_meter(c->ring->store), all, c->item_count, sizeof *all, compare_items);
         n.count = put_elements(c, all, c->item_count, NULL, SIZE_MAX, &items);
         put_news(out, &n, buf_str(&items));
     }
@@ -607,7 +607,7 @@ static bool put_changes(struct ring_call *c, const struct dots *wanted, size_t p
         str key = ring_next_str(&at);
         all[i] = ring_entry_item(key, ring_next_str(&at));
     }
-    qsort(all, entries.count, sizeof *all, compare_items);
+    meter_sort(store_meter(c->ring->store), all, entries.count, sizeof *all, compare_items);
     /* It becomes one entry of a log; what is left out is still missing there, and asked for again. */
     struct sibling_choice choice = {.wanted = wanted};
     struct news n = {.count = put_elements(c, all, entries.count, &choice, bytes_max, &items)};

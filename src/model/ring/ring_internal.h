@@ -93,7 +93,11 @@ struct ring {
     struct ring_work *work;       /* long.c; NULL: no entry has been long yet */
     struct ring_tails *tails;     /* tails.c */
     struct lens
-        *functions; /* functions.c: with all libraries; NULL: it is made when one is needed */
+        *functions;      /* functions.c: with all libraries; NULL: it is made when one is needed */
+    struct {             /* of the leaf at sums.looked_to */
+        struct buf next; /* its first unread row; empty: the scrub has not begun */
+        u64 sum;         /* of the rows before, which follows their writes */
+    } scrub;
     char merge_by[RING_FUNCTION_NAME_MAX];
     u8 merge_by_len; /* 0: the latest is shown */
     struct buf scratch;

@@ -43,6 +43,9 @@ static void change(struct ring *r, str row, u64 by, int rows)
     r->sums.rows += (u64)(i64)rows;
     merkle_add(&r->sums.tree, ring_leaf_of(row), by);
     r->sums.total += by;
+    if (r->scrub.next.len && ring_leaf_of(row) == r->sums.looked_to % MERKLE_LEAVES &&
+        str_compare(row, buf_str(&r->scrub.next)) < 0)
+        r->scrub.sum += by;
 }
 
 void sums_add(struct ring *r, str row, u64 hash) { change(r, row, hash, 1); }
@@ -85,6 +88,7 @@ void sums_encode(const struct ring *r, struct buf *out)
 void sums_decode(struct ring *r, struct reader *in, bool is_fresh)
 {
     merkle_done(&r->sums.tree);
+    buf_done(&r->scrub.next);
     r->sums.is_known = is_fresh || reader_left(in);
     r->sums.total = reader_left(in) ? reader_u64(in) : 0;
     r->sums.rows = reader_left(in) ? reader_u64(in) : 0;
