@@ -24,8 +24,8 @@ LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "op
            "operations/backups", "operations/drill",
            "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
            "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
-# Outside programs with a short time limit of their own. They run last, on an idle machine.
-ALONE = ["kafka/self-test", "etcd/tenants"]
+# Whole, these run last, on an idle machine: their programs or nodes have short time limits.
+ALONE = ["kafka/self-test", "etcd/tenants", "crossing/iterations"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 SHOWN_LINES = 120
@@ -38,7 +38,7 @@ class ScriptFailed(Exception):
 def start_order(item):
     suite = getattr(item, "suite", "")
     first = COMPUTING + LONGEST
-    return suite in ALONE, first.index(suite) if suite in first else len(first)
+    return getattr(item, "is_alone", False), first.index(suite) if suite in first else len(first)
 
 
 class ScriptFile(pytest.File):
@@ -56,6 +56,7 @@ class Script(pytest.Item):
     def __init__(self, **more):
         super().__init__(**more)
         self.suite, self.selection = self.parent.suite, self.parent.selection
+        self.is_alone = self.suite in ALONE and self.selection.is_whole
         self.build = Path(binary_path()).parent
         self.add_marker(pytest.mark.timeout(0))  # lib/report.py has the watchdogs of scripts
         if self.suite in COMPUTING:
@@ -85,7 +86,7 @@ class Script(pytest.Item):
     @contextlib.contextmanager
     def turn(self):
         with open(self.build / "test-logs/lock", "w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX if self.suite in ALONE else fcntl.LOCK_SH)
+            fcntl.flock(lock, fcntl.LOCK_EX if self.is_alone else fcntl.LOCK_SH)
             yield
 
     def run_script(self, log, scratch):

@@ -10,6 +10,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspa
 import counter
 import of_etcd
 import of_kafka
+import of_ledger
 import of_redis
 import of_s3
 from known import KNOWN
@@ -22,7 +23,7 @@ FLAGS = ["--request-timeout", "60s", "--reactors", "1", "--io", "thread"]
 
 def count(directory, protocol, only):
     """The longest iteration of each case that has a long one."""
-    with FourProtocols(directory, nodes=1, flags=FLAGS) as cluster:
+    with FourProtocols(directory, nodes=getattr(protocol, "NODES", 1), flags=FLAGS) as cluster:
         node, names = cluster.node(1), []
         cluster.start()
         protocol.load(cluster)
@@ -56,6 +57,7 @@ def check(directory, protocol, only=""):
 run_cases("iterations", [
     ("a script and a pattern yield", lambda d: check(d, of_redis, "EVAL <power>|^SSCAN")),
     ("each Redis command yields", lambda d: check(d, of_redis)),
+    ("a function on a ledger yields", lambda d: check(d, of_ledger)),
     ("each etcd request yields", lambda d: check(d, of_etcd)),
     ("each Kafka request yields", lambda d: check(d, of_kafka)),
     ("each S3 request yields", lambda d: check(d, of_s3)),
