@@ -9,6 +9,7 @@
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/rights.h"
+#include "frontend/redis/txn/workplace.h"
 #include "model/mvcc/reply.h"
 #include "security/auth/range.h"
 #include "server/access/authorize.h"
@@ -362,7 +363,7 @@ static void put_txn(const struct translation *t, struct reader *results, struct 
 }
 
 /* `matches` has a byte for each row. */
-static void put_scan(struct slot *s, struct reader *results, const u8 *matches,
+static void put_scan(struct slot *s, struct reader *results, struct reader matches,
                      struct resp_writer *w)
 {
     const struct translation *t = s->state;
@@ -381,7 +382,7 @@ static void put_scan(struct slot *s, struct reader *results, const u8 *matches,
 
     bool has_rows = mvcc_result_next(results, &result) && !t->is_other_type;
     while (has_rows && mvcc_row_next(&result.rows, &row)) {
-        if (t->has_pattern && !*matches++) continue;
+        if (t->has_pattern && !reader_u8(&matches)) continue;
         if (!covers_key(ranges, AUTH_READ, row.key) &&
             !(has_patterns && redis_rights_see(c, row.key)))
             continue;
@@ -400,20 +401,30 @@ static void put_scan(struct slot *s, struct reader *results, const u8 *matches,
 
 struct scan { /* a page on its way through the pattern */
     struct awaited awaited;
-    struct offload offload;
+    struct sliced_task task;
+    struct meter meter;
     struct buf pattern, results, matches;
-    bool is_matched;
+    bool is_left;
 };
 
-static void match_keys(struct offload *o)
+static bool spend(void *scan, size_t bytes)
 {
-    struct scan *x = CONTAINER_OF(o, struct scan, offload);
+    struct scan *x = scan;
+
+    meter_work(&x->meter, 4 * bytes);
+    return !x->is_left;
+}
+
+static void match_keys(struct sliced_task *task, struct meter_scheduler *scheduler)
+{
+    struct scan *x = CONTAINER_OF(task, struct scan, task);
     struct reader results = reader_of(buf_str(&x->results));
     struct mvcc_result result;
 
+    x->meter.scheduler = scheduler;
     if (!mvcc_result_next(&results, &result)) return;
     for (struct mvcc_row row; mvcc_row_next(&result.rows, &row);)
-        buf_append_u8(&x->matches, glob_match(buf_str(&x->pattern), row.key));
+        buf_append_u8(&x->matches, glob_match_metered(buf_str(&x->pattern), row.key, spend, x));
 }
 
 static void answer_scan(struct awaited *a)
@@ -423,24 +434,19 @@ static void answer_scan(struct awaited *a)
     struct reader results = reader_of(buf_str(&x->results));
     struct buf out = {0};
 
-    put_scan(a->slot, &results, buf_bytes(&x->matches), &(struct resp_writer){&out, t->proto});
+    put_scan(a->slot, &results, reader_of(buf_str(&x->matches)),
+             &(struct resp_writer){&out, t->proto});
     redis_slot_answer(a->slot, buf_str(&out));
     buf_done(&out);
 }
 
-static void leave_scan(struct awaited *a)
+static void leave_scan(struct awaited *a) { CONTAINER_OF(a, struct scan, awaited)->is_left = true; }
+
+static void on_matched(struct sliced_task *task, bool is_cancelled)
 {
-    struct scan *x = CONTAINER_OF(a, struct scan, awaited);
+    struct scan *x = CONTAINER_OF(task, struct scan, task);
 
-    if (!x->is_matched) offload_cancel(&x->offload);
-}
-
-static void on_matched(struct offload *o)
-{
-    struct scan *x = CONTAINER_OF(o, struct scan, offload);
-
-    x->is_matched = true;
-    if (!o->is_cancelled) awaited_close(&x->awaited);
+    if (!is_cancelled && !x->is_left) awaited_close(&x->awaited);
     buf_done(&x->pattern);
     buf_done(&x->results);
     buf_done(&x->matches);
@@ -452,15 +458,15 @@ static void finish_scan(struct slot *s, struct reader results)
     struct scan *x = mem_alloc(sizeof *x);
 
     *x = (struct scan){.awaited = {.answer = answer_scan, .free = leave_scan},
-                       .offload = {.run = match_keys, .done = on_matched}};
+                       .task = {.run = match_keys, .done = on_matched}};
     buf_append_str(&x->pattern, buf_str(&s->bytes));
     buf_append_str(&x->results, reader_str(&results, reader_left(&results)));
     awaited_begin(&x->awaited, s);
     if (x->pattern.len * x->results.len > INLINE_MATCH_MAX) {
-        offload_start(&s->client->door->merges, &x->offload);
+        sliced_start(&s->client->door->workplaces->tasks, s->ask.keyspace, &x->task);
     } else {
-        match_keys(&x->offload);
-        on_matched(&x->offload);
+        match_keys(&x->task, NULL);
+        on_matched(&x->task, false);
     }
 }
 
