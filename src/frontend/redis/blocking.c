@@ -24,7 +24,7 @@ struct block_ask { /* a BLOCK to one partition */
     struct gateway *gateway;     /* NULL: not under way */
     u64 part;
     u32 *keys; /* places among the keys, of those that it has */
-    u32 count;
+    u32 count, cap;
     bool with_both; /* of a move */
 };
 
@@ -367,19 +367,19 @@ static bool is_parted(struct block *b)
     return true;
 }
 
-static void add_key(struct block *b, u32 key)
+static void add_key(struct block *b, u32 key, u32 *cap)
 {
     u64 part;
     struct partition *h = partition_of(b, key, &part);
     u32 i = 0;
 
     while (i < b->ask_count && b->asks[i].part != part) i++;
-    struct block_ask *a = &b->asks[i];
     if (i == b->ask_count) {
-        b->ask_count++;
-        *a = (struct block_ask){.block = b, .partition = h, .part = part};
-        a->keys = mem_zalloc_array(b->shape.count, sizeof *a->keys);
+        b->asks = mem_grow(b->asks, b->ask_count++, cap, sizeof *b->asks);
+        b->asks[i] = (struct block_ask){.block = b, .partition = h, .part = part};
     }
+    struct block_ask *a = &b->asks[i];
+    a->keys = mem_grow(a->keys, a->count, &a->cap, sizeof *a->keys);
     a->keys[a->count++] = key;
 }
 
@@ -422,8 +422,8 @@ static void wait_for_any(struct block *b)
     }
     if (is_parted(b)) return;
     redis_calls_wait(b->slot, true);
-    b->asks = mem_zalloc_array(b->shape.count, sizeof *b->asks);
-    for (u32 i = 0; i < b->shape.count; i++) add_key(b, i);
+    b->asks = mem_alloc(sizeof *b->asks);
+    for (u32 i = 0, cap = 1; i < b->shape.count; i++) add_key(b, i, &cap);
     for (u32 i = 0; i < b->ask_count; i++) known &= b->asks[i].partition != NULL;
     if (!known) { /* a split that this node is about to hear of */
         struct redis_door *d = b->slot->client->door;
