@@ -8,6 +8,8 @@
 #include "frontend/redis/pubsub/publish.h"
 #include "frontend/redis/version.h"
 
+#define RESERVE_PARTS 64 /* a keyspace may have one such part of the memory, whatever others hold */
+
 static const char *const subscribe_words[CHANNEL_KINDS] = {"subscribe", "psubscribe", "ssubscribe"};
 static const char *const unsubscribe_words[CHANNEL_KINDS] = {"unsubscribe", "punsubscribe",
                                                              "sunsubscribe"};
@@ -145,6 +147,12 @@ static bool has_room(struct call *call)
 
     for (u32 i = 1; i < call->argc; i++) bytes += subscriptions_bytes_for(call->argv[i]);
     if (room_has(room, ROOM_SUBSCRIPTIONS, bytes)) return true;
+    const struct keyspace_channels *k = subscriptions_in(&call->door->subscriptions,
+                                                         call->client->keyspace->id);
+    for (u32 i = 0; k && i < CHANNEL_KINDS; i++)
+        bytes += k->name_bytes[i] + k->subscriptions[i] * subscriptions_bytes_for(STR(""));
+    if (bytes <= room->bytes_max / RESERVE_PARTS && !admission_is_overdrawn(call->door->admission))
+        return true;
     resp_error(&call->w, "OVERLOADED retry=100 limit=memory.subscriptions the subscriptions of all "
                          "connections hold too much memory; nothing was done");
     return false;
