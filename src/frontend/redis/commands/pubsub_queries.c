@@ -102,11 +102,12 @@ static void put_gap(struct gap *g, struct resp_writer *w)
 static void on_answered(struct question *q, str reply)
 {
     struct listing *l = CONTAINER_OF(q, struct listing, gap.question);
+    struct counted *exec = l->gap.of;
 
-    if (l->gap.replies.len + reply.len > l->bytes_max)
-        l->too_many = true;
-    else
-        buf_append_str(&l->gap.replies, reply);
+    l->too_many |= (exec ? exec->listed_bytes : l->gap.replies.len) + reply.len > l->bytes_max;
+    if (l->too_many) return;
+    buf_append_str(&l->gap.replies, reply);
+    if (exec) exec->listed_bytes += reply.len;
 }
 
 static void on_all_answered(struct question *q)

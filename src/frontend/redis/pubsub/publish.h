@@ -14,6 +14,7 @@ struct counted { /* a reply with such numbers */
     struct awaited awaited;
     struct list gaps; /* in the order of the text */
     struct buf text;
+    size_t listed_bytes; /* of all gaps with channels */
     bool has_subscribed;
     struct hearing hearing;
 };
