@@ -673,9 +673,7 @@ static bool must_be_first(const struct client *c, const struct redis_command *cm
     if (!cmd || !c->queue.count || MUTANT(message_passes_earlier_ones)) return false;
     if (queues) return cmd->serve == door_exec && c->tx->publishes;
     if (cmd->flags & CMD_MESSAGE)
-        return c->queue.count > c->queue.messages ||
-               (c->queue.count &&
-                sliced_bytes(&c->door->backlog, c->keyspace->id) > BACKLOG_BYTES_PIPELINED);
+        return c->queue.count > c->queue.messages || c->queue.request_bytes > BACKLOG_BYTES_PAUSE;
     return cmd->flags & CMD_WHEN_IDLE;
 }
 
@@ -786,6 +784,8 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
         return true;
     }
     if (UNLIKELY(d->pause.until) && redis_pause_holds(&call)) return wait_for_room(&call);
+    if (UNLIKELY(!list_is_empty(&d->backlog.queues)) && backlog_pauses(c, call.command))
+        return wait_for_room(&call);
     c->last_command = call.command->run ? cmd->name : call.command->name;
     if (UNLIKELY(c->keyspace->checks_commands || call.has_user_quota || c->admission.seat))
         return run_counted_call(&call);

@@ -86,6 +86,7 @@ void *redis_door_new(struct node *n, u32 kind)
     d->access = node_access(n);
     d->txns = node_txns(n);
     sliced_init(&d->backlog, d->self->env, FIBER_STACK);
+    list_init(&d->paused_producers);
     d->workplaces = workplaces_new(d->self->env, d->config->value_bytes_max);
     d->routes = routes_new(node_map(n), node_parts(n));
     d->routes->policies_of = redis_policies_of;

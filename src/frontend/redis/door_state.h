@@ -58,10 +58,11 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct open_reply reply;            /* reply.c */
     struct push_limits push;            /* push.c */
     struct tracking tracking;           /* tracking.c */
-    struct subscriptions subscriptions; /* pubsub/, as the next five */
+    struct subscriptions subscriptions; /* pubsub/, as the next six */
     size_t subscriptions_counted;       /* of their bytes, in the node's room */
     struct others others;
     struct sliced backlog;
+    struct list paused_producers;
     struct slot *publisher; /* of the message that is being delivered; NULL: no request here */
     struct buf wording[2];  /* of a message on its way to clients */
     struct list delayed;    /* again.c: clients whose reads wait for room */

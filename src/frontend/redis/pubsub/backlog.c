@@ -2,6 +2,7 @@
 #include "frontend/redis/pubsub/backlog.h"
 
 #include "base/mem.h"
+#include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/pubsub/deliver.h"
 #include "runtime/env/owners.h"
@@ -11,6 +12,7 @@
 struct item {
     struct sliced_task task;
     struct redis_door *door;
+    u32 keyspace;
     struct asker asker;
     struct delivery delivery;
     bool is_listing;
@@ -34,11 +36,35 @@ static void run(struct sliced_task *task, struct meter_scheduler *scheduler)
     }
 }
 
+bool backlog_pauses(struct client *c, const struct redis_command *cmd)
+{
+    bool is_script = cmd->categories & ACL_SCRIPTING && !(cmd->flags & CMD_ALLOW_BUSY);
+
+    if (!(cmd->flags & (CMD_WRITE | CMD_MESSAGE)) && !is_script && cmd->serve != door_exec)
+        return false;
+    if (sliced_bytes(&c->door->backlog, c->keyspace->id) <= BACKLOG_BYTES_PAUSE) return false;
+    if (list_is_empty(&c->paused)) list_push(&c->door->paused_producers, &c->paused);
+    return true;
+}
+
+static void wake_producers(const struct item *ended)
+{
+    size_t left = sliced_bytes(&ended->door->backlog, ended->keyspace),
+           low = BACKLOG_BYTES_PAUSE / 2;
+
+    if (left > low || left + ended->task.bytes <= low) return;
+    for (struct list *at; (at = list_first(&ended->door->paused_producers));) {
+        list_remove(at);
+        redis_client_wake(CONTAINER_OF(at, struct client, paused));
+    }
+}
+
 static void done(struct sliced_task *task, bool is_cancelled)
 {
     struct item *x = CONTAINER_OF(task, struct item, task);
 
     if (!is_cancelled) others_reply(x->door, x->asker, buf_str(&x->reply));
+    wake_producers(x);
     for (u32 i = 0; i < ARRAY_LEN(x->delivery.wording); i++) buf_done(&x->delivery.wording[i]);
     buf_done(&x->request);
     buf_done(&x->reply);
@@ -71,6 +97,7 @@ static void add(struct redis_door *d, u32 keyspace, struct item item)
     struct item *x = mem_copy_of(&item, sizeof item);
 
     x->door = d;
+    x->keyspace = keyspace;
     x->task = (struct sliced_task){.run = run, .done = done, .bytes = sizeof *x + x->request.cap};
     x->delivery.serial_max = d->subscriptions.last_serial;
     x->delivery.question = x->asker.node ? 0 : x->asker.number;

@@ -4,11 +4,15 @@
 
 #include "frontend/redis/pubsub/others.h"
 
-/* Above this, each further message first runs slices of its keyspace's backlog. If the backlog doubles
- * all the same, the keyspace's subscribers are disconnected as too slow. */
-#define BACKLOG_BYTES_HIGH (16 * MIB)
-#define BACKLOG_BYTES_PIPELINED                                                                    \
-    (4 * MIB) /* above this, a PUBLISH waits for its client's earlier ones */
+/* A keyspace's producers on this node wait. So does a client with as much in unanswered messages. */
+#define BACKLOG_BYTES_PAUSE (4 * MIB)
+/* Each further message first runs slices of its keyspace's backlog. If the backlog doubles all the
+ * same, the keyspace's subscribers are disconnected as too slow. */
+#define BACKLOG_BYTES_HIGH (32 * MIB)
+
+struct redis_command;
+/* True: the command may publish and must wait. The backlog wakes the client later. */
+bool backlog_pauses(struct client *c, const struct redis_command *cmd);
 
 void backlog_add_message(struct redis_door *d, const struct message *m, struct asker asker);
 void backlog_add_listing(struct redis_door *d, const struct channels_ask *a, struct asker asker);

@@ -18,8 +18,10 @@
 #define SILENCE_MAX    NANOS_SEC /* of a node whose answer somebody waits for */
 #define ANSWER_MAX                                                                                 \
     NANOS_SEC /* it may be lost: who has just come back is asked by those who have no way to it yet */
-#define WAY_FULL  (64 * MIB) /* to one node: no more is taken from publishers */
-#define NOT_KNOWN 1          /* in `part` of PUBLISH: its receiver has not said where it listens */
+#define WAY_FULL   (64 * MIB) /* to one node: no more is taken from publishers */
+#define NOT_KNOWN  1          /* in `part` of PUBLISH: its receiver has not said where it listens */
+#define IS_QUEUED  1          /* in `part` of MESSAGES_REPLY: the answer follows */
+#define QUEUED_MAX (600 * NANOS_SEC) /* that answer may be lost too */
 
 struct other {
     struct list link;
@@ -30,7 +32,7 @@ struct other {
     bool is_known; /* its own classes are: */
     u64 version;
     u8 classes[LISTENS_BYTES];
-    struct list asked; /* struct asked.of_node, in order */
+    struct list asked, queued; /* struct asked.of_node, in order */
 };
 
 struct asked { /* a node, one question */
@@ -61,6 +63,7 @@ static struct other *other_of(struct others *o, node_id id)
     struct other *x = mem_zalloc(sizeof *x);
     x->id = id;
     list_init(&x->asked);
+    list_init(&x->queued);
     list_push(&o->nodes, &x->link);
     return x;
 }
@@ -250,14 +253,20 @@ static void give_up(struct other *x)
 {
     struct list *l;
 
+    list_splice(&x->asked, &x->queued);
     while ((l = list_first(&x->asked))) answer(CONTAINER_OF(l, struct asked, of_node), NULL);
 }
 
-static void take_reply(struct others *o, node_id from, u64 number, str reply)
+static void take_reply(struct others *o, struct other *x, const struct frame *f, str reply)
 {
-    struct asked *a = find_asked(o, from, number);
+    struct asked *a = find_asked(o, x->id, f->req);
 
-    if (a) answer(a, &reply);
+    if (a && f->part == IS_QUEUED) {
+        list_remove(&a->of_node);
+        list_push(&x->queued, &a->of_node);
+    } else if (a) {
+        answer(a, &reply);
+    }
 }
 
 struct asker others_ask_self(struct redis_door *d, struct question *q)
@@ -392,11 +401,19 @@ static struct asker asker_of(const struct other *x, const struct frame *f)
     return (struct asker){x->id, f->src_boot, f->req};
 }
 
-/* An older node takes a reply for the loss of all earlier ones. */
-static void keep_order_for(struct redis_door *d, const struct other *x, u32 keyspace)
+/* An older node takes a reply for the loss of all earlier ones, so it must get its own now. */
+static void report_queued(struct redis_door *d, struct asker to, u32 keyspace)
 {
-    if (peers_level(node_peers(d->node), x->id) >= LEVEL_REORDERS) return;
-    while (sliced_bytes(&d->backlog, keyspace)) sliced_run_now(&d->backlog, keyspace);
+    struct frame f = {
+        .type = FRAME_MESSAGES_REPLY, .req = to.number, .dst_boot = to.boot, .part = IS_QUEUED};
+    struct peers *peers = node_peers(d->node);
+
+    if (!to.number) return;
+    if (peers_level(peers, to.node) < LEVEL_REORDERS) {
+        while (sliced_bytes(&d->backlog, keyspace)) sliced_run_now(&d->backlog, keyspace);
+    } else if (peers_begin(peers, to.node, &f, false)) {
+        peers_end(peers);
+    }
 }
 
 /* It told us at once; our own connection to it may come a moment later. */
@@ -436,7 +453,7 @@ static err take_message(struct redis_door *d, struct other *x, const struct fram
         others_reply(d, asker_of(x, f), str_from(reply, sizeof reply));
     } else {
         backlog_add_message(d, &m, asker_of(x, f));
-        keep_order_for(d, x, m.keyspace);
+        report_queued(d, asker_of(x, f), m.keyspace);
     }
     if (f->part == NOT_KNOWN) {
         if (!d->others.version) note_change(&d->others);
@@ -458,7 +475,7 @@ static err take_channels_ask(struct redis_door *d, struct other *x, const struct
         others_reply(d, asker_of(x, f), buf_str(&rows));
     } else {
         backlog_add_listing(d, &a, asker_of(x, f));
-        keep_order_for(d, x, a.keyspace);
+        report_queued(d, asker_of(x, f), a.keyspace);
     }
     buf_done(&rows);
     return OK;
@@ -472,7 +489,7 @@ err others_on_frame(struct redis_door *d, node_id from, const struct frame *f, s
     case FRAME_LISTENS: return take_classes(d, x, f, body);
     case FRAME_PUBLISH: return take_message(d, x, f, body);
     case FRAME_CHANNELS: return take_channels_ask(d, x, f, body);
-    case FRAME_MESSAGES_REPLY: take_reply(&d->others, from, f->req, body); return OK;
+    case FRAME_MESSAGES_REPLY: take_reply(&d->others, x, f, body); return OK;
     case FRAME_LISTENS_REPLY:
         x->heard = u64_max(x->heard, f->req);
         look_at_hearings(d);
@@ -492,23 +509,25 @@ void others_on_lost(struct redis_door *d, node_id peer)
     look_at_hearings(d);
 }
 
-static struct asked *first_asked(struct other *x)
+static void expire(struct list *asked, nanos now, nanos limit)
 {
-    struct list *l = list_first(&x->asked);
-    return l ? CONTAINER_OF(l, struct asked, of_node) : NULL;
+    for (struct list *l; (l = list_first(asked));) {
+        struct asked *a = CONTAINER_OF(l, struct asked, of_node);
+        if (now <= a->at + limit) return;
+        answer(a, NULL);
+    }
 }
 
 /* Its subscribers may get the message all the same. */
 static void leave_silent(struct redis_door *d)
 {
-    struct asked *a;
-
     LIST_EACH(l, &d->others.nodes)
     {
         struct other *x = CONTAINER_OF(l, struct other, link);
-        if (list_is_empty(&x->asked)) continue;
+        if (list_is_empty(&x->asked) && list_is_empty(&x->queued)) continue;
         if (peers_silence(node_peers(d->node), x->id) > SILENCE_MAX) give_up(x);
-        while ((a = first_asked(x)) && d->self->now > a->at + ANSWER_MAX) answer(a, NULL);
+        expire(&x->asked, d->self->now, ANSWER_MAX);
+        expire(&x->queued, d->self->now, QUEUED_MAX);
     }
 }
 

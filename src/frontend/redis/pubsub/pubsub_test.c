@@ -387,6 +387,23 @@ TEST(backlog, messages_keep_their_order_and_counts_on_every_node)
     }
 }
 
+TEST(backlog, a_publisher_waits_for_another_node_that_is_behind)
+{
+    struct net n = net_open();
+    struct far_end *a = fixture_connect(n.nodes[0]);
+
+    listener(&n, 1, with_long_word("PSUBSCRIBE ", "*", "\r\n"));
+    fixture_send(n.nodes[0], a, with_long_word("PUBLISH ", "a", " 1\r\n"));
+    for (u32 i = 0; i < NODES; i++) carry_from(&n, n.nodes[i]);
+    n.nodes[0]->self.now += 5 * NANOS_SEC;
+    fixture_turn(n.nodes[0]);
+    CHECK_GOT(a, "");
+    fixture_turn(n.nodes[1]);
+    settle(&n);
+    CHECK_GOT(a, ":1\r\n");
+    net_close(&n);
+}
+
 static const u8 zeros[32 * KIB];
 
 static struct message large_message(const struct fixture *f)
@@ -443,7 +460,8 @@ TEST(backlog, a_flood_drops_subscribers_only_beside_another_tenant)
     }
 }
 
-TEST_MAIN(RUN(backlog, messages_keep_their_order_and_counts_on_every_node),
+TEST_MAIN(RUN(backlog, a_publisher_waits_for_another_node_that_is_behind),
+          RUN(backlog, messages_keep_their_order_and_counts_on_every_node),
           RUN(backlog, subscribers_may_leave_and_come_during_a_delivery),
           RUN(backlog, a_flood_drops_subscribers_only_beside_another_tenant),
           RUN(pubsub, a_message_reaches_all_nodes_in_its_publishers_order_and_counts_them),
