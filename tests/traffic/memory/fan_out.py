@@ -1,13 +1,14 @@
 """Small requests whose replies together exceed the node's memory."""
 
 import contextlib
+import itertools
 import json
 from concurrent.futures import ThreadPoolExecutor
 
 from budget import SMALL
 from lib.etcd import b64
 from lib.neighbours import SharedCluster, other_etcd
-from lib.report import expect
+from lib.report import expect, wait_until
 from lib.s3 import KIB, MIB, same
 
 
@@ -108,7 +109,51 @@ def tracking_prefixes(directory):
             same(list(c.receive()), [b"invalidate", [prefix]])
 
 
+def repeated_names(directory):
+    with small_node(directory) as (cluster, keep):
+        c, subscriber = keep(cluster.node(1).client()), keep(cluster.node(1).client())
+        c.must("SET", "large", bytes(MIB))
+        same(c.call("Q.SNAPSHOT", *["large"] * 500).name, "TOOBIG")
+        subscriber.must("SUBSCRIBE", bytes(MIB))
+        listings = c.pipeline([("MULTI",), *[("PUBSUB", "CHANNELS")] * 500, ("EXEC",)])[-1]
+        same((listings[0], listings[-1].name), ([bytes(MIB)], "TOOBIG"))
+        blocked = [keep(cluster.node(1).client()) for _ in range(100)]
+        for each in blocked:
+            each.send("BLPOP", *range(5000), 0)
+        wait_until(lambda: b"blocked_clients:100" in c.must("INFO", "clients"), "all are blocked")
+        peak = cluster.node(1).memory_kb("VmHWM")
+        expect(peak < 180 * KIB, f"the node took {peak} KiB")
+
+
+def subscriptions(directory):
+    with small_node(directory) as (cluster, keep):
+        cluster.make_keyspace("greedy", "replicas=1")
+        greedy, names = keep(cluster.node(1).client()), itertools.count()
+        greedy.must("SELECT", "greedy")
+        for size in (100_000, 1000, 1):
+            while isinstance(greedy.call("SUBSCRIBE", f"{next(names):{size}}"), list):
+                pass
+        keep(cluster.node(1).client()).must("SUBSCRIBE", "x" * 1000)
+
+
+def bursts(directory):
+    with small_node(directory) as (cluster, keep):
+        subscriber = keep(cluster.node(1).client())
+        subscriber.must("PSUBSCRIBE", "*" + "a" * 200 + "b")
+        burst = ("EVAL", "for i = 1, 500 do redis.call('publish', unpack(ARGV)) end", 0,
+                 "a" * 1000, bytes(9000))
+        c = keep(cluster.node(1).client())
+        for _ in range(20):
+            cluster.etcd("kv/put", key=b64("bystander"))
+            c.must(*burst)
+        same(c.must("PUBLISH", "a" * 200 + "b", "last"), 1)
+        same(subscriber.receive()[-1], b"last")
+
+
 CASES = [
+    ("fan-out: requests that name much", repeated_names),
+    ("fan-out: one keyspace's subscriptions leave room for another's", subscriptions),
+    ("fan-out: scripts wait for their undelivered messages", bursts),
     ("fan-out: a search in a list beyond memory", list_search),
     ("fan-out: a strict node bounds the values of several partitions", values_of_partitions),
     ("fan-out: one client's tracking prefixes leave room for another's", tracking_prefixes),

@@ -43,13 +43,16 @@ void cmd_q_snapshot(struct kv_call *c)
     const str *argv = c->argv;
     u32 argc = c->argc;
     size_t before = c->w.out->len;
-    bool well = true;
+    bool well = true, ends_early = !c->view->applying || c->view->has_rules_3;
 
     resp_array(&c->w, argc - 1);
     for (u32 i = 1; i < argc && well; i++) {
         size_t at = c->w.out->len;
         well = reply_whole(c, argv[i]);
-        if (well) continue;
+        if (well) {
+            well = !ends_early || kv_reply_fits(c, before);
+            continue;
+        }
         /* The error alone is the reply. */
         size_t bytes = c->w.out->len - at;
         memmove(buf_bytes(c->w.out) + before, buf_bytes(c->w.out) + at, bytes);
