@@ -283,6 +283,7 @@ struct type_search {
     size_t prefix;
     struct leaf leaf;
     u8 type;
+    bool is_at_edges;
 };
 
 static bool visit_for_type(void *context, str row, str value)
@@ -291,9 +292,10 @@ static bool visit_for_type(void *context, str row, str value)
     struct reader r = reader_of(value);
 
     if (row.at[s->prefix] == RING_ABOUT) return true;
+    s->is_at_edges = row.at[s->prefix] == RING_EDGE;
     if (leaf_decode(&r, &s->leaf)) s->call->failed = ERR_CORRUPT;
     if (ring_shows(row.at[s->prefix], &s->leaf)) s->type = row.at[s->prefix];
-    return !s->type && !s->call->failed;
+    return !s->type && !s->is_at_edges && !s->call->failed;
 }
 
 static u8 find_type(struct ring_call *c, str prefix)
@@ -311,6 +313,13 @@ static u8 find_type(struct ring_call *c, str prefix)
     struct buf end = {0};
     ring_prefix_end(prefix, &end);
     ring_each_row(c, prefix, buf_str(&end), visit_for_type, &s);
+    if (s.is_at_edges) { /* they give no type, however many they are */
+        struct buf vertices = {0};
+        buf_append_str(&vertices, prefix);
+        buf_append_u8(&vertices, RING_VERTEX);
+        ring_each_row(c, buf_str(&vertices), buf_str(&end), visit_for_type, &s);
+        buf_done(&vertices);
+    }
     buf_done(&end);
     leaf_done(&s.leaf);
     return s.type;
