@@ -291,13 +291,14 @@ static bool pattern_allows(str pattern, const struct auth_key *key)
                                       : glob_match(pattern, key->name);
 }
 
-static bool allows_key(const struct auth_set *s, const struct auth_key *key)
+/* The keys of a request mostly match one pattern, so the search begins at *at, the latest match. */
+static bool allows_key(const struct auth_set *s, const struct auth_key *key, u32 *at)
 {
     u8 left = key->access & (AUTH_READ | AUTH_WRITE);
 
     if (s->all_keys) return true;
-    for (u32 i = 0; i < s->count; i++) {
-        const struct auth_word *w = &s->words[i];
+    for (u32 i = 0; i < s->count; i++, *at = (*at + 1) % s->count) {
+        const struct auth_word *w = &s->words[*at];
         if (w->kind == AUTH_KEY && !(left & ~w->access) && pattern_allows(w->text, key))
             return true;
     }
@@ -329,8 +330,9 @@ static bool set_allows(const struct auth_user *u, const struct auth_set *s,
     if (!allows_keyspace(u, s, r->keyspace, out)) return false;
     out->by = NULL;
     out->reason = AUTH_KEY_DENIED;
+    u32 matched = 0;
     for (out->at = 0; out->at < r->key_count; out->at++)
-        if (!allows_key(s, &r->keys[out->at])) return false;
+        if (!allows_key(s, &r->keys[out->at], &matched)) return false;
     out->reason = AUTH_CHANNEL_DENIED;
     for (out->at = 0; out->at < r->channel_count; out->at++)
         if (!allows_channel(s, r->channels[out->at], r->has_patterns)) return false;
@@ -487,7 +489,7 @@ bool auth_may_see_by(const struct auth_user *u, const struct auth_request *r,
     for (u32 g = 0; g < u->count; g++) {
         const struct auth_rules *rules = u->grants[g].rules;
         for (u32 i = 0; i < rules->set_count; i++)
-            if (allows_key(rules->sets[i], key) &&
+            if (allows_key(rules->sets[i], key, &(u32){0}) &&
                 allows_keyspace(u, rules->sets[i], r->keyspace, &v) &&
                 (!r->command.len || allows_command(rules->sets[i], r, &v)))
                 return true;
