@@ -195,6 +195,16 @@ def run(name, body, watchdog=SCRIPT_WATCHDOG):
     sys.exit(suite.finish())
 
 
+def in_own_directory(case):
+    """Only a failed case keeps its data. That of a whole suite could fill the disk."""
+    def run_case(parent):
+        directory = tempfile.mkdtemp(dir=parent)
+        case(directory)
+        shutil.rmtree(directory, ignore_errors=True)
+
+    return run_case
+
+
 def run_cases(name, cases):
     """A suite's main, for a table of (claim, function that takes a directory)."""
     def body(suite):

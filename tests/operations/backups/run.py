@@ -3,7 +3,6 @@
 
 import os
 import sys
-import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import damage
@@ -14,12 +13,7 @@ import rehearsals
 import scale
 import schedules
 
-from lib.report import run_cases
-
-
-def in_own_directory(case):
-    return lambda directory: case(tempfile.mkdtemp(dir=directory))
-
+from lib.report import in_own_directory, run_cases
 
 if __name__ == "__main__":
     CASES = damage.CASES + incremental.CASES + rehearsals.CASES + scale.CASES

@@ -3,7 +3,6 @@
 
 import os
 import sys
-import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import aftermath
@@ -13,19 +12,19 @@ import lost_rows
 import one_survivor
 import several_survivors
 
-from lib.report import run_cases
+from lib.report import in_own_directory, run_cases
 
 
-def in_own_directory(case):
+def logged_out(case):
     def run(directory):
         for name in "QUORATE_USER", "QUORATE_PASSWORD":
             os.environ.pop(name, None)
-        case(tempfile.mkdtemp(dir=directory))
+        case(directory)
 
-    return run
+    return in_own_directory(run)
 
 
 if __name__ == "__main__":
     CASES = one_survivor.CASES + several_survivors.CASES + aftermath.CASES + lost_rows.CASES
     CASES += damaged_copies.CASES + leaderless_log.CASES
-    run_cases("recover", [(claim, in_own_directory(case)) for claim, case in CASES])
+    run_cases("recover", [(claim, logged_out(case)) for claim, case in CASES])

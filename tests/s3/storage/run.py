@@ -2,7 +2,6 @@
 """Fragments through failures, moves and backups. Words select cases."""
 import os
 import sys
-import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import backups
@@ -10,12 +9,7 @@ import failures
 import limits
 import stores
 
-from lib.report import run_cases
-
-
-def in_own_directory(case):
-    return lambda directory: case(tempfile.mkdtemp(dir=directory))
-
+from lib.report import in_own_directory, run_cases
 
 if __name__ == "__main__":
     cases = failures.CASES + limits.CASES + backups.CASES + stores.CASES
