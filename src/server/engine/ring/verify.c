@@ -6,8 +6,8 @@
 #include "model/ring/ring.h"
 #include "replica/part/preempt.h"
 
-#define LOOK_EVERY (10 * NANOS_SEC)
-#define LOOK_ROWS  1000
+#define LOOK_EVERY (2500 * NANOS_MS)
+#define LOOK_ROWS  250
 
 static void on_doubted(struct gateway_request *req, const struct gateway_reply *reply)
 {
