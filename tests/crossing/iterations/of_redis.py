@@ -128,8 +128,6 @@ FT.INFO index
 FT.DROPINDEX index
 PUBLISH <name> x; PUBSUB CHANNELS <pattern>
 MULTI; PUBLISH <name> x; PUBSUB CHANNELS <pattern>; EXEC
-SELECT eventual; KEYS <pattern>; SMEMBERS set; SORT_RO set ALPHA; EVAL_RO <power> 0; SELECT default
-SELECT eventual; SADD new a#,b#,c#; DEL new; SELECT default
 SELECT etcd; SET <name> 1; SCAN 0 MATCH <pattern>; SELECT default
 CLIENT TRACKING ON BCAST PREFIX,p#:; CLIENT TRACKING OFF
 FLUSHALL
@@ -166,7 +164,6 @@ def words_of(request):
 def load(cluster):
     elements = [f"e{i * 7919 % SIZE}" for i in range(SIZE)] + [LONG_NAME]
     cluster.make_keyspace("spread", "partitions=hash:4", "replicas=1")
-    cluster.make_keyspace("eventual", "consistency=eventual", "partitions=hash:1", "replicas=1")
     cluster.etcd("kv/range", key="aw==")  # waits for the keyspace
     with cluster.node(1).client() as c:
         check_coverage(read_table(c))
@@ -180,9 +177,6 @@ def load(cluster):
                0, *elements)
         c.must("EVAL", "for i, e in ipairs(ARGV) do "
                        "redis.call('HSET', 'doc:' .. i, 'n', i, 't', e) end", 0, *elements[:-1])
-        c.must("SELECT", "eventual")
-        c.must("SADD", "set", *elements)
-        c.must("SET", LONG_NAME, 1)
 
 
 def check_coverage(table):

@@ -9,6 +9,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import counter
 import of_etcd
+import of_eventual
 import of_kafka
 import of_ledger
 import of_redis
@@ -57,6 +58,7 @@ def check(directory, protocol, only=""):
 run_cases("iterations", [
     ("a script and a pattern yield", lambda d: check(d, of_redis, "EVAL <power>|^SSCAN")),
     ("each Redis command yields", lambda d: check(d, of_redis)),
+    ("an eventual keyspace yields", lambda d: check(d, of_eventual)),
     ("a function on a ledger yields", lambda d: check(d, of_ledger)),
     ("each etcd request yields", lambda d: check(d, of_etcd)),
     ("each Kafka request yields", lambda d: check(d, of_kafka)),
