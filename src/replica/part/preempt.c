@@ -49,7 +49,7 @@ struct preemption { /* of one turn at a time */
     struct meter *meter;
     err (*turn)(struct part *p, bool *more);
     err result;
-    bool more, must_finish, is_cancelled, awaits_read;
+    bool more, must_finish, is_cancelled, is_contended, awaits_read;
     nanos began, slice_began;
     i64 period, slice_units;
     struct fifo inbox; /* struct input */
@@ -78,7 +78,7 @@ static void suspend(struct preemption *t)
 static bool slice_has_ended(const struct preemption *t)
 {
     struct env *env = t->part->env;
-    nanos slice = t->scheduler.uses_workers ? SLICE_CONTENDED : SLICE_ALONE;
+    nanos slice = t->is_contended ? SLICE_CONTENDED : SLICE_ALONE;
 
     if (env->slice_units) return (u64)t->slice_units >= slice / SLICE_CONTENDED * env->slice_units;
     return env_mono(env) - t->slice_began >= slice;
@@ -310,7 +310,9 @@ static err run_slice(struct part *p, bool *more)
     t->slice_began = p->now;
     t->slice_units = 0;
     t->meter->left = t->period = units && units < METER_PERIOD ? units : METER_PERIOD;
-    t->scheduler.uses_workers = !t->must_finish && owners_contend(p->env, p->now);
+    t->is_contended = owners_contend(p->env, p->now);
+    /* Nearly each entry of an eventual replica scans. With a worker for each, the replica falls behind. */
+    t->scheduler.uses_workers = t->is_contended && !t->must_finish && !p->options.has_siblings;
     fiber_resume(t->fiber);
     if (t->meter->is_suspended) {
         if (p->now >= t->began + SLICE_ALONE) note_long_turn(p);
