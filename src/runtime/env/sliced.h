@@ -18,7 +18,7 @@ struct sliced { /* the queues for one kind of task */
     struct env *env;
     size_t stack_bytes;
     struct list queues;
-    struct fiber *spare;
+    u64 started; /* tasks */
 };
 
 void sliced_init(struct sliced *s, struct env *env, size_t stack_bytes);
