@@ -258,6 +258,7 @@ static void become_new(const struct running *r, u64 most)
 {
     const char *why;
 
+    env_real_flush_log(r->env);
     again_start(r->argc, r->argv, most, &why);
     env_log(r->env, LOG_ERROR, "the node will not restart automatically: %s", why);
 }
@@ -321,11 +322,13 @@ static int run(struct running *r)
     const char *failure = node_failure(r->node);
     if (!failure && node_begins_again(r->node)) {
         become_new(r, AGAIN_MAX);
+        env_real_flush_log(r->env);
         _exit(1);
     }
     if (failure) { /* the disk may hang: do not wait for it */
         env_log(r->env, LOG_ERROR, "the node stops reason=\"%s\"", failure);
         start_again(r, node_wants_space(r->node));
+        env_real_flush_log(r->env);
         _exit(1);
     }
     notify_manager("STOPPING=1");
@@ -404,7 +407,7 @@ static int start(const struct settings *s, int argc, char **argv)
     heap_begin(&r.memory.heap);
     bool ok = env_log_level_parse(settings_text(s, SET_LOG_LEVEL), &options.log_level);
     assert(ok); /* a choice of the table */
-    options.handles_hangup = true;
+    options.handles_hangup = options.has_log_thread = true;
     options.log_json = strcmp(settings_text(s, SET_LOG_FORMAT), "json") == 0;
     options.log_path = settings_text(s, SET_LOG_FILE);
     if (options.log_path && (options.log_fd = open(options.log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640)) < 0) {

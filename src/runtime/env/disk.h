@@ -60,6 +60,9 @@ struct disk { /* the first member of each backend's own struct */
     const struct disk_ops *ops;
     const struct disk_op *flushing; /* a buffered write on its way */
     struct list waiting, spare;     /* those behind it, and requests for them */
+    /* If a write ends before its submission returns, io_uring flushes on the caller's thread.
+     * The caller sets this to submit through a kernel thread, at the cost of a thread switch. */
+    bool must_not_block;
 };
 
 /* One op on its way. Pooled: as many exist as were ever in flight together. */

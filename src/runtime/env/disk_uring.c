@@ -55,6 +55,7 @@ static void uring_kick(struct disk *disk)
         if (!sqe) break;
         list_remove(l);
         prepare(sqe, CONTAINER_OF(l, struct disk_request, link));
+        if (disk->must_not_block) io_uring_sqe_set_flags(sqe, IOSQE_ASYNC);
         d->in_flight++;
     }
     for (;;) {

@@ -45,6 +45,7 @@ struct env_real_options { /* zero is a working default, except dir */
     const char *
         log_path; /* what log_fd has open: opened anew at each SIGHUP, after a rotation; NULL: it has no name */
     bool log_json;
+    bool has_log_thread; /* see log_writer.h */
     struct env_tls_options tls;
     struct ip_networks trusted_proxies; /* may name their clients in a PROXY protocol header */
     int audit_fd;                       /* the same for the audit log; 0: there is none */
@@ -84,6 +85,7 @@ void env_real_run(struct env *env, env_turn_fn turn, void *context);
 /* The same under a stall detector (stalls.h), of which a process has one. */
 void env_real_run_watched(struct env *env, env_turn_fn turn, void *context);
 void env_real_stop(struct env *env);
+void env_real_flush_log(struct env *env); /* before _exit or exec */
 
 /* One more reactor of the node: sockets, posts, a timer and the log, for a thread of its own. At most REACTORS_MAX with the first. All
  * are made before any runs, and freed before the first is. */

@@ -1,14 +1,14 @@
 /* The worker pool: threads that run the jobs to which job_queue.c has given a slot. The pool starts
  * a thread when more jobs have a slot than there are threads, and keeps it until the env ends.
- * Read jobs have threads of their own, with a lower priority. */
+ * Read jobs have threads of their own, which give way to the event loop. */
 #include "runtime/env/real.h"
 
 #include "base/assert.h"
 
+#include <sched.h>
 #include <signal.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
-
-#define READ_NICENESS 10
 
 static void pool_init(struct job_pool *pool, struct jobs *j)
 {
@@ -17,9 +17,9 @@ static void pool_init(struct job_pool *pool, struct jobs *j)
     if (uv_cond_init(&pool->wanted)) panic("no lock for the job threads");
 }
 
-void jobs_init(struct jobs *j, uv_async_t *wake)
+void jobs_init(struct jobs *j, int wake_fd)
 {
-    *j = (struct jobs){.wake = wake};
+    *j = (struct jobs){.wake_fd = wake_fd};
     job_queue_init(&j->queue);
     pool_init(&j->reads, j);
     pool_init(&j->others, j);
@@ -42,8 +42,27 @@ static void run_job(struct job_pool *pool, struct env_job *job)
         list_push(&pool->ready, &next->link); /* this thread is free, so none needs a signal */
     else
         pool->slots_used--;
+    bool is_first = list_is_empty(&j->done);
     for (; job; job = job->with) list_push(&j->done, &job->link);
-    uv_async_send(j->wake);
+    if (!is_first) return;
+    uv_mutex_unlock(&j->mutex); /* the loop may preempt this thread at once */
+    eventfd_write(j->wake_fd, 1);
+    uv_mutex_lock(&j->mutex);
+}
+
+/* Sixteen readers would keep the event loop waiting for a core, so they leave one core alone.
+ * With a lower priority instead, a reader on a busy machine would keep the locks of malloc and
+ * RocksDB from the loop for longer than an election timeout. */
+static void give_way_to_loop(void)
+{
+    cpu_set_t cores;
+
+    pthread_setschedparam(pthread_self(), SCHED_BATCH, &(struct sched_param){0});
+    if (sched_getaffinity(0, sizeof cores, &cores) || CPU_COUNT(&cores) < 2) return;
+    int skipped = getpid() % CPU_COUNT(&cores); /* differs between the nodes of a machine */
+    for (size_t core = 0; skipped >= 0; core++)
+        if (CPU_ISSET(core, &cores) && !skipped--) CPU_CLR(core, &cores);
+    sched_setaffinity(0, sizeof cores, &cores);
 }
 
 static void thread_main(void *context)
@@ -54,9 +73,7 @@ static void thread_main(void *context)
 
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, NULL); /* signals are the loop's */
-    /* As the event loop's equals, 16 readers keep it waiting for a core half of the time. On Linux
-     * the call affects only this thread. */
-    if (pool == &j->reads) (void)!nice(READ_NICENESS);
+    if (pool == &j->reads) give_way_to_loop();
     uv_mutex_lock(&j->mutex);
     while (!j->stopping) {
         struct list *first = list_first(&pool->ready);
@@ -103,6 +120,7 @@ err jobs_submit(struct jobs *j, struct env_job *job)
 
 void jobs_take_done(struct jobs *j, struct list *to)
 {
+    eventfd_read(j->wake_fd, &(eventfd_t){0});
     if (j->stopping) return; /* the loop still wakes for a job that was done; the lock is gone */
     uv_mutex_lock(&j->mutex);
     list_splice(to, &j->done);

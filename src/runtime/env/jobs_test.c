@@ -12,7 +12,7 @@ struct test_job {
     struct env_job job;
     uv_sem_t *gate;    /* run() waits for it; NULL: it does not wait */
     _Atomic u32 start; /* 1 for the job that started first, and so on; 0: it has not started */
-    int niceness;      /* of its thread */
+    int policy, cores; /* of its thread */
 };
 
 static struct rig {
@@ -48,7 +48,9 @@ static void run(struct env_job *job)
 {
     struct test_job *t = CONTAINER_OF(job, struct test_job, job);
 
-    t->niceness = nice(0);
+    cpu_set_t cores;
+    t->cores = sched_getaffinity(0, sizeof cores, &cores) ? 0 : CPU_COUNT(&cores);
+    t->policy = sched_getscheduler(0);
     t->start = ++rig->starts;
     if (!t->gate) return;
     uv_sem_post(&rig->at_gate);
@@ -134,17 +136,18 @@ TEST(pool, starts_a_thread_only_when_all_are_busy)
     CHECK_EQ(thread_count(), 2);
 }
 
-TEST(pool, only_reads_run_at_a_lower_priority)
+TEST(pool, only_readers_give_way_to_the_loop)
 {
-    int own = nice(0);
+    int own = sched_getscheduler(0);
 
     submit_read(NULL);
     wait_for_ends(1);
     submit(0, NULL);
     wait_for_ends(2);
-    CHECK_EQ(rig->jobs[0].niceness, own < 9 ? own + 10 : 19);
-    CHECK_EQ(rig->jobs[1].niceness, own);
-    CHECK_EQ(nice(0), own);
+    CHECK_EQ(rig->jobs[0].policy, SCHED_BATCH);
+    CHECK_EQ(rig->jobs[1].policy, own);
+    CHECK_EQ(rig->jobs[0].cores, rig->jobs[1].cores > 1 ? rig->jobs[1].cores - 1 : 1);
+    CHECK_EQ(sched_getscheduler(0), own);
 }
 
 TEST(pool, streams_run_in_parallel_up_to_the_limit_of_threads)
@@ -260,7 +263,7 @@ TEST(pool, ordinary_jobs_are_never_refused)
 #define WITH_POOL(name) cmocka_unit_test_setup_teardown(pool__##name, setup, teardown)
 
 TEST_MAIN(WITH_POOL(starts_a_thread_only_when_all_are_busy),
-          WITH_POOL(only_reads_run_at_a_lower_priority),
+          WITH_POOL(only_readers_give_way_to_the_loop),
           WITH_POOL(streams_run_in_parallel_up_to_the_limit_of_threads),
           WITH_POOL(a_blocked_disk_holds_up_no_other_disk),
           WITH_POOL(a_blocked_job_holds_up_only_its_own_stream),

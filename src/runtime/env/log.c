@@ -4,6 +4,7 @@
 
 #include "base/escape.h"
 #include "runtime/env/log_ring.h"
+#include "runtime/env/log_writer.h"
 #include "wire/json/json.h"
 
 #include <ctype.h>
@@ -101,14 +102,13 @@ static void put_json(struct buf *out, const char *when, const char *level, const
 
 /* ---- writing ---- */
 
-void log_write(struct env *env, enum log_level level, const char *line)
+static void write_line(struct env *env, enum log_level level, const char *line)
 {
     const struct log_sink *sink = &real_of(env)->log;
     char when[64], day[32];
     struct buf text = {0}, safe = {0};
     struct tm utc;
 
-    if (level > sink->level) return;
     u64 us = env_wall_us(env);
     log_ring_add(env->logs, (struct log_line){us, level, str_of(line)});
     time_t seconds = (time_t)(us / 1000000);
@@ -122,9 +122,31 @@ void log_write(struct env *env, enum log_level level, const char *line)
     /* Text of a peer or a client must not forge a line of its own, nor control a terminal. */
     escape_append(&safe, buf_str(&text));
     buf_append_u8(&safe, '\n');
-    (void)!write(sink->fd, buf_bytes(&safe), safe.len); /* nowhere to complain */
+    if (sink->writer)
+        log_writer_add(sink->writer, buf_str(&safe));
+    else
+        (void)!write(sink->fd, buf_bytes(&safe), safe.len); /* nowhere to complain */
     buf_done(&text);
     buf_done(&safe);
+}
+
+void log_write(struct env *env, enum log_level level, const char *line)
+{
+    const struct log_sink *sink = &real_of(env)->log;
+    char notice[96];
+
+    if (level > sink->level) return;
+    u64 dropped = sink->writer ? log_writer_take_dropped(sink->writer) : 0;
+    if (dropped) {
+        snprintf(notice, sizeof notice, "the log's output was blocked dropped-lines=%lu", dropped);
+        write_line(env, LOG_ERROR, notice);
+    }
+    write_line(env, level, line);
+}
+
+void env_real_flush_log(struct env *env)
+{
+    if (real_of(env)->log.writer) log_writer_flush(real_of(env)->log.writer);
 }
 
 /* ---- the audit log ---- */

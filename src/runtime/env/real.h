@@ -270,10 +270,12 @@ struct jobs {
     struct job_pool reads, others;
     struct list done;
     bool stopping;
-    uv_async_t *wake;
+    /* An eventfd: `done` has jobs. With a uv_async_t, the loop of libuv 1.44 spins until the sender
+     * runs again, which takes a long time on a busy machine. */
+    int wake_fd;
 };
 
-void jobs_init(struct jobs *j, uv_async_t *wake);
+void jobs_init(struct jobs *j, int wake_fd);
 MUST_USE err jobs_submit(struct jobs *j, struct env_job *job); /* ERR_FULL: only for a bulk job */
 void jobs_take_done(struct jobs *j, struct list *to);
 void jobs_done(struct jobs *j); /* running jobs end, queued ones are dropped; twice is fine */
@@ -357,7 +359,8 @@ struct log_sink {
     int fd;
     enum log_level level;
     bool as_json;
-    const char *path; /* SIGHUP opens it anew; NULL: it has none */
+    const char *path;          /* SIGHUP opens it anew; NULL: it has none */
+    struct log_writer *writer; /* NULL: each caller writes its own lines */
 };
 
 void log_reopen(struct real_env *r); /* and the audit log */
@@ -411,7 +414,7 @@ struct real_env {
     struct env env; /* first */
     uv_loop_t loop;
     uv_timer_t timer;
-    uv_async_t job_wake;
+    uv_poll_t job_wake;
     uv_poll_t disk_poll;
     uv_signal_t terminate, interrupt;
     uv_poll_t hangup; /* reload.c, as the next two */

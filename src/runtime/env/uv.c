@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "runtime/env/log_ring.h"
+#include "runtime/env/log_writer.h"
 #include "runtime/env/owners.h"
 #include "runtime/env/stalls.h"
 
@@ -12,6 +13,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
 #include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
@@ -81,8 +83,9 @@ static void on_signal(uv_signal_t *signal, int number)
     ((struct real_env *)signal->data)->stop_asked = true;
 }
 
-static void on_jobs_over(uv_async_t *wake)
+static void on_jobs_over(uv_poll_t *wake, int status, int events)
 {
+    (void)status, (void)events;
     struct real_env *r = wake->data;
     jobs_take_done(&r->jobs, &r->jobs_over);
 }
@@ -108,6 +111,7 @@ static void submit_write(struct env *env, struct disk_op *op)
         return;
     }
     int fd = f->write_fds[f->turn++ % ARRAY_LEN(f->write_fds)];
+    r->disk->must_not_block = owners_contend(env, mono_now(env));
     disk_submit(r->disk, op, fd >= 0 ? fd : f->fd, !f->direct);
     disk_kick(r->disk); /* the device works while the iteration writes its replies */
     r->disk_in_flight++;
@@ -275,9 +279,13 @@ static err disk_start(struct real_env *r, const char *choice, char *problem, siz
 
 static void loop_start(struct real_env *r)
 {
-    if (uv_loop_init(&r->loop)) panic("libuv: no event loop; raise the open-file limit");
+    int wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+    if (wake_fd < 0 || uv_loop_init(&r->loop)) panic("libuv: no event loop; raise the open-file limit");
     uv_timer_init(&r->loop, &r->timer);
-    uv_async_init(&r->loop, &r->job_wake, on_jobs_over);
+    jobs_init(&r->jobs, wake_fd);
+    uv_poll_init(&r->loop, &r->job_wake, wake_fd);
+    uv_poll_start(&r->job_wake, UV_READABLE, on_jobs_over);
     r->timer.data = r->job_wake.data = r;
 }
 
@@ -306,7 +314,6 @@ static struct real_env *loop_new(struct log_sink log)
     for (u32 i = 0; i < SIDES; i++) list_init(&r->security.waiting[i]);
     loop_start(r);
     proxied_init(r);
-    jobs_init(&r->jobs, &r->job_wake);
     return r;
 }
 
@@ -319,6 +326,7 @@ err env_real_new(const struct env_real_options *options, struct env **out, char 
                            .path = options->log_path};
     struct real_env *r = loop_new(log);
 
+    if (options->has_log_thread) r->log.writer = log_writer_new(log.fd);
     r->env.logs = log_ring_new();
     r->audit = (struct log_sink){.fd = options->audit_fd, .path = options->audit_path};
     r->proxied.trusted = options->trusted_proxies;
@@ -443,6 +451,8 @@ void env_real_free(struct env *env)
     spare_done(&r->spare);
     disk_close(r->disk);
     files_done(r);
+    close(r->jobs.wake_fd);
+    if (!r->borrows_logs) log_writer_free(r->log.writer);
     if (!r->borrows_logs) log_ring_free(env->logs);
     mem_free(r);
 }
