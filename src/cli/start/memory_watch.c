@@ -8,6 +8,7 @@
 #define LOOK_EVERY          (50 * NANOS_MS)
 #define LOOK_STRICTLY_EVERY (5 * NANOS_MS)
 #define TRIM_PART           20 /* of the time, at most, goes into returning memory under pressure */
+#define TRIM_STEP           (16 * MIB) /* a trim blocks the loop, and for longer the more it returns */
 #define PERIOD              NANOS_SEC
 #define IDLE_PART           50 /* an idle event loop is busy for less than this part of a period */
 
@@ -44,6 +45,7 @@ void memory_watch_turn(struct memory_watch *w, struct env *env, struct node *nod
     u64 resident = heap_resident(), unexplained = node_set_resident(node, resident);
     bool is_short = resident > c->memory_bytes / (c->is_memory_strict ? 2 : 1);
     w->unexplained = u64_min(w->unexplained, unexplained);
-    if (is_short && now >= w->trim_at && unexplained > w->unexplained + c->memory_bytes / 16)
+    if (is_short && now >= w->trim_at &&
+        unexplained > w->unexplained + u64_min(c->memory_bytes / 16, TRIM_STEP))
         trim(w, env, node);
 }
