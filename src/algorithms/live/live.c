@@ -142,6 +142,13 @@ static void ask(struct live *l, struct pair *p, bool heard, nanos now, struct li
     l->stats.pings++;
 }
 
+/* The peer's promise outlasts what this node relies on. So after a short stall of either node, the
+ * next PING may still be in time to extend it. */
+static bool is_heard(const struct live *l, const struct pair *p, nanos now)
+{
+    return p->received.counts || (p->received.until && now < p->received.until + l->options.lease / 2);
+}
+
 /* No more is promised than a start would remember. */
 static nanos promise(struct live *l, struct pair *p, nanos asked, struct live_actions *out)
 {
@@ -172,7 +179,7 @@ static void on_ping(struct live *l, struct pair *p, const struct live_message *m
          out);
     l->stats.pongs++;
     /* Both ask at the same time: one waking less for each. */
-    if (p->shared && now + every(l, p) / 2 >= p->ping_due) ask(l, p, p->received.counts, now, out);
+    if (p->shared && now + every(l, p) / 2 >= p->ping_due) ask(l, p, is_heard(l, p, now), now, out);
 }
 
 /* ---- what we receive ---- */
@@ -313,7 +320,7 @@ static void on_tick(struct live *l, nanos now, struct live_actions *out)
             l->stats.lost++;
             change_of(out, p->peer)->received = true;
         }
-        if (p->shared && p->boot && now >= p->ping_due) ask(l, p, p->received.counts, now, out);
+        if (p->shared && p->boot && now >= p->ping_due) ask(l, p, is_heard(l, p, now), now, out);
     }
 }
 

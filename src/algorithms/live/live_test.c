@@ -296,7 +296,9 @@ TEST(live, knocks_until_it_is_heard_and_asks_for_nothing_it_could_not_use)
     CHECK_EQ(out.send_count, 0);
     tick(l, 60 * MS + 1000);
     CHECK_EQ(out.send[0].lease, 300 * MS);
-    tick(l, 400 * MS);
+    tick(l, 320 * MS); /* after a stall */
+    CHECK_EQ(out.send[0].lease, 300 * MS);
+    tick(l, 520 * MS);
     CHECK_EQ(out.send[0].lease, 0);
     live_free(l);
 }

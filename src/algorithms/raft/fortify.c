@@ -18,6 +18,7 @@
  * Peers that do not fortify (disconnected, impaired, full, behind) get heartbeats as ever. */
 #include "algorithms/raft/raft_internal.h"
 
+#include "algorithms/raft/refortify.h"
 #include "base/mem.h"
 
 static struct raft_support support_from(const struct raft *r, replica_id id)
@@ -293,7 +294,19 @@ static void ask_again(struct raft *r, replica_id id)
     if (r->election.role != RAFT_LEADER || slot == NO_SLOT || slot == r->membership.self) return;
     struct raft_support s = support_from(r, id);
     if (!s.epoch || s.until <= r->now || s.epoch == r->leading.peers[slot].fortified) return;
+    const struct progress *p = &r->leading.peers[slot];
+    /* The latest reply of a fortifying peer may be hours old. */
+    if (p->fortified && p->asked_epoch != s.epoch)
+        r->leading.stays_until = r->now + r->options.election_timeout_max;
     if (outbox_has_room(&r->out->send)) replicate_heartbeat(r, slot);
+}
+
+void raft_refortify(struct raft *r, nanos now, struct raft_actions *out)
+{
+    r->now = u64_max(r->now, now);
+    r->out = out;
+    for (u32 slot = 0; slot < r->membership.count; slot++) ask_again(r, r->membership.ids[slot]);
+    r->out = NULL;
 }
 
 /* The clock by which its silence was counted stood still. */

@@ -2,6 +2,8 @@
  * a leader may count on, when a group is quiet, and how the promise ends. */
 #include "algorithms/raft/testing/raft_fixture.h"
 
+#include "algorithms/raft/refortify.h"
+
 static struct {
     struct raft_support from[6];
     u64 given[6];
@@ -264,6 +266,32 @@ TEST(fortify, a_fortification_of_an_epoch_that_was_withdrawn_counts_for_nothing)
     fixture_done(&f);
 }
 
+TEST(fortify, a_leader_asks_again_between_steps)
+{
+    struct fixture f = quiet_leader();
+    support(2, 9, f.now);
+    memset(f.out, 0, sizeof *f.out);
+    raft_refortify(f.r, f.now, f.out);
+    CHECK_EQ(f.out->send.count, 1);
+    CHECK_EQ(sent(&f, RAFT_APPEND, 2)->append.epoch, 9);
+    fixture_done(&f);
+}
+
+TEST(fortify, a_leader_waits_an_election_timeout_to_be_fortified_again)
+{
+    struct fixture f = quiet_leader();
+    f.now += 10 * NANOS_SEC;
+    for (replica_id id = 2; id <= 3; id++) {
+        support(id, 99, f.now);
+        tell_support(&f, id);
+    }
+    tick_after(&f, 200 * MS);
+    CHECK(raft_is_leader(f.r) && !raft_lease_holds(f.r, f.now));
+    tick_after(&f, 500 * MS);
+    CHECK(!raft_is_leader(f.r));
+    fixture_done(&f);
+}
+
 TEST(fortify, a_peer_without_support_gets_heartbeats_and_the_others_none)
 {
     struct fixture f = quiet_leader();
@@ -409,7 +437,9 @@ int main(void)
         RUN(fortify, followers_learn_what_is_committed_before_the_group_goes_quiet),
         RUN(fortify, a_fortification_of_an_epoch_that_was_withdrawn_counts_for_nothing),
         RUN(fortify, a_leader_with_a_full_disk_asks_those_who_rest_and_hands_over),
-        RUN(fortify, a_peer_without_support_gets_heartbeats_and_the_others_none),
+        RUN(fortify, a_leader_asks_again_between_steps),
+          RUN(fortify, a_leader_waits_an_election_timeout_to_be_fortified_again),
+          RUN(fortify, a_peer_without_support_gets_heartbeats_and_the_others_none),
         RUN(fortify, a_leader_that_loses_the_support_of_a_quorum_steps_down_as_without_answers),
         RUN(fortify, who_leaves_leadership_releases_everybody_until_they_say_so),
         RUN(fortify, a_node_heard_after_the_latest_step_is_in_reach),

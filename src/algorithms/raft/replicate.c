@@ -300,7 +300,7 @@ void replicate_on_tick(struct raft *r)
 {
     struct leading *l = &r->leading;
     if (r->election.role != RAFT_LEADER) return;
-    bool supported = has_quorum(r);
+    bool supported = has_quorum(r) || r->now < l->stays_until;
     if (MUTANT(no_check_quorum)) supported = true;
     if (!supported) {
         election_step_down(r, "no answer of a quorum for an election timeout");
