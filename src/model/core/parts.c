@@ -5,6 +5,7 @@
 #include "model/core/core_internal.h"
 
 #include "base/mutant.h"
+#include "model/core/moves.h"
 
 /* The partition, at the epoch the command was decided on. */
 static struct core_part *the_part(struct core_call *call)
@@ -266,6 +267,15 @@ static bool may_follow(u8 kind, u8 step, u8 next)
     return next < CORE_STEPS && (after[kind][step] & BIT(next));
 }
 
+bool core_move_has_lost_destination(const struct core *c, const struct core_part *p)
+{
+    if (c->cluster.version < 4 || p->op.kind != CORE_OP_MOVE || p->op.step != CORE_STEP_SWAP ||
+        core_part_traits(c, p)->self_governed)
+        return false;
+    const struct core_member *in = core_part_member(p, p->op.in);
+    return core_node(c, in->node)->state == CORE_REMOVED || core_member_is_lost(c, in);
+}
+
 /* Where nobody leads, `in` itself says that it has all, and a node that was removed says nothing any more. The old members have what was
  * acknowledged meanwhile, as nothing counted without them. Those of a ledger change by its own word. */
 bool core_move_hangs(const struct core *c, const struct core_part *p)
@@ -274,7 +284,8 @@ bool core_move_hangs(const struct core *c, const struct core_part *p)
         core_part_traits(c, p)->has_leader)
         return false;
     if (core_part_traits(c, p)->self_governed) return false;
-    return core_node(c, core_part_member(p, p->op.in)->node)->state == CORE_REMOVED;
+    return core_node(c, core_part_member(p, p->op.in)->node)->state == CORE_REMOVED ||
+           core_move_has_lost_destination(c, p);
 }
 
 void core_do_part_step(struct core_call *call)
@@ -284,7 +295,7 @@ void core_do_part_step(struct core_call *call)
 
     if (!p) return;
     bool may = may_follow(p->op.kind, p->op.step, next) ||
-               (next == CORE_STEP_UNDO && core_move_hangs(call->core, p));
+               (next == CORE_STEP_UNDO && (core_move_hangs(call->core, p) || core_move_has_lost_destination(call->core, p)));
     if (!may) {
         core_refuse(call, CORE_INVALID, "step %u does not follow step %u of %s", next, p->op.step,
                     op_words[p->op.kind]);

@@ -6,6 +6,7 @@
  * A step that the group refuses is tried again, and told (obstacles.c). One that it will refuse
  * for ever is given up: the number of the new replica counts as given out there, so the map drops
  * it, and the planner's next try has another. */
+#include "model/core/moves.h"
 #include "server/cluster/cluster_internal.h"
 #include "server/gateway/gateway.h"
 
@@ -53,7 +54,11 @@ static void change(struct group *g, const struct raft_config *target)
 
     enum raft_change_reason reason = part_change_check(g->part, target, why);
     bool is_new = g->map->op.kind == CORE_OP_MOVE && g->map->op.step == CORE_STEP_BEGUN;
-    if (reason == RAFT_CHANGE_POSSIBLE) {
+    /* Until this leader has committed in its term, an earlier leader's swap may still commit. */
+    bool knows_voters = reason == RAFT_CHANGE_POSSIBLE || reason == RAFT_CHANGE_NO_QUORUM;
+    if (knows_voters && core_move_has_lost_destination(map_newest(g->cluster->map), g->map)) {
+        give_up(g, "its disk is lost");
+    } else if (reason == RAFT_CHANGE_POSSIBLE) {
         part_change_members(g->part, target, &nobody);
         parts_touch(g->cluster->parts, parts_find(g->cluster->parts, g->map->id));
     } else if (reason == RAFT_CHANGE_NUMBER_USED && is_new && !MUTANT(refused_replica_kept)) {

@@ -150,6 +150,30 @@ TEST(group_ops, a_replica_whose_number_the_group_refuses_is_given_up)
     lone_close();
 }
 
+TEST(group_ops, a_lost_learner_takes_no_voters_place)
+{
+    struct cluster *c = moving();
+
+    ((struct core_cluster *)(uintptr_t)core_cluster(lone_map.core))->version = 4;
+    lone_begin_move(4, lone_replica_on(2));
+    put(lone_replica_on(4), 4, RAFT_LEARNER);
+    LONE_DO(.op = CORE_NODE_REMOVE, .flags = CORE_FORCE, .node = 4);
+    group.refusal = RAFT_CHANGE_TERM_NOT_BEGUN;
+    group_ops_turn(c);
+    CHECK_EQ(lone.proposed_count, 0);
+    group.refusal = RAFT_CHANGE_POSSIBLE;
+    c->now += NANOS_SEC;
+    group_ops_turn(c);
+    CHECK_EQ(lone.changes, 0);
+    CHECK_EQ(lone.proposed[0].step, CORE_STEP_UNDO);
+    lone_do(&lone.proposed[0]);
+    c->now += NANOS_SEC;
+    group_ops_turn(c);
+    CHECK(raft_config_find(&lone.target, lone_replica_on(2)));
+    CHECK(!raft_config_find(&lone.target, lone_replica_on(4)));
+    lone_close();
+}
+
 TEST(group_ops, what_keeps_a_step_is_told_when_it_lasts)
 {
     struct cluster *c = moving();
@@ -208,4 +232,5 @@ TEST_MAIN(RUN(group_ops, who_stands_in_takes_no_step_for_the_replica_that_comes)
           RUN(group_ops, who_leaves_is_told_gone_when_that_is_committed),
           RUN(group_ops, nothing_is_done_between_the_two_halves_of_a_change),
           RUN(group_ops, a_replica_whose_number_the_group_refuses_is_given_up),
+          RUN(group_ops, a_lost_learner_takes_no_voters_place),
           RUN(group_ops, what_keeps_a_step_is_told_when_it_lasts))
