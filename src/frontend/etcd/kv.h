@@ -96,7 +96,7 @@ struct etcd_range_call {
     struct buf rows; /* gathered, and counted in the endpoint's gathered_bytes */
     struct work_memory memory;
     u32 row_count, restarts;
-    bool has_sent, is_paused;
+    bool has_sent, is_paused, holds_revision;
     void (*on_gathered)(struct etcd_call *call); /* NULL: the rows are sent */
 };
 
@@ -108,6 +108,8 @@ void etcd_range_on_close(struct etcd_call *call);
 void etcd_range_read(struct etcd_range_call *r, struct mvcc_range range);
 bool etcd_range_gather(struct etcd_range_call *r, str rows); /* false: the call has failed */
 struct buf etcd_range_take_rows(struct etcd_range_call *r);
+/* After a compaction has overtaken the range: later pieces hold their revision at the leader. */
+void etcd_range_note_overtaken(struct etcd_range_call *r);
 
 /* The level of a read that the client has not chosen by quorate-level. */
 struct level etcd_read_level(bool is_serializable, bool has_spans);

@@ -3,7 +3,10 @@
 #include "frontend/etcd/kv.h"
 
 #include "frontend/etcd/permissions.h"
+#include "server/gateway/routes.h"
 #include "server/node/memory.h"
+
+#define HOLD_LEVEL 4
 
 static struct etcd_range_call *range_of(struct etcd_call *call)
 {
@@ -27,6 +30,7 @@ static str encode_piece(struct etcd_range_call *r)
     struct mvcc_budget budget = {.bytes_max = (u32)e->frontend->self->config.etcd_piece_bytes};
     struct buf *body = etcd_body(e);
 
+    if (r->holds_revision) r->range.flags |= MVCC_HOLDS_REVISION;
     mvcc_encode_range_piece(&r->range, budget, body);
     return buf_str(body);
 }
@@ -60,6 +64,15 @@ void etcd_range_read(struct etcd_range_call *r, struct mvcc_range range)
     r->range = range;
     r->count = r->matched = r->row_count = 0;
     read_piece(r);
+}
+
+void etcd_range_note_overtaken(struct etcd_range_call *r)
+{
+    const struct core *map = routes_map(r->call.endpoint->frontend->routes);
+
+    if (!map || core_cluster(map)->version < HOLD_LEVEL) return;
+    r->holds_revision = true;
+    if (!level_is_leaders(r->level)) r->level = etcd_read_level(false, false);
 }
 
 bool etcd_range_gather(struct etcd_range_call *r, str rows)
@@ -196,6 +209,7 @@ static void on_error(struct etcd_call *call, enum etcd_error error)
         r->level = etcd_read_level(false, true);
     } else {
         drop_rows(r);
+        etcd_range_note_overtaken(r);
         r->range = r->first;
         r->revision = r->count = r->matched = 0;
     }

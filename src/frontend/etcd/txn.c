@@ -117,6 +117,7 @@ static void on_span_error(struct etcd_call *call, enum etcd_error error)
 
     buf_done(&rows);
     call->on_error = NULL;
+    if (error == ETCD_COMPACTED) etcd_range_note_overtaken(&t->pieces);
     if (error != ETCD_COMPACTED && error != ETCD_FUTURE_REVISION)
         etcd_call_fail(call, error);
     else if (t->pieces.restarts++ < ETCD_RANGE_RESTARTS_MAX)

@@ -9,6 +9,7 @@
 
 /* The readers of watches get this long for the changes that a compaction has overtaken. */
 #define SWEEP_DELAY_US 250000
+#define HOLD_US        2000000 /* at least, after each piece of a range that holds its revision */
 
 /* A sweep that is already due is not put off again, so frequent compactions cannot starve it. */
 static void move_compacted(struct mvcc *m, u64 revision)
@@ -107,6 +108,44 @@ void mvcc_recover(struct machine *m, u64 term, u64 time_us)
 
     mvcc_revision_jump(mvcc, term);
     mvcc->state.compacted = mvcc->state.revision = u64_max(mvcc->state.revision, time_us);
+}
+
+/* ---- Readers that a compaction has overtaken ---- */
+
+/* The sweep removes nothing that a later change needs. A reader from before a revision jump must
+ * not pass the jump, so a compaction that is far ahead counts at once. */
+bool mvcc_is_unswept(const struct mvcc *m, u64 revision)
+{
+    struct mvcc_position sweep = m->state.sweep;
+
+    return revision >= sweep.revision + (sweep.sub > 0) && revision > m->state.loaded &&
+           revision + MVCC_REVISION_JUMP / 2 > m->state.compacted;
+}
+
+enum mvcc_status mvcc_hold_revision(struct mvcc *m, u64 revision, u64 time_us)
+{
+    enum mvcc_status status = mvcc_check_revision(m, revision);
+
+    if (status && !(status == MVCC_COMPACTED && mvcc_is_unswept(m, revision))) return status;
+    if (!revision) revision = m->state.revision;
+    u64 period = time_us / HOLD_US;
+    struct mvcc_range_hold *hold = &m->range_holds[period % 2];
+    if (hold->period != period || revision < hold->revision)
+        *hold = (struct mvcc_range_hold){revision, period};
+    return MVCC_OK;
+}
+
+/* The sweep follows the oldest range at a distance, so overlapping ranges cannot starve it. Each
+ * revision has a change, but for the first ones and for jumps, so a sweep takes a part of the way. */
+u32 mvcc_sweep_allowance(const struct mvcc *m, u64 time_us)
+{
+    u64 held = UINT64_MAX;
+
+    if (mvcc_export_is_running(m, time_us)) return 0;
+    for (const struct mvcc_range_hold *h = m->range_holds; h < m->range_holds + 2; h++)
+        if (h->revision && time_us / HOLD_US - h->period < 2) held = u64_min(held, h->revision);
+    if (held >= m->state.compacted) return UINT32_MAX;
+    return (u32)u64_min((held - u64_min(held, m->state.sweep.revision)) / 4, UINT32_MAX);
 }
 
 /* ---- Retention ---- */

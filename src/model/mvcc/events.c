@@ -10,15 +10,9 @@ u64 mvcc_first_event(const struct mvcc *m)
     return m->state.loaded ? u64_max(m->state.compacted, m->state.loaded + 1) : m->state.compacted;
 }
 
-/* The sweep removes nothing that a later change needs. A reader from before a revision jump must
- * not pass the jump, so a compaction that is far ahead counts at once. */
 static bool is_unswept(const struct mvcc *m, const struct mvcc_changes *changes)
 {
-    struct mvcc_position sweep = m->state.sweep;
-
-    return changes->flags & MVCC_UNSWEPT && changes->from >= sweep.revision + (sweep.sub > 0) &&
-           changes->from > m->state.loaded &&
-           changes->from + MVCC_REVISION_JUMP / 2 > m->state.compacted;
+    return changes->flags & MVCC_UNSWEPT && mvcc_is_unswept(m, changes->from);
 }
 
 /* A watcher of quiet keys resumes far back, and a scan from there would pass the changes of all other

@@ -53,11 +53,13 @@ static enum mvcc_status run_revoke(struct mvcc *m, i64 id)
     return MVCC_OK;
 }
 
-static enum mvcc_status run_piece(struct mvcc *m, const struct mvcc_request *request,
+static enum mvcc_status run_piece(struct mvcc *m, const struct mvcc_request *request, u64 time_us,
                                   struct buf *out)
 {
     const struct mvcc_range *range = &request->piece.range;
-    enum mvcc_status status = mvcc_check_revision(m, range->revision);
+    enum mvcc_status status = range->flags & MVCC_HOLDS_REVISION
+                                  ? mvcc_hold_revision(m, range->revision, time_us)
+                                  : mvcc_check_revision(m, range->revision);
 
     if (status) return status;
     if (range->span.end.len && mvcc_range_is_page(range))
@@ -82,7 +84,7 @@ static enum mvcc_status run(struct mvcc *m, const struct mvcc_request *r, u64 ti
     case MVCC_LOAD: return mvcc_load(m, r->records);
     case MVCC_DEFRAGMENT: mvcc_reclaim(m); return MVCC_OK;
     case MVCC_EXPORT: return mvcc_export_run(m, &r->export, time_us, out);
-    case MVCC_RANGE_PIECE: return run_piece(m, r, out);
+    case MVCC_RANGE_PIECE: return run_piece(m, r, time_us, out);
     case MVCC_CHANGES: return mvcc_changes_run(m, &r->changes, out);
     case MVCC_LEASE_TTL:
         return mvcc_lease_describe(m, r->lease.id, r->lease.with_keys, time_us, out);

@@ -637,6 +637,37 @@ TEST(export, delays_the_sweep_until_its_end_a_timeout_or_a_full_disk)
     mem_free(large);
 }
 
+static enum mvcc_status read_piece(struct fixture *f, u64 revision, u8 flags)
+{
+    struct mvcc_range range = {.span = {STR("a"), STR("b")}, .revision = revision, .flags = flags};
+
+    mvcc_encode_range_piece(&range, (struct mvcc_budget){0}, &f->body);
+    return fixture_send(f);
+}
+
+TEST(range, a_held_revision_outlasts_compactions_and_the_sweep_follows_it)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    for (u32 i = 0; i < 100; i++) put(&f, "a", "old");
+    u64 held = put(&f, "a", "held");
+    for (u32 round = 0; round < 10; round++) {
+        CHECK_EQ(read_piece(&f, held, MVCC_HOLDS_REVISION), MVCC_OK);
+        CHECK(memmem(buf_bytes(&f.out), f.out.len, "held", 4));
+        for (u32 i = 0; i < 10; i++) put(&f, "a", "new");
+        CHECK_EQ(compact(&f, put(&f, "a", "new")), MVCC_OK);
+        fixture_wait(&f, 1000);
+        fixture_maintain(&f);
+    }
+    CHECK(mvcc_of(&f)->state.sweep.revision > held / 2);
+    CHECK_EQ(read_piece(&f, held, 0), MVCC_COMPACTED);
+    fixture_wait(&f, 5000);
+    fixture_maintain(&f);
+    CHECK_EQ(read_piece(&f, held, MVCC_HOLDS_REVISION), MVCC_COMPACTED);
+    fixture_done(&f);
+}
+
 TEST(load, a_restore_refuses_clients_until_its_end)
 {
     struct fixture f;
@@ -786,6 +817,7 @@ TEST_MAIN(RUN(loss, of_any_rows_leaves_keys_that_restore_and_expire),
           RUN(retention, keeps_its_time_across_restarts_and_then_compacts_an_idle_keyspace),
           RUN(export, a_later_piece_has_the_revision_of_the_first),
           RUN(export, delays_the_sweep_until_its_end_a_timeout_or_a_full_disk),
+          RUN(range, a_held_revision_outlasts_compactions_and_the_sweep_follows_it),
           RUN(load, a_restore_refuses_clients_until_its_end),
           RUN(load, keeps_revisions_and_may_be_repeated),
           RUN(loss, raises_the_revision_and_hides_a_key_without_its_value))

@@ -83,8 +83,8 @@ void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look
     if (mvcc_lease_clock_needs_entry(m, time_us)) flags |= TICK_MAINTAINS;
     if (mvcc_retention_is_due(m, time_us)) flags |= TICK_APPLIES_RETENTION;
     if (mvcc_sweep_is_due(m) && time_us >= m->sweep_after_us) sweep = sweep_size(m);
-    if (!look->lacks_space && !m->state.alarm_count && mvcc_export_is_running(m, time_us))
-        sweep = 0;
+    if (!look->lacks_space && !m->state.alarm_count)
+        sweep = (u32)u64_min(sweep, mvcc_sweep_allowance(m, time_us));
     buf_append_u32(body, flags | TICK_MAINTAINS);
     buf_append_u32(body, sweep);
     if (look->serving_for >= GRACE && !m->state.is_loading)

@@ -102,6 +102,10 @@ struct mvcc {
     u64 sweep_changes; /* state.changes after the latest entry of an unfinished sweep, or 0 */
     u64 sweep_writes;  /* the changes written between that entry and the one before it */
     struct mvcc_export_hold export_holds[MVCC_EXPORT_HOLDS];
+    /* Not replicated: the oldest revision with MVCC_HOLDS_REVISION in each of two periods. */
+    struct mvcc_range_hold {
+        u64 revision, period;
+    } range_holds[2];
     struct mvcc_counts *counts; /* count_cache.c; NULL: empty */
     struct buf scratch, kept_value;
 };
@@ -171,6 +175,9 @@ void mvcc_history_sweep(struct mvcc *m, const struct mvcc_change *change);
 /* ---- range.c ---- */
 
 enum mvcc_status mvcc_check_revision(const struct mvcc *m, u64 revision);
+bool mvcc_is_unswept(const struct mvcc *m, u64 revision);
+enum mvcc_status mvcc_hold_revision(struct mvcc *m, u64 revision, u64 time_us);
+u32 mvcc_sweep_allowance(const struct mvcc *m, u64 time_us); /* in changes */
 /* Appends a result. Without a budget it has the whole range, and false means that `out` has grown
  * beyond `out_max`. */
 bool mvcc_range_run(struct mvcc *m, const struct mvcc_range *range,

@@ -217,9 +217,9 @@ static void read_budget(struct reader *r, struct mvcc_budget *out)
     out->rows_max = read_limit(r, MVCC_PIECE_ROWS);
 }
 
-static void read_range(struct reader *r, struct mvcc_range *out)
+static void read_range(struct reader *r, u8 last_flag, struct mvcc_range *out)
 {
-    out->flags = mvcc_read_below(r, MVCC_NO_COUNT << 1);
+    out->flags = mvcc_read_below(r, (u8)(last_flag << 1));
     out->span = read_span(r);
     out->revision = reader_u64(r);
     out->limit = reader_u64(r);
@@ -262,7 +262,7 @@ bool mvcc_item_next(struct reader *items, struct mvcc_item *out)
     case MVCC_ELSE:
     case MVCC_END: break;
     case MVCC_COMPARE: read_compare(items, &out->compare); break;
-    case MVCC_RANGE: read_range(items, &out->range); break;
+    case MVCC_RANGE: read_range(items, MVCC_NO_COUNT, &out->range); break;
     case MVCC_PUT:
         out->put.flags = mvcc_read_below(items, MVCC_KEEP_LEASE << 1);
         out->put.lease = (i64)reader_u64(items);
@@ -401,7 +401,7 @@ err mvcc_request_decode(str body, struct mvcc_request *out)
         break;
     case MVCC_LOAD: read_load(&r, out); break;
     case MVCC_RANGE_PIECE:
-        read_range(&r, &out->piece.range);
+        read_range(&r, MVCC_HOLDS_REVISION, &out->piece.range);
         read_budget(&r, &out->piece.budget);
         break;
     case MVCC_CHANGES: read_changes(&r, &out->changes); break;

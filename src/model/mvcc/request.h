@@ -104,6 +104,9 @@ enum mvcc_range_flags {
     MVCC_KEYS_ONLY = BIT(0),
     MVCC_COUNT_ONLY = BIT(1),
     MVCC_NO_COUNT = BIT(2), /* stop at the first match beyond `limit`; the counts end there too */
+    /* Of a piece, from level 4: a compacted revision counts until it is swept, and a leader keeps
+     * the sweep below the revision for a while. */
+    MVCC_HOLDS_REVISION = BIT(3),
 };
 
 struct mvcc_range { /* rows come in key order; to sort otherwise, ask without a limit */
