@@ -67,6 +67,8 @@ struct kvs_ops {
     err (*get)(struct kvs *k, str key, struct buf *out, bool *found);
     /* The same from the engine's caches alone; ERR_WOULD_BLOCK: they do not tell. */
     err (*get_cached)(struct kvs *k, str key, struct buf *out, bool *found);
+    /* A hint: the first rows of the range are in the engine's caches, among few deleted ones. */
+    bool (*is_cached)(struct kvs *k, struct kvs_range range, u32 rows);
 
     struct kvs_snapshot *(*snapshot_new)(struct kvs *k);
     void (*snapshot_free)(struct kvs *k, struct kvs_snapshot *s);

@@ -277,6 +277,22 @@ TEST(kvs, a_replacement_of_many_files_leaves_no_old_row)
     test_dir_remove(&dir);
 }
 
+TEST(kvs, a_range_is_cached_only_after_a_walk)
+{
+    struct kvs_range range = {STR("a"), STR("z")};
+    struct kvs_walk w;
+    struct pair p;
+
+    pair_init(&p, 1);
+    CHECK_OK(p.rocks->ops->ingest(p.rocks, NULL, 0, &(struct kvs_row){.key = STR("b"), .value = STR("1")}, 1));
+    do_reopen(&p);
+    CHECK(!p.rocks->ops->is_cached(p.rocks, range, 16));
+    kvs_walk_begin(&w, p.rocks, NULL, range.lower, range.upper);
+    CHECK_OK(kvs_walk_end(&w));
+    CHECK(p.rocks->ops->is_cached(p.rocks, range, 16));
+    pair_done(&p);
+}
+
 TEST(kvs, a_second_process_is_told_that_the_directory_is_in_use)
 {
     struct test_dir dir;
@@ -345,6 +361,7 @@ TEST(kvs, an_image_told_to_fail_changes_nothing)
 
 TEST_MAIN(RUN(kvs, the_memory_engine_and_rocksdb_agree_on_any_script),
           RUN(kvs, a_replacement_of_many_files_leaves_no_old_row),
+          RUN(kvs, a_range_is_cached_only_after_a_walk),
           RUN(kvs, a_second_process_is_told_that_the_directory_is_in_use),
           RUN(kvs, the_hash_of_an_image_depends_on_its_rows_alone),
           RUN(kvs, a_crash_of_the_memory_engine_drops_what_was_open_and_keeps_what_was_written),

@@ -143,6 +143,11 @@ void kvs_walk_begin_metered(struct kvs_walk *w, struct kvs *k, struct meter *met
     }
     w->ahead = mem_alloc(sizeof *w->ahead);
     *w->ahead = (struct kvs_read_ahead){s, from, end, .batch_rows = AHEAD_ROWS_MIN};
+    /* Most walks are short, and a worker would cost more than the walk. */
+    if (!s && k->ops->is_cached(k, (struct kvs_range){from, end}, AHEAD_ROWS_MIN)) {
+        read_batch(w);
+        meter_work(meter, METER_PERIOD);
+    }
     take_row(w);
 }
 

@@ -75,6 +75,12 @@ static err memory_get_cached(struct kvs *k, str key, struct buf *out, bool *foun
     return hash64(key.at, key.len) % 4 ? ERR_WOULD_BLOCK : k->ops->get(k, key, out, found);
 }
 
+static bool memory_is_cached(struct kvs *k, struct kvs_range range, u32 rows)
+{
+    (void)rows;
+    return hash_mix(hash64(range.lower.at, range.lower.len), k->ops->version(k)) % 16;
+}
+
 static err memory_snapshot_get(struct kvs *k, struct kvs_snapshot *s, str key, struct buf *out, bool *found)
 {
     return get_row(k, s->root, key, out, found);
@@ -337,6 +343,7 @@ static void memory_close(struct kvs *k)
 static const struct kvs_ops memory_ops = {
     .get = memory_get,
     .get_cached = memory_get_cached,
+    .is_cached = memory_is_cached,
     .snapshot_new = memory_snapshot_new,
     .snapshot_free = memory_snapshot_free,
     .snapshot_get = memory_snapshot_get,

@@ -199,6 +199,26 @@ static err rocks_get_cached(struct kvs *k, str key, struct buf *out, bool *found
     return is_known ? OK : ERR_WOULD_BLOCK;
 }
 
+static bool rocks_is_cached(struct kvs *k, struct kvs_range range, u32 rows)
+{
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    char *text = NULL;
+
+    rocksdb_readoptions_set_read_tier(read, 1); /* kBlockCacheTier */
+    rocksdb_readoptions_set_max_skippable_internal_keys(read, 32);
+    rocksdb_readoptions_set_ignore_range_deletions(read, true);
+    rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)range.upper.at, range.upper.len);
+    rocksdb_iterator_t *it = rocksdb_create_iterator(rocks_of(k)->db, read);
+    rocksdb_iter_seek(it, (const char *)range.lower.at, range.lower.len);
+    for (; rows && rocksdb_iter_valid(it); rows--) rocksdb_iter_next(it);
+    rocksdb_iter_get_error(it, &text);
+    bool is_cached = !text;
+    rocksdb_free(text);
+    rocksdb_iter_destroy(it);
+    rocksdb_readoptions_destroy(read);
+    return is_cached;
+}
+
 static err rocks_snapshot_get(struct kvs *k, struct kvs_snapshot *s, str key, struct buf *out, bool *found)
 {
     return get_row(rocks_of(k), s->read, key, out, found);
@@ -352,6 +372,7 @@ static err rocks_forget_loss(struct kvs *k) { return mend_forget(rocks_of(k)); }
 static const struct kvs_ops rocks_ops = {
     .get = rocks_get,
     .get_cached = rocks_get_cached,
+    .is_cached = rocks_is_cached,
     .snapshot_new = rocks_snapshot_new,
     .snapshot_free = rocks_snapshot_free,
     .snapshot_get = rocks_snapshot_get,
