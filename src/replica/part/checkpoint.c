@@ -252,11 +252,22 @@ bool part_files_are_checkpointed(const struct part *p)
     return !p->files.segments || !p->apply.applied || !segments_wants_checkpoint(p->files.segments);
 }
 
+/* store_freeze would settle the rows of the previous checkpoint all at once. */
+static bool has_settled(struct part *p)
+{
+    enum { ROWS_PER_TURN = 4096 };
+
+    if (store_checkpoint_running(p->store)) store_tidy(p->store, ROWS_PER_TURN);
+    if (!store_checkpoint_running(p->store) || !p->host.wake) return true;
+    p->host.wake(p->host.context, p->options.id);
+    return false;
+}
+
 err checkpoint_turn(struct part *p)
 {
     checkpoint_start_held(p);
     drop_shared(p); /* first: after a cut of the share it may save a checkpoint */
-    if (is_due(p) && (!store_drops_among_others(p->store) || part_gathered(p))) freeze(p);
+    if (is_due(p) && has_settled(p) && (!store_drops_among_others(p->store) || part_gathered(p))) freeze(p);
     /* What a snapshot under way has kept may go when it ends, though nothing new is checkpointed.
      */
     if (p->checkpoint.wanted || raft_tail_bytes(p->raft) > 6 * checkpoint_keep_bytes(p)) checkpoint_compact(p);
