@@ -3,7 +3,6 @@
 Each catch has a control: the same run without the mutant, which must pass."""
 import argparse
 import collections
-import concurrent.futures
 import functools
 import os
 import re
@@ -13,6 +12,7 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +24,6 @@ TABLES = ["src/verify/sim/mutants.def", "src/verify/sim/mutants/*.def",
           "src/model/coordinator/mutants.def"]
 SEEDS = range(1, 21)
 TEST_SECONDS_MAX = 400  # of processor time
-SUITE_PORTS = threading.Lock()  # all suites use the same ports
 CONTROL_LOCKS: dict[object, threading.Lock] = collections.defaultdict(threading.Lock)
 
 
@@ -132,7 +131,7 @@ def check_unit_test(mutant: str, name: str) -> str:
 def run_suite(row: str, mutant: str = "") -> int:
     suite, *words = row.split()
     mutated = {"QUORATE_MUTANT": mutant} if mutant else {}
-    with SUITE_PORTS, tempfile.TemporaryDirectory() as scratch:
+    with tempfile.TemporaryDirectory() as scratch:
         env = os.environ | {"QUORATE_BIN": str(BUILD / "quorate"), "TMPDIR": scratch} | mutated
         return subprocess.run([ROOT / "tests" / suite / "run.py", *words], env=env, cwd=ROOT,
                               capture_output=True, check=False).returncode
@@ -178,8 +177,12 @@ def main() -> None:
     subprocess.run(["ninja", "--quiet", "-C", BUILD, f"-j{options.jobs}", *targets], check=True)
 
     failed = 0
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for is_caught, line in pool.map(lambda name: check(name, rows[name], options.rate), rows):
+    # Suites share their ports and mostly wait, so they run one at a time, beside the others.
+    with ThreadPoolExecutor(options.jobs) as computing, ThreadPoolExecutor(1) as suites:
+        checks = [(computing if is_scenario(row) or is_unit_test(row) else suites)
+                  .submit(check, name, row, options.rate) for name, row in rows.items()]
+        for done in as_completed(checks):
+            is_caught, line = done.result()
             failed += not is_caught
             print(line, flush=True)
     print(f"{len(rows) - failed} passed, {failed} failed, 0 skipped")
