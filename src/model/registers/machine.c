@@ -408,6 +408,7 @@ static const struct machine_ops registers_ops = {
     .growth = growth,
     .backup = &backup_ops,
     .requests.fetch = fetch,
+    .is_preemptible = true,
     .loss.recount = recount,
     .loss.lost = lost,
     .bytes = bytes,
@@ -441,7 +442,6 @@ bool registers_machine_stats(const struct machine *m, struct register_stats *out
 struct look {
     const struct register_look *wanted;
     struct register_state *state;
-    u32 found;
 };
 
 static bool is_past(struct look *l, str state, struct register_found *found)
@@ -469,10 +469,9 @@ static bool look_at(void *context, str key, str value)
     (void)reader_u64(&in);
     found.ballot.time = reader_u64(&in);
     found.ballot.actor = reader_u64(&in);
-    bool takes = is_past(l, reader_str(&in, reader_left(&in)), &found) &&
-                 l->wanted->fn(l->wanted->context, &found);
-    l->found += takes;
-    return l->found < l->wanted->most;
+    if (is_past(l, reader_str(&in, reader_left(&in)), &found))
+        l->wanted->fn(l->wanted->context, &found);
+    return true;
 }
 
 err registers_machine_find_past(struct machine *m, const struct register_look *wanted)

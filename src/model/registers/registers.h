@@ -29,7 +29,7 @@ struct register_stats {
 bool registers_machine_stats(const struct machine *m,
                              struct register_stats *out); /* false: m is of another kind */
 
-/* Registers whose time has come, in the next so many rows. `fn` says whether it takes one, and all of it is borrowed. */
+/* Registers whose time has come, in the next so many rows. `fn` only borrows each. */
 enum register_past {
     REGISTER_ENDED = 1, /* its members have to agree that it is gone */
     REGISTER_GONE, /* no request that made it so may come again: they may forget it, all of them */
@@ -43,8 +43,8 @@ struct register_found {
 };
 struct register_look {
     u64 now_us;
-    u32 rows, most;
-    bool (*fn)(void *context, const struct register_found *found);
+    u32 rows;
+    void (*fn)(void *context, const struct register_found *found);
     void *context;
 };
 MUST_USE err registers_machine_find_past(struct machine *m, const struct register_look *wanted);

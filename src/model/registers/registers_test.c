@@ -181,17 +181,15 @@ TEST(replica, takes_part_in_nothing_after_it_lost_its_promises)
     teardown(&f);
 }
 
-static bool note_found(void *context, const struct register_found *found)
+static void note_found(void *context, const struct register_found *found)
 {
     *(enum register_past *)context = found->is;
-    return true;
 }
 
 static enum register_past find_past(struct fixture *f, u64 now_us)
 {
     enum register_past found = 0;
-    struct register_look look = {
-        .now_us = now_us, .rows = 10, .most = 10, .fn = note_found, .context = &found};
+    struct register_look look = {.now_us = now_us, .rows = 10, .fn = note_found, .context = &found};
 
     CHECK_OK(registers_machine_find_past(f->machine, &look));
     return found;

@@ -39,6 +39,9 @@ bool part_cut_hold_undrained(struct part *p, u64 id, nanos until, u64 *last_hlc)
 bool part_cut_make(struct part *p, u64 id, u64 stamp);
 enum part_cut_state part_cut_state(const struct part *p, u64 *stamp, u64 *index);
 void part_cut_end(struct part *p);
+/* The calls above finish a suspended turn, however long that takes. This one gives up soon and
+ * returns false. The replica then starts no entry for a second, so that a later attempt succeeds. */
+bool part_cut_settle(struct part *p);
 
 /* The rows of a cut that is ready; NULL: none is. They are those of the store as it was then. With
  * part_cut_take they are the caller's, and outlive a replica that is merged or moved. */

@@ -9,6 +9,7 @@
 #define WRITE_PATIENCE (60 * NANOS_SEC)  /* from the barrier to its checkpoint */
 #define READ_PATIENCE  (120 * NANOS_SEC) /* from one piece of rows to the next */
 #define DRAIN_FOR      NANOS_SEC         /* after a hold that met an open transaction */
+#define SETTLE_WITHIN  (10 * NANOS_MS)
 #define STAMP_AHEAD_US 10000000 /* a stamp so far ahead of the time is no group's of this cluster */
 
 struct part_rows {
@@ -54,6 +55,13 @@ static void give_up(struct part *p, enum part_cut_state state)
 static bool has_open_txn(const struct part *p)
 {
     return machine_oldest_txn(p->machine) || log_has_ahead(p, ENTRY_PREPARE);
+}
+
+bool part_cut_settle(struct part *p)
+{
+    if (part_try_finish_turn(p, env_mono(p->env) + SETTLE_WITHIN)) return true;
+    p->cut.pause_until = p->now + DRAIN_FOR;
+    return false;
 }
 
 static bool may_cut(struct part *p)
@@ -127,7 +135,7 @@ bool part_cut_make(struct part *p, u64 id, u64 stamp)
     p->cut.index = index;
     p->cut.until = p->now + WRITE_PATIENCE;
     p->cut.frozen = false;
-    p->cut.drain_until = 0;
+    p->cut.drain_until = p->cut.pause_until = 0;
     return index != 0;
 }
 
@@ -154,6 +162,7 @@ bool cut_wants_checkpoint(const struct part *p)
 /* What comes after the barrier waits until the checkpoint as of it is frozen. */
 bool cut_holds_apply(const struct part *p)
 {
+    if (UNLIKELY(p->now < p->cut.pause_until)) return true;
     return cut_wants_checkpoint(p) && !MUTANT(backup_beyond_its_stamp);
 }
 

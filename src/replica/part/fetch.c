@@ -34,15 +34,17 @@ static bool is_due(const struct part *p, u64 ticket, u8 fetches)
     return ticket && fetches < ROUNDS_MAX && !store_is_fetching(p->store, ticket);
 }
 
-void fetch_for_reads(struct part *p, struct fifo *queue)
+err fetch_for_reads(struct part *p, struct fifo *queue)
 {
-    if (LIKELY(!queue->count || !may_miss(p))) return;
+    if (LIKELY(!queue->count || !may_miss(p))) return OK;
+    preempt_begin(p);
     for (size_t i = 0; i < size_min(queue->count, LOOK_AHEAD); i++) {
         struct queued *q = fifo_at(queue, i);
         if (q->req.kind != PART_READ || (q->fetches && !is_due(p, q->ticket, q->fetches))) continue;
         q->fetches++;
         q->ticket = fetch_rows(p, q->req.entry);
     }
+    return preempt_end(p, OK);
 }
 
 bool fetch_holds_read(const struct part *p, const struct queued *q)
@@ -71,18 +73,26 @@ static void fetch_entries_again(struct part *p)
 }
 
 /* An entry that replaces a truncated one may be passed over. It then reads its rows itself. */
-void fetch_for_entries(struct part *p)
+static void fetch_new_entries(struct part *p)
 {
-    if (UNLIKELY(p->fetch.entries.count) && may_miss(p)) fetch_entries_again(p);
     u64 last = u64_min(raft_last(p->raft).index, p->apply.applied + LOOK_AHEAD);
     u64 index = u64_max(p->fetch.looked_at, u64_max(p->apply.applied, raft_first(p->raft).index));
 
-    if (LIKELY(index >= last || !may_miss(p))) return;
+    if (index >= last) return;
     while (index++ < last) {
         struct fetched_entry e = {index, fetch_entry(p, index), 1};
         if (e.ticket) *(struct fetched_entry *)fifo_push(&p->fetch.entries) = e;
     }
     p->fetch.looked_at = last;
+}
+
+err fetch_for_entries(struct part *p)
+{
+    if (LIKELY(!may_miss(p))) return OK;
+    preempt_begin(p);
+    fetch_entries_again(p);
+    fetch_new_entries(p);
+    return preempt_end(p, OK);
 }
 
 bool fetch_holds_apply(struct part *p)

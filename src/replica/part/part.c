@@ -1,6 +1,7 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
 #include "replica/machine/salvage.h"
 #include "replica/part/flow.h"
+#include "replica/part/scans.h"
 #include "storage/store/gaps.h"
 #include "replica/part/transfers.h"
 
@@ -97,6 +98,7 @@ void part_free(struct part *p)
     track_free(p);
     ahead_free(p);
     tracing_free(p);
+    scans_free(p);
     if (p->checkpoint.running) {
         err ignored = store_checkpoint_done(p->checkpoint.running);
         (void)ignored; /* going down: whatever it wrote is found at the next start */
@@ -395,12 +397,13 @@ static err turn(struct part *p, bool *more)
     if (!e) watch_space(p);
     if (!e) memory_turn(p);
     cut_turn(p);
-    fetch_for_reads(p, &p->submit.queue);
-    fetch_for_reads(p, &p->follow.reads);
+    if (!e) e = fetch_for_reads(p, &p->submit.queue);
+    if (!e) e = fetch_for_reads(p, &p->follow.reads);
     if (!e) e = submit_turn(p);
     if (e) return e;
     if (UNLIKELY(p->flow != NULL)) flow_end_turn(p);
-    fetch_for_entries(p);
+    e = fetch_for_entries(p);
+    if (e) return e;
     fetch_submit(p);
     if (!p->shipping.in.committing) e = apply_turn(p, more);
     if (UNLIKELY(p->deltas.tick == DELTAS_PENDING) && !e) deltas_propose(p, more);
@@ -410,6 +413,7 @@ static err turn(struct part *p, bool *more)
     if (!e) e = read_turn(p);
     if (p->read.walking || p->read.aside.count || read_has_read_much(p)) *more = true;
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
+    if (!e && UNLIKELY(p->scans != NULL)) e = scans_turn(p);
     bool derives = false;
     if (!e) e = derived_turn(p, &derives);
     if (!e && UNLIKELY(p->space.has_quota)) e = space_count_usage(p, more);

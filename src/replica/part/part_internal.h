@@ -215,8 +215,8 @@ void apply_listen(struct part *p, enum feed_kind kind, bool on); /* have the mac
 
 /* fetch.c */
 void fetch_init(struct part *p);
-void fetch_for_reads(struct part *p, struct fifo *queue); /* of struct queued */
-void fetch_for_entries(struct part *p);
+MUST_USE err fetch_for_reads(struct part *p, struct fifo *queue); /* of struct queued */
+MUST_USE err fetch_for_entries(struct part *p);
 bool fetch_holds_read(const struct part *p, const struct queued *q);
 bool fetch_holds_apply(struct part *p);
 void fetch_submit(struct part *p); /* the jobs of all that was asked for */

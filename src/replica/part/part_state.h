@@ -221,6 +221,8 @@ struct part {
         u64 suspensions;
     } preempt;
 
+    struct part_scan *scans; /* scans.c */
+
     struct {               /* submit.c */
         struct fifo queue; /* struct queued: writes and reads as they came */
         u64 queue_bytes;
@@ -416,6 +418,7 @@ struct part {
         enum part_cut_state state;
         nanos until;       /* the hold's end; then when the checkpoint has to be written */
         nanos drain_until; /* nothing new is prepared before */
+        nanos pause_until; /* no further entry is applied before; see part_cut_settle */
         u64 id, stamp, index, term;
         u64 lead;               /* stamps are so far ahead of the cluster's time here */
         bool frozen;            /* WRITING: the checkpoint holds exactly what is applied at index */

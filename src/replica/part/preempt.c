@@ -1,6 +1,7 @@
 /* See preempt.h. */
 #include "replica/part/preempt.h"
 
+#include "algorithms/raft/refortify.h"
 #include "base/fiber.h"
 #include "base/meter.h"
 #include "replica/part/flow.h"
@@ -49,8 +50,9 @@ struct preemption { /* of one turn at a time */
     struct meter *meter;
     err (*turn)(struct part *p, bool *more);
     err result;
-    bool more, must_finish, is_cancelled, is_contended, awaits_read;
+    bool more, is_cancelled, is_contended, awaits_read;
     nanos began, slice_began;
+    nanos finish_until; /* not 0: a caller waits for the end of the turn */
     i64 period, slice_units;
     struct fifo inbox; /* struct input */
     size_t request_bytes, frame_bytes;
@@ -80,6 +82,7 @@ static bool slice_has_ended(const struct preemption *t)
     struct env *env = t->part->env;
     nanos slice = t->is_contended ? SLICE_CONTENDED : SLICE_ALONE;
 
+    if (t->finish_until) return env_mono(env) >= t->finish_until;
     if (env->slice_units) return (u64)t->slice_units >= slice / SLICE_CONTENDED * env->slice_units;
     return env_mono(env) - t->slice_began >= slice;
 }
@@ -90,7 +93,7 @@ static void check(struct meter_scheduler *s)
 
     t->slice_units += t->period - t->meter->left;
     t->meter->left = t->period;
-    if (!t->must_finish && slice_has_ended(t) && !MUTANT(slice_never_ends)) suspend(t);
+    if (slice_has_ended(t) && !MUTANT(slice_never_ends)) suspend(t);
 }
 
 /* Runs on a worker, and also on the loop if the turn must finish. The first caller reads. */
@@ -199,6 +202,11 @@ static void drop(struct input *in)
 void preempt_defer_support(struct part *p, node_id peer)
 {
     defer(p, (struct input){INPUT_SUPPORT, .from = peer});
+    if (!part_is_suspended(p)) return;
+    struct raft_actions *actions = mem_zalloc(sizeof *actions);
+    raft_refortify(p->raft, env_mono(p->env), actions);
+    for (u32 i = 0; i < actions->send.count; i++) log_send(p, &actions->send.items[i]);
+    mem_free(actions);
 }
 
 /* The peer may return with another disk, which its earlier frames say nothing about. */
@@ -302,17 +310,26 @@ static void note_long_turn(struct part *p)
     if (p->owner) owner_note_active(p->owner, p->now);
 }
 
-static err run_slice(struct part *p, bool *more)
+/* Background work does not make its own tenant active. */
+static bool meets_other_tenant(const struct part *p)
+{
+    const struct owners *all = p->env->owners;
+
+    return owners_contend(p->env, p->now) ||
+           (p->owner && p->owner->id != all->active.id && p->now < all->active.until);
+}
+
+static err run_slice(struct part *p, nanos finish_until, bool *more)
 {
     struct preemption *t = p->preempt.turn, **spare = p->host.spare_preemption;
     i64 units = p->env->slice_units;
 
+    t->finish_until = finish_until;
     t->slice_began = p->now;
     t->slice_units = 0;
     t->meter->left = t->period = units && units < METER_PERIOD ? units : METER_PERIOD;
-    t->is_contended = owners_contend(p->env, p->now);
-    /* Nearly each entry of an eventual replica scans. With a worker for each, the replica falls behind. */
-    t->scheduler.uses_workers = t->is_contended && !t->must_finish && !p->options.has_siblings;
+    t->is_contended = meets_other_tenant(p);
+    t->scheduler.uses_workers = t->is_contended && !t->finish_until;
     fiber_resume(t->fiber);
     if (t->meter->is_suspended) {
         if (p->now >= t->began + SLICE_ALONE) note_long_turn(p);
@@ -331,7 +348,7 @@ err preempt_turn(struct part *p, err (*turn)(struct part *p, bool *more), bool *
 {
     struct preemption *t = p->preempt.turn, **spare = p->host.spare_preemption;
 
-    if (UNLIKELY(t != NULL)) return t->awaits_read ? OK : run_slice(p, more);
+    if (UNLIKELY(t != NULL)) return t->awaits_read ? OK : run_slice(p, 0, more);
     /* The neighbour of a merged replica takes over its store. */
     if (!spare || !p->machine->ops->is_preemptible || p->merge.absorbed) return turn(p, more);
     t = p->preempt.turn = *spare ? *spare : preemption_new();
@@ -340,8 +357,8 @@ err preempt_turn(struct part *p, err (*turn)(struct part *p, bool *more), bool *
     t->began = p->now;
     t->meter = store_meter(p->store);
     t->turn = turn;
-    t->more = t->must_finish = t->is_cancelled = false;
-    return run_slice(p, more);
+    t->more = t->is_cancelled = false;
+    return run_slice(p, 0, more);
 }
 
 bool part_is_suspended(const struct part *p)
@@ -349,27 +366,33 @@ bool part_is_suspended(const struct part *p)
     return p->preempt.defers && p->preempt.turn->meter->is_suspended;
 }
 
-static void finish(struct part *p)
+static void finish(struct part *p, nanos until)
 {
     bool more = false;
+    err e = run_slice(p, until, &more);
 
-    p->preempt.turn->must_finish = true;
-    err e = run_slice(p, &more);
-    assert(!p->preempt.turn);
     if (!p->failed) p->failed = e;
+}
+
+bool part_try_finish_turn(struct part *p, nanos until)
+{
+    if (LIKELY(!part_is_suspended(p))) return true;
+    p->now = env_mono(p->env);
+    finish(p, until);
+    if (p->host.wake) p->host.wake(p->host.context, p->options.id);
+    return !part_is_suspended(p);
 }
 
 void part_finish_turn(struct part *p)
 {
-    if (LIKELY(!part_is_suspended(p))) return;
-    p->now = env_mono(p->env);
-    finish(p);
-    if (p->host.wake) p->host.wake(p->host.context, p->options.id);
+    bool has_ended = part_try_finish_turn(p, NANOS_NEVER);
+
+    assert(has_ended);
 }
 
 void part_cancel_turn(struct part *p)
 {
     if (!part_is_suspended(p)) return;
     p->preempt.turn->is_cancelled = true;
-    finish(p);
+    finish(p, NANOS_NEVER);
 }

@@ -13,6 +13,7 @@ struct preemption;
 
 /* Runs the rest of a suspended turn now, and empties the inbox. */
 void part_finish_turn(struct part *p);
+bool part_try_finish_turn(struct part *p, nanos until); /* false: the turn is suspended again */
 /* False: no turn is suspended. True: `call` is in the inbox, and gets the partition's id. */
 bool part_defer_call(struct part *p, void (*call)(void *context, u64 part), void *context);
 /* Before the node is freed: a suspended turn ends without another answer or frame. */

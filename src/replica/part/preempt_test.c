@@ -1,4 +1,5 @@
 /* A replica whose turns are suspended, beside an active tenant. */
+#include "replica/part/scans.h"
 #include "replica/part/testing/one_group.h"
 #include "runtime/env/owners.h"
 
@@ -109,6 +110,36 @@ TEST(preempt, a_cancelled_turn_answers_nothing)
     end(o);
 }
 
+TEST(preempt, a_call_that_cannot_wait_leaves_the_turn_suspended)
+{
+    struct one *o = begin_suspended();
+
+    CHECK(!part_try_finish_turn(o->part, 1));
+    run(o, "k c");
+    check_text(o, "k", "abc");
+    end(o);
+}
+
+static err scan_slowly(struct machine *m, u64 time_us, struct buf *found)
+{
+    for (u32 i = 0; i < SLICES; i++) meter_work(store_meter(texts_of(m)->store), SLICE_UNITS + 1);
+    buf_append_u64(found, time_us);
+    return OK;
+}
+
+TEST(preempt, a_scan_of_an_engine_takes_many_turns)
+{
+    struct one *o = begin();
+    struct buf found = {0};
+    u64 turns = 0;
+
+    for (; part_scan(o->part, scan_slowly, 7 + turns, &found) == ERR_WOULD_BLOCK; turns++) turn(o);
+    CHECK(turns >= SLICES);
+    CHECK(found.len == 8 && get_u64(buf_bytes(&found)) == 7);
+    buf_done(&found);
+    end(o);
+}
+
 static const struct kvs_ops *engine;
 static _Thread_local bool is_loop;
 static _Atomic u32 reads_on_loop, reads_on_workers;
@@ -159,5 +190,7 @@ TEST(preempt, workers_read_the_rows_that_an_entry_misses)
 TEST_MAIN(RUN(preempt, news_of_a_peer_waits_for_the_end_of_the_turn),
           RUN(preempt, a_long_entry_takes_many_turns_and_later_requests_keep_their_order),
           RUN(preempt, a_call_that_needs_the_state_finishes_the_turn),
+          RUN(preempt, a_call_that_cannot_wait_leaves_the_turn_suspended),
+          RUN(preempt, a_scan_of_an_engine_takes_many_turns),
           RUN(preempt, a_cancelled_turn_answers_nothing),
           RUN(preempt, workers_read_the_rows_that_an_entry_misses))

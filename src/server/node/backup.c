@@ -37,6 +37,12 @@ static bool has_span_of_map(const struct node *n, const struct partition *h)
     return spans_equal(span, &of_map);
 }
 
+/* A ledger runs a whole function in one turn. Finishing that turn would stall the other tenants. */
+static bool is_in_long_turn(struct partition *h)
+{
+    return engines_status(part_machine(h->part)).counts_batches && !part_cut_settle(h->part);
+}
+
 /* NULL: a backup does not take this replica. */
 static struct partition *source_at(struct node *n, u32 i, struct backup_group *out)
 {
@@ -44,8 +50,8 @@ static struct partition *source_at(struct node *n, u32 i, struct backup_group *o
 
     if (!h || !h->gateway || !has_span_of_map(n, h)) return NULL;
     *out = (struct backup_group){.group = h->id};
-    if (gateway_may_back_up(h->gateway)) return h;
-    if (engines_status(part_machine(h->part)).counts_batches) part_finish_turn(h->part);
+    if (gateway_may_back_up(h->gateway)) return is_in_long_turn(h) ? NULL : h;
+    if (part_is_suspended(h->part)) return NULL;
     out->unconfirmed_batch = engines_at(CORE_ENGINE_LEDGER)->backup_batch(part_machine(h->part));
     return out->unconfirmed_batch ? h : NULL;
 }
@@ -88,7 +94,7 @@ void node_backup_cut(struct node *n, u64 id, u64 stamp, backup_each_fn each, voi
 
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = group_at(n, i);
-        if (!h || part_cut_state(h->part, &before, &index) != PART_CUT_HELD) continue;
+        if (!h || part_cut_state(h->part, &before, &index) != PART_CUT_HELD || is_in_long_turn(h)) continue;
         if (part_cut_make(h->part, id, stamp) && h->gateway) gateway_note_backup(h->gateway);
         parts_touch(n->host.parts, h);
         tell(h, (struct backup_group){0}, each, context);
@@ -116,12 +122,18 @@ void node_backup_keep(struct node *n, u64 stamp)
     parts_keep_rows(n->host.parts, stamp);
 }
 
+static void end_cut(void *part, u64 id)
+{
+    (void)id;
+    part_cut_end(part);
+}
+
 void node_backup_end(struct node *n)
 {
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = group_at(n, i);
         if (!h) continue;
-        part_cut_end(h->part);
+        if (!part_defer_call(h->part, end_cut, h->part)) part_cut_end(h->part);
         parts_touch(n->host.parts, h);
     }
     parts_drop_rows(n->host.parts);

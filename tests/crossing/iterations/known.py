@@ -3,10 +3,6 @@ KNOWN = {
     # One pass over one script or reply.
     "SCRIPT LOAD <long>": 15,
     "MULTI; HGETALL hash; SET x 1; KEYS *; EXEC": 20,
-    # A scan of a fixed number of rows: the fetch ahead of etcd, and the search for expired keys.
-    "Range": 15,
-    "Watch": 15,
-    "eventual": 10,
     # OpenSSL's first digest.
     "Snapshot": 10,
 }

@@ -2,6 +2,7 @@
 #include "server/engine/registers/forgetting.h"
 
 #include "base/hash.h"
+#include "replica/part/scans.h"
 #include "server/engine/registers/proposers_internal.h"
 
 #define LOOK_EVERY NANOS_SEC
@@ -31,6 +32,8 @@ struct forgetting {
     nanos at;
     struct bygone *all[AT_ONCE];
     u32 count;
+    struct buf found;   /* by the latest scan: [struct register_found, its key]* */
+    struct reader rest; /* of `found` */
 };
 
 struct forgetting *forgetting_new(struct proposers *proposers)
@@ -51,6 +54,7 @@ void forgetting_free(struct forgetting *f)
 {
     if (!f) return;
     for (u32 i = 0; i < f->count; i++) free_bygone(f->all[i]);
+    buf_done(&f->found);
     mem_free(f);
 }
 
@@ -169,14 +173,13 @@ static bool all_are_there(const struct replica_set *c)
     return c->count != 0;
 }
 
-static bool take(void *context, const struct register_found *found)
+static void take(struct forgetting *f, const struct register_found *found)
 {
-    struct forgetting *f = context;
     const struct replica_set *c = &f->proposers->set;
     bool is_ours_now = found->is == REGISTER_BLANK ||
                        is_ours(c, found->key, proposers_time_us(f->proposers));
 
-    if (!is_ours_now || (found->is == REGISTER_GONE && !all_are_there(c))) return false;
+    if (!is_ours_now || (found->is == REGISTER_GONE && !all_are_there(c))) return;
     struct bygone *g = mem_zalloc(sizeof *g);
     *g = (struct bygone){.all = f,
                          .is = found->is,
@@ -185,6 +188,39 @@ static bool take(void *context, const struct register_found *found)
                          .epoch = c->epoch};
     buf_append_str(&g->key, found->key);
     f->all[f->count++] = g;
+}
+
+static void append_found(void *out, const struct register_found *found)
+{
+    buf_append(out, found, sizeof *found);
+    buf_append_str(out, found->key);
+}
+
+static err find_past(struct machine *m, u64 now_us, struct buf *out)
+{
+    struct register_look look = {
+        .now_us = now_us, .rows = LOOK_ROWS, .fn = append_found, .context = out};
+
+    return registers_machine_find_past(m, &look);
+}
+
+/* False: the scan has not ended. A register may have changed since, so its replicas check again. */
+static bool take_found(struct forgetting *f)
+{
+    struct gateway *front = f->proposers->set.front;
+
+    if (!reader_left(&f->rest)) {
+        err e = part_scan(front->partition->part, find_past, proposers_time_us(f->proposers),
+                          &f->found);
+        if (e == ERR_WOULD_BLOCK) return false;
+        if (e) self_fail(front->self, "expired registers cannot be read", e);
+        f->rest = reader_of(buf_str(&f->found));
+    }
+    for (struct register_found found; f->count < AT_ONCE && reader_left(&f->rest);) {
+        mem_copy(&found, reader_take(&f->rest, sizeof found), sizeof found);
+        found.key = reader_str(&f->rest, found.key.len);
+        take(f, &found);
+    }
     return true;
 }
 
@@ -199,21 +235,14 @@ static bool has_any(const struct forgetting *f)
 
 void forgetting_turn(struct forgetting *f, nanos now)
 {
-    struct gateway *front = f->proposers->set.front;
-    struct register_look look = {.now_us = proposers_time_us(f->proposers),
-                                 .rows = LOOK_ROWS,
-                                 .most = AT_ONCE,
-                                 .fn = take,
-                                 .context = f};
     struct bygone *found[AT_ONCE];
 
     if (now < f->at || f->count || !has_any(f)) return;
-    store_sweep_begin(front->partition->store);
-    err e = registers_machine_find_past(part_machine(front->partition->part), &look);
-    store_sweep_end(front->partition->store);
-    if (e) self_fail(front->self, "expired registers cannot be read", e);
+    bool was_busy = reader_left(&f->rest);
+    f->at = now + PART_SCAN_POLL;
+    if (!take_found(f)) return;
     u32 count = f->count;
-    f->at = now + (count == AT_ONCE ? LOOK_SOON : LOOK_EVERY);
+    f->at = now + (count == AT_ONCE || was_busy ? LOOK_SOON : LOOK_EVERY);
     mem_copy(found, f->all, sizeof found);
     for (u32 i = 0; i < count; i++) begin(found[i]); /* one may end at once */
 }

@@ -6,7 +6,7 @@
 #include "server/engine/ring/copies_internal.h"
 
 #include "base/bytes.h"
-#include "replica/part/preempt.h"
+#include "replica/part/scans.h"
 #include "replica/part/status.h"
 #include "model/ring/ring.h"
 #include "model/ring/salvage.h"
@@ -400,6 +400,11 @@ static u64 known_to_us(const struct copies *c, nanos now)
     return now_us > age_us ? now_us - age_us : 0;
 }
 
+static err find_ended(struct machine *m, u64 before_us, struct buf *keys)
+{
+    return ring_machine_find_ended(m, before_us, LOOK_ROWS, keys);
+}
+
 void ended_turn(struct copies *c, nanos now)
 {
     struct buf keys = {0};
@@ -409,19 +414,12 @@ void ended_turn(struct copies *c, nanos now)
     if (now < c->sweep.at || !may_sweep(c)) return;
     c->sweep.at = now + LOOK_EVERY;
     u64 before_us = own ? known_to_us(c, now) : 0;
-    const struct partition *h = c->set.front->partition;
     if (!before_us) return;
-    if (part_is_suspended(h->part)) {
-        c->sweep.at = now + NANOS_MS;
-        return;
-    }
-    store_sweep_begin(h->store);
-    err e = ring_machine_find_ended(part_machine(h->part), before_us, LOOK_ROWS, &keys);
-    store_sweep_end(h->store);
-    if (e) return; /* a store that cannot be read tells its partition by itself */
+    err e = part_scan(c->set.front->partition->part, find_ended, before_us, &keys);
+    if (e == ERR_WOULD_BLOCK) c->sweep.at = now + PART_SCAN_POLL;
     put_u64(limit, before_us);
     const str argv[] = {STR("ring.end"), str_from(limit, sizeof limit), buf_str(&keys)};
-    if (keys.len) {
+    if (!e && keys.len) { /* a store that cannot be read tells its partition by itself */
         c->sweep.req = (struct gateway_request){
             .kind = GATEWAY_WRITE, .entry = replica_set_entry(argv, 3), .done = on_swept};
         c->sweep.is_under_way = true;

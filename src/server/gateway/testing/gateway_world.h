@@ -5,6 +5,7 @@
 #include "base/testing/test.h"
 #include "replica/machine/entry.h"
 #include "replica/part/preempt.h"
+#include "replica/part/scans.h"
 #include "replica/part/status.h"
 #include "server/gateway/gateway_internal.h"
 
@@ -121,6 +122,12 @@ u64 part_applied(const struct part *p) { return (void)p, 1; }
 u64 part_durable(const struct part *p) { return (void)p, 1; }
 u64 part_last_index(const struct part *p) { return (void)p, 1; }
 __attribute__((weak)) bool part_is_suspended(const struct part *p) { return (void)p, false; }
+__attribute__((weak)) err part_scan(struct part *p, part_scan_fn *run, u64 time_us,
+                                    struct buf *found)
+{
+    buf_clear(found);
+    return run(part_machine(p), time_us, found);
+}
 void part_set_ahead(struct part *p, bool ahead) { (void)p, (void)ahead; }
 bool part_has_session(const struct part *p, u64 session) { return (void)p, session != 0; }
 
