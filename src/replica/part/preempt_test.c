@@ -110,6 +110,36 @@ TEST(preempt, a_cancelled_turn_answers_nothing)
     end(o);
 }
 
+static u32 applies;
+
+static err apply_in_two_turns(struct machine *m, const struct entry *e, u64 ver, struct buf *out)
+{
+    return applies++ ? apply_slowly(m, e, ver, out) : OK;
+}
+
+static bool works(const struct machine *m, struct machine_work *out)
+{
+    (void)m;
+    *out = (struct machine_work){.what = "command", .steps_max = UINT64_MAX, .settled = true};
+    return applies == 1;
+}
+
+static void allow(struct machine *m, u64 steps_max) { (void)m, (void)steps_max; }
+
+TEST(preempt, a_long_entry_that_a_cancelled_turn_ends_is_not_stopped)
+{
+    static const struct machine_long_entries_ops without_stop = {.works = works, .allow = allow};
+    struct one *o = begin();
+
+    run(o, "k a");
+    ops.apply = apply_in_two_turns;
+    ops.long_entries = &without_stop;
+    ask(o, "k b", 0);
+    fixture_run(&o->f, is_suspended_or_answered);
+    CHECK(part_is_suspended(o->part) && o->part->work.entry);
+    end(o);
+}
+
 TEST(preempt, a_call_that_cannot_wait_leaves_the_turn_suspended)
 {
     struct one *o = begin_suspended();
@@ -192,5 +222,6 @@ TEST_MAIN(RUN(preempt, news_of_a_peer_waits_for_the_end_of_the_turn),
           RUN(preempt, a_call_that_needs_the_state_finishes_the_turn),
           RUN(preempt, a_call_that_cannot_wait_leaves_the_turn_suspended),
           RUN(preempt, a_scan_of_an_engine_takes_many_turns),
+          RUN(preempt, a_long_entry_that_a_cancelled_turn_ends_is_not_stopped),
           RUN(preempt, a_cancelled_turn_answers_nothing),
           RUN(preempt, workers_read_the_rows_that_an_entry_misses))

@@ -224,7 +224,10 @@ err work_forget(struct part *p)
     struct buf unwanted = {0};
 
     if (LIKELY(!p->work.entry)) return OK;
-    err e = p->machine->ops->long_entries->stop(p->machine, MACHINE_FORGET, &unwanted);
+    const struct machine_long_entries_ops *ops = p->machine->ops->long_entries;
+    /* A cancelled turn may have run the entry to its end. */
+    bool works = ops->works(p->machine, &(struct machine_work){0});
+    err e = works ? ops->stop(p->machine, MACHINE_FORGET, &unwanted) : OK;
     buf_done(&unwanted);
     forget(p);
     return e;
