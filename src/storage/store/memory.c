@@ -68,11 +68,18 @@ static err memory_get(struct kvs *k, str key, struct buf *out, bool *found)
     return get_row(k, memory_of(k)->image->root, key, out, found);
 }
 
-/* Pretends that a quarter of the keys is cached, so that tests take both paths. */
+/* So that tests take both paths, a quarter of the keys is cached, and most absent ones are known. */
 static err memory_get_cached(struct kvs *k, str key, struct buf *out, bool *found)
 {
+    size_t before = out->len;
+    u64 hash = hash64(key.at, key.len);
+    err e = k->ops->get(k, key, out, found);
+
+    if (hash % 4 == 0) return e;
+    if (!e && !*found && hash_mix(hash, k->ops->version(k)) % 64) return OK; /* as a filter would */
+    buf_truncate(out, before);
     *found = false;
-    return hash64(key.at, key.len) % 4 ? ERR_WOULD_BLOCK : k->ops->get(k, key, out, found);
+    return ERR_WOULD_BLOCK;
 }
 
 static bool memory_is_cached(struct kvs *k, struct kvs_range range, u32 rows)
