@@ -14,10 +14,12 @@
 /* The cost is an upper bound. */
 static bool may_run_inline(struct redis_door *d, struct keyspace_channels *k, u64 cost)
 {
+    u64 most = d->env->slice_units ? 2ULL * d->env->slice_units : INLINE_MAX;
+
     if (k->spent_at != d->self->now) k->spent = 0;
     k->spent_at = d->self->now;
     k->spent += cost;
-    return !cost || (k->spent <= INLINE_MAX && !sliced_bytes(&d->backlog, k->keyspace));
+    return !cost || (k->spent <= most && !sliced_bytes(&d->backlog, k->keyspace));
 }
 
 struct wording {
