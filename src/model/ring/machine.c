@@ -211,7 +211,8 @@ static bool only_adds_dots(const struct ring *r, const struct entry *e)
 {
     if (e->op != ENTRY_COMMAND || r->lacks) return false;
     str name = kv_first_word(e);
-    return !str_begins(name, STR("ring.")) || str_is_word(name, "ring.merge") || str_is_word(name, "ring.see");
+    return !str_begins(name, STR("ring.")) || str_is_word(name, "ring.merge") || str_is_word(name, "ring.see") ||
+           str_is_word(name, "ring.forget") || str_is_word(name, "ring.end");
 }
 
 static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *out)

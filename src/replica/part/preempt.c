@@ -111,7 +111,7 @@ static void block(struct meter_scheduler *s, void (*run)(void *context), void *c
     struct preemption *t = CONTAINER_OF(s, struct preemption, scheduler);
     struct part *p = t->part;
 
-    if (!s->uses_workers || p->preempt.read || MUTANT(store_miss_blocks_loop)) {
+    if (!s->uses_workers || t->finish_until || p->preempt.read || MUTANT(store_miss_blocks_loop)) {
         run(context);
         check(s);
         return;
@@ -329,7 +329,7 @@ static err run_slice(struct part *p, nanos finish_until, bool *more)
     t->slice_units = 0;
     t->meter->left = t->period = units && units < METER_PERIOD ? units : METER_PERIOD;
     t->is_contended = meets_other_tenant(p);
-    t->scheduler.uses_workers = t->is_contended && !t->finish_until;
+    t->scheduler.uses_workers = t->is_contended;
     fiber_resume(t->fiber);
     if (t->meter->is_suspended) {
         if (p->now >= t->began + SLICE_ALONE) note_long_turn(p);

@@ -221,6 +221,7 @@ static bool start_fetch(struct store *s, struct keyspace *ks, struct place at, u
     /* The engine's caches answer sooner than a worker, but a failed attempt costs the event loop
      * most of a read. While workers are reading, it would probably fail. */
     bool tries_cache = !s->fetches.batch_count || s->fetches.is_probing;
+    if (tries_cache) meter_work(&s->meter, METER_PERIOD / 4);
     if (tries_cache && store_ask_kvs(s, true, &found) == OK) {
         str value = buf_str(&s->value);
         keep_result(s, ks, at, buf_str(&s->key), found ? &value : NULL);

@@ -87,6 +87,9 @@ static bool kvs_has_none(struct store *s, u8 zone, u32 id)
 
     keyspace_start_put(&start, zone, id);
     keyspace_end_put(&end, zone, id);
+    /* The seek may pass any number of deleted rows, so even a lone tenant leaves it to a worker. */
+    struct meter_scheduler *scheduler = s->meter.scheduler;
+    if (scheduler && scheduler->block) scheduler->uses_workers = true; /* for this slice */
     store_walk_begin(s, &w, buf_str(&start), buf_str(&end));
     while (dead < DEAD_MAX && kvs_walk_valid(&w) && kvs_walk_is_dead(&w)) {
         kvs_walk_next(&w);
