@@ -14,6 +14,7 @@
 #include "verify/sim/disk.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
+#include "verify/sim/net.h"
 #include "verify/sim/run.h"
 
 #include <stdio.h>
@@ -240,6 +241,8 @@ TEST(sharing, a_stalled_follower_gets_one_window_and_holds_up_no_write)
     struct world *w = begin(&o, 3, t);
     const struct peer_traffic *to_stalled = peers_traffic(t->host->node->peers, 3);
 
+    /* The window opens again after BYTE_WINDOW_HOLD_MAX, so the writes must take less than that. */
+    net_character(w->net)->slow_ppm = 0;
     t[0].depth = t[1].depth = 16;
     run_until(w, t, 100);
     disk_stall(w->hosts[2]->disk, w->now + 20 * NANOS_SEC);
