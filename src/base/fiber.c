@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#include <pthread.h>
 #include <sys/mman.h>
 #include <ucontext.h>
 
@@ -55,55 +54,17 @@ static void arrived(void *kept, const void **from, size_t *bytes)
 #endif
 }
 
-/* The stacks of freed fibers, the oldest first. mmap and munmap wait for each other thread that
- * changes the address space, so an event loop should seldom call them. */
-static struct {
-    pthread_mutex_t mutex;
-    u32 count;
-    struct spare_stack {
-        u8 *at;
-        size_t bytes;
-    } stacks[32];
-} spare = {.mutex = PTHREAD_MUTEX_INITIALIZER};
-
-static u8 *take_spare(size_t bytes)
-{
-    u8 *stack = NULL;
-
-    pthread_mutex_lock(&spare.mutex);
-    for (u32 i = spare.count; !stack && i--;) {
-        if (spare.stacks[i].bytes != bytes) continue;
-        stack = spare.stacks[i].at;
-        mem_remove(spare.stacks, i, &spare.count, sizeof *spare.stacks);
-    }
-    pthread_mutex_unlock(&spare.mutex);
-    return stack;
-}
-
-static void keep_spare(struct spare_stack stack)
-{
-    pthread_mutex_lock(&spare.mutex);
-    if (spare.count == ARRAY_LEN(spare.stacks)) {
-        munmap(spare.stacks[0].at, spare.stacks[0].bytes);
-        mem_remove(spare.stacks, 0, &spare.count, sizeof *spare.stacks);
-    }
-    spare.stacks[spare.count++] = stack;
-    pthread_mutex_unlock(&spare.mutex);
-}
-
 struct fiber *fiber_new(size_t stack_bytes)
 {
     struct fiber *f = mem_zalloc(sizeof *f);
 
-    f->ended = true;
     f->stack_bytes = stack_bytes;
-    f->stack = take_spare(stack_bytes);
-    if (f->stack) return f;
     f->stack = mmap(NULL, stack_bytes, PROT_READ | PROT_WRITE,
                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK | MAP_NORESERVE, -1, 0);
     assert(f->stack != MAP_FAILED);
     int failed = mprotect(f->stack, GUARD_BYTES, PROT_NONE);
     assert(!failed);
+    f->ended = true;
     return f;
 }
 
@@ -111,7 +72,7 @@ void fiber_free(struct fiber *f)
 {
     if (!f) return;
     assert(f->ended);
-    keep_spare((struct spare_stack){f->stack, f->stack_bytes});
+    munmap(f->stack, f->stack_bytes);
     mem_free(f);
 }
 

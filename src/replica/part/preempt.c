@@ -14,6 +14,7 @@
 #define STACK_BYTES       (16 * MIB) /* only touched pages take memory */
 #define SLICE_CONTENDED   (NANOS_MS / 4)
 #define SLICE_ALONE       (2 * NANOS_MS)
+#define SPARES_MAX        16 /* mmap and munmap wait for other threads, so the loop keeps some stacks */
 #define INBOX_FRAME_BYTES (32 * MIB)
 
 struct input {
@@ -46,6 +47,7 @@ struct input {
 struct preemption { /* of one turn at a time */
     struct meter_scheduler scheduler;
     struct fiber *fiber;
+    struct preemption *next_spare;
     struct part *part; /* NULL: the fiber ends */
     struct meter *meter;
     err (*turn)(struct part *p, bool *more);
@@ -296,12 +298,23 @@ static struct preemption *preemption_new(void)
 
 void preemption_free(struct preemption *t)
 {
-    if (!t) return;
-    t->part = NULL;
-    fiber_resume(t->fiber);
-    fiber_free(t->fiber);
-    fifo_done(&t->inbox);
-    mem_free(t);
+    for (struct preemption *next; t; t = next) {
+        next = t->next_spare;
+        t->part = NULL;
+        fiber_resume(t->fiber);
+        fiber_free(t->fiber);
+        fifo_done(&t->inbox);
+        mem_free(t);
+    }
+}
+
+static void keep_spare(struct preemption **spares, struct preemption *t)
+{
+    t->next_spare = *spares;
+    *spares = t;
+    for (u32 count = 1; count < SPARES_MAX && t->next_spare; count++) t = t->next_spare;
+    preemption_free(t->next_spare);
+    t->next_spare = NULL;
 }
 
 static void note_long_turn(struct part *p)
@@ -339,8 +352,7 @@ static err run_slice(struct part *p, nanos finish_until, bool *more)
     if (UNLIKELY(p->preempt.defers)) empty_inbox(t);
     *more |= t->more;
     p->preempt.turn = NULL;
-    if (UNLIKELY(*spare != NULL)) preemption_free(*spare);
-    *spare = t;
+    keep_spare(spare, t);
     return t->result;
 }
 
@@ -352,7 +364,7 @@ err preempt_turn(struct part *p, err (*turn)(struct part *p, bool *more), bool *
     /* The neighbour of a merged replica takes over its store. */
     if (!spare || !p->machine->ops->is_preemptible || p->merge.absorbed) return turn(p, more);
     t = p->preempt.turn = *spare ? *spare : preemption_new();
-    *spare = NULL;
+    *spare = t->next_spare;
     t->part = p;
     t->began = p->now;
     t->meter = store_meter(p->store);

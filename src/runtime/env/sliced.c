@@ -52,7 +52,8 @@ static void run_first(void *queue)
 
 static void free_queue(struct queue *q)
 {
-    fiber_free(q->fiber);
+    if (q->of->spare) fiber_free(q->of->spare);
+    q->of->spare = q->fiber;
     fair_item_remove(&q->ready);
     owner_release(q->owner);
     list_remove(&q->link);
@@ -94,15 +95,15 @@ void sliced_start(struct sliced *s, u32 owner, struct sliced_task *task)
         q = mem_alloc(sizeof *q);
         *q = (struct queue){.of = s,
                             .owner = owner_hold(s->env, owner),
-                            .fiber = fiber_new(s->stack_bytes),
+                            .fiber = s->spare ? s->spare : fiber_new(s->stack_bytes),
                             .scheduler.check = check};
+        s->spare = NULL;
         list_init(&q->tasks);
         list_push(&s->queues, &q->link);
         run_queue_push(q->owner, RUN_SLICED, &q->ready);
     }
     list_push(&q->tasks, &task->link);
     q->bytes += task->bytes;
-    s->started++;
 }
 
 size_t sliced_bytes(const struct sliced *s, u32 owner)
@@ -140,4 +141,5 @@ void sliced_done(struct sliced *s)
         while (q->is_suspended) q->is_suspended = fiber_resume(q->fiber);
         end_first(q, true);
     }
+    if (s->spare) fiber_free(s->spare);
 }

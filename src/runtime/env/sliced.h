@@ -18,7 +18,7 @@ struct sliced { /* the queues for one kind of task */
     struct env *env;
     size_t stack_bytes;
     struct list queues;
-    u64 started; /* tasks */
+    struct fiber *spare;
 };
 
 void sliced_init(struct sliced *s, struct env *env, size_t stack_bytes);

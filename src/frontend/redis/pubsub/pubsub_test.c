@@ -378,7 +378,7 @@ TEST(backlog, messages_keep_their_order_and_counts_on_every_node)
         listener(&n, node, with_long_word("SUBSCRIBE ", "a", "\r\n"));
         send(&n, 0, a, with_long_word("PUBLISH ", "a", " 1\r\nPUBLISH a 2\r\n"));
         CHECK_GOT(a, ":3\r\n:1\r\n");
-        CHECK(n.nodes[node]->door->backlog.started);
+        CHECK(n.nodes[node]->door->backlog.spare != NULL);
         CHECK(b->got.len > 1000 && buf_bytes(&b->got)[b->got.len - 3] == '2');
         send(&n, 0, a,
              with_long_word("MULTI\r\nPUBSUB CHANNELS ", "*b", "\r\nPUBLISH a 3\r\nEXEC\r\n"));
