@@ -48,8 +48,8 @@ def run(root, rows, *words):
 
 
 @pytest.mark.parametrize(("rows", "status", "text"), [
-    (f"second {SOUND}", 0, "second: caught by seed 3\n2 passed, 0 failed"),
-    ("second --blind => stale read", 1, "second: missed by 20 seeds\n1 passed, 1 failed"),
+    (f"second {SOUND}", 0, "second: caught by seed 3"),
+    ("second --blind => stale read", 1, "second: missed by 20 seeds"),
     ("second --broken => stale read", 1, "second: the control fails at seed 3"),
     ("second --cluster => lost write", 1, "second: another checker reports at seed 3"),
     ("second --skip => stale read", 1, "second: the simulator did not run seed 1"),
@@ -68,6 +68,12 @@ def test_a_row(tmp_path, rows, status, text):
     returncode, output = run(tmp_path, rows)
     assert returncode == status, output
     assert text in output
+
+
+@pytest.mark.parametrize(("options", "counts"), [
+    ("--cluster", "2 passed, 0 failed"), ("--blind", "1 passed, 1 failed")])
+def test_the_rows_are_counted(tmp_path, options, counts):
+    assert counts in run(tmp_path, f"second {options} => stale read")[1]
 
 
 def test_a_scenario_stops_at_the_first_catch_and_shares_its_control(tmp_path):
