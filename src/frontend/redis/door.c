@@ -9,7 +9,7 @@
 #include "server/node/node_calls.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/commands/acl_change.h"
-#include "frontend/redis/etcd_keys.h"
+#include "frontend/redis/etcd_cursors.h"
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/monitor.h"

@@ -6,6 +6,7 @@
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/etcd_cursors.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/rights.h"
@@ -18,8 +19,6 @@
 
 #define SCAN_COUNT       10
 #define INLINE_MATCH_MAX 500000 /* the bytes of a pattern times those of the keys */
-#define CURSORS_MAX      4096
-#define CURSOR_BYTES_MAX (8 * MIB)
 
 enum operation { OP_GET, OP_MGET, OP_EXISTS, OP_SET, OP_DEL, OP_SCAN, OP_NONE };
 
@@ -147,59 +146,6 @@ bool redis_etcd_ranges_allow(const struct call *call, const struct redis_command
     return allows;
 }
 
-/* ---- cursors ---- */
-
-/* Clients take a cursor for a 64-bit number, which cannot hold a key. So the node keeps the keys
- * at which its latest scans resume. Cursors are consecutive numbers from a random start. */
-struct etcd_cursors {
-    u64 oldest, next;
-    size_t bytes;
-    struct cursor {
-        u32 keyspace;
-        str key; /* owned */
-    } ring[CURSORS_MAX];
-};
-
-static void drop_oldest_cursor(struct etcd_cursors *all)
-{
-    struct cursor *oldest = &all->ring[all->oldest++ % CURSORS_MAX];
-
-    all->bytes -= oldest->key.len;
-    str_free(&oldest->key);
-}
-
-static u64 add_cursor(struct redis_door *d, u32 keyspace, str key)
-{
-    if (!d->etcd_cursors) {
-        d->etcd_cursors = mem_zalloc(sizeof *d->etcd_cursors);
-        /* Below 2^53, for clients that count in doubles. */
-        d->etcd_cursors->oldest = d->etcd_cursors->next = (env_random(d->env) >> 12) + 1;
-    }
-    struct etcd_cursors *all = d->etcd_cursors;
-    while (all->oldest < all->next &&
-           (all->next - all->oldest == CURSORS_MAX || all->bytes + key.len > CURSOR_BYTES_MAX))
-        drop_oldest_cursor(all);
-    all->ring[all->next % CURSORS_MAX] = (struct cursor){keyspace, str_copy(key)};
-    all->bytes += key.len;
-    return all->next++;
-}
-
-/* Empty: the cursor is unknown. */
-static str find_cursor(const struct client *c, u64 number)
-{
-    const struct etcd_cursors *all = c->door->etcd_cursors;
-
-    if (!all || number < all->oldest || number >= all->next) return (str){0};
-    const struct cursor *cursor = &all->ring[number % CURSORS_MAX];
-    return cursor->keyspace == c->keyspace->id ? cursor->key : (str){0};
-}
-
-void redis_etcd_cursors_free(struct etcd_cursors *cursors)
-{
-    while (cursors && cursors->oldest < cursors->next) drop_oldest_cursor(cursors);
-    mem_free(cursors);
-}
-
 /* ---- requests. Each encoder returns NULL or the client's error ---- */
 
 static const char syntax_error[] = "ERR syntax error";
@@ -304,7 +250,7 @@ static const char *encode_scan(const struct call *call, struct translation *t, s
             return syntax_error;
         }
     }
-    str resume = find_cursor(call->client, (u64)cursor);
+    str resume = redis_etcd_cursor_find(call->client, (u64)cursor);
     if (cursor && !resume.len)
         return "ERR invalid cursor: in a keyspace with model=etcd a node knows only its own "
                "latest cursors; start again at 0";
@@ -391,7 +337,8 @@ static void put_scan(struct slot *s, struct reader *results, struct reader match
     }
     bool has_more = has_rows && result.resume.len;
     resp_array(w, 2);
-    resp_bulk_integer(w, has_more ? (i64)add_cursor(c->door, s->ask.keyspace, result.resume) : 0);
+    resp_bulk_integer(
+        w, has_more ? (i64)redis_etcd_cursor_add(c->door, s->ask.keyspace, result.resume) : 0);
     resp_array(w, count);
     buf_append_str(w->out, buf_str(&keys));
     buf_done(&keys);

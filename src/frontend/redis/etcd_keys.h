@@ -6,7 +6,6 @@
 #include "base/str.h"
 
 struct call;
-struct etcd_cursors;
 struct partition;
 struct redis_command;
 struct resp_writer;
@@ -18,4 +17,3 @@ bool redis_etcd_ranges_allow(const struct call *call, const struct redis_command
                              const str *argv, u32 argc);
 /* Submits an accepted command, which may have the prefix FENCE, or answers it with an error. */
 void redis_etcd_submit(struct call *call, struct partition *h);
-void redis_etcd_cursors_free(struct etcd_cursors *cursors); /* accepts NULL */
