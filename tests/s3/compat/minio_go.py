@@ -13,7 +13,8 @@ MODULE, VERSION = "github.com/minio/minio-go/v7", "v7.0.99"
 # The features that get 501, and the names of the tests that need each.
 NOT_IMPLEMENTED = {
     "versioning": r".*Version(s|ing)|GetObjectAttributes(ErrorCases)?",
-    "object lock": r"ListMultipartUpload|RemoveObjects(Iter)?|RemoveMultipleObjectsWithResult",
+    "object lock": r"ListMultipartUpload|RemoveObjects(Iter)?|RemoveMultipleObjectsWithResult|"
+                   r"(Get|Set|Remove)BucketTagging",
     "bucket policies": r"Cors|Functional(V2)?",
     "notifications": r"BucketNotification",
     "ACLs": r"GetObjectACLContext",
