@@ -73,19 +73,19 @@ def queued_changes(cluster):
 
 
 def published_view(cluster):
-    cluster.create_topic("copied")
-    source = Roaming(keyspace(cluster, "copied", "single", "subjects=hashtag"))
-    view = Roaming(keyspace(cluster, "copied-view", "single"))
-    view.must("Q.CONSUMER", "CREATE", "v", "VIEW", "from=copied", "keys=copy:$key", "copy=yes")
+    cluster.create_topic("relay")
+    source = Roaming(keyspace(cluster, "relay", "single", "subjects=hashtag"))
+    view = Roaming(keyspace(cluster, "relay-view", "single"))
+    view.must("Q.CONSUMER", "CREATE", "v", "VIEW", "from=relay", "keys=copy:$key", "copy=yes")
     await_idle(view, "v")
-    view.must("Q.CONSUMER", "CREATE", "c", "TRIGGER", "from=copied-view", "publish=copied")
+    view.must("Q.CONSUMER", "CREATE", "c", "TRIGGER", "from=relay-view", "publish=relay")
     pause(cluster, [view])
     source.pipeline([("SET", "{a}", "secret"), ("SET", "{b}", "kept")])
     equal(view.must("DBSIZE"), 2)
     source.must("Q.SUBJECT", "ERASE", "a")
     view.must("Q.CONSUMER", "RESUME", "c")
-    wait_until(lambda: len(read_topic(source, "copied")) == 3, "the deletion")
-    text = repr(read_topic(source, "copied"))
+    wait_until(lambda: len(read_topic(source, "relay")) == 3, "the deletion")
+    text = repr(read_topic(source, "relay"))
     expect("kept" in text and "secret" not in text, text)
 
 

@@ -83,25 +83,25 @@ def stored_rows(view):
 
 
 def skipped_rows_in_operation(cluster):
-    source = Roaming(keyspace(cluster, "kept-0", "single", "subjects=hashtag"))
-    view = Roaming(keyspace(cluster, "kept-1"))
+    source = Roaming(keyspace(cluster, "skip-0", "single", "subjects=hashtag"))
+    view = Roaming(keyspace(cluster, "skip-1"))
     load_function(view, "count", COUNT_GOOD_ROWS)
     source.must("MSET", "good", 1, *(word for tag in "abcd" for word in (f"{{{tag}}}", "bad")))
-    view.must("Q.CONSUMER", "CREATE", "v", "VIEW", "from=kept-0", "keys=n", "function=count",
+    view.must("Q.CONSUMER", "CREATE", "v", "VIEW", "from=skip-0", "keys=n", "function=count",
               "on-error=skip")
     equal((view.must("GET", "n"), stored_rows(view)), (b"1", 4))
-    folder = os.path.join(cluster.dir, "kept-backup")
+    folder = os.path.join(cluster.dir, "skip-backup")
     cluster.quorate("backup", folder, "--accept-risk")
     source.must("Q.SUBJECT", "ERASE", "a")
     equal((view.must("GET", "n"), stored_rows(view)), (b"1", 3), "after an erasure")
 
-    administer(cluster, "ks", "drop", "kept-1", "--yes")
-    cluster.quorate("restore", folder, "kept-1")
-    view = Roaming(Keyspace(cluster, "kept-1", BY_NAME["hash"], exists=True))
+    administer(cluster, "ks", "drop", "skip-1", "--yes")
+    cluster.quorate("restore", folder, "skip-1")
+    view = Roaming(Keyspace(cluster, "skip-1", BY_NAME["hash"], exists=True))
     view.must("Q.CONSUMER", "ADOPT", "v")
     equal((view.must("GET", "n"), stored_rows(view)), (b"1", 3), "after a restore")
 
-    administer(cluster, "ks", "set", "kept-1", "maxmemory=1", "policy=noeviction")
+    administer(cluster, "ks", "set", "skip-1", "maxmemory=1", "policy=noeviction")
     source.must("DEL", "{b}")
     equal((view.must("GET", "n"), stored_rows(view)), (b"1", 2), "in a full keyspace")
     view.must("Q.CONSUMER", "DROP", "v")
