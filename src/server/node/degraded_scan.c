@@ -7,6 +7,7 @@
 
 /* The age of the oldest entry that a replica lacks. The gap prevents flapping. */
 enum { OUT_OF_SYNC_MS = 2000, IN_SYNC_AGAIN_MS = 500 };
+enum { PARTS_PER_PAUSE_MS = 100 };
 
 bool follower_is_behind(const struct node *n, const struct partition *h, u32 replica, node_id node)
 {
@@ -50,7 +51,9 @@ void degraded_scan_turn(struct node *n)
             if (core_is_topic(k) || k == core_coordinator(map)) add_lagging(n, h, &rows);
         } else if (!leader && core_part_leader_node(parts[i]) == self) {
             degraded_add(&rows, h->id, DEGRADED_NO_LEADER);
-            n->next_degraded_scan = 0; /* clients wait for the end of the election */
+            /* Clients wait for the end of the election, but the scans must not crowd it out. */
+            nanos pause = count / PARTS_PER_PAUSE_MS * NANOS_MS;
+            n->next_degraded_scan = n->self.now + u64_min(pause, DEGRADED_SEND_EVERY);
         }
     }
     degraded_publish(n->peers, &rows);
