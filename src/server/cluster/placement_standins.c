@@ -29,10 +29,9 @@ bool placement_note_standins(struct cluster *c)
     const struct core_part *const *parts = core_parts(map, &count);
     for (u32 i = 0; i < count; i++) {
         const struct core_part *p = parts[i];
+        if (core_part_traits(map, p)->has_leader) continue;
         const struct partition *h = parts_find(c->parts, p->id);
-        if (core_part_traits(map, p)->has_leader || !h || h->part || h->store ||
-            replicas_find(c->replicas, p->id))
-            continue;
+        if (!h || h->part || h->store || replicas_find(c->replicas, p->id)) continue;
         if (!placement_stands_in(c, p)) continue;
         struct core_member m = {.replica = REPLICA_STANDS_IN | (u32)env_random(c->env) >> 2,
                                 .node = c->self->config.self,
