@@ -4,6 +4,7 @@ import base64
 import contextlib
 import functools
 import itertools
+from concurrent.futures import ThreadPoolExecutor
 
 from lib.kafka_wire import Closed, Error
 from lib.patience import administer
@@ -295,11 +296,16 @@ def guessing_a_cached_password(cluster):
             return True
         return False
 
+    def is_cut_off():
+        """The node forgives one guess a second. On a busy machine, only bursts exceed that."""
+        with ThreadPoolExecutor(10) as pool:
+            expect(not any(pool.map(logs_in, ["cached"] * 10, guesses)), "a guess is accepted")
+        return not logs_in("cached")
+
     for user in "cached", "neighbour":
         cluster.add_user(user)
         wait_until(functools.partial(logs_in, user), f"{user} logs in", 0.2)
-    wait_until(lambda: not logs_in("cached", next(guesses)) and not logs_in("cached"),
-               "the right guess gets the same answer as a wrong one", 0)
+    wait_until(is_cut_off, "the right guess gets the same answer as a wrong one", 0)
     expect(logs_in("neighbour"), "another user at the same address is locked out")
     wait_until(lambda: logs_in("cached"), "the right password works again", 0.2)
 
