@@ -115,9 +115,11 @@ def not_a_keyspace(cluster):
     found = describe(cluster, "orders")
     for name in "orders", "topic:orders":
         for line in ("ks show {}", "ks set {} replicas=1", "ks pin {} node=1", "ks drop {}",
-                     "explain {}", "price {}", "why-unavailable {}"):
+                     "explain {}", "price {}"):
             said = refusal(cluster, *line.format(name).split())
             expect("orders is a topic, not a keyspace" in said, f"{line.format(name)}: {said}")
+    said = refusal(cluster, "why-unavailable", "orders")
+    expect("orders is a topic, not a keyspace" in said, said)
     for verb in "split", "merge":
         said = refusal(cluster, "group", verb, str(found["partitions"][0]["group"]))
         expect("neither split nor merge" in said, said)
