@@ -21,11 +21,11 @@ COMPUTING = ["unit", "sim", "tooling/instructions", "tooling/tidy", "tooling/fuz
              "release/portable"]
 # These start early, or they would be left to run alone at the end.
 LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "operations/ops",
-           "operations/backups", "operations/drill",
+           "operations/backups", "operations/drill", "derived/recomputation",
            "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
            "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
 # Whole, these run last, on an idle machine: their programs or nodes have short time limits.
-ALONE = ["kafka/self-test", "etcd/tenants", "crossing/iterations"]
+ALONE = ["kafka/self-test", "kafka/scale", "etcd/tenants", "crossing/iterations"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 SHOWN_LINES = 120

@@ -12,7 +12,6 @@ import admin_apis
 import command_line
 import kafka_tools
 import placement
-import scale
 
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT
 from lib.kafka import KafkaCluster
@@ -22,7 +21,7 @@ from lib.report import run
 FLAGS = [*LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
 # The cases of one list share a cluster.
 SHARING = [command_line.CASES + admin_apis.CASES + kafka_tools.CASES, placement.CASES,
-           [placement.NODES_DOWN], *([case] for case in scale.CASES)]
+           [placement.NODES_DOWN]]
 
 
 @contextlib.contextmanager

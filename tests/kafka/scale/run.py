@@ -1,14 +1,21 @@
+#!/usr/bin/python3
 """10,000 partitions on three nodes, in one topic and in many. Times and memory are recorded."""
 import contextlib
+import sys
+import tempfile
 import time
+from pathlib import Path
 
-from checks import TIMEOUT_MS, same, values
-
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import kafka_wire
-from lib.kafka import now_ms
-from lib.report import aim, wait_until
+from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT
+from lib.kafka import KafkaCluster, now_ms
+from lib.report import WATCHDOG, aim, run_cases, wait_until
+from lib.s3 import same
 from lib.topics import segment_files
 
+FLAGS = [*LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
+TIMEOUT_MS = WATCHDOG * 500
 PARTITIONS = 10000
 WRITTEN = 20  # of the partitions
 
@@ -61,7 +68,7 @@ def story(cluster, topics):
         wait_led(cluster, {1, 2})
     for topic, partition in written:
         cluster.produce(topic, partition, ["after"])
-        same(values(cluster, topic, partition), ["before", "after"])
+        same([record.value for record in cluster.consume(topic, partition)], [b"before", b"after"])
     with measured(cluster, f"a node restarts with {size}", 10):
         cluster.start()
     with measured(cluster, f"{size} are deleted from every node", 10):
@@ -90,8 +97,18 @@ def delete_with_data(cluster, partitions=2000):
                    "no segment file is left", 0.1)
 
 
-CASES = [
-    ("scale: one topic with 10,000 partitions", lambda cluster: story(cluster, 1)),
-    ("scale: 2,000 topics with 5 partitions", lambda cluster: story(cluster, 2000)),
-    ("scale: 2,000 partitions with data are deleted", delete_with_data),
-]
+def on_new_cluster(case, *arguments):
+    def run(directory):
+        with KafkaCluster(tempfile.mkdtemp(dir=directory), flags=FLAGS) as cluster:
+            cluster.start()
+            case(cluster, *arguments)
+            cluster.wait_ready()  # fails if a node has crashed
+    return run
+
+
+if __name__ == "__main__":
+    run_cases("kafka-scale", [
+        ("one topic with 10,000 partitions", on_new_cluster(story, 1)),
+        ("2,000 topics with 5 partitions", on_new_cluster(story, 2000)),
+        ("2,000 partitions with data are deleted", on_new_cluster(delete_with_data)),
+    ])
