@@ -1,6 +1,6 @@
 #!/bin/bash
-# tests/unit/run.sh [SANITIZERS]: the *_test.c programs of src/, all cases counted. They are those of
-# the ordinary build, or of a build with clang and these sanitizers, like address,undefined.
+# tests/unit/run.sh [SANITIZERS [PROGRAM...]]: the *_test.c programs of src/, all cases counted. They are
+# those of the ordinary build, or of a build with clang and these sanitizers, like address,undefined.
 set -u
 cd "$(dirname "$0")/../.." || exit
 build=${BUILD:-build}
@@ -8,17 +8,19 @@ if [ $# -gt 0 ]; then
     build=build-${1%%,*}
     [ -f "$build/build.ninja" ] || cmake -S . -B "$build" -G Ninja -DCMAKE_C_COMPILER=clang \
         -DCMAKE_CXX_COMPILER=clang++ -DQUORATE_SANITIZE="$1" >/dev/null || exit
+    shift
 fi
+pattern=$(IFS="|" && echo "^(${*:-.*})(_encrypted)?$")
 
 # Suites that run beside this one build programs of their own there.
-if ! built=$(flock "$build" ninja -C "$build" -j "$(nproc)" 2>&1); then
+if ! built=$(flock "$build" ninja -C "$build" -j "$(nproc)" "$@" 2>&1); then
     tail -n 60 <<<"$built"
     exit 1
 fi
 
 log=$build/Testing/Temporary/LastTest.log
 rm -f "$log"
-ctest --test-dir "$build" -j "$((2 * $(nproc)))" --no-tests=error -Q >/dev/null
+ctest --test-dir "$build" -j "$((2 * $(nproc)))" -R "$pattern" --no-tests=error -Q >/dev/null
 
 # A sanitizer reports after cmocka has counted, so a failed program is at least one failure.
 awk -v status=$? '
