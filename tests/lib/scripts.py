@@ -25,7 +25,8 @@ LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "op
            "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
            "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
 # Whole, these run last, on an idle machine: their programs or nodes have short time limits.
-ALONE = ["kafka/self-test", "kafka/scale", "etcd/tenants", "crossing/iterations"]
+ALONE = ["kafka/self-test", "kafka/scale", "etcd/tenants", "crossing/iterations",
+         "operations/chaos-command"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 SHOWN_LINES = 120

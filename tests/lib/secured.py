@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node, binary, run_limited
 from lib.namespaces import INSIDE, Network
-from lib.report import Skip, expect, wait_until
+from lib.report import WATCHDOG, Skip, expect, wait_until
 from lib.tls import Authority
 
 HOSTS = 4
@@ -89,10 +89,10 @@ class SecuredCluster(Cluster):
         return f"{node.host}:{node.redis_port}"
 
     def run(self, login: Login, *words: str, on: Node | None = None, names_node: bool = True,
-            text: str = "") -> subprocess.CompletedProcess[str]:
+            text: str = "", watchdog: int = WATCHDOG) -> subprocess.CompletedProcess[str]:
         """A command on the script's host, or on the host of the node `on`, which it then asks."""
         at = ["--node", self.admin_address(on)] if names_node else []
         done: subprocess.CompletedProcess[str] = run_limited(
-            [*(on.prefix if on else []), binary(), *words, *at], env=environment(login),
+            [*(on.prefix if on else []), binary(), *words, *at], watchdog, env=environment(login),
             input=text, cwd=self.dir)
         return done

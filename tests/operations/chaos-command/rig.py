@@ -42,7 +42,9 @@ class Rig:
         return os.path.join(tempfile.mkdtemp(dir=self.cluster.dir), "out")
 
     def chaos(self, *words: str, user: str = "monkey") -> tuple[int, str]:
-        done = self.cluster.run(self.cluster.by_password(user), "chaos", *words)
+        """The command itself waits up to two minutes for each recovery."""
+        done = self.cluster.run(self.cluster.by_password(user), "chaos", *words,
+                                watchdog=5 * WATCHDOG)
         return done.returncode, done.stdout + done.stderr
 
     def when_healthy(self, *words: str, user: str = "monkey") -> tuple[int, str]:
