@@ -2,6 +2,7 @@
 second cluster, which checks every signature."""
 import contextlib
 import json
+import os
 import re
 from collections import Counter
 from pathlib import Path
@@ -115,17 +116,19 @@ def documented_errors(client):
     return sorted(errors - {*TRANSIENT, *PERMANENT})
 
 
-def permanent_errors(directory, list_errors=lambda _: PERMANENT):
+def permanent_errors(directory, list_errors=lambda _: PERMANENT, is_sample=False):
+    """A sample tries each error at one kind of request, in rotation."""
     kinds = set()
     with Setup(directory, 17 * MIB) as setup:
         setup.front.intercept = lambda request: kinds.add(operation(request))
         setup.run("backup", "s3://backups/good")
         files = names(setup.store.s3(), "backups")
         setup.front.intercept = lambda request: refused.get(operation(request))
-        for status, code in list_errors(setup.store.s3()):
+        needed = sorted(kinds - {("GET", "location"), ("DELETE",)})  # both are optional
+        for number, (status, code) in enumerate(list_errors(setup.store.s3())):
             of_read = "damaged" if status == 416 else code  # the file seems to be empty
-            for kind in sorted(kinds - {("GET", "location"), ("DELETE",)}):  # both are optional
-                if "If-None-Match" in kind and status == 501:  # so is a conditional write
+            for kind in [needed[number % len(needed)]] if is_sample else needed:
+                if "If-None-Match" in kind and status == 501:  # a conditional write is optional
                     continue
                 refused = {kind: error(status, code)}
                 is_taken = "If-None-Match" in kind and status == 412
@@ -247,7 +250,7 @@ CASES = [
     ("backups and restores survive each transient S3 error at each request", transient_errors),
     ("a backup names each permanent S3 error, and what is left", permanent_errors),
     ("a backup names every other error code that AWS documents",
-     lambda directory: permanent_errors(directory, documented_errors)),
+     lambda directory: permanent_errors(directory, documented_errors, not os.environ.get("LONG"))),
     ("a large file has equal parts, and continues in a second object", large_files),
     ("a backup renews credentials from a file, a process and a web identity", credentials),
     ("a backup follows redirects, and uses proxies and virtual hosts", addresses),
