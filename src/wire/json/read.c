@@ -187,7 +187,7 @@ static err parse_text(struct json *j, str text, u32 depth_max, bool is_unicode)
 {
     struct parser p = {.j = j,
                        .at = text.at,
-                       .end = text.at + text.len,
+                       .end = text.len ? text.at + text.len : text.at, /* `at` may be NULL */
                        .depth_max = depth_max,
                        .is_unicode = is_unicode};
 
