@@ -4,7 +4,7 @@
 /* Nothing reaches the disk here, as nobody flushes the log. */
 static void turns(struct one *o)
 {
-    bool more;
+    bool more = false;
     for (u32 i = 0; i < 3; i++) CHECK_OK(part_turn(o->part, &more));
 }
 

@@ -246,7 +246,7 @@ TEST(boot, a_founder_whose_child_gets_rows_before_its_replay_asks_for_a_snapshot
 {
     struct raft_config founders = {0};
     struct fixture x = {.rig = rig_new(3), .image = kvs_image_new(), .founders = &founders};
-    bool more;
+    bool more = false;
 
     raft_config_found(&founders, 1);
     raft_config_found(&founders, 2);

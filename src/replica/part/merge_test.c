@@ -51,7 +51,7 @@ TEST(merge, a_merged_partition_that_a_start_finds_again_writes_nothing)
         CHECK(store_block_is_shared(r->store));
         u64 term = raft_term(part_raft(r->part)) + 1;
         for (u32 i = 0; i < 50; i++) { /* its first turns may come before its neighbour's */
-            bool more;
+            bool more = false;
             tell_commit(r, term);
             if (h->f->op_count) complete_write(h);
             CHECK_OK(part_turn(r->part, &more));

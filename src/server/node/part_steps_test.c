@@ -31,7 +31,7 @@ COUNTED void step_apply(struct replica *leader, struct replica *follower);
 
 static void turn(struct replica *r)
 {
-    bool more;
+    bool more = false;
 
     CHECK_OK(part_turn(r->part, &more));
 }
