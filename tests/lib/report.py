@@ -87,7 +87,7 @@ class Suite:
         self.watchdog = watchdog
 
     def _out_of_time(self, *_):
-        raise TimeLimit(f"the script has not ended after {self.watchdog} s")
+        raise TimeLimit(f"no case has begun for {self.watchdog} s")
 
     def _stopped(self, *_):
         raise TimeLimit("asked to stop")
@@ -115,6 +115,7 @@ class Suite:
     def case(self, claim):
         started, began = time.monotonic(), time.time()
         self.claims.append(claim)
+        signal.setitimer(signal.ITIMER_REAL, self.watchdog)
         try:
             yield
             self.expect_threads_well()

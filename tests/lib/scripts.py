@@ -23,7 +23,7 @@ COMPUTING = ["unit", "sim", "tooling/instructions", "tooling/tidy", "tooling/fuz
 LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "operations/ops",
            "operations/backups", "operations/drill", "derived/recomputation",
            "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
-           "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
+           "kafka/compat", "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
 # Whole, these run last, on an idle machine: their programs or nodes have short time limits.
 ALONE = ["kafka/self-test", "kafka/scale", "etcd/tenants", "crossing/iterations",
          "operations/chaos-command"]
