@@ -30,6 +30,7 @@ FLOORS = {"read-latency": 10e3, "write-latency": 20e3, "log-write-latency": 20e3
           "replication-lag": 2e6, "refusals": 1, "conflicts": 10, "produce-latency": 20e3,
           "s3-latency": 50e3}
 LOG_WRITES, LOG_WRITE_LATENCY = 9, 10
+PRODUCES, PRODUCE_LATENCY, S3_REQUESTS, S3_LATENCY = 37, 38, 39, 40
 DISK, MEMORY, HINTS, GIB = 29, 24, 33, 1 << 30
 
 
@@ -195,13 +196,16 @@ def slowdown_of_kafka_and_s3(directory):
                                  ["--io", "thread", "--history-interval", "500ms"], nodes=1)
     node, delay = cluster.node(1), slow_disk(cluster, cluster.node(1))
     with serving(cluster), ExitStack() as loads:
+        node.kill9()
+        # The real history of a busy machine can be so noisy that 150 ms is no anomaly.
+        usual = {PRODUCES: 80, PRODUCE_LATENCY: 1e3, S3_REQUESTS: 80, S3_LATENCY: 1e3}
+        write_samples(node, FINE, 0.5, 360, lambda _: usual)
+        restart(node)
         for protocol in ("kafka", "s3"):
             run = loads.enter_context(subprocess.Popen(
                 [*DIE_WITH_PARENT, *targets(cluster)[protocol], "--reads", "0", "--rate", "80",
                  "--connections", "60", "--duration", "1h"]))
             loads.callback(run.kill)
-        wait_until(lambda: sum(bool(s["produce-latency"] and s["s3-latency"])
-                               for s in samples(node)) > 40, "a baseline", every=1)
         delay(150)
         for series in ("produce-latency", "s3-latency"):
             wait_until(lambda s=series: node.metric(f'anomaly{{series="{s}"}}'), series, every=0.2)
