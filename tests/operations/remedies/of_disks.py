@@ -424,7 +424,10 @@ def damage_on_a_single_node(site):
     damage_tables(node)
     advice = site.refusal("ONLY_STORE_DAMAGED", node)
     site.logged("ONLY_STORE_READABLE", node)
-    expect("unreadable rows" in command(node, "plan"), "the plan is silent")
+    # A compaction may have moved the checkpoint records into the damaged table.
+    has_records = "(all data)" not in node.log_since_start()
+    loss = "unreadable rows" if has_records else "large: no survivor can serve this data"
+    expect(loss in command(node, "plan"), "the plan is silent")
     Path(node.dir, "accept-loss").touch()
     node.start()
     site.await_reply("OK", "SET", "k", "v")
