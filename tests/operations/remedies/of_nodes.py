@@ -326,12 +326,12 @@ def reached_quota(site):
 
 def saturated(site):
     """Scripts on many keys keep the event loop of the first node busy."""
-    script = "for i = 1, 200000 do end"
+    script = "for i = 1, 20000 do end"  # a load below 100 requests a second is not reported
 
     def load(stop):
         with site.node(1).client() as client:
             while not stop.is_set():
-                client.pipeline([("EVAL_RO", script, 1, f"k{i}") for i in range(50)])
+                client.pipeline([("EVAL_RO", script, 1, f"k{i}") for i in range(500)])
     return in_threads(3, load)
 
 
