@@ -250,8 +250,7 @@ static enum verdict judge(struct part *p, struct queued *q)
 static void to_leader_here(struct part *p, struct queued *q)
 {
     submit_unqueue(p, &q->req);
-    /* Behind a walk, a read waits for the committed entries, as in submit.c. */
-    q->target = p->read.walking ? u64_max(p->apply.target, p->apply.applied) : p->apply.applied;
+    q->target = read_target(p, read_holds_apply(p));
     q->read_round = 0;
     q->confirmed = q->is_near = false;
     q->ceiling = raft_last(p->raft).index;

@@ -412,7 +412,11 @@ static err turn(struct part *p, bool *more)
     if (!e && !p->shipping.in.committing) e = follow_turn(p); /* before: what the leader answers itself goes on there */
     if (!e) e = read_turn(p);
     if (p->read.walking || p->read.aside.count || read_has_read_much(p)) *more = true;
-    if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
+    if (held && !read_holds_apply(p)) { /* the next turn's reads would hold the entries back again */
+        *more = true;
+        if (!e && p->apply.applied < p->apply.target && !p->shipping.in.committing) e = apply_turn(p, more);
+        if (UNLIKELY(p->work.entry)) return e ? e : turn_beside_work(p);
+    }
     if (!e && UNLIKELY(p->scans != NULL)) e = scans_turn(p);
     bool derives = false;
     if (!e) e = derived_turn(p, &derives);

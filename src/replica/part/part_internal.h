@@ -263,6 +263,14 @@ void read_admit(struct part *p, const struct queued *q);
 /* Run a read on the applied state at this time, into p->read.reply. *need_tick: it met what expired since. */
 enum read_result { READ_DONE, READ_GOES_ON, READ_NEEDS_TICK, READ_WRONG_PLACE, READ_LOCKED, READ_OUT_OF_ORDER, READ_NOT_WANTED, READ_PARKED };
 static inline bool read_may_begin(const struct part *p) { return LIKELY(!p->read.no_more) || p->read.walking; }
+/* The entry that a new read waits for. Reads go before committed entries, but not behind a walk or
+ * a backlog of reads: overlapping reads would hold those entries back for ever. */
+static inline u64 read_target(const struct part *p, bool has_backlog)
+{
+    bool waits = p->read.walking || (has_backlog && !p->apply.stalled);
+
+    return UNLIKELY(waits) ? u64_max(p->apply.target, p->apply.applied) : p->apply.applied;
+}
 bool read_has_read_much(const struct part *p); /* in this turn: the rest takes the next one */
 err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *result);
 void read_finish(struct part *p, struct queued *q, enum part_status status, const struct cost *cost, str reply);

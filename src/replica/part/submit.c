@@ -365,12 +365,11 @@ static bool accepts_writes(struct part *p)
     return raft_lease_holds(p->raft, env_mono(p->env));
 }
 
-static void admit_read(struct part *p, struct queued *q)
+static void admit_read(struct part *p, struct queued *q, bool has_backlog)
 {
     struct queued moved = *q;
 
-    /* Behind a walk it waits for the committed entries. Else walks that overlap would hold them back for ever. */
-    moved.target = UNLIKELY(p->read.walking) ? u64_max(p->apply.target, p->apply.applied) : p->apply.applied;
+    moved.target = read_target(p, has_backlog);
     if (q->req.after && p->submit.pending.count && !MUTANT(read_overtakes_own_write)) {
         struct pending *last = fifo_at(&p->submit.pending, p->submit.pending.count - 1);
         moved.target = u64_max(moved.target, last->index);
@@ -401,6 +400,7 @@ err submit_turn(struct part *p)
 {
     bool leader = raft_is_leader(p->raft);
     bool accepts = leader && accepts_writes(p) && ticks_may_stamp(p);
+    bool has_backlog = p->read.ready.count && read_holds_apply(p);
 
     stamp_turn(p, accepts);
     if (UNLIKELY(p->locked != NULL)) locked_turn(p);
@@ -428,7 +428,7 @@ err submit_turn(struct part *p)
         } else if (locked_hold(p, q)) {
             queue_pop(p);
         } else if (q->req.kind != PART_WRITE) {
-            admit_read(p, q);
+            admit_read(p, q, has_backlog);
         } else if (may_overtake(p, q) && waits_answer_try(p, &q->req, &told)) {
             refuse_with(p, q, PART_TOLD, part_tell(p, &told));
         } else if (raft_is_read_only(p->raft)) {
