@@ -84,7 +84,11 @@ def independent_tail(directory):
         for key in rows:
             site.must("APPEND", key, "+")
         site.must("SUNIONSTORE", "canary", "big")
-        accept_damage(site, rows["k100"], rows["k200"], members[0])
+        site.kill_all()
+        # The set's first and last pages share their blocks with other rows.
+        tables = b"".join(map(Path.read_bytes, sorted(Path(site.node(1).dir).glob("store/*.sst"))))
+        members.sort(key=lambda member: tables.rfind(member[100:120]))
+        accept_damage(site, rows["k100"], rows["k200"], members[250])
         rows["k100"] = b"new"
         left = {key: value for key in rows if (value := site.must("GET", key))}
         equal(left, {key: rows[key] + b"+" for key in left})
