@@ -69,7 +69,7 @@ struct raft_entry log_entry_of(const struct wal_replayed *r)
 
 bool log_has_ahead(const struct part *p, u8 op)
 {
-    for (u64 i = p->apply.applied + 1; i <= raft_last(p->raft).index; i++) {
+    for (u64 i = u64_max(p->apply.applied, raft_first(p->raft).index) + 1; i <= raft_last(p->raft).index; i++) {
         const struct raft_entry *e = raft_entry_at(p->raft, i);
         if (e->kind == RAFT_COMMAND && entry_op(rcbuf_str(e->data)) == op) return true;
     }

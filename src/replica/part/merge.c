@@ -23,7 +23,12 @@ bool part_has_merged(const struct part *p, u64 right) { return p->merge.merged =
 
 bool part_has_applied_own_term(const struct part *p) { return p->apply.applied_term == raft_term(p->raft); }
 
-bool part_waits_for_right(const struct part *p) { return p->merge.waits; }
+/* Without a leader, a replica cannot know that the merge in its log is committed. */
+bool part_waits_for_right(const struct part *p)
+{
+    return p->merge.waits || (!raft_leader(p->raft) && log_has_ahead(p, ENTRY_MERGE));
+}
+
 
 u64 part_lost_right(const struct part *p) { return p->merge.waits ? p->merge.lost_right : 0; }
 

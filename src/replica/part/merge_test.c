@@ -66,6 +66,28 @@ TEST(merge, a_merged_partition_that_a_start_finds_again_writes_nothing)
     sim_free(s);
 }
 
+TEST(merge, a_replica_without_a_leader_keeps_its_right_for_a_logged_merge)
+{
+    struct sim *s = new_neighbours();
+    u32 waiting = 0;
+
+    s->cut_at_merge = true;
+    for (u32 i = 0; !s->power_cut; i++) {
+        if (s->plan.step == IDLE) plan_go(s, FREEZING);
+        step(s);
+        CHECK(i < 2000000);
+    }
+    for (u32 n = 0; n < NODES; n++) {
+        host_up(&s->hosts[n]);
+        struct replica *left = replica_of(&s->hosts[n], 1);
+        waiting += left && part_waits_for_right(left->part);
+    }
+    CHECK(waiting > 0);
+    s->cut_at_merge = false;
+    check_end(s);
+    sim_free(s);
+}
+
 /* Nothing is written to a frozen partition, and it would wait for the one that is down. */
 TEST(merge, is_not_begun_while_a_replica_is_silent)
 {
@@ -245,6 +267,7 @@ TEST(merge, the_left_wakes_the_right_that_it_waits_for)
 }
 
 TEST_MAIN(RUN(merge, a_merged_partition_that_a_start_finds_again_writes_nothing),
+          RUN(merge, a_replica_without_a_leader_keeps_its_right_for_a_logged_merge),
           RUN(merge, is_not_begun_while_a_replica_is_silent), RUN(merge, waits_for_no_observer),
           RUN(merge, with_one_whose_clock_was_ahead_leaves_no_stamp_below_it),
           RUN(merge, one_that_was_given_up_is_not_done_later),

@@ -115,9 +115,9 @@ static bool was_merged_away(struct cluster *c, const struct core *map, struct pa
         parts_touch(c->parts, h);
         return true;
     }
-    if (!h->gone_at) h->gone_at = c->now;
+    if (!h->gone_at || any_waits_for_right(c)) h->gone_at = c->now;
     placement_look_again(c, c->now + GONE_WAITS);
-    return c->now < h->gone_at + GONE_WAITS || any_waits_for_right(c);
+    return c->now < h->gone_at + GONE_WAITS;
 }
 
 /* Requests are on their way to it: most are refused for certain, and go where the map says by
