@@ -114,7 +114,8 @@ static void carry_out(struct part *p, const struct raft_actions *a)
     stage(p, a);
 
     u64 lsn = wal_staged(p->wal);
-    bool at_once = wal_durable(p->wal) >= lsn || MUTANT(messages_leave_before_save);
+    /* After a suspension, Raft may not have heard of a write that has ended. No reply says more than raft_durable. */
+    bool at_once = (wal_durable(p->wal) >= lsn && !p->log.staged.count) || MUTANT(messages_leave_before_save);
     if (raft_counts_memory(p->raft) && MUTANT(hard_state_not_durable_in_memory_mode)) at_once = true;
     for (u32 i = 0; i < a->send_after_save.count; i++) {
         const struct raft_message *m = &a->send_after_save.items[i];
