@@ -156,6 +156,12 @@ static void fire_job_done(struct world *w, void *context, u64 arg)
     mem_free(r);
 }
 
+/* A healed disk reads a row faster than it writes a checkpoint. The bounds of liveness assume that. */
+static nanos job_delay(struct host *h, const struct env_job *job)
+{
+    return disk_job_delay(h->disk) / (job->is_read && h->world->healed_at ? 10 : 1);
+}
+
 /* The job's own calls push `ahead`: that is how long it lasts, at the reactor's side nothing. */
 static void fire_job_run(struct world *w, void *context, u64 arg)
 {
@@ -178,7 +184,7 @@ static void fire_job_run(struct world *w, void *context, u64 arg)
         host_crash(h, chance_one_in(world_chance(w, CHANCE_CRASH), 2), "died inside a job");
         return;
     }
-    world_at(w, w->now + lasted + disk_job_delay(h->disk), EVENT_JOB_DONE, h->id, fire_job_done, r, 0);
+    world_at(w, w->now + lasted + job_delay(h, r->job), EVENT_JOB_DONE, h->id, fire_job_done, r, 0);
 }
 
 static void start_job(struct host *h, struct env_job *job)
@@ -186,7 +192,7 @@ static void start_job(struct host *h, struct env_job *job)
     struct job_run *r = mem_zalloc(sizeof *r);
 
     *r = (struct job_run){.host = h, .job = job, .boot = h->boot};
-    world_at(h->world, host_now(h) + disk_job_delay(h->disk), EVENT_JOB_RUN, h->id, fire_job_run, r, 0);
+    world_at(h->world, host_now(h) + job_delay(h, job), EVENT_JOB_RUN, h->id, fire_job_run, r, 0);
 }
 
 static void op_job_submit(struct env *env, struct env_job *job)
