@@ -8,7 +8,6 @@
 #define LOOK_EVERY          (50 * NANOS_MS)
 #define LOOK_STRICTLY_EVERY (5 * NANOS_MS)
 #define TRIM_PART           20 /* of the time, at most, goes into returning memory under pressure */
-#define STRICT_RESERVE      (80 * MIB)
 #define PERIOD              NANOS_SEC
 #define IDLE_PART           50 /* an idle event loop is busy for less than this part of a period */
 
@@ -33,16 +32,6 @@ static void trim(struct memory_watch *w, struct env *env, struct node *node)
     w->unexplained = node_set_resident(node, heap_resident());
 }
 
-/* A trim blocks the loop while it visits every free chunk, however little it returns. So
- * the heap keeps its free memory for reuse until the budget is about to evict rows. */
-static u64 trim_level(const struct node_config *c)
-{
-    u64 most = c->memory_bytes / 5 * 4;
-
-    if (!c->is_memory_strict) return c->memory_bytes;
-    return u64_max(most - u64_min(most, STRICT_RESERVE), c->memory_bytes / 2);
-}
-
 void memory_watch_turn(struct memory_watch *w, struct env *env, struct node *node)
 {
     nanos now = env_mono(env);
@@ -54,7 +43,7 @@ void memory_watch_turn(struct memory_watch *w, struct env *env, struct node *nod
     if (now >= w->period_began + PERIOD) end_period(w, env, now);
     u64 resident = heap_resident(), unexplained = node_set_resident(node, resident);
     w->unexplained = u64_min(w->unexplained, unexplained);
-    if (resident > trim_level(c) && now >= w->trim_at &&
+    if (resident > memory_trim_level(c) && now >= w->trim_at &&
         unexplained > w->unexplained + c->memory_bytes / 16)
         trim(w, env, node);
 }

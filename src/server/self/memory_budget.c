@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define ENGINE_BUFFERS (32 * MIB) /* of checkpoints and compactions, which may start at any time */
+#define TRIM_MARGIN    (48 * MIB) /* free heap memory is returned this much before rows are evicted */
 #define FLOOR_DIVISOR  4          /* pressure leaves each kind a quarter of its ceiling */
 
 static const struct {
@@ -82,12 +83,22 @@ static void limit_state(struct memory_budget *b, const struct node_config *c, u6
     }
 }
 
+/* Above this level the rest of --memory could not absorb a burst of requests. */
+static u64 calm_level(const struct node_config *c, u64 margin)
+{
+    return u64_max(minus(c->memory_bytes / 5 * 4, ENGINE_BUFFERS + margin), c->memory_bytes / 2);
+}
+
+u64 memory_trim_level(const struct node_config *c)
+{
+    return c->is_memory_strict ? calm_level(c, TRIM_MARGIN) : c->memory_bytes;
+}
+
 void memory_budget_divide(struct memory_budget *b, const struct node_config *c)
 {
     u64 total = b->resident && !MUTANT(unexplained_memory_is_free) ? b->resident : sum_of(b);
     u64 rows = b->used[MEMORY_ROWS];
-    /* Above this level the rest of --memory could not absorb a burst of requests. */
-    u64 calm = u64_max(minus(c->memory_bytes / 5 * 4, ENGINE_BUFFERS), c->memory_bytes / 2);
+    u64 calm = calm_level(c, 0);
 
     limit_requests(b, c, total);
     limit_state(b, c, total, c->is_memory_strict ? calm : c->memory_bytes);

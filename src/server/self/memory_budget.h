@@ -15,6 +15,9 @@ const char *memory_kind_name(enum memory_kind kind);
 u64 memory_ceiling(const struct node_config *c, enum memory_kind kind); /* without pressure */
 u64 memory_unexplained(const struct memory_budget *b); /* resident, and of no kind */
 void memory_budget_divide(struct memory_budget *b, const struct node_config *c); /* sets `limit` */
+/* Below these resident bytes, a busy node keeps its free heap memory: a trim blocks the loop while
+ * it visits every free chunk, however little it returns. */
+u64 memory_trim_level(const struct node_config *c);
 
 struct memory_claim {
     u64 bytes, weight;
