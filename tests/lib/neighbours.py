@@ -30,7 +30,7 @@ class SharedCluster(FourProtocols):
         return subprocess.Popen(
             [*DIE_WITH_PARENT, self.binary, "bench", "load", f"127.0.0.1:{port}", "--protocol",
              protocol, "--warmup", "0s", "--json", *options.split()],
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
             env=os.environ | {"AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "any"})
 
     def run_load(self, protocol, options, port=None):

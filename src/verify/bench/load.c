@@ -19,8 +19,9 @@
 
 enum { EVENTS_MAX = 512, DESCRIPTORS_MORE = 16 };
 
-#define DIAL_FOR   (10 * NANOS_SEC)
-#define ANSWER_FOR (5 * NANOS_SEC) /* after the end, for what is still on its way */
+#define DIAL_FOR        (10 * NANOS_SEC)
+#define ANSWER_FOR      (5 * NANOS_SEC)  /* after the end, for what is still on its way */
+#define FILL_ANSWER_FOR (60 * NANOS_SEC) /* a fill needs every response, also for large objects */
 
 /* ---- what there is before the first request ---- */
 
@@ -218,6 +219,11 @@ static nanos own_cpu(void)
     return (nanos)t.tv_sec * NANOS_SEC + (nanos)t.tv_nsec;
 }
 
+static nanos drain_timeout(const struct load *l)
+{
+    return l->options->requests_max && !l->interrupted ? FILL_ANSWER_FOR : ANSWER_FOR;
+}
+
 static void measure(struct load *l)
 {
     const struct load_options *o = l->options;
@@ -234,8 +240,9 @@ static void measure(struct load *l)
     l->result->took = l->until > l->from ? l->until - l->from : 0;
     l->result->cpu = cpu ? own_cpu() - cpu : 0;
     count_unsent(l, began, sent);
-    for (nanos end = l->now + ANSWER_FOR; l->busy && l->now < end && !l->failed;)
-        take_events(l, end);
+    nanos ended = l->now;
+    while (l->busy && l->now < ended + drain_timeout(l) && !l->failed)
+        take_events(l, ended + drain_timeout(l));
     for (u32 i = 0; i < o->connections && !l->failed; i++)
         if (l->conns[i].state == LOAD_BUSY) load_give_up(l, &l->conns[i], "no answer");
 }
