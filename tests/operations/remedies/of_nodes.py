@@ -324,20 +324,21 @@ def reached_quota(site):
     site.consult(advice, advice[4])
 
 
-def saturated(site):
+def saturated(site, iterations):
     """Scripts on many keys keep the event loop of the first node busy."""
-    script = "for i = 1, 20000 do end"  # a load below 100 requests a second is not reported
+    script = f"for i = 1, {iterations} do end"
 
     def load(stop):
         with site.node(1).client() as client:
             while not stop.is_set():
-                client.pipeline([("EVAL_RO", script, 1, f"k{i}") for i in range(500)])
+                client.pipeline([("EVAL_RO", script, 1, f"k{i}")
+                                 for i in range(10_000_000 // iterations)])
     return in_threads(3, load)
 
 
 @follows(flags=["--checkpoint-every", "1h"])
 def split_beside_long_reads(site):
-    with saturated(site):
+    with saturated(site, 200_000):
         wait_until(lambda: site.ask("/v1/local")["commands"] > 200, "the load has begun", 0.1)
         administer(site, "group", "split", "2")
         wait_until(lambda: len(site.ask("/v1/local")["groups"]) == 3, "the upper half starts", 0.1)
@@ -352,7 +353,7 @@ def saturated_processor(site):
     must("cc", "-shared", "-fPIC", "-o", shim, str(Path(__file__).with_name("scaled_cpu_clock.c")))
     site.node(1).start(LD_PRELOAD=shim)
     site.begin()
-    with saturated(site):
+    with saturated(site, 20_000):  # a load below 100 requests a second is not reported
         site.obey(site.warning("HOT_GROUP"))
         site.warning("NODE_BUSY")
     site.restart(site.node(1))
