@@ -29,7 +29,6 @@ bool part_waits_for_right(const struct part *p)
     return p->merge.waits || (!raft_leader(p->raft) && log_has_ahead(p, ENTRY_MERGE));
 }
 
-
 u64 part_lost_right(const struct part *p) { return p->merge.waits ? p->merge.lost_right : 0; }
 
 bool part_cannot_replay(const struct part *p) { return p->apply.target && merge_took_rows(p); }

@@ -30,6 +30,16 @@ static struct sim *new_neighbours(void)
     return s;
 }
 
+static void merge_until_power_cut(struct sim *s)
+{
+    s->cut_at_merge = true;
+    for (u32 i = 0; !s->power_cut; i++) {
+        if (s->plan.step == IDLE) plan_go(s, FREEZING); /* some are given up */
+        step(s);
+        CHECK(i < 2000000);
+    }
+}
+
 /* The log of a founded partition begins at 1. A crash behind the merge and before the catalog hears of it finds such a log and no
  * rows: they are its neighbour's, and the log must not be carried out over them. */
 TEST(merge, a_merged_partition_that_a_start_finds_again_writes_nothing)
@@ -37,12 +47,7 @@ TEST(merge, a_merged_partition_that_a_start_finds_again_writes_nothing)
     struct sim *s = new_neighbours();
     u32 found = 0;
 
-    s->cut_at_merge = true;
-    for (u32 i = 0; !s->power_cut; i++) {
-        if (s->plan.step == IDLE) plan_go(s, FREEZING); /* some are given up */
-        step(s);
-        CHECK(i < 2000000);
-    }
+    merge_until_power_cut(s);
     for (u32 n = 0; n < NODES; n++) {
         struct host *h = &s->hosts[n];
         host_up(h);
@@ -71,12 +76,7 @@ TEST(merge, a_replica_without_a_leader_keeps_its_right_for_a_logged_merge)
     struct sim *s = new_neighbours();
     u32 waiting = 0;
 
-    s->cut_at_merge = true;
-    for (u32 i = 0; !s->power_cut; i++) {
-        if (s->plan.step == IDLE) plan_go(s, FREEZING);
-        step(s);
-        CHECK(i < 2000000);
-    }
+    merge_until_power_cut(s);
     for (u32 n = 0; n < NODES; n++) {
         host_up(&s->hosts[n]);
         struct replica *left = replica_of(&s->hosts[n], 1);

@@ -2,7 +2,6 @@
 """10,000 partitions on three nodes, in one topic and in many. Times and memory are recorded."""
 import contextlib
 import sys
-import tempfile
 import time
 from pathlib import Path
 
@@ -10,7 +9,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import kafka_wire
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT
 from lib.kafka import KafkaCluster, now_ms
-from lib.report import WATCHDOG, aim, run_cases, wait_until
+from lib.report import WATCHDOG, aim, in_own_directory, run_cases, wait_until
 from lib.s3 import same
 from lib.topics import segment_files
 
@@ -99,11 +98,11 @@ def delete_with_data(cluster, partitions=2000):
 
 def on_new_cluster(case, *arguments):
     def run(directory):
-        with KafkaCluster(tempfile.mkdtemp(dir=directory), flags=FLAGS) as cluster:
+        with KafkaCluster(directory, flags=FLAGS) as cluster:
             cluster.start()
             case(cluster, *arguments)
             cluster.wait_ready()  # fails if a node has crashed
-    return run
+    return in_own_directory(run)
 
 
 if __name__ == "__main__":

@@ -528,7 +528,7 @@ static inline void drop_unknown(struct sim *s, struct host *h, struct replica *r
     }
     for (u32 i = 0; i < h->count; i++) waits |= part_waits_for_right(h->parts[i].part);
     if (waits) r->unknown_since = s->clock;
-    if (waits || s->clock < r->unknown_since + 3 * NANOS_SEC || !part_may_be_freed(r->part)) return;
+    if (s->clock < r->unknown_since + 3 * NANOS_SEC || !part_may_be_freed(r->part)) return;
     for (u32 i = 0; i < h->job_count; i++)
         if (h->jobs[i]->owner == r->part) return;
     s->erased++;
