@@ -69,7 +69,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct list parted;     /* blocking.c: waits for keys whose partition is not known yet */
     struct wishes wishes;   /* what clients want of the core */
     struct list keyspace_changes;      /* commands/keyspace_settings.c */
-    struct etcd_cursors *etcd_cursors; /* etcd_keys.c */
+    struct etcd_cursors *etcd_cursors; /* etcd_cursors.c */
     struct list acl_changes;           /* commands/acl_change.c */
     struct acl_log acl_log;            /* commands/acl_log.c */
     struct retries retries;            /* retry.c */
