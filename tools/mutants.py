@@ -82,21 +82,26 @@ def simulate(options: str, seed: int, mutant: str = "") -> list[str]:
     return violations
 
 
+def check_control(options: str, seed: int) -> None:
+    if violations := control(simulate, options, seed):
+        raise NotCaughtError(f"the control fails at seed {seed}: {violations[0]}")
+
+
 def check_scenario(mutant: str, row: str, measures_rate: bool) -> str:
     options, _, checker = row.partition(" => ")
-    catches = []
+    catches, other = [], ""
     for seed in SEEDS:
         violations = simulate(options, seed, mutant)
         if any(re.search(checker, violation) for violation in violations):
             catches.append(seed)
         elif violations:
-            raise NotCaughtError(f"another checker reports at seed {seed}: {violations[0]}")
+            check_control(options, seed)
+            other = other or f"another checker reports at seed {seed}: {violations[0]}"
         if catches and not measures_rate:
             break
     if not catches:
-        raise NotCaughtError(f"missed by {len(SEEDS)} seeds")
-    if violations := control(simulate, options, catches[0]):
-        raise NotCaughtError(f"the control fails at seed {catches[0]}: {violations[0]}")
+        raise NotCaughtError(other or f"missed by {len(SEEDS)} seeds")
+    check_control(options, catches[0])
     if not measures_rate:
         return f"seed {catches[0]}"
     rate = f"{len(catches)} of {len(SEEDS)} seeds"

@@ -19,7 +19,7 @@ done
 case $0 in *blind_test) last=0 ;; *broken_test) mutant=always ;; esac
 echo "seed $seed trace-hash 0"
 [ -n "$mutant" ] && [ "$seed" -ge 3 ] && [ "$seed" -le "$last" ] || exit 0
-echo "violation: a stale read"
+echo "violation: a stale read at seed $seed"
 exit 1
 """
 PROJECT = """cmake_minimum_required(VERSION 3.25)
@@ -52,6 +52,8 @@ def run(root, rows, *words):
     ("second --blind => stale read", 1, "second: missed by 20 seeds"),
     ("second --broken => stale read", 1, "second: the control fails at seed 3"),
     ("second --cluster => lost write", 1, "second: another checker reports at seed 3"),
+    ("second --cluster => at seed 5", 0, "second: caught by seed 5"),
+    ("second --broken => at seed 5", 1, "second: the control fails at seed 3"),
     ("second --skip => stale read", 1, "second: the simulator did not run seed 1"),
     ("second --cluster", 1, "second names no checker"),
     ("second sound_test", 0, "second: caught by sound_test"),
