@@ -11,7 +11,7 @@ from pathlib import Path
 from helpers import equal, produce_fields, produced, started
 
 from lib.cluster import ROOT
-from lib.kafka import KafkaCluster
+from lib.kafka import LATEST, KafkaCluster
 from lib.kafka_wire import APIS, Codec, Error, Reader
 from lib.proxy import Proxies, isolate
 from lib.report import expect, wait_until
@@ -150,6 +150,25 @@ def cut_links(directory):
         equal(wait_until(sends_client_away, "the connection is closed", 0.1), [1, 2, 3], "brokers")
 
 
+def deposed_leader(directory):
+    cluster = ProxiedCluster(tempfile.mkdtemp(dir=directory))
+    with cluster, closing(Proxies(cluster)) as net:
+        cluster.start()
+        cluster.create_topic("t")
+        cluster.produce("t", 0, ["a"])
+        leader = cluster.partition_leader("t")
+        with cluster.connect(leader) as c:
+            c.call("ApiVersions", 0)
+            leader.pause()
+            isolate(net, leader, [node for node in cluster.nodes if node is not leader])
+            cluster.produce("t", 0, ["b"])
+            c.send("ListOffsets", 7, replica_id=-1, topics=[
+                {"name": "t", "partitions": [{"timestamp": LATEST}]}])
+            leader.resume()
+            reply = c.receive().topics[0].partitions[0]
+        expect(reply.error_code, f"after two records, the end is {reply.offset}")
+
+
 def lost_disk(directory):
     with started(directory, nodes=3) as cluster:
         cluster.create_topic("t", replicas=1)
@@ -189,6 +208,7 @@ CASES = [
     ("Metadata follows the death of a leader and of a quorum", failover),
     ("Metadata names the partitions of a topic from the first answer after a restart", restarts),
     ("Metadata names leaders beyond a cut link; a cut-off broker sends clients away", cut_links),
+    ("a deposed leader that is cut off lists no offset", deposed_leader),
     ("Metadata names no leader for a partition that has lost its only disk", lost_disk),
     ("a broker forwards to a leader that has no listener", forwarding),
 ]

@@ -1,5 +1,6 @@
 """Transactions on three nodes, through kills, restarts and snapshots."""
 import copy
+import time
 
 import reading
 from steps import group_offset, in_both_protocols, new_topic, stable_offset
@@ -15,6 +16,8 @@ from lib.kafka_txn import (
 from lib.kafka_wire import Error
 from lib.report import wait_until
 from lib.topics import RACK, equal, follower_of, restart_the_living
+
+MARKER_TIMEOUT = 7  # seconds: KAFKA_REQUEST_TIME
 
 
 def expect_at_replica(cluster, node, topic, values, stable):
@@ -71,6 +74,19 @@ def before_the_markers(cluster, commits):
     equal([(committed_values(cluster, topic), cluster.offset_at(topic)) for topic in (single, t)],
           [(["value"] * commits, 2)] * 2)
     equal(group_offset(cluster, t, t), 1 if commits else -1)
+
+
+def long_outage(cluster):
+    t = new_topic(cluster, replicas=1)
+    p = Producer(cluster, t)
+    p.write(t, ["value"])
+    cluster.partition_leader(t).kill9()
+    equal(p.try_end(True), Error.NONE)
+    time.sleep(1.5 * MARKER_TIMEOUT)  # the length of the outage
+    equal(describe(cluster, t).transaction_state, "PrepareCommit")
+    cluster.make_whole()
+    wait_for_state(cluster, t, "CompleteCommit")
+    equal(committed_values(cluster, t), ["value"])
 
 
 def leave_three_kinds(cluster, topic):
@@ -133,6 +149,7 @@ def snapshots(cluster):
 CASES = [
     ("followers serve read_committed, and a marker wakes their fetches", followers),
     *in_both_protocols("a transaction outlasts its leader and its coordinator", leaders_die),
+    ("a commit waits through an outage that outlasts the timeout of a marker", long_outage),
     *((f"{name} completes after kills between the decision and a marker",
        lambda cluster, commits=commits: before_the_markers(cluster, commits))
       for name, commits in (("a commit", True), ("an abort", False))),

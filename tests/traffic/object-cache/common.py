@@ -56,9 +56,10 @@ class Pair:
     def url(self, bucket):
         return f"https://{self.addresses}/{bucket}"
 
-    def link(self, bucket, *options, cache=None, credentials="link"):
+    def link(self, bucket, *options, cache=None, credentials="link", replicas=None):
         """The name of the cache."""
-        cache = self.edge.bucket(cache or f"{bucket}-edge", f"replicas={len(self.edge.nodes)}")
+        cache = self.edge.bucket(cache or f"{bucket}-edge",
+                                 f"replicas={replicas or len(self.edge.nodes)}")
         self.edge.wait_for_map()
         self.edge.quorate("link", "create", cache, f"from={self.url(bucket)}", "mode=cache",
                           f"credentials={credentials}", *options)

@@ -11,6 +11,7 @@ from common import await_hit, client_errors, get, stalled_get
 from operations import post_form
 
 from lib.interceptor import Interceptor
+from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.s3 import MIB, S3Cluster, data, read, same
 
@@ -224,22 +225,92 @@ def lost_log(shared):
         edge.quorate("link", "drop", cache)
 
 
-def unconfirmed_writes(pair):
-    """A proxy in front of the source answers writes itself. The case has clusters of its own."""
-    directory, answer = os.path.join(pair.edge.dir, "..", "unconfirmed"), None
-
-    def intercept(request):
-        return answer if request.command in ("PUT", "DELETE") else None
-
+@contextlib.contextmanager
+def intercepted(pair, name, intercept, *options):
+    """Two new clusters, with a proxy in front of the source. Its bucket `box` has the key k."""
+    directory = os.path.join(pair.edge.dir, "..", name)
     with S3Cluster(f"{directory}/source", 1) as source, \
             Interceptor(source.s3_port(source.node(1)), intercept) as proxy, \
             S3Cluster(f"{directory}/edge", 1, ["--link-to", proxy.address]) as edge:
         source.start()
         edge.start()
         source.s3().put_object(Bucket=source.bucket("box", "replicas=1"), Key="k", Body=b"old")
-        cache, s3 = edge.bucket("cache", "replicas=1"), edge.s3(attempts=1)
-        edge.quorate("link", "create", cache, f"from=http://{proxy.address}/box", "mode=cache")
+        cache = edge.bucket("cache", "replicas=1")
+        edge.quorate("link", "create", cache, f"from=http://{proxy.address}/box", "mode=cache",
+                     *options)
         wait_until(lambda: edge.raw("GET", f"/{cache}/k").body == b"old", "the cache reads")
+        yield source, edge, cache
+
+
+def delayed_response(pair):
+    """The source's last list of changes is delayed for as long as the bound."""
+    stale, step = 3, "pass"
+
+    def intercept(request):
+        nonlocal step
+        if step == "pass" or "quorate-link=changes" not in request.path:
+            return None
+        if step != "delay":
+            step = "over"
+            return 503, b""
+        response = request.forward(request.body)
+        source.s3().put_object(Bucket="box", Key="k", Body=b"new")
+        time.sleep(stale)
+        step = "refuse"
+        return response
+
+    with intercepted(pair, "delayed", intercept, f"stale={stale}s", "timeout=1m") as (
+            source, edge, cache):
+        await_hit(edge.s3(), cache, "k", b"old")
+        step = "delay"
+        wait_until(lambda: edge.raw("GET", f"/{cache}/other") and step == "over", "the next round")
+        expect(edge.raw("GET", f"/{cache}/k").body != b"old", "a hit is older than its bound")
+
+
+def interrupted_invalidation(pair):
+    """The partition with the entry is down, while that with the link's cursor works."""
+    edge, origin, bucket = pair.edge, pair.source.s3(), pair.source.bucket("halved")
+    origin.put_object(Bucket=bucket, Key="y", Body=b"old")
+    cache = pair.link(bucket, OPTION, replicas=1)
+    edge.split(cache, "m")
+
+    def halves():
+        groups = edge.ask(f"/v1/groups?keyspace={cache}")["groups"]
+        return sorted(groups, key=lambda group: group.get("from") or "")
+
+    def are_apart():
+        lower, upper = halves()
+        if any(not half["leader-node"] or half.get("operation") for half in (lower, upper)):
+            return None
+        if (holder := upper["leader-node"]) != lower["leader-node"]:
+            return edge.node(lower["leader-node"]), edge.node(holder)
+        administer(edge, "group", "move", str(upper["id"]), f"from={holder}",
+                   f"to={holder % 3 + 1}")
+        return None
+
+    administer(edge, "rebalance", "pause")
+    survivor, victim = wait_until(are_apart, "the halves are on two nodes", 0.5)
+    await_hit(edge.s3(survivor), cache, "y", b"old")
+    victim.kill9()
+    origin.put_object(Bucket=bucket, Key="y", Body=b"new")
+    wait_until(lambda: pair.result(cache, "follows", survivor) != "hit", "the round is stuck")
+    for node in edge.nodes:
+        node.kill9()
+    edge.make_whole()
+    administer(edge, "rebalance", "resume")
+    wait_until(lambda: pair.result(cache, "follows", survivor) == "hit", "a round has ended")
+    same(read(edge.s3(survivor), cache, "y"), b"new")
+
+
+def unconfirmed_writes(pair):
+    """The proxy answers writes itself."""
+    answer = None
+
+    def intercept(request):
+        return answer if request.command in ("PUT", "DELETE") else None
+
+    with intercepted(pair, "unconfirmed", intercept) as (_, edge, cache):
+        s3 = edge.s3(attempts=1)
         fields = s3.generate_presigned_post(cache, "k")["fields"]
         answer = 307, b""
         deleted = s3.delete_objects(Bucket=cache, Delete={"Objects": [{"Key": "k"}]})
@@ -253,6 +324,8 @@ CASES = [
     ("a write that the source has not confirmed is no success", unconfirmed_writes),
     ("an invalidation cancels a fill under way", cancelled_fill),
     ("no hit is older than its bound, through kill -9 on both sides", bounded_age),
+    ("a delayed list of changes does not extend the bound", delayed_response),
+    ("an interrupted invalidation is repeated", interrupted_invalidation),
     ("acknowledged writes are at the source, through kill -9", kept_writes),
     ("offline= decides when the source is down", offline),
     ("a split keeps the cache, and lost changes empty it", lost_changes),
