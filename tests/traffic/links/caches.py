@@ -121,6 +121,22 @@ def bounded_age(a, b):
     b.quorate("link", "drop", "bounded")
 
 
+def overflow(a, b):
+    """The edge keeps running, because each new runner of a link sweeps the cache anyway."""
+    make_keyspaces(a, b, "overflow")
+    make_link(a, b, "overflow", "cache", "backlog=1mb")
+    with a.connect("overflow") as source, b.connect("overflow") as edge:
+        source.must("SET", "{one}:k", "old")
+        wait_until(lambda: b.await_state("overflow", "following")["changes"], "the invalidation")
+        eventually(edge, b"old", "GET", "{one}:k")
+        source.must("MSET", *(word for k in range(1500) for word in (f"{{one}}{k:01000}", 1)),
+                    "{one}:k", "new")
+        wait_until(lambda: "backlog" in str(b.await_state("overflow", "following")["scan-reason"]),
+                   "the loss is reported", 0.1)
+        equal(edge.must("GET", "{one}:k"), b"new", "the key after the loss")
+    b.quorate("link", "drop", "overflow")
+
+
 def offline(a, b):
     make_keyspaces(a, b, "offline")
     make_link(a, b, "offline", "cache", "stale=300ms", "offline=serve", "backlog=1mb")
@@ -150,5 +166,6 @@ def offline(a, b):
 CASES = [
     ("a cache loads every type, is invalidated, and passes writes on", reads_and_writes),
     ("a cache hit is never older than its bound", bounded_age),
+    ("one write that overflows the backlog empties a cache", overflow),
     ("a lost feed empties a cache, and offline=serve outlives the source", offline),
 ]
