@@ -500,6 +500,11 @@ void view_cancel_at_charge(struct view *v)
     v->steps_max = STEPS_MAX;
 }
 
+bool view_may_work(struct view *v, u64 units)
+{
+    return v->more != refuse_steps || view_charge(v, units / METER_STEP);
+}
+
 struct meter *view_meter(struct view *v) { return v->kv->work; }
 
 void view_work(struct view *v, u64 units) { meter_work(v->kv->work, units); }

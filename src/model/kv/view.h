@@ -168,6 +168,8 @@ u64 kv_fetch(struct kv *kv, u8 db, str key);
  * where the read would pause, and the second before work that is charged in advance. */
 void view_cancel_at_pause(struct view *v, u64 steps);
 void view_cancel_at_charge(struct view *v);
+/* Before work that has no price in steps, in units of the meter. False: such a read is cancelled. */
+bool view_may_work(struct view *v, u64 units);
 
 /* Reports to the work meter alone (base/meter.h). */
 void view_work(struct view *v, u64 units);

@@ -55,7 +55,7 @@ HGETALL hash
 HKEYS hash
 HVALS hash
 HRANDFIELD hash -{SIZE} WITHVALUES
-HSCAN hash 0 COUNT {SIZE} MATCH <pattern>
+HSCAN hash 0 COUNT {SIZE} MATCH <pattern>; HSET h1 <name> 1; HSCAN h1 0 MATCH <pattern>
 HMGET hash e#
 HSET hash e#,v
 HMSET hash e#,v
@@ -70,7 +70,7 @@ LMPOP 1 list LEFT COUNT {SIZE // 2}
 LTRIM list 0 0
 SMEMBERS set
 SRANDMEMBER set {SIZE // 2}
-SSCAN set 0 COUNT {SIZE} MATCH <pattern>
+SSCAN set 0 COUNT {SIZE} MATCH <pattern>; SADD s1 <name>; SSCAN s1 0 MATCH <pattern>
 SUNION set set
 SINTER set set
 SINTERCARD 2 set set
@@ -82,7 +82,7 @@ SPOP out {SIZE // 2}
 ZRANGE zset 0 -1 WITHSCORES
 ZRANGESTORE out zset 0 -1
 ZRANDMEMBER zset {SIZE // 2} WITHSCORES
-ZSCAN zset 0 COUNT {SIZE} MATCH <pattern>
+ZSCAN zset 0 COUNT {SIZE} MATCH <pattern>; ZADD z1 1 <name>; ZSCAN z1 0 MATCH <pattern>
 ZUNION 2 zset set WITHSCORES
 ZINTER 2 zset set
 ZINTERCARD 2 zset set
@@ -192,11 +192,14 @@ def cases(cluster):
     with cluster.node(1).client() as c, cluster.node(1).client() as subscriber:
         subscriber.must("PSUBSCRIBE", PATTERN)
         subscriber.must("SUBSCRIBE", LONG_NAME)
+        reads = {name.upper() for name, row in read_table(c).items() if "readonly" in row.flags}
 
         def send(line):
+            """A repeated read finds its rows in memory, so it can be a direct read."""
             for request in line.split(";"):
-                reply = c.call(*words_of(request))
-                expect(not isinstance(reply, RespError), f"{request}: {reply}")
+                for _ in range(2 if request.split()[0] in reads and "MULTI" not in line else 1):
+                    reply = c.call(*words_of(request))
+                    expect(not isinstance(reply, RespError), f"{request}: {reply}")
 
         for line in CASES.strip().splitlines():
             yield line[:60].strip(), lambda line=line: send(line)

@@ -51,6 +51,7 @@ static err visit(void *context, const str *texts, u32 count)
     struct element_scan *s = context;
 
     (void)count;
+    if (!view_may_work(s->call->view, s->pattern.len * texts[0].len)) return ERR_CANCELLED;
     if (s->refused || !meter_glob(view_meter(s->call->view), s->pattern, texts[0])) return OK;
     err e = OK;
     if (s->names_only)
