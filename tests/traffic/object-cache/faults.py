@@ -17,7 +17,6 @@ from lib.s3 import MIB, S3Cluster, data, read, same
 
 STALE = 1.0
 OPTION = f"stale={int(STALE * 1000)}ms"
-WRITE_PAUSE = 0.3  # longer than a round of invalidations, so that most versions become hits
 READ_PAUSE = 0.02  # sets the rate of reads
 
 
@@ -44,6 +43,7 @@ class Counting:
         self.pair, self.bucket, self.cache = pair, bucket, cache
         self.times, self.numbers = [], []  # of acknowledged writes
         self.hits, self.faults, self.is_over = 0, [], False
+        self.hit, self.latest_hit = threading.Condition(), 0
         writers = [pair.source.s3(node, attempts=1) for node in pair.source.nodes]
         readers = [pair.edge.s3(node, attempts=1) for node in pair.edge.nodes]
         self.threads = [threading.Thread(target=self.write, args=(writers,))]
@@ -69,14 +69,18 @@ class Counting:
                 s3.put_object(Bucket=self.bucket, Key="k", Body=b".", WriteOffsetBytes=size)
                 self.numbers.append(size + 1)
                 self.times.append(time.monotonic())
-            time.sleep(WRITE_PAUSE)
+            with self.hit:  # a version can only be cached while it is the source's latest
+                self.hit.wait_for(lambda: self.numbers[-1:] == [self.latest_hit], 2 * STALE)
 
     def read(self, s3):
         while not self.is_over:
             due = bisect.bisect(self.times, time.monotonic() - STALE)
             with contextlib.suppress(*client_errors()):
                 body, result = get(s3, self.cache, "k")
-                self.hits += result == "hit"
+                if result == "hit":
+                    with self.hit:
+                        self.hits, self.latest_hit = self.hits + 1, max(self.latest_hit, len(body))
+                        self.hit.notify()
                 if due and len(body) < self.numbers[due - 1]:
                     self.faults.append(f"a {result} has {len(body)}, not {self.numbers[due - 1]}")
             time.sleep(READ_PAUSE)
@@ -98,7 +102,7 @@ def bounded_age(pair):
                 side.make_whole()
         for node in pair.edge.nodes:
             node.pause()
-        count = len(counting.times) + 8
+        count = len(counting.times) + 3
         wait_until(lambda: len(counting.times) >= count, "writes go on while the edge is paused")
         pair.edge.make_whole()
         counting.advance()
