@@ -9,6 +9,7 @@
 #include "feature/origins/feature.h"
 #include "feature/privacy/feature.h"
 #include "frontend/redis/testing/door_cluster.h"
+#include "server/stored/stored.h"
 
 #include <strings.h>
 
@@ -32,6 +33,10 @@ void *node_door(const struct node *n, const struct door_ops *ops)
 u32 parts_count(const struct parts *ps) { return (void)ps, 0; }
 struct partition *parts_at(struct parts *ps, u32 i) { return (void)ps, (void)i, NULL; }
 u64 parts_turns(const struct parts *ps) { return (void)ps, 0; }
+bool stored_has_subscription(const struct node *n, const struct core_keyspace *k, str prefix)
+{
+    return (void)n, (void)k, (void)prefix, false;
+}
 static bool refuse_bucket(struct job *job, const struct core_keyspace *k, bool is_source)
 {
     return (void)k, (void)is_source, job_fail(job, "ERR no bucket");
