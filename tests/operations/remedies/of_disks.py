@@ -194,7 +194,9 @@ def recover_from_damage(site, settings, shares, lost_max):
         return [reply] if reply is None or isinstance(reply, bytes) else None
 
     rows = load_beyond_log(site, *settings)
-    expect("HASLEADER" in post_recover(site.node(1), group_of_data(site)["id"]), "a recovery")
+    wait_until(lambda: read("k0"), "the group has a leader after the restart")
+    reply = post_recover(site.node(1), group_of_data(site)["id"])
+    expect("HASLEADER" in reply, f"a healthy group is recovered: {reply}")
     restart_with_damage(site, shares)
     site.diagnosis("GROUP_LOST_ROWS", "data")
     wait_until(lambda: any(http_get(n.host, n.admin_port, "/readyz")[0] == 200 for n in site.nodes),
