@@ -55,7 +55,7 @@ static void check(const char *present, const char *wanted, struct spec_options o
     make(present, wanted, options, &out);
     if (expected[0] >= '0' && expected[0] <= '9' && strlen(expected) < out.len)
         buf_bytes(&out)[strlen(expected)] = 0;
-    assert_string_equal(buf_bytes(&out), expected);
+    assert_string_equal((const char *)buf_bytes(&out), expected);
     buf_done(&out);
 }
 #define CHECK_PLAN(present, wanted, expected, ...)                                                 \

@@ -22,7 +22,7 @@ static void check_written(const char *text, const char *wanted)
     CHECK(spec_read(str_of(text), &s, &problems));
     spec_write(&s, &out);
     buf_append_u8(&out, 0);
-    assert_string_equal(buf_bytes(&out), wanted);
+    assert_string_equal((const char *)buf_bytes(&out), wanted);
     buf_done(&out);
     spec_done(&s);
 }

@@ -66,7 +66,7 @@ on_debian13() {
     check "the main job runs there, plain and encrypted, also on data from this machine's build" \
         tests/release/portable/main_job.py "$root"
     check "make deb and make tarball work there" inside make deb tarball BUILD=/build PROFILE=no
-    check "the unit tests compile there" inside ninja -C /build || return
+    check "the unit tests compile there" inside ninja --quiet -k 0 -C /build || return
     check "the unit tests of numbers, scripts, the store and HTTP pass there" \
         unit_tests /build '^(base_(f80|exact)_|script_|store_|frontend_admin_|wire_http_)'
 }
