@@ -5,6 +5,7 @@
 #include "base/search.h"
 #include "model/core/buckets.h"
 #include "model/core/regions.h"
+#include "model/core/topics.h"
 #include "server/host/host.h"
 #include "server/recovery/plan.h"
 
@@ -47,6 +48,8 @@ static struct planned_part *add_part(struct recovery_plan *plan, const struct co
     p->row.next_replica = plan->fresh_replica + 1;
     p->row.op = (struct core_op){0};
     p->row.leader = p->row.member_count = 0;
+    /* A restore takes its leader epochs from the map, perhaps before a leader has reported. */
+    if (core_is_topic(core_keyspace(plan->old_map, old->keyspace))) p->row.leader_term = plan->term;
     if (!plan_report_of(plan, old->prefer_node)) p->row.prefer_node = 0;
     for (u32 i = 0; i < old->assigned_count; i++)
         if (!plan_report_of(plan, old->assigned[i])) p->row.assigned_count = 0;

@@ -83,6 +83,8 @@ def processor_ahead_of_topic(directory):
         site.roll_back(holder)
         recover(site.nodes)
         site.wait_ready()
+        term = site.ask("/v1/groups?keyspace=topic:events")["groups"][0]["leader-term"]
+        expect(term > 2**16, f"the map has the term {term}, from before the recovery")
         site.quorate("backup", f"{directory}/backup")
         site.produce("events", 0, ['{"n":100}'] * 3)
         site.must("Q.CONSUMER", "RESUME", "p")
