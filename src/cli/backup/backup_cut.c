@@ -1,6 +1,7 @@
 #include "cli/backup/backup_cut.h"
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "base/search.h"
 #include "cli/backup/backup_selection.h"
 #include "cli/client/admin.h"
@@ -77,14 +78,14 @@ static bool ask_node(struct backup_cut *c, u32 n, const char *method, const char
     return !node->is_silent && note_silence(c, node, ask(c, &node->place, method, path, out));
 }
 
-static void post_to_all(struct backup_cut *c, const char *path)
+static void ask_all(struct backup_cut *c, const char *method, const char *path)
 {
     backup_cut_broadcast(c,
                          &(struct http_request){
-                             .method = "POST", .path = path, .timeout_ms = ASK_MS, .env = c->env});
+                             .method = method, .path = path, .timeout_ms = ASK_MS, .env = c->env});
 }
 
-/* As ask_node, after post_to_all. */
+/* As ask_node, after ask_all. */
 static bool take_answer(struct backup_cut *c, u32 n, struct json *out)
 {
     struct backup_node *node = &c->nodes[n];
@@ -398,7 +399,7 @@ static void request_hold(struct backup_cut *c)
 
     snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d%s", c->id, HOLD_MS,
              c->undrained ? "&undrained=1" : "");
-    post_to_all(c, path);
+    ask_all(c, "POST", path);
 }
 
 /* A node of an older program drains when it is asked for a hold that it cannot give. */
@@ -477,7 +478,7 @@ static bool cut(struct backup_cut *c)
 
     snprintf(path, sizeof path, "/v1/backup/cut?id=%lu&stamp=%lu", c->id, c->stamp);
     for (u32 i = 0; i < c->group_count; i++) c->groups[i].at_count = 0;
-    post_to_all(c, path);
+    ask_all(c, "POST", path);
     for (u32 n = 0; n < c->node_count; n++) {
         u32 all = take_answer(c, n, &j) ? json_get(&j, 0, "groups") : 0;
         for (u32 g = all ? json_each(&j, all, 0) : 0; g; g = json_each(&j, all, g)) {
@@ -542,6 +543,24 @@ static bool wait_for_cuts(struct backup_cut *c)
     return verdict > 0;
 }
 
+/* A node holds only partitions that have the span of its own map. That map may be newer than ours:
+ * a node that is cut off from the metadata service still answers from its old one. */
+static const struct backup_node *node_with_newest_map(struct backup_cut *c)
+{
+    const struct backup_node *newest = NULL;
+    struct json j = {0};
+    u64 epoch = 0;
+
+    ask_all(c, "GET", "/v1/cluster");
+    for (u32 n = 0; n < c->node_count; n++) {
+        if (!take_answer(c, n, &j) || json_get_u64(&j, 0, "epoch") < epoch) continue;
+        epoch = json_get_u64(&j, 0, "epoch");
+        newest = &c->nodes[n];
+    }
+    json_done(&j);
+    return newest;
+}
+
 /* Are the keyspaces cut into the same partitions as before the hold? A split or merge since would
  * be in one only. */
 static bool is_same_cutting(struct backup_cut *c)
@@ -549,9 +568,13 @@ static bool is_same_cutting(struct backup_cut *c)
     static const char *const spans[] = {"id", "slot-first", "slot-last", "from", "to"};
     struct json now = {0};
     const struct json *was = &c->map;
+    const struct backup_node *newest = node_with_newest_map(c);
     bool same = true;
 
-    if (!backup_cut_ask(c, "/v1/groups", &now)) return false;
+    if (!newest) return false;
+    const struct http_place *place = MUTANT(backup_trusts_old_map) ? &c->place : &newest->place;
+    if (!ask(c, place, "GET", "/v1/groups", &now)) return false;
+    if (json_get_u64(&now, 0, "epoch") > json_get_u64(was, 0, "epoch")) c->place = *place;
     u32 x = json_get(was, 0, "groups"), y = json_get(&now, 0, "groups");
     u32 i = json_each(was, x, 0), k = y ? json_each(&now, y, 0) : 0;
     for (; same && i && k; i = json_each(was, x, i), k = json_each(&now, y, k))

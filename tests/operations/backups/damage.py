@@ -6,6 +6,9 @@ from pathlib import Path
 
 from common import command, key_flags, redis, started
 
+from lib.cluster import run_limited
+from lib.interceptor import Interceptor
+from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.s3 import KIB, MIB, S3Cluster, data, fill, names, upload_parts, verify
 from lib.topics import equal, segment_files
@@ -40,6 +43,34 @@ def lost_partition(directory):
     with started(f"{directory}/target", users=True) as c:
         command(c, "restore", path, "--accept-risk", says=missing)
         equal(len(c.consume("events")), 1)
+
+
+def old_map(directory):
+    """A proxy answers like a node that was cut off before the split. The upper half is down."""
+    def halves():
+        groups = c.ask("/v1/groups?keyspace=single")["groups"]
+        is_idle = all(group["leader-node"] and not group.get("operation") for group in groups)
+        return [(group["id"], group["leader-node"]) for group in groups] if is_idle else []
+
+    def replay(request):
+        return (200, old) if request.path.partition("?")[0] == "/v1/groups" else None
+
+    with started(directory, 3) as c:
+        administer(c, "rebalance", "pause")
+        c.make_keyspace("single", "replicas=1", "partitions=hash:1")
+        c.etcd("kv/range", key="aw==")  # waits for the last keyspace of the start
+        [(lower, holder)] = wait_until(halves, "a leader")
+        old, other = json.dumps(c.ask("/v1/groups")).encode(), holder % 3 + 1
+        administer(c, "group", "split", str(lower))
+        [(upper, _)] = wait_until(lambda: halves()[1:], "the split", 0.1)
+        administer(c, "group", "move", str(upper), f"from={holder}", f"to={other}")
+        wait_until(lambda: [node for _, node in halves()] == [holder, other], "the move", 0.1)
+        c.node(other).kill9()
+        with Interceptor(c.node(holder).admin_port, replay) as proxy:
+            done = run_limited([c.binary, "backup", f"{directory}/backup", "--skip-damaged",
+                                "--node", proxy.address])
+        said = done.stdout + done.stderr
+        expect(done.returncode == 3 and "missing from single: slots 8192" in said, said)
 
 
 def lost_bucket(directory):
@@ -125,6 +156,7 @@ def lost_key(directory):
 
 CASES = [
     ("a partition without a quorum can be excluded, or skipped and named", lost_partition),
+    ("a map that predates a split hides no partition", old_map),
     ("a bucket without a quorum is skipped beside an intact one", lost_bucket),
     ("lost objects are skipped and named, and the others restore", lost_objects),
     ("records that one replica has lost are read from another", other_replica),
