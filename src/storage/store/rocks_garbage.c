@@ -100,7 +100,7 @@ static bool collect_table(struct rocks *r, const rocksdb_livefiles_t *live, int 
 
     if (r->garbage->must_stop || has_snapshots(r)) return false;
     (void)snprintf(path, sizeof path, "%s%s", r->dir, rocksdb_livefiles_name(live, i));
-    char *text = rocks_table_read(r->db, path, sample_row, &s);
+    char *text = rocks_table_read(r->db, path, sample_row, &s, &s.hidden_bytes);
     bool is_worth = !text && s.hidden_bytes >
                                  s.bytes_max / (r->garbage->is_urgent ? URGENT_PART : GARBAGE_PART);
     rocksdb_free(text);

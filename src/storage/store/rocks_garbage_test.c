@@ -57,6 +57,17 @@ static void run_pass(struct kvs *k)
     while (k->ops->pass_state(k, true, 1) == KVS_PASS_RUNS) sched_yield();
 }
 
+/* The end of a snapshot may start a compaction, whose tables a pass would have to leave. */
+static void await_compactions(struct kvs *k)
+{
+    rocksdb_t *db = rocks_of(k)->db;
+
+    for (uint64_t pending = 1, running = 0; pending || running; sched_yield()) {
+        CHECK(!rocksdb_property_int(db, "rocksdb.compaction-pending", &pending));
+        CHECK(!rocksdb_property_int(db, "rocksdb.num-running-compactions", &running));
+    }
+}
+
 static void check_rows(struct kvs *k, struct kvs_snapshot *s)
 {
     struct buf value = {0};
@@ -70,7 +81,7 @@ static void check_rows(struct kvs *k, struct kvs_snapshot *s)
     buf_done(&value);
 }
 
-TEST(garbage, deleted_rows_go_once_no_snapshot_shows_them)
+static void delete_under_snapshot(bool compacts)
 {
     test_dir_make(&dir);
     struct kvs *k = open_rocks();
@@ -78,9 +89,11 @@ TEST(garbage, deleted_rows_go_once_no_snapshot_shows_them)
     struct kvs_snapshot *s = k->ops->snapshot_new(k);
     write_every(k, 2, 0);
     delete_range(k, 0, ROWS / 2);
+    if (compacts) rocksdb_compact_range(rocks_of(k)->db, NULL, 0, NULL, 0);
     run_pass(k);
     check_rows(k, s);
     k->ops->snapshot_free(k, s);
+    await_compactions(k);
     CHECK_EQ(k->ops->pass_state(k, true, 2 * NANOS_SEC), KVS_PASS_IS_DUE);
     run_pass(k);
     CHECK(k->ops->bytes_on_disk(k) < ROWS * VALUE_BYTES / 3);
@@ -89,6 +102,10 @@ TEST(garbage, deleted_rows_go_once_no_snapshot_shows_them)
     k->ops->close(k);
     test_dir_remove(&dir);
 }
+
+TEST(garbage, deleted_rows_go_once_no_snapshot_shows_them) { delete_under_snapshot(false); }
+
+TEST(garbage, rows_in_the_table_of_their_tombstones_go_too) { delete_under_snapshot(true); }
 
 TEST(garbage, passes_beside_ingests_and_compactions_keep_every_row)
 {
@@ -114,4 +131,5 @@ TEST(garbage, passes_beside_ingests_and_compactions_keep_every_row)
 }
 
 TEST_MAIN(RUN(garbage, deleted_rows_go_once_no_snapshot_shows_them),
+          RUN(garbage, rows_in_the_table_of_their_tombstones_go_too),
           RUN(garbage, passes_beside_ingests_and_compactions_keep_every_row))

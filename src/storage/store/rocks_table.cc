@@ -31,7 +31,8 @@ Options reader_options(rocksdb_t *db)
 }
 } // namespace
 
-char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void *context)
+char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void *context,
+                       uint64_t *skipped_bytes)
 {
     SstFileReader reader(reader_options(db));
     const ReadOptions how;
@@ -39,10 +40,15 @@ char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void
 
     if (!opened.ok()) return text_of(opened);
     const std::unique_ptr<Iterator> it(reader.NewIterator(how));
-    for (it->SeekToFirst(); it->Valid(); it->Next()) {
+    uint64_t rows = 0, value_bytes = 0;
+    for (it->SeekToFirst(); it->Valid(); it->Next(), rows++) {
         const Slice key = it->key(), value = it->value();
-        if (!visit(context, key.data(), key.size(), value.data(), value.size())) break;
+        if (!visit(context, key.data(), key.size(), value.data(), value.size())) return nullptr;
+        value_bytes += value.size();
     }
+    const auto table = reader.GetTableProperties();
+    if (rows + table->num_deletions < table->num_entries)
+        *skipped_bytes += table->raw_value_size - value_bytes;
     return text_of(it->status());
 }
 
