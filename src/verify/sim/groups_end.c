@@ -91,7 +91,7 @@ static bool members_rest(struct rest *r, const struct core_part *p, const struct
         if (!s || !s->on || s->gone || !h || s->host != h->id)
             return no(r, "partition %llu: replica %u does not run on node %u", part, m->replica, m->node);
         if (part_is_damaged(s->part)) return no(r, "partition %llu: replica %u is damaged", part, m->replica);
-        if (part_applied(s->part) != g->count)
+        if (part_applied(s->part) != g->count || part_is_suspended(s->part)) /* perhaps inside the next entry */
             return no(r, "partition %llu: replica %u has applied %llu of %llu", part, m->replica,
                       (unsigned long long)part_applied(s->part), (unsigned long long)g->count);
         const struct raft_config *c = raft_config(seat_raft(s));

@@ -457,6 +457,7 @@ bool observe_converged(const struct world *w)
     for (u32 i = 0; i < w->nodes; i++) {
         const struct host *h = w->hosts[i];
         if (!h->up || !h->node || part_applied(node_part(h->node)) != w->observer->count) return false;
+        if (part_is_suspended(node_part(h->node))) return false;
     }
     return observe_leader(w) != 0;
 }
