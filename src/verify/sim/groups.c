@@ -460,7 +460,7 @@ static void check_removed(struct world *w, struct host *h)
 
 void groups_turn(struct world *w, struct host *h)
 {
-    bool whole = true;
+    bool whole = true, has_sliced = false;
 
     if (node_is_joining(h->node) || node_failure(h->node)) return; /* half of what it was about to do is done */
     check_removed(w, h);
@@ -474,8 +474,10 @@ void groups_turn(struct world *w, struct host *h)
             if (!s->on || s->host != h->id) continue;
             seat_turn(s, h);
             whole &= s->whole;
+            has_sliced |= !part_may_settle(s->part);
         }
     }
+    if (has_sliced) invariants_note_slice(h);
     if (whole) disk_trust(h->disk);
 }
 

@@ -29,10 +29,15 @@ static void check_no_busy_loop(struct world *w, const struct host *h)
 {
     u64 *last = &w->swarm->turns_seen[h->id - 1];
 
-    if (h->turn_number - *last > TURNS_MAX)
+    if (h->turn_number > *last + TURNS_MAX)
         world_violation(w, "n%u is in a busy loop: %llu turns in 200 ms", h->id,
                         (unsigned long long)(h->turn_number - *last));
     *last = h->turn_number;
+}
+
+void invariants_note_slice(const struct host *h)
+{
+    if (h->world->swarm) h->world->swarm->turns_seen[h->id - 1]++;
 }
 
 static void check(struct world *w, void *context, u64 arg)
