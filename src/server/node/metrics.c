@@ -48,6 +48,7 @@ struct totals { /* over the replicas here */
     u64 replicas, leads, leaderless, full, dirty_bytes, memory_bytes, recovering, stale_messages;
     nanos loss_age;
     struct store_stats store;
+    u64 sweep_reads;
 };
 
 static void add_up(const struct node *n, struct totals *t, const struct partition *h)
@@ -90,7 +91,7 @@ static void add_up(const struct node *n, struct totals *t, const struct partitio
     t->store.kvs_reads += st->kvs_reads;
     t->store.rows_fetched += st->rows_fetched;
     t->store.rows_scanned += st->rows_scanned;
-    t->store.sweep_reads += st->sweep_reads;
+    t->sweep_reads += store_sweep_reads(h->store);
     t->store.rows_written += st->rows_written;
     t->store.bytes_written += st->bytes_written;
     t->store.evicted += st->evicted;
@@ -203,7 +204,7 @@ static void store_metrics(const struct totals *t, struct buf *out)
     COUNTER("store_scanned_rows_total", "Rows visited by scans, including deleted rows.",
             s->rows_scanned);
     COUNTER("store_sweep_reads_total",
-            "Hits, misses and scanned rows caused by the search for expired keys.", s->sweep_reads);
+            "Hits, misses and scanned rows caused by the search for expired keys.", t->sweep_reads);
     COUNTER("store_written_rows_total", "Rows put or deleted.", s->rows_written);
     COUNTER("store_written_bytes_total", "Bytes of the values of rows that were put.",
             s->bytes_written);

@@ -81,6 +81,20 @@ TEST(scan, a_scan_over_many_deleted_rows_comes_back_for_more)
     done(&f);
 }
 
-TEST_MAIN(RUN(scan, a_scan_cursor_is_the_position_of_the_next_element),
+TEST(scan, the_reads_of_a_sweep_are_counted_before_it_ends)
+{
+    struct fixture f = fixture(MIB);
+    put(&f, "a", "1");
+    store_sweep_begin(f.store);
+    CHECK(is(&f, "a", "1"));
+    CHECK_EQ(store_sweep_reads(f.store), 1);
+    store_sweep_end(f.store);
+    CHECK(is(&f, "a", "1"));
+    CHECK_EQ(store_sweep_reads(f.store), 1);
+    done(&f);
+}
+
+TEST_MAIN(RUN(scan, the_reads_of_a_sweep_are_counted_before_it_ends),
+          RUN(scan, a_scan_cursor_is_the_position_of_the_next_element),
           RUN(scan, a_cursor_beyond_all_positions_ends_the_scan),
           RUN(scan, a_scan_over_many_deleted_rows_comes_back_for_more))

@@ -116,8 +116,22 @@ const struct store_stats *store_stats(const struct store *s) { return &s->stats;
 
 static u64 reads(const struct store_stats *t) { return t->hits + t->misses + t->rows_scanned; }
 
-void store_sweep_begin(struct store *s) { s->reads_before_sweep = reads(&s->stats); }
-void store_sweep_end(struct store *s) { s->stats.sweep_reads += reads(&s->stats) - s->reads_before_sweep; }
+u64 store_sweep_reads(const struct store *s)
+{
+    return s->sweep_reads + (s->is_sweeping ? reads(&s->stats) - s->reads_before_sweep : 0);
+}
+
+void store_sweep_begin(struct store *s)
+{
+    s->reads_before_sweep = reads(&s->stats);
+    s->is_sweeping = true;
+}
+
+void store_sweep_end(struct store *s)
+{
+    s->sweep_reads = store_sweep_reads(s);
+    s->is_sweeping = false;
+}
 
 /* ---- invariants ---- */
 

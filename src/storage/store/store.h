@@ -241,14 +241,15 @@ struct store_stats {
     u64 rows_resident;
     u64 rows_fetched; /* of kvs_reads, by workers */
     u64 rows_scanned; /* deleted ones included */
-    u64 sweep_reads;  /* of hits, misses and rows_scanned */
     u64 rows_written, bytes_written; /* puts and deletes; bytes of their values */
     u64 dropped, freed; /* values that left with all their pages, or with their keyspace, and those whose memory tidy has freed */
 };
 const struct store_stats *store_stats(const struct store *s);
-/* Around a periodic search for expired keys: what it reads counts among sweep_reads, too. */
+/* Around a periodic search for expired keys. */
 void store_sweep_begin(struct store *s);
 void store_sweep_end(struct store *s);
+/* The hits, misses and scanned rows of those searches, including one that has paused. */
+u64 store_sweep_reads(const struct store *s);
 
 /* A checkpoint: freeze the dirty generation together with the partition-local rows (marker, sessions:
  * encoded keys and values, copied), in O(local rows); run the job off the reactor; tell the store.

@@ -397,7 +397,8 @@ struct store {
     bool is_spared;
     size_t budgeted;                /* what the budget holds of this store */
     struct store_stats stats;
-    u64 reads_before_sweep;
+    u64 sweep_reads, reads_before_sweep;
+    bool is_sweeping;
     struct meter meter;
     u32 open_scans; /* a long entry may pause in a visitor; the tables must then stay as they are */
     const struct store_heads *heads; /* NULL: one form for both */
