@@ -2,13 +2,11 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "base/search.h"
 #include "cli/backup/backup_selection.h"
 #include "cli/client/admin.h"
 #include "cli/client/backoff.h"
 #include "cli/common/progress.h"
 #include "cli/common/values.h"
-#include "model/core/regions.h"
 
 #include <poll.h>
 #include <stdarg.h>
@@ -16,8 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define LEDGER_BACKUP_LEVEL 4
 
 enum {
     ATTEMPTS_MS = 30000, /* for all of them */
@@ -107,113 +103,6 @@ static const char *why_silent(const struct backup_cut *c)
 
 /* ---- what there is ---- */
 
-/* Groups come in about the order of their keyspaces, so the search begins at the previous result. */
-static u32 find_keyspace(const struct json *j, str name, u32 previous)
-{
-    u32 all = json_get(j, 0, "keyspaces"), k = previous;
-
-    do {
-        if (k && str_equal(json_get_str(j, k, "name"), name)) return k;
-        k = json_each(j, all, k);
-    } while (k != previous);
-    return 0;
-}
-
-bool backup_is_topic(const struct json *keyspaces, u32 k)
-{
-    return str_equal(json_get_str(keyspaces, k, "model"), STR("topic"));
-}
-
-bool backup_is_coordinator(const struct json *keyspaces, u32 k)
-{
-    return str_equal(json_get_str(keyspaces, k, "model"), STR("coordinator"));
-}
-
-bool backup_is_confined(const struct backup_cut *c, const struct json *keyspaces, u32 k)
-{
-    return json_get(keyspaces, k, "residency") &&
-           !core_datacentres_are_within(c->datacentre ? str_of(c->datacentre) : STR(""),
-                                        json_get_str(keyspaces, k, "datacentres"));
-}
-
-bool backup_is_left_out(const struct backup_cut *c, const struct json *keyspaces, u32 k)
-{
-    bool takes_ledgers = c->takes_eventual &&
-                         json_get_u64(&c->cluster, 0, "version") >= LEDGER_BACKUP_LEVEL;
-
-    return (!takes_ledgers && backup_uses(keyspaces, k, STORED_BACKUP_SIGNED)) ||
-           backup_is_confined(c, keyspaces, k) ||
-           (c->selection && !backup_is_selected(c->selection, keyspaces, k));
-}
-
-static u32 majority_of(const struct json *j, u32 g)
-{
-    u32 all = json_get(j, g, "members"), voters = 0;
-
-    for (u32 m = json_each(j, all, 0); m; m = json_each(j, all, m))
-        voters += str_equal(json_get_str(j, m, "role"), STR("voter"));
-    return voters / 2 + 1;
-}
-
-static int by_id(const void *a, const void *b)
-{
-    const struct backup_group *x = a, *y = b;
-
-    if (x->is_missing != y->is_missing) return x->is_missing - y->is_missing;
-    return (x->id > y->id) - (x->id < y->id);
-}
-
-static int by_value(const void *a, const void *b)
-{
-    const u64 *x = a, *y = b;
-
-    return (*x > *y) - (*x < *y);
-}
-
-static void list_groups(struct backup_cut *c)
-{
-    const struct json *j = &c->map;
-    u32 all = json_get(j, 0, "groups"), k = 0;
-
-    c->groups = mem_zalloc_array(2 * json_count(j, all) + 1, sizeof *c->groups);
-    c->others = mem_zalloc_array(json_count(j, all) + 1, sizeof *c->others);
-    for (u32 g = json_each(j, all, 0); g; g = json_each(j, all, g)) {
-        str keyspace = json_get_str(j, g, "keyspace");
-        k = find_keyspace(&c->keyspaces, keyspace, k);
-        bool is_eventual = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_MERGED);
-        bool is_left_out = k && (backup_is_left_out(c, &c->keyspaces, k) ||
-                                 (!c->takes_topics && backup_is_of_kafka(&c->keyspaces, k)));
-        if (str_equal(keyspace, STR("core")) || json_get_true(j, g, "hidden") || is_left_out ||
-            (is_eventual && !c->takes_eventual)) {
-            c->others[c->other_count++] = json_get_u64(j, g, "id");
-            continue;
-        }
-        u32 majority = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_FROM_MAJORITY)
-                           ? majority_of(j, g)
-                           : 0;
-        struct backup_group *group = &c->groups[c->group_count++];
-        *group = (struct backup_group){.id = json_get_u64(j, g, "id"),
-                                       .keyspace = k ? json_get_u64(&c->keyspaces, k, "id") : 0,
-                                       .bytes = json_get_u64(j, g, "bytes") * u64_max(majority, 1),
-                                       .partition = (u32)json_get_u64(j, g, "slot-first"),
-                                       .is_eventual = is_eventual,
-                                       .item = g,
-                                       .keyspace_item = k,
-                                       .majority = majority};
-        group->is_ledger = k && backup_uses(&c->keyspaces, k, STORED_BACKUP_SIGNED);
-        backup_cut_recall_troubles(c, group);
-        if (group->may_be_stale) { /* a second file names the loss */
-            c->groups[c->group_count++] = *group;
-            group->is_missing = true;
-        }
-        if (group->is_missing) c->others[c->other_count++] = group->id;
-        c->missing_count += group->is_missing;
-    }
-    qsort(c->groups, c->group_count, sizeof *c->groups, by_id); /* searched while writes are held */
-    qsort(c->others, c->other_count, sizeof *c->others, by_value);
-    c->group_count -= c->missing_count;
-}
-
 static void free_nodes(struct backup_cut *c)
 {
     for (u32 n = 0; n < c->node_count; n++) json_done(&c->nodes[n].answer);
@@ -284,7 +173,7 @@ static bool look(struct backup_cut *c)
               backup_cut_ask(c, "/v1/groups", &c->map) &&
               backup_cut_ask(c, BACKUP_KEYSPACES_PATH, &c->keyspaces) &&
               backup_cut_ask(c, "/v1/nodes", &nodes) && list_nodes(c, &nodes);
-    if (ok) list_groups(c);
+    if (ok) backup_cut_list_groups(c);
     ok = ok && (!c->selection || has_selection(c));
     if (!ok && c->node_count) c->place = c->nodes[tool_random(c->env) % c->node_count].place;
     json_done(&nodes);
@@ -316,20 +205,6 @@ void backup_cut_done(struct backup_cut *c)
 }
 
 /* ---- drain, hold, cut, wait ---- */
-
-static struct backup_group *group_of(struct backup_cut *c, u64 id)
-{
-    u32 at;
-
-    LOWER_BOUND(at, c->group_count, c->groups[at].id < id);
-    return at < c->group_count && c->groups[at].id == id ? &c->groups[at] : NULL;
-}
-
-/* Did the map name it when it was asked for? */
-static bool is_known(struct backup_cut *c, u64 id)
-{
-    return group_of(c, id) || bsearch(&id, c->others, c->other_count, sizeof id, by_value);
-}
 
 /* Of registers any so many replicas are enough, if all of them are held at one time. */
 static void add_member(struct backup_group *g, u32 node)
@@ -365,8 +240,8 @@ static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
 
     for (u32 g = json_each(j, all, 0); g; g = json_each(j, all, g)) {
         u64 id = json_get_u64(j, g, "group");
-        struct backup_group *group = group_of(c, id);
-        if (!is_known(c, id)) return say(c, "group %lu has just been created", id);
+        struct backup_group *group = backup_cut_group(c, id);
+        if (!backup_cut_knows_group(c, id)) return say(c, "group %lu has just been created", id);
         if (!group) continue;
         c->draining += str_equal(json_get_str(j, g, "state"), STR("draining"));
         if (group->is_ledger) {
@@ -482,7 +357,7 @@ static bool cut(struct backup_cut *c)
     for (u32 n = 0; n < c->node_count; n++) {
         u32 all = take_answer(c, n, &j) ? json_get(&j, 0, "groups") : 0;
         for (u32 g = all ? json_each(&j, all, 0) : 0; g; g = json_each(&j, all, g)) {
-            struct backup_group *group = group_of(c, json_get_u64(&j, g, "group"));
+            struct backup_group *group = backup_cut_group(c, json_get_u64(&j, g, "group"));
             bool is_logged = str_equal(json_get_str(&j, g, "state"), STR("logged"));
             if (group && group->majority && is_logged)
                 add_member(group, n);
@@ -518,7 +393,7 @@ static int readiness(struct backup_cut *c)
         u32 all = verdict < 0 ? 0 : json_get(&j, 0, "groups");
         for (u32 g = all ? json_each(&j, all, 0) : 0; g && verdict >= 0;
              g = json_each(&j, all, g)) {
-            struct backup_group *group = group_of(c, json_get_u64(&j, g, "group"));
+            struct backup_group *group = backup_cut_group(c, json_get_u64(&j, g, "group"));
             str state = json_get_str(&j, g, "state");
             if (!group || !is_cut_at(group, n) || str_equal(state, STR("ready"))) continue;
             verdict = str_equal(state, STR("failed")) ? -1 : 0;

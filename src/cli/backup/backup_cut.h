@@ -99,6 +99,11 @@ void backup_cut_keep(struct backup_cut *c);
 void backup_cut_end(struct backup_cut *c);
 void backup_cut_done(struct backup_cut *c);
 
+/* backup_groups.c */
+void backup_cut_list_groups(struct backup_cut *c); /* from `map` and `keyspaces` */
+struct backup_group *backup_cut_group(struct backup_cut *c, u64 id); /* NULL: it is not copied */
+bool backup_cut_knows_group(struct backup_cut *c, u64 id);           /* it is in `map` */
+
 /* backup_broadcast.c: asks each node that is not silent. */
 void backup_cut_broadcast(struct backup_cut *c, const struct http_request *request);
 
