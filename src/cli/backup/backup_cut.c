@@ -161,6 +161,32 @@ static bool has_selection(struct backup_cut *c)
     return say(c, "--include %.*s matches no keyspace; a topic is topic:NAME", SHOWN(pattern));
 }
 
+/* A node that is cut off from the metadata service still answers from its old map. If any node has
+ * a newer map than `epoch`, later questions go to the node with the newest. */
+static bool switch_to_newest_map(struct backup_cut *c, u64 epoch)
+{
+    struct json j = {0};
+    u64 newest = epoch;
+
+    if (MUTANT(backup_trusts_old_map)) return false;
+    ask_all(c, "GET", "/v1/cluster");
+    for (u32 n = 0; n < c->node_count; n++) {
+        if (!take_answer(c, n, &j) || json_get_u64(&j, 0, "epoch") <= newest) continue;
+        newest = json_get_u64(&j, 0, "epoch");
+        c->place = c->nodes[n].place;
+    }
+    json_done(&j);
+    return newest > epoch;
+}
+
+/* A keyspace that is made meanwhile is known, and its groups are not: hold sees that. */
+static bool read_map(struct backup_cut *c)
+{
+    return backup_cut_ask(c, "/v1/cluster", &c->cluster) &&
+           backup_cut_ask(c, "/v1/groups", &c->map) &&
+           backup_cut_ask(c, BACKUP_KEYSPACES_PATH, &c->keyspaces);
+}
+
 /* What there is to cut. After a failure the next attempt begins at another node. */
 static bool look(struct backup_cut *c)
 {
@@ -168,11 +194,8 @@ static bool look(struct backup_cut *c)
 
     forget_groups(c);
     c->advice[0] = 0;
-    /* A keyspace that is made between these two is known, and its groups are not: hold sees that. */
-    bool ok = backup_cut_ask(c, "/v1/cluster", &c->cluster) &&
-              backup_cut_ask(c, "/v1/groups", &c->map) &&
-              backup_cut_ask(c, BACKUP_KEYSPACES_PATH, &c->keyspaces) &&
-              backup_cut_ask(c, "/v1/nodes", &nodes) && list_nodes(c, &nodes);
+    bool ok = read_map(c) && backup_cut_ask(c, "/v1/nodes", &nodes) && list_nodes(c, &nodes);
+    if (ok && switch_to_newest_map(c, json_get_u64(&c->cluster, 0, "epoch"))) ok = read_map(c);
     if (ok) backup_cut_list_groups(c);
     ok = ok && (!c->selection || has_selection(c));
     if (!ok && c->node_count) c->place = c->nodes[tool_random(c->env) % c->node_count].place;
@@ -418,24 +441,6 @@ static bool wait_for_cuts(struct backup_cut *c)
     return verdict > 0;
 }
 
-/* A node holds only partitions that have the span of its own map. That map may be newer than ours:
- * a node that is cut off from the metadata service still answers from its old one. */
-static const struct backup_node *node_with_newest_map(struct backup_cut *c)
-{
-    const struct backup_node *newest = NULL;
-    struct json j = {0};
-    u64 epoch = 0;
-
-    ask_all(c, "GET", "/v1/cluster");
-    for (u32 n = 0; n < c->node_count; n++) {
-        if (!take_answer(c, n, &j) || json_get_u64(&j, 0, "epoch") < epoch) continue;
-        epoch = json_get_u64(&j, 0, "epoch");
-        newest = &c->nodes[n];
-    }
-    json_done(&j);
-    return newest;
-}
-
 /* Are the keyspaces cut into the same partitions as before the hold? A split or merge since would
  * be in one only. */
 static bool is_same_cutting(struct backup_cut *c)
@@ -443,13 +448,10 @@ static bool is_same_cutting(struct backup_cut *c)
     static const char *const spans[] = {"id", "slot-first", "slot-last", "from", "to"};
     struct json now = {0};
     const struct json *was = &c->map;
-    const struct backup_node *newest = node_with_newest_map(c);
     bool same = true;
 
-    if (!newest) return false;
-    const struct http_place *place = MUTANT(backup_trusts_old_map) ? &c->place : &newest->place;
-    if (!ask(c, place, "GET", "/v1/groups", &now)) return false;
-    if (json_get_u64(&now, 0, "epoch") > json_get_u64(was, 0, "epoch")) c->place = *place;
+    if (!switch_to_newest_map(c, json_get_u64(was, 0, "epoch"))) return true;
+    if (!ask(c, &c->place, "GET", "/v1/groups", &now)) return false;
     u32 x = json_get(was, 0, "groups"), y = json_get(&now, 0, "groups");
     u32 i = json_each(was, x, 0), k = y ? json_each(&now, y, 0) : 0;
     for (; same && i && k; i = json_each(was, x, i), k = json_each(&now, y, k))

@@ -45,30 +45,47 @@ def lost_partition(directory):
         equal(len(c.consume("events")), 1)
 
 
+def recorded_map(c):
+    return {path: (200, json.dumps(c.ask(path)).encode())
+            for path in ("/v1/cluster", "/v1/groups", "/v1/keyspaces")}
+
+
+def back_up_with_map(c, node, old, *words):
+    """Through a proxy that answers like a node that was cut off when the map was `old`."""
+    with Interceptor(node.admin_port, lambda r: old.get(r.path.partition("?")[0])) as proxy:
+        return run_limited([c.binary, "backup", *words, "--node", proxy.address])
+
+
+def old_settings(directory):
+    with started(directory, 1) as c:
+        c.etcd("kv/range", key="aw==")  # waits for the last keyspace of the start
+        old, path = recorded_map(c), f"{directory}/backup"
+        administer(c, "ks", "set", "default", "description=new")
+        done = back_up_with_map(c, c.node(1), old, path)
+        expect(done.returncode == 0, done.stderr)
+        equal({k["name"]: k.get("description") for k in manifest(path)["keyspaces"]}["default"],
+              "new")
+
+
 def old_map(directory):
-    """A proxy answers like a node that was cut off before the split. The upper half is down."""
+    """The upper half of the split is down."""
     def halves():
         groups = c.ask("/v1/groups?keyspace=single")["groups"]
         is_idle = all(group["leader-node"] and not group.get("operation") for group in groups)
         return [(group["id"], group["leader-node"]) for group in groups] if is_idle else []
-
-    def replay(request):
-        return (200, old) if request.path.partition("?")[0] == "/v1/groups" else None
 
     with started(directory, 3) as c:
         administer(c, "rebalance", "pause")
         c.make_keyspace("single", "replicas=1", "partitions=hash:1")
         c.etcd("kv/range", key="aw==")  # waits for the last keyspace of the start
         [(lower, holder)] = wait_until(halves, "a leader")
-        old, other = json.dumps(c.ask("/v1/groups")).encode(), holder % 3 + 1
+        old, other = recorded_map(c), holder % 3 + 1
         administer(c, "group", "split", str(lower))
         [(upper, _)] = wait_until(lambda: halves()[1:], "the split", 0.1)
         administer(c, "group", "move", str(upper), f"from={holder}", f"to={other}")
         wait_until(lambda: [node for _, node in halves()] == [holder, other], "the move", 0.1)
         c.node(other).kill9()
-        with Interceptor(c.node(holder).admin_port, replay) as proxy:
-            done = run_limited([c.binary, "backup", f"{directory}/backup", "--skip-damaged",
-                                "--node", proxy.address])
+        done = back_up_with_map(c, c.node(holder), old, f"{directory}/backup", "--skip-damaged")
         said = done.stdout + done.stderr
         expect(done.returncode == 3 and "missing from single: slots 8192" in said, said)
 
@@ -157,6 +174,7 @@ def lost_key(directory):
 CASES = [
     ("a partition without a quorum can be excluded, or skipped and named", lost_partition),
     ("a map that predates a split hides no partition", old_map),
+    ("a map that predates a setting hides no setting", old_settings),
     ("a bucket without a quorum is skipped beside an intact one", lost_bucket),
     ("lost objects are skipped and named, and the others restore", lost_objects),
     ("records that one replica has lost are read from another", other_replica),
