@@ -22,11 +22,13 @@
 #include "server/self/founder.h"
 #include "server/gateway/on_demand.h"
 
-#define PASS_EVERY  (20 * NANOS_MS) /* while the map keeps changing */
-#define SAVE_AFTER  (500 * NANOS_MS)
-#define SAVE_AGAIN  NANOS_SEC /* what found no space */
-#define RELEASE_MAX (10 * NANOS_SEC)
-#define LOOK_AGAIN  (200 * NANOS_MS) /* at what waits for another replica here */
+#define PASS_EVERY (20 * NANOS_MS) /* while the map keeps changing */
+/* After a pass over all partitions. With thousands, such passes would otherwise fill the loop. */
+#define PAUSE_PER_PARTITION (NANOS_MS / 100)
+#define SAVE_AFTER          (500 * NANOS_MS)
+#define SAVE_AGAIN          NANOS_SEC /* what found no space */
+#define RELEASE_MAX         (10 * NANOS_SEC)
+#define LOOK_AGAIN          (200 * NANOS_MS) /* at what waits for another replica here */
 
 static bool is_of_this_disk(const struct cluster *c, const struct core_member *m)
 {
@@ -443,6 +445,7 @@ static void carry_out_all(struct cluster *c, const struct core *map)
     u32 count;
     const struct core_part *const *parts = core_parts(map, &count);
 
+    c->placement.next_at = u64_max(c->placement.next_at, c->now + count * PAUSE_PER_PARTITION);
     c->placement.op_count = 0;
     for (u32 i = 0; i < count; i++) carry_out_part(c, parts[i]);
     placement_forget_gone(c, map);
