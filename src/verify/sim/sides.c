@@ -49,6 +49,8 @@ void sides_free(struct sides *s)
 
 /* ---- what clients ask ---- */
 
+#define MAP_DELAY (100 * NANOS_MS) /* until every node acts on a new map, without faults */
+
 /* The replicas of removed nodes stay in the map until their replacements have caught up. Until a
  * move ends, a write needs a quorum of the old replicas too, so the new one does not count. */
 static bool lacks_replicas(const struct world *w, u32 keyspace)
@@ -69,16 +71,27 @@ static bool lacks_replicas(const struct world *w, u32 keyspace)
     return false;
 }
 
+/* The node that takes a write learns of a replacement later than the metadata service. */
+static bool lacked_replicas_lately(const struct world *w, u32 keyspace)
+{
+    for (u32 i = 0; i < w->sides->count; i++) {
+        const struct side *r = w->sides->items[i];
+        if (r->keyspace == keyspace && w->now < r->lacks_replicas_until) return true;
+    }
+    return lacks_replicas(w, keyspace);
+}
+
 u32 sides_ask(struct world *w, u32 keyspace)
 {
     struct sides *s = w->sides;
 
     s->asked = mem_grow(s->asked, s->asked_count, &s->asked_cap, sizeof *s->asked);
-    s->asked[s->asked_count] = (struct asked){.keyspace = keyspace,
-                                              .at = w->now,
-                                              .answered = NANOS_NEVER,
-                                              .outcome = HISTORY_UNKNOWN,
-                                              .lacked_replicas = lacks_replicas(w, keyspace)};
+    s->asked[s->asked_count] = (struct asked){
+        .keyspace = keyspace,
+        .at = w->now,
+        .answered = NANOS_NEVER,
+        .outcome = HISTORY_UNKNOWN,
+        .lacked_replicas = lacked_replicas_lately(w, keyspace)};
     return s->asked_count++;
 }
 
@@ -282,6 +295,7 @@ void sides_look(struct world *w, struct host *h)
         struct partition *p = parts_at(node_parts(h->node), i);
         if (!p->part || !ring_machine_stats(part_machine(p->part), &stats)) continue;
         struct side *r = side_of(s, h->id, p->id);
+        if (lacks_replicas(w, r->keyspace)) r->lacks_replicas_until = w->now + MAP_DELAY;
         if (r->part == p->part) continue;
         const struct replica_row *row = replicas_find(&h->node->host.replicas, p->id);
         if (!row || row->replica != r->replica) dots_clear(&r->lost); /* a move fills a new one */

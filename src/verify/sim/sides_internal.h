@@ -36,6 +36,7 @@ struct side { /* a replica that runs */
     struct dots lost; /* acknowledged writes that went with its disk, until it has them again */
     u32 keyspace;
     struct sides *sides;
+    nanos lacks_replicas_until; /* its keyspace may refuse writes */
 };
 
 struct asked {
