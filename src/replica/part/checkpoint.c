@@ -336,6 +336,8 @@ err checkpoint_on_job(struct part *p)
         cut_on_checkpoint(p, pos.index, false);
         return OK;
     }
+    /* A suspended or merged replica starts the job without a step of Raft after the log write. */
+    if (!e && pos.index > raft_durable(p->raft)) e = log_advance(p);
     if (e) return e;
     assert(pos.index > p->checkpoint.marker.index || ((p->files.segments || p->machine->ops->derive) && pos.index == p->checkpoint.marker.index));
     assert(pos.index <= raft_durable(p->raft));

@@ -103,7 +103,7 @@ static bool counts_in_memory(struct fixture *f)
     return part_durability(one_of(f)->part).memory;
 }
 
-TEST(checkpoint, waits_for_the_log_where_entries_count_in_memory)
+static struct one *one_with_held_checkpoint(void)
 {
     struct one *o = one_new();
 
@@ -115,8 +115,36 @@ TEST(checkpoint, waits_for_the_log_where_entries_count_in_memory)
     turn(o);
     CHECK(part_durable(o->part) < part_applied(o->part));
     CHECK(o->part->checkpoint.held);
+    return o;
+}
+
+TEST(checkpoint, waits_for_the_log_where_entries_count_in_memory)
+{
+    struct one *o = one_with_held_checkpoint();
+
     fixture_run(&o->f, has_no_checkpoint);
     CHECK_EQ(part_marker(o->part), part_applied(o->part));
+    one_free(o);
+}
+
+/* Like the end of a suspended turn, or the turn of a merged replica: Raft takes no step. */
+static bool has_ended_without_raft(struct fixture *f)
+{
+    struct one *o = one_of(f);
+
+    wal_flush(o->wal, env_mono(f->env));
+    env_wake_at(f->env, env_mono(f->env) + NANOS_MS);
+    checkpoint_start_held(o->part);
+    return !o->part->checkpoint.running;
+}
+
+TEST(checkpoint, may_end_before_raft_hears_of_the_log_write)
+{
+    struct one *o = one_with_held_checkpoint();
+
+    fixture_run(&o->f, has_ended_without_raft);
+    CHECK_EQ(part_marker(o->part), part_applied(o->part));
+    CHECK_EQ(part_durable(o->part), part_applied(o->part));
     one_free(o);
 }
 
@@ -192,5 +220,6 @@ TEST_MAIN(RUN(checkpoint, a_follower_that_takes_a_snapshot_keeps_its_log_beyond_
           RUN(checkpoint, the_members_of_a_marker_are_those_of_its_entries),
           RUN(checkpoint, entries_that_all_members_have_leave_memory_before_it),
           RUN(checkpoint, waits_for_the_log_where_entries_count_in_memory),
+          RUN(checkpoint, may_end_before_raft_hears_of_the_log_write),
           RUN(checkpoint, waits_for_readers_of_the_state_as_it_was),
           RUN(checkpoint, sessions_of_one_that_found_no_space_are_in_the_next))
