@@ -135,6 +135,12 @@ static bool rebuild(struct runner *r)
     return view_begin_build(r, &r->consumer.cursor, BUILD_FIRST);
 }
 
+/* A batch that is larger than a queue on its way gets -OVERLOADED each time. */
+static bool may_be_too_large(const struct job *job)
+{
+    return job_error_is(job, "TOOBIG") || job_error_is(job, "OVERLOADED");
+}
+
 bool runner_apply(struct runner *r)
 {
     bool needs_rebuild = false;
@@ -153,12 +159,13 @@ bool runner_apply(struct runner *r)
         r->suspects -= (u32)u64_min(count ? count : r->suspects, r->suspects);
         return true;
     }
-    if (!count || job_error_is_transient(&r->job)) return false;
+    bool is_transient = job_error_is_transient(&r->job);
+    if (!count || (is_transient && (count == 1 || !may_be_too_large(&r->job)))) return false;
     if (count == 1) return runner_handle_failing_record(r);
     /* Where failures are frequent, a smaller batch takes fewer attempts for each. */
     r->fetch_count = (u32)u64_min(r->fetch_count, count + 1) / 2 + 1;
     r->suspects = count;
-    return true;
+    return !is_transient;
 }
 
 /* ---- Windows ---- */
@@ -239,7 +246,7 @@ bool runner_close_windows(struct runner *r)
     for (u32 count = WINDOWS_AT_ONCE; has_more;) {
         if (close_some(r, count, &has_more))
             count = (u32)u64_min(2 * (u64)count, WINDOWS_AT_ONCE);
-        else if (count > 1 && job_error_is(&r->job, "TOOBIG"))
+        else if (count > 1 && may_be_too_large(&r->job))
             count /= 2;
         else
             return false;
