@@ -126,8 +126,6 @@ void redis_slot_ask(struct slot *s, struct partition *h, enum gateway_kind kind,
                                                         : redis_order_of(c, h->id);
     s->req.kind = kind;
     s->ask.order->under_way++;
-    if (kind == GATEWAY_WRITE && redis_has_level(c, 3) && !redis_together_never(c))
-        entry_set_apply_ver(entry->data, ENTRY_APPLY_VER_2);
     s->req.entry = entry;
     s->req.order = &s->ask.order->order;
     s->req.done = on_answer;

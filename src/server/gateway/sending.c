@@ -95,6 +95,16 @@ static u64 first_of(const struct gateway *g, const struct gateway_request *r)
                             : entry_first_of_age(age_us);
 }
 
+/* A leader that has just started may not know the cluster's level yet. */
+static void raise_apply_rules(const struct gateway *g, struct rcbuf *entry)
+{
+    const struct core *map = map_newest(g->map);
+    const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
+    u8 rules = cluster ? entry_apply_ver_at(cluster->version) : 0;
+
+    if (entry_apply_ver(entry->data) < rules) entry_set_apply_ver(entry->data, rules);
+}
+
 /* What changes between two sends of a write. The entry may sit in a log with a leader's stamp by
  * now, so a retry is a fresh copy. */
 static void refresh(struct gateway *g, struct gateway_request *r)
@@ -110,6 +120,7 @@ static void refresh(struct gateway *g, struct gateway_request *r)
     else
         gateway_order_name_call(g, r);
     entry_set_first(r->entry->data, first_of(g, r));
+    raise_apply_rules(g, r->entry);
     if (!r->in_log_maybe) r->maybe_since = g->now;
 }
 

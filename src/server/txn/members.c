@@ -300,8 +300,6 @@ void txn_ask(struct member *m, u8 op, str body,
                                       .done = done,
                                       .trace = m->txn->spec.trace,
                                       .moved = txn_is_moved};
-    u32 level = core_cluster(routes_map(m->txn->txns->routes))->version;
-    entry_set_apply_ver(m->req.entry->data, entry_apply_ver_at(level));
     m->is_under_way = m->was_asked = true;
     gateway_submit(m->gateway, &m->req);
 }

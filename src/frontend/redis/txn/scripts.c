@@ -180,8 +180,6 @@ static void ask(struct member *m, enum gateway_kind kind, const str argv[3], nan
                                       .done = done,
                                       .trace = m->txn->spec.trace,
                                       .moved = txn_is_moved};
-    /* The only write is of level 3, which its leader may not have heard of yet. */
-    if (kind == GATEWAY_WRITE) entry_set_apply_ver(m->req.entry->data, ENTRY_APPLY_VER_2);
     m->is_under_way = true;
     m->txn->unanswered++;
     gateway_submit(m->gateway, &m->req);
