@@ -39,8 +39,11 @@ static void tell_mark(struct pbft *p, u8 to, const struct pbft_mark *mark)
     m->hash = mark->hash;
 }
 
-void marks_tell_own(struct pbft *p, const struct pbft_mark *mark)
+void marks_tell_own(struct pbft *p, const struct pbft_mark *mark, u64 time_us)
 {
+    struct pbft_slot *s = slot_at(p, mark->index);
+
+    if (s) s->mark_time_us = time_us;
     if (mark->index > p->marks.stable.index) tell_mark(p, PBFT_ALL, mark);
 }
 
@@ -69,19 +72,18 @@ void marks_certify(struct pbft *p, const struct pbft_mark *mark)
     p->marks.certified_at = p->now;
 }
 
+/* Members must continue from the same time, even those that did not accept the batches up to `to`.
+ * Otherwise they disagree about the era, and refuse each other's proposals. */
 static void advance(struct pbft *p, const struct pbft_mark *to, u64 time_us)
 {
-    struct pbft_batch b;
-
     for (u64 i = p->marks.stable.index + 1;
-         i <= to->index && i <= p->marks.stable.index + p->options.window; i++) {
-        struct pbft_slot *s = slot_at(p, i);
-        if (i == to->index && s->final && pbft_batch_decode(rcbuf_str(s->final), &b) == OK)
-            time_us = u64_max(time_us, b.time_us);
-        slot_clear(s);
-    }
+         i <= to->index && i <= p->marks.stable.index + p->options.window; i++)
+        slot_clear(slot_at(p, i));
     p->marks.stable = *to;
     p->marks.stable_time_us = u64_max(p->marks.stable_time_us, time_us);
+    p->accepted = u64_max(p->accepted, to->index);
+    p->marked = u64_max(p->marked, to->index);
+    p->time_us = u64_max(p->time_us, time_us);
     if (!p->entered) p->told_at = 0; /* the others tell us the view again, which may have begun with this state */
     const struct pbft_slot s = {.index = to->index, .hash = to->hash};
     record(p, PBFT_STABLE, &s);
@@ -112,8 +114,7 @@ void marks_settle(struct pbft *p)
     if (!own) return; /* the host has not told it yet */
     if (digest_equal(&own->hash, &certified->hash)) {
         if (lends_batch_up_to(p->out, certified->index)) return; /* a later step frees the slots */
-        advance(p, certified, 0);
-        p->accepted = u64_max(p->accepted, certified->index);
+        advance(p, certified, slot_at(p, certified->index)->mark_time_us);
     } else if (!p->marks.restoring_since) {
         p->out->events |= PBFT_DIVERGED;
         p->out->restore = certified;
@@ -140,9 +141,6 @@ void marks_restored(struct pbft *p, const struct pbft_mark *mark, u64 time_us, b
     if (mark->index <= p->marks.stable.index) return;
     advance(p, mark, time_us);
     p->executed = u64_max(p->executed, mark->index);
-    p->accepted = u64_max(p->accepted, mark->index);
-    p->marked = u64_max(p->marked, mark->index);
-    p->time_us = u64_max(p->time_us, time_us);
     p->marks.restoring_since = 0;
     if (is_config) p->ended = p->over = mark->index;
     pool_init(&p->pool);

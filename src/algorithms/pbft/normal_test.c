@@ -87,18 +87,25 @@ static struct pbft_batch proposed_batch(u64 ledger_us, u8 level)
 
 static u64 proposed(u64 ledger_us, u8 level) { return proposed_batch(ledger_us, level).time_us; }
 
-static bool accepts_batch(u64 ledger_us, const struct pbft_batch *batch, u8 level)
+static bool prepares(struct member *m, u64 index, const struct pbft_batch *batch)
 {
-    struct member m = start(1, ledger_us, level);
-    struct pbft_message proposal = {.kind = PBFT_PROPOSE, .index = 1};
+    struct pbft_message proposal = {.kind = PBFT_PROPOSE, .index = index};
 
     proposal.batch = pbft_batch_encode(batch);
     digest_of(rcbuf_str(proposal.batch), &proposal.hash);
     struct pbft_event event = {.kind = PBFT_RECEIVED, .message = &proposal};
-    bool prepares = step(&m, event, PBFT_PREPARE) != NULL;
+    bool has_voted = step(m, event, PBFT_PREPARE) != NULL;
     rcbuf_unref(proposal.batch);
+    return has_voted;
+}
+
+static bool accepts_batch(u64 ledger_us, const struct pbft_batch *batch, u8 level)
+{
+    struct member m = start(1, ledger_us, level);
+    bool has_voted = prepares(&m, 1, batch);
+
     stop(&m);
-    return prepares;
+    return has_voted;
 }
 
 static bool accepts(u64 ledger_us, u64 time_us, u8 level)
@@ -204,6 +211,26 @@ TEST(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes)
     stop(&m);
 }
 
+/* Batch 1 ran while the clocks were ahead, and its checkpoint becomes stable after a restart. */
+static bool accepts_after_restart(u64 time_us)
+{
+    struct member m = start_from(1, &(struct pbft_boot){.executed = 1}, 3);
+    const struct pbft_event mark = {.kind = PBFT_MARK, .mark = {1, {{9}}}, .time_us = AHEAD};
+    const struct pbft_message checkpoint = *step(&m, mark, PBFT_CHECKPOINT);
+
+    for (u8 i = 0; i < 4; i++) receive_from(&m, i, checkpoint);
+    CHECK_EQ(pbft_stable(m.core).index, 1);
+    bool has_voted = prepares(&m, 2, &(struct pbft_batch){.time_us = time_us});
+    stop(&m);
+    return has_voted;
+}
+
+TEST(normal, a_checkpoint_from_before_a_restart_keeps_its_time)
+{
+    CHECK(accepts_after_restart(LEDGER_ERA + WALL));
+    CHECK(!accepts_after_restart(WALL));
+}
+
 /* Member 1 restarts with batch 1 prepared in view 0. For ten seconds member 0 reports that it has executed nothing, and member 2 reports
  * `other_executed`. Returns how often member 1 repeats its COMMIT to member 0. */
 static u32 commits_after_restart(struct pbft_hard_state hard, u64 executed, u64 other_executed)
@@ -239,6 +266,7 @@ TEST(normal, a_restarted_member_repeats_its_commits_to_one_that_stays_behind)
 }
 
 TEST_MAIN(RUN(normal, a_restarted_member_repeats_its_commits_to_one_that_stays_behind),
+          RUN(normal, a_checkpoint_from_before_a_restart_keeps_its_time),
           RUN(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes),
           RUN(normal, a_backup_stops_waiting_for_a_withdrawn_request),
           RUN(normal, apply_rules_2_need_level_3_at_the_primary_and_the_backups),

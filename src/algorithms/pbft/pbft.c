@@ -143,7 +143,7 @@ err pbft_step(struct pbft *p, const struct pbft_event *event, struct pbft_action
     case PBFT_WITHDRAWN:
         pool_note_executed(p, &(struct pbft_batch){.count = 1, .requests = &event->hash});
         break;
-    case PBFT_MARK: marks_tell_own(p, &event->mark); break;
+    case PBFT_MARK: marks_tell_own(p, &event->mark, event->time_us); break;
     case PBFT_FOUND: on_found(p, event->batch); break;
     case PBFT_RESTORED: marks_restored(p, &event->mark, event->time_us, event->is_config); break;
     }

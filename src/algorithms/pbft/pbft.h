@@ -92,7 +92,7 @@ enum pbft_event_kind {
     PBFT_TICK,     /* time passed; nothing else */
     PBFT_RECEIVED, /* message */
     PBFT_REQUEST, /* hash, bytes, is_config: its writer's signature is good, and it is not executed */
-    PBFT_MARK,    /* mark: the state behind a batch that was executed */
+    PBFT_MARK,    /* mark, time_us: the state behind a batch that was executed */
     PBFT_FOUND,   /* batch: one that out.fetch named, or any other */
     PBFT_RESTORED, /* mark, time_us, is_config of its batch: the state was taken over from others. All requests are forgotten: give in again those that still wait */
     PBFT_WITHDRAWN, /* hash: that request can no longer run, so no primary has to propose it */
@@ -109,7 +109,7 @@ struct pbft_event {
     u32 bytes;
     bool is_config;
     struct pbft_mark mark;
-    u64 time_us; /* RESTORED: of the batch there */
+    u64 time_us; /* MARK, RESTORED: of the batch there */
     struct rcbuf *batch;
 };
 

@@ -29,7 +29,8 @@ struct pbft_slot { /* normal.c */
     struct pbft_claim claim; /* the highest view in which it was prepared here */
     bool committed;          /* 2f + 1 said so, in one view: nothing will change it */
     struct digest final_hash;
-    struct rcbuf *final;
+    struct rcbuf *final; /* NULL also if it was executed before a restart */
+    u64 mark_time_us;    /* from PBFT_MARK */
 };
 
 struct pbft_waiting { /* waiting.c: a request that is not executed */
@@ -179,7 +180,7 @@ void on_checkpoint(struct pbft *p, u8 from, const struct pbft_mark *mark);
 void marks_settle(struct pbft *p);
 void marks_certify(struct pbft *p, const struct pbft_mark *mark);
 void marks_restored(struct pbft *p, const struct pbft_mark *mark, u64 time_us, bool is_config);
-void marks_tell_own(struct pbft *p, const struct pbft_mark *mark);
+void marks_tell_own(struct pbft *p, const struct pbft_mark *mark, u64 time_us);
 void marks_tell(struct pbft *p, u8 to);
 bool marks_wait(const struct pbft *p);
 void marks_look(struct pbft *p);

@@ -214,7 +214,7 @@ static inline void host_step(struct world *w, struct host *h, struct pbft_event 
     bool restores = out->restore != NULL;
     if (restores) wanted = *out->restore;
     for (u32 i = 0; i < mark_count; i++)
-        host_step(w, h, (struct pbft_event){.kind = PBFT_MARK, .mark = marks[i]});
+        host_step(w, h, (struct pbft_event){.kind = PBFT_MARK, .mark = marks[i], .time_us = get_u64(h->log[marks[i].index]->data)});
     if (restores) restore(w, h, wanted);
 }
 

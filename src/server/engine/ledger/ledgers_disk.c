@@ -72,7 +72,7 @@ static void on_run(struct ledgers *l, str reply)
         !l->core)
         return;
     proven_note_statement(l->frames, &s, &mark);
-    ledgers_step(l, (struct pbft_event){.kind = PBFT_MARK, .mark = mark});
+    ledgers_step(l, (struct pbft_event){.kind = PBFT_MARK, .mark = mark, .time_us = s.time_us});
 }
 
 /* The engine outlives a replica, and the node may get another one. That replica begins empty. */
@@ -440,7 +440,7 @@ static void tell_marks(struct ledgers *l, struct machine *m)
     while (reader_left(&r) >= LEDGER_STATEMENT_BYTES && l->core) {
         if (ledger_statement_decode(reader_str(&r, LEDGER_STATEMENT_BYTES), &s)) break;
         proven_note_statement(l->frames, &s, &mark);
-        ledgers_step(l, (struct pbft_event){.kind = PBFT_MARK, .mark = mark});
+        ledgers_step(l, (struct pbft_event){.kind = PBFT_MARK, .mark = mark, .time_us = s.time_us});
     }
     buf_done(&all);
 }
