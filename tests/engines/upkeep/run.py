@@ -17,6 +17,7 @@ from lib.resp import Client, encode
 
 
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
+AHEAD = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+3600", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
 
 
 class Counting:
@@ -174,15 +175,14 @@ def long_answer_asked_late(folder: str) -> None:
 def clocks_were_ahead(folder: str) -> None:
     if not os.path.exists(FAKETIME):
         raise Skip("there is no libfaketime")
-    ahead = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+3600", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
     with Cluster(os.path.join(folder, "clocks"), 4, flags=FLAGS, extra_ports=1) as cluster:
         for n in cluster.nodes:
-            n.env = ahead
+            n.env = AHEAD
         cluster.start()
         id = open_ledger(cluster)
         with Agent(cluster, id, "--key", os.path.join(folder, "agent.key")) as agent:
             agent.kill()
-            agent.start(**ahead)
+            agent.start(**AHEAD)
             with Client("127.0.0.1", agent.port) as client:
                 expect(client.call("INCR", "n") == 1, "written an hour ahead")
             for n in cluster.nodes:
@@ -197,6 +197,37 @@ def clocks_were_ahead(folder: str) -> None:
             agent.start()
             with Client("127.0.0.1", agent.port) as client:
                 expect(client.call("INCR", "n") == 2, "and so does the agent, with the same key")
+
+
+def request_outlives_a_wrong_clock(folder: str) -> None:
+    """A node numbers its requests by its clock. One from an hour ahead runs only after the restart."""
+    if not os.path.exists(FAKETIME):
+        raise Skip("there is no libfaketime")
+    with Cluster(os.path.join(folder, "numbers"), 4, flags=FLAGS) as cluster:
+        cluster.start()
+        open_ledger(cluster)
+        witness, writer, *paused = cluster.nodes
+
+        def restart_writer(**env: str) -> None:
+            writer.kill9()
+            writer.start(**env)
+            wait_until(lambda: b"view" in status(writer), "the writer is a member again")
+        restart_writer(**AHEAD)
+        wait_until(lambda: status(witness)[b"waiting"] == 0, "earlier requests have run")
+        for n in paused:
+            n.pause()
+        with writer.client() as client:
+            client.must("SELECT", "ledger")
+            client.send("SET", "late", "1")
+            wait_until(lambda: status(witness)[b"waiting"], "another member has the request")
+            restart_writer()
+        for n in paused:
+            n.resume()
+        wait_until(lambda: says(witness, "GET", "late") == b"1", "the old request runs")
+        executed = status(witness)[b"executed"]
+        wait_until(lambda: status(writer)[b"executed"] >= executed, "the writer has run it too")
+        told = says(writer, "SET", "next", "1")
+        expect(told == "OK", f"the writer's next request: {told!r}")
 
 
 def writers_are_named(folder: str) -> None:
@@ -449,6 +480,7 @@ CASES = [
     ("an agent waits for the long answer of slow members", slow_long_answer),
     ("members keep a long answer for an agent that asks after the request has run", long_answer_asked_late),
     ("all clocks were an hour ahead: ledgers and agents go on", clocks_were_ahead),
+    ("a node writes again after a late request from its wrong clock", request_outlives_a_wrong_clock),
     ("nodes are restarted one by one, and clients of an agent do not notice", one_by_one),
     ("two members lose their disks one after the other: agents and proofs follow their successors", members_change),
     ("a member is paused for some seconds, and goes on with the others", paused),

@@ -229,6 +229,15 @@ static void refuse(struct ledgers *l, struct asked *a, enum outcome_kind kind)
     ledgers_answer_one(l, a, &(struct gateway_reply){.outcome = {.kind = kind}, .failed = true});
 }
 
+/* An earlier start with a clock that was ahead has left requests with higher numbers. Once one of
+ * them runs, all lower numbers count as run. */
+static bool are_numbers_taken(struct ledgers *l)
+{
+    struct machine *m = ledgers_machine(l);
+
+    return m && l->has_keys && ledger_has_run(m, &l->keys.sign_key, l->number + 1);
+}
+
 void ledgers_answer(struct ledgers *l, const struct digest *hash, str replies)
 {
     struct reader r = reader_of(replies);
@@ -260,7 +269,9 @@ void ledgers_answer(struct ledgers *l, const struct digest *hash, str replies)
             continue;
         }
         str reply = reader_str(&r, reader_u32(&r));
-        if (r.bad)
+        if (r.bad && (a->number <= l->begins || are_numbers_taken(l)))
+            refuse(l, a, OUTCOME_UNKNOWN);
+        else if (r.bad)
             refuse(l, a, OUTCOME_REPLY_LOST);
         else
             ledgers_answer_one(
@@ -312,7 +323,7 @@ static bool may_go(const struct asked *a, u64 number)
 static const struct ledger_keys *writer_keys(struct ledgers *l)
 {
     if (!l->has_keys || !ledgers_machine(l)) return agent_keys(l);
-    if (!l->begins) { /* an earlier start may have had a clock that was ahead */
+    if (!l->begins || (!list_is_empty(&l->queue) && are_numbers_taken(l))) {
         l->begins = u64_max(l->number, ledger_free_number(ledgers_machine(l), &l->keys.sign_key));
         l->number = l->acked = l->begins;
     }
