@@ -109,9 +109,9 @@ u8 entry_op(str bytes) { return bytes.len > AT_OP ? bytes.at[AT_OP] : 0; }
 
 u8 entry_apply_ver(const u8 *bytes) { return bytes[AT_APPLY_VER]; }
 
-void entry_set_apply_ver(u8 *bytes, u8 apply_ver)
+void entry_raise_apply_ver(u8 *bytes, u8 apply_ver)
 {
-    bytes[AT_APPLY_VER] = apply_ver;
+    if (bytes[AT_APPLY_VER] < apply_ver) bytes[AT_APPLY_VER] = apply_ver;
 }
 
 void entry_stamp(u8 *bytes, size_t len, u64 hlc, u64 seed)

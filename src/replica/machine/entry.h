@@ -94,7 +94,7 @@ void entry_stamp(u8 *bytes, size_t len, u64 hlc, u64 seed);
 
 void entry_set_flag(u8 *bytes, u8 flag, bool on); /* likewise */
 u8 entry_apply_ver(const u8 *bytes);
-void entry_set_apply_ver(u8 *bytes, u8 apply_ver);
+void entry_raise_apply_ver(u8 *bytes, u8 apply_ver); /* newer rules stay */
 /* The newest apply rules that a log may ask for while the cluster works at this level. */
 static inline u8 entry_apply_ver_at(u32 level)
 {

@@ -130,8 +130,7 @@ void stamp_entry(struct part *p, struct rcbuf *entry, u64 time_us, nanos now)
     if (before_jump) age += p->stamp.jump_us;
     entry_stamp(entry->data, entry->len, hlc, stamp_stream_nodes(p, entry, prng_next(&p->submit.seeds)));
     /* A leader that has just started may not know the level yet, while the gateway does. */
-    if (entry_apply_ver(entry->data) < stamp_apply_ver(p))
-        entry_set_apply_ver(entry->data, stamp_apply_ver(p));
+    entry_raise_apply_ver(entry->data, stamp_apply_ver(p));
     entry_set_first(entry->data, hlc - u64_min(hlc, hlc_from_us(age)));
 }
 

@@ -77,7 +77,8 @@ TEST(stamp, a_leader_that_does_not_know_the_level_keeps_the_rules_of_the_sender)
 
     stamp_entry(o->part, entry, common_us, env_mono(o->f.env));
     CHECK_EQ(entry_apply_ver(entry->data), ENTRY_APPLY_VER_2);
-    entry_set_apply_ver(entry->data, 0);
+    rcbuf_unref(entry);
+    entry = entry_make(&(struct entry){0});
     stamp_entry(o->part, entry, common_us, env_mono(o->f.env));
     CHECK_EQ(entry_apply_ver(entry->data), ENTRY_APPLY_VER);
     rcbuf_unref(entry);

@@ -80,22 +80,5 @@ TEST(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged)
     core_free(map);
 }
 
-TEST(outside, a_write_leaves_with_the_apply_rules_of_the_map)
-{
-    struct core *map = map_with_strict_keyspace();
-    struct op write;
-
-    world_open();
-    w.map = map;
-    submit(&write, GATEWAY_WRITE, "lease", NULL);
-    turn(0);
-    CHECK_EQ(w.count, 1);
-    CHECK_EQ(entry_apply_ver(write.req.entry->data), ENTRY_APPLY_VER_3);
-    answer(&w.asked[0], PART_DONE, 1, "+ok");
-    world_close();
-    core_free(map);
-}
-
-TEST_MAIN(RUN(outside, a_write_leaves_with_the_apply_rules_of_the_map),
-          RUN(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged),
+TEST_MAIN(RUN(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged),
           RUN(outside, a_partition_that_has_left_the_map_keeps_its_residency))

@@ -100,9 +100,8 @@ static void raise_apply_rules(const struct gateway *g, struct rcbuf *entry)
 {
     const struct core *map = map_newest(g->map);
     const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
-    u8 rules = cluster ? entry_apply_ver_at(cluster->version) : 0;
 
-    if (entry_apply_ver(entry->data) < rules) entry_set_apply_ver(entry->data, rules);
+    if (cluster) entry_raise_apply_ver(entry->data, entry_apply_ver_at(cluster->version));
 }
 
 /* What changes between two sends of a write. The entry may sit in a log with a leader's stamp by

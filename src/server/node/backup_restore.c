@@ -124,9 +124,7 @@ static void submit(struct restore_batch *b, struct partition *to, u64 part, str 
         return;
     }
     struct restore_call *c = mem_zalloc(sizeof *c);
-    bool is_logged = b->entry.is_write && gateway_has_leader(to->gateway);
-    struct entry e = {.apply_ver = is_logged ? entry_apply_ver_at(b->policy.level)
-                                             : ENTRY_APPLY_VER,
+    struct entry e = {.apply_ver = ENTRY_APPLY_VER,
                       .op = b->entry.op,
                       .flags = b->table->entry_flags,
                       .body = body};

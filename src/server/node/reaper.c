@@ -150,7 +150,7 @@ static void send_command(struct reaper *r, struct gateway *to, const str *argv, 
     struct buf body = {0};
 
     entry_encode_command(0, argv, argc, &body);
-    struct entry e = {.apply_ver = entry_apply_ver_at(CORE_HIDDEN_LEVEL),
+    struct entry e = {.apply_ver = ENTRY_APPLY_VER,
                       .op = ENTRY_COMMAND,
                       .flags = ENTRY_HAS_SUBJECTS,
                       .body = buf_str(&body)};

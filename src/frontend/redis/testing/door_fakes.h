@@ -337,7 +337,7 @@ void gateway_submit(struct gateway *g, struct gateway_request *req)
     f->requests[f->request_count++] = req;
     const struct core *map = routes_map(f->door->routes);
     if (req->kind == GATEWAY_WRITE && map)
-        entry_set_apply_ver(req->entry->data, entry_apply_ver_at(core_cluster(map)->version));
+        entry_raise_apply_ver(req->entry->data, entry_apply_ver_at(core_cluster(map)->version));
     if (!req->order) return;
     req->after = req->order->last_write;
     if (req->kind == GATEWAY_WRITE) req->order->last_write = f->request_count;
