@@ -345,7 +345,6 @@ static void rocks_close(struct kvs *k)
     if (r->db) rocksdb_close(r->db);
     if (r->nothing) rocksdb_env_destroy(r->nothing);
     sweep_end(r->sweep);
-    rocksdb_ingestexternalfileoptions_destroy(r->ingest);
     rocksdb_envoptions_destroy(r->file_options);
     rocksdb_readoptions_destroy(r->read);
     rocksdb_readoptions_destroy(r->read_cached);
@@ -513,8 +512,6 @@ err kvs_rocks_open(const char *dir, const struct kvs_rocks_options *options, str
     r->read_cached = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(r->read_cached, 1); /* kBlockCacheTier */
     r->file_options = rocksdb_envoptions_create();
-    r->ingest = rocksdb_ingestexternalfileoptions_create();
-    rocksdb_ingestexternalfileoptions_set_move_files(r->ingest, 1);
     r->deleted_files_max = options->deleted_files_max;
     r->dir = mem_strdup(dir);
     struct buf sst_dir = {0};

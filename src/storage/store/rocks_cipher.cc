@@ -189,33 +189,6 @@ class writable_file : public FSWritableFileOwnerWrapper
     str_t copy;
 };
 
-/* An ingested table gets its sequence number written over zeros: who has seen both learns that number. */
-class rewritable_file : public FSRandomRWFileOwnerWrapper
-{
-  public:
-    rewritable_file(std::unique_ptr<FSRandomRWFile> &&t, const crypt_file &f)
-        : FSRandomRWFileOwnerWrapper(std::move(t)), turn{f}
-    {
-    }
-
-    IOStatus Write(uint64_t at, const Slice &data, const IOOptions &o, debug *d) override
-    {
-        str_t copy(data.size(), 0);
-        crypt_file_turn(&turn.f, at, data.data(), &copy[0], data.size());
-        return target()->Write(turn.at(at), copy, o, d);
-    }
-    IOStatus Read(uint64_t from, size_t n, const IOOptions &o, Slice *result, char *scratch,
-                  debug *d) const override
-    {
-        IOStatus s = target()->Read(turn.at(from), n, o, result, scratch, d);
-        if (s.ok()) turn.back(from, result, scratch);
-        return s;
-    }
-
-  private:
-    turner turn;
-};
-
 class cipher_fs : public FileSystemWrapper
 {
   public:
@@ -267,14 +240,10 @@ class cipher_fs : public FileSystemWrapper
         if (s.ok() && f.cipher) r->reset(new writable_file(std::move(*r), f, size));
         return s;
     }
-    IOStatus NewRandomRWFile(const str_t &path, const FileOptions &o,
-                             std::unique_ptr<FSRandomRWFile> *r, debug *d) override
+    IOStatus NewRandomRWFile(const str_t &, const FileOptions &, std::unique_ptr<FSRandomRWFile> *,
+                             debug *) override
     {
-        crypt_file f;
-        IOStatus s = look(path, &f, d);
-        if (s.ok()) s = target()->NewRandomRWFile(path, o, r, d);
-        if (s.ok() && f.cipher) r->reset(new rewritable_file(std::move(*r), f));
-        return s;
+        return IOStatus::NotSupported("a write in place would reuse the key stream");
     }
 
     IOStatus GetFileSize(const str_t &path, const IOOptions &o, uint64_t *size, debug *d) override

@@ -31,7 +31,6 @@ struct rocks {
     struct rocks_cipher *cipher; /* NULL: files are plain */
     rocksdb_readoptions_t *read, *read_cached;
     rocksdb_envoptions_t *file_options;
-    rocksdb_ingestexternalfileoptions_t *ingest;
     struct mend *mend;     /* what cannot be read; NULL: nothing */
     rocksdb_env_t *nothing; /* of an empty database in memory, in place of one that does not open at all */
     struct sweep *sweep;   /* of deleted files; NULL: they go at once */
@@ -77,7 +76,7 @@ err rocks_stage_commit(struct kvs_stage *s);
 void rocks_stage_abort(struct kvs_stage *s);
 /* Instead of commit: its files, whole and durable, are named `prefix`NNN.sst from now on. Frees s, whatever it returns. */
 err rocks_stage_keep(struct kvs_stage *s, const char *prefix);
-err rocks_ingest_files(struct rocks *r, char *const *files, size_t count); /* they move */
+err rocks_ingest_files(struct rocks *r, char *const *files, size_t count, bool moves);
 
 u32 rocks_reseal(struct kvs *k); /* rocks_reseal.c */
 MUST_USE err rocks_drop_deleted(struct kvs *k);

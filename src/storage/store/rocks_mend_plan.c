@@ -193,16 +193,14 @@ err mend_put_rows_in(struct rocks *r)
     char path[PATH_BYTES];
     err e = OK;
 
-    rocksdb_ingestexternalfileoptions_set_move_files(r->ingest, 0);
     for (u32 known = r->mend->count + 1; known-- && !e;) {
         char **files = NULL;
         u32 count = find_rows(r, known, &files);
-        if (count) e = rocks_ingest_files(r, files, count);
+        if (count) e = rocks_ingest_files(r, files, count, false);
         free_rows(files, count);
         ingested_path(r, known, path);
         if (access(path, F_OK) == 0) break;
     }
-    rocksdb_ingestexternalfileoptions_set_move_files(r->ingest, 1);
     ingested_path(r, r->mend->count, path);
     if (!e) e = mend_write_file(path, 0, (str){0});
     mend_path(r, "", path);

@@ -10,6 +10,7 @@
  * Durability: Finish syncs each file, ingest syncs the link's directory and the manifest. */
 #include "storage/store/ranges.h"
 #include "storage/store/rocks_room.h"
+#include "storage/store/rocks_table.h"
 #include "storage/store/store_internal.h"
 
 #include <errno.h>
@@ -189,20 +190,18 @@ static err run_finish(struct run *run)
     return e ? e : run_join_finisher(run);
 }
 
-err rocks_ingest_files(struct rocks *r, char *const *files, size_t count)
+err rocks_ingest_files(struct rocks *r, char *const *files, size_t count, bool moves)
 {
-    char *text = NULL;
-
     err e = count ? room_before_ingest(r) : OK;
     if (e || !count) return e;
-    rocksdb_ingest_external_file(r->db, (const char *const *)files, count, r->ingest, &text);
+    char *text = rocks_table_ingest(r->db, files, count, moves);
     return text ? room_after_failure(r, text) : OK;
 }
 
 static err run_commit(struct run *run)
 {
     err e = run_finish(run);
-    return e ? e : rocks_ingest_files(run->rocks, run->files, run->file_count);
+    return e ? e : rocks_ingest_files(run->rocks, run->files, run->file_count, true);
 }
 
 /* After a commit the files are RocksDB's, under other names; else they were nothing. */

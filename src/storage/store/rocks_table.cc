@@ -70,3 +70,14 @@ char *rocks_table_rewrite(rocksdb_t *db, const char *path, int level)
     if (level) how.output_file_size_limit = db_of(db)->GetOptions().target_file_size_base;
     return text_of(db_of(db)->CompactFiles(how, {path}, level));
 }
+
+char *rocks_table_ingest(rocksdb_t *db, char *const *paths, size_t count, bool moves)
+{
+    IngestExternalFileOptions how;
+
+    how.move_files = moves;
+    /* The manifest has each file's sequence number. RocksDB 7 would also write the number into the
+     * file, and flush the file while it holds the mutex that the event loop needs for a scan. */
+    how.write_global_seqno = false;
+    return text_of(db_of(db)->IngestExternalFile({paths, paths + count}, how));
+}

@@ -1,4 +1,4 @@
-/* Operations on a single table file, which RocksDB's C interface lacks (rocks_table.cc). All block.
+/* Operations on table files, which RocksDB's C interface lacks (rocks_table.cc). All block.
  * Each returns NULL, or RocksDB's words for a failure, to be freed with rocksdb_free. */
 #pragma once
 
@@ -19,6 +19,8 @@ char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void
 char *rocks_table_verify(rocksdb_t *db, const char *path, size_t read_bytes); /* its checksums */
 /* Compacts the file by itself, within its level and on the calling thread. */
 char *rocks_table_rewrite(rocksdb_t *db, const char *path, int level);
+/* Adds all of the files to the database, or none. The files are moved or copied, and not changed. */
+char *rocks_table_ingest(rocksdb_t *db, char *const *paths, size_t count, bool moves);
 
 #ifdef __cplusplus
 }
