@@ -195,6 +195,7 @@ void parts_forget(struct parts *ps, struct partition *h)
     mem_remove(ps->items, at, &ps->count, sizeof *ps->items);
     ps->changes++;
     ps->ways.fail_all(h->gateway); /* whoever asks anew upon that must not find it any more */
+    if (h->gateway && ps->ways.gateway_leaves) ps->ways.gateway_leaves(ps->host.context, h->gateway);
     schedule_remove(&ps->schedule, &h->turn);
     list_remove(&h->worked);
     partition_free(ps, h);

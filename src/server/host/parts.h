@@ -99,6 +99,9 @@ struct parts_ways {
                       struct part *p); /* nobody but parts.h looks at it all the time */
     void (*settled)(void *context, struct part *p,
                     u32 reactor); /* that one runs it now: what its machine shares is that one's */
+    /* Likewise optional: just before a running node frees either. */
+    void (*replica_leaves)(void *context, struct partition *h);
+    void (*gateway_leaves)(void *context, const struct gateway *g);
 };
 struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_max,
                         const struct part_host *host, const struct parts_ways *ways);

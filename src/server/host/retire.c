@@ -85,6 +85,7 @@ void retire_turn(struct parts *ps, struct partition *h)
     store_tidy(h->store, TIDY_STEP);
     if (part_segments(h->part)) segments_cancel_pass(part_segments(h->part));
     if (!part_may_be_freed(h->part)) return;
+    if (ps->ways.replica_leaves) ps->ways.replica_leaves(ps->host.context, h);
     if (part_segments(h->part)) segment_pool_erase(ps->host.segment_pool, h->id);
     free_part(ps, h);
     h->retiring = h->was_merged = false;

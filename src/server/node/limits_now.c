@@ -193,4 +193,13 @@ void node_limits(struct node *n, struct limits_now *out)
     see_map(n, out);
     see_commands(n, out);
     see_files(n, out);
+    for (u32 id = 0; id < LIMIT_COUNT; id++) out->at[id].reached += n->retired.limits_reached[id];
+}
+
+void node_keep_limits_reached(struct node *n, struct partition *h)
+{
+    struct limits_now last = {0};
+
+    see_replica(h, n->self.config.value_bytes_max, &last);
+    for (u32 id = 0; id < LIMIT_COUNT; id++) n->retired.limits_reached[id] += last.at[id].reached;
 }

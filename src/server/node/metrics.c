@@ -1,5 +1,4 @@
 /* Prometheus text of everything the node counts: one table per owner, base units in the names. */
-#include "base/mutant.h"
 #include "model/core/residency.h"
 #include "replica/part/status.h"
 #include "server/node/cache_metrics.h"
@@ -43,75 +42,9 @@ static void raft_metrics(struct node *n, struct buf *out)
     GAUGE("replica_impaired", "1 while this replica may not vote.", part_is_damaged(p));
 }
 
-struct totals { /* over the replicas here */
-    struct part_stats sum;
-    u64 replicas, leads, leaderless, full, dirty_bytes, memory_bytes, recovering, stale_messages;
-    nanos loss_age;
-    struct store_stats store;
-    u64 sweep_reads;
-};
-
-static void add_up(const struct node *n, struct totals *t, const struct partition *h)
+static void part_metrics(const struct node_totals *t, struct buf *out)
 {
-    struct part_durability d = part_durability(h->part);
-    const struct part_stats *s = part_stats(h->part);
-    const struct store_stats *st = store_stats(h->store);
-
-    t->replicas++;
-    t->leads += raft_is_leader(part_raft(h->part));
-    t->stale_messages += raft_stale_messages(part_raft(h->part));
-    t->leaderless += !node_live_leader(n, h);
-    t->full += part_is_full(h->part);
-    t->recovering += d.recovering;
-    t->loss_age = u64_max(t->loss_age, d.age);
-    t->sum.recoveries += s->recoveries;
-    t->dirty_bytes += store_dirty_bytes(h->store);
-    t->memory_bytes += store_memory_bytes(h->store);
-    t->sum.elections += s->elections;
-    t->sum.proposed += s->proposed;
-    t->sum.applied += s->applied;
-    t->sum.reads_lease += s->reads_lease;
-    t->sum.reads_index += s->reads_index;
-    t->sum.reads_near += s->reads_near;
-    t->sum.duplicates += s->duplicates;
-    t->sum.sessions += s->sessions;
-    t->sum.ticks += s->ticks;
-    t->sum.apply_stalls += s->apply_stalls;
-    t->sum.long_entries += s->long_entries;
-    t->sum.queue_bytes += s->queue_bytes;
-    t->sum.checkpoints += s->checkpoints;
-    t->sum.snapshots_sent += s->snapshots_sent;
-    t->sum.entries_read_back += s->entries_read_back;
-    t->sum.record_bytes_sent += s->record_bytes_sent;
-    t->sum.record_bytes_received += s->record_bytes_received;
-    t->sum.repairs += s->repairs;
-    t->sum.snapshots_installed += s->snapshots_installed;
-    t->store.hits += st->hits;
-    t->store.misses += st->misses;
-    t->store.kvs_reads += st->kvs_reads;
-    t->store.rows_fetched += st->rows_fetched;
-    t->store.rows_scanned += st->rows_scanned;
-    t->sweep_reads += store_sweep_reads(h->store);
-    t->store.rows_written += st->rows_written;
-    t->store.bytes_written += st->bytes_written;
-    t->store.evicted += st->evicted;
-    t->store.rows_resident += st->rows_resident;
-    t->store.checkpoint_rows += st->checkpoint_rows;
-    t->store.checkpoint_bytes += st->checkpoint_bytes;
-}
-
-static void totals_of(struct node *n, struct totals *t)
-{
-    *t = (struct totals){0};
-    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
-        const struct partition *h = parts_at(n->host.parts, i);
-        if (h->part) add_up(n, t, h);
-    }
-}
-
-static void part_metrics(const struct totals *t, struct buf *out)
-{
-    const struct part_stats *s = &t->sum;
+    const struct part_stats *s = &t->part;
 
     GAUGE("replicas", "Replicas of partitions on this node.", t->replicas);
     GAUGE("partitions_led", "Partitions that this node leads.", t->leads);
@@ -160,7 +93,7 @@ static void part_metrics(const struct totals *t, struct buf *out)
     COUNTER("segment_repairs_total", "Times that damaged segment files were replaced from another replica.", s->repairs);
 }
 
-static void wal_metrics(struct node *n, const struct totals *t, struct buf *out)
+static void wal_metrics(struct node *n, const struct node_totals *t, struct buf *out)
 {
     const struct wal_stats *s = wal_stats(n->host.wal);
 
@@ -174,7 +107,7 @@ static void wal_metrics(struct node *n, const struct totals *t, struct buf *out)
           wal_bytes_retained(n->host.wal));
     COUNTER("wal_entries_read_total",
             "Entries read from the log on disk for followers that were behind.",
-            t->sum.entries_read_back);
+            t->part.entries_read_back);
     GAUGE("wal_full", "1 while the log has no next file.", s->full);
     GAUGE("disk_full",
           "1 while this node's disk is full. Other nodes take over leadership, and writes on this "
@@ -190,7 +123,7 @@ static void wal_metrics(struct node *n, const struct totals *t, struct buf *out)
     metric_timings(out, "wal_write_duration_seconds", STR(""), &s->writes);
 }
 
-static void store_metrics(const struct totals *t, struct buf *out)
+static void store_metrics(const struct node_totals *t, struct buf *out)
 {
     const struct store_stats *s = &t->store;
 
@@ -213,30 +146,6 @@ static void store_metrics(const struct totals *t, struct buf *out)
     COUNTER("store_checkpoint_bytes_total", "Bytes written by checkpoints.", s->checkpoint_bytes);
 }
 
-static void gateways_add_up(struct node *n, struct gateway_stats *sum)
-{
-    *sum = (struct gateway_stats){0};
-    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
-        const struct gateway *gateway = parts_at(n->host.parts, i)->gateway;
-        if (!gateway && !MUTANT(metrics_without_gateway)) continue;
-        const struct gateway_stats *g = gateway_stats(gateway);
-        sum->requests += g->requests;
-        sum->forwarded += g->forwarded;
-        sum->retried += g->retried;
-        sum->near += g->near;
-        sum->stale += g->stale;
-        sum->noquorum += g->noquorum;
-        sum->unknown += g->unknown;
-        sum->overloaded += g->overloaded;
-        sum->inflight += g->inflight;
-        sum->inflight_bytes += g->inflight_bytes;
-        sum->signatures += g->signatures;
-        sum->macs += g->macs;
-        for (u32 k = 0; k < ANTI_ENTROPY_KINDS; k++)
-            sum->anti_entropy_bytes[k] += g->anti_entropy_bytes[k];
-    }
-}
-
 static void anti_entropy_metrics(const struct gateway_stats *g, struct buf *out)
 {
     static const char *const kinds[ANTI_ENTROPY_KINDS] = {[ANTI_ENTROPY_CLOCKS] = "clocks",
@@ -251,13 +160,11 @@ static void anti_entropy_metrics(const struct gateway_stats *g, struct buf *out)
                    kinds[k], g->anti_entropy_bytes[k]);
 }
 
-static void way_metrics(struct node *n, struct buf *out)
+static void way_metrics(struct node *n, const struct gateway_stats *g, struct buf *out)
 {
-    struct gateway_stats ways, *g = &ways;
     const struct peers_stats *p = peers_stats(n->peers);
     const struct live_stats *l = live_stats(support_live(n->host.support));
 
-    gateways_add_up(n, g);
     COUNTER("gateway_requests_total", "Commands submitted to the gateway.", g->requests);
     COUNTER("gateway_forwarded_total", "Commands sent to another node.", g->forwarded);
     COUNTER("gateway_retried_total", "Commands that the gateway retried.", g->retried);
@@ -370,12 +277,12 @@ static void residency_metrics(const struct node *n, struct buf *out)
 void node_metrics(struct node *n, struct buf *out)
 {
     struct node_view v;
-    struct totals t;
+    struct node_totals t;
     struct limits_now limits;
     u64 lag_ms = node_replication_lag_ms(n);
 
     node_view(n, &v);
-    totals_of(n, &t);
+    node_totals(n, &t);
     GAUGE("up", "1 while the node runs.", 1);
     GAUGE("serving", "1 while the node is ready: it has the cluster map, and a leader is reachable.", v.serving);
     COUNTER("checker_violations_total",
@@ -402,7 +309,7 @@ void node_metrics(struct node *n, struct buf *out)
     reactor_metrics(n, out);
     for (u32 i = 0; i < n->door_count; i++)
         if (n->doors[i].ops->metrics) n->doors[i].ops->metrics(n->doors[i].door, out);
-    way_metrics(n, out);
+    way_metrics(n, &t.gateway, out);
     access_metrics(n->access, out);
     metric_gauge(out, "access_unproven_peers",
                  "1 while other hosts can connect as members without the cluster's secret. "

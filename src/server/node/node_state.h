@@ -17,6 +17,7 @@
 #include "server/node/scripts.h"
 #include "server/node/scrub.h"
 #include "server/node/space.h"
+#include "server/node/totals.h"
 #include "server/node/traces.h"
 #include "server/cluster/duties.h"
 #include "server/disks/disks.h"
@@ -72,6 +73,10 @@ struct node {
     u64 told_connects; /* peers_stats then: a peer sends no request before it has heard this node */
     u64 log_looks; /* times the log was so long that all partitions were asked for a checkpoint */
     u64 alerts;    /* violations that a checker told */
+    struct { /* the counters of replicas and gateways that have left: totals.h */
+        struct node_totals totals;
+        u64 limits_reached[LIMIT_COUNT];
+    } retired;
     struct scrub scrub;
     struct space space;
     struct encryption encryption;
@@ -88,5 +93,7 @@ struct node {
 
 /* status.c: the age of the first entry that a follower lacks, on the leader. */
 u64 node_replica_lag_ms(struct part *p, u64 match, nanos now);
+/* limits_now.c: adds the counts of a leaving replica to n->retired. */
+void node_keep_limits_reached(struct node *n, struct partition *h);
 /* view.c: live_leader of the partition. */
 node_id node_live_leader(const struct node *n, const struct partition *h);

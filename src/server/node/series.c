@@ -38,7 +38,8 @@ static void read_chunk_disks(const struct node *n, double *v)
 
 static void read_replicas(const struct node *n, double *v)
 {
-    v[SERIES_REPLICAS] = v[SERIES_LEADERS] = v[SERIES_DATA] = v[SERIES_ELECTIONS] = 0;
+    v[SERIES_REPLICAS] = v[SERIES_LEADERS] = v[SERIES_DATA] = 0;
+    v[SERIES_ELECTIONS] = (double)n->retired.totals.part.elections;
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct part *p = parts_at(n->host.parts, i)->part;
         if (!p) continue;

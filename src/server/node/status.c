@@ -66,6 +66,13 @@ static void count_row_reads(const struct store_stats *s, struct node_local *out)
     out->row_misses += s->kvs_reads;
 }
 
+static void count_refusals(const struct gateway_stats *g, struct node_local *out)
+{
+    out->overloaded += g->overloaded;
+    out->unknown += g->unknown;
+    out->noquorum += g->noquorum;
+}
+
 void node_local(const struct node *n, struct node_local *out)
 {
     struct door_counts door = counts_of_doors(n);
@@ -101,17 +108,15 @@ void node_local(const struct node *n, struct node_local *out)
     out->unready_reason = n->cluster ? cluster_unready_reason(n->cluster) : NULL;
     out->unproven_remedy = buf_str(&n->unproven_remedy);
     resync_count(n, out);
+    count_row_reads(&n->retired.totals.store, out);
+    count_refusals(&n->retired.totals.gateway, out);
     if (n->self.env->ops->disk_space) n->self.env->ops->disk_space(n->self.env, &out->disk_free, &out->disk_bytes);
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = parts_at(n->host.parts, i);
         if (h->part) out->disk_full |= part_is_full(h->part);
         if (h->part) count_row_reads(store_stats(h->store), out);
         if (h->part) out->clock_is_unsafe |= raft_is_leader(part_raft(h->part)) && part_clock_is_unsafe(h->part);
-        if (!h->gateway) continue;
-        const struct gateway_stats *g = gateway_stats(h->gateway);
-        out->overloaded += g->overloaded;
-        out->unknown += g->unknown;
-        out->noquorum += g->noquorum;
+        if (h->gateway) count_refusals(gateway_stats(h->gateway), out);
     }
 }
 

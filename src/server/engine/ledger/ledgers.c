@@ -541,8 +541,9 @@ static void ledgers_turn(struct engine *e, nanos now)
     texts_send_again(l, now);
     expire(l, now);
     if (l->frames) {
-        l->set.front->stats.signatures = l->frames->signatures;
-        l->set.front->stats.macs = l->frames->macs;
+        l->set.front->stats.signatures += l->frames->signatures;
+        l->set.front->stats.macs += l->frames->macs;
+        l->frames->signatures = l->frames->macs = 0;
     }
     replica_set_turn(&l->set, now);
 }
