@@ -125,7 +125,7 @@ void follow_on_asked(struct part *p, replica_id from, const struct frame *f)
                                .from = {.number = f->req},
                                .deadline = p->now + ASK_AGAIN,
                                .replicas = from},
-                       .target = p->apply.applied,
+                       .target = u64_max(p->apply.applied, p->read.time_index),
                        .ceiling = raft_last(p->raft).index};
 
     if (p->machine->ops->reads.waits) log_step_or_fail(p, &(struct raft_event){.kind = RAFT_ANNOUNCE, .peer = from});

@@ -1,6 +1,6 @@
 /* Requests that need keys of transactions over several partitions (docs/design/transactions.md) wait here, at the leader, in the order
  * in which they came, and take their places at the front of the queue again whenever some transaction has ended. What comes behind one
- * of its own connection's writes that waits, waits as well.
+ * of its own connection's requests that waits, waits as well.
  *
  * What waits needs all of its keys at one moment, and would never find them free if others went on taking some of them. So a PREPARE that
  * comes later and is younger stands back for it: it waits behind, or is refused if it holds something elsewhere.
@@ -16,6 +16,9 @@
 #define LOOK_EVERY (5 * NANOS_MS)
 #define BY_LUCK_US 10000 /* most find their keys free within this, and nobody is refused for them */
 
+#define BEFORE_ANY_PREPARE                                                                         \
+    1 /* as `since`: the read waits for no transaction that it names no key of */
+
 struct parked_write { /* others of its connection may come behind it */
     struct hash_link in_table;
     struct session_id session;
@@ -26,9 +29,9 @@ struct locked {
     struct fifo parked;       /* struct queued, as they came */
     struct fifo preparing;    /* struct raft_entry: proposed and not applied */
     u16 prepared[HASHES];     /* their keys, by hash */
-    u16 read[HASHES];         /* and those of parked reads, */
-    u32 reads;                /* which no later write of their connections may pass, */
-    u16 wanted[HASHES];       /* and those of all that is parked */
+    u16 read[HASHES];         /* the connections of parked reads, or else their keys, */
+    u32 reads;                /* of which there are so many, */
+    u16 wanted[HASHES];       /* and the keys of all that is parked */
     struct hash_table writes; /* those that are parked: struct parked_write */
     bool look_again;
     nanos look_at; /* for those whose time is up */
@@ -101,6 +104,21 @@ static bool count_wanted(struct part *p, const struct queued *q, u16 keys[HASHES
     for (u32 i = 0; i < words.argc; i++) count_key(&c, words.argv[i]);
     entry_command_done(&words);
     return c.found;
+}
+
+/* False also for a request without a connection. */
+static bool count_connection(const struct queued *q, u16 connections[HASHES], int by)
+{
+    struct count c = {.keys = connections, .by = by};
+    const u32 name[] = {q->req.from.node, q->req.connection};
+
+    if (q->req.connection) count_key(&c, str_from(name, sizeof name));
+    return c.found;
+}
+
+static bool is_read(const struct queued *q)
+{
+    return q->req.kind == PART_READ || q->req.kind == PART_VERSIONS;
 }
 
 void locked_on_proposed(struct part *p, struct rcbuf *data, u64 index)
@@ -222,6 +240,31 @@ static bool follows_parked(struct part *p, const struct queued *q, const struct 
     return after && p->locked && find_parked(p->locked, &e->session, after);
 }
 
+/* Not a transaction's entry: it may hold what the read waits for. A gateway below level 4 names no
+ * connection, so its writes wait by their keys. */
+static bool follows_parked_read(struct part *p, const struct queued *q, const struct entry *e)
+{
+    struct locked *l = p->locked;
+
+    if (!l->reads || entry_is_of_txn(e->op) || MUTANT(write_passes_parked_read)) return false;
+    if (q->req.connection) return count_connection(q, l->read, 0);
+    return q->req.kind == PART_WRITE && count_keys(p, q->req.entry, l->read, 0);
+}
+
+/* A read may run behind the PREPARE too. It has to wait now, before its connection's later writes
+ * are proposed. A PREPARE that locks the whole partition has the empty key. */
+static bool follows_prepare(struct part *p, const struct queued *q, const struct entry *e)
+{
+    struct locked *l = p->locked;
+    struct count whole = {.keys = l->prepared};
+
+    if (!l->preparing.count) return false;
+    if (q->req.kind == PART_WRITE) return count_wanted(p, q, l->prepared, 0);
+    if (!is_read(q) || !q->req.connection || e->flags & ENTRY_PAST) return false;
+    count_key(&whole, STR(""));
+    return whole.found || count_wanted(p, q, l->prepared, 0);
+}
+
 static bool has_to_wait(struct part *p, struct queued *q)
 {
     struct machine_txn txn;
@@ -229,18 +272,15 @@ static bool has_to_wait(struct part *p, struct queued *q)
 
     if (!q->req.entry || entry_decode(rcbuf_str(q->req.entry), &e)) return false;
     if (follows_parked(p, q, &e) || stands_back(p, q, &txn)) return true;
-    if (p->locked && q->req.kind == PART_WRITE) {
-        struct locked *l = p->locked;
-        if (l->preparing.count && count_keys(p, q->req.entry, l->prepared, 0)) return true;
-        /* Not a PREPARE: it may hold what the read waits for. */
-        if (l->reads && e.op != ENTRY_PREPARE && count_keys(p, q->req.entry, l->read, 0))
-            return true;
-    }
+    if (p->locked && (follows_prepare(p, q, &e) || follows_parked_read(p, q, &e))) return true;
     bool waits = machine_waits(p->machine, &e,
                                q->req.kind == PART_VERSIONS ? MACHINE_VERSIONS : MACHINE_ADMITS,
                                &q->since);
     /* A new leader may have yet to apply the PREPARE of an acknowledged transaction. */
-    if (!part_has_applied_own_term(p)) q->since = 0;
+    if (!part_has_applied_own_term(p))
+        q->since = 0;
+    else if (!waits && !q->since && is_read(q))
+        q->since = BEFORE_ANY_PREPARE;
     return waits;
 }
 
@@ -266,9 +306,11 @@ static void note_parked(struct part *p, const struct queued *q, int by)
     struct locked *l = p->locked;
 
     if (q->req.kind == PART_WRITE) note_write(l, q->req.entry, by);
-    if (q->req.kind == PART_READ) {
+    if (is_read(q)) {
         l->reads += (u32)by;
-        count_keys(p, q->req.entry, l->read, by);
+        count_connection(q, l->read, by);
+        if (!q->req.connection && q->req.kind == PART_READ)
+            count_keys(p, q->req.entry, l->read, by);
     }
     count_wanted(p, q, l->wanted, by);
 }

@@ -92,7 +92,10 @@ struct part_request {
     u64 after; /* READ, VERSIONS: the connection's latest write under way: see it and nothing later */
     nanos deadline;
     u64 index; /* WAIT. BLOCK: the ticket. WRITE: the number of the BLOCK that woke it; 0: none did */
-    u32 replicas;       /* WAIT; INDEX: the replica that asks */
+    union {
+        u32 replicas;   /* WAIT; INDEX: the replica that asks */
+        u32 connection; /* WRITE, READ, VERSIONS: its gateway's number for the connection; 0: none */
+    };
     struct level level; /* READ; another replica than the leader is asked if !level_is_leaders() */
     u64 floor;          /* READ: a state with a lower hlc does not do; 0: any does */
     u64 tracks; /* READ, WRITE: its client keeps copies of what it reads, under this session; 0: it does not */

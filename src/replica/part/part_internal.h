@@ -269,7 +269,7 @@ static inline u64 read_target(const struct part *p, bool has_backlog)
 {
     bool waits = p->read.walking || (has_backlog && !p->apply.stalled);
 
-    return UNLIKELY(waits) ? u64_max(p->apply.target, p->apply.applied) : p->apply.applied;
+    return u64_max(UNLIKELY(waits) ? p->apply.target : 0, u64_max(p->apply.applied, p->read.time_index));
 }
 bool read_has_read_much(const struct part *p); /* in this turn: the rest takes the next one */
 err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *result);

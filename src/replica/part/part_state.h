@@ -94,7 +94,8 @@ struct queued { /* submit.c: requests not yet proposed or read */
     struct part_request req;
     u64 target; /* reads: run exactly when this index has been applied */
     u64 ceiling; /* reads: the end of the log at admission; its connection's later writes are beyond */
-    bool ticked;       /* reads: a TICK was proposed for it */
+    u64 next_hlc; /* reads: it has the time of the command after its ceiling (read_time.h); 0: no */
+    bool ticked;  /* reads: a TICK was proposed for it */
     u64 read_round;    /* reads: needs this ReadIndex confirmation; 0: the lease is enough */
     bool confirmed;    /* reads: by such a round, not by the lease */
     bool is_long_poll; /* reads: at the last look it waited for a later state */
@@ -296,6 +297,7 @@ struct part {
         nanos long_until;  /* there were long ones lately */
         struct part_waiter walker;
         u64 walk_us, walk_applied;
+        u64 time_index;  /* the TICK that confirms the latest next_hlc; new reads wait for it */
         nanos direct_at; /* direct_read.c: the clock reading of the latest one, */
         u64 direct_us;   /* and the log's time then */
     } read;

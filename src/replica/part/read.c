@@ -5,6 +5,7 @@
  * WAIT's waiters live here too. */
 #include "replica/part/part_internal.h"
 #include "replica/part/queries.h"
+#include "replica/part/read_time.h"
 
 #define BYTES_PER_TURN (4 * MIB) /* of answers, and what the last one has beyond */
 #define LONG_BYTES     (64 * KIB)
@@ -33,6 +34,7 @@ void read_finish(struct part *p, struct queued *q, enum part_status status, cons
 {
     struct rcbuf *entry = q->req.entry;
     struct part_answer a = part_answer_of(p, &q->req.from, status, 0, q->req.wants_cost ? cost : NULL, reply);
+    if (status == PART_DONE) a.hlc = u64_max(a.hlc, q->next_hlc); /* or its session could see an expired key again */
     bool waits = UNLIKELY(p->options.has_siblings) && status == PART_DONE && ahead_holds(p, &a, p->read.saw);
     if (!waits) part_give(p, &a);
     rcbuf_unref(entry);
@@ -65,17 +67,6 @@ static void finish(struct part *p, struct queued *q, enum part_status status, st
     }
 }
 
-/* A TICK of this time that also removes what the command met expired. */
-static u64 propose_tick(struct part *p, const struct entry *e, u64 now_us)
-{
-    struct buf body = {0};
-
-    if (p->machine->ops->expiry) p->machine->ops->expiry->tick_body(p->machine, e, &body);
-    u64 index = ticks_propose(p, now_us, buf_str(&body));
-    buf_done(&body);
-    return index;
-}
-
 /* Is this the read that has run in part, and the state the same? Otherwise what it has found is void. */
 static bool goes_on(struct part *p, const struct queued *q)
 {
@@ -96,6 +87,12 @@ static void pause_walk(struct part *p, const struct queued *q, u64 now_us)
     p->read.walker = q->req.from;
     p->read.walk_us = now_us;
     p->read.walk_applied = p->apply.applied;
+}
+
+static void forget_walk(struct part *p)
+{
+    p->read.walking = false;
+    machine_read_forget(p->machine);
 }
 
 /* A transaction over several partitions has its keys, and may be committed already elsewhere. */
@@ -123,7 +120,7 @@ err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *r
     *result = READ_OUT_OF_ORDER;
     if (q->req.after && !session_has_run(p->sessions, &e.session, q->req.after)) return OK;
     buf_clear(reply);
-    if (q->req.level.kind == LEVEL_LOCAL || q->req.level.kind == LEVEL_STALE) e.flags |= ENTRY_HIDES_EXPIRED;
+    if (q->req.level.kind == LEVEL_LOCAL || q->req.level.kind == LEVEL_STALE || q->next_hlc) e.flags |= ENTRY_HIDES_EXPIRED;
     u64 suspensions = p->preempt.suspensions;
     preempt_begin(p);
     if (q->req.kind == PART_VERSIONS)
@@ -149,7 +146,7 @@ err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *r
     return OK;
 }
 
-/* It met what is over by our clock, but not by the last entry applied: once more behind a TICK of its time. */
+/* The read runs again when the log has reached its time. */
 static void read_behind_tick(struct part *p, struct queued *q, u64 now_us)
 {
     struct entry e;
@@ -167,13 +164,7 @@ static void read_behind_tick(struct part *p, struct queued *q, u64 now_us)
         }
         now_us = u64_max(now_us, hlc_us(e.hlc) + 1); /* all of that microsecond */
     }
-    q->target = ticks_under_way(p, now_us);
-    if (!q->target) q->target = propose_tick(p, &e, now_us);
-    if (UNLIKELY(p->track != NULL)) track_note_tick(p, q->target, &q->req.from);
-    q->read_round = 0;
-    q->ticked = true; /* the next time at the TICK's time: fresh expiries do not start it over */
-    q->ceiling = u64_max(q->ceiling, q->target);
-    if (q->target)
+    if (read_time_await_tick(p, q, now_us))
         read_admit(p, q);
     else
         finish(p, q, p->disk_full ? PART_DISK_FULL : PART_OVERLOADED, str_from("", 0));
@@ -189,7 +180,7 @@ static void read_behind_loss(struct part *p, struct queued *q)
     q->target = p->ticks.loss_index;
     q->ceiling = u64_max(q->ceiling, q->target);
     q->read_round = 0;
-    read_admit(p, q);
+    *(struct queued *)fifo_push_front(&p->read.ready) = *q;
 }
 
 bool read_set_aside(struct part *p, struct queued *q)
@@ -206,20 +197,19 @@ bool read_set_aside(struct part *p, struct queued *q)
 /* Beside writes, or else at the front, and then nothing is applied before it has ended. */
 static void suspend(struct part *p, struct queued *q)
 {
+    if (read_time_must_be_fixed(p, q) && read_time_fix(p, q)) {
+        forget_walk(p);
+        return;
+    }
     if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
     p->read.walk_follows = false;
     if (!read_set_aside(p, q)) *(struct queued *)fifo_push_front(&p->read.ready) = *q;
 }
 
-/* Run one read on the applied state and answer it. A key whose time ran out after the last applied
- * entry must not be served and must not come back: such a read proposes a TICK of its time and runs
- * again behind it. A read behind its connection's own write needs none: it reads at that write's
- * time. */
+/* Run one read on the applied state and answer it. */
 static err run_read(struct part *p, struct queued *q)
 {
-    u64 clock_us = machine_time_us(p->machine);
-    bool at_clock = q->req.after || q->ticked;
-    u64 now_us = at_clock ? clock_us : u64_max(stamp_time_us(p), clock_us);
+    u64 now_us = read_time_us(p, q);
     enum read_result result;
 
     if (UNLIKELY(!ticks_loss_is_applied(p)) && !merge_is_frozen(p)) {
@@ -239,10 +229,17 @@ static err run_read(struct part *p, struct queued *q)
         if (p->read.reply.cap > MIB) buf_done(&p->read.reply);
         break;
     case READ_GOES_ON: suspend(p, q); break;
-    case READ_NEEDS_TICK: read_behind_tick(p, q, now_us); break;
+    case READ_NEEDS_TICK:
+        if (!read_time_fix(p, q)) read_behind_tick(p, q, now_us);
+        break;
     case READ_WRONG_PLACE: finish(p, q, PART_WRONG_PLACE, str_from("", 0)); break;
     case READ_OUT_OF_ORDER: finish(p, q, PART_OUT_OF_ORDER, str_from("", 0)); break;
-    case READ_LOCKED: locked_park(p, q); break;
+    case READ_LOCKED:
+        if (read_is_ordered(q))
+            finish(p, q, PART_OUT_OF_ORDER, str_from("", 0));
+        else
+            locked_park(p, q);
+        break;
     case READ_PARKED: files_park_read(p, q); break;
     case READ_NOT_WANTED: finish(p, q, PART_OVERLOADED, STR("peer.queue-bytes")); break;
     }
@@ -300,6 +297,8 @@ static err run_aside(struct part *p)
             *(struct queued *)fifo_push(&p->read.aside) = q;
         else if (need_tick && q.is_near)
             follow_to_leader(p, &q);
+        else if (need_tick && read_is_ordered(&q) && read_is_followed(p, &q))
+            finish_aside(p, &q, PART_OUT_OF_ORDER, str_from("", 0));
         else if (need_tick)
             read_behind_tick(p, &q, q.now_us);
         else
@@ -329,6 +328,7 @@ static err run_reached(struct part *p, u64 applied, bool lease)
     if (p->follow.reads.count && follow_holds_apply(p)) return OK;
     while ((q = fifo_first(&p->read.ready)) && q->target <= applied && !read_has_read_much(p)) {
         bool round = needs_round(q, lease);
+        if (read_time_is_uncommitted(p, q)) return OK;
         if (round && (!q->read_round || q->read_round > p->read.confirmed_round)) return OK;
         struct queued read = *q;
         fifo_pop(&p->read.ready);
@@ -395,10 +395,8 @@ static void refuse(struct part *p, enum part_status status, bool keeps_near)
 {
     struct queued *q;
 
-    if (!follow_holds_apply(p)) {
-        p->read.walking = false;
-        machine_read_forget(p->machine);
-    }
+    if (!follow_holds_apply(p)) forget_walk(p);
+    p->read.time_index = 0;
     while ((q = fifo_first(&p->read.ready))) {
         struct queued read = *q;
         fifo_pop(&p->read.ready);
@@ -436,8 +434,7 @@ static void expire_reads(struct part *p)
         struct queued q = *(struct queued *)fifo_first(&p->read.ready);
         fifo_pop(&p->read.ready);
         if (p->now >= q.req.deadline && p->read.walking && i == 0) {
-            p->read.walking = false;
-            machine_read_forget(p->machine);
+            forget_walk(p);
             finish(p, &q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
         } else if (p->now >= q.req.deadline) {
             str reason = str_from("", 0);

@@ -174,6 +174,7 @@ void gateway_submit(struct gateway *g, struct gateway_request *r)
     r->stale = (struct outcome){0};
     r->have = 0;
     r->serial = ++g->serial;
+    if (r->order && !r->order->connection) r->order->connection = (u32)r->serial;
     r->after = r->order ? r->order->last_write : 0;
     if (!gateway_take_number(g, r)) {
         r->number = 0; /* refused by the next turn: never inside this call */

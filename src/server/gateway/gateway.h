@@ -42,6 +42,7 @@ struct gateway_order {
     u32 flying;     /* sent and not answered */
     u32 near;       /* of these, at a replica that need not lead, and bound to the order */
     u64 waits_in;   /* the gateway's pass in which one of its requests could not be sent */
+    u32 connection; /* its number in requests to the leader; 0: none yet */
     bool near_here; /* all of those at this node's own */
     bool lost;      /* what it has seen before is not known: its next such read is the leader's */
     /* copies.c: reads on which replicas agree, all others, and who waits for the other kind */

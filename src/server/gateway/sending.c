@@ -33,6 +33,13 @@ static void name_session(const struct gateway_request *r, struct forward *fw)
         fw->index = r->session;
 }
 
+/* part_request.replicas or part_request.connection, by the kind of the request. */
+static u32 replicas_or_connection(const struct gateway_request *r, bool names_connection)
+{
+    if (r->kind > GATEWAY_VERSIONS) return r->replicas;
+    return r->order && names_connection ? r->order->connection : 0;
+}
+
 static bool is_traced(const struct gateway_request *r)
 {
     return UNLIKELY(trace_is_set(&r->trace)) && r->kind <= GATEWAY_VERSIONS;
@@ -41,6 +48,7 @@ static bool is_traced(const struct gateway_request *r)
 static bool send_to_peer(struct gateway *g, struct gateway_request *r, node_id to)
 {
     nanos deadline = deadline_at_leader(g, r);
+    u32 level = peers_level(g->peers, to);
     struct frame f = {.type = FRAME_FORWARD,
                       .part = g->partition->id,
                       .req = r->number,
@@ -51,10 +59,10 @@ static bool send_to_peer(struct gateway *g, struct gateway_request *r, node_id t
                          .floor = r->floor,
                          .after = gateway_order_after(g, r),
                          .index = index_sent(r),
-                         .replicas = r->replicas,
+                         .replicas = replicas_or_connection(r, level >= 4),
                          .entry = r->entry ? rcbuf_str(r->entry) : str_from("", 0)};
     name_session(r, &fw);
-    if (is_traced(r) && peers_level(g->peers, to) >= 3) fw.trace = &r->trace;
+    if (is_traced(r) && level >= 3) fw.trace = &r->trace;
     struct buf *out = peers_begin(g->peers, to, &f, false);
 
     if (!out) return false;
@@ -72,7 +80,7 @@ static void send_to_self(struct gateway *g, struct gateway_request *r)
                                .after = gateway_order_after(g, r),
                                .deadline = deadline_at_leader(g, r),
                                .index = index_sent(r),
-                               .replicas = r->replicas,
+                               .replicas = replicas_or_connection(r, true),
                                .level = level_sent(r),
                                .floor = r->floor,
                                .tracks = r->session,

@@ -10,7 +10,7 @@
 #define RENEWED_TTL (60 * NANOS_SEC)
 #define RENEW_WITHIN (200 * NANOS_MS) /* after its end; leaders look for what has expired every 100 ms */
 
-enum { TAG_SET, TAG_GET };
+enum { TAG_SET, TAG_GET, TAG_GET_BEFORE_SET };
 
 struct expiry {
     u32 key, value; /* key 0: none under way */
@@ -53,6 +53,7 @@ static void turn(struct client *c)
     s->set_from = client_now(c);
     if (renews) s->renew_at = s->set_from + s->ttl + prng_below(&c->chance, RENEW_WITHIN);
     snprintf(ttl, sizeof ttl, "%llu", (unsigned long long)(s->ttl / NANOS_MS));
+    if (renew && s->writes % 3 == 0) CLIENT_SEND(c, TAG_GET_BEFORE_SET, NO_PLACE, STR("GET"), client_text(c, s->key));
     CLIENT_SEND(c, TAG_SET, NO_PLACE, STR("SET"), client_text(c, s->key), client_text(c, s->value), STR("PX"),
                 str_of(ttl));
 }
@@ -89,8 +90,10 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     if (tag == TAG_SET) {
         s->set = outcome == HISTORY_OK; /* else: what holds is not known; on to another key */
         s->set_to = client_now(c);
-    } else if (outcome == HISTORY_OK) {
+    } else if (outcome == HISTORY_OK && tag == TAG_GET) {
         check_read(c, r);
+    } else if (outcome == HISTORY_OK && r->kind != REPLY_NULL && str_equal(r->text, client_text(c, s->value))) {
+        world_violation(c->host->world, "a read of %.*s sees a later write of its pipeline", STR_ARG(client_text(c, s->key)));
     }
 }
 
