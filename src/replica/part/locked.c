@@ -63,6 +63,8 @@ bool locked_is_in_use(const struct part *p)
     return p->locked && (p->locked->preparing.count || p->locked->parked.count);
 }
 
+struct fifo *locked_parked(struct part *p) { return p->locked ? &p->locked->parked : NULL; }
+
 /* ---- PREPAREs under way ---- */
 
 struct count {

@@ -84,6 +84,7 @@ bool locked_would_hold(struct part *p, struct queued *q);
 /* Somebody needs a moment in which no transaction is open here: for a while no new one begins. */
 const char *locked_refuses(struct part *p, const struct queued *q); /* the answer; NULL: it does not */
 void locked_on_proposed(struct part *p, struct rcbuf *data, u64 index);
+struct fifo *locked_parked(struct part *p); /* struct queued; may be NULL */
 void locked_park(struct part *p, const struct queued *q);
 void locked_on_applied(struct part *p, const struct raft_entry *re);
 void locked_turn(struct part *p);

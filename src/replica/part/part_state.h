@@ -85,6 +85,7 @@ struct pending { /* submit.c: one per proposed index, in order */
     u64 woken_by; /* the number of the BLOCK that it follows; 0: none */
     u64 tracks;   /* the session under which its client keeps copies; 0: none */
     u64 index, term;
+    u32 connection;
     bool wants_cost;
     bool lacked_space; /* when it was proposed */
     nanos queued_at, proposed_at;
@@ -100,6 +101,8 @@ struct queued { /* submit.c: requests not yet proposed or read */
     bool confirmed;    /* reads: by such a round, not by the lease */
     bool is_long_poll; /* reads: at the last look it waited for a later state */
     u8 query;          /* reads: enum query_state (queries.h) */
+    u8 slices;         /* reads: that it has run without a snapshot, while entries waited */
+    bool has_yielded;  /* reads: by queries_yield */
     bool is_near;      /* reads: a query of follow.c, */
     nanos fresh_at;    /* with follow.fresh_at of its state */
     u64 aside;         /* reads: the machine's number of one that goes on beside writes, */

@@ -3,7 +3,10 @@
 
 #include "replica/machine/long_reads.h"
 #include "replica/part/derived.h"
+#include "replica/part/read_time.h"
 #include "storage/store/derived.h"
+
+enum { SLICES_BEFORE_YIELD = 4 }; /* a shorter read does not begin a queue */
 
 static size_t count(struct fifo *reads, enum query_state state)
 {
@@ -39,10 +42,19 @@ static bool delays_checkpoint(const struct part *p)
     return store_has_moments(p->store) || (!p->checkpoint.running && !p->checkpoint.no_space);
 }
 
+static bool has_admitted(struct fifo *reads)
+{
+    for (size_t i = 0; i < reads->count; i++) {
+        const struct queued *q = fifo_at(reads, i);
+        if (q->query == QUERY_ADMITTED || q->has_yielded) return true;
+    }
+    return false;
+}
+
 static bool has_room(struct part *p)
 {
     return has_free_snapshot(p) && !delays_checkpoint(p) && !queries_stall_writes(p) &&
-           !count(&p->read.ready, QUERY_ADMITTED) && !count(&p->follow.reads, QUERY_ADMITTED);
+           !has_admitted(&p->read.ready) && !has_admitted(&p->follow.reads);
 }
 
 u64 queries_running(struct part *p) { return count(&p->read.aside, QUERY_ADMITTED); }
@@ -54,21 +66,81 @@ bool queries_hold_apply(const struct part *p)
     return p->read.walking && o && o->has_query;
 }
 
+static void enqueue(struct part *p, const struct queued *q, bool was_admitted)
+{
+    p->stats.queries_deferred++;
+    p->read.walking = false;
+    machine_read_forget(p->machine);
+    *(struct queued *)(was_admitted ? fifo_push_front : fifo_push)(&p->read.aside) = *q;
+}
+
 bool queries_defer(struct part *p, struct queued *q)
 {
     if (!queries_hold_apply(p)) return false;
     bool is_admitted = q->query == QUERY_ADMITTED;
+    q->has_yielded = false; /* it has turned out to be a query */
     bool goes_on = is_admitted ? has_free_snapshot(p)
                                : p->apply.applied >= p->apply.target &&
                                      !count(&p->read.aside, QUERY_WAITS) && has_room(p);
     q->query = goes_on ? QUERY_ADMITTED : QUERY_WAITS;
     store_derived(p->store)->has_waiting_queries = !goes_on || count(&p->read.aside, QUERY_WAITS);
-    if (goes_on) return false;
-    p->stats.queries_deferred++;
-    p->read.walking = false;
-    machine_read_forget(p->machine);
-    *(struct queued *)(is_admitted ? fifo_push_front : fifo_push)(&p->read.aside) = *q;
+    if (!goes_on) enqueue(p, q, is_admitted);
+    return !goes_on;
+}
+
+static bool is_from(const struct queued *q, node_id node, u32 connection)
+{
+    return q->req.from.node == node && q->req.connection == connection;
+}
+
+static bool is_last_of_connection(struct part *p, const struct queued *q)
+{
+    struct fifo *const queues[] = {&p->read.ready, &p->submit.queue, locked_parked(p)};
+
+    for (size_t k = 0; k < ARRAY_LEN(queues); k++)
+        for (size_t i = 0; queues[k] && i < queues[k]->count; i++)
+            if (is_from(fifo_at(queues[k], i), q->req.from.node, q->req.connection)) return false;
+    for (size_t i = 0; i < p->submit.pending.count; i++) {
+        const struct pending *write = fifo_at(&p->submit.pending, i);
+        if (is_from(q, write->waiter.node, write->connection)) return false;
+    }
     return true;
+}
+
+bool queries_yield(struct part *p, struct queued *q)
+{
+    if (has_free_snapshot(p)) return false;
+    if (p->apply.applied < p->apply.target && q->slices < SLICES_BEFORE_YIELD) q->slices++;
+    if (q->slices < SLICES_BEFORE_YIELD && !count(&p->read.aside, QUERY_WAITS)) return false;
+    if (!read_is_ordered(q) || !is_last_of_connection(p, q)) return false;
+    enqueue(p,
+            &(struct queued){
+                .req = q->req, .arrived = q->arrived, .query = QUERY_WAITS, .has_yielded = true},
+            q->has_yielded);
+    return true;
+}
+
+static void submit_again(struct part *p, struct queued *q)
+{
+    q->query = QUERY_NONE;
+    submit_count(p, &q->req);
+    *(struct queued *)fifo_push(&p->submit.queue) = *q;
+}
+
+void queries_on_request(struct part *p, const struct part_request *req)
+{
+    for (size_t i = 0; i < p->read.aside.count; i++) {
+        struct queued *q = fifo_at(&p->read.aside, i);
+        if (!q->has_yielded || q->query != QUERY_WAITS ||
+            !is_from(q, req->from.node, req->connection))
+            continue;
+        submit_again(p, q);
+        for (; i; i--)
+            *(struct queued *)fifo_at(&p->read.aside, i) = *(struct queued *)fifo_at(&p->read.aside,
+                                                                                     i - 1);
+        fifo_pop(&p->read.aside);
+        return;
+    }
 }
 
 /* A replica changes its reactor only with an empty read.aside. Its queries then queue up again. */
@@ -79,6 +151,10 @@ bool queries_may_admit(struct part *p)
 
 void queries_admit(struct part *p, struct queued *q)
 {
+    if (q->has_yielded) {
+        submit_again(p, q);
+        return;
+    }
     q->query = p->read.no_more ? QUERY_NONE : QUERY_ADMITTED;
     if (q->is_near) {
         *(struct queued *)fifo_push(&p->follow.reads) = *q;

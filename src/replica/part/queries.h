@@ -1,6 +1,9 @@
 /* Admission of long queries. A query holds back entries while it collects candidates, and checkpoints
  * until it ends. So queries begin one at a time, in arrival order, and entries are applied between
- * any two. A query's connection sends nothing behind the query, so any later state will do. */
+ * any two. A query's connection sends nothing behind the query, so any later state will do.
+ *
+ * Other long reads join the same queue when no snapshot is free, as long as nothing follows them on
+ * their connection. */
 #pragma once
 
 #include "replica/part/part_internal.h"
@@ -15,6 +18,10 @@ u64 queries_running(struct part *p);
 bool queries_hold_apply(const struct part *p);
 /* For the read that the machine has just suspended. True: the read now waits. */
 bool queries_defer(struct part *p, struct queued *q);
+/* The same for a read that is no query, and has got no snapshot. */
+bool queries_yield(struct part *p, struct queued *q);
+/* Submits a read again that has yielded, if this request follows it on its connection. */
+void queries_on_request(struct part *p, const struct part_request *req);
 bool queries_may_admit(struct part *p);
 void queries_admit(struct part *p, struct queued *q);
 /* Writes wait for a checkpoint, a split or a merge, which waits for the running queries. */

@@ -194,7 +194,7 @@ bool read_set_aside(struct part *p, struct queued *q)
     return true;
 }
 
-/* Beside writes, or else at the front, and then nothing is applied before it has ended. */
+/* Beside writes, now or later. Or else at the front, and then nothing is applied before it has ended. */
 static void suspend(struct part *p, struct queued *q)
 {
     if (read_time_must_be_fixed(p, q) && read_time_fix(p, q)) {
@@ -203,7 +203,7 @@ static void suspend(struct part *p, struct queued *q)
     }
     if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
     p->read.walk_follows = false;
-    if (!read_set_aside(p, q)) *(struct queued *)fifo_push_front(&p->read.ready) = *q;
+    if (!read_set_aside(p, q) && !queries_yield(p, q)) *(struct queued *)fifo_push_front(&p->read.ready) = *q;
 }
 
 /* Run one read on the applied state and answer it. */
@@ -270,6 +270,8 @@ static err run_aside(struct part *p)
     /* The queries of a frozen partition begin again in the merged partition. */
     if (queries_stall_writes(p) || merge_is_frozen(p)) queries_preempt(p);
     bool admits = queries_may_admit(p);
+    /* A read that holds back entries gets the whole turn. */
+    bool pauses = queries_hold_apply(p) || (p->read.walking && p->apply.applied < p->apply.target);
     for (size_t n = p->read.aside.count; n; n--) {
         struct queued q = *(struct queued *)fifo_first(&p->read.aside);
         fifo_pop(&p->read.aside);
@@ -282,7 +284,7 @@ static err run_aside(struct part *p)
             admits = false;
             continue;
         }
-        if (q.query == QUERY_WAITS || queries_hold_apply(p)) {
+        if (q.query == QUERY_WAITS || pauses) {
             *(struct queued *)fifo_push(&p->read.aside) = q;
             continue;
         }

@@ -10,9 +10,9 @@ static struct world {
     struct env env;
     struct kvs_image *image;
     struct kvs *kvs;
-    u32 answers, runs;
+    u32 answers, runs, connection;
     bool is_long; /* each read rests once */
-    bool has_snapshots, is_aside, aside_ends;
+    bool is_endless, has_snapshots, is_aside, aside_ends;
     size_t answer_bytes;
     bool rests; /* the read has not come to its end */
     struct buf frame; /* the latest one sent to a peer */
@@ -30,6 +30,7 @@ static err read_ok(struct machine *m, const struct entry *e, u64 now_us, u64 see
     *need_tick = false;
     w.runs++;
     if (w.is_long) w.rests = !w.rests;
+    w.rests |= w.is_endless;
     memset(buf_reserve(out, w.answer_bytes), 'x', w.answer_bytes);
     buf_extend(out, w.answer_bytes);
     return OK;
@@ -100,6 +101,7 @@ static void world_open(void)
     p->options = (struct part_options){.id = 7, .self = 1, .boot = 1, .replica = 1, .queue_bytes_max = MIB};
     p->host = (struct part_host){.answer = take_answer, .peer_begin = begin_frame, .peer_end = end_frame};
     fifo_init(&p->read.ready, sizeof(struct queued));
+    fifo_init(&p->submit.queue, sizeof(struct queued));
     fifo_init(&p->read.waits, sizeof(struct queued));
     p->apply.applied = p->apply.target = raft_last(p->raft).index;
     p->now = w.f.now;
@@ -123,7 +125,7 @@ static void world_close(void)
 static void ask(const char *level)
 {
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = STR("x")};
-    struct queued q = {.req = {.kind = PART_READ, .from = {1, 1, 1}, .deadline = w.f.now + NANOS_SEC},
+    struct queued q = {.req = {.kind = PART_READ, .from = {1, 1, 1}, .connection = w.connection, .deadline = w.f.now + NANOS_SEC},
                        .target = w.p.apply.applied,
                        .ceiling = w.p.apply.applied};
 
@@ -234,6 +236,56 @@ TEST(read, entries_are_applied_between_two_long_queries)
     CHECK_EQ(w.runs, 3 * 30); /* each query began only twice */
     fifo_done(&w.p.read.aside);
     world_close();
+}
+
+/* An endless read of connection 5 finds no snapshot, while a write of `writer` is committed. */
+static void run_without_snapshot(u32 writer)
+{
+    world_open();
+    fifo_init(&w.p.read.aside, sizeof(struct queued));
+    fifo_init(&w.p.submit.pending, sizeof(struct pending));
+    while (store_moment(w.p.store)) store_moment_end(w.p.store);
+    w.is_endless = true;
+    w.connection = 5;
+    ask("lease");
+    *(struct pending *)fifo_push(&w.p.submit.pending) = (struct pending){.waiter = {1, 1, 2}, .connection = writer};
+    w.p.apply.target++;
+    for (u32 i = 0; i < 10; i++) CHECK_OK(read_turn(&w.p));
+    fifo_done(&w.p.submit.pending);
+}
+
+static void close_with_queues(void)
+{
+    submit_refuse_all(&w.p, PART_NOT_LEADER);
+    CHECK_EQ(w.p.submit.queue_bytes, 0);
+    fifo_done(&w.p.read.aside);
+    fifo_done(&w.p.submit.queue);
+    world_close();
+}
+
+TEST(read, a_long_read_without_a_snapshot_lets_writes_pass_until_one_is_free)
+{
+    run_without_snapshot(6);
+    CHECK(!read_holds_apply(&w.p));
+    CHECK_EQ(w.p.submit.queue.count, 0);
+    store_tidy(w.p.store, 1);
+    CHECK_OK(read_turn(&w.p));
+    CHECK_EQ(w.p.submit.queue.count, 1);
+    close_with_queues();
+}
+
+TEST(read, a_long_read_lets_no_write_of_its_own_connection_pass)
+{
+    run_without_snapshot(5);
+    CHECK(read_holds_apply(&w.p));
+    close_with_queues();
+
+    run_without_snapshot(6);
+    struct rcbuf *entry = entry_make(&(struct entry){.op = ENTRY_COMMAND});
+    part_submit(&w.p, &(struct part_request){.kind = PART_WRITE, .from = {1, 1, 3}, .connection = 5, .entry = entry});
+    CHECK_EQ(((struct queued *)fifo_first(&w.p.submit.queue))->req.kind, PART_READ);
+    CHECK_EQ(w.p.read.aside.count, 0);
+    close_with_queues();
 }
 
 TEST(read, a_lease_read_asks_nobody)
@@ -363,6 +415,8 @@ TEST(read, a_follower_refuses_to_give_a_read_index)
 TEST_MAIN(RUN(read, a_query_begins_again_when_writes_wait_for_a_checkpoint),
           RUN(read, a_frozen_partition_refuses_its_running_query),
           RUN(read, entries_are_applied_between_two_long_queries),
+          RUN(read, a_long_read_without_a_snapshot_lets_writes_pass_until_one_is_free),
+          RUN(read, a_long_read_lets_no_write_of_its_own_connection_pass),
           RUN(read, a_lease_read_asks_nobody),
           RUN(read, a_leader_read_does_not_restart_the_walk_of_a_local_read), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),
           RUN(read, long_answers_are_made_in_several_turns), RUN(read, behind_a_long_answer_what_nobody_waits_for_does_not_run),

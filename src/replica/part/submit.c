@@ -3,6 +3,7 @@
  * queued can be refused for certain; once proposed, only its application or the loss of leadership
  * ends it. */
 #include "replica/part/sweep.h"
+#include "replica/part/queries.h"
 #include "replica/part/flow.h"
 
 #define PROPOSALS_PER_BATCH 1024
@@ -142,6 +143,7 @@ void submit_request(struct part *p, struct part_request *req)
 {
     if (UNLIKELY(p->work.entry) && work_answers(p, req)) return;
     if (refuses_length(p, req)) return;
+    if (UNLIKELY(p->read.aside.count)) queries_on_request(p, req);
     if (is_near(req)) {
         follow_admit(p, req);
         return;
@@ -324,7 +326,7 @@ static err propose_some(struct part *p, bool *progress)
         if (UNLIKELY(p->evict.set.bytes_max) && count && bytes > p->evict.room) break;
         growth += q->req.entry->len;
         batch[count] = (struct raft_proposal){.kind = RAFT_COMMAND, .data = q->req.entry};
-        who[count++] = (struct pending){.waiter = q->req.from, .woken_by = q->req.index, .tracks = q->req.tracks, .lacked_space = lacks_space, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
+        who[count++] = (struct pending){.waiter = q->req.from, .woken_by = q->req.index, .tracks = q->req.tracks, .connection = q->req.connection, .lacked_space = lacks_space, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
     }
     if (!count) return OK;
     if (has_window && !flow_may_propose(p, growth + (u64)count * WAL_FRAME_OVERHEAD)) {
@@ -351,7 +353,7 @@ static bool propose_to_free_space(struct part *p, struct queued *q)
 
     if (must_wait || !space_admits_to_reserve(p, q->req.entry)) return false;
     struct raft_proposal proposal = {.kind = RAFT_COMMAND, .data = q->req.entry};
-    struct pending who = {.waiter = q->req.from, .lacked_space = true, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
+    struct pending who = {.waiter = q->req.from, .connection = q->req.connection, .lacked_space = true, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
     stamp_entry(p, q->req.entry, stamp_time_us(p), p->now);
     if (submit_propose(p, &proposal, &who, 1)) return false;
     p->sweep.tick = raft_last(p->raft).index;
