@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """A pipelined read that has to wait must not see the later writes of its connection."""
+import contextlib
 import itertools
 import os
 import sys
@@ -11,7 +12,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspa
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.patience import administer
-from lib.report import expect, run
+from lib.report import expect, run, wait_until
 from lib.resp import RespError
 
 ROUNDS = 5
@@ -66,6 +67,33 @@ def long_reads(cluster):
     for_each_node(keyspace, expiries_beside_other_data)
 
 
+def more_reads_than_snapshots(cluster):
+    keyspace = Keyspace(cluster, "crowded", SINGLE)
+
+    def count_waits():
+        metric = 'limit_reached_total{limit="partition.queries"}'
+        return sum(node.metric(metric) for node in cluster.nodes)
+
+    with contextlib.ExitStack() as stack:
+        writer, *readers = (stack.enter_context(keyspace.connect(node))
+                            for node in cluster.nodes * 6)
+        for first in range(0, 400_000, 10_000):
+            writer.must("MSET", *range(first, first + 10_000))
+        before = count_waits()
+
+        def has_made_a_read_wait():
+            keys = [next(VALUES) for _ in readers]
+            for reader, key in zip(readers, keys, strict=True):
+                reader.send("KEYS", key)
+            writer.must("INCR", "writes")
+            for reader, key in zip(readers[::2], keys[::2], strict=True):
+                reader.send("SET", key, 1)
+            replies = [reader.receive() for reader in readers + readers[::2]]
+            expect(replies == [[]] * len(readers) + ["OK"] * len(readers[::2]), f"{replies}")
+            return count_waits() > before
+        wait_until(has_made_a_read_wait, "a write passes a read that has no snapshot")
+
+
 def locked_key(client):
     for before in ([], ["SET {a}other 1"]):
         check_unseen(client, *before, "GET {a}hot", "SET {a}hot ?")
@@ -103,6 +131,7 @@ def body(suite):
                     for_each_node(Keyspace(cluster, configuration.name, configuration), expired_key)
         for claim, case in suite.selected([
                 ("long reads, several keys and hash fields beside an expiry", long_reads),
+                ("more reads than a partition has snapshots", more_reads_than_snapshots),
                 ("a read of a key that transactions lock", beside_transactions)]):
             with suite.case(claim):
                 case(cluster)
