@@ -95,6 +95,8 @@ def more_reads_than_snapshots(cluster):
 
 
 def locked_key(client):
+    check_unseen(client, "WATCH {a}hot", "MULTI", "SET {a}other 1", "EXEC", "GET {a}own",
+                 "SET {a}own ?")
     for before in ([], ["SET {a}other 1"]):
         check_unseen(client, *before, "GET {a}hot", "SET {a}hot ?")
         check_unseen(client, *before, "GET {a}hot", "MSET {a}hot ? {b}own 1")

@@ -33,7 +33,8 @@ void kv_each_key(const struct entry *e, enum kv_named which, machine_key_fn fn, 
     if (prepares || e->op == ENTRY_EXEC) {
         for (u32 watches = reader_u32(&r); watches && !r.bad; watches--) {
             reader_str(&r, 1 + 1 + 8); /* database, exists, version */
-            reader_str(&r, reader_u32(&r));
+            str watched = reader_str(&r, reader_u32(&r));
+            if (which == KV_ALL_KEYS && !r.bad) fn(context, watched);
         }
         count = reader_u32(&r);
     }

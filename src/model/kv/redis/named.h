@@ -5,7 +5,7 @@
 #include "replica/machine/machine.h"
 
 enum kv_named {
-    KV_ALL_KEYS,
+    KV_ALL_KEYS, /* watched keys too */
     KV_KEYS_READ, /* those whose values its client may keep, as Redis counts them: of a script all it was given */
     KV_KEYS_READ_BY_COMMAND /* the same without those of scripts */
 };
