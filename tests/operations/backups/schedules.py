@@ -12,7 +12,8 @@ from lib.report import expect, wait_until
 from lib.s3 import KIB, S3Cluster, fill
 from lib.topics import equal
 
-OFTEN = ("every=1s", "keep=1s", "lease=6s")
+# A backup is overdue after two periods and a lease. The long lease lets a run take its time.
+OFTEN = ("every=1s", "keep=1s", "lease=10m")
 LONG_AGO = "2001-01-01T000000.000Z"
 
 
@@ -61,6 +62,8 @@ def takeover(directory):
         await_problem(c, "the last backup failed")
         repository.mkdir()
         await_metric(c, 1)
+        schedule(c, repository, "every=1s", "keep=1s", "lease=6s")
+        wait_until(lambda: f":{first.pid}:" in state(c).get("agent", ""), "a short lease")
         second = stack.enter_context(running_agent(c, "main", *keys, node=c.node(2)))
         redis(c, "default", ("SET", 0, "new"))
         oldest = runs(repository)[0]
