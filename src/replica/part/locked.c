@@ -16,8 +16,8 @@
 #define LOOK_EVERY (5 * NANOS_MS)
 #define BY_LUCK_US 10000 /* most find their keys free within this, and nobody is refused for them */
 
-#define BEFORE_ANY_PREPARE                                                                         \
-    1 /* as `since`: the read waits for no transaction that it names no key of */
+/* As `since`: a read of the whole partition waits for no transaction that is prepared from now on. */
+#define BEFORE_ANY_PREPARE 1
 
 struct parked_write { /* others of its connection may come behind it */
     struct hash_link in_table;
@@ -63,7 +63,10 @@ bool locked_is_in_use(const struct part *p)
     return p->locked && (p->locked->preparing.count || p->locked->parked.count);
 }
 
-struct fifo *locked_parked(struct part *p) { return p->locked ? &p->locked->parked : NULL; }
+bool locked_has_connection(struct part *p, const struct queued *q)
+{
+    return p->locked && queue_has_connection(&p->locked->parked, q);
+}
 
 /* ---- PREPAREs under way ---- */
 
@@ -249,7 +252,7 @@ static bool follows_parked_read(struct part *p, const struct queued *q, const st
     struct locked *l = p->locked;
 
     if (!l->reads || entry_is_of_txn(e->op) || MUTANT(write_passes_parked_read)) return false;
-    if (q->req.connection) return count_connection(q, l->read, 0);
+    if (q->req.connection) return count_connection(q, l->read, 0) && locked_has_connection(p, q);
     return q->req.kind == PART_WRITE && count_keys(p, q->req.entry, l->read, 0);
 }
 

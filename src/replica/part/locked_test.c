@@ -220,6 +220,41 @@ TEST(locked, a_new_leader_fixes_no_start_of_a_wait_before_it_has_caught_up)
     one_free(o);
 }
 
+static struct queued request_of(u32 connection, enum part_kind kind, str letters)
+{
+    struct buf body = {0};
+
+    entry_encode_command(0, &letters, 1, &body);
+    struct rcbuf *entry = entry_make(
+        &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)});
+    buf_done(&body);
+    return (struct queued){
+        .req = {.kind = kind, .from = {1, 1, 1}, .connection = connection, .entry = entry}};
+}
+
+TEST(locked, a_parked_read_holds_back_only_its_own_connection)
+{
+    enum { READERS = 200 };
+    struct one *o = one_with(make_letters);
+
+    memset(holders, 0, sizeof holders);
+    o->part->host.answer = note_answer;
+    tell(o, ENTRY_PREPARE, 10, false, "a");
+    CHECK_EQ(answer_to(o, 10), 'y');
+    for (u32 connection = 1; connection <= READERS; connection++) {
+        struct queued read = request_of(connection, PART_READ, STR("a"));
+        CHECK(locked_hold(o->part, &read));
+    }
+    for (u32 connection = 1; connection <= 2 * READERS; connection++) {
+        struct queued write = request_of(connection, PART_WRITE, STR("b"));
+        CHECK_EQ(locked_would_hold(o->part, &write), connection <= READERS);
+        rcbuf_unref(write.req.entry);
+    }
+    locked_refuse_all(o->part, PART_EXPIRED);
+    end(o, 10);
+    one_free(o);
+}
+
 /* It may be prepared, and its answer lost. */
 TEST(locked, one_that_was_sent_before_is_judged_by_the_log_alone)
 {
@@ -397,7 +432,8 @@ TEST(locked, a_write_waits_with_the_one_before_it_and_lets_others_pass)
     one_free(o);
 }
 
-TEST_MAIN(RUN(locked, a_new_leader_fixes_no_start_of_a_wait_before_it_has_caught_up),
+TEST_MAIN(RUN(locked, a_parked_read_holds_back_only_its_own_connection),
+          RUN(locked, a_new_leader_fixes_no_start_of_a_wait_before_it_has_caught_up),
           RUN(locked, a_write_waits_with_the_one_before_it_and_lets_others_pass),
           RUN(locked, who_waits_behind_a_read_goes_on_when_the_read_has_given_up),
           RUN(locked, later_transactions_stand_back_for_any_request_that_waits),

@@ -84,7 +84,7 @@ bool locked_would_hold(struct part *p, struct queued *q);
 /* Somebody needs a moment in which no transaction is open here: for a while no new one begins. */
 const char *locked_refuses(struct part *p, const struct queued *q); /* the answer; NULL: it does not */
 void locked_on_proposed(struct part *p, struct rcbuf *data, u64 index);
-struct fifo *locked_parked(struct part *p); /* struct queued; may be NULL */
+bool locked_has_connection(struct part *p, const struct queued *q); /* a request of its connection is parked */
 void locked_park(struct part *p, const struct queued *q);
 void locked_on_applied(struct part *p, const struct raft_entry *re);
 void locked_turn(struct part *p);
@@ -264,6 +264,18 @@ void read_admit(struct part *p, const struct queued *q);
 /* Run a read on the applied state at this time, into p->read.reply. *need_tick: it met what expired since. */
 enum read_result { READ_DONE, READ_GOES_ON, READ_NEEDS_TICK, READ_WRONG_PLACE, READ_LOCKED, READ_OUT_OF_ORDER, READ_NOT_WANTED, READ_PARKED };
 static inline bool read_may_begin(const struct part *p) { return LIKELY(!p->read.no_more) || p->read.walking; }
+static inline bool queued_is_from(const struct queued *q, node_id node, u32 connection)
+{
+    return q->req.from.node == node && q->req.connection == connection;
+}
+
+static inline bool queue_has_connection(struct fifo *queue, const struct queued *q)
+{
+    for (size_t i = queue->count; i--;)
+        if (queued_is_from(fifo_at(queue, i), q->req.from.node, q->req.connection)) return true;
+    return false;
+}
+
 /* The entry that a new read waits for. Reads go before committed entries, but not behind a walk or
  * a backlog of reads: overlapping reads would hold those entries back for ever. */
 static inline u64 read_target(const struct part *p, bool has_backlog)

@@ -88,23 +88,14 @@ bool queries_defer(struct part *p, struct queued *q)
     return !goes_on;
 }
 
-static bool is_from(const struct queued *q, node_id node, u32 connection)
-{
-    return q->req.from.node == node && q->req.connection == connection;
-}
-
 static bool is_last_of_connection(struct part *p, const struct queued *q)
 {
-    struct fifo *const queues[] = {&p->read.ready, &p->submit.queue, locked_parked(p)};
-
-    for (size_t k = 0; k < ARRAY_LEN(queues); k++)
-        for (size_t i = 0; queues[k] && i < queues[k]->count; i++)
-            if (is_from(fifo_at(queues[k], i), q->req.from.node, q->req.connection)) return false;
     for (size_t i = 0; i < p->submit.pending.count; i++) {
         const struct pending *write = fifo_at(&p->submit.pending, i);
-        if (is_from(q, write->waiter.node, write->connection)) return false;
+        if (queued_is_from(q, write->waiter.node, write->connection)) return false;
     }
-    return true;
+    return !queue_has_connection(&p->read.ready, q) && !queue_has_connection(&p->submit.queue, q) &&
+           !locked_has_connection(p, q);
 }
 
 bool queries_yield(struct part *p, struct queued *q)
@@ -113,10 +104,9 @@ bool queries_yield(struct part *p, struct queued *q)
     if (p->apply.applied < p->apply.target && q->slices < SLICES_BEFORE_YIELD) q->slices++;
     if (q->slices < SLICES_BEFORE_YIELD && !count(&p->read.aside, QUERY_WAITS)) return false;
     if (!read_is_ordered(q) || !is_last_of_connection(p, q)) return false;
-    enqueue(p,
-            &(struct queued){
-                .req = q->req, .arrived = q->arrived, .query = QUERY_WAITS, .has_yielded = true},
-            q->has_yielded);
+    const struct queued waiting = {
+        .req = q->req, .arrived = q->arrived, .query = QUERY_WAITS, .has_yielded = true};
+    enqueue(p, &waiting, q->has_yielded);
     return true;
 }
 
@@ -129,16 +119,15 @@ static void submit_again(struct part *p, struct queued *q)
 
 void queries_on_request(struct part *p, const struct part_request *req)
 {
-    for (size_t i = 0; i < p->read.aside.count; i++) {
-        struct queued *q = fifo_at(&p->read.aside, i);
-        if (!q->has_yielded || q->query != QUERY_WAITS ||
-            !is_from(q, req->from.node, req->connection))
-            continue;
+    struct fifo *aside = &p->read.aside;
+
+    for (size_t i = 0; i < aside->count; i++) {
+        struct queued *q = fifo_at(aside, i);
+        bool waits = q->has_yielded && q->query == QUERY_WAITS;
+        if (!waits || !queued_is_from(q, req->from.node, req->connection)) continue;
         submit_again(p, q);
-        for (; i; i--)
-            *(struct queued *)fifo_at(&p->read.aside, i) = *(struct queued *)fifo_at(&p->read.aside,
-                                                                                     i - 1);
-        fifo_pop(&p->read.aside);
+        for (; i; i--) mem_copy(fifo_at(aside, i), fifo_at(aside, i - 1), sizeof *q);
+        fifo_pop(aside);
         return;
     }
 }
