@@ -264,7 +264,9 @@ static err go_on(struct part *p, bool *more)
 {
     enum work_step step = work_next(p);
 
-    if (step == WORK_WAITS || step == WORK_LACKS_MEMORY) return OK;
+    if (step == WORK_WAITS) return work_wait(p);
+    if (step == WORK_LACKS_MEMORY) return OK;
+    p->work.gives_up_at = 0;
     *more = true;
     return apply_one(p, p->apply.applied + 1);
 }
@@ -283,6 +285,7 @@ static bool defers(struct part *p)
 err apply_turn(struct part *p, bool *more)
 {
     if (UNLIKELY(p->work.entry)) return go_on(p, more);
+    if (UNLIKELY(p->work.is_given_up)) return OK;
     if (defers(p)) {
         *more = true;
         return OK;

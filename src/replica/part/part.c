@@ -580,7 +580,8 @@ void part_settle(struct part *p, struct env *env, const struct part_host *host, 
     for (size_t i = 0; i < p->log.staged.count; i++) ((struct staged *)fifo_at(&p->log.staged, i))->lsn = lsn;
     for (size_t i = 0; i < p->log.held.count; i++) ((struct held *)fifo_at(&p->log.held, i))->lsn = lsn;
     p->checkpoint.wait_lsn = lsn;
-    p->read.no_more = false;
+    p->read.no_more = p->work.is_given_up = false;
+    p->work.gives_up_at = 0;
     p->log.durable_seen = UINT64_MAX; /* of the other log */
     raft_own_entries(p->raft);
     for (u32 i = 0; i < ARRAY_LEN(queues); i++) own_entries(queues[i]);

@@ -249,6 +249,7 @@ enum work_step work_next(struct part *p);
 err work_stop(struct part *p, struct buf *reply);
 void work_ends(struct part *p);
 err work_forget(struct part *p); /* as if it had not begun */
+MUST_USE err work_wait(struct part *p); /* upon WORK_WAITS */
 err work_apply_said(const struct entry *e);
 bool work_answers(struct part *p, struct part_request *req); /* it was about what is at work */
 void work_refuse_killers(struct part *p, enum part_status status);

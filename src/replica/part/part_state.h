@@ -215,7 +215,9 @@ struct part {
         bool killed;         /* somebody wanted its end, and was told that it takes a while */
         struct buf reply;
         nanos ready_at,
-            descheduled; /* since when it waits for other replicas, and how long in all */
+            descheduled;   /* since when it waits for other replicas, and how long in all */
+        nanos gives_up_at; /* work_wait; 0: it has not waited since its last step */
+        bool is_given_up;  /* nothing is applied until part_settle */
     } work;
 
     struct {                        /* preempt.c */

@@ -10,7 +10,8 @@
  * is refused when its time is up. */
 #include "replica/part/part_internal.h"
 
-#define TELL_EVERY (500 * NANOS_MS)
+#define TELL_EVERY      (500 * NANOS_MS)
+#define RECALL_PATIENCE (3 * NANOS_SEC)
 
 bool work_is_under_way(const struct part *p) { return p->work.entry != NULL; }
 
@@ -231,6 +232,17 @@ err work_forget(struct part *p)
     buf_done(&unwanted);
     forget(p);
     return e;
+}
+
+/* The entry's stack cannot change threads, and its GO_ON may never come: the replica may be removed,
+ * or need a snapshot. So a recalled follower undoes the entry, and applies it again after its move. */
+err work_wait(struct part *p)
+{
+    if (LIKELY(!p->read.no_more) || raft_is_leader(p->raft)) return OK;
+    if (!p->work.gives_up_at) p->work.gives_up_at = p->now + RECALL_PATIENCE;
+    if (p->now < p->work.gives_up_at) return OK;
+    p->work.is_given_up = true;
+    return work_forget(p) ? ERR_START_AGAIN : OK;
 }
 
 void work_refuse_killers(struct part *p, enum part_status status)

@@ -366,6 +366,36 @@ TEST(work, keeps_a_freeze_that_follows_its_continuation)
     one_free(o);
 }
 
+static void apply_for_a_minute(struct part *p)
+{
+    for (u32 i = 0; i < 60; i++, p->now += NANOS_SEC) CHECK_OK(apply_turn(p, &(bool){false}));
+}
+
+/* No GO_ON reaches a replica that was removed, or that needs a snapshot. */
+TEST(work, is_given_up_by_a_follower_that_has_to_change_its_reactor)
+{
+    struct one *o = begin();
+    struct part *p = o->part;
+    struct raft_message newer = {
+        .kind = RAFT_APPEND, .from = 2, .to = p->options.replica, .term = 9};
+
+    ask(o, "slow 100", 0);
+    fixture_run(&o->f, is_begun);
+    CHECK_OK(log_step(p, &(struct raft_event){.kind = RAFT_RECEIVED, .message = &newer}));
+    CHECK(!raft_is_leader(p->raft));
+    apply_for_a_minute(p);
+    CHECK(!part_may_settle(p));
+
+    part_hurry(p);
+    apply_for_a_minute(p);
+    CHECK(part_may_settle(p));
+
+    part_settle(p, p->env, &p->host, p->wal, wal_staged(p->wal));
+    apply_for_a_minute(p);
+    CHECK_EQ(part_stats(p)->long_entries, 2);
+    one_free(o);
+}
+
 static void hear_nothing(void *context, const struct part_answer *a)
 {
     (void)context, (void)a;
@@ -392,6 +422,7 @@ TEST_MAIN(RUN(work, goes_on_beyond_its_budget_as_the_log_says),
           RUN(work, ends_for_who_could_not_wait), RUN(work, ends_when_it_takes_longer_than_it_may),
           RUN(work, withdraws_a_freeze_that_its_continuation_would_follow),
           RUN(work, keeps_a_freeze_that_follows_its_continuation),
+          RUN(work, is_given_up_by_a_follower_that_has_to_change_its_reactor),
           RUN(work, ignores_an_end_of_another_length),
           RUN(work, answers_nobody_when_its_partition_goes),
           RUN(work, goes_on_though_the_log_in_memory_is_full))
