@@ -9,11 +9,11 @@ static struct entry entry_of(const struct rcbuf *data)
     struct entry e;
     err bad = entry_decode(rcbuf_str(data), &e);
 
-    assert(!bad); /* this leader has run or stamped it */
+    assert(!bad); /* the leader has decoded the entry before */
     return e;
 }
 
-/* A read behind its connection's own write has that write's time. */
+/* A read behind a pipelined write or a TICK runs at the time of the applied state. */
 static bool has_applied_time(const struct queued *q) { return q->req.after || q->ticked; }
 
 u64 read_time_us(struct part *p, const struct queued *q)
@@ -39,7 +39,7 @@ bool read_is_followed(const struct part *p, const struct queued *q)
     return p->apply.applied > q->ceiling || next_command(p, q);
 }
 
-/* A connection sends nothing behind a query, and a read of the past names its own time. */
+/* A connection sends nothing behind a query, and a read of the past has a fixed time. */
 static bool may_run_later(const struct queued *q)
 {
     return q->query != QUERY_NONE || entry_of(q->req.entry).flags & ENTRY_PAST;
@@ -81,8 +81,8 @@ static bool may_fix(const struct queued *q)
     return !has_applied_time(q) && !q->next_hlc && !may_run_later(q);
 }
 
-/* The next command was stamped after the read arrived. The read runs just before it, at its time.
- * That command may leave the machine's clock alone, so a TICK has to be committed too. */
+/* The read runs just before the next command, whose timestamp is later than the read's arrival.
+ * The command may leave the machine's clock alone, so a TICK has to be committed too. */
 static bool take_time_of(struct part *p, struct queued *q, u64 next)
 {
     if (p->ticks.index < next && !propose_tick(p, q, read_time_us(p, q))) return false;
@@ -94,7 +94,7 @@ static bool take_time_of(struct part *p, struct queued *q, u64 next)
 
 static bool take_time_of_log(struct part *p, struct queued *q)
 {
-    if (p->apply.applied > q->ceiling) { /* by the TICK of a read ahead of this one */
+    if (p->apply.applied > q->ceiling) { /* by the TICK of an earlier read */
         q->ticked = true;
         return true;
     }
@@ -122,7 +122,7 @@ bool read_time_must_be_fixed(struct part *p, const struct queued *q)
     u32 keys = 0;
 
     if (!ops->expiry || !ops->expiry->is_possible(p->machine) || !may_fix(q)) return false;
-    if (level_is_orderless(q->req.level)) return false; /* it hides expired keys by itself */
+    if (level_is_orderless(q->req.level)) return false; /* such levels hide expired keys */
     if (queries_hold_apply(p) || p->apply.stalled || space_is_short(p)) return false;
     const struct entry e = entry_of(q->req.entry);
     if (ops->requests.keys) ops->requests.keys(p->machine, &e, false, count_key, &keys);

@@ -12,10 +12,10 @@ u64 read_time_us(struct part *p, const struct queued *q);
 bool read_is_ordered(const struct queued *q);
 bool read_is_followed(const struct part *p, const struct queued *q); /* beyond its ceiling */
 
-/* Gives the read a time of the log, and puts it back at the front of the queue. False: the read has
- * such a time already or names its own, or the log takes no TICK. */
+/* Gives the read a time of the log, and the first place in the queue. False: the read has
+ * a fixed time already, or the log takes no TICK. */
 bool read_time_fix(struct part *p, struct queued *q);
-/* Whether an unfinished read has to do that before writes may pass it. */
+/* Whether an unfinished read needs read_time_fix before writes may pass. */
 bool read_time_must_be_fixed(struct part *p, const struct queued *q);
 
 /* Makes a TICK of this time the read's target. False: the log takes none. */
