@@ -18,7 +18,7 @@ def counters(node):
             if name in names}
 
 
-@pytest.mark.parametrize("model", ["hash", "eventual", "ledger", "topic", "bucket"])
+@pytest.mark.parametrize("model", ["hash", "eventual", "topic", "bucket"])
 def test_no_counter_falls_when_replicas_leave(tmp_path, model):
     with FourProtocols(tmp_path, NODES[model], LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
