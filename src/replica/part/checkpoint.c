@@ -311,6 +311,7 @@ static void trim_queues(struct part *p)
     fifo_trim(&p->read.ready);
     fifo_trim(&p->read.waits);
     fifo_trim(&p->read.aside);
+    fifo_trim(&p->read.behind);
 }
 
 err checkpoint_on_job(struct part *p)

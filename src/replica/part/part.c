@@ -54,6 +54,7 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     fifo_init(&p->read.ready, sizeof(struct queued));
     fifo_init(&p->read.waits, sizeof(struct queued));
     fifo_init(&p->read.aside, sizeof(struct queued));
+    fifo_init(&p->read.behind, sizeof(struct queued));
     fifo_init(&p->follow.reads, sizeof(struct queued));
     buf_init(&p->apply.reply, 0);
     buf_init(&p->read.reply, 0);
@@ -110,6 +111,7 @@ void part_free(struct part *p)
     drop_queued(&p->read.ready);
     drop_queued(&p->read.waits);
     drop_queued(&p->read.aside);
+    drop_queued(&p->read.behind);
     drop_queued(&p->follow.reads);
     fifo_done(&p->submit.pending);
     fifo_done(&p->fetch.entries);

@@ -103,6 +103,7 @@ struct queued { /* submit.c: requests not yet proposed or read */
     u8 query;          /* reads: enum query_state (queries.h) */
     u8 slices;         /* reads: that it has run without a snapshot, while entries waited */
     bool has_yielded;  /* reads: by queries_yield */
+    bool was_behind;   /* reads: has waited in read.behind */
     bool is_near;      /* reads: a query of follow.c, */
     nanos fresh_at;    /* with follow.fresh_at of its state */
     u64 aside;         /* reads: the machine's number of one that goes on beside writes, */
@@ -291,6 +292,8 @@ struct part {
         struct fifo ready; /* struct queued reads in order of target */
         struct fifo waits; /* struct queued WAITs */
         struct fifo aside; /* struct queued reads that rest, and see the state as it was */
+        /* struct queued reads that follow a waiting read of `aside` in its pipeline */
+        struct fifo behind;
         u64 next_round, confirmed_round;
         struct buf reply;
         u64 saw; /* what the latest one saw is of this entry, and of earlier ones */

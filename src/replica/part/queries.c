@@ -69,8 +69,7 @@ bool queries_hold_apply(const struct part *p)
 static void enqueue(struct part *p, const struct queued *q, bool was_admitted)
 {
     p->stats.queries_deferred++;
-    p->read.walking = false;
-    machine_read_forget(p->machine);
+    read_forget_walk(p);
     *(struct queued *)(was_admitted ? fifo_push_front : fifo_push)(&p->read.aside) = *q;
 }
 
@@ -88,14 +87,27 @@ bool queries_defer(struct part *p, struct queued *q)
     return !goes_on;
 }
 
-static bool is_last_of_connection(struct part *p, const struct queued *q)
+/* Whether all later requests of the read's connection are reads in read.ready. */
+static bool has_only_reads_behind(struct part *p, const struct queued *q)
 {
     for (size_t i = 0; i < p->submit.pending.count; i++) {
         const struct pending *write = fifo_at(&p->submit.pending, i);
         if (queued_is_from(q, write->waiter.node, write->connection)) return false;
     }
-    return !queue_has_connection(&p->read.ready, q) && !queue_has_connection(&p->submit.queue, q) &&
-           !locked_has_connection(p, q);
+    return !queue_has_connection(&p->submit.queue, q) && !locked_has_connection(p, q);
+}
+
+/* Moves the requests of q's connection, which lose their progress. Both queues keep their order. */
+static void move_connection(const struct queued *q, struct fifo *from, struct fifo *to)
+{
+    for (size_t left = from->count; left; left--) {
+        struct queued next = *(struct queued *)fifo_first(from);
+        bool moves = queued_is_from(&next, q->req.from.node, q->req.connection);
+        if (moves)
+            next = (struct queued){.req = next.req, .arrived = next.arrived, .was_behind = true};
+        fifo_pop(from);
+        *(struct queued *)fifo_push(moves ? to : from) = next;
+    }
 }
 
 bool queries_yield(struct part *p, struct queued *q)
@@ -103,11 +115,21 @@ bool queries_yield(struct part *p, struct queued *q)
     if (has_free_snapshot(p)) return false;
     if (p->apply.applied < p->apply.target && q->slices < SLICES_BEFORE_YIELD) q->slices++;
     if (q->slices < SLICES_BEFORE_YIELD && !count(&p->read.aside, QUERY_WAITS)) return false;
-    if (!read_is_ordered(q) || !is_last_of_connection(p, q)) return false;
+    if (!read_is_ordered(q) || !has_only_reads_behind(p, q)) return false;
     const struct queued waiting = {
         .req = q->req, .arrived = q->arrived, .query = QUERY_WAITS, .has_yielded = true};
     enqueue(p, &waiting, q->has_yielded);
+    move_connection(q, &p->read.ready, &p->read.behind);
     return true;
+}
+
+void queries_release_pipeline(struct part *p, const struct queued *q)
+{
+    size_t at = p->submit.queue.count;
+
+    move_connection(q, &p->read.behind, &p->submit.queue);
+    for (; at < p->submit.queue.count; at++)
+        submit_count(p, &((struct queued *)fifo_at(&p->submit.queue, at))->req);
 }
 
 static void submit_again(struct part *p, struct queued *q)
@@ -115,20 +137,20 @@ static void submit_again(struct part *p, struct queued *q)
     q->query = QUERY_NONE;
     submit_count(p, &q->req);
     *(struct queued *)fifo_push(&p->submit.queue) = *q;
+    queries_release_pipeline(p, q);
 }
 
 void queries_on_request(struct part *p, const struct part_request *req)
 {
     struct fifo *aside = &p->read.aside;
 
-    for (size_t i = 0; i < aside->count; i++) {
-        struct queued *q = fifo_at(aside, i);
+    for (size_t i = 0; i < aside->count;) {
+        struct queued *q = fifo_at(aside, i++);
         bool waits = q->has_yielded && q->query == QUERY_WAITS;
         if (!waits || !queued_is_from(q, req->from.node, req->connection)) continue;
         submit_again(p, q);
-        for (; i; i--) mem_copy(fifo_at(aside, i), fifo_at(aside, i - 1), sizeof *q);
+        for (i--; i; i--) mem_copy(fifo_at(aside, i), fifo_at(aside, i - 1), sizeof *q);
         fifo_pop(aside);
-        return;
     }
 }
 

@@ -89,7 +89,7 @@ static void pause_walk(struct part *p, const struct queued *q, u64 now_us)
     p->read.walk_applied = p->apply.applied;
 }
 
-static void forget_walk(struct part *p)
+void read_forget_walk(struct part *p)
 {
     p->read.walking = false;
     machine_read_forget(p->machine);
@@ -198,7 +198,7 @@ bool read_set_aside(struct part *p, struct queued *q)
 static void suspend(struct part *p, struct queued *q)
 {
     if (read_time_must_be_fixed(p, q) && read_time_fix(p, q)) {
-        forget_walk(p);
+        read_forget_walk(p);
         return;
     }
     if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
@@ -254,10 +254,12 @@ static void finish_aside(struct part *p, struct queued *q, enum part_status stat
 
 static void expire_aside(struct part *p, struct queued *q)
 {
-    if (q->query == QUERY_WAITS)
-        finish_aside(p, q, PART_EXPIRED, STR("partition.queries"));
-    else
+    if (q->query == QUERY_WAITS) {
+        queries_release_pipeline(p, q);
+        finish_aside(p, q, PART_EXPIRED, queries_limit_of(q));
+    } else {
         finish_aside(p, q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
+    }
 }
 
 /* Continues each suspended read, on the state that its consistency level allowed when the read began. */
@@ -393,17 +395,22 @@ void read_on_confirmed(struct part *p, const struct raft_read_done *done)
     p->read.confirmed_round = u64_max(p->read.confirmed_round, done->context);
 }
 
+static void refuse_queue(struct part *p, struct fifo *reads, enum part_status status)
+{
+    while (reads->count) {
+        struct queued read = *(struct queued *)fifo_first(reads);
+        fifo_pop(reads);
+        finish(p, &read, status, str_from("", 0));
+    }
+}
+
 static void refuse(struct part *p, enum part_status status, bool keeps_near)
 {
     struct queued *q;
 
-    if (!follow_holds_apply(p)) forget_walk(p);
+    if (!follow_holds_apply(p)) read_forget_walk(p);
     p->read.time_index = 0;
-    while ((q = fifo_first(&p->read.ready))) {
-        struct queued read = *q;
-        fifo_pop(&p->read.ready);
-        finish(p, &read, status, str_from("", 0));
-    }
+    refuse_queue(p, &p->read.ready, status);
     for (size_t n = p->read.aside.count; n; n--) {
         struct queued read = *(struct queued *)fifo_first(&p->read.aside);
         fifo_pop(&p->read.aside);
@@ -412,6 +419,7 @@ static void refuse(struct part *p, enum part_status status, bool keeps_near)
         else
             finish_aside(p, &read, status, str_from("", 0));
     }
+    refuse_queue(p, &p->read.behind, status);
     while ((q = fifo_first(&p->read.waits))) {
         struct queued wait = *q;
         fifo_pop(&p->read.waits);
@@ -436,10 +444,10 @@ static void expire_reads(struct part *p)
         struct queued q = *(struct queued *)fifo_first(&p->read.ready);
         fifo_pop(&p->read.ready);
         if (p->now >= q.req.deadline && p->read.walking && i == 0) {
-            forget_walk(p);
+            read_forget_walk(p);
             finish(p, &q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));
         } else if (p->now >= q.req.deadline) {
-            str reason = str_from("", 0);
+            str reason = queries_limit_of(&q);
             enum part_status late = work_late(p, &reason);
             finish(p, &q, late, reason);
         } else {

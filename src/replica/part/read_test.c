@@ -1,6 +1,6 @@
 /* Which of the leader's reads believe its lease, and how many of them run when their answers are long. Raft is a real one, settled as
  * leader; the machine answers as long as the test says. */
-#include "replica/part/part_internal.h"
+#include "replica/part/queries.h"
 #include "algorithms/raft/testing/raft_fixture.h"
 #include "storage/store/derived.h"
 
@@ -238,16 +238,19 @@ TEST(read, entries_are_applied_between_two_long_queries)
     world_close();
 }
 
-/* An endless read of connection 5 finds no snapshot, while a write of `writer` is committed. */
+enum { PIPELINE = 3 };
+
+/* The endless reads of connection 5 find no snapshot, while a write of `writer` is committed. */
 static void run_without_snapshot(u32 writer)
 {
     world_open();
     fifo_init(&w.p.read.aside, sizeof(struct queued));
+    fifo_init(&w.p.read.behind, sizeof(struct queued));
     fifo_init(&w.p.submit.pending, sizeof(struct pending));
     while (store_moment(w.p.store)) store_moment_end(w.p.store);
     w.is_endless = true;
     w.connection = 5;
-    ask("lease");
+    for (u32 i = 0; i < PIPELINE; i++) ask("lease");
     *(struct pending *)fifo_push(&w.p.submit.pending) = (struct pending){.waiter = {1, 1, 2}, .connection = writer};
     w.p.apply.target++;
     for (u32 i = 0; i < 10; i++) CHECK_OK(read_turn(&w.p));
@@ -257,7 +260,8 @@ static void run_without_snapshot(u32 writer)
 static void close_with_queues(void)
 {
     submit_refuse_all(&w.p, PART_NOT_LEADER);
-    CHECK_EQ(w.p.submit.queue_bytes, 0);
+    CHECK_EQ(w.p.submit.queue_bytes + w.p.read.behind.count, 0);
+    fifo_done(&w.p.read.behind);
     fifo_done(&w.p.read.aside);
     fifo_done(&w.p.submit.queue);
     world_close();
@@ -270,7 +274,21 @@ TEST(read, a_long_read_without_a_snapshot_lets_writes_pass_until_one_is_free)
     CHECK_EQ(w.p.submit.queue.count, 0);
     store_tidy(w.p.store, 1);
     CHECK_OK(read_turn(&w.p));
-    CHECK_EQ(w.p.submit.queue.count, 1);
+    CHECK_EQ(w.p.submit.queue.count, PIPELINE);
+    close_with_queues();
+}
+
+TEST(read, the_end_of_a_waiting_read_releases_its_pipeline)
+{
+    run_without_snapshot(6);
+    w.p.now += NANOS_SEC;
+    CHECK_OK(read_turn(&w.p));
+    CHECK_EQ(w.p.submit.queue.count, PIPELINE - 1);
+    CHECK(queries_limit_of(fifo_first(&w.p.submit.queue)).len);
+    close_with_queues();
+
+    run_without_snapshot(6);
+    CHECK_EQ(w.p.read.behind.count, PIPELINE - 1);
     close_with_queues();
 }
 
@@ -283,7 +301,7 @@ TEST(read, a_long_read_lets_no_write_of_its_own_connection_pass)
     run_without_snapshot(6);
     struct rcbuf *entry = entry_make(&(struct entry){.op = ENTRY_COMMAND});
     part_submit(&w.p, &(struct part_request){.kind = PART_WRITE, .from = {1, 1, 3}, .connection = 5, .entry = entry});
-    CHECK_EQ(((struct queued *)fifo_first(&w.p.submit.queue))->req.kind, PART_READ);
+    CHECK_EQ(((struct queued *)fifo_at(&w.p.submit.queue, PIPELINE))->req.kind, PART_WRITE);
     CHECK_EQ(w.p.read.aside.count, 0);
     close_with_queues();
 }
@@ -416,6 +434,7 @@ TEST_MAIN(RUN(read, a_query_begins_again_when_writes_wait_for_a_checkpoint),
           RUN(read, a_frozen_partition_refuses_its_running_query),
           RUN(read, entries_are_applied_between_two_long_queries),
           RUN(read, a_long_read_without_a_snapshot_lets_writes_pass_until_one_is_free),
+          RUN(read, the_end_of_a_waiting_read_releases_its_pipeline),
           RUN(read, a_long_read_lets_no_write_of_its_own_connection_pass),
           RUN(read, a_lease_read_asks_nobody),
           RUN(read, a_leader_read_does_not_restart_the_walk_of_a_local_read), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),

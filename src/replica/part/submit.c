@@ -190,10 +190,11 @@ static bool can_keep_reply(struct part *p, const struct queued *q)
 }
 
 /* What has run out of time says which limit kept it waiting, if one did. */
-static str reason_of(const struct part *p, enum part_status status)
+static str reason_of(const struct part *p, const struct queued *q, enum part_status status)
 {
     if (status == PART_OVERLOADED) return STR("partition.kept-replies");
-    return status == PART_EXPIRED && p->submit.held_by ? str_of(p->submit.held_by) : str_from("", 0);
+    if (status != PART_EXPIRED) return STR("");
+    return p->submit.held_by ? str_of(p->submit.held_by) : queries_limit_of(q);
 }
 
 static void refuse_with(struct part *p, struct queued *q, enum part_status status, str reason)
@@ -211,7 +212,7 @@ static void refuse_with(struct part *p, struct queued *q, enum part_status statu
 
 static void refuse(struct part *p, struct queued *q, enum part_status status)
 {
-    refuse_with(p, q, status, reason_of(p, status));
+    refuse_with(p, q, status, reason_of(p, q, status));
 }
 
 void submit_refuse_all(struct part *p, enum part_status status)

@@ -85,11 +85,13 @@ def more_reads_than_snapshots(cluster):
             keys = [next(VALUES) for _ in readers]
             for reader, key in zip(readers, keys, strict=True):
                 reader.send("KEYS", key)
+                reader.send("GET", key)
             writer.must("INCR", "writes")
             for reader, key in zip(readers[::2], keys[::2], strict=True):
                 reader.send("SET", key, 1)
-            replies = [reader.receive() for reader in readers + readers[::2]]
-            expect(replies == [[]] * len(readers) + ["OK"] * len(readers[::2]), f"{replies}")
+            replies = [reader.receive() for reader in readers * 2 + readers[::2]]
+            unseen = [[]] * len(readers) + [None] * len(readers)
+            expect(replies == unseen + ["OK"] * len(readers[::2]), f"{replies}")
             return count_waits() > before
         wait_until(has_made_a_read_wait, "a write passes a read that has no snapshot")
 
