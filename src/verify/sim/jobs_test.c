@@ -78,5 +78,25 @@ TEST(jobs, a_full_bulk_stream_refuses_and_a_crash_empties_it)
     fixture_done(&f);
 }
 
+/* One request may read that many rows in turn, and has to meet the bound of liveness. */
+TEST(jobs, a_healed_disk_reads_200_rows_in_a_second)
+{
+    struct fixture f;
+    struct host *h = init_slow_host(&f);
+    struct env_event ev;
+    u32 runs = 0;
+
+    fixture_run(&f, NANOS_MS);
+    f.w->healed_at = f.w->now;
+    while (runs < 200) {
+        struct numbered_job read = {{.run = run, .is_read = true}, &runs, 0};
+        env_job_submit(&h->env, &read.job);
+        while (!fixture_take(h, ENV_JOB_DONE, &ev)) fixture_run(&f, NANOS_MS / 10);
+    }
+    CHECK(f.w->now < NANOS_SEC);
+    fixture_done(&f);
+}
+
 TEST_MAIN(RUN(jobs, of_one_stream_run_and_end_in_order),
+          RUN(jobs, a_healed_disk_reads_200_rows_in_a_second),
           RUN(jobs, a_full_bulk_stream_refuses_and_a_crash_empties_it))
