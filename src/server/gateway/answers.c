@@ -175,6 +175,17 @@ static void ask_again(struct gateway *g, struct gateway_request *r, enum part_st
         g->retry_at = g->now + RETRY_AFTER;
 }
 
+/* A replica answers a read that the leader has taken over. The connection's later requests have not
+ * waited for this answer, and a refusal says nothing about the leader's attempt. */
+static bool is_superseded(const struct gateway *g, const struct gateway_request *r,
+                          const struct part_answer *a, node_id from)
+{
+    if (LIKELY(from != r->silent_replica) || from == g->target) return false;
+    if (MUTANT(late_replica_answers_for_leader)) return false;
+    if (a->status != PART_DONE) return r->state == REQUEST_SENT;
+    return r->order && r->order->submitted != r->ordinal && !level_is_orderless(r->level);
+}
+
 static void settle(struct gateway *g, const struct part_answer *a, node_id from)
 {
     u64 number = a->to.number, index = a->index;
@@ -198,6 +209,7 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
         if (status != PART_LOST) gateway_slot_release(g, number);
         return;
     }
+    if (is_superseded(g, r, a, from)) return;
     struct cost cost;
     struct gateway_reply reply = {.outcome = told_of(a, r), .index = index, .hlc = a->hlc};
     if (!reply.outcome.kind) reply.bytes = a->reply;
@@ -288,7 +300,7 @@ err gateway_on_reply(struct gateway *g, node_id from, const struct frame *f, str
         g->probe++;
     } else if (!g->partition->part && (fr.status == PART_DONE || fr.status == PART_TOLD)) {
         const struct gateway_slot *s = gateway_slot_of(g, f->req);
-        bool any_replica_answers = s && s->req && s->req->at;
+        bool any_replica_answers = !s || (s->req && (s->req->at || s->req->silent_replica == from));
         if (!any_replica_answers) g->partition->leader_hint = from;
     }
     struct part_answer a = {.to = {.number = f->req},

@@ -169,12 +169,13 @@ void gateway_submit(struct gateway *g, struct gateway_request *r)
     r->asked_at = now;
     r->state = REQUEST_WAITING;
     r->sent = r->in_log_maybe = r->to_leader = r->counted = false;
-    r->at = 0;
+    r->at = r->silent_replica = 0;
     r->limit = LIMIT_NONE;
     r->stale = (struct outcome){0};
     r->have = 0;
     r->serial = ++g->serial;
     if (r->order && !r->order->connection) r->order->connection = (u32)r->serial;
+    if (r->order) r->ordinal = ++r->order->submitted;
     r->after = r->order ? r->order->last_write : 0;
     if (!gateway_take_number(g, r)) {
         r->number = 0; /* refused by the next turn: never inside this call */

@@ -43,6 +43,7 @@ struct gateway_order {
     u32 near;       /* of these, at a replica that need not lead, and bound to the order */
     u64 waits_in;   /* the gateway's pass in which one of its requests could not be sent */
     u32 connection; /* its number in requests to the leader; 0: none yet */
+    u16 submitted;  /* requests so far; the count wraps far beyond the depth of a pipeline */
     bool near_here; /* all of those at this node's own */
     bool lost;      /* what it has seen before is not known: its next such read is the leader's */
     /* copies.c: reads on which replicas agree, all others, and who waits for the other kind */
@@ -94,6 +95,8 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     bool sent, in_log_maybe, owned_session;
     bool to_leader; /* a read that other replicas may answer, but none could */
     bool counted;   /* in its order's `near` */
+    u16 ordinal;    /* its order's `submitted`, until another request follows */
+    node_id silent_replica; /* has lost the read to the leader, and may still answer; 0: none */
     nanos own_deadline; /* `deadline` as submitted; with 0 the gateway waits longer for running work */
     struct outcome stale; /* what its replica said, that was too old for it: its error if the leader says nothing */
     node_id at;     /* the replica that was asked; 0: whoever leads */

@@ -274,6 +274,44 @@ TEST(gateway, a_replica_that_was_given_up_does_not_speak_for_the_leader)
     world_close();
 }
 
+TEST(gateway, a_late_replica_neither_shows_a_later_write_nor_fails_the_read)
+{
+    static const enum part_status late[] = {PART_DONE, PART_NOT_LEADER};
+
+    for (u32 i = 0; i < ARRAY_LEN(late); i++) {
+        struct gateway_order order = {0};
+        struct op read, write;
+        world_open();
+        submit(&read, GATEWAY_READ, "follower", &order);
+        submit(&write, GATEWAY_WRITE, "lease", &order);
+        turn(0);
+        turn(301 * NANOS_MS);
+        turn(20 * NANOS_MS);
+        CHECK_EQ(w.count, 3);
+        answer(&w.asked[2], PART_DONE, 100, "+OK");
+        answer(&w.asked[0], late[i], 100, "+new");
+        turn(20 * NANOS_MS);
+        CHECK_EQ(read.done, 0);
+        answer(&w.asked[1], PART_DONE, 90, "+old");
+        CHECK(read.done == 1 && strcmp(read.reply, "+old") == 0);
+        world_close();
+    }
+}
+
+TEST(gateway, a_long_read_at_the_own_leader_runs_once)
+{
+    struct op read;
+
+    world_open();
+    w.leader = 1;
+    submit(&read, GATEWAY_READ, "local", NULL);
+    for (u32 i = 0; i < 3; i++) turn(301 * NANOS_MS);
+    CHECK_EQ(w.count, 1);
+    answer(&w.asked[0], PART_DONE, 5, "+1");
+    CHECK_EQ(read.done, 1);
+    world_close();
+}
+
 static void answer_outcome(const struct asked *a, enum part_status status, struct outcome outcome)
 {
     struct buf b = {0};
@@ -465,6 +503,8 @@ TEST_MAIN(RUN(gateway, asks_the_leader_or_a_replica_by_the_level),
           RUN(gateway, a_state_that_the_leader_does_not_have_is_no_older_answer),
           RUN(gateway, a_later_reply_that_overtakes_a_session_read_does_not_fail_it),
           RUN(gateway, a_replica_elsewhere_that_is_silent_is_left_for_the_leader),
+          RUN(gateway, a_late_replica_neither_shows_a_later_write_nor_fails_the_read),
+          RUN(gateway, a_long_read_at_the_own_leader_runs_once),
           RUN(gateway, a_replica_that_was_given_up_does_not_speak_for_the_leader),
           RUN(gateway, a_long_stale_read_gets_the_whole_timeout_at_the_leader_once),
           RUN(gateway, a_stale_replica_is_the_error_only_if_the_leader_is_silent),

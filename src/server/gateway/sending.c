@@ -216,6 +216,9 @@ void gateway_take_back_near(struct gateway *g, node_id peer, nanos sent_before)
     {
         struct gateway_request *r = CONTAINER_OF(l, struct gateway_request, link);
         if ((peer && r->at != peer) || r->sent_at > sent_before) continue;
+        bool leads_here = r->at == g->target && r->at == g->self->config.self;
+        if (leads_here && sent_before != NANOS_NEVER) continue; /* a long read would run twice */
+        r->silent_replica = r->at;
         r->to_leader = true;
         gateway_wait_again(g, r);
     }
