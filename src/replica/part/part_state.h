@@ -294,6 +294,7 @@ struct part {
         struct fifo aside; /* struct queued reads that rest, and see the state as it was */
         /* struct queued reads that follow a waiting read of `aside` in its pipeline */
         struct fifo behind;
+        bool is_in_burst; /* the last turn began a long read, and further reads are due */
         u64 next_round, confirmed_round;
         struct buf reply;
         u64 saw; /* what the latest one saw is of this entry, and of earlier ones */

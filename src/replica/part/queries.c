@@ -3,7 +3,6 @@
 
 #include "replica/machine/long_reads.h"
 #include "replica/part/derived.h"
-#include "replica/part/read_time.h"
 #include "storage/store/derived.h"
 
 enum { SLICES_BEFORE_YIELD = 4 }; /* a shorter read does not begin a queue */
@@ -94,19 +93,34 @@ static bool has_only_reads_behind(struct part *p, const struct queued *q)
         const struct pending *write = fifo_at(&p->submit.pending, i);
         if (queued_is_from(q, write->waiter.node, write->connection)) return false;
     }
-    return !queue_has_connection(&p->submit.queue, q) && !locked_has_connection(p, q);
+    return !queue_has_connection(&p->submit.queue, q) &&
+           !queue_has_connection(&p->follow.reads, q) && !locked_has_connection(p, q);
 }
 
-/* Moves the requests of q's connection, which lose their progress. Both queues keep their order. */
-static void move_connection(const struct queued *q, struct fifo *from, struct fifo *to)
+static void hold_behind(struct part *p, const struct queued *q)
 {
-    for (size_t left = from->count; left; left--) {
-        struct queued next = *(struct queued *)fifo_first(from);
-        bool moves = queued_is_from(&next, q->req.from.node, q->req.connection);
-        if (moves)
-            next = (struct queued){.req = next.req, .arrived = next.arrived, .was_behind = true};
-        fifo_pop(from);
-        *(struct queued *)fifo_push(moves ? to : from) = next;
+    *(struct queued *)fifo_push(&p->read.behind) = (struct queued){
+        .req = q->req, .arrived = q->arrived, .was_behind = true};
+}
+
+/* The connection's next reads take the same queue, and so stay behind this one. */
+static void resubmit(struct part *p, const struct queued *q)
+{
+    submit_count(p, &q->req);
+    *(struct queued *)fifo_push(submit_is_near(&q->req) ? &p->follow.reads : &p->submit.queue) = *q;
+}
+
+/* Takes the requests of q's connection out of a queue, in order. */
+static void take_connection(struct part *p, const struct queued *q, struct fifo *queue,
+                            void (*take)(struct part *p, const struct queued *q))
+{
+    for (size_t left = queue->count; left; left--) {
+        const struct queued next = *(struct queued *)fifo_first(queue);
+        fifo_pop(queue);
+        if (queued_is_from(&next, q->req.from.node, q->req.connection))
+            take(p, &next);
+        else
+            *(struct queued *)fifo_push(queue) = next;
     }
 }
 
@@ -115,28 +129,23 @@ bool queries_yield(struct part *p, struct queued *q)
     if (has_free_snapshot(p)) return false;
     if (p->apply.applied < p->apply.target && q->slices < SLICES_BEFORE_YIELD) q->slices++;
     if (q->slices < SLICES_BEFORE_YIELD && !count(&p->read.aside, QUERY_WAITS)) return false;
-    if (!read_is_ordered(q) || !has_only_reads_behind(p, q)) return false;
+    if (!q->req.connection || q->query != QUERY_NONE || !has_only_reads_behind(p, q)) return false;
     const struct queued waiting = {
         .req = q->req, .arrived = q->arrived, .query = QUERY_WAITS, .has_yielded = true};
     enqueue(p, &waiting, q->has_yielded);
-    move_connection(q, &p->read.ready, &p->read.behind);
+    take_connection(p, q, &p->read.ready, hold_behind);
     return true;
 }
 
 void queries_release_pipeline(struct part *p, const struct queued *q)
 {
-    size_t at = p->submit.queue.count;
-
-    move_connection(q, &p->read.behind, &p->submit.queue);
-    for (; at < p->submit.queue.count; at++)
-        submit_count(p, &((struct queued *)fifo_at(&p->submit.queue, at))->req);
+    take_connection(p, q, &p->read.behind, resubmit);
 }
 
 static void submit_again(struct part *p, struct queued *q)
 {
     q->query = QUERY_NONE;
-    submit_count(p, &q->req);
-    *(struct queued *)fifo_push(&p->submit.queue) = *q;
+    resubmit(p, q);
     queries_release_pipeline(p, q);
 }
 

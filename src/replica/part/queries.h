@@ -38,6 +38,7 @@ void queries_admit(struct part *p, struct queued *q);
 bool queries_stall_writes(const struct part *p);
 void queries_preempt(struct part *p); /* the running queries wait, and will begin again */
 
+bool submit_is_near(const struct part_request *r); /* submit.c: any replica may answer the read */
 /* read.c: moves the suspended read to read.aside. False: the read has to continue in place. */
 bool read_set_aside(struct part *p, struct queued *q);
 void read_forget_walk(struct part *p);

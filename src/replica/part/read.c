@@ -204,6 +204,7 @@ static void suspend(struct part *p, struct queued *q)
     if (UNLIKELY(p->track != NULL)) track_note_read(p, &q->req); /* what it has read may change before it ends */
     p->read.walk_follows = false;
     if (!read_set_aside(p, q) && !queries_yield(p, q)) *(struct queued *)fifo_push_front(&p->read.ready) = *q;
+    p->read.is_in_burst = !q->has_yielded && read_holds_apply(p);
 }
 
 /* Run one read on the applied state and answer it. */
@@ -272,8 +273,10 @@ static err run_aside(struct part *p)
     /* The queries of a frozen partition begin again in the merged partition. */
     if (queries_stall_writes(p) || merge_is_frozen(p)) queries_preempt(p);
     bool admits = queries_may_admit(p);
-    /* A read that holds back entries gets the whole turn. */
-    bool pauses = queries_hold_apply(p) || (p->read.walking && p->apply.applied < p->apply.target);
+    /* Long reads that hold back entries get the whole turn. */
+    bool holds_entries = (p->read.walking || p->read.is_in_burst) && p->apply.applied < p->apply.target;
+    bool pauses = queries_hold_apply(p) || holds_entries;
+    p->read.is_in_burst = false;
     for (size_t n = p->read.aside.count; n; n--) {
         struct queued q = *(struct queued *)fifo_first(&p->read.aside);
         fifo_pop(&p->read.aside);
@@ -295,6 +298,7 @@ static err run_aside(struct part *p)
         err e = preempt_end(p, ops->long_reads->resume(p->machine, q.aside, reply, &need_tick, &ended));
         if (e == ERR_CANCELLED) rcbuf_unref(q.req.entry);
         if (e && e != ERR_STALE) return e;
+        p->read.saw = p->apply.applied;
         if (e)
             finish_aside(p, &q, PART_NOT_LEADER, str_from("", 0)); /* whoever asked asks again */
         else if (!ended)

@@ -65,8 +65,7 @@ static u64 request_bytes(const struct part_request *r)
     return sizeof(struct queued) + (r->entry ? r->entry->len : 0);
 }
 
-/* Any replica may answer it. */
-static bool is_near(const struct part_request *r)
+bool submit_is_near(const struct part_request *r)
 {
     return r->kind == PART_READ && !level_is_leaders(r->level) && !r->after;
 }
@@ -144,7 +143,7 @@ void submit_request(struct part *p, struct part_request *req)
     if (UNLIKELY(p->work.entry) && work_answers(p, req)) return;
     if (refuses_length(p, req)) return;
     if (UNLIKELY(p->read.aside.count)) queries_on_request(p, req);
-    if (is_near(req)) {
+    if (submit_is_near(req)) {
         follow_admit(p, req);
         return;
     }
