@@ -2,6 +2,7 @@
 #include "replica/machine/work_memory.h"
 
 #include "base/mutant.h"
+#include "replica/machine/outcome.h"
 
 /* A smaller request never waits, and is never refused. */
 static bool is_large(u64 bytes) { return bytes > MIB; }
@@ -28,6 +29,13 @@ bool work_memory_refuses(struct work_budget *b, const struct work_memory *w)
     if (b->bytes <= b->bytes_max || w->bytes * b->large_requests < b->bytes_max) return false;
     atomic_fetch_add(&b->refusals, 1);
     return true;
+}
+
+void work_memory_reply_refusal(struct buf *out)
+{
+    buf_append_u8(out, '-');
+    outcome_say(&(struct outcome){.kind = OUTCOME_OVERLOADED, .name = STR("memory.node")}, out);
+    buf_append_text(out, "\r\n");
 }
 
 bool work_memory_may_grow(struct work_budget *b, const struct work_memory *w)

@@ -23,6 +23,7 @@ void machine_count_work(struct machine *m, struct work_memory *w,
                         u64 bytes); /* also for its owner */
 /* The budget is exceeded, and this request holds at least an equal part. The caller ends it. */
 bool work_memory_refuses(struct work_budget *b, const struct work_memory *w);
+void work_memory_reply_refusal(struct buf *out); /* the RESP error of such a read */
 /* For committed entries, which cannot fail locally. Above half of the budget, one large entry runs
  * and the others wait, so that they can neither deadlock nor overdraw together. */
 bool work_memory_may_grow(struct work_budget *b, const struct work_memory *w);

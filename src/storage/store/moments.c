@@ -5,6 +5,7 @@
  * A moment is a number. A row here was valid up to its `until`, the latest moment by then: a reader wants the first one
  * that is not before its own, or, if there is none, what the tables have. */
 #include "storage/store/derived.h"
+#include "storage/store/past_copies.h"
 #include "storage/store/store_internal.h"
 
 #include "base/arena.h"
@@ -174,12 +175,14 @@ bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str k
     head_key_append(&encoded, ks->id, position, key);
     buf_bytes(&encoded)[0] = ks->zone;
     if (m->past && m->past(m->past_context, buf_str(&encoded), value, found)) {
-        buf_done(&encoded);
         if (*found && s->overflow) { /* writes move and free the history's bytes */
             u8 *copy = mem_arena_alloc(s->overflow, value->len + 1);
             mem_copy(copy, value->at, value->len);
             value->at = copy;
+        } else if (*found && s->past_copies) {
+            *value = past_copy(s->past_copies, buf_str(&encoded), *value);
         }
+        buf_done(&encoded);
         return true;
     }
     const struct row *old = moments_old_row(s, buf_str(&encoded));

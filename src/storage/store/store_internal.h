@@ -485,6 +485,7 @@ struct store {
     bool held;             /* store_hold: nothing is evicted */
     struct moments moments;
     struct mem_arena *overflow; /* store_overflow_to */
+    struct past_copies *past_copies;
     u64 cached_since_tidy; /* rows that misses brought in: tidy may evict as many more */
     u64 written_at_tidy;   /* stats.rows_written then */
 };

@@ -10,14 +10,15 @@
 #include "model/kv/redis/scripts.h"
 #include "model/kv/state.h"
 #include "replica/machine/long_reads.h"
-#include "replica/machine/outcome.h"
 #include "replica/machine/work_memory.h"
 #include "storage/store/derived.h"
+#include "storage/store/past_copies.h"
 
 struct long_read {
     struct list link; /* in the machine's aside */
     u64 number, moment;
     u64 past; /* kv.past when the read began */
+    struct past_copies copies;
     struct fiber *fiber;
     struct kv_machine *machine;
     struct kv_call call;
@@ -51,6 +52,7 @@ static void run(void *context)
 
     l->failed = kv_run_command(&l->call, buf_str(&l->body));
     kv_call_end(&l->call);
+    if (l->past) past_copies_done(&l->copies);
 }
 
 static void swap(struct buf *a, struct buf *b)
@@ -85,7 +87,9 @@ static void resume(struct long_read *l)
 
     exchange(l);
     if (l->moment) store_at(store, l->moment);
+    store_copy_past_to(store, &l->copies);
     fiber_resume(l->fiber);
+    store_copy_past_to(store, NULL);
     if (l->moment) store_at(store, 0);
     exchange(l);
 }
@@ -107,17 +111,15 @@ static void go_on(struct long_read *l)
 
     resume(l);
     /* A finished reply is copied on its way to the client. */
-    u64 bytes = l->view.held_bytes + 2 * l->reply.len + l->scratch.len;
+    u64 bytes = l->view.held_bytes + 2 * l->reply.len + l->scratch.len +
+                mem_arena_used(&l->copies.arena);
     machine_count_work(m, &l->memory, l->rests ? bytes : 0);
     if (LIKELY(!work_memory_refuses(m->work_budget, &l->memory))) return;
     cancel(l);
     l->failed = OK;
     l->view.need_tick = false;
     buf_done(&l->reply);
-    buf_append_u8(&l->reply, '-');
-    outcome_say(&(struct outcome){.kind = OUTCOME_OVERLOADED, .name = STR("memory.node")},
-                &l->reply);
-    buf_append_text(&l->reply, "\r\n");
+    work_memory_reply_refusal(&l->reply);
 }
 
 static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 now_us, u64 seed)
@@ -140,7 +142,7 @@ static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 
     l->view.rest = rest;
     l->view.rest_at = kv_options(m->kv)->walk_rows_max;
     l->past = m->kv->past;
-    l->view.scans = l->past != 0; /* the read may borrow rows from the history */
+    l->view.scans = l->past && kv_history_is_damaged(m->kv); /* met_damage serves one reader */
     fiber_begin(l->fiber, run, l);
     return l;
 }

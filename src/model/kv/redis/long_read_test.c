@@ -1,5 +1,5 @@
 /* Reads that rest between two turns answer as if they had not. */
-#include "model/kv/redis/testing/kv_fixture.h"
+#include "model/kv/redis/testing/history_fixture.h"
 
 #define ELEMENTS 3000
 
@@ -177,6 +177,52 @@ TEST(long_read, lists_the_keys_as_they_were_while_others_write)
     }
 }
 
+/* Pauses with rows of the history's newest piece, which the next writes move. */
+static u64 set_past_read_aside(struct kv_fixture *f, const char *line, struct buf *whole)
+{
+    struct entry e = {.op = ENTRY_COMMAND, .flags = ENTRY_PAST};
+    bool need_tick;
+
+    fixture_init(f);
+    fill(f);
+    change_keys(f, "INCR", 0, 300);
+    keep(f, HOUR_US, 256 * MIB);
+    apply(f, "INCR first");
+    e.hlc = hlc_from_us(f->now_us++);
+    buf_append_str(whole, read_now(f, line));
+    apply(f, "DEL first");
+    apply(f, "LSET l 20 changed");
+    apply(f, "HDEL h field1");
+    f->kv->options.walk_rows_max = 12;
+    buf_clear(&f->body);
+    fixture_add_command(f, str_of(line));
+    e.body = buf_str(&f->body);
+    CHECK_OK(f->machine->ops->read(f->machine, &e, f->now_us, 7, &f->out, &need_tick));
+    CHECK(kv_read_goes_on(f->machine));
+    return kv_read_set_aside(f->machine);
+}
+
+TEST(long_read, of_the_past_runs_beside_writes)
+{
+    static const char *const lines[] = {"HGETALL h", "SINTER s other", "LRANGE l 0 -1", "KEYS *"};
+
+    for (u32 i = 0; i < ARRAY_LEN(lines); i++) {
+        struct kv_fixture f;
+        struct buf whole = {0}, out = {0};
+        bool need_tick, ended = false;
+        u64 aside = set_past_read_aside(&f, lines[i], &whole);
+        for (u32 round = 0; !ended; round++) {
+            if (round < 8) disturb(&f, round);
+            change_keys(&f, "DEL", 10 * round, 10);
+            CHECK_OK(kv_read_on(f.machine, aside, &out, &need_tick, &ended));
+        }
+        CHECK(str_equal(buf_str(&out), buf_str(&whole)));
+        buf_done(&whole);
+        buf_done(&out);
+        fixture_done(&f);
+    }
+}
+
 TEST(long_read, begins_again_when_its_database_was_emptied)
 {
     struct kv_fixture f;
@@ -234,5 +280,6 @@ TEST_MAIN(RUN(long_read, sorts_all_elements),
           RUN(long_read, answers_as_if_it_had_not_rested),
           RUN(long_read, sees_the_state_as_it_was_while_others_write),
           RUN(long_read, that_ends_within_an_entry_leaves_its_changes_alone),
+          RUN(long_read, of_the_past_runs_beside_writes),
           RUN(long_read, begins_again_when_its_database_was_emptied),
           RUN(long_read, is_forgotten_without_a_trace))
