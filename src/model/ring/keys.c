@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/meter.h"
 #include "model/kv/redis/command.h"
+#include "model/ring/listings.h"
 
 void ring_del(struct ring_call *c)
 {
@@ -122,9 +123,10 @@ struct walk {
     struct leaf leaf;
     u64 horizon;          /* of that key, once `about` has been read and emptied */
     u64 found, count_max; /* keys, and after so many enough */
-    struct buf rows;      /* prefixes of keys, for who writes behind the walk */
-    bool is_enough;
-    bool with_ended; /* keys whose time is over, too */
+    u64 rows, rows_max;   /* likewise; 0: no limit */
+    u64 position;         /* of the latest row */
+    bool skips_elements;  /* `next` may be a key's end, which no cursor of SCAN can name */
+    struct buf next;      /* where the walk continues; empty: it has ended */
 };
 
 static void take_key(struct walk *w, str prefix)
@@ -137,8 +139,6 @@ static void take_key(struct walk *w, str prefix)
     const struct auth_key key = {.name = buf_str(&w->key)};
     if (w->call->asker && !auth_may_see(w->call->asker, (str){0}, &key)) return;
     resp_bulk(&out, buf_str(&w->key));
-    buf_append_u32(&w->rows, (u32)prefix.len);
-    buf_append_str(&w->rows, prefix);
     w->found++;
 }
 
@@ -180,7 +180,7 @@ static bool has_ended(struct walk *w, str prefix, u8 shape)
     struct leaf about = {0};
 
     if (w->call->ring->has_generations) return false;
-    if (w->with_ended || !str_equal(buf_str(&w->about_of), prefix)) return false;
+    if (!str_equal(buf_str(&w->about_of), prefix)) return false;
     if (leaf_decode(&r, &about)) w->call->failed = ERR_CORRUPT;
     u64 end_us = ring_end_of(&about, shape == RING_STRING ? ring_written_at(&w->leaf) : 0);
     leaf_done(&about);
@@ -205,12 +205,16 @@ static bool visit(void *context, str row, str value)
     str prefix = str_from(row.at, len);
     struct reader r = reader_of(value);
 
-    if (str_equal(prefix, buf_str(&w->last))) return true;
-    if (w->found >= w->count_max) {
-        w->is_enough = true;
-        set_last(w, prefix);
+    bool has_read_enough = w->rows_max && w->rows++ >= w->rows_max;
+    if (str_equal(prefix, buf_str(&w->last))) {
+        if (has_read_enough && w->skips_elements) ring_prefix_end(prefix, &w->next);
+        return !w->next.len;
+    }
+    if (w->found >= w->count_max || (has_read_enough && get_u64be(row.at) != w->position)) {
+        buf_append_str(&w->next, prefix);
         return false;
     }
+    w->position = get_u64be(row.at);
     if (row.at[len] == RING_ABOUT) {
         if (row.len == len + 1) note_about(w, prefix, value);
         return true;
@@ -232,17 +236,23 @@ static void walk_done(struct walk *w)
     buf_done(&w->items);
     buf_done(&w->about_of);
     buf_done(&w->about);
-    buf_done(&w->rows);
+    buf_done(&w->next);
     leaf_done(&w->leaf);
 }
 
-void ring_keys(struct ring_call *c)
+void ring_list_piece(struct ring_call *c, str pattern, struct listed_keys *keys)
 {
-    struct walk w = {.call = c, .pattern = c->argv[1], .count_max = UINT64_MAX};
+    struct walk w = {.call = c,
+                     .pattern = pattern,
+                     .count_max = UINT64_MAX,
+                     .rows_max = c->ring->options.walk_rows_max,
+                     .skips_elements = true};
 
-    walk(&w, STR(""));
-    resp_array(&c->w, w.found);
-    buf_append_str(c->w.out, buf_str(&w.items));
+    walk(&w, buf_str(&keys->next));
+    keys->count += w.found;
+    buf_append_str(&keys->items, buf_str(&w.items));
+    buf_clear(&keys->next);
+    if (!c->failed) buf_append_str(&keys->next, buf_str(&w.next));
     walk_done(&w);
 }
 
@@ -274,10 +284,11 @@ void ring_scan(struct ring_call *c)
     i64 cursor;
 
     if (!ring_get_i64(c, c->argv[1], &cursor) || !get_scan_options(c, &w)) return;
+    w.rows_max = c->ring->options.walk_rows_max;
     put_u64be(from, (u64)cursor);
     walk(&w, str_from(from, sizeof from));
     resp_array(&c->w, 2);
-    resp_bulk_integer(&c->w, w.is_enough ? (i64)get_u64be(buf_bytes(&w.last)) : 0);
+    resp_bulk_integer(&c->w, w.next.len ? (i64)get_u64be(buf_bytes(&w.next)) : 0);
     resp_array(&c->w, w.found);
     buf_append_str(c->w.out, buf_str(&w.items));
     walk_done(&w);

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "model/ring/listings.h"
 #include "model/ring/replay.h"
 #include "model/ring/salvage.h"
 #include "replica/machine/salvage.h"
@@ -38,6 +39,7 @@ static void machine_free(struct machine *m)
     struct ring *r = ring_of(m);
 
     ring_work_free(r);
+    listings_free(r);
     links_done(r);
     cleared_free(r);
     hidden_free(r);
@@ -96,6 +98,7 @@ static err state_decode(struct machine *m, str bytes)
     dots_clear(&r->owed);
     dots_clear(&r->expected);
     fill_done(&r->fill);
+    listings_free(r);
     links_done(r);
     r->newest_link = r->bytes = r->lacks = stamped_of(m)->ahead_us = 0;
     r->changes++;
@@ -245,13 +248,20 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
 static err read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, struct buf *out,
                 bool *need_tick)
 {
+    struct ring *r = ring_of(m);
+    size_t from = out->len;
     bool is_long;
 
     (void)seed;
     *need_tick = false;
-    if (e->op == ENTRY_COMMAND) return run(ring_of(m), e, now_us, false, NULL, &is_long, out);
-    refuse(e, out, "NOCAS transactions need one order of all writes: use a linearizable keyspace");
-    return OK;
+    if (r->listing) return listings_continue(r, out);
+    if (e->op != ENTRY_COMMAND) {
+        refuse(e, out, "NOCAS transactions need one order of all writes: use a linearizable keyspace");
+        return OK;
+    }
+    err failed = run(r, e, now_us, false, NULL, &is_long, out);
+    if (r->listing) listings_take_header(r, out, from);
+    return failed;
 }
 
 /* The rows that a command on a string reads. A collection's first elements mostly share their block
@@ -372,6 +382,7 @@ static const struct machine_ops ring_ops = {
     .growth = ring_growth,
     .local_rows = &local_rows_ops,
     .long_entries = &long_entries_ops,
+    .long_reads = &listings_ops,
     .backup = &backup_ops,
     .requests.fetch = fetch,
     .sessions.put_off = put_off,

@@ -7,6 +7,7 @@
 #include "model/kv/redis/command.h"
 #include "algorithms/merkle/merkle.h"
 #include "model/ring/ring.h"
+#include "replica/machine/long_reads.h"
 #include "wire/resp/resp.h"
 
 #define RING_PAGE_BYTES (512 * KIB) /* of rows at a time, or one that is larger */
@@ -85,6 +86,7 @@ struct ring {
         u64 deltas_from;     /* the first log index whose command did not run; 0: none */
         struct dots missing; /* the log indexes of the skipped writes that no delta has replaced */
     } replay;
+    struct ring_listing *listing, *listings_aside[MACHINE_ASIDE_MAX]; /* listings.h */
     struct lens *lens;
     struct ring_cleared *cleared; /* cleared.c; NULL: no large key has gone */
     struct ring_totals *totals;   /* totals.c; NULL: no large key was read */

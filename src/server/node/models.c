@@ -14,12 +14,11 @@
 #include "model/topic/backup.h"
 #include "model/topic/machine.h"
 #include "model/topic/participant.h"
+#include "replica/machine/long_reads.h"
 #include "server/node/indexes.h"
 #include "server/node/node_state.h"
 #include "server/node/open_windows.h"
 #include "server/node/topic_settings.h"
-
-#define WALK_ROWS_PER_TURN 10000 /* about 2 ms */
 
 static struct machine *redis_machine(void *context, struct store *store,
                                      const struct parts_place *place)
@@ -31,7 +30,7 @@ static struct machine *redis_machine(void *context, struct store *store,
                             .value_bytes_max = n->self.config.value_bytes_max,
                             .step_budget = n->self.config.entry_steps,
                             .turn_steps = n->self.config.turn_steps,
-                            .walk_rows_max = WALK_ROWS_PER_TURN};
+                            .walk_rows_max = MACHINE_WALK_ROWS};
     struct machine *m = kv_machine_new(kv_new(store, &ko));
 
     scripts_share(&n->scripts, m, 0);

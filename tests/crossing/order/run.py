@@ -68,24 +68,34 @@ def long_reads(cluster):
 
 
 def more_reads_than_snapshots(cluster):
-    keyspace = Keyspace(cluster, "crowded", SINGLE)
+    for name, levels in (("history", ("lease", "follower", "ts:-0.01")), ("causal", ("",))):
+        configuration = next(c for c in CONFIGURATIONS if c.name == name)
+        keyspace = Keyspace(cluster, f"crowded-{name}", configuration)
+        with keyspace.connect(cluster.node(1)) as writer:
+            for first in range(0, 200_000, 2000):
+                writer.must("MSET", *range(first, first + 2000))
+        for level in levels:
+            crowd_with_reads(keyspace, ("AT", level) if level else ())
+
+
+def crowd_with_reads(keyspace, prefix):
+    cluster = keyspace.cluster
+    node = cluster.node(keyspace.groups()[0].get("leader-node") or 1)
 
     def count_waits():
         metric = 'limit_reached_total{limit="partition.queries"}'
         return sum(node.metric(metric) for node in cluster.nodes)
 
     with contextlib.ExitStack() as stack:
-        writer, *readers = (stack.enter_context(keyspace.connect(node))
-                            for node in cluster.nodes * 6)
-        for first in range(0, 400_000, 10_000):
-            writer.must("MSET", *range(first, first + 10_000))
+        writer, *readers = (stack.enter_context(keyspace.connect(at))
+                            for at in [node] * 16 + cluster.nodes * 2)
         before = count_waits()
 
         def has_made_a_read_wait():
             keys = [next(VALUES) for _ in readers]
             for reader, key in zip(readers, keys, strict=True):
-                reader.send("KEYS", key)
-                reader.send("GET", key)
+                reader.send(*prefix, "KEYS", key)
+                reader.send(*prefix, "GET", key)
             writer.must("INCR", "writes")
             for reader, key in zip(readers[::2], keys[::2], strict=True):
                 reader.send("SET", key, 1)
@@ -93,7 +103,7 @@ def more_reads_than_snapshots(cluster):
             unseen = [[]] * len(readers) + [None] * len(readers)
             expect(replies == unseen + ["OK"] * len(readers[::2]), f"{replies}")
             return count_waits() > before
-        wait_until(has_made_a_read_wait, "a write passes a read that has no snapshot")
+        wait_until(has_made_a_read_wait, f"a write passes a read without a snapshot: {prefix}")
 
 
 def locked_key(client):

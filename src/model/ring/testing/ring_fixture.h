@@ -19,6 +19,7 @@ struct ring_node {
     struct store *store;
     struct machine *machine;
     u64 term, index;
+    u64 walk_rows_max;            /* from the next start on */
     struct dots said[RING_NODES]; /* clocks of the others, as they were told last */
 };
 
@@ -38,6 +39,7 @@ static inline struct machine *ring_test_machine(struct ring_node *n)
 {
     struct ring_options o = {
         .node = n->id, .keyspace_first = 7, .value_bytes_max = MIB, .step_budget = 1000000};
+    o.walk_rows_max = n->walk_rows_max;
     return ring_machine_new(n->store, &o);
 }
 

@@ -5,6 +5,7 @@
 #include "model/core/conflict.h"
 #include "model/ring/restore.h"
 #include "model/ring/ring.h"
+#include "replica/machine/long_reads.h"
 #include "replica/part/preempt.h"
 #include "server/engine/ring/inspect.h"
 
@@ -482,6 +483,7 @@ static struct machine *make_machine(void *self, struct store *store,
                              .keyspace_first = place->keyspace_first,
                              .value_bytes_max = s->config.value_bytes_max,
                              .step_budget = s->config.entry_steps,
+                             .walk_rows_max = MACHINE_WALK_ROWS,
                              .hints_bytes_max = place->stands_in ? RING_HINTS_BYTES_MAX : 0};
 
     mem_copy(o.cluster, s->identity.cluster_id, sizeof o.cluster);
