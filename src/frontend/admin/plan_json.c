@@ -72,13 +72,28 @@ static void put_plan(struct buf *out, bool *first, const struct core *map,
     buf_append_u8(out, ']');
 }
 
+/* The planner waits for a node's first disk report. A plan without that node would tell a script
+ * that all moves have ended, just before they begin. */
+static void forecast(const struct core *map, struct core_facts facts, struct core_plan *out)
+{
+    struct core_node_fact *nodes = mem_zalloc_array(facts.node_count + 1, sizeof *nodes);
+
+    for (u32 i = 0; i < facts.node_count; i++) {
+        nodes[i] = facts.nodes[i];
+        if (!nodes[i].disk_bytes) nodes[i].busy = false;
+    }
+    facts.nodes = nodes;
+    core_plan_make(map, &facts, out);
+    mem_free(nodes);
+}
+
 static void put_planned(struct admin_request *r, bool *first, const struct core *map)
 {
     struct core_plan *plan = mem_zalloc(sizeof *plan);
     struct cluster *cluster = node_cluster(r->door->node);
     const struct core_facts *facts = cluster_facts(cluster);
 
-    core_plan_make(map, facts, plan);
+    forecast(map, *facts, plan);
     json_put_bool(&r->reply->body, first, "complete", map_leads_core(node_map(r->door->node)));
     json_put_number(&r->reply->body, first, "core-leader", map_core_leader(node_map(r->door->node)));
     json_put_bool(&r->reply->body, first, "paused",
