@@ -72,12 +72,23 @@ bool warnings_must_give_up_rows(struct survey *s, u32 group)
            has_dropped_replica(s, json_get_u64(&s->groups, group, "id"));
 }
 
+static bool has_log_entries(struct survey *s, u64 id)
+{
+    for (u32 i = 0; i < s->count; i++) {
+        u32 row = s->each[i].answers ? survey_replica(s, i, id) : 0;
+        if (row && json_get_u64(&s->each[i].local, row, "last")) return true;
+    }
+    return false;
+}
+
 static void warn_of_no_leader(struct survey *s, u32 g, struct warnings *w)
 {
     struct survey_voters v = survey_voters_of(s, g);
     u64 id = json_get_u64(&s->groups, g, "id");
     str keyspace = json_get_str(&s->groups, g, "keyspace");
     bool has_dropped = has_dropped_replica(s, id);
+    /* The map lags: a group may take writes before the map names its first leader. */
+    bool is_new_in_map = !json_get_u64(&s->groups, g, "leader-term");
 
     if (warnings_must_give_up_rows(s, g)) {
         warnings_add(w, WARNING_OUTAGE, REMEDY_GROUP_LOST_ROWS, id, STR_ARG(keyspace), v.lost,
@@ -91,11 +102,11 @@ static void warn_of_no_leader(struct survey *s, u32 g, struct warnings *w)
     else if (v.silent)
         warn_of_leaderless(w, WARNING_OUTAGE, id, keyspace, REMEDY_MAJORITY_SILENT, v.silent,
                            v.all);
-    else if (!json_get_u64(&s->groups, g, "leader-term"))
+    else if (v.all - v.lost < v.all / 2 + 1 && (!is_new_in_map || has_log_entries(s, id)))
+        warn_of_leaderless(w, WARNING_OUTAGE, id, keyspace, REMEDY_MAJORITY_LOST, v.lost, v.all);
+    else if (is_new_in_map)
         warnings_add(w, WARNING_NOTE, "group %lu (%.*s) is new and has no leader yet", id,
                      STR_ARG(keyspace));
-    else if (v.all - v.lost < v.all / 2 + 1)
-        warn_of_leaderless(w, WARNING_OUTAGE, id, keyspace, REMEDY_MAJORITY_LOST, v.lost, v.all);
     else
         warn_of_leaderless(w, WARNING_OUTAGE, id, keyspace,
                            " that answers: its keys cannot be read or written");

@@ -95,6 +95,38 @@ TEST(warnings, groups_of_a_keyspace_that_fail_alike_are_one)
     mem_free(w);
 }
 
+/* Nodes 2 and 3 have empty disks, and the map has never named a leader of group 4. */
+static bool is_outage(const char *first_node)
+{
+    struct look *l = mem_zalloc(sizeof *l);
+    struct warnings *w = mem_zalloc(sizeof *w);
+    const char *empty = "{\"groups\":[{\"id\":4,\"recovering\":true,\"last\":0}]}";
+    bool found = false;
+
+    open_look(l);
+    json_done(&l->survey.groups);
+    CHECK_OK(json_parse(&l->survey.groups, STR("{\"groups\":[{\"id\":4," MEMBERS "}]}")));
+    for (u32 i = 0; i < 3; i++) {
+        struct survey_node *n = &l->survey.each[i];
+        json_done(&n->local);
+        n->answers = true;
+        CHECK_OK(json_parse(&n->local, str_of(i ? empty : first_node)));
+    }
+    warnings_take(&l->survey, w);
+    for (u32 i = 0; i < w->count; i++)
+        found |= w->rows[i].group == 4 && w->rows[i].kind == WARNING_OUTAGE;
+    look_done(l);
+    mem_free(l);
+    mem_free(w);
+    return found;
+}
+
+TEST(warnings, a_group_with_a_log_is_not_new)
+{
+    CHECK(is_outage("{\"groups\":[{\"id\":4,\"last\":3}]}"));
+    CHECK(!is_outage("{\"groups\":[{\"id\":4,\"last\":0}]}"));
+}
+
 /* Is there a warning that group 4 has no leader? The map names node `mapped`. A row is what a node
  * says of its replica; NULL: the node does not answer. */
 static bool lacks_leader(u32 mapped, const char *first, const char *second, const char *third)
@@ -351,7 +383,8 @@ TEST(warnings, tell_of_a_replica_that_resyncs_or_stays_behind)
     mem_free(w);
 }
 
-TEST_MAIN(RUN(warnings, tell_of_a_replica_that_resyncs_or_stays_behind),
+TEST_MAIN(RUN(warnings, a_group_with_a_log_is_not_new),
+          RUN(warnings, tell_of_a_replica_that_resyncs_or_stays_behind),
           RUN(warnings, tell_that_a_ledgers_move_waits_for_its_members),
           RUN(why, full_disks_are_named_where_nobody_leads),
           RUN(why, a_ledger_counts_who_has_a_vote), RUN(why, a_topic_depends_on_the_coordinator),
