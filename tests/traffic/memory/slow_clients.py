@@ -52,26 +52,28 @@ def response(s):
 
 def parked_transfers(directory):
     body = data(MIB + 12345)
+    large = data(5 * MIB)  # Linux may give the node's socket a buffer of 4 MiB
     flags = [*LONG_REQUEST_TIMEOUT, "--memory", "128MB"]
     with FourProtocols(directory, 3, flags) as cluster, contextlib.ExitStack() as stack:
         cluster.start()
         administer(cluster, "settings", "chunk-groups=4")
         cluster.make_keyspace("box", "model=bucket")
         wait_until(lambda: try_put(cluster, body), "the bucket takes an object")
+        cluster.must_s3("PUT", "/box/large", large)
         uploads, downloads = [], []
         for number in range(12):
             request = s3_request(cluster, "PUT", f"/box/{number}", body)
             up, down = (narrow_socket(stack, cluster.s3_port()) for _ in range(2))
             up.sendall(request[: (number + 1) * 30000])
             uploads.append((up, request[(number + 1) * 30000 :]))
-            down.sendall(s3_request(cluster, "GET", "/box/a"))
+            down.sendall(s3_request(cluster, "GET", "/box/large"))
             downloads.append(response(down))
         cluster.must_s3("PUT", "/box/b", body)
         for number, (up, rest) in enumerate(uploads):
             up.sendall(rest)
             response(up).read()
             expect(cluster.must_s3("GET", f"/box/{number}").body == body, "an upload differs")
-        expect(all(reply.read() == body for reply in downloads), "a download differs")
+        expect(all(reply.read() == large for reply in downloads), "a download differs")
 
 
 def try_put(cluster, body):
