@@ -96,18 +96,21 @@ def fill_and_free(kind, rounds, directory):
         data, report = kind(cluster, "data"), []
         for left in reversed(range(rounds)):
             fill(data)
-            for node in cluster.nodes if not left else []:
-                take_free_space(node)
+            if not left:
+                pause_with_reserves(cluster)
+                for node in cluster.nodes:
+                    take_free_space(node)
+                    node.resume()
             size = data.size()
             report.append(f"{recover(data):.1f} s ({size >> 20} MiB)")
         print(f"    {kind.__name__} writes again after", ", ".join(report), flush=True)
 
 
-def kill_with_reserves(cluster):
+def pause_with_reserves(cluster):
     """A node releases its reserve for some seconds after a failed write. If another program takes
     that space, no checkpoint fits any more."""
 
-    def pause_with_reserves():
+    def is_paused():
         for node in cluster.nodes:
             node.pause()
         if all(Path(node.dir, "reserve").stat().st_size >= RESERVE_BYTES for node in cluster.nodes):
@@ -116,8 +119,7 @@ def kill_with_reserves(cluster):
             node.resume()
         return False
 
-    wait_until(pause_with_reserves, "each node holds its reserve", 0.2)
-    cluster.kill_all()
+    wait_until(is_paused, "each node holds its reserve", 0.2)
 
 
 def restart_back_up_and_join(directory):
@@ -127,7 +129,8 @@ def restart_back_up_and_join(directory):
             write(kind(cluster, kind.__name__.lower()), 1 << 20)
         data = fillers.Transaction(cluster, "data")
         fill(data)
-        kill_with_reserves(cluster)
+        pause_with_reserves(cluster)
+        cluster.kill_all()
         for node in cluster.nodes:
             take_free_space(node)
         cluster.start()
