@@ -13,12 +13,12 @@
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
 #include "verify/sim/run.h"
+#include "verify/sim/testing/run_until.h"
 #include "verify/sim/workload/table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STEP       (50 * NANOS_MS)
 #define STEP_MAX   (60 * NANOS_SEC)
 #define REST_MAX   (90 * NANOS_SEC)
 #define LOAD       (3 * NANOS_SEC)
@@ -45,14 +45,6 @@ static bool at_rest(struct world *w)
 {
     char why[256];
     return groups_converged(w, why, sizeof why);
-}
-
-static bool run_until(struct world *w, nanos most, bool (*claim)(struct world *w))
-{
-    nanos end = w->now + most;
-    bool holds = false;
-    while (!w->stopped && !(holds = claim(w)) && w->now < end) world_run(w, w->now + STEP);
-    return holds;
 }
 
 static bool clients_rest(struct world *w)

@@ -11,25 +11,17 @@
 #include "verify/sim/partitions.h"
 #include "verify/sim/run.h"
 #include "verify/sim/sides.h"
+#include "verify/sim/testing/run_until.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STEP     (50 * NANOS_MS)
 #define STEP_MAX (60 * NANOS_SEC)
 
 static const struct core *the_map(const struct world *w)
 {
     u32 leader = groups_leader(w, PART_CORE);
     return leader ? map_newest(node_map(w->hosts[leader - 1]->node)) : NULL;
-}
-
-static bool run_until(struct world *w, nanos most, bool (*claim)(struct world *w))
-{
-    nanos end = w->now + most;
-    bool holds = false;
-    while (!w->stopped && !(holds = claim(w)) && w->now < end) world_run(w, w->now + STEP);
-    return holds;
 }
 
 static bool is_written(struct world *w) { return sides_acknowledged(w) > 100; }
