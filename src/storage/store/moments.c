@@ -175,7 +175,9 @@ bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str k
     head_key_append(&encoded, ks->id, position, key);
     buf_bytes(&encoded)[0] = ks->zone;
     if (m->past && m->past(m->past_context, buf_str(&encoded), value, found)) {
-        if (*found && s->overflow) { /* writes move and free the history's bytes */
+        /* Writes move and free the history's bytes. A reader with an overflow arena frees its
+         * copies as it goes; any other reader keeps them to its end. */
+        if (*found && s->overflow) {
             u8 *copy = mem_arena_alloc(s->overflow, value->len + 1);
             mem_copy(copy, value->at, value->len);
             value->at = copy;
