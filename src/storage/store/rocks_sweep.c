@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/file.h>
 #include <sys/inotify.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -98,7 +99,7 @@ static void take_deleted(struct sweep *s, u32 i)
     u64 bytes = bytes_of(fd);
 
     forget(s, i);
-    if (!bytes) { /* another name has it still, or it was empty */
+    if (!bytes || flock(fd, LOCK_EX | LOCK_NB)) { /* the file is empty, or has a name or a reader */
         close(fd);
         return;
     }

@@ -1,7 +1,7 @@
 /* Deleted files go piece by piece. Where the file system discards what is freed, a file of 64 MB keeps the disk busy for 50 to 100 ms
  * at once, and the log's writes wait behind it. So each file that RocksDB makes is held open here, and when it is deleted and nobody
  * else has it, it is cut off from its end, a piece at a time with a rest behind each. A file that is not held, because there are
- * too many, goes at once, as all would without. */
+ * too many, goes at once, as all would without. A reader keeps a file whole with a shared flock(2). */
 #pragma once
 
 #include "base/types.h"

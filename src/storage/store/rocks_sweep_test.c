@@ -1,6 +1,8 @@
 /* Files that are deleted are cut off piece by piece, and only those. */
 #include "base/testing/test.h"
+#include "storage/store/rocks_internal.h"
 #include "storage/store/rocks_sweep.h"
+#include "storage/store/rocks_table.h"
 #include "storage/store/testing/test_dir.h"
 
 #include <fcntl.h>
@@ -124,5 +126,54 @@ TEST(sweep, the_oldest_is_let_go_when_there_are_too_many)
     test_dir_remove(&dir);
 }
 
+struct reading {
+    struct sweep *sweep;
+    const char *path;
+    u64 tables, rows;
+};
+
+/* As a compaction would, beside the scrubber. */
+static bool delete_at_first_row(void *context, const char *key, size_t key_len, const char *value,
+                                size_t value_len)
+{
+    struct reading *r = context;
+
+    (void)key, (void)key_len, (void)value, (void)value_len;
+    if (r->rows++) return true;
+    wait_until_held(r->sweep, r->tables);
+    CHECK_EQ(unlink(r->path), 0);
+    wait_until_held(r->sweep, r->tables - 1);
+    return true;
+}
+
+TEST(sweep, a_table_stays_whole_for_its_reader)
+{
+    static const u8 value[SWEEP_PIECE_BYTES];
+    const struct kvs_rocks_options options = {.block_cache_bytes = MIB, .threads = 1};
+    struct kvs_row rows[] = {{.key = STR("a")}, {.key = STR("b")}, {.key = STR("c")}};
+    struct test_dir dir;
+    struct kvs *k = NULL;
+    char problem[256], path[1024] = "";
+
+    test_dir_make(&dir);
+    CHECK_OK(kvs_rocks_open(test_dir_path(&dir, "db"), &options, &k, problem, sizeof problem));
+    struct rocks *rocks = rocks_of(k);
+    for (u32 i = 0; i < ARRAY_LEN(rows); i++) rows[i].value = str_from(value, sizeof value);
+    CHECK_OK(k->ops->ingest(k, NULL, 0, rows, ARRAY_LEN(rows)));
+    rocksdb_cancel_all_background_work(rocks->db, true); /* the set of tables stays as it is */
+    const rocksdb_livefiles_t *live = rocksdb_livefiles(rocks->db);
+    struct reading r = {rocks->sweep, path, (u64)rocksdb_livefiles_count(live), 0};
+    for (int i = 0; i < rocksdb_livefiles_count(live); i++)
+        if (rocksdb_livefiles_size(live, i) > sizeof value)
+            (void)snprintf(path, sizeof path, "%s%s", rocks->dir, rocksdb_livefiles_name(live, i));
+    rocksdb_livefiles_destroy(live);
+
+    CHECK(!rocks_table_read(rocks->db, path, delete_at_first_row, &r, &(uint64_t){0}));
+    CHECK_EQ(r.rows, ARRAY_LEN(rows));
+    k->ops->close(k);
+    test_dir_remove(&dir);
+}
+
 TEST_MAIN(RUN(sweep, a_deleted_file_goes_piece_by_piece), RUN(sweep, what_has_another_name_stays_whole),
-          RUN(sweep, the_oldest_is_let_go_when_there_are_too_many))
+          RUN(sweep, the_oldest_is_let_go_when_there_are_too_many),
+          RUN(sweep, a_table_stays_whole_for_its_reader))

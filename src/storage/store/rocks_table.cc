@@ -1,10 +1,14 @@
 /* See rocks_table.h. */
 #include "storage/store/rocks_table.h"
 
+#include <cerrno>
 #include <cstring>
+#include <fcntl.h>
 #include <rocksdb/db.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 using namespace rocksdb;
 
@@ -29,16 +33,38 @@ Options reader_options(rocksdb_t *db)
     options.env = db_of(db)->GetEnv();
     return options;
 }
+
+/* The database does not know this reader, so a compaction may delete the file. The shared lock
+ * keeps rocks_sweep.c from truncating the file then: RocksDB aborts on a short read. */
+class table_reader : public SstFileReader
+{
+  public:
+    table_reader(rocksdb_t *db, const char *path)
+        : SstFileReader(reader_options(db)), fd(open(path, O_RDONLY | O_CLOEXEC))
+    {
+        /* The lock fails only for a deleted file, or where the sweep gets no lock either. */
+        if (fd >= 0) (void)flock(fd, LOCK_SH | LOCK_NB);
+        opened = fd < 0 ? Status::IOError(path, strerrordesc_np(errno)) : Open(path);
+    }
+    ~table_reader()
+    {
+        if (fd >= 0) close(fd);
+    }
+
+    Status opened;
+
+  private:
+    const int fd;
+};
 } // namespace
 
 char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void *context,
                        uint64_t *skipped_bytes)
 {
-    SstFileReader reader(reader_options(db));
+    table_reader reader(db, path);
     const ReadOptions how;
-    const Status opened = reader.Open(path);
 
-    if (!opened.ok()) return text_of(opened);
+    if (!reader.opened.ok()) return text_of(reader.opened);
     const std::unique_ptr<Iterator> it(reader.NewIterator(how));
     uint64_t rows = 0, value_bytes = 0;
     for (it->SeekToFirst(); it->Valid(); it->Next(), rows++) {
@@ -54,12 +80,11 @@ char *rocks_table_read(rocksdb_t *db, const char *path, rocks_row_fn visit, void
 
 char *rocks_table_verify(rocksdb_t *db, const char *path, size_t read_bytes)
 {
-    SstFileReader reader(reader_options(db));
+    table_reader reader(db, path);
     ReadOptions how;
-    const Status opened = reader.Open(path);
 
     how.readahead_size = read_bytes;
-    return text_of(opened.ok() ? reader.VerifyChecksum(how) : opened);
+    return text_of(reader.opened.ok() ? reader.VerifyChecksum(how) : reader.opened);
 }
 
 char *rocks_table_rewrite(rocksdb_t *db, const char *path, int level)
