@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from lib import results, scripts
 from lib.cluster import DIE_WITH_PARENT, LANES, ROOT, binary_path
+from lib.report import expect_no_crash
 
 sys.path.append(os.path.join(ROOT, "tools"))
 import tiers  # noqa: E402
@@ -81,6 +82,11 @@ def pytest_collection_modifyitems(config, items):
                 and (config.option.tier != "quick" or item.get_closest_marker("quick")))
 
     items[:] = sorted(filter(is_chosen, items), key=scripts.start_order)
+
+
+@pytest.hookimpl(trylast=True)  # after the test function
+def pytest_runtest_call():
+    expect_no_crash()
 
 
 @pytest.fixture

@@ -19,6 +19,7 @@ import subprocess
 import time
 from collections import deque
 
+from lib import crashes
 from lib.patience import administer
 from lib.report import WATCHDOG, Failed, wait_until
 from lib.resp import Client, Closed, RespError
@@ -181,11 +182,14 @@ class Node:
         """env: for this start only, like QUORATE_FAIL_SYNC_AT="5"."""
         assert not self.alive()
         with open(self.log_path, "ab") as log:
-            log.write(b"--- start\n")
+            log.write(crashes.START_LINE)
             log.flush()
+            offset = log.tell()
             self.process = subprocess.Popen(
                 self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env={**os.environ, **self.env, **env})
+        if "QUORATE_FAIL_ALLOC" not in env:  # that fault ends in a panic by design
+            crashes.watch(self.process, self.log_path, offset)
         self.paused = self.down = False
         return self
 

@@ -6,7 +6,7 @@
     run("quorum", body)
 
 A script that asks `suite.wants(claim)` runs only the cases whose claims contain a word of the command line, or a line of TEST_CASES.
-A script fails if a word selects no case, if no case runs, or if a thread ends with an exception.
+A script fails if a word selects no case, if no case runs, if a thread ends with an exception, or if a node crashes.
 """
 import contextlib
 import json
@@ -19,6 +19,7 @@ import threading
 import time
 import traceback
 
+from lib import crashes
 
 LOG_LINES = 25
 
@@ -45,6 +46,11 @@ class TimeLimit(BaseException):
 def expect(claim, text):
     if not claim:
         raise Failed(text)
+
+
+def expect_no_crash():
+    reports = crashes.take_reports()
+    expect(not reports, "\n".join(reports))
 
 
 def aim(measured, limit, what, unit="s"):
@@ -119,6 +125,7 @@ class Suite:
         try:
             yield
             self.expect_threads_well()
+            expect_no_crash()
         except Skip as reason:
             self.skipped += 1
             print(f"skipped: {claim}: {reason}", flush=True)
@@ -130,6 +137,8 @@ class Suite:
                 print(f"    {error}", flush=True)
             else:
                 traceback.print_exc(file=sys.stdout)
+            for report in crashes.take_reports():
+                self.say(report)
             self.show_logs(began)
             if isinstance(error, TimeLimit):
                 raise
@@ -155,6 +164,7 @@ class Suite:
         idle = [word for word in self.words if not any(word in claim for claim in self.claims)]
         try:
             self.expect_threads_well()
+            expect_no_crash()
             expect(self.failed or not idle, f"these words select no case: {idle}")
             expect(self.passed + self.failed + self.skipped, "no case ran")
         except Failed as error:
@@ -201,6 +211,7 @@ def in_own_directory(case):
     def run_case(parent):
         directory = tempfile.mkdtemp(dir=parent)
         case(directory)
+        expect_no_crash()
         shutil.rmtree(directory, ignore_errors=True)
 
     return run_case

@@ -72,6 +72,10 @@ def tree(tmp_path):
     return made
 
 
+def node_variables():
+    return {name: os.environ.get(name, "") for name in ("QUORATE_BIN", "TEST_LANE")}
+
+
 def counts(passed, failed, skipped=0):
     return int(failed > 0), f"{passed} passed, {failed} failed, {skipped} skipped"
 
@@ -87,6 +91,33 @@ def counts(passed, failed, skipped=0):
 def test_a_suite(tree, cases, words, expected):
     tree.write("tests/a/run.py", SUITE % cases)
     assert tree.run("tests/a/run.py", *words) == expected, tree.output
+
+
+NODE_DIES = """
+    import sys
+    sys.path.insert(0, "tests")
+    from lib.cluster import Cluster
+    from lib.report import run_cases
+
+    def test_restart(tmp_path):
+        with Cluster(str(tmp_path), 1) as cluster:
+            cluster.start().process.send_signal(%d)
+            cluster.node(1).wait_dead()
+            cluster.start()
+
+    if __name__ == "__main__":
+        run_cases("planted", [("a node starts again", test_restart)])
+"""
+
+
+@pytest.mark.parametrize("runner", [[], ["-m", "pytest"]], ids=["script", "pytest"])
+@pytest.mark.parametrize(("number", "expected"), [
+    (signal.SIGKILL, counts(1, 0)), (signal.SIGABRT, counts(0, 1))], ids=["control", "abort"])
+def test_a_crash_that_the_case_does_not_notice(tree, runner, number, expected):
+    tree.write("tests/a/test_a.py", NODE_DIES % number)
+    outcome = tree.run(sys.executable, *runner, "tests/a/test_a.py", **node_variables())
+    assert outcome == expected, tree.output
+    assert ("crashed with SIGABRT" in tree.output) == (number == signal.SIGABRT)
 
 
 def test_pytest_believes_neither_status_nor_counts_alone(tree):
@@ -205,8 +236,7 @@ def test_golden_transcripts(tree):
     tree.copy(*(f"tests/redis/{path.name}" for path in Path(ROOT, "tests/redis").glob("*.py")))
     for name, reply in ("sound", "+PONG"), ("planted", "+PING"):
         tree.write(f"tests/redis/golden/{name}.txt", f"@ proto 2\n> PING\n< {reply}\\r\\n\n")
-    outcome = tree.run("tests/redis/run.py", "through the leader",
-                       **{name: os.environ.get(name, "") for name in ("QUORATE_BIN", "TEST_LANE")})
+    outcome = tree.run("tests/redis/run.py", "through the leader", **node_variables())
     assert outcome == counts(1, 1), tree.output
 
 
