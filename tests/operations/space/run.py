@@ -97,9 +97,9 @@ def fill_and_free(kind, rounds, directory):
         for left in reversed(range(rounds)):
             fill(data)
             if not left:
-                pause_with_reserves(cluster)
-                for node in cluster.nodes:
+                for node in pause_with_reserves(cluster):
                     take_free_space(node)
+                for node in cluster.nodes:
                     node.resume()
             size = data.size()
             report.append(f"{recover(data):.1f} s ({size >> 20} MiB)")
@@ -107,19 +107,24 @@ def fill_and_free(kind, rounds, directory):
 
 
 def pause_with_reserves(cluster):
-    """A node releases its reserve for some seconds after a failed write. If another program takes
+    """Pauses all nodes, and returns a majority that holds its reserves. A node releases its reserve
+    after a failed write, and while a stale replica tries to catch up. If another program takes
     that space, no checkpoint fits any more."""
 
-    def is_paused():
+    def holds_reserve(node):
+        return Path(node.dir, "reserve").stat().st_size >= RESERVE_BYTES
+
+    def paused_majority():
         for node in cluster.nodes:
             node.pause()
-        if all(Path(node.dir, "reserve").stat().st_size >= RESERVE_BYTES for node in cluster.nodes):
-            return True
+        holders = list(filter(holds_reserve, cluster.nodes))
+        if 2 * len(holders) > len(cluster.nodes):
+            return holders
         for node in cluster.nodes:
             node.resume()
-        return False
+        return None
 
-    wait_until(is_paused, "each node holds its reserve", 0.2)
+    return wait_until(paused_majority, "a majority holds its reserves", 0.2)
 
 
 def restart_back_up_and_join(directory):
@@ -129,9 +134,9 @@ def restart_back_up_and_join(directory):
             write(kind(cluster, kind.__name__.lower()), 1 << 20)
         data = fillers.Transaction(cluster, "data")
         fill(data)
-        pause_with_reserves(cluster)
+        holders = pause_with_reserves(cluster)
         cluster.kill_all()
-        for node in cluster.nodes:
+        for node in holders:
             take_free_space(node)
         cluster.start()
         fill(data)
