@@ -9,7 +9,8 @@
 #define LEND_TIME        (3 * NANOS_SEC) /* longer than the pause before a failed write is retried */
 #define FILLER_TIME      (2 * NANOS_SEC) /* for another program that is filling the disk to fail */
 #define SETTLE_TIME      (2 * NANOS_SEC) /* free space swings with each compaction */
-#define GROWTH_BYTES     (16 * MIB)      /* of the reserve, in one job */
+#define CLEANUP_TIME     (3600 * NANOS_SEC)
+#define GROWTH_BYTES     (16 * MIB) /* of the reserve, in one job */
 #define JOB_STREAM       0x7265736572766500
 
 /* On a disk with ample space. */
@@ -129,7 +130,9 @@ static bool collect_if_due(struct reclaimer *r, const struct disk_usage *u)
     struct kvs *kvs = r->host->kvs;
     nanos now = r->host->self->now;
 
-    bool is_wanted = h->is_tight || (h->working_bytes && u->free < u->size / 2);
+    /* The first deleted files end a shortage. The remaining garbage would keep new replicas away. */
+    bool was_low = r->low_until && now < r->low_until + CLEANUP_TIME;
+    bool is_wanted = h->is_tight || was_low || (h->working_bytes && u->free < u->size / 2);
     if (!kvs->ops->pass_state || (!is_wanted && !r->is_collecting)) return false;
     enum kvs_pass state = kvs->ops->pass_state(kvs, h->is_low, now);
     if (state == KVS_PASS_RESTS) return false;

@@ -361,6 +361,21 @@ def kept_drop(directory):
         expect("old@" not in cluster.quorate("ks", "dropped"), "the keyspace is still kept")
 
 
+def garbage_after_shortage(directory):
+    """The garbage arises when more than half of the disk is free again."""
+    stored = 'disk_used_bytes{files="store"}'
+    with on_disks(directory, [2 * DISK_MB] * 3) as cluster:
+        node, data = cluster.node(1), OnePartition(cluster, "data")
+        write(data, RECOVERY_BYTES)
+        take_free_space(node)
+        wait_until(lambda: node.metric("disk_full"), "the disk is full")
+        Path(node.dir, "other").unlink()
+        wait_until(lambda: not node.metric("disk_full"), "the disk has space")
+        wait_until(lambda: node.metric(stored) >= RECOVERY_BYTES // 2, "a checkpoint has the rows")
+        administer(cluster, "ks", "drop", data.name)
+        wait_until(lambda: node.metric(stored) < 1 << 20, "the rows leave the store")
+
+
 WAYS = {
     "DEL across partitions": fillers.Transaction,
     "a script": fillers.Script,
@@ -383,6 +398,7 @@ CASES = [
         for kind in (OnePartition, fillers.Redis, fillers.Etcd, fillers.Topic)
     ),
     ("full disks end the grace period of a dropped keyspace", kept_drop),
+    ("garbage collection goes on after a shortage", garbage_after_shortage),
     ("a full eventual replica reads and deletes what it lacks", full_eventual_replica),
     ("scripts free large disks that another program has filled at once", large_disks_fill_at_once),
     ("writes return after another program has taken the working space", working_space_is_taken),
