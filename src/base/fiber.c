@@ -9,12 +9,19 @@
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer)
 #define TELL_ASAN 1
+#elif __has_feature(thread_sanitizer)
+#define TELL_TSAN 1
 #endif
 #elif defined(__SANITIZE_ADDRESS__)
 #define TELL_ASAN 1
+#elif defined(__SANITIZE_THREAD__)
+#define TELL_TSAN 1
 #endif
 #ifdef TELL_ASAN
 #include <sanitizer/common_interface_defs.h>
+#endif
+#ifdef TELL_TSAN
+#include <sanitizer/tsan_interface.h>
 #endif
 
 #define GUARD_BYTES (4 * KIB) /* running over ends the process, not another one's memory */
@@ -29,6 +36,7 @@ struct fiber {
     void *asan_self, *asan_resumer; /* what the sanitizer keeps of each stack */
     const void *resumer_stack, *paused_stack;
     size_t resumer_bytes, paused_bytes;
+    void *tsan_state; /* of the stack on which the fiber continues, which may be a nested fiber's */
 };
 
 /* The sanitizer must know on which stack a frame lies. */
@@ -65,6 +73,9 @@ struct fiber *fiber_new(size_t stack_bytes)
     int failed = mprotect(f->stack, GUARD_BYTES, PROT_NONE);
     assert(!failed);
     f->ended = true;
+#ifdef TELL_TSAN
+    f->tsan_state = __tsan_create_fiber(0);
+#endif
     return f;
 }
 
@@ -72,6 +83,9 @@ void fiber_free(struct fiber *f)
 {
     if (!f) return;
     assert(f->ended);
+#ifdef TELL_TSAN
+    __tsan_destroy_fiber(f->tsan_state);
+#endif
     munmap(f->stack, f->stack_bytes);
     mem_free(f);
 }
@@ -109,7 +123,16 @@ bool fiber_resume(struct fiber *f)
 {
     assert(!f->ended);
     leaving(&f->asan_resumer, f->paused_stack, f->paused_bytes);
+    /* ThreadSanitizer tracks calls and jump buffers by stack, so one frame makes both switches. */
+#ifdef TELL_TSAN
+    void *tsan_resumer = __tsan_get_current_fiber();
+    __tsan_switch_to_fiber(f->tsan_state, 0);
+#endif
     int failed = swapcontext(&f->resumer, &f->self);
+#ifdef TELL_TSAN
+    f->tsan_state = __tsan_get_current_fiber();
+    __tsan_switch_to_fiber(tsan_resumer, 0);
+#endif
     assert(!failed);
     arrived(f->asan_resumer, &f->paused_stack, &f->paused_bytes);
     return !f->ended;
