@@ -43,7 +43,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib import cluster  # noqa: E402
-from lib.report import WATCHDOG, Failed, Skip, expect, run_cases, wait_until  # noqa: E402
+from lib.report import WATCHDOG, Failed, Skip, expect, in_own_directory, run_cases, wait_until  # noqa: E402
 
 ROOT = Path(cluster.ROOT)
 RUN_BY_OTHER_SUITES = {"install.md", "secure.md", "migrate.md", "migrate-etcd.md", "kubeadm.md",
@@ -233,4 +233,5 @@ def pages():
 if __name__ == "__main__":
     run_cases("guides", [("a shell example that would not run is refused",
                           blocks_that_would_not_run_are_refused),
-                         *((str(page), partial(run_page, page)) for page in pages())])
+                         *((str(page), in_own_directory(partial(run_page, page)))
+                           for page in pages())])

@@ -13,9 +13,9 @@ import load
 import logs
 import rebalancing
 import tracing
-from lib.report import run_cases
+from lib.report import in_own_directory, run_cases
 
-run_cases("observe", [
+CASES = [
     *history.CASES,
     *detection.CASES,
     *logs.CASES,
@@ -24,4 +24,6 @@ run_cases("observe", [
     *tracing.CASES,
     *load.CASES,
     *advice.CASES,
-])
+]
+
+run_cases("observe", [(claim, in_own_directory(case)) for claim, case in CASES])

@@ -16,7 +16,7 @@ import users
 import window
 from chain import Load, judge, read_all
 from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, Node, build_target
-from lib.report import expect, run_cases, wait_until
+from lib.report import expect, in_own_directory, run_cases, wait_until
 from lib.resp import RespError
 
 LONG = bool(os.environ.get("LONG"))
@@ -481,4 +481,4 @@ CASES = [
 
 
 if __name__ == "__main__":
-    run_cases("ops", CASES)
+    run_cases("ops", [(claim, in_own_directory(case)) for claim, case in CASES])
