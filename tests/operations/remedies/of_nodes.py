@@ -157,10 +157,13 @@ def connect_directly(site):
 def cut_network(site):
     with contextlib.closing(proxies_for(site)) as network:
         site.begin()
+        port = str(site.node(1).peer_port)
+        wait_until(lambda: port in site.output("node", "list"),
+                   "the map has the address of node 1 in place of its proxy's")
         isolate(network, site.node(1), site.nodes[1:])
         isolate(network, site.node(2), site.nodes[2:])
         site.diagnosis("WHY_NETWORK_CUT")
-        site.consult(site.diagnosis("WHY_NO_LEADER"), str(site.node(1).peer_port))
+        site.consult(site.diagnosis("WHY_NO_LEADER"), port)
         network.heal()
         site.await_service()
         site.cured("WHY_NETWORK_CUT")
