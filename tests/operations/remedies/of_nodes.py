@@ -215,7 +215,8 @@ def hinted_writes(site):
     group, = (g for g in site.ask("/v1/groups")["groups"] if g["keyspace"] == "carts")
     absent = site.node(max(member["node"] for member in group["members"]))
     absent.kill9()
-    site.warning("NODE_HAS_HINTS", lambda: site.redis("SET", "k", "new", keyspace="carts"))
+    site.await_reply("OK", "SET", "k", "new", keyspace="carts")
+    site.warning("NODE_HAS_HINTS")
     absent.start()
     site.await_reply(b"new", "AT", "local", "GET", "k", keyspace="carts", at=absent)
 
