@@ -7,6 +7,7 @@
 
 #include "base/mutant.h"
 #include "replica/machine/salvage.h"
+#include "replica/machine/spread.h"
 
 static bool covers_with(const struct ring *r, const struct dots *more, const struct dots *all)
 {
@@ -89,7 +90,7 @@ static void put_unsettled(const struct ring *r, struct buf *out)
 }
 
 /* The client's command, if this replica has what he has seen. */
-void ring_see(struct ring_call *c)
+static void run_if_seen(struct ring_call *c)
 {
     struct ring *r = c->ring;
     struct ring_call inner = *c;
@@ -123,6 +124,15 @@ void ring_see(struct ring_call *c)
     c->item_count = inner.item_count;
     c->restores = inner.restores;
     buf_done(&body);
+}
+
+/* The reply begins with the low byte of the fence, which can have any value. */
+void ring_see(struct ring_call *c)
+{
+    size_t from = c->w.out->len;
+
+    run_if_seen(c);
+    if (!c->failed && !c->item_count) spread_escape(c->w.out, from);
 }
 
 err ring_sight_decode(str reply, struct ring_sight *out)

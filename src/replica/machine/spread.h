@@ -1,10 +1,11 @@
 /* A reply with news for the other replicas of a partition in which each has a log of its own (src/model/ring): whoever asked for the entry brings
- * them there. A reply without news is as it is: none begins with this byte.
+ * them there. A reply without news has no prefix, unless spread_escape adds one.
  *
  *     254:u8 bytes:u32, so many of news; then the reply */
 #pragma once
 
 #include "base/buf.h"
+#include "replica/machine/parcel.h"
 
 enum { SPREAD_MARK = 0xfe };
 
@@ -20,6 +21,14 @@ static inline void spread_close(struct buf *out, size_t from, str news)
     buf_append_str(out, news);
     buf_append_str(out, buf_str(&reply));
     buf_done(&reply);
+}
+
+/* Puts empty news before a binary reply whose first byte a reader would take for a prefix. */
+static inline void spread_escape(struct buf *out, size_t from)
+{
+    u8 first = out->len > from ? buf_bytes(out)[from] : 0;
+
+    if (first == SPREAD_MARK || first == PARCEL_MARK) spread_close(out, from, STR(""));
 }
 
 /* The reply alone, with its news apart, empty where there are none; both are borrowed. */

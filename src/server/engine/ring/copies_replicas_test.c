@@ -1,5 +1,6 @@
 /* The way to replicas that each have a log of their own, with real ones at its end: what clients are told, and what replicas have in the end. */
 #include "model/ring/testing/ring_fixture.h"
+#include "replica/machine/parcel.h"
 #include "server/engine/ring/inspect.h"
 #include "server/engine/ring/testing/copies_world.h"
 
@@ -343,6 +344,39 @@ TEST(copies, a_causal_replica_shows_no_effect_before_its_cause)
     CHECK(effect.done && !effect.failed);
     CHECK_STR(ring_say(&sim.world, 2, "GET album"),
               "$1\r\n1\r\n"); /* and what it lacked was brought */
+    close_replicas();
+}
+
+static void check_reply(enum gateway_kind kind, const char *command, const char *key,
+                        const char *wanted)
+{
+    struct op op;
+
+    say_line(&op, kind, NULL, command, key, "");
+    carry_on(0, 5);
+    CHECK(op.done && !op.failed);
+    assert_string_equal(op.reply, wanted);
+    /* The session table would strip such a prefix from the reply to a retry. */
+    CHECK(!parcel_is_one(buf_str(&sim.world.out)));
+}
+
+/* A replica's reply begins with the low byte of the epoch. */
+TEST(copies, a_causal_keyspace_replies_alike_in_every_epoch)
+{
+    u8 epoch[8] = {0};
+    const str fence[] = {STR("ring.fence"), str_from(epoch, sizeof epoch)};
+
+    open_replicas();
+    ring->is_causal = true;
+    ring->reads = 1;
+    ring_say(&sim.world, 0, "SET a 1");
+    for (ring->set.epoch = 1; ring->set.epoch <= 1024; ring->set.epoch++) {
+        put_u64(epoch, ring->set.epoch);
+        (void)ring_do(&sim.world, &sim.world.nodes[0], true, fence, ARRAY_LEN(fence));
+        check_reply(GATEWAY_READ, "get", "a", "$1\r\n1\r\n");
+        check_reply(GATEWAY_READ, "keys", "*", "*1\r\n$1\r\na\r\n");
+        check_reply(GATEWAY_WRITE, "del", "absent", ":0\r\n");
+    }
     close_replicas();
 }
 
@@ -766,6 +800,7 @@ TEST_MAIN(RUN(copies, who_lost_something_is_no_witness_for_another_one),
           RUN(copies, what_was_acknowledged_can_be_removed_and_made_to_end),
           RUN(copies, a_new_disk_gets_all_rows_and_what_is_written_meanwhile),
           RUN(copies, a_read_joins_no_more_than_an_entry_takes),
+          RUN(copies, a_causal_keyspace_replies_alike_in_every_epoch),
           RUN(copies, a_causal_replica_shows_no_effect_before_its_cause),
           RUN(copies, a_removal_of_a_causal_keyspace_hears_as_many_as_a_read_or_is_refused),
           RUN(copies, who_lacks_more_than_goes_at_once_is_not_sent_it_with_each_write),
