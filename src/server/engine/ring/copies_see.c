@@ -161,8 +161,8 @@ static void on_seen(struct gateway_request *req, const struct gateway_reply *rep
 
     k->is_own_under_way = false;
     call_note_reply(k, reply, &news);
-    bool is_answer = !reply->failed && !reply->outcome.kind &&
-                     !ring_sight_decode(k->told.bytes, &sight);
+    bool has_bytes = !reply->failed && !reply->outcome.kind;
+    bool is_answer = has_bytes && !ring_sight_decode(k->told.bytes, &sight);
     k->told.bytes = sight.reply;
     if (is_answer) {
         k->own_fence = u64_max(k->own_fence, sight.fence);
@@ -182,6 +182,8 @@ static void on_seen(struct gateway_request *req, const struct gateway_reply *rep
                (k->want > 1 || copies_doubts_only_replica(k->copies, k->client)) &&
                !call_has_enough(k)) {
         call_refuse(k, OUTCOME_NO_QUORUM);
+    } else if (k->client && has_bytes && !is_answer) {
+        call_refuse(k, k->client->kind == GATEWAY_WRITE ? OUTCOME_UNKNOWN : OUTCOME_NO_QUORUM);
     } else if (k->client) {
         if (is_answer && k->want > 1) copies_agreed(k->copies, k->looked_at);
         copies_saw(k->client->order, &sight.clock);

@@ -489,6 +489,23 @@ TEST(copies, a_causal_write_is_not_retried_behind_a_later_one)
     world_close();
 }
 
+TEST(copies, a_malformed_reply_of_a_causal_replica_becomes_an_error)
+{
+    struct op get, set;
+
+    ring_open(3, 1, 2);
+    ring->is_causal = true;
+    say(&get, GATEWAY_READ, NULL);
+    turn(0);
+    reply(0, STR("not the reply of ring.see"));
+    CHECK(get.done == 1 && get.failed && strstr(get.reply, "NOQUORUM"));
+    say(&set, GATEWAY_WRITE, NULL);
+    turn(0);
+    reply(1, STR("not the reply of ring.see"));
+    CHECK(set.done == 1 && set.failed && strstr(set.reply, "UNKNOWN"));
+    world_close();
+}
+
 /* Each element of a short command has its key and its dot in them. */
 TEST(copies, news_that_no_entry_takes_are_left_to_the_exchange)
 {
@@ -512,6 +529,7 @@ TEST(copies, news_that_no_entry_takes_are_left_to_the_exchange)
 }
 
 TEST_MAIN(RUN(copies, a_causal_write_is_not_retried_behind_a_later_one),
+          RUN(copies, a_malformed_reply_of_a_causal_replica_becomes_an_error),
           RUN(copies, news_that_no_entry_takes_are_left_to_the_exchange),
           RUN(copies, a_call_of_a_clients_session_is_that_call_at_its_replica),
           RUN(copies, tell_all_who_wait_when_their_partition_is_gone),
