@@ -103,7 +103,7 @@ struct queued { /* submit.c: requests not yet proposed or read */
     u8 query;          /* reads: enum query_state (queries.h) */
     u8 slices;         /* reads: that it has run without a snapshot, while entries waited */
     bool has_yielded;  /* reads: by queries_yield */
-    bool was_behind;   /* reads: has waited in read.behind */
+    bool was_behind;   /* reads: has waited for a long read */
     bool is_near;      /* reads: a query of follow.c, */
     nanos fresh_at;    /* with follow.fresh_at of its state */
     u64 aside;         /* reads: the machine's number of one that goes on beside writes, */

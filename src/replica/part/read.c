@@ -443,10 +443,12 @@ void read_on_leadership_end(struct part *p)
 static void expire_reads(struct part *p)
 {
     size_t n = p->read.ready.count;
+    bool has_long_read = p->read.walking;
 
     for (size_t i = 0; i < n; i++) {
         struct queued q = *(struct queued *)fifo_first(&p->read.ready);
         fifo_pop(&p->read.ready);
+        q.was_behind |= has_long_read;
         if (p->now >= q.req.deadline && p->read.walking && i == 0) {
             read_forget_walk(p);
             finish(p, &q, PART_TOLD, part_tell(p, &(struct outcome){.kind = OUTCOME_WALK_LONG}));

@@ -11,6 +11,7 @@ static struct world {
     struct kvs_image *image;
     struct kvs *kvs;
     u32 answers, runs, connection;
+    u32 overloaded; /* reads that expired, and named the limit of long reads */
     bool is_long; /* each read rests once */
     bool is_endless, has_snapshots, is_aside, aside_ends;
     size_t answer_bytes;
@@ -40,6 +41,7 @@ static void take_answer(void *context, const struct part_answer *a)
 {
     (void)context;
     w.answers += a->status == PART_DONE;
+    w.overloaded += a->status == PART_EXPIRED && str_equal(a->reply, STR("partition.queries"));
 }
 
 static struct buf *begin_frame(void *context, node_id to, const struct frame *f)
@@ -306,6 +308,18 @@ TEST(read, a_long_read_lets_no_write_of_its_own_connection_pass)
     close_with_queues();
 }
 
+TEST(read, reads_that_expire_behind_a_long_read_name_its_limit)
+{
+    world_open();
+    w.is_endless = true;
+    for (u32 i = 0; i < PIPELINE; i++) ask("lease");
+    CHECK_OK(read_turn(&w.p));
+    w.p.now += NANOS_SEC;
+    CHECK_OK(read_turn(&w.p));
+    CHECK_EQ(w.overloaded, PIPELINE - 1);
+    world_close();
+}
+
 TEST(read, a_lease_read_asks_nobody)
 {
     world_open();
@@ -436,6 +450,7 @@ TEST_MAIN(RUN(read, a_query_begins_again_when_writes_wait_for_a_checkpoint),
           RUN(read, a_long_read_without_a_snapshot_lets_writes_pass_until_one_is_free),
           RUN(read, the_end_of_a_waiting_read_releases_its_pipeline),
           RUN(read, a_long_read_lets_no_write_of_its_own_connection_pass),
+          RUN(read, reads_that_expire_behind_a_long_read_name_its_limit),
           RUN(read, a_lease_read_asks_nobody),
           RUN(read, a_leader_read_does_not_restart_the_walk_of_a_local_read), RUN(read, a_quorum_read_is_confirmed_though_the_lease_holds),
           RUN(read, long_answers_are_made_in_several_turns), RUN(read, behind_a_long_answer_what_nobody_waits_for_does_not_run),
