@@ -45,6 +45,8 @@ class Keyspace:
     def __init__(self, cluster: Cluster, name: str, configuration: Configuration, *settings: str,
                  exists: bool = False):
         self.cluster, self.name, self.configuration = cluster, name, configuration
+        if any(word.startswith("history=") for word in (*configuration.settings, *settings)):
+            administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
         if not exists:
             cluster.make_keyspace(name, *configuration.settings, *settings)
             for key in configuration.split_at:

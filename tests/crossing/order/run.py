@@ -139,7 +139,6 @@ def body(suite):
     with Cluster(os.path.join(suite.dir, "order"), 4, flags=flags) as cluster:
         cluster.start()
         administer(cluster, "rebalance", "pause")  # a new leader may refuse a pipelined read
-        administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
         for configuration in CONFIGURATIONS:
             if suite.wants(claim := f"{configuration.name}: a read of an expired key"):
                 with suite.case(claim):

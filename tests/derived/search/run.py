@@ -183,7 +183,6 @@ def key_rules(cluster):
 
 
 def past(cluster):
-    administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
     c = connect(Keyspace(cluster, "past", BY_NAME["history-hash"]), cluster.node(1))
     fill(c, 50)
     c.must("FT.CREATE", "numbers", *NUMBERS)
