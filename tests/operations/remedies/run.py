@@ -12,7 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from lib.cluster import ROOT
 from lib.namespaces import in_namespaces, must
 from lib.remedies import CASES, LITERAL, PATTERNS
-from lib.report import expect, run_cases
+from lib.report import expect, in_own_directory, run_cases
 
 
 def coverage(_):
@@ -32,4 +32,4 @@ if __name__ == "__main__":
     for module in sorted(Path(__file__).parent.glob("of_*.py")):
         importlib.import_module(module.stem)
     run_cases("remedies", [("each remedy has a test", coverage),
-                           *((case.claim(), case.run) for case in CASES)])
+                           *((case.claim(), in_own_directory(case.run)) for case in CASES)])

@@ -21,7 +21,7 @@ from people import PEOPLE, People, equal, says
 
 from lib.cluster import binary
 from lib.patience import administer
-from lib.report import expect, run, wait_until
+from lib.report import expect, in_own_directory, run, wait_until
 
 ANN, BOB = "ann-canary", "bob-stays"
 STEPS = ("compact", "rotate", "manifest", "drain-log", "checkpoint", "destroy")
@@ -465,7 +465,7 @@ def body(suite):
         for name in "QUORATE_USER", "QUORATE_PASSWORD":  # of the cluster of an earlier case
             os.environ.pop(name, None)
         with suite.case(claim):
-            case(os.path.join(suite.dir, case.__name__))
+            in_own_directory(case)(suite.dir)
 
 
 if __name__ == "__main__":

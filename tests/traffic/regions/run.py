@@ -30,7 +30,7 @@ from lib import s3 as s3_tests
 from lib.cluster import LONG_ELECTION_TIMEOUT, Cluster, http_get
 from lib.patience import administer
 from lib.proxy import Proxies, isolate
-from lib.report import expect, run, wait_until
+from lib.report import expect, in_own_directory, run, wait_until
 
 ONE_WAY_S = 0.025
 
@@ -222,7 +222,7 @@ CASES = [
 def body(suite):
     for claim, case in suite.selected(CASES):
         with suite.case(claim):
-            case(os.path.join(suite.dir, case.__name__))
+            in_own_directory(case)(suite.dir)
 
 
 if __name__ == "__main__":
