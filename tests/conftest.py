@@ -81,7 +81,12 @@ def pytest_collection_modifyitems(config, items):
         return (is_named(folder_of(item.path, config), config.option.suites.split())
                 and (config.option.tier != "quick" or item.get_closest_marker("quick")))
 
-    items[:] = sorted(filter(is_chosen, items), key=scripts.start_order)
+    items[:] = map(results.resumed, sorted(filter(is_chosen, items), key=scripts.start_order))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    results.record_result(item, (yield).get_result())
 
 
 @pytest.hookimpl(trylast=True)  # after the test function

@@ -3,6 +3,7 @@ import functools
 import hashlib
 import json
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from lib.cache import CACHE
 
 # With another value of one of these, a suite does something else.
 VARIABLES = ("LONG", "SERVER", "SEED", "ONLY", "NODE_FLAGS", "FUZZ_SECONDS", "QUORATE_BIN")
+COUNTS = pytest.StashKey()  # of an item whose test has passed
 
 
 @functools.cache
@@ -27,25 +29,49 @@ def fingerprint(root):
     return f"{git('rev-parse', '--short=12', 'HEAD').decode().strip()}-{digest.hexdigest()[:12]}"
 
 
-def record_of(config, name):
-    """The file that holds a suite's counts once the suite has passed. None without --resume,
-    and outside a git checkout."""
+def record_of(item):
+    """The directory for what an item has passed. None without --resume, and outside a git
+    checkout."""
+    config = item.config
     if not config.option.resume or not (config.rootpath / ".git").exists():
         return None
     folder = f"{fingerprint(config.rootpath)}-{config.option.tier}"
-    return Path(CACHE, "passed", folder, name.replace("/", "-"))
+    digest = hashlib.sha256(f"{item.path}::{item.name}".encode()).hexdigest()[:12]
+    name = re.sub(r"\W", "-", item.name)
+    return Path(CACHE, "passed", folder, f"{name:.60}-{digest}")
 
 
-def read_record(record):
-    return tuple(json.loads(record.read_text())) if record and record.exists() else None
+def counts_of(report):
+    told = dict(report.user_properties) if report.when == "call" else {}
+    return told.get("counts", (report.passed, report.failed, report.skipped))
 
 
-def write_record(record, counts):
-    """A suite that skipped everything runs again: the machine may have what it lacked."""
-    if record and counts[0]:
-        record.parent.mkdir(parents=True, exist_ok=True)
-        record.with_suffix(".new").write_text(json.dumps(counts))
-        record.with_suffix(".new").rename(record)
+class PassedEarlier(pytest.Item):
+    def runtest(self):
+        counts = json.loads((record_of(self) / "counts.json").read_text())
+        self.user_properties += [("counts", counts), ("note", "passed earlier")]
+
+    def reportinfo(self):
+        return self.path, None, self.name
+
+
+def resumed(item):
+    """The item, or a substitute that reports its recorded counts."""
+    record = record_of(item)
+    if record and (record / "counts.json").exists():
+        return PassedEarlier.from_parent(item.parent, name=item.name)
+    return item
+
+
+def record_result(item, report):
+    """An item that skipped everything runs again: the machine may have what it lacked."""
+    if report.when == "call" and report.passed and counts_of(report)[0]:
+        item.stash[COUNTS] = counts_of(report)
+    record = record_of(item)
+    if record and report.when == "teardown" and report.passed and COUNTS in item.stash:
+        record.mkdir(parents=True, exist_ok=True)
+        (record / "counts.new").write_text(json.dumps(item.stash[COUNTS]))
+        (record / "counts.new").rename(record / "counts.json")
 
 
 class Summary:
@@ -65,13 +91,13 @@ class Summary:
     def pytest_runtest_logreport(self, report):
         if report.when != "call" and report.passed:
             return
-        told = dict(report.user_properties) if report.when == "call" else {}
-        counts = told.get("counts", (report.passed, report.failed, report.skipped))
+        counts = counts_of(report)
+        note = dict(report.user_properties).get("note", "")
         self.total = [old + new for old, new in zip(self.total, counts, strict=True)]
         self.terminal.write_line(
             f"{'FAILED' if report.failed else 'ok':6} {report.head_line:24} {counts[0]:5} passed"
             f" {counts[1]:3} failed {counts[2]:3} skipped {report.duration:5.0f} s"
-            f" {told.get('note', '')}".rstrip())
+            f" {note}".rstrip())
         self.terminal.flush()
 
     def pytest_sessionfinish(self, exitstatus):

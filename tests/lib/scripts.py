@@ -64,10 +64,6 @@ class Script(pytest.Item):
             self.add_marker(pytest.mark.xdist_group("computing"))
 
     def runtest(self):
-        record = results.record_of(self.config, self.name)
-        if counts := results.read_record(record):
-            self.user_properties += [("counts", counts), ("note", "passed earlier")]
-            return
         log = self.build / "test-logs" / f"{self.name.replace('/', '-')}.log"
         log.parent.mkdir(parents=True, exist_ok=True)
         scratch = tempfile.mkdtemp(prefix="quorate-tests-")
@@ -82,7 +78,6 @@ class Script(pytest.Item):
             raise ScriptFailed("\n".join([*shown[start:][:SHOWN_LINES], *problems,
                                           f"The output is in {log}, the data in {scratch}."]))
         shutil.rmtree(scratch, ignore_errors=True)
-        results.write_record(record, counts)
 
     @contextlib.contextmanager
     def turn(self):
@@ -96,7 +91,8 @@ class Script(pytest.Item):
         if self.path.stem != "run":
             command = [sys.executable, self.path, *([] if os.environ.get("LONG") else ["--short"])]
         cases = [] if self.selection.is_whole else self.selection.cases
-        env = os.environ | {"TMPDIR": scratch, "TEST_CASES": "\n".join(cases)}
+        env = os.environ | {"TMPDIR": scratch, "TEST_CASES": "\n".join(cases),
+                            "TEST_RECORD": str(results.record_of(self) or "")}
         # A file, not a pipe: a server that outlives the suite must not keep the runner waiting.
         with log.open("w") as output:
             child = subprocess.Popen([*DIE_WITH_PARENT, *command], cwd=self.config.rootpath,

@@ -153,18 +153,29 @@ def test_an_interrupted_run_continues_on_the_same_source_only(tree):
     for name, middle in ("a", ""), ("b", "[ ! -e cache/hang ] || exec tail -f /dev/null"):
         tree.write(f"tests/{name}/run.sh", f"#!/bin/sh\necho {name} >>cache/runs\n{middle}\n"
                                            "echo 1 passed, 0 failed, 0 skipped\n")
+    tree.write("tests/a/test_a.py", """
+        def test_a():
+            with open("cache/runs", "a") as runs:
+                print("function", file=runs)
+        """)
     for words in ("init", "add source", "-c user.name=a -c user.email=a@b commit -m a"):
         assert tree.run("git", *words.split())[0] == 0, tree.output
     with subprocess.Popen([sys.executable, "-m", "pytest", "--resume"], cwd=tree.root,
                           env=tree.env) as first:
-        wait_until(lambda: started() == ["a", "b"], "the second suite starts")
+        wait_until(lambda: started() == ["a", "function", "b"], "the second suite starts")
         first.send_signal(signal.SIGKILL)
     (tree.root / "cache/hang").unlink()
-    assert tree.pytest("--resume") == counts(2, 0), tree.output
-    assert started() == ["a", "b", "b"]
+    assert tree.pytest("--resume") == counts(3, 0), tree.output
+    assert started() == ["a", "function", "b", "b"]
     tree.write("source", "two")
-    assert tree.pytest("--resume") == counts(2, 0), tree.output
-    assert started() == ["a", "b", "b", "a", "b"]
+    assert tree.pytest("--resume") == counts(3, 0), tree.output
+    assert started() == ["a", "function", "b", "b", "a", "function", "b"]
+    tree.write("tests/a/test_teardown.py", """
+        def test_teardown(request):
+            request.addfinalizer(lambda: 1 / 0)
+        """)
+    for _ in range(2):
+        assert tree.pytest("--resume") == counts(4, 1), tree.output
 
 
 PROGRAM = """
