@@ -59,7 +59,7 @@ package-test: setup-tests build
 test: $(if $(filter quick,$(TIER)),setup-quick,setup-tests) build
 	@$(RUN_TESTS) --tier $(TIER)
 
-# A second run on the same source leaves out the suites that have passed, unless AGAIN=1.
+# A second run on the same source leaves out what has passed, unless AGAIN=1.
 test-all: setup-tests build
 	@$(RUN_TESTS) --tier all $(if $(AGAIN),,--resume)
 
@@ -81,7 +81,7 @@ fuzz: setup-tests
 
 # make mutants ARGS="--rate read_without_lease". tests/README.md describes the rows of tests/tooling/mutants/known.txt.
 mutants: setup-tests
-	@tests/tooling/mutants/run.sh $(ARGS)
+	@tests/tooling/mutants/run.sh --kinds scenario,unit,suite $(ARGS)
 
 # Kills, pauses and cuts of real processes, the long variants of what `make test-all` runs.
 chaos: setup-tests build

@@ -3,6 +3,7 @@
 Each catch has a control: the same run without the mutant, which must pass."""
 import argparse
 import collections
+import fcntl
 import functools
 import os
 import re
@@ -11,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
@@ -22,6 +24,7 @@ KNOWN = "tests/tooling/mutants/known.txt"
 # The table of each other protocol core has its own mutants_test.c, which `make mutants` runs.
 TABLES = ["src/verify/sim/mutants.def", "src/verify/sim/mutants/*.def",
           "src/model/coordinator/mutants.def"]
+RECORD = os.environ.get("TEST_RECORD")  # of `make test-all`: has a file for each caught mutant
 SEEDS = range(1, 21)
 TEST_SECONDS_MAX = 400  # of processor time
 CONTROL_LOCKS: dict[object, threading.Lock] = collections.defaultdict(threading.Lock)
@@ -46,18 +49,16 @@ def read_rows() -> dict[str, str]:
     problems += [f"{name} has two rows" if name in mutants else f"{name} is no mutant"
                  for name in named - mutants]
     problems += [f"{name} names no checker" for name, row in rows
-                 if is_scenario(row) and not row.partition(" => ")[2].strip()]
+                 if kind_of(row) == "scenario" and not row.partition(" => ")[2].strip()]
     if problems:
         sys.exit("\n".join(f"{KNOWN}: {problem}" for problem in problems))
     return dict(rows)
 
 
-def is_scenario(row: str) -> bool:
-    return row.startswith("--")
-
-
-def is_unit_test(row: str) -> bool:
-    return bool(re.fullmatch(r"\w+_test", row))
+def kind_of(row: str) -> str:
+    if row.startswith("--"):
+        return "scenario"
+    return "unit" if re.fullmatch(r"\w+_test", row) else "suite"
 
 
 @functools.cache
@@ -151,14 +152,32 @@ def check_suite(mutant: str, row: str) -> str:
 
 
 def check(mutant: str, row: str, measures_rate: bool) -> tuple[bool, str]:
+    record = Path(RECORD, mutant) if RECORD else None
+    if record and record.exists():
+        return True, f"{mutant}: caught earlier"
+    began = time.monotonic()
     try:
-        if is_scenario(row):
+        if kind_of(row) == "scenario":
             catcher = check_scenario(mutant, row, measures_rate)
         else:
-            catcher = (check_unit_test if is_unit_test(row) else check_suite)(mutant, row)
+            catcher = (check_unit_test if kind_of(row) == "unit" else check_suite)(mutant, row)
     except (NotCaughtError, OSError) as problem:
         return False, f"FAILED: {mutant}: {problem}"
-    return True, f"{mutant}: caught by {catcher}"
+    if record:
+        record.parent.mkdir(parents=True, exist_ok=True)
+        record.touch()
+    return True, f"{mutant}: caught by {catcher} ({time.monotonic() - began:.1f} s)"
+
+
+def build(targets: set[str], jobs: int) -> None:
+    """Two suites share the build. Configuring it again could relink a program that is in use."""
+    BUILD.mkdir(exist_ok=True)
+    with open(BUILD / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (BUILD / "build.ninja").exists():
+            subprocess.run(["cmake", "-S", ROOT, "-B", BUILD, "-G", "Ninja",
+                            "-DQUORATE_MUTANTS=ON"], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(["ninja", "--quiet", "-C", BUILD, f"-j{jobs}", *targets], check=True)
 
 
 def main() -> None:
@@ -166,25 +185,23 @@ def main() -> None:
     parser.add_argument("names", nargs="*", help="only these mutants")
     parser.add_argument("--rate", action="store_true",
                         help="run only scenarios, each with all 20 seeds; half must catch")
+    parser.add_argument("--kinds", default="scenario,unit,suite", help="only these kinds of row")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     options = parser.parse_args()
 
     rows = read_rows()
     if unknown := set(options.names) - set(rows):
         sys.exit(f"no such mutant: {' '.join(sorted(unknown))}")
-    rows = {name: rows[name] for name in options.names or rows
-            if is_scenario(rows[name]) or not options.rate}
+    kinds = ["scenario"] if options.rate else options.kinds.split(",")
+    rows = {name: rows[name] for name in options.names or rows if kind_of(rows[name]) in kinds}
     if not rows:
-        sys.exit("none of these mutants has a scenario")
-    targets = {"quorate", *filter(is_unit_test, rows.values())}
-    subprocess.run(["cmake", "-S", ROOT, "-B", BUILD, "-G", "Ninja", "-DQUORATE_MUTANTS=ON"],
-                   check=True, stdout=subprocess.DEVNULL)
-    subprocess.run(["ninja", "--quiet", "-C", BUILD, f"-j{options.jobs}", *targets], check=True)
+        sys.exit(f"none of these mutants has a {' or a '.join(kinds)}")
+    build({"quorate", *(row for row in rows.values() if kind_of(row) == "unit")}, options.jobs)
 
     failed = 0
     # Suites share their ports and mostly wait, so they run one at a time, beside the others.
     with ThreadPoolExecutor(options.jobs) as computing, ThreadPoolExecutor(1) as suites:
-        checks = [(computing if is_scenario(row) or is_unit_test(row) else suites)
+        checks = [(suites if kind_of(row) == "suite" else computing)
                   .submit(check, name, row, options.rate) for name, row in rows.items()]
         for done in as_completed(checks):
             is_caught, line = done.result()

@@ -20,8 +20,9 @@ COMPUTING = ["unit", "sim", "tooling/instructions", "tooling/tidy", "tooling/fuz
              "tooling/mutants", "tooling/sanitizers/address", "tooling/sanitizers/thread",
              "release/portable"]
 # These start early, or they would be left to run alone at the end.
-LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "operations/ops",
-           "operations/backups", "operations/drill", "derived/recomputation",
+LONGEST = ["tooling/mutants/processes", "redis/tcl", "etcd/kubernetes", "etcd/compat",
+           "release/package", "operations/ops", "operations/backups", "operations/drill",
+           "derived/recomputation",
            "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
            "kafka/compat", "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
 # Whole, these run last, on an idle machine: their programs or nodes have short time limits.

@@ -85,6 +85,20 @@ def test_a_scenario_stops_at_the_first_catch_and_shares_its_control(tmp_path):
     assert [line for line in runs if "--mutant" not in line] == ["sim --cluster --seeds 3 --jobs 1"]
 
 
+def test_kinds_select_rows(tmp_path):
+    assert run(tmp_path, "second suite --blind", "--kinds", "scenario,unit")[0] == 0
+    assert "0 passed, 1 failed" in run(tmp_path, "second suite --blind", "--kinds", "suite")[1]
+
+
+def test_a_resumed_run_repeats_only_the_missed_mutants(tmp_path, monkeypatch):
+    monkeypatch.setenv("TEST_RECORD", str(tmp_path / "record"))
+    assert run(tmp_path, "second blind_test")[0] == 1
+    returncode, output = run(tmp_path, "second blind_test")
+    assert returncode == 1
+    assert "first: caught earlier" in output
+    assert "second: missed by blind_test" in output
+
+
 @pytest.mark.parametrize(("last", "status", "text"), [
     (12, 0, "caught by 10 of 20 seeds"), (11, 1, "only 9 of 20 seeds")])
 def test_half_of_the_seeds_must_catch(tmp_path, last, status, text):
