@@ -28,8 +28,9 @@ class Filler:
     change = ("ks", "set")  # the command for its settings
     settings: tuple[str, ...] = ()
 
-    def __init__(self, cluster, name):
+    def __init__(self, cluster, name, settings=None):
         self.cluster, self.name, self.first, self.end = cluster, name, 0, 0
+        self.settings = settings or self.settings
         self.create()
 
     def create(self):

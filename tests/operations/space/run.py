@@ -184,6 +184,19 @@ def full_eventual_replica(directory):
         expect(data.get(last) is None, "the item is deleted")
 
 
+def writes_through_full_node(settings, directory):
+    with on_disks(directory, [80, 512, 512]) as cluster:
+        data = fillers.Redis(cluster, "data", settings)
+        write(data, 80 << 20)
+        expect(cluster.node(1).metric("disk_full"), "the client's node is full")
+        expect(data.get(data.end - 1) == data.value, "the last item is there")
+        with cluster.node(1).client() as client:
+            client.must("AUTH", data.name, "-")
+            commands = [("SET", "k", "v"), ("GET", "k"), ("DEL", "k"), ("GET", "k")]
+            replies = client.pipeline(50 * commands)
+        expect(replies == 50 * ["OK", b"v", 1, None], f"a pipeline keeps its order: {replies}")
+
+
 def verdict(cluster, *words):
     node = f"127.0.0.1:{cluster.node(1).admin_port}"
     return run_limited([cluster.binary, *words, "--node", node])
@@ -400,6 +413,19 @@ CASES = [
     ("full disks end the grace period of a dropped keyspace", kept_drop),
     ("garbage collection goes on after a shortage", garbage_after_shortage),
     ("a full eventual replica reads and deletes what it lacks", full_eventual_replica),
+    *(
+        (
+            f"clients write through the one full node: {' '.join(settings)}",
+            functools.partial(writes_through_full_node, settings),
+        )
+        for settings in (
+            ["consistency=linearizable"],
+            ["consistency=eventual"],
+            ["consistency=eventual", "read=1"],
+            ["consistency=causal"],
+            ["leader=none"],
+        )
+    ),
     ("scripts free large disks that another program has filled at once", large_disks_fill_at_once),
     ("writes return after another program has taken the working space", working_space_is_taken),
     ("a disk quota refuses the writes of a ledger's agent", quota_of_agent),

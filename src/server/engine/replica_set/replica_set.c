@@ -288,6 +288,21 @@ struct set_member *replica_set_nearest(struct replica_set *s)
     return best;
 }
 
+struct set_member *replica_set_nearest_with_space(struct replica_set *s, u32 quorum)
+{
+    struct set_member *nearest = replica_set_nearest(s), *best = NULL;
+
+    if (LIKELY(!nearest || !self_knows_full(s->front->self, nearest->node)) ||
+        replica_set_lacks_space(s, quorum))
+        return nearest;
+    for (u32 i = 0; i < s->count; i++) {
+        struct set_member *m = replica_set_at(s, (i + s->nearest) % s->count);
+        if (!is_usable(s, m) || self_knows_full(s->front->self, m->node)) continue;
+        if (!best || is_better(s, m, best)) best = m;
+    }
+    return best ? best : nearest;
+}
+
 struct gateway *replica_set_nearest_route(struct engine *e)
 {
     const struct set_member *m = replica_set_nearest(set_of(e));

@@ -90,6 +90,8 @@ static inline struct outcome replica_set_outcome(const struct replica_set *s, u3
 struct gateway *replica_set_route(const struct replica_set *s, node_id node); /* or NULL */
 bool replica_set_is_in_reach(const struct replica_set *s, const struct set_member *m);
 struct set_member *replica_set_nearest(struct replica_set *s); /* NULL: none is in reach */
+/* The same, but passes over full disks while `quorum` voters have space. */
+struct set_member *replica_set_nearest_with_space(struct replica_set *s, u32 quorum);
 struct rcbuf *replica_set_entry(const str *argv, u32 argc); /* an engine's command to one replica */
 
 /* ---- the gateways of all members ---- */

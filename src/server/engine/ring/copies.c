@@ -222,11 +222,43 @@ static void limit_held(struct call *k)
     if (!k->client->deadline && deadline < self->now + timeout) k->client->deadline = deadline;
 }
 
+struct copy *copies_nearest(struct copies *c)
+{
+    if (MUTANT(ring_write_stays_at_full_disk)) return copy_from(replica_set_nearest(&c->set));
+    return copy_from(replica_set_nearest_with_space(&c->set, c->writes));
+}
+
+static struct gateway *nearest_route(struct engine *e)
+{
+    const struct copy *at = copies_nearest(copies_from(e));
+
+    return at ? at->member.gateway : NULL;
+}
+
+/* A local read and a client's session belong to one replica, even if its disk is full. */
+static bool is_bound_to_replica(const struct call *k)
+{
+    const struct gateway_request *r = k->client;
+
+    if (r->kind == GATEWAY_READ) return r->level.kind == LEVEL_LOCAL;
+    return r->kind != GATEWAY_WRITE || entry_op(rcbuf_str(r->entry)) != ENTRY_COMMAND ||
+           call_is_of_session(k);
+}
+
+struct copy *call_nearest(const struct call *k)
+{
+    struct copies *c = k->copies;
+
+    if (UNLIKELY(c->set.front->self->full_nodes.count) && !is_bound_to_replica(k))
+        return copies_nearest(c);
+    return copy_from(replica_set_nearest(&c->set));
+}
+
 static void begin(struct call *k)
 {
     struct copies *c = k->copies;
     struct gateway_request *r = k->client;
-    struct copy *at = copy_from(replica_set_nearest(&c->set));
+    struct copy *at = call_nearest(k);
     bool writes = r->kind == GATEWAY_WRITE, looks = k->turn.looks || k->removes || !writes;
 
     if (k->held_until) limit_held(k);
@@ -515,7 +547,7 @@ const struct engine_ops copies_engine = {
     .fail_all = copies_fail_all,
     .on_peer_lost = replica_set_on_peer_lost,
     .route_to = replica_set_route_to,
-    .nearest = replica_set_nearest_route,
+    .nearest = nearest_route,
     .has_caught_up = copies_has_caught_up,
     .hasten = copies_hasten,
     .reach = reach,

@@ -60,6 +60,10 @@ struct call {
     } others[];
 };
 
+/* The replica that executes most requests, and the one for this call. NULL: none is in reach. */
+struct copy *copies_nearest(struct copies *c);
+struct copy *call_nearest(const struct call *k);
+
 /* The client hears of it, once. */
 void call_answer(struct call *k, const struct gateway_reply *reply);
 void call_refuse(struct call *k, enum outcome_kind kind);

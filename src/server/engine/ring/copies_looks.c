@@ -88,7 +88,7 @@ static void fetch_differences(struct call *k)
 static bool asks_others(struct call *k)
 {
     bool was_told = k->has_own && k->own_fence == RING_LACKS;
-    struct copy *at = copy_from(replica_set_nearest(&k->copies->set));
+    struct copy *at = call_nearest(k);
 
     for (u32 i = 0; i < k->other_count; i++)
         was_told |= k->others[i].has && k->others[i].fence == RING_LACKS;

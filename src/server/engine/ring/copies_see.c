@@ -34,7 +34,7 @@ static bool lacks_causes(struct part *part)
 bool copies_sees_here(const struct copies *c, const struct gateway_order *o)
 {
     struct part *part = c->set.front->partition->part;
-    const struct copy *at = copy_from(replica_set_nearest((struct replica_set *)&c->set));
+    const struct copy *at = copies_nearest((struct copies *)c);
     struct dots mine = {0};
 
     if (!part || !at || at->member.node != c->set.front->self->config.self) return false;
@@ -141,7 +141,7 @@ void copies_see_again(struct copies *c, nanos now)
 
     while (c->seeing && (k = next_due(c, now))) {
         call_stop_seeing(k);
-        struct copy *at = copy_from(replica_set_nearest(&c->set));
+        struct copy *at = call_nearest(k);
         if (at) k->at = at;
         if (at)
             see(k);

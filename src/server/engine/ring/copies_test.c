@@ -506,6 +506,46 @@ TEST(copies, a_malformed_reply_of_a_causal_replica_becomes_an_error)
     world_close();
 }
 
+/* The node that gets a request, while the nodes 1 to `full` have full disks. */
+static node_id executor_of(struct gateway_request request, u32 writes, u32 full)
+{
+    const str argv[] = {STR("get"), STR("a")};
+    struct op op = {.req = request};
+
+    ring_open(3, 1, writes);
+    for (u32 i = 0; i < full; i++) w.self.full_nodes.ids[w.self.full_nodes.count++] = i + 1;
+    if (!request.entry) op.req.entry = replica_set_entry(argv, ARRAY_LEN(argv));
+    op.req.done = on_done;
+    gateway_submit(w.g, &op.req);
+    turn(0);
+    CHECK_EQ(w.count, 1);
+    node_id at = w.asked[0].at;
+    world_close();
+    return at;
+}
+
+TEST(copies, requests_pass_over_full_disks_while_a_write_quorum_has_space)
+{
+    const struct gateway_request write = {.kind = GATEWAY_WRITE}, read = {.kind = GATEWAY_READ};
+
+    CHECK_EQ(executor_of(write, 2, 0), 1);
+    CHECK(executor_of(write, 2, 1) != 1);
+    CHECK_EQ(executor_of(read, 2, 1), executor_of(write, 2, 1));
+    CHECK_EQ(executor_of(write, 1, 2), 3);
+    CHECK_EQ(executor_of(write, 2, 2), 1); /* which refuses, so the outcome is known */
+    CHECK_EQ(executor_of(write, 3, 1), 1);
+}
+
+TEST(copies, a_local_read_and_a_session_stay_at_a_full_disk)
+{
+    struct gateway_request r = {.kind = GATEWAY_READ, .level.kind = LEVEL_LOCAL};
+
+    CHECK_EQ(executor_of(r, 2, 1), 1);
+    r = (struct gateway_request){
+        .kind = GATEWAY_WRITE, .entry = entry_make(&(struct entry){.op = ENTRY_COMMAND, .seq = 1})};
+    CHECK_EQ(executor_of(r, 2, 1), 1);
+}
+
 /* Each element of a short command has its key and its dot in them. */
 TEST(copies, news_that_no_entry_takes_are_left_to_the_exchange)
 {
@@ -530,6 +570,8 @@ TEST(copies, news_that_no_entry_takes_are_left_to_the_exchange)
 
 TEST_MAIN(RUN(copies, a_causal_write_is_not_retried_behind_a_later_one),
           RUN(copies, a_malformed_reply_of_a_causal_replica_becomes_an_error),
+          RUN(copies, requests_pass_over_full_disks_while_a_write_quorum_has_space),
+          RUN(copies, a_local_read_and_a_session_stay_at_a_full_disk),
           RUN(copies, news_that_no_entry_takes_are_left_to_the_exchange),
           RUN(copies, a_call_of_a_clients_session_is_that_call_at_its_replica),
           RUN(copies, tell_all_who_wait_when_their_partition_is_gone),
