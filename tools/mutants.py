@@ -172,12 +172,15 @@ def check(mutant: str, row: str, measures_rate: bool) -> tuple[bool, str]:
 def build(targets: set[str], jobs: int) -> None:
     """Two suites share the build. Configuring it again could relink a program that is in use."""
     BUILD.mkdir(exist_ok=True)
-    with open(BUILD / "lock", "w") as lock:
+    lock = os.open(BUILD, os.O_RDONLY)  # the same as build_target of tests/lib/cluster.py
+    try:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (BUILD / "build.ninja").exists():
             subprocess.run(["cmake", "-S", ROOT, "-B", BUILD, "-G", "Ninja",
                             "-DQUORATE_MUTANTS=ON"], check=True, stdout=subprocess.DEVNULL)
         subprocess.run(["ninja", "--quiet", "-C", BUILD, f"-j{jobs}", *targets], check=True)
+    finally:
+        os.close(lock)
 
 
 def main() -> None:

@@ -13,7 +13,7 @@ count() {
 }
 
 count tools/mutants.py --kinds scenario,unit "$@"
-flock build-mutants/lock ninja -C build-mutants "${programs[@]}" >/dev/null || exit 1
+flock build-mutants ninja -C build-mutants "${programs[@]}" >/dev/null || exit 1
 for program in "${programs[@]}"; do count "build-mutants/$program"; done
 echo "$passed passed, $failed failed, 0 skipped"
 [ "$failed" -eq 0 ]
