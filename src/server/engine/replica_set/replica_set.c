@@ -262,45 +262,49 @@ static bool is_better(const struct replica_set *s, const struct set_member *m,
     return is_late(s, best) && !is_late(s, m);
 }
 
-static bool is_usable(const struct replica_set *s, const struct set_member *m)
+static bool is_usable(const struct replica_set *s, const struct set_member *m, bool needs_space)
 {
+    if (needs_space && self_knows_full(s->front->self, m->node)) return false;
     return m->in_new && !m->lacks && replica_set_is_in_reach(s, m);
 }
 
-/* The local replica, else one in this datacentre, else any in reach. The choice stays until another
- * is better: a write supersedes only what its replica has seen, and pipelined requests overlap only
- * at one replica. */
-struct set_member *replica_set_nearest(struct replica_set *s)
+/* The local replica, else one in this datacentre, else any in reach. Among equals, the search takes
+ * the first from the position `*start`, and moves that position to it. */
+static struct set_member *find_nearest(const struct replica_set *s, bool needs_space, u32 *start)
 {
     struct set_member *best = NULL;
     u32 best_at = 0;
     struct set_member *own = replica_set_find(s, s->front->self->config.self);
 
-    if (own && is_usable(s, own)) return own;
+    if (own && is_usable(s, own, needs_space)) return own;
     for (u32 i = 0; i < s->count; i++) {
-        u32 at = (i + s->nearest) % s->count;
+        u32 at = (i + *start) % s->count;
         struct set_member *m = replica_set_at(s, at);
-        if (!is_usable(s, m) || (best && !is_better(s, m, best))) continue;
+        if (!is_usable(s, m, needs_space) || (best && !is_better(s, m, best))) continue;
         best = m;
         best_at = at;
     }
-    if (best) s->nearest = best_at + MUTANT(pipeline_spread_over_replicas);
+    if (best) *start = best_at + MUTANT(pipeline_spread_over_replicas);
     return best;
+}
+
+/* The choice stays until another is better: a write supersedes only what its replica has seen, and
+ * pipelined requests overlap only at one replica. */
+struct set_member *replica_set_nearest(struct replica_set *s)
+{
+    return find_nearest(s, false, &s->nearest);
 }
 
 struct set_member *replica_set_nearest_with_space(struct replica_set *s, u32 quorum)
 {
-    struct set_member *nearest = replica_set_nearest(s), *best = NULL;
+    struct set_member *nearest = replica_set_nearest(s);
 
     if (LIKELY(!nearest || !self_knows_full(s->front->self, nearest->node)) ||
         replica_set_lacks_space(s, quorum))
         return nearest;
-    for (u32 i = 0; i < s->count; i++) {
-        struct set_member *m = replica_set_at(s, (i + s->nearest) % s->count);
-        if (!is_usable(s, m) || self_knows_full(s->front->self, m->node)) continue;
-        if (!best || is_better(s, m, best)) best = m;
-    }
-    return best ? best : nearest;
+    u32 start = s->nearest; /* a copy, because sessions stay at the nearest replica */
+    struct set_member *with_space = find_nearest(s, true, &start);
+    return with_space ? with_space : nearest;
 }
 
 struct gateway *replica_set_nearest_route(struct engine *e)
