@@ -47,7 +47,6 @@ def working_wrappers(keyspace: Keyspace) -> set[str]:
 
 
 def check_rules(suite: Suite, cluster: Cluster) -> None:
-    administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
     keyspaces = [Keyspace(cluster, each.name, each) for each in CONFIGURATIONS
                  if each.name in WANTED or ("routes" in WANTED and not each.is_partitioned)]
     administer(cluster, "user", "set", "operator", "on", "role=operator", f">{PASSWORD}")

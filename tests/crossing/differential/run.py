@@ -152,7 +152,6 @@ def body(suite: Suite) -> None:
           contextlib.ExitStack() as stack):
         single.start()
         cluster.start()
-        administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
         with single.node(1).client() as client:
             table = read_table(client)
         proxy = ProxyEntry(free_port(cluster))

@@ -15,7 +15,6 @@ import admin_port
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.commands import Command, read_table
 from lib.keyspaces import CONFIGURATIONS, Keyspace
-from lib.patience import administer
 from lib.report import Suite, expect, run
 from pair import Side
 from scenarios import SCENARIOS
@@ -69,7 +68,6 @@ def body(suite: Suite) -> None:
     chosen = [c for c in CONFIGURATIONS if c.kind != "ledger"]  # see operations/backups
     with Cluster(os.path.join(suite.dir, "source"), 3, FLAGS) as source:
         source.start()
-        administer(source, "settings", "clock-bound=0")  # a busy machine exceeds any bound
         with source.node(1).client() as client:
             table = read_table(client)
         states = [fill(Keyspace(source, c.name, c), table, seed + at)
