@@ -171,12 +171,13 @@ void host_watch_disk(struct replica_host *host)
 {
     struct self *self = host->self;
     struct slow_disk *d = &host->disk;
-    bool was_stalling = d->is_stalling, is_full = wal_stats(host->wal)->full;
+    bool is_full = wal_stats(host->wal)->full;
     u64 durable = wal_durable(host->wal), staged = wal_staged(host->wal);
 
     slow_disk_observe(d, self->config.election_timeout_min, self->now, is_full ? staged : durable);
     if (!d->lsn && staged > durable && !is_full) slow_disk_time(d, env_mono(self->env), staged);
-    if (d->is_stalling == was_stalling) return;
+    if (d->is_stalling == self->disk_stalls) return;
+    self->disk_stalls = d->is_stalling;
     if (d->is_stalling)
         self_event(self, LOG_WARN, "disk stalls node=%u: nodes with faster disks should lead",
                    self->config.self);

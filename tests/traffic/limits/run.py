@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Real nodes with many partitions, slow disks and parked sagas.
 Ends with `N passed, N failed, N skipped`."""
+import itertools
 import json
 import os
 import subprocess
@@ -9,10 +10,15 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+from lib import fillers
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
+from lib.protocols import FourProtocols
 from lib.report import expect, run_cases, wait_until
 
 MIB = 1 << 20
+HANG_MS = 3_600_000
+ENGINES = ["consistency=linearizable", "consistency=eventual", "consistency=eventual read=1",
+           "consistency=causal", "consistency=causal read=2", "leader=none"]
 SHIM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_disk.c")
 
 
@@ -46,7 +52,7 @@ def tails_share_a_budget(folder: str) -> None:
                            "it catches up")
 
 
-class SlowDisks(Cluster):
+class SlowDisks(FourProtocols):
     def __init__(self, folder: str):
         super().__init__(folder, flags=["--io", "thread", *LONG_REQUEST_TIMEOUT])
         shim = os.path.join(folder, "slow_disk.so")
@@ -102,6 +108,32 @@ def slow_disks_move_nothing(folder: str) -> None:
             expect(moves <= 1, f"leadership moved {moves} times with writes of {ms} ms")
 
 
+def clients_pass_a_hung_log(folder: str) -> None:
+    with SlowDisks(os.path.join(folder, "hung")) as cluster:
+        cluster.start()
+        hung = cluster.node(1)
+        keyspaces = [fillers.Redis(cluster, f"keys{number}", settings.split())
+                     for number, settings in enumerate(ENGINES)]
+        others = [kind(cluster, kind.__name__.lower())
+                  for kind in (fillers.Etcd, fillers.Topic, fillers.Bucket, fillers.SmallObjects)]
+
+        def write_and_read(data: fillers.Filler) -> None:
+            wait_until(lambda: not data.add(), lambda: f"{data.name} takes a write: {data.add()}")
+            expect(data.get(data.end - 1) == data.value, f"{data.name} returns the write")
+
+        for data in keyspaces + others:
+            write_and_read(data)
+        cluster.delay(hung, HANG_MS)
+        cluster.write()
+        wait_until(lambda: "disk stalls" in hung.log_since_start(), "the node notices its disk")
+        for data in others:
+            write_and_read(data)
+        for data, node in itertools.product(keyspaces, cluster.nodes):
+            data.node = node.id
+            write_and_read(data)
+            expect(data.must("DEL", f"k{data.end - 1}") == 1, f"{data.name} deletes the write")
+
+
 def parked_saga_is_shown(folder: str) -> None:
     with Cluster(os.path.join(folder, "sagas"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
@@ -128,5 +160,7 @@ if __name__ == "__main__":
         ("the log tails of many partitions share one budget", tails_share_a_budget),
         ("a leader with a slow disk hands over until the disk is well", slow_leader_hands_over),
         ("leadership stays where it is when all disks are slow", slow_disks_move_nothing),
+        ("each model is written and read through each node while one log hangs",
+         clients_pass_a_hung_log),
         ("a parked saga shows in metrics and status", parked_saga_is_shown),
     ])

@@ -262,25 +262,37 @@ static bool is_better(const struct replica_set *s, const struct set_member *m,
     return is_late(s, best) && !is_late(s, m);
 }
 
-static bool is_usable(const struct replica_set *s, const struct set_member *m, bool needs_space)
+enum member_disk replica_set_disk(const struct replica_set *s, const struct set_member *m)
 {
-    if (needs_space && self_knows_full(s->front->self, m->node)) return false;
+    const struct gateway *f = s->front;
+
+    if (self_knows_full(f->self, m->node)) return MEMBER_DISK_FULL;
+    bool is_slow = is_remote(s, m) ? peers_marks(f->peers, m->node) & STATUS_DISK_SLOW
+                                   : f->self->disk_stalls;
+    return is_slow ? MEMBER_DISK_SLOW : MEMBER_DISK_HEALTHY;
+}
+
+static bool is_usable(const struct replica_set *s, const struct set_member *m,
+                      enum member_disk worst)
+{
+    if (worst != MEMBER_DISK_FULL && replica_set_disk(s, m) > worst) return false;
     return m->in_new && !m->lacks && replica_set_is_in_reach(s, m);
 }
 
 /* The local replica, else one in this datacentre, else any in reach. Among equals, the search takes
  * the first from the position `*start`, and moves that position to it. */
-static struct set_member *find_nearest(const struct replica_set *s, bool needs_space, u32 *start)
+static struct set_member *find_nearest(const struct replica_set *s, enum member_disk worst,
+                                       u32 *start)
 {
     struct set_member *best = NULL;
     u32 best_at = 0;
     struct set_member *own = replica_set_find(s, s->front->self->config.self);
 
-    if (own && is_usable(s, own, needs_space)) return own;
+    if (own && is_usable(s, own, worst)) return own;
     for (u32 i = 0; i < s->count; i++) {
         u32 at = (i + *start) % s->count;
         struct set_member *m = replica_set_at(s, at);
-        if (!is_usable(s, m, needs_space) || (best && !is_better(s, m, best))) continue;
+        if (!is_usable(s, m, worst) || (best && !is_better(s, m, best))) continue;
         best = m;
         best_at = at;
     }
@@ -292,19 +304,21 @@ static struct set_member *find_nearest(const struct replica_set *s, bool needs_s
  * pipelined requests overlap only at one replica. */
 struct set_member *replica_set_nearest(struct replica_set *s)
 {
-    return find_nearest(s, false, &s->nearest);
+    return find_nearest(s, MEMBER_DISK_FULL, &s->nearest);
 }
 
-struct set_member *replica_set_nearest_with_space(struct replica_set *s, u32 quorum)
+struct set_member *replica_set_nearest_healthy(struct replica_set *s, u32 quorum)
 {
     struct set_member *nearest = replica_set_nearest(s);
+    enum member_disk disk = nearest ? replica_set_disk(s, nearest) : MEMBER_DISK_HEALTHY;
 
-    if (LIKELY(!nearest || !self_knows_full(s->front->self, nearest->node)) ||
-        replica_set_lacks_space(s, quorum))
-        return nearest;
-    u32 start = s->nearest; /* a copy, because sessions stay at the nearest replica */
-    struct set_member *with_space = find_nearest(s, true, &start);
-    return with_space ? with_space : nearest;
+    if (disk == MEMBER_DISK_FULL && replica_set_lacks_space(s, quorum)) return nearest;
+    for (enum member_disk worst = MEMBER_DISK_HEALTHY; worst < disk; worst++) {
+        u32 start = s->nearest; /* a copy, because sessions stay at the nearest replica */
+        struct set_member *better = find_nearest(s, worst, &start);
+        if (better) return better;
+    }
+    return nearest;
 }
 
 struct gateway *replica_set_nearest_route(struct engine *e)

@@ -87,11 +87,17 @@ static inline struct outcome replica_set_outcome(const struct replica_set *s, u3
 
 /* ---- routes ---- */
 
+/* From best to worst. Slow follows the rule for leaders (server/host/slow_disk.h): this node's disk
+ * stalls, or another node reports a slow one. */
+enum member_disk { MEMBER_DISK_HEALTHY, MEMBER_DISK_SLOW, MEMBER_DISK_FULL };
+
+enum member_disk replica_set_disk(const struct replica_set *s, const struct set_member *m);
 struct gateway *replica_set_route(const struct replica_set *s, node_id node); /* or NULL */
 bool replica_set_is_in_reach(const struct replica_set *s, const struct set_member *m);
 struct set_member *replica_set_nearest(struct replica_set *s); /* NULL: none is in reach */
-/* The same, but passes over full disks while `quorum` voters have space. */
-struct set_member *replica_set_nearest_with_space(struct replica_set *s, u32 quorum);
+/* The nearest among the replicas with the best disk state. A full replica stays the choice if fewer
+ * than `quorum` voters have space, because it then refuses a write with a known outcome. */
+struct set_member *replica_set_nearest_healthy(struct replica_set *s, u32 quorum);
 struct rcbuf *replica_set_entry(const str *argv, u32 argc); /* an engine's command to one replica */
 
 /* ---- the gateways of all members ---- */

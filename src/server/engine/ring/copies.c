@@ -225,7 +225,7 @@ static void limit_held(struct call *k)
 struct copy *copies_nearest(struct copies *c)
 {
     if (MUTANT(ring_write_stays_at_full_disk)) return copy_from(replica_set_nearest(&c->set));
-    return copy_from(replica_set_nearest_with_space(&c->set, c->writes));
+    return copy_from(replica_set_nearest_healthy(&c->set, c->writes));
 }
 
 static struct gateway *nearest_route(struct engine *e)
@@ -235,7 +235,7 @@ static struct gateway *nearest_route(struct engine *e)
     return at ? at->member.gateway : NULL;
 }
 
-/* A local read and a client's session belong to one replica, even if its disk is full. */
+/* A local read and a client's session belong to one replica, whatever the state of its disk. */
 static bool is_bound_to_replica(const struct call *k)
 {
     const struct gateway_request *r = k->client;
@@ -248,10 +248,29 @@ static bool is_bound_to_replica(const struct call *k)
 struct copy *call_nearest(const struct call *k)
 {
     struct copies *c = k->copies;
+    struct set_member *nearest = replica_set_nearest(&c->set);
 
-    if (UNLIKELY(c->set.front->self->full_nodes.count) && !is_bound_to_replica(k))
-        return copies_nearest(c);
-    return copy_from(replica_set_nearest(&c->set));
+    if (LIKELY(!nearest || replica_set_disk(&c->set, nearest) == MEMBER_DISK_HEALTHY) ||
+        is_bound_to_replica(k))
+        return copy_from(nearest);
+    return copies_nearest(c);
+}
+
+/* A replica answers a read of changed keys only after its disk has the change, so a hung disk must
+ * not be part of a quorum that can do without it. */
+struct copy *call_next_voter(const struct call *k, u32 *cursor)
+{
+    struct replica_set *set = &k->copies->set;
+
+    while (*cursor < 2 * set->count) {
+        bool takes_slow = *cursor >= set->count;
+        struct copy *at = &k->copies->all[(*cursor)++ % set->count];
+        const struct set_member *m = &at->member;
+        if (at == k->at || !(m->in_old || m->in_new) || m->lacks) continue;
+        bool is_slow = replica_set_disk(set, m) == MEMBER_DISK_SLOW && !MUTANT(ring_asks_hung_disk);
+        if (is_slow == takes_slow && replica_set_is_in_reach(set, m)) return at;
+    }
+    return NULL;
 }
 
 static void begin(struct call *k)

@@ -63,6 +63,8 @@ struct call {
 /* The replica that executes most requests, and the one for this call. NULL: none is in reach. */
 struct copy *copies_nearest(struct copies *c);
 struct copy *call_nearest(const struct call *k);
+/* The other replicas that a quorum read may ask, slow disks last. `*cursor` begins at 0. */
+struct copy *call_next_voter(const struct call *k, u32 *cursor);
 
 /* The client hears of it, once. */
 void call_answer(struct call *k, const struct gateway_reply *reply);

@@ -170,13 +170,10 @@ void call_look(struct call *k)
     k->looked_at = env_mono(c->set.front->env);
     k->has_own = false;
     if (call_counts(k, k->at)) quorum_add(&asked, k->at);
-    for (u32 i = 0;
-         i < c->set.count && !k->agrees && !quorum_is(asked, k->want) && k->other_count < k->room;
-         i++) {
-        struct copy *at = &c->all[i];
-        bool counts = (at->member.in_old || at->member.in_new) && !at->member.lacks &&
-                      call_counts(k, at);
-        if (at == k->at || !counts || !replica_set_is_in_reach(&c->set, &at->member)) continue;
+    for (u32 cursor = 0; !k->agrees && !quorum_is(asked, k->want) && k->other_count < k->room;) {
+        struct copy *at = call_next_voter(k, &cursor);
+        if (!at) break;
+        if (!call_counts(k, at)) continue;
         quorum_add(&asked, at);
         call_ask(k, at, GATEWAY_READ, behind("ring.sum", k->client->entry), on_sum);
     }

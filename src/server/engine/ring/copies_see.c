@@ -231,11 +231,10 @@ void call_see(struct call *k)
     k->gives_up_at = now + SEEN_WAITS;
     if (k->client->deadline) k->gives_up_at = u64_min(k->gives_up_at, k->client->deadline);
     if (call_counts(k, k->at)) quorum_add(&asked, k->at);
-    for (u32 i = 0; i < c->set.count && !quorum_is(asked, k->want) && k->want > 1; i++) {
-        struct copy *at = &c->all[i];
-        bool is_asked = call_counts(k, at) || k->client->kind == GATEWAY_WRITE;
-        bool counts = (at->member.in_old || at->member.in_new) && !at->member.lacks && is_asked;
-        if (at == k->at || !counts || !replica_set_is_in_reach(&c->set, &at->member)) continue;
+    for (u32 cursor = 0; !quorum_is(asked, k->want) && k->want > 1;) {
+        struct copy *at = call_next_voter(k, &cursor);
+        if (!at) break;
+        if (!call_counts(k, at) && k->client->kind != GATEWAY_WRITE) continue;
         quorum_add(&asked, at);
         call_ask(k, at, GATEWAY_READ, replica_set_entry(&word, 1), on_clock);
     }

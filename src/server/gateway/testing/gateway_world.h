@@ -28,8 +28,8 @@ static struct world {
     struct partition partition;
     struct gateway *g;
     node_id leader, near;
-    const struct core *map; /* NULL: none has come yet */
-    u32 away, at_level_3;   /* nodes, as bits */
+    const struct core *map;           /* NULL: none has come yet */
+    u32 away, at_level_3, slow_disks; /* nodes, as bits */
     struct asked asked[ASKED_MAX];
     u32 count;
     struct frame frame; /* being sent */
@@ -66,6 +66,10 @@ u64 part_age_us(struct part *p, u64 hlc)
 }
 nanos peers_silence(const struct peers *p, node_id of) { return (void)p, (void)of, 0; }
 double peers_phi(const struct peers *p, node_id of) { return (void)p, (void)of, 0; }
+u64 peers_marks(const struct peers *p, node_id of)
+{
+    return (void)p, w.slow_disks & BIT(of) ? STATUS_DISK_SLOW : 0;
+}
 const struct core *map_newest(const struct map *m) { return (void)m, w.map; }
 u64 map_epoch(const struct map *m) { return (void)m, w.map ? core_cluster(w.map)->epoch : 0; }
 node_id map_core_leader(const struct map *m) { return (void)m, 1; }
