@@ -132,6 +132,16 @@ def clients_pass_a_hung_log(folder: str) -> None:
             data.node = node.id
             write_and_read(data)
             expect(data.must("DEL", f"k{data.end - 1}") == 1, f"{data.name} deletes the write")
+            write_and_read(data)
+        backup = os.path.join(folder, "backup")
+        cluster.quorate("backup", backup)
+    with FourProtocols(os.path.join(folder, "restored"), flags=LONG_REQUEST_TIMEOUT) as restored:
+        restored.start()
+        restored.quorate("restore", backup)
+        for data in keyspaces:
+            data.cluster = restored
+            wait_until(lambda data=data: data.get(data.end - 1) == data.value,
+                       f"the backup has the last write of {data.name}")
 
 
 def parked_saga_is_shown(folder: str) -> None:
@@ -160,7 +170,7 @@ if __name__ == "__main__":
         ("the log tails of many partitions share one budget", tails_share_a_budget),
         ("a leader with a slow disk hands over until the disk is well", slow_leader_hands_over),
         ("leadership stays where it is when all disks are slow", slow_disks_move_nothing),
-        ("each model is written and read through each node while one log hangs",
+        ("each model is written, read and backed up while one log hangs",
          clients_pass_a_hung_log),
         ("a parked saga shows in metrics and status", parked_saga_is_shown),
     ])

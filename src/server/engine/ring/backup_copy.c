@@ -1,10 +1,11 @@
-/* Which replica of an eventual partition is in a backup: that at the member with the least number in reach. It has to have what the others had when the
- * backup began; what only somebody out of reach has is not in it. */
+/* Which replica of an eventual partition is in a backup: the reachable member with the least node id, slow disks last. That replica must have
+ * what the others had when the backup began. The backup lacks changes that only an unreachable or hung replica has. */
 #include "server/engine/ring/copies_internal.h"
 
 #include "model/ring/ring.h"
 
 #define ONE_BACKUP (10 * NANOS_SEC) /* of asking again and again */
+#define HUNG_AFTER (ONE_BACKUP / 2)
 
 static void begin(struct copies *c, nanos now)
 {
@@ -12,15 +13,34 @@ static void begin(struct copies *c, nanos now)
     for (u32 i = 0; i < c->set.count; i++) c->all[i].then_at = 0;
 }
 
-/* What it had at the first time it was heard since. */
+static bool has_slow_disk(const struct copies *c, const struct copy *at)
+{
+    return replica_set_disk(&c->set, &at->member) == MEMBER_DISK_SLOW;
+}
+
+/* What it had at the first time it was heard since. A replica tells its clock only after its disk
+ * has all changes, so the last clock of a hung replica must do. */
 static bool was_heard(struct copies *c, struct copy *at)
 {
-    if (!at->then_at && at->said_at > c->backup_asked_at) {
+    nanos now = c->set.front->self->now;
+    bool is_hung = has_slow_disk(c, at) && now - c->backup_asked_at > HUNG_AFTER;
+
+    if (!at->then_at && (at->said_at > c->backup_asked_at || is_hung)) {
         dots_copy(&at->then, &at->said);
-        at->then_at = at->said_at;
+        at->then_at = now;
     }
     if (!at->then_at && at->exchange) exchange_soon(at->exchange);
     return at->then_at != 0;
+}
+
+/* A hung disk cannot log the backup's barrier, so replicas with slow disks come last. */
+static bool precedes_own(const struct copies *c, const struct copy *at)
+{
+    const struct self *self = c->set.front->self;
+
+    if (at->member.lacks) return false;
+    if (has_slow_disk(c, at) != self->disk_stalls) return self->disk_stalls;
+    return at->member.node < self->config.self;
 }
 
 bool copies_may_back_up(struct engine *e)
@@ -39,8 +59,7 @@ bool copies_may_back_up(struct engine *e)
         if (!at->exchange) may &= at->member.in_old; /* this one: not who comes, or stands in */
         if (!at->exchange || !at->member.in_old || !replica_set_is_in_reach(&c->set, &at->member))
             continue;
-        bool is_less = at->member.node < c->set.front->self->config.self && !at->member.lacks;
-        may &= was_heard(c, at) && !is_less && dots_covers(&mine, &at->then);
+        may &= was_heard(c, at) && !precedes_own(c, at) && dots_covers(&mine, &at->then);
     }
     dots_done(&mine);
     return may;

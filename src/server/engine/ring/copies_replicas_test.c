@@ -645,6 +645,28 @@ TEST(copies, who_comes_or_stands_in_is_in_no_backup)
     close_replicas();
 }
 
+/* Node 2 has a write that this replica lacks, and then stops answering. */
+TEST(copies, a_backup_needs_what_a_hung_replica_last_reported)
+{
+    open_replicas();
+    ring->all[1].exchange = exchange_new(ring, 2);
+    ring_say(&sim.world, 1, "SET a 1");
+    all_say_what_they_have();
+    w.slow_disks = BIT(2);
+    w.g->self->now += NANOS_SEC;
+    CHECK(!copies_may_back_up(w.g->engine));
+    w.g->self->now += 6 * NANOS_SEC;
+    CHECK(!copies_may_back_up(w.g->engine));
+    tell_others(1);
+    CHECK(copies_may_back_up(w.g->engine));
+    w.g->self->now += 11 * NANOS_SEC;
+    CHECK(!copies_may_back_up(w.g->engine)); /* each backup gives a slow disk time to answer */
+    w.slow_disks = 0;
+    w.g->self->now += 6 * NANOS_SEC;
+    CHECK(!copies_may_back_up(w.g->engine)); /* a healthy replica must answer */
+    close_replicas();
+}
+
 TEST(copies, each_backup_asks_the_other_replicas_what_they_have)
 {
     open_replicas();
@@ -813,6 +835,7 @@ TEST_MAIN(RUN(copies, who_lost_something_is_no_witness_for_another_one),
           RUN(copies, who_stands_in_and_was_full_counts_when_it_has_room_and_is_brought_nothing),
           RUN(copies, a_replica_that_comes_counts_when_it_has_what_was_acknowledged),
           RUN(copies, who_comes_or_stands_in_is_in_no_backup),
+          RUN(copies, a_backup_needs_what_a_hung_replica_last_reported),
           RUN(copies, each_backup_asks_the_other_replicas_what_they_have),
           RUN(copies, a_replica_that_left_stays_until_others_have_what_it_has),
           RUN(copies, a_replica_whose_successor_is_a_learner_hands_over_what_it_had_at_the_fence),
