@@ -23,6 +23,7 @@
 #define NEAR_PATIENCE (150 * NANOS_MS) /* then the leader itself is to answer */
 #define KEEP_FRESH    (10 * NANOS_SEC) /* after the latest stale:MS read */
 #define POLL_ROUNDS   (RAFT_ANNOUNCE_TIME / 4) /* between rounds while a long poll waits */
+#define APPLY_LAG_MAX (500 * NANOS_MS) /* then the leader serves the long polls */
 #define KEEP_MIN      (5 * NANOS_MS)
 #define FRESH_ENOUGH  (10 * NANOS_MS) /* a stale:MS read of an older state has the next find a fresher one */
 
@@ -321,10 +322,18 @@ static bool is_outside(const struct part *p)
     return members_is_silent(p) || part_is_removed(p) || raft_is_abandoned(p->raft) || p->apply.applied == 0;
 }
 
-/* A follower with a full disk gets no entries, so a reader that follows its state would never advance. */
+/* A round has named a committed entry long ago, and that entry is still not applied: the disk hangs, for example. */
+static bool lags_behind_long_polls(const struct part *p)
+{
+    if (LIKELY(!p->follow.mark_count) || !p->machine->ops->reads.waits || MUTANT(long_poll_stays_at_hung_disk)) return false;
+    return p->now >= p->follow.marks[0].at + APPLY_LAG_MAX;
+}
+
+/* A follower with a full or hung disk applies no entries, so a reader that follows its state would never advance. */
 static bool is_left_behind(const struct part *p)
 {
-    return UNLIKELY(p->disk_full) && raft_leader(p->raft) && !raft_is_leader(p->raft) && !p->read.walking;
+    if (LIKELY(!p->disk_full && !lags_behind_long_polls(p))) return false;
+    return raft_leader(p->raft) && !raft_is_leader(p->raft) && !p->read.walking;
 }
 
 static bool is_long_poll(const struct part *p, const struct queued *q)

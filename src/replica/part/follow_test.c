@@ -443,6 +443,30 @@ TEST(follow, a_replica_that_has_nothing_answers_nothing)
     fixture_free(x);
 }
 
+static bool always_waits(const struct machine *m, const struct entry *e) { return (void)m, (void)e, true; }
+
+TEST(follow, a_long_poll_goes_to_the_leader_while_a_committed_entry_is_not_applied)
+{
+    struct fixture *x = fixture_new();
+    struct machine_ops ops = machine_ops;
+
+    ops.reads.waits = always_waits;
+    x->machine.ops = &ops;
+    ask(x, "local");
+    turn_after(x, 0);
+    answer_round(x, x->round, 12);
+    turn_after(x, 400 * NANOS_MS);
+    CHECK(x->answers == 1 && !x->refused); /* a short lag leaves the poll here */
+    ask(x, "local");
+    turn_after(x, 100 * NANOS_MS);
+    CHECK_EQ(x->refused, 1);
+    apply_to(x, 12);
+    ask(x, "local");
+    turn_after(x, 200 * NANOS_MS);
+    CHECK(x->answers == 3 && x->refused == 1);
+    fixture_free(x);
+}
+
 TEST(follow, a_read_is_over_at_its_deadline)
 {
     struct fixture *x = fixture_new();
@@ -463,4 +487,5 @@ TEST_MAIN(RUN(follow, reads_share_a_question_and_wait_until_its_answer_is_applie
           RUN(follow, a_state_too_old_is_refused_and_said_to_be),
           RUN(follow, stale_reads_keep_the_state_fresh_for_those_to_come),
           RUN(follow, a_session_waits_for_what_it_has_seen), RUN(follow, only_the_leader_may_say_that_a_key_is_over),
+          RUN(follow, a_long_poll_goes_to_the_leader_while_a_committed_entry_is_not_applied),
           RUN(follow, a_replica_that_has_nothing_answers_nothing), RUN(follow, a_read_is_over_at_its_deadline))

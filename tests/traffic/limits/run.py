@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Real nodes with many partitions, slow disks and parked sagas.
 Ends with `N passed, N failed, N skipped`."""
+import contextlib
 import itertools
 import json
 import os
@@ -12,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib import fillers
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
+from lib.etcd import b64
 from lib.protocols import FourProtocols
 from lib.report import expect, run_cases, wait_until
 
@@ -108,24 +110,27 @@ def slow_disks_move_nothing(folder: str) -> None:
             expect(moves <= 1, f"leadership moved {moves} times with writes of {ms} ms")
 
 
+def hang_log(cluster: SlowDisks, node: Node) -> None:
+    cluster.delay(node, HANG_MS)
+    cluster.write()
+    wait_until(lambda: "disk stalls" in node.log_since_start(), "the node notices its disk")
+
+
+def write_and_read(data: fillers.Filler) -> None:
+    wait_until(lambda: not data.add(), lambda: f"{data.name} takes a write: {data.add()}")
+    expect(data.get(data.end - 1) == data.value, f"{data.name} returns the write")
+
+
 def clients_pass_a_hung_log(folder: str) -> None:
     with SlowDisks(os.path.join(folder, "hung")) as cluster:
         cluster.start()
-        hung = cluster.node(1)
         keyspaces = [fillers.Redis(cluster, f"keys{number}", settings.split())
                      for number, settings in enumerate(ENGINES)]
         others = [kind(cluster, kind.__name__.lower())
                   for kind in (fillers.Etcd, fillers.Topic, fillers.Bucket, fillers.SmallObjects)]
-
-        def write_and_read(data: fillers.Filler) -> None:
-            wait_until(lambda: not data.add(), lambda: f"{data.name} takes a write: {data.add()}")
-            expect(data.get(data.end - 1) == data.value, f"{data.name} returns the write")
-
         for data in keyspaces + others:
             write_and_read(data)
-        cluster.delay(hung, HANG_MS)
-        cluster.write()
-        wait_until(lambda: "disk stalls" in hung.log_since_start(), "the node notices its disk")
+        hang_log(cluster, cluster.node(1))
         for data in others:
             write_and_read(data)
         for data, node in itertools.product(keyspaces, cluster.nodes):
@@ -142,6 +147,30 @@ def clients_pass_a_hung_log(folder: str) -> None:
             data.cluster = restored
             wait_until(lambda data=data: data.get(data.end - 1) == data.value,
                        f"the backup has the last write of {data.name}")
+
+
+def readers_follow_at_a_hung_log(folder: str) -> None:
+    with SlowDisks(os.path.join(folder, "readers")) as cluster:
+        for node in cluster.nodes:
+            node.flags += ["--rack", f"rack{node.id}"]
+        cluster.start()
+        hung = cluster.node(1)
+        etcd, topic = fillers.Etcd(cluster, "etcd"), fillers.Topic(cluster, "topic")
+        write_and_read(etcd)
+        with contextlib.closing(cluster.http(hung)) as connection:
+            watch = {"create_request": {"key": b64(etcd.key(etcd.end))}}
+            connection.request("POST", "/v3/watch", json.dumps(watch))
+            events = connection.getresponse()
+            expect(json.loads(events.readline())["result"]["created"], "the watch exists")
+            hang_log(cluster, hung)
+            write_and_read(etcd)
+            expect(json.loads(events.readline())["result"]["events"], "the watch gets its event")
+        write_and_read(topic)
+        wanted = {"partition": 0, "fetch_offset": topic.end - 1, "partition_max_bytes": MIB}
+        reply = cluster.call("Fetch", 12, at=hung, rack_id="rack1", min_bytes=1,
+                             max_wait_ms=HANG_MS,
+                             topics=[{"topic": topic.name, "partitions": [wanted]}])
+        expect(reply.responses[0].partitions[0].records, "a consumer in the rack gets its record")
 
 
 def parked_saga_is_shown(folder: str) -> None:
@@ -172,5 +201,7 @@ if __name__ == "__main__":
         ("leadership stays where it is when all disks are slow", slow_disks_move_nothing),
         ("each model is written, read and backed up while one log hangs",
          clients_pass_a_hung_log),
+        ("watchers and consumers at a node go on while its log hangs",
+         readers_follow_at_a_hung_log),
         ("a parked saga shows in metrics and status", parked_saga_is_shown),
     ])
