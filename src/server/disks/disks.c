@@ -1,5 +1,5 @@
-/* See disks.h. An I/O error of the log or the store stops the node. So only the disks for fragments
- * get test writes, and a data disk fails here only by hanging or vanishing. */
+/* See disks.h. An I/O error of the log or the store stops the node, so a data disk usually fails here
+ * by hanging or vanishing. The log's own writes show a hang of its disk. Other disks get test writes. */
 #include "server/disks/disks.h"
 
 #include "model/core/planner.h"
@@ -53,6 +53,13 @@ static void on_probed(struct env_job *job)
     if (job->result == OK) disk->probe.found = DISK_OK;
 }
 
+static bool needs_test_writes(const struct disks *d, const struct node_disk *disk)
+{
+    if (disk->path[0] == '/') return true;
+    return disk->use != DISK_DATA && disk->space.bytes &&
+           disk->space.device != d->at[DISK_LOG].space.device;
+}
+
 static void start_probe(struct disks *d, struct node_disk *disk)
 {
     struct disk_probe *p = &disk->probe;
@@ -62,7 +69,8 @@ static void start_probe(struct disks *d, struct node_disk *disk)
     bool was_logged = p->job.result == ERR_IO || p->job.result == ERR_DENIED;
     if (now < p->began_at + (was_logged ? WRITE_EVERY : PROBE_EVERY)) return;
     p->writes = p->found != DISK_OK || now >= p->write_at;
-    if (p->writes) p->write_at = disk->path[0] == '/' ? now + WRITE_EVERY : NANOS_NEVER;
+    if (p->writes || p->write_at == NANOS_NEVER)
+        p->write_at = needs_test_writes(d, disk) ? now + WRITE_EVERY : NANOS_NEVER;
     if (!p->writes && disk->path[0] != '/' && !d->self->env->ops->dir_space) return;
     p->is_running = true;
     p->began_at = now;

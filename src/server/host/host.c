@@ -176,10 +176,4 @@ void host_watch_disk(struct replica_host *host)
 
     slow_disk_observe(d, self->config.election_timeout_min, self->now, is_full ? staged : durable);
     if (!d->lsn && staged > durable && !is_full) slow_disk_time(d, env_mono(self->env), staged);
-    if (d->is_stalling == self->disk_stalls) return;
-    self->disk_stalls = d->is_stalling;
-    if (d->is_stalling)
-        self_event(self, LOG_WARN, "disk stalls node=%u: nodes with faster disks should lead",
-                   self->config.self);
-    parts_touch_all(host->parts);
 }

@@ -125,7 +125,7 @@ bool node_on_clock(void *context, node_id node)
 bool node_on_slow_disk(void *context, node_id node)
 {
     const struct node *n = context;
-    if (node == n->self.config.self) return n->host.disk.is_stalling || n->scrub.damaged_file[0];
+    if (node == n->self.config.self) return n->self.disk_stalls || n->scrub.damaged_file[0];
     return peers_marks(n->peers, node) & (STATUS_DISK_SLOW | STATUS_DAMAGED);
 }
 

@@ -34,7 +34,7 @@ struct self {
     struct events events; /* of the cluster: self_event */
     u64 purges;           /* begun since the start: frontends drop what they remember of requests */
     nanos full_until;     /* the disk found no space lately: others should lead */
-    bool disk_stalls;     /* server/host/slow_disk.h */
+    bool disk_stalls;     /* the log or another data disk: server/node/disk_monitor.c */
     bool is_low; /* the disk has little more than the working space: server/host/headroom.h */
     struct {     /* the live nodes whose disk is full, this one included */
         node_id ids[NODE_MEMBERS_MAX + 1];

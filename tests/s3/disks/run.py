@@ -201,16 +201,22 @@ def emptied(directory):
         site.await_intact(3)
 
 
-def hanging(directory):
-    shim, switch = f"{directory}/hanging_open.so", Path(directory, "switch")
+def hang_below(node, path):
+    """Returns a file. While it exists, the node blocks when it opens a file below `path`."""
+    shim, switch = f"{node.dir}-hanging_open.so", Path(f"{node.dir}-switch")
     must("cc", "-shared", "-fPIC", "-o", shim, str(Path(__file__).with_name("hanging_open.c")))
+    node.env = {"LD_PRELOAD": shim, "HANG_PATH": path, "HANG_SWITCH": str(switch)}
+    return switch
+
+
+def hanging(directory):
     with FourProtocols(tempfile.mkdtemp(dir=directory), 3, SMALL + LONG_REQUEST_TIMEOUT) as site:
         node = site.node(1)
         hung, other = f"{node.dir}-a", f"{node.dir}-b"
         for disk in hung, other:
             Path(disk).mkdir()
             node.flags += ["--chunk-dir", disk]
-        node.env = {"LD_PRELOAD": shim, "HANG_PATH": hung, "HANG_SWITCH": str(switch)}
+        switch = hang_below(node, hung)
         site.start()
         administer(site, "settings", "chunk-groups=8", "replace-after=10", "scrub-interval=1")
         administer(site, "topic", "create", "events")
@@ -236,6 +242,32 @@ def hanging(directory):
                    "the scrubber goes on", 0.5)
 
 
+def hanging_segments(directory):
+    """The log works, so only a test write shows the hang."""
+    if NO_NAMESPACES:
+        raise Skip(NO_NAMESPACES)
+    with contextlib.ExitStack() as stack:
+        site = FourProtocols(tempfile.mkdtemp(dir=directory), 3, SMALL + LONG_REQUEST_TIMEOUT)
+        switches = {node.id: hang_below(node, "segments/") for node in site.nodes}
+        for node in site.nodes:
+            Path(node.dir, "segments").mkdir(parents=True)
+            mount_tmpfs(f"{node.dir}/segments", "256m")
+            stack.callback(must, "umount", "--lazy", f"{node.dir}/segments")
+        stack.enter_context(site).start()
+        site.create_topic("events")
+        hung = site.partition_leader("events")
+        other = next(node for node in site.nodes if node is not hung)
+        site.quorate("node", "ok-to-stop", str(other.id), "--wait")
+        switches[hung.id].touch()
+        wait_until(lambda: site.partition_leader("events") is not hung, "another node leads", 0.5)
+        for _ in range(40):
+            site.produce("events", 0, ["x" * 500_000])
+        wait_until(lambda: not site.ask(f"/v1/tolerance?stop={other.id}")["ok"],
+                   "the disk is in doubt", 0.5)
+        switches[hung.id].unlink()
+        site.quorate("node", "ok-to-stop", str(other.id), "--wait")
+
+
 def racks(directory):
     with Site(directory, 5) as site:
         for node, rack in zip(site.nodes, "aaabb", strict=True):
@@ -257,6 +289,7 @@ if __name__ == "__main__":
         ("a failed disk costs only its own fragments, also through a restart", one_of_two),
         ("the fragments of a read-only disk are rebuilt on a spare node", read_only),
         ("a disk that hangs holds up neither topics nor the other disk", hanging),
+        ("a topic's leader hands over while its disk for segments hangs", hanging_segments),
         ("chunk groups leave a full disk", full_chunk_disk),
         ("replicas leave a full data disk", full_data_disk),
         ("a small disk gets no replica that would fill it", small_disk),

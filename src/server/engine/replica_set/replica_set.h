@@ -87,8 +87,8 @@ static inline struct outcome replica_set_outcome(const struct replica_set *s, u3
 
 /* ---- routes ---- */
 
-/* From best to worst. Slow follows the rule for leaders (server/host/slow_disk.h): this node's disk
- * stalls, or another node reports a slow one. */
+/* From best to worst. Slow follows the rule for leaders: this node's disk stalls, or another node
+ * reports a slow one. */
 enum member_disk { MEMBER_DISK_HEALTHY, MEMBER_DISK_SLOW, MEMBER_DISK_FULL };
 
 enum member_disk replica_set_disk(const struct replica_set *s, const struct set_member *m);
