@@ -55,8 +55,8 @@ def tails_share_a_budget(folder: str) -> None:
 
 
 class SlowDisks(FourProtocols):
-    def __init__(self, folder: str):
-        super().__init__(folder, flags=["--io", "thread", *LONG_REQUEST_TIMEOUT])
+    def __init__(self, folder: str, nodes: int = 3):
+        super().__init__(folder, nodes, flags=["--io", "thread", *LONG_REQUEST_TIMEOUT])
         shim = os.path.join(folder, "slow_disk.so")
         subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", shim, SHIM], check=True)
         for node in self.nodes:
@@ -173,6 +173,21 @@ def readers_follow_at_a_hung_log(folder: str) -> None:
         expect(reply.responses[0].partitions[0].records, "a consumer in the rack gets its record")
 
 
+def ledger_member_forwards(folder: str) -> None:
+    with SlowDisks(os.path.join(folder, "ledger"), nodes=4) as cluster:
+        cluster.start()
+        ledger, hung = fillers.Ledger(cluster, "ledger"), cluster.node(1)
+        write_and_read(ledger)
+        hang_log(cluster, hung)
+        with hung.client() as client:
+            client.must("AUTH", "ledger", "-")
+            client.must("CLIENT", "DEADLINE", 40_000)  # a member's own write fails after a minute
+            client.must("SET", "k", "v")
+        cluster.delay(hung, 0)
+        cluster.node(4).kill9()
+        write_and_read(ledger)  # the quorum needs the member again
+
+
 def parked_saga_is_shown(folder: str) -> None:
     with Cluster(os.path.join(folder, "sagas"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
@@ -203,5 +218,6 @@ if __name__ == "__main__":
          clients_pass_a_hung_log),
         ("watchers and consumers at a node go on while its log hangs",
          readers_follow_at_a_hung_log),
+        ("a ledger member forwards while its log hangs, and votes again", ledger_member_forwards),
         ("a parked saga shows in metrics and status", parked_saga_is_shown),
     ])

@@ -1,10 +1,12 @@
 /* LD_PRELOAD for a node with `--io thread`: each write to its log is delayed by as many
- * milliseconds as the file named by SLOW_DISK_FILE has bytes. */
+ * milliseconds as the file named by SLOW_DISK_FILE has bytes. Emptying the file ends a delay. */
 #include <dlfcn.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+enum { STEP_MS = 50 };
 
 typedef ssize_t (*pwritev2_fn)(int, const struct iovec *, int, off_t, int);
 
@@ -14,6 +16,7 @@ ssize_t pwritev2(int fd, const struct iovec *parts, int count, off_t offset, int
     const char *path = getenv("SLOW_DISK_FILE");
     struct stat delay;
 
-    if (path && stat(path, &delay) == 0) usleep((useconds_t)delay.st_size * 1000);
+    for (off_t ms = 0; path && stat(path, &delay) == 0 && ms < delay.st_size; ms += STEP_MS)
+        usleep(STEP_MS * 1000);
     return ((pwritev2_fn)dlsym(RTLD_NEXT, "pwritev2"))(fd, parts, count, offset, flags);
 }

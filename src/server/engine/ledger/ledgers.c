@@ -418,9 +418,16 @@ static const char *refusal_of(const struct ledgers *l, const struct gateway_requ
                        : NULL;
 }
 
+static u32 quorum_of(const struct ledgers *l) { return replica_set_voters(&l->set) * 2 / 3 + 1; }
+
 bool ledgers_lack_space(const struct ledgers *l)
 {
-    return replica_set_lacks_space(&l->set, replica_set_voters(&l->set) * 2 / 3 + 1);
+    return replica_set_lacks_space(&l->set, quorum_of(l));
+}
+
+bool ledgers_spare_own_disk(const struct ledgers *l)
+{
+    return replica_set_spares_own_disk(&l->set, quorum_of(l));
 }
 
 static void ledgers_submit(struct engine *e, struct gateway_request *r)
@@ -527,6 +534,7 @@ static void ledgers_turn(struct engine *e, nanos now)
     take_deferred(l);
     (void)replica_set_look_at_map(&l->set);
     disk_look_for_replica(l);
+    if (l->core && ledgers_spare_own_disk(l)) disk_stop(l); /* its clients go to the others */
     l->sends_now = false;
     tell(l);
     if (!l->core) found_turn(l, now);

@@ -48,10 +48,10 @@ static err find_keys(struct ledgers *l, const char *path)
     return e;
 }
 
-/* Until there is space on its disk. */
+/* Until its disk has space, and no longer stalls. */
 static bool is_served_by_others(const struct ledgers *l)
 {
-    return self_is_full(ledgers_self(l)) && agent_is_ready(l);
+    return (self_is_full(ledgers_self(l)) || ledgers_spare_own_disk(l)) && agent_is_ready(l);
 }
 
 static bool open_keys(struct ledgers *l)

@@ -227,7 +227,8 @@ void ask_expire_recent(struct ledgers *l, nanos now);
 
 bool ask_is_about_members(enum ask_kind kind);
 bool ask_adds_data(const struct rcbuf *entry);
-bool ledgers_lack_space(const struct ledgers *l); /* by full disks, or by the disk quota */
+bool ledgers_lack_space(const struct ledgers *l);     /* by full disks, or by the disk quota */
+bool ledgers_spare_own_disk(const struct ledgers *l); /* it stalls, and the others have a quorum */
 
 /* ledgers_members.c */
 void members_put_status(struct ledgers *l, struct buf *out);

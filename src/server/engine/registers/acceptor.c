@@ -24,18 +24,6 @@ bool proposers_has_caught_up(struct engine *e, u64 epoch)
     return has;
 }
 
-static bool has_healthy_majority(const struct replica_set *s)
-{
-    u32 healthy = 0;
-
-    for (u32 i = 0; i < s->count; i++) {
-        const struct set_member *m = replica_set_at(s, i);
-        healthy += m->in_old && !m->lacks && replica_set_is_in_reach(s, m) &&
-                   replica_set_disk(s, m) == MEMBER_DISK_HEALTHY;
-    }
-    return healthy >= s->majority;
-}
-
 /* A backup takes a majority of the replicas at one time: one of them has each acknowledged write.
  * It waits for the barrier of each replica that takes part, so a stalling disk stays out. */
 bool proposers_may_back_up(struct engine *e)
@@ -44,7 +32,7 @@ bool proposers_may_back_up(struct engine *e)
     const struct set_member *m = replica_set_find(s, s->front->self->config.self);
     struct register_stats own;
 
-    if (s->front->self->disk_stalls && has_healthy_majority(s)) return false;
+    if (replica_set_spares_own_disk(s, s->majority)) return false;
     return m && m->in_old && m->in_new && !s->swaps && own_stats(s, &own) && !own.lacks &&
            own.epoch >= s->epoch;
 }

@@ -383,6 +383,19 @@ void replica_set_on_peer_lost(struct engine *e, node_id peer)
     }
 }
 
+bool replica_set_spares_own_disk(const struct replica_set *s, u32 quorum)
+{
+    u32 healthy = 0;
+
+    if (LIKELY(!s->front->self->disk_stalls)) return false;
+    for (u32 i = 0; i < s->count; i++) {
+        const struct set_member *m = replica_set_at(s, i);
+        healthy += m->in_old && !m->lacks && replica_set_is_in_reach(s, m) &&
+                   replica_set_disk(s, m) == MEMBER_DISK_HEALTHY;
+    }
+    return healthy >= quorum;
+}
+
 bool replica_set_lacks_space(const struct replica_set *s, u32 quorum)
 {
     u32 in_reach = 0, full = 0;
