@@ -142,6 +142,22 @@ static void read_current(struct test_dir *dir, char out[32])
     fclose(f);
 }
 
+/* RocksDB refuses each write until its recovery has ended, even an empty one. */
+static bool takes_writes(struct kvs *k)
+{
+    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
+    rocksdb_writebatch_t *nothing = rocksdb_writebatch_create();
+    char *refusal = NULL;
+
+    rocksdb_writeoptions_disable_WAL(options, 1);
+    rocksdb_write(rocks_of(k)->db, options, nothing, &refusal);
+    bool takes = !refusal;
+    rocksdb_free(refusal);
+    rocksdb_writebatch_destroy(nothing);
+    rocksdb_writeoptions_destroy(options);
+    return takes;
+}
+
 /* RocksDB recovers by itself from a compaction whose manifest found no space, and writes another one. */
 TEST(rocks, after_a_compaction_without_space_no_rows_go_over_others)
 {
@@ -162,7 +178,7 @@ TEST(rocks, after_a_compaction_without_space_no_rows_go_over_others)
     do {
         usleep(1000);
         read_current(&dir, now);
-    } while (!strcmp(now, before));
+    } while (!strcmp(now, before) || !takes_writes(k));
     for (u32 g = 4; g <= 6; g++) {
         err e = write_generation(k, g);
         if (e == ERR_START_AGAIN) {
