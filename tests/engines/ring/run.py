@@ -380,7 +380,8 @@ def a_damaged_table_is_filled(suite):
         damage(min(tables(node), key=os.path.getsize))  # with what a start reads
         node.start()
         wait_until(lambda: says(node, "AT", "local", "SISMEMBER", "visitors", "w:1", hasty=True) == 1, "it serves what the others have")
-        expect("store damaged" in node.log_since_start(), "nothing was read of the damaged table")
+        wait_until(lambda: "store damaged" in node.log_since_start(),
+                   "nothing was read of the damaged table")
         writer.end()
         check_together(cluster, [writer])
 

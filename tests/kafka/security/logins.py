@@ -51,7 +51,8 @@ def before_users(cluster):
         expect(c.call("ApiVersions", 3, client_software_name="test",
                       client_software_version="1").api_keys, "no ApiVersions before a login")
         expect(not is_served(c), "a client without a login is served while `default` is on")
-    expect("it sent Metadata without a login" in cluster.node(1).log(), "the log has no reason")
+    wait_until(lambda: "it sent Metadata without a login" in cluster.node(1).log(),
+               "the log has no reason")
     expect_refusal(cluster, "a user without a password", lambda c: log_in(c, "PLAIN", "default"))
 
 
@@ -196,7 +197,8 @@ def reauthentication(cluster):
     with wait_until(short_login, "a login") as renewed, wait_until(short_login, "a login") as left:
         log_in(renewed, "OAUTHBEARER", "rene")
         wait_until(lambda: not is_served(left), "an expired token ends its login", 0.1)
-        expect("after its token expired" in cluster.node(2).log(), "the log has no reason")
+        wait_until(lambda: "after its token expired" in cluster.node(2).log(),
+                   "the log has no reason")
         expect(is_served(renewed), "the new token has not replaced the old one")
     for mechanism in MECHANISMS[:-1]:
         with cluster.open_as("rene", mechanism) as c:

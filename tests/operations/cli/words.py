@@ -98,21 +98,22 @@ def a_log_is_json_and_rotates(directory):
 
     def lines(path):
         with open(path, encoding="utf-8") as f:
-            return [json.loads(line) for line in f]
+            return [json.loads(line) for line in f if line.endswith("\n")]
 
     with Cluster(os.path.join(directory, "logged"), nodes=1, flags=["--log-format", "json", "--log-file", log]) as cluster:
         cluster.start()
         node = cluster.nodes[0]
+        leads = wait_until(lambda: [line for line in lines(log) if line["message"] == "leads"], "the node logs that it leads")
         founding = [line for line in lines(log) if line["message"].startswith("founding the cluster")]
         expect(len(founding) == 1 and founding[0]["level"] == "info" and founding[0]["time"].endswith("Z"), f"{lines(log)}")
-        leads = [line for line in lines(log) if line["message"] == "leads"]
-        expect(leads and leads[0]["fields"]["part"] in (1, 2), f"its members are values: {lines(log)}")
+        expect(leads[0]["fields"]["part"] in (1, 2), f"its members are values: {lines(log)}")
         os.rename(log, log + ".1")
         os.kill(node.pid, signal.SIGHUP)
         wait_until(lambda: os.path.exists(log), "the log is opened anew")
         told = urllib.parse.urlencode({"text": "a write was lost", "key": "k", "level": "default"}).encode()
         urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/v1/alerts", told, timeout=WATCHDOG).close()
-        expect(any(line.get("fields", {}).get("what") == "a write was lost" for line in lines(log)), f"it goes on in the new file: {lines(log)}")
+        wait_until(lambda: any(line.get("fields", {}).get("what") == "a write was lost" for line in lines(log)),
+                   lambda: f"it goes on in the new file: {lines(log)}")
 
 
 def failures_are_json_where_that_was_asked(directory):

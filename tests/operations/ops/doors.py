@@ -121,7 +121,8 @@ def nodes_ask_each_other_for_the_secret_once_there_are_users(directory):
         stranger.flags = ["--cluster-secret-file", wrong]
         stranger.start()
         wait_until(lambda: not stranger.alive(), "a stranger is refused")
-        expect("requires its secret or a valid join token" in stranger.log_since_start(), "it is told why")
+        wait_until(lambda: "requires its secret or a valid join token" in stranger.log_since_start(),
+                   "it is told why")
         stranger.flags = []  # on a member's machine, as its user
         stranger.start()
         wait_until(stranger.is_ready, "the node joins")

@@ -273,6 +273,7 @@ def text_is_exact(directory):
         client.call("AUTH", HOSTILE, "wrong")
         refusal = json.loads(log.path.read_text(encoding="utf-8").split("\n")[-2])
         expect(refusal["user"] == HOSTILE, f"{refusal}")
+        wait_until(lambda: " what=" in node.log(), "the log has the alert")
         expect(decode(node.log().partition(" what=")[2])[0] == HOSTILE, node.log())
         expect(not CONTROL.search(node.log()), "the log has a control character")
     with single_node(directory, "--log-format", "json") as node:

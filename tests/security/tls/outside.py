@@ -55,7 +55,7 @@ def only_who_proves_its_name_is_called(directory):
         expect([path for path, _ in bank.called].count("/pay") == 1, f"the bank was called with {bank.called}")
         expect(not elsewhere.called and not stranger.called, "a request went to who did not prove its name")
         wait_until(lambda: any(path == "/v1/traces" for path, _ in bank.called), "traces come by TLS")
-        expect("TLS failed with" in cluster.node(1).log(), "the log says why")
+        wait_until(lambda: "TLS failed with" in cluster.node(1).log(), "the log says why")
 
 
 OUTSIDE = [("outside the cluster only who proves its name is called", only_who_proves_its_name_is_called)]

@@ -302,7 +302,7 @@ def outlives_slow_handshakes(directory):
         with node.client() as c:
             expect(c.call("PING") == "PONG", "nobody else is served")
         wait_until(lambda: node.metric("tls_handshakes_active") == 0, "they are given up")
-        expect("took too long" in node.log(), "the log does not tell of it")
+        wait_until(lambda: "took too long" in node.log(), "the log does not tell of it")
 
 
 def keeps_files(directory):

@@ -86,7 +86,8 @@ def jwks_rotates(directory):
         expect(accepts(node, old, header={}), "a token without kid is refused")
         expect(not accepts(node, old, header={"kid": "curve"}), "kid is ignored")
         expect(not accepts(node, new, header={"kid": "old"}), "the signature is ignored")
-        expect("kind=public keys=2 unsupported=1" in node.log(), "the log does not count the keys")
+        wait_until(lambda: "kind=public keys=2 unsupported=1" in node.log(),
+                   "the log does not count the keys")
 
         path.write_bytes(jwks(curve, new))
         wait_until(lambda: accepts(node, new), "the new key is loaded")
@@ -122,7 +123,7 @@ def failed_download_is_no_secret(directory):
     secret = json.dumps({"kty": "oct", "k": encode(os.urandom(32))}).encode()
     path = key_file(directory, secret, "key.json")
     with single_node(directory, "--jwt-key-file", str(path)) as node:
-        expect("kind=jwk-secret" in node.log(), node.log())
+        wait_until(lambda: "kind=jwk-secret" in node.log(), node.log)
 
 
 def issuer_of_certificate_signs_no_tokens(directory):
@@ -140,7 +141,7 @@ def audience_must_be_ours(directory):
     path = key_file(directory, key.secret + b"\n")
     with single_node(directory, "--jwt-key-file", str(path)) as node:
         require_login(node)
-        expect("kind=plain-secret" in node.log(), node.log())
+        wait_until(lambda: "kind=plain-secret" in node.log(), node.log)
         expect(accepts(node, key), "a token without an audience is refused")
         expect(accepts(node, key, aud=["billing", "quorate"]), "a token for quorate is refused")
         for audience in "billing", ["billing"], [], None:

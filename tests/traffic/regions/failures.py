@@ -109,7 +109,8 @@ def resync_while_paused(directory):
         cluster.wait_ready()
         wait_for_own_copy(observer, b"second")
         # The observer asks for the snapshot, unless its leader has cut the log meanwhile.
-        expect("snapshot installed" in observer.log_since_start(), "the observer got no snapshot")
+        wait_until(lambda: "snapshot installed" in observer.log_since_start(),
+                   "the observer got no snapshot")
         equal([(m["replica"], m["node"], m["role"]) for m in groups(cluster)[0]["members"]],
               [(m["replica"], m["node"], m["role"]) for m in merged["members"]])
 
