@@ -147,8 +147,7 @@ static void see_nodes(struct cluster *c, const struct core *map)
                                      .alive = self,
                                      .full = self && self_is_full(c->self),
                                      .refuses_chunks = self && self_refuses_chunks(c->self),
-                                     .slow_disk = self &&
-                                                  (c->host->disk.is_slow || c->self->disk_stalls),
+                                     .slow_disk = self && host_has_slow_disk(c->host),
                                      .wrong_clock = self && host_clock_is_wrong(c->host)};
         for (u32 j = 0; j < met; j++) {
             if (peers[j].id != f->node) continue;

@@ -167,6 +167,11 @@ bool host_clock_is_wrong(const struct replica_host *host)
            live_is_slow(support_live(host->support), host->self->now);
 }
 
+bool host_has_slow_disk(const struct replica_host *host)
+{
+    return host->disk.is_slow || host->self->disk_stalls;
+}
+
 void host_watch_disk(struct replica_host *host)
 {
     struct self *self = host->self;

@@ -75,6 +75,7 @@ void host_erase(struct replica_host *host, const struct replica_row *row);
 /* The founding replicas have and had nothing. */
 bool host_is_blank(const struct replica_host *host);
 bool host_clock_is_wrong(const struct replica_host *host); /* others should lead */
+bool host_has_slow_disk(const struct replica_host *host);  /* it should take no leaders */
 void host_watch_disk(struct replica_host *host);           /* behind each turn's wal_flush */
 /* Of the store, while replicas are refilled whose rows in it could not be read; else NULL. */
 const char *host_damaged_file(const struct replica_host *host);

@@ -165,17 +165,16 @@ static u16 load_now(struct node *n)
 static void tell_status(struct node *n)
 {
     struct part *p;
-    struct status s = {
-        .leader = partition_leader(n->main),
-        .pid = n->self.config.pid,
-        .redis_port = n->self.config.redis_port,
-        .blank = host_is_blank(&n->host),
-        .mileage = wal_mileage(n->host.wal),
-        .marks = (self_is_full(&n->self) ? STATUS_DISK_FULL : 0u) |
-                 (n->host.disk.is_slow || n->self.disk_stalls ? STATUS_DISK_SLOW : 0u) |
-                 (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u) |
-                 (self_refuses_chunks(&n->self) ? STATUS_REFUSES_CHUNKS : 0u) |
-                 guard_marks(&n->self)};
+    struct status s = {.leader = partition_leader(n->main),
+                       .pid = n->self.config.pid,
+                       .redis_port = n->self.config.redis_port,
+                       .blank = host_is_blank(&n->host),
+                       .mileage = wal_mileage(n->host.wal),
+                       .marks = (self_is_full(&n->self) ? STATUS_DISK_FULL : 0u) |
+                                (host_has_slow_disk(&n->host) ? STATUS_DISK_SLOW : 0u) |
+                                (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u) |
+                                (self_refuses_chunks(&n->self) ? STATUS_REFUSES_CHUNKS : 0u) |
+                                guard_marks(&n->self)};
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;
     u64 connects = peers_stats(n->peers)->connects;

@@ -122,6 +122,7 @@ bool founder_is_noted(const struct self *s) { return lone.founder == s->identity
 err founder_note(const struct self *s) { return lone.founder = s->identity.incarnation[0], OK; }
 
 bool host_clock_is_wrong(const struct replica_host *h) { return (void)h, false; }
+bool host_has_slow_disk(const struct replica_host *h) { return (void)h, false; }
 bool host_is_blank(const struct replica_host *h) { return (void)h, false; }
 void host_place_of(u64 part, u32 *first, u32 *count)
 {
