@@ -262,20 +262,27 @@ static bool is_better(const struct replica_set *s, const struct set_member *m,
     return is_late(s, best) && !is_late(s, m);
 }
 
-enum member_disk replica_set_disk(const struct replica_set *s, const struct set_member *m)
+bool replica_set_has_slow_disk(const struct replica_set *s, const struct set_member *m)
 {
     const struct gateway *f = s->front;
 
-    if (self_knows_full(f->self, m->node)) return MEMBER_DISK_FULL;
-    bool is_slow = is_remote(s, m) ? peers_marks(f->peers, m->node) & STATUS_DISK_SLOW
-                                   : f->self->disk_stalls;
-    return is_slow ? MEMBER_DISK_SLOW : MEMBER_DISK_HEALTHY;
+    if (!is_remote(s, m)) return f->self->disk_stalls;
+    return peers_marks(f->peers, m->node) & STATUS_DISK_SLOW;
+}
+
+/* From best to worst. */
+enum member_disk { MEMBER_DISK_HEALTHY, MEMBER_DISK_SLOW, MEMBER_DISK_FULL };
+
+static enum member_disk disk_of(const struct replica_set *s, const struct set_member *m)
+{
+    if (self_knows_full(s->front->self, m->node)) return MEMBER_DISK_FULL;
+    return replica_set_has_slow_disk(s, m) ? MEMBER_DISK_SLOW : MEMBER_DISK_HEALTHY;
 }
 
 static bool is_usable(const struct replica_set *s, const struct set_member *m,
                       enum member_disk worst)
 {
-    if (worst != MEMBER_DISK_FULL && replica_set_disk(s, m) > worst) return false;
+    if (worst != MEMBER_DISK_FULL && disk_of(s, m) > worst) return false;
     return m->in_new && !m->lacks && replica_set_is_in_reach(s, m);
 }
 
@@ -310,7 +317,7 @@ struct set_member *replica_set_nearest(struct replica_set *s)
 struct set_member *replica_set_nearest_healthy(struct replica_set *s, u32 quorum)
 {
     struct set_member *nearest = replica_set_nearest(s);
-    enum member_disk disk = nearest ? replica_set_disk(s, nearest) : MEMBER_DISK_HEALTHY;
+    enum member_disk disk = nearest ? disk_of(s, nearest) : MEMBER_DISK_HEALTHY;
 
     if (disk == MEMBER_DISK_FULL && replica_set_lacks_space(s, quorum)) return nearest;
     for (enum member_disk worst = MEMBER_DISK_HEALTHY; worst < disk; worst++) {
@@ -391,7 +398,7 @@ bool replica_set_spares_own_disk(const struct replica_set *s, u32 quorum)
     for (u32 i = 0; i < s->count; i++) {
         const struct set_member *m = replica_set_at(s, i);
         healthy += m->in_old && !m->lacks && replica_set_is_in_reach(s, m) &&
-                   replica_set_disk(s, m) == MEMBER_DISK_HEALTHY;
+                   disk_of(s, m) == MEMBER_DISK_HEALTHY;
     }
     return healthy >= quorum;
 }

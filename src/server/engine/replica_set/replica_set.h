@@ -87,11 +87,8 @@ static inline struct outcome replica_set_outcome(const struct replica_set *s, u3
 
 /* ---- routes ---- */
 
-/* From best to worst. Slow follows the rule for leaders: this node's disk stalls, or another node
- * reports a slow one. */
-enum member_disk { MEMBER_DISK_HEALTHY, MEMBER_DISK_SLOW, MEMBER_DISK_FULL };
-
-enum member_disk replica_set_disk(const struct replica_set *s, const struct set_member *m);
+/* By the rule for leaders: this node's disk stalls, or another node reports a slow one. */
+bool replica_set_has_slow_disk(const struct replica_set *s, const struct set_member *m);
 /* This node's disk stalls, and `quorum` other voters are in reach with healthy disks. */
 bool replica_set_spares_own_disk(const struct replica_set *s, u32 quorum);
 struct gateway *replica_set_route(const struct replica_set *s, node_id node); /* or NULL */

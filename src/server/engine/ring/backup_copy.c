@@ -13,17 +13,13 @@ static void begin(struct copies *c, nanos now)
     for (u32 i = 0; i < c->set.count; i++) c->all[i].then_at = 0;
 }
 
-static bool has_slow_disk(const struct copies *c, const struct copy *at)
-{
-    return replica_set_disk(&c->set, &at->member) == MEMBER_DISK_SLOW;
-}
-
 /* What it had at the first time it was heard since. A replica tells its clock only after its disk
  * has all changes, so the last clock of a hung replica must do. */
 static bool was_heard(struct copies *c, struct copy *at)
 {
     nanos now = c->set.front->self->now;
-    bool is_hung = has_slow_disk(c, at) && now - c->backup_asked_at > HUNG_AFTER;
+    bool is_hung = replica_set_has_slow_disk(&c->set, &at->member) &&
+                   now - c->backup_asked_at > HUNG_AFTER;
 
     if (!at->then_at && (at->said_at > c->backup_asked_at || is_hung)) {
         dots_copy(&at->then, &at->said);
@@ -39,7 +35,8 @@ static bool precedes_own(const struct copies *c, const struct copy *at)
     const struct self *self = c->set.front->self;
 
     if (at->member.lacks) return false;
-    if (has_slow_disk(c, at) != self->disk_stalls) return self->disk_stalls;
+    if (replica_set_has_slow_disk(&c->set, &at->member) != self->disk_stalls)
+        return self->disk_stalls;
     return at->member.node < self->config.self;
 }
 

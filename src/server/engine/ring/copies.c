@@ -248,12 +248,8 @@ static bool is_bound_to_replica(const struct call *k)
 struct copy *call_nearest(const struct call *k)
 {
     struct copies *c = k->copies;
-    struct set_member *nearest = replica_set_nearest(&c->set);
 
-    if (LIKELY(!nearest || replica_set_disk(&c->set, nearest) == MEMBER_DISK_HEALTHY) ||
-        is_bound_to_replica(k))
-        return copy_from(nearest);
-    return copies_nearest(c);
+    return is_bound_to_replica(k) ? copy_from(replica_set_nearest(&c->set)) : copies_nearest(c);
 }
 
 /* A replica answers a read of changed keys only after its disk has the change, so a hung disk must
@@ -267,7 +263,7 @@ struct copy *call_next_voter(const struct call *k, u32 *cursor)
         struct copy *at = &k->copies->all[(*cursor)++ % set->count];
         const struct set_member *m = &at->member;
         if (at == k->at || !(m->in_old || m->in_new) || m->lacks) continue;
-        bool is_slow = replica_set_disk(set, m) == MEMBER_DISK_SLOW && !MUTANT(ring_asks_hung_disk);
+        bool is_slow = replica_set_has_slow_disk(set, m) && !MUTANT(ring_asks_hung_disk);
         if (is_slow == takes_slow && replica_set_is_in_reach(set, m)) return at;
     }
     return NULL;
