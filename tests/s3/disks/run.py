@@ -22,29 +22,37 @@ MIB = 1 << 20
 SIZES = [200_000] * 24
 
 
+@contextlib.contextmanager
+def mounted(path, mib):
+    if NO_NAMESPACES:
+        raise Skip(NO_NAMESPACES)
+    Path(path).mkdir(parents=True, exist_ok=True)
+    mount_tmpfs(str(path), f"{mib}m")
+    try:
+        yield
+    finally:
+        if Path(path).is_mount():
+            must("umount", "--lazy", str(path))
+
+
 class Site(S3Cluster):
     def __init__(self, directory, nodes, chunk_disks=""):
         super().__init__(tempfile.mkdtemp(dir=directory), nodes,
                          ["--wal-segment", "4MB", "--value-max", "1MB"],
                          ["chunk-groups=8", "replace-after=10"])
-        self.mounts = []
+        self.mounts, self.unmounts = [], contextlib.ExitStack()
         for node in self.nodes:
             for name in chunk_disks:
                 node.flags += ["--chunk-dir", str(self.mount(f"{node.dir}-{name}", 32))]
 
     def mount(self, path, mib):
-        if NO_NAMESPACES:
-            raise Skip(NO_NAMESPACES)
-        Path(path).mkdir(exist_ok=True)
-        mount_tmpfs(str(path), f"{mib}m")
+        self.unmounts.enter_context(mounted(path, mib))
         self.mounts.append(Path(path))
         return Path(path)
 
     def __exit__(self, *_):
         self.kill_all()
-        for path in self.mounts:
-            if path.is_mount():
-                must("umount", "--lazy", str(path))
+        self.unmounts.close()
 
     def load(self, *settings):
         self.start()
@@ -244,15 +252,11 @@ def hanging(directory):
 
 def hanging_segments(directory):
     """The log works, so only a test write shows the hang."""
-    if NO_NAMESPACES:
-        raise Skip(NO_NAMESPACES)
     with contextlib.ExitStack() as stack:
         site = FourProtocols(tempfile.mkdtemp(dir=directory), 3, SMALL + LONG_REQUEST_TIMEOUT)
         switches = {node.id: hang_below(node, "segments/") for node in site.nodes}
         for node in site.nodes:
-            Path(node.dir, "segments").mkdir(parents=True)
-            mount_tmpfs(f"{node.dir}/segments", "256m")
-            stack.callback(must, "umount", "--lazy", f"{node.dir}/segments")
+            stack.enter_context(mounted(f"{node.dir}/segments", 256))
         stack.enter_context(site).start()
         site.create_topic("events")
         hung = site.partition_leader("events")
