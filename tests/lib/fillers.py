@@ -16,6 +16,14 @@ from lib.resp import Closed, RespError
 from lib.topics import delete_records
 
 VALUE = os.urandom(200_000)
+ENGINES = [  # settings of a Redis keyspace
+    "consistency=linearizable",
+    "consistency=eventual",
+    "consistency=eventual read=1",
+    "consistency=causal",
+    "consistency=causal read=2",
+    "leader=none",
+]
 RESTART = "the node restarts, and resumes when there is disk space"
 
 

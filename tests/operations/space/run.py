@@ -415,16 +415,10 @@ CASES = [
     ("a full eventual replica reads and deletes what it lacks", full_eventual_replica),
     *(
         (
-            f"clients write through the one full node: {' '.join(settings)}",
-            functools.partial(writes_through_full_node, settings),
+            f"clients write through the one full node: {settings}",
+            functools.partial(writes_through_full_node, settings.split()),
         )
-        for settings in (
-            ["consistency=linearizable"],
-            ["consistency=eventual"],
-            ["consistency=eventual", "read=1"],
-            ["consistency=causal"],
-            ["leader=none"],
-        )
+        for settings in fillers.ENGINES
     ),
     ("scripts free large disks that another program has filled at once", large_disks_fill_at_once),
     ("writes return after another program has taken the working space", working_space_is_taken),

@@ -1,27 +1,19 @@
 #!/usr/bin/python3
 """Real nodes with many partitions, slow disks and parked sagas.
 Ends with `N passed, N failed, N skipped`."""
-import contextlib
-import itertools
 import json
 import os
-import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-from lib import fillers
+import hung_log
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
-from lib.etcd import b64
-from lib.protocols import FourProtocols
 from lib.report import expect, run_cases, wait_until
+from slow_disks import SlowDisks
 
 MIB = 1 << 20
-HANG_MS = 3_600_000
-ENGINES = ["consistency=linearizable", "consistency=eventual", "consistency=eventual read=1",
-           "consistency=causal", "consistency=causal read=2", "leader=none"]
-SHIM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_disk.c")
 
 
 def local(node: Node) -> dict:
@@ -52,23 +44,6 @@ def tails_share_a_budget(folder: str) -> None:
             for i in range(0, 250, 10):
                 wait_until(lambda i=i: client.call("AT", "local", "GET", f"k{i}") == last,
                            "it catches up")
-
-
-class SlowDisks(FourProtocols):
-    def __init__(self, folder: str, nodes: int = 3):
-        super().__init__(folder, nodes, flags=["--io", "thread", *LONG_REQUEST_TIMEOUT])
-        shim = os.path.join(folder, "slow_disk.so")
-        subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", shim, SHIM], check=True)
-        for node in self.nodes:
-            node.env = {"LD_PRELOAD": shim, "SLOW_DISK_FILE": f"{node.dir}.delay"}
-
-    def delay(self, node: Node, ms: int) -> None:
-        with open(node.env["SLOW_DISK_FILE"], "wb") as file:
-            file.truncate(ms)
-
-    def write(self) -> None:
-        with self.nodes[0].client() as client:
-            client.must("INCR", "n")
 
 
 def led_by(node: Node) -> list[int]:
@@ -110,84 +85,6 @@ def slow_disks_move_nothing(folder: str) -> None:
             expect(moves <= 1, f"leadership moved {moves} times with writes of {ms} ms")
 
 
-def hang_log(cluster: SlowDisks, node: Node) -> None:
-    cluster.delay(node, HANG_MS)
-    cluster.write()
-    wait_until(lambda: "disk stalls" in node.log_since_start(), "the node notices its disk")
-
-
-def write_and_read(data: fillers.Filler) -> None:
-    wait_until(lambda: not data.add(), lambda: f"{data.name} takes a write: {data.add()}")
-    expect(data.get(data.end - 1) == data.value, f"{data.name} returns the write")
-
-
-def clients_pass_a_hung_log(folder: str) -> None:
-    with SlowDisks(os.path.join(folder, "hung")) as cluster:
-        cluster.start()
-        keyspaces = [fillers.Redis(cluster, f"keys{number}", settings.split())
-                     for number, settings in enumerate(ENGINES)]
-        others = [kind(cluster, kind.__name__.lower())
-                  for kind in (fillers.Etcd, fillers.Topic, fillers.Bucket, fillers.SmallObjects)]
-        for data in keyspaces + others:
-            write_and_read(data)
-        hang_log(cluster, cluster.node(1))
-        for data in others:
-            write_and_read(data)
-        for data, node in itertools.product(keyspaces, cluster.nodes):
-            data.node = node.id
-            write_and_read(data)
-            expect(data.must("DEL", f"k{data.end - 1}") == 1, f"{data.name} deletes the write")
-            write_and_read(data)
-        backup = os.path.join(folder, "backup")
-        cluster.quorate("backup", backup)
-    with FourProtocols(os.path.join(folder, "restored"), flags=LONG_REQUEST_TIMEOUT) as restored:
-        restored.start()
-        restored.quorate("restore", backup)
-        for data in keyspaces:
-            data.cluster = restored
-            wait_until(lambda data=data: data.get(data.end - 1) == data.value,
-                       f"the backup has the last write of {data.name}")
-
-
-def readers_follow_at_a_hung_log(folder: str) -> None:
-    with SlowDisks(os.path.join(folder, "readers")) as cluster:
-        for node in cluster.nodes:
-            node.flags += ["--rack", f"rack{node.id}"]
-        cluster.start()
-        hung = cluster.node(1)
-        etcd, topic = fillers.Etcd(cluster, "etcd"), fillers.Topic(cluster, "topic")
-        write_and_read(etcd)
-        with contextlib.closing(cluster.http(hung)) as connection:
-            watch = {"create_request": {"key": b64(etcd.key(etcd.end))}}
-            connection.request("POST", "/v3/watch", json.dumps(watch))
-            events = connection.getresponse()
-            expect(json.loads(events.readline())["result"]["created"], "the watch exists")
-            hang_log(cluster, hung)
-            write_and_read(etcd)
-            expect(json.loads(events.readline())["result"]["events"], "the watch gets its event")
-        write_and_read(topic)
-        wanted = {"partition": 0, "fetch_offset": topic.end - 1, "partition_max_bytes": MIB}
-        reply = cluster.call("Fetch", 12, at=hung, rack_id="rack1", min_bytes=1,
-                             max_wait_ms=HANG_MS,
-                             topics=[{"topic": topic.name, "partitions": [wanted]}])
-        expect(reply.responses[0].partitions[0].records, "a consumer in the rack gets its record")
-
-
-def ledger_member_forwards(folder: str) -> None:
-    with SlowDisks(os.path.join(folder, "ledger"), nodes=4) as cluster:
-        cluster.start()
-        ledger, hung = fillers.Ledger(cluster, "ledger"), cluster.node(1)
-        write_and_read(ledger)
-        hang_log(cluster, hung)
-        with hung.client() as client:
-            client.must("AUTH", "ledger", "-")
-            client.must("CLIENT", "DEADLINE", 40_000)  # a member's own write fails after a minute
-            client.must("SET", "k", "v")
-        cluster.delay(hung, 0)
-        cluster.node(4).kill9()
-        write_and_read(ledger)  # the quorum needs the member again
-
-
 def parked_saga_is_shown(folder: str) -> None:
     with Cluster(os.path.join(folder, "sagas"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
@@ -214,10 +111,6 @@ if __name__ == "__main__":
         ("the log tails of many partitions share one budget", tails_share_a_budget),
         ("a leader with a slow disk hands over until the disk is well", slow_leader_hands_over),
         ("leadership stays where it is when all disks are slow", slow_disks_move_nothing),
-        ("each model is written, read and backed up while one log hangs",
-         clients_pass_a_hung_log),
-        ("watchers and consumers at a node go on while its log hangs",
-         readers_follow_at_a_hung_log),
-        ("a ledger member forwards while its log hangs, and votes again", ledger_member_forwards),
+        *hung_log.CASES,
         ("a parked saga shows in metrics and status", parked_saga_is_shown),
     ])
