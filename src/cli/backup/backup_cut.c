@@ -286,6 +286,7 @@ static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
         }
         group->held = true;
         group->node = node;
+        group->may_lack_writes = json_get_u64(j, g, "unheard-replicas") != 0;
         c->stamp = u64_max(c->stamp, json_get_u64(j, g, "hlc"));
     }
     return true;
@@ -549,6 +550,22 @@ static bool pause_after(u32 attempt)
 
 bool backup_cut_try(struct backup_cut *c) { return look(c) && agree(c); }
 
+static void warn_of_missing_writes(const struct backup_cut *c)
+{
+    u32 count = 0;
+
+    if (c->undrained)
+        fprintf(stderr,
+                "%u groups have unfinished transactions, whose writes the backup may lack\n",
+                c->undrained);
+    for (u32 i = 0; i < c->group_count; i++) count += c->groups[i].may_lack_writes;
+    if (count)
+        fprintf(stderr,
+                "%u groups of eventual keyspaces have unreachable or hung replicas; the backup "
+                "lacks any write that only those replicas have\n",
+                count);
+}
+
 bool backup_cut_make(struct backup_cut *c)
 {
     nanos began = tool_now(c->env);
@@ -565,9 +582,6 @@ bool backup_cut_make(struct backup_cut *c)
         }
         if (!pause_after(attempt)) return say(c, "stopped");
     }
-    if (c->undrained)
-        fprintf(stderr,
-                "%u groups have unfinished transactions, whose writes the backup may lack\n",
-                c->undrained);
+    warn_of_missing_writes(c);
     return true;
 }

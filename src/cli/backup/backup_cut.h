@@ -33,6 +33,7 @@ struct backup_group { /* one that has to be in it */
     bool held, cut;
     bool is_eventual;      /* any replica that may hold does */
     bool is_ledger;        /* likewise */
+    bool may_lack_writes;  /* eventual: `node` has not heard every other replica */
     bool may_be_stale;     /* --skip-damaged takes a member of a ledger that has no quorum, */
     u64 unconfirmed_batch; /* which has this checkpoint */
     u32 majority; /* of registers so many replicas have to, each for itself: `at`. Else 0 */

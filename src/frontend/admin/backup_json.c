@@ -20,6 +20,7 @@ struct list_writer {
 static void end_group(struct buf *out, const struct backup_group *g)
 {
     if (g->unconfirmed_batch) buf_printf(out, ",\"unconfirmed-batch\":%lu", g->unconfirmed_batch);
+    if (g->unheard) buf_printf(out, ",\"unheard-replicas\":%u", g->unheard);
     buf_append_u8(out, '}');
 }
 

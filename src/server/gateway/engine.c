@@ -38,6 +38,11 @@ bool gateway_may_back_up(struct gateway *g)
     return ops_of(g)->may_back_up && ops_of(g)->may_back_up(g->engine);
 }
 
+u32 gateway_count_unheard(struct gateway *g)
+{
+    return ops_of(g)->count_unheard ? ops_of(g)->count_unheard(g->engine) : 0;
+}
+
 void gateway_note_backup(struct gateway *g)
 {
     if (ops_of(g)->note_backup) ops_of(g)->note_backup(g->engine);

@@ -78,6 +78,7 @@ struct engine_ops {
     struct gateway *(*reach)(struct engine *e, node_id node); /* gateway_of_replica; NULL */
     bool (*may_leave)(struct engine *e);                      /* true */
     bool (*may_back_up)(struct engine *e);                    /* false */
+    u32 (*count_unheard)(struct engine *e);                   /* 0 */
     void (*note_backup)(struct engine *e);
     bool (*needs_rebuild)(struct engine *e);                               /* false */
     bool (*needs_node)(struct engine *e, node_id node);                    /* false */

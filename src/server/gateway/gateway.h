@@ -192,6 +192,8 @@ bool gateway_has_caught_up(struct gateway *g, u64 epoch);
 bool gateway_may_leave(struct gateway *g); /* it may be deleted: the others have what it has */
 /* May a backup take this replica? Ask again until some replica says so. True with a leader. */
 bool gateway_may_back_up(struct gateway *g);
+/* After gateway_may_back_up has agreed: the replicas whose latest writes this one may lack. */
+u32 gateway_count_unheard(struct gateway *g);
 void gateway_note_backup(struct gateway *g); /* it was taken: the next backup has to ask anew */
 /* It has lost state that the others cannot give back, so a new replica must replace it. */
 bool gateway_needs_rebuild(struct gateway *g);

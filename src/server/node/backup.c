@@ -50,7 +50,10 @@ static struct partition *source_at(struct node *n, u32 i, struct backup_group *o
 
     if (!h || !h->gateway || !has_span_of_map(n, h)) return NULL;
     *out = (struct backup_group){.group = h->id};
-    if (gateway_may_back_up(h->gateway)) return is_in_long_turn(h) ? NULL : h;
+    if (gateway_may_back_up(h->gateway)) {
+        out->unheard = gateway_count_unheard(h->gateway);
+        return is_in_long_turn(h) ? NULL : h;
+    }
     if (part_is_suspended(h->part)) return NULL;
     out->unconfirmed_batch = engines_at(CORE_ENGINE_LEDGER)->backup_batch(part_machine(h->part));
     return out->unconfirmed_batch ? h : NULL;

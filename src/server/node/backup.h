@@ -11,6 +11,7 @@ struct backup_group {
     u64 hlc;               /* held: the greatest stamp it has given */
     u64 stamp, index;      /* of its cut */
     u64 unconfirmed_batch; /* of a ledger's member whose checkpoint may lack earlier writes */
+    u32 unheard;           /* gateway_count_unheard */
     u8 state;              /* enum part_cut_state */
     bool is_drained;       /* node_backup_drain: no transaction over partitions is open */
 };

@@ -5,7 +5,7 @@ import json
 import os
 
 from lib import fillers
-from lib.cluster import LONG_REQUEST_TIMEOUT, Node
+from lib.cluster import LONG_REQUEST_TIMEOUT, Node, run_limited
 from lib.etcd import b64
 from lib.protocols import FourProtocols
 from lib.report import expect, wait_until
@@ -44,7 +44,10 @@ def clients_pass_a_hung_log(folder: str) -> None:
             expect(data.must("DEL", f"k{data.end - 1}") == 1, f"{data.name} deletes the write")
             write_and_read(data)
         backup = os.path.join(folder, "backup")
-        cluster.quorate("backup", backup)
+        done = run_limited([cluster.binary, "backup", backup,
+                            "--node", f"127.0.0.1:{cluster.node(1).admin_port}"])
+        expect(not done.returncode and "hung replicas" in done.stderr,
+               f"the backup succeeds, and warns: {done.stderr}")
     with FourProtocols(os.path.join(folder, "restored"), flags=LONG_REQUEST_TIMEOUT) as restored:
         restored.start()
         restored.quorate("restore", backup)

@@ -24,6 +24,7 @@ static bool was_heard(struct copies *c, struct copy *at)
     if (!at->then_at && (at->said_at > c->backup_asked_at || is_hung)) {
         dots_copy(&at->then, &at->said);
         at->then_at = now;
+        at->is_then_old = at->said_at <= c->backup_asked_at;
     }
     if (!at->then_at && at->exchange) exchange_soon(at->exchange);
     return at->then_at != 0;
@@ -60,6 +61,19 @@ bool copies_may_back_up(struct engine *e)
     }
     dots_done(&mine);
     return may;
+}
+
+u32 copies_count_unheard(struct engine *e)
+{
+    struct copies *c = copies_from(e);
+    u32 count = 0;
+
+    for (u32 i = 0; i < c->set.count; i++) {
+        const struct copy *at = &c->all[i];
+        count += at->exchange && at->member.in_old &&
+                 (at->is_then_old || !replica_set_is_in_reach(&c->set, &at->member));
+    }
+    return count;
 }
 
 void copies_note_backup(struct engine *e) { copies_from(e)->backup_asked_at = 0; }

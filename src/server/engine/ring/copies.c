@@ -568,6 +568,7 @@ const struct engine_ops copies_engine = {
     .reach = reach,
     .may_leave = copies_may_leave,
     .may_back_up = copies_may_back_up,
+    .count_unheard = copies_count_unheard,
     .note_backup = copies_note_backup,
     .lags = copies_lags,
 };

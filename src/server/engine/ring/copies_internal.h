@@ -17,6 +17,7 @@ struct copy { /* a replica, here or at another node */
     nanos said_at;    /* 0: never */
     struct dots then; /* backup_copy.c: what it had when a backup began */
     nanos then_at;
+    bool is_then_old;   /* the replica hung, so `then` is from before the backup */
     struct dots sample; /* copies_lag.c: what this node's replica had at `sampled_at` */
     nanos sampled_at;
     nanos confirmed_at;        /* the `sampled_at` of the latest sample that it has reported */
@@ -105,6 +106,7 @@ bool copies_may_leave(struct engine *e);
 /* ---- backup_copy.c ---- */
 
 bool copies_may_back_up(struct engine *e);
+u32 copies_count_unheard(struct engine *e);
 void copies_note_backup(struct engine *e);
 
 /* ---- copies_batch.c ---- */

@@ -659,11 +659,18 @@ TEST(copies, a_backup_needs_what_a_hung_replica_last_reported)
     CHECK(!copies_may_back_up(w.g->engine));
     tell_others(1);
     CHECK(copies_may_back_up(w.g->engine));
+    CHECK_EQ(copies_count_unheard(w.g->engine), 1);
     w.g->self->now += 11 * NANOS_SEC;
     CHECK(!copies_may_back_up(w.g->engine)); /* each backup gives a slow disk time to answer */
     w.slow_disks = 0;
     w.g->self->now += 6 * NANOS_SEC;
     CHECK(!copies_may_back_up(w.g->engine)); /* a healthy replica must answer */
+    ring->all[1].said_at = w.g->self->now;
+    CHECK(copies_may_back_up(w.g->engine));
+    CHECK_EQ(copies_count_unheard(w.g->engine), 0);
+    w.away = BIT(2);
+    CHECK(copies_may_back_up(w.g->engine));
+    CHECK_EQ(copies_count_unheard(w.g->engine), 1);
     close_replicas();
 }
 
