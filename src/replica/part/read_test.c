@@ -117,6 +117,7 @@ static void world_close(void)
     fifo_done(&p->read.ready);
     fifo_done(&p->read.waits);
     buf_done(&p->read.reply);
+    buf_done(&p->told);
     buf_done(&w.frame);
     store_free(p->store);
     w.kvs->ops->close(w.kvs);
@@ -387,7 +388,6 @@ TEST(read, one_that_takes_too_long_is_forgotten)
     w.p.now = w.f.now += 2 * NANOS_SEC;
     CHECK_OK(read_turn(&w.p));
     CHECK(!w.p.read.ready.count && !w.rests);
-    buf_done(&w.p.told);
     world_close();
 }
 
