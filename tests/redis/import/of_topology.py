@@ -1,4 +1,5 @@
 """The import establishes the source's role and topology or stops, and leaves no pause behind."""
+import itertools
 import re
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -7,12 +8,17 @@ from contents import contents_of, expect_same
 from lib.cluster import ROOT
 from lib.peers import server_program
 from lib.proxy import Proxy
-from lib.report import SCRIPT_WATCHDOG, expect, wait_until
+from lib.report import expect, wait_until
 from of_losses import NO_PSYNC, writing
 from sources import (LONG_PAUSE, Importer, Redis, address, expect_import, fill, free_port,
                      redis_cluster, scratch, start_quorate)
 
 FIRST_SHARD_KEY, FIRST_SHARD_SLOT = "b", 3300
+
+# The importer's request that a write precedes, the pause, and the importer's error. Each round
+# begins and ends with INFO. Only the final CLIENT PAUSE is longer than a lease of 3,000 ms.
+IN_EACH_ROUND = rb"\nINFO\r", ["--pause", 3], "too short"
+AFTER_THE_LAST_ROUND = rb"\nPAUSE\r\n\S+\r\n\d{5}", LONG_PAUSE, "after the last"
 
 
 def documented_rights():
@@ -181,37 +187,45 @@ def a_killed_importer_leaves_no_pause(directory):
         expect_import(directory, [*words, "--switch"], 0, "same keys", state=follower.state)
 
 
-def switch_past_the_pause(directory, source, url, more_requests=()):
-    """Another client ends the pause again and again, between two renewals."""
-    with start_quorate(scratch(directory)) as cluster:
+def switch_past_the_pause(directory, source, interference, more_requests=(), rewrite=bytes):
+    """Another client ends the pause and writes. A proxy holds the importer's request meanwhile, so
+    the write has its place on a busy machine too."""
+    request, pause, complaint = interference
+    port, numbers = free_port(), itertools.count()
+
+    def write_first(data):
+        if re.search(request, data):
+            other.pipeline([("CLIENT", "UNPAUSE"), ("SET", f"new{next(numbers)}", 1),
+                            *more_requests])
+        return rewrite(data)
+
+    with start_quorate(scratch(directory)) as cluster, source.client() as other, \
+            closing(Proxy(port, (source.host, source.port), write_first)):
         set_keys([source], 3000)
-        with writing(source, lambda i: [("CLIENT", "UNPAUSE"), ("SET", f"new{i}", i),
-                                        *more_requests]), \
-                Importer(directory, url, *address(*cluster.nodes), "--switch", "--pause",
-                         3) as importer:
-            status = importer.process.wait(SCRIPT_WATCHDOG)
-        expect(status == 1 and re.search("too short|after the last", importer.output()),
-               f"{source.flags} {more_requests}: status {status}: {importer.output()}")
+        expect_import(directory, [f"redis://127.0.0.1:{port}", *address(*cluster.nodes), "--switch",
+                                  *pause], 1, complaint)
 
 
 def writes_past_the_pause_stop_the_switch(directory):
     """A save after each write keeps the source's count of unsaved changes at 0."""
     for flags, more_requests in ((NO_PSYNC, ()), (NO_PSYNC, [("SAVE",)]), ((), ())):
-        with Redis(scratch(directory), *flags) as source:
-            switch_past_the_pause(directory, source, source.url, more_requests)
+        for interference in (IN_EACH_ROUND, AFTER_THE_LAST_ROUND):
+            with Redis(scratch(directory), *flags) as source:
+                switch_past_the_pause(directory, source, interference, more_requests)
 
 
 def a_source_that_hides_its_count_of_writes_needs_a_clean_pass(directory):
     """Some providers leave fields out of INFO."""
+    def hide_count(data):
+        return data.replace(b"rdb_changes", b"xxx_changes")
+
     port = free_port()
-    url = f"redis://127.0.0.1:{port}"
-    with Redis(scratch(directory), *NO_PSYNC) as source, closing(
-            Proxy(port, (source.host, source.port),
-                  lambda data: data.replace(b"rdb_changes", b"xxx_changes"))):
-        switch_past_the_pause(directory, source, url)
-        with start_quorate(scratch(directory)) as cluster:
-            expect_import(directory, [url, *address(*cluster.nodes), "--switch", *LONG_PAUSE], 0,
-                          "does not count writes")
+    with Redis(scratch(directory), *NO_PSYNC) as source:
+        switch_past_the_pause(directory, source, IN_EACH_ROUND, rewrite=hide_count)
+        with start_quorate(scratch(directory)) as cluster, \
+                closing(Proxy(port, (source.host, source.port), hide_count)):
+            expect_import(directory, [f"redis://127.0.0.1:{port}", *address(*cluster.nodes),
+                                      "--switch", *LONG_PAUSE], 0, "does not count writes")
             expect_same(contents_of(source), contents_of(cluster.node(1)))
 
 
