@@ -202,6 +202,8 @@ static bool connect_job(struct job *job)
         return true;
     }
     job_disconnect(job);
+    if (access_is_awaited(d->access))
+        return job_fail(job, "NOTREADY this node does not know the users yet");
     return job_fail(job, "NOAUTH the owner '%.*s' is dropped, off, or restricted to other hosts",
                     STR_ARG(job->user));
 }

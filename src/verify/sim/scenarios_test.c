@@ -1,6 +1,9 @@
 /* Situations in which swarm seeds have failed, and which random faults reach too rarely. */
 #include "base/testing/test.h"
+#include "frontend/redis/door.h"
+#include "frontend/redis/jobs.h"
 #include "replica/part/status.h"
+#include "server/node/node_state.h"
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/cluster.h"
 #include "verify/sim/groups.h"
@@ -119,6 +122,37 @@ TEST(scenarios, a_trigger_halves_a_batch_that_exceeds_the_queue)
     end_world();
 }
 
+static void send_ping(struct job *job)
+{
+    struct commands list = {0};
+
+    COMMANDS_ADD(&list, STR("PING"));
+    (void)job_send(job, job->home, &list);
+}
+
+/* A lasting error would make CREATE remove its consumer again. */
+TEST(scenarios, a_job_does_not_blame_its_owner_while_the_node_awaits_the_users)
+{
+    struct job job = {.run = send_ping, .name = "ping", .user = STR("default")};
+
+    create_world("registers");
+    start_world();
+    CALL("ACL", "SETUSER", "ann", "on", ">secret");
+    world_run(w, w->now + NANOS_SEC);
+    w->clients[w->client_count - 1]->stopping = true;
+    for (u32 i = 0; i < w->nodes; i++) {
+        host_crash(w->hosts[i], false, "only the first node comes back");
+        host_keep_down(w->hosts[i]);
+    }
+    struct host *h = w->hosts[0];
+    host_start_at(h, w->now);
+    RUN_UNTIL(NANOS_MS, h->node && h->node->door_count);
+    job_start(node_door(h->node, &redis_door_ops), &job);
+    RUN_UNTIL(NANOS_MS, job.error[0]);
+    CHECK(job_error_is_transient(&job));
+    end_world();
+}
+
 static bool has_suspended_replica(void)
 {
     for (u32 i = 0; i < w->nodes; i++)
@@ -198,6 +232,7 @@ TEST(scenarios, only_a_proxy_may_reorder_the_messages_of_a_connection)
 }
 
 TEST_MAIN(RUN(scenarios, a_trigger_halves_a_batch_that_exceeds_the_queue),
+          RUN(scenarios, a_job_does_not_blame_its_owner_while_the_node_awaits_the_users),
           RUN(scenarios, a_script_in_short_slices_is_neither_converged_nor_a_busy_loop),
           RUN(scenarios, a_write_to_all_replicas_may_fail_only_just_after_one_is_back),
           RUN(scenarios, only_a_proxy_may_reorder_the_messages_of_a_connection))
