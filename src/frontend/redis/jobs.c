@@ -2,6 +2,7 @@
 #include "frontend/redis/jobs.h"
 
 #include "base/fiber.h"
+#include "base/mutant.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/skipped.h"
@@ -195,15 +196,16 @@ static bool connect_job(struct job *job)
     (void)redis_client_set_name(&c->name, str_of(job->name));
     principal_init(d->access, &c->principal, LOCAL_ADDRESS, (struct env_proof){0});
     if (!job->user.len || access_is_open(d->access)) return true;
-    if (!access_assume(d->access, &c->principal, job->user)) {
+    enum auth_reason refusal = access_assume(d->access, &c->principal, job->user);
+    if (!refusal) {
         /* Anyone can log in as a user without credentials, so it does not satisfy auth=required. */
         const struct auth_user *u = access_user(d->access, &c->principal);
         c->principal.is_verified = u && !auth_is_anonymous(auth_user_rules(u));
         return true;
     }
     job_disconnect(job);
-    if (access_is_awaited(d->access))
-        return job_fail(job, "NOTREADY this node does not know the users yet");
+    if (refusal == AUTH_NO_MAP && !MUTANT(job_blames_unknown_owner))
+        return job_fail(job, "NOTREADY this node cannot look up the owner yet");
     return job_fail(job, "NOAUTH the owner '%.*s' is dropped, off, or restricted to other hosts",
                     STR_ARG(job->user));
 }

@@ -127,7 +127,7 @@ static void send_ping(struct job *job)
     struct commands list = {0};
 
     COMMANDS_ADD(&list, STR("PING"));
-    (void)job_send(job, job->home, &list);
+    (void)job_send(job, CORE_KEYSPACE_DEFAULT, &list);
 }
 
 /* A lasting error would make CREATE remove its consumer again. */
