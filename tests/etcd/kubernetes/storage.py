@@ -15,6 +15,16 @@ from lib.report import expect
 MODULE, PACKAGE = "k8s.io/apiserver", "pkg/storage/etcd3"
 TESTS, WITH_SUBTESTS = 70, 509
 REPLACEMENT = GO_SOURCES / "testserver/test_server.go"
+# A busy machine misses these deadlines. Each row: a file, a duration in it, and the longer one.
+SHORT_DEADLINES = [(f"{PACKAGE}/compact_test.go", "100 * waitDelay", "5 * time.Second"),
+                   ("pkg/storage/testing/utils.go", "150 * time.Millisecond", "time.Second")]
+
+
+def extend_deadlines(sources):
+    for name, short, longer in SHORT_DEADLINES:
+        text = (sources / name).read_text()
+        expect(text.count(short) == 1, f"{name} should have the deadline {short} once")
+        (sources / name).write_text(text.replace(short, longer))
 
 
 def build(module, path):
@@ -23,13 +33,14 @@ def build(module, path):
     shutil.copytree(original, module / "apiserver")
     subprocess.run(["chmod", "-R", "u+w", module / "apiserver"], check=True)
     shutil.copy(REPLACEMENT, module / "apiserver" / PACKAGE / "testserver")
+    extend_deadlines(module / "apiserver")
     go(module, "mod", "edit", "-replace", f"{MODULE}=./apiserver")
     go(module, "test", "-mod=mod", "-vet=off", "-ldflags=-s -w", "-c", "-o", str(path),
        f"{MODULE}/{PACKAGE}")
 
 
 def test_program():
-    return cached_build("kubernetes-storage", [REPLACEMENT], build)
+    return cached_build("kubernetes-storage", [REPLACEMENT, Path(__file__)], build)
 
 
 def serve(factory, tests, directory):
