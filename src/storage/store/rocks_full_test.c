@@ -129,7 +129,7 @@ static void every_call(const char *on, u64 more, u64 step)
     print_message("%llu calls, %u starts anew\n", (unsigned long long)calls, restarts);
 }
 
-TEST(rocks, no_space_at_the_kth_write_or_sync_of_the_manifest_loses_nothing) { every_call("MANIFEST", 0, 2); }
+TEST(rocks, no_space_at_the_kth_write_or_sync_of_the_manifest_loses_nothing) { every_call("MANIFEST", 0, 1); }
 TEST(rocks, no_space_at_the_kth_write_or_sync_of_any_file_loses_nothing) { every_call(NULL, 0, 5); }
 TEST(rocks, no_space_for_a_while_loses_nothing) { every_call(NULL, 12, 17); }
 
