@@ -1,4 +1,5 @@
 /* One chunk in a repair: whether its object needs it, and this member's fragment of it. */
+#include "base/mutant.h"
 #include "server/objects/fetch.h"
 #include "server/objects/objects_internal.h"
 
@@ -14,7 +15,8 @@ static enum chunk_use use_by_blob(const struct bucket_reply *reply, u64 group,
     if (reply->number == BLOB_PENDING) return CHUNK_BEING_WRITTEN;
     if (reply->number == BLOB_DEAD) return CHUNK_DYING;
     u32 index = id->number - blob.first_number;
-    if (index >= blob_chunk_count(&blob)) return CHUNK_UNUSED;
+    if (index >= blob_chunk_count(&blob) || MUTANT(live_chunk_taken_for_orphan))
+        return CHUNK_UNUSED;
     struct blob_chunk chunk = blob_chunk_at(&blob, index);
     return chunk.length && chunk.group == group ? CHUNK_IN_USE : CHUNK_UNUSED;
 }
