@@ -163,11 +163,14 @@ class Setup:
             options += ("timeout=60s",)
         options = (f"url={url or self.origin.url}", *options)
         administer(self.cluster, "origin", "set", space.name, *options)
-        shown = [option.encode() for option in options]
+
+        def is_shown(client):
+            reply = client.call("Q.ORIGIN", "SHOW")
+            return not isinstance(reply, RespError) and [o.encode() for o in options] in reply
+
         for node in self.cluster.nodes:
             with connect(space, node) as client:
-                wait_until(lambda c=client: shown in c.call("Q.ORIGIN", "SHOW"),
-                           f"node {node.id} knows the origin")
+                wait_until(lambda c=client: is_shown(c), f"node {node.id} knows the origin")
 
     def cache(self, name, *options, configuration="hash", url=None):
         space = self.keyspace(name, configuration)
