@@ -264,6 +264,7 @@ static void post_batch(struct admin_request *r, bool is_of_subject_keys)
         .map = node_map(d->node),
         .parts = node_parts(d->node),
         .cluster = node_cluster(d->node),
+        .wishes = &d->wishes,
         .keyspace = k->id,
         .model = is_of_subject_keys ? &kv_subject_keys_model : restore_model_of(k),
         .is_of_subject_keys = is_of_subject_keys,

@@ -4,7 +4,7 @@
 #include "model/core/buckets.h"
 #include "replica/machine/entry.h"
 #include "replica/machine/parcel.h"
-#include "server/cluster/cluster.h"
+#include "server/cluster/wish.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
 #include "server/self/self.h"
@@ -13,7 +13,7 @@ enum { CALLS_MAX = 4096, DRY_RUN_REQUESTS_MAX = 16384, REPLIES_BYTES_MAX = 32 * 
 
 struct restore_call { /* one entry for one partition, or a definition for the metadata service */
     struct gateway_request request;
-    struct cluster_request definition; /* if there is no gateway */
+    struct wish definition; /* if there is no gateway */
     struct restore_batch *batch;
     struct gateway *gateway;
     struct list link;
@@ -69,15 +69,15 @@ static void end_call(struct restore_call *c)
     if (!b->call_count) b->finished(b);
 }
 
-static void on_defined(struct cluster_request *request, const struct core_reply *reply,
-                       const struct outcome *failed)
+static void on_defined(struct wish *w, const struct wish_answer *answer)
 {
-    struct restore_call *c = CONTAINER_OF(request, struct restore_call, definition);
+    struct restore_call *c = CONTAINER_OF(w, struct restore_call, definition);
+    const struct core_reply *reply = answer->reply;
     struct buf reason = {0};
 
     if (reply && reply->status != CORE_OK) fail(c->batch, c->index, RESTORE_REFUSED, reply->reason);
     if (!reply) {
-        outcome_say(failed, &reason);
+        outcome_say(answer->failed, &reason);
         fail(c->batch, c->index, RESTORE_RETRY, buf_str(&reason));
     }
     buf_done(&reason);
@@ -171,7 +171,7 @@ static void submit_definition(struct restore_batch *b)
     c->index = b->next;
     list_push(&b->calls, &c->link);
     b->call_count++;
-    cluster_ask(b->cluster, &c->definition, &define, 0);
+    wish_begin(b->wishes, &c->definition, b->cluster, &define);
 }
 
 static void submit_to_all(struct restore_batch *b)
@@ -311,7 +311,7 @@ void restore_batch_done(struct restore_batch *b)
         if (c->gateway)
             gateway_cancel(c->gateway, &c->request);
         else
-            cluster_cancel(b->cluster, &c->definition);
+            wish_drop(&c->definition);
         list_remove(at);
         mem_free(c);
     }

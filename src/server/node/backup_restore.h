@@ -15,6 +15,7 @@ struct cluster;
 struct map;
 struct parts;
 struct self;
+struct wishes;
 
 #define RESTORE_BATCH_BYTES                                                                        \
     (2 * MIB) /* that a client sends at once, unless one request is larger */
@@ -32,6 +33,7 @@ struct restore_batch {
     const struct map *map;
     struct parts *parts;
     struct cluster *cluster; /* takes definitions; NULL: they are refused */
+    struct wishes *wishes;   /* a definition is acknowledged once every living node has it */
     u32 keyspace;
     const struct restore_model *model;
     struct restore_policy policy; /* the batch adds the keyspace's limit */

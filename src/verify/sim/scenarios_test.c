@@ -2,11 +2,16 @@
 #include "base/testing/test.h"
 #include "frontend/redis/door.h"
 #include "frontend/redis/jobs.h"
+#include "model/core/definitions.h"
+#include "model/kv/redis/backup_format.h"
 #include "replica/part/status.h"
+#include "server/cluster/wish.h"
+#include "server/node/backup_restore.h"
 #include "server/node/node_state.h"
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/cluster.h"
 #include "verify/sim/groups.h"
+#include "verify/sim/net.h"
 #include "verify/sim/run.h"
 #include "verify/sim/sides_internal.h"
 #include "verify/sim/workload/table.h"
@@ -231,8 +236,50 @@ TEST(scenarios, only_a_proxy_may_reorder_the_messages_of_a_connection)
     CHECK(!accepts_reversed_messages(false));
 }
 
+static void on_restored(struct restore_batch *b)
+{
+    CHECK_EQ(b->verdict, RESTORE_DONE);
+    for (u32 i = 0; i < w->nodes; i++)
+        CHECK(core_origin_of(map_newest(node_map(w->hosts[i]->node)), b->keyspace) != NULL);
+}
+
+/* A node without the origin would accept writes that are never delivered. */
+TEST(scenarios, a_restore_acknowledges_a_definition_once_every_node_has_it)
+{
+    const str define = STR("*3\r\n$8\r\nQ.DEFINE\r\n$6\r\norigin\r\n$4\r\ntext\r\n");
+    struct buf requests = {0};
+    struct wishes wishes;
+
+    create_world("registers");
+    start_world();
+    struct host *h = groups_host(w, groups_leader(w, PART_CORE));
+    buf_append_u8(&requests, CORE_ORIGIN);
+    buf_append_u32(&requests, (u32)define.len);
+    buf_append_str(&requests, define);
+    wishes_init(&wishes, node_self(h->node));
+    struct restore_batch b = {.self = node_self(h->node),
+                              .map = node_map(h->node),
+                              .parts = node_parts(h->node),
+                              .cluster = node_cluster(h->node),
+                              .wishes = &wishes,
+                              .keyspace = CORE_KEYSPACE_DEFAULT,
+                              .model = &kv_restore_model,
+                              .policy = {.level = 3, .value_bytes_max = KIB},
+                              .requests = buf_str(&requests),
+                              .finished = on_restored};
+
+    net_stall(w->net, h->id, h->id % w->nodes + 1, w->now + 100 * NANOS_MS);
+    CHECK(!restore_batch_start(&b));
+    host_turn_by(h, w->now);
+    RUN_UNTIL(NANOS_MS, (wishes_look(&wishes), b.acknowledged));
+    restore_batch_done(&b);
+    buf_done(&requests);
+    end_world();
+}
+
 TEST_MAIN(RUN(scenarios, a_trigger_halves_a_batch_that_exceeds_the_queue),
           RUN(scenarios, a_job_does_not_blame_its_owner_while_the_node_awaits_the_users),
           RUN(scenarios, a_script_in_short_slices_is_neither_converged_nor_a_busy_loop),
           RUN(scenarios, a_write_to_all_replicas_may_fail_only_just_after_one_is_back),
-          RUN(scenarios, only_a_proxy_may_reorder_the_messages_of_a_connection))
+          RUN(scenarios, only_a_proxy_may_reorder_the_messages_of_a_connection),
+          RUN(scenarios, a_restore_acknowledges_a_definition_once_every_node_has_it))

@@ -3,7 +3,7 @@ import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 
-from common import BY_NAME, Origin, Roaming, await_delivery, connect, equal, pending, refused
+from common import BY_NAME, Origin, Roaming, await_delivery, connect, equal, pairs, pending, refused
 
 from lib.keyspaces import Keyspace
 from lib.patience import administer
@@ -189,7 +189,7 @@ def restored(s):
     space = Keyspace(s.cluster, "saved", BY_NAME["hash"], exists=True)
     s.origin.statuses.clear()
     client = connect(space)
-    wait_until(lambda: b"restored" in client.call("Q.ORIGIN", "SHOW"), "the origin is restored")
+    equal(pairs(client.must("Q.ORIGIN", "SHOW"))[b"state"], b"restored")
     equal(pending(client), 3, "the pending writes")
     wait_until(lambda: "origin set saved" in s.cluster.quorate("status"), "status warns", every=0.2)
     for words in (("GET", "uncached"), ("SET", "k", "other"), ("FLUSHALL",)):
