@@ -225,6 +225,16 @@ def is_full(node):
     return node.metric("disk_full") == 1
 
 
+def fill_every_replica(cluster, topic, megabytes):
+    """A follower that lags when its disk fills has too little to free afterwards."""
+    fill(cluster, topic, megabytes)
+    wait_until(
+        lambda: min(map(segment_mb, cluster.nodes)) >= megabytes - 3,
+        lambda: f"files of {[segment_mb(node) for node in cluster.nodes]} MB grow to {megabytes}",
+        0.1,
+    )
+
+
 def write_until_refused(cluster, topic):
     """Returns the end of the acknowledged records."""
     batch, end = kafka_wire.batch([os.urandom(100_000)], now_ms()), 0
@@ -259,7 +269,7 @@ def all_full_by_time(directory):
     with on_small_disks(directory, "all-full") as cluster:
         cluster.create_topic("old", configs={"retention.ms": 30_000, "segment.bytes": 8 * MB})
         cluster.create_topic("kept")
-        fill(cluster, "old", 60)
+        fill_every_replica(cluster, "old", 60)
         acknowledged = write_until_refused(cluster, "kept")
         wait_for_start(cluster, "old", 60 * RECORDS_PER_MB)
         expect_recovery(cluster, "kept", acknowledged)
@@ -269,7 +279,7 @@ def all_full_delete_records(directory, nodes):
     with on_small_disks(directory, f"delete-records-{nodes}", nodes) as cluster:
         cluster.create_topic("old", configs={"segment.bytes": 8 * MB})
         cluster.create_topic("kept")
-        fill(cluster, "old", 60)
+        fill_every_replica(cluster, "old", 60)
         acknowledged = write_until_refused(cluster, "kept")
         delete_records(cluster, "old", 58 * RECORDS_PER_MB)
         expect_recovery(cluster, "kept", acknowledged)
@@ -280,7 +290,7 @@ def all_full_by_size(directory):
     with on_small_disks(directory, "all-full-size") as cluster:
         cluster.create_topic("old", configs={"segment.bytes": 8 * MB})
         cluster.create_topic("kept")
-        fill(cluster, "old", 60)
+        fill_every_replica(cluster, "old", 60)
         acknowledged = write_until_refused(cluster, "kept")
         cluster.quorate("topic", "alter", "old", f"retention.bytes={2 * MB}")
         wait_for_start(cluster, "old", 58 * RECORDS_PER_MB)
@@ -291,7 +301,7 @@ def all_full_delete_topic(directory):
     with on_small_disks(directory, "all-full-deleted") as cluster:
         cluster.create_topic("old")
         cluster.create_topic("kept")
-        fill(cluster, "old", 60)
+        fill_every_replica(cluster, "old", 60)
         acknowledged = write_until_refused(cluster, "kept")
         cluster.quorate("topic", "delete", "old", "--yes")
         expect_recovery(cluster, "kept", acknowledged)
