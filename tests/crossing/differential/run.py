@@ -152,6 +152,7 @@ def body(suite: Suite) -> None:
           contextlib.ExitStack() as stack):
         single.start()
         cluster.start()
+        administer(cluster, "rebalance", "pause")  # a change of leader may lose key events
         with single.node(1).client() as client:
             table = read_table(client)
         proxy = ProxyEntry(free_port(cluster))
