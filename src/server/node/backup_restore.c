@@ -75,10 +75,15 @@ static void on_defined(struct wish *w, const struct wish_answer *answer)
     const struct core_reply *reply = answer->reply;
     struct buf reason = {0};
 
-    if (reply && reply->status != CORE_OK) fail(c->batch, c->index, RESTORE_REFUSED, reply->reason);
     if (!reply) {
         outcome_say(answer->failed, &reason);
         fail(c->batch, c->index, RESTORE_RETRY, buf_str(&reason));
+    } else if (reply->status != CORE_OK) {
+        fail(c->batch, c->index, RESTORE_REFUSED, reply->reason);
+    } else if (!answer->all_know) {
+        env_log(c->batch->self->env, LOG_WARN,
+                "a restored definition of keyspace %u has not reached every node yet",
+                c->batch->keyspace);
     }
     buf_done(&reason);
     end_call(c);

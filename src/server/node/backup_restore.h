@@ -33,7 +33,7 @@ struct restore_batch {
     const struct map *map;
     struct parts *parts;
     struct cluster *cluster; /* takes definitions; NULL: they are refused */
-    struct wishes *wishes;   /* a definition is acknowledged once every living node has it */
+    struct wishes *wishes;   /* a definition waits until every living node has it, or a timeout */
     u32 keyspace;
     const struct restore_model *model;
     struct restore_policy policy; /* the batch adds the keyspace's limit */
