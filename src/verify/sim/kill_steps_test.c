@@ -41,12 +41,6 @@ static const struct core *the_map(const struct world *w)
     return leader ? map_newest(node_map(w->hosts[leader - 1]->node)) : NULL;
 }
 
-static bool at_rest(struct world *w)
-{
-    char why[256];
-    return groups_converged(w, why, sizeof why);
-}
-
 static bool clients_rest(struct world *w)
 {
     for (u32 i = 0; i < w->client_count; i++)
@@ -61,7 +55,7 @@ static bool a_machine_joins(struct world *w) { return churn_join(w); }
 static bool has_joined(struct world *w)
 {
     const struct core *map = the_map(w);
-    return map && core_node(map, 4) && core_node(map, 4)->state == CORE_UP && at_rest(w);
+    return map && core_node(map, 4) && core_node(map, 4)->state == CORE_UP && has_converged(w);
 }
 
 static bool a_keyspace_is_made(struct world *w)
@@ -96,7 +90,7 @@ static bool node_1_is_drained(struct world *w)
 static bool has_drained(struct world *w)
 {
     const struct core *map = the_map(w);
-    return map && core_node(map, 1)->state == CORE_DRAINED && at_rest(w);
+    return map && core_node(map, 1)->state == CORE_DRAINED && has_converged(w);
 }
 
 static bool a_disk_is_lost(struct world *w)
@@ -135,15 +129,15 @@ static bool partitions_are_merged(struct world *w)
 static const struct script scripts[] = {
     {"join", NULL, a_machine_joins, has_joined, 4},
     {"join, the core's side", NULL, a_machine_joins, has_joined, 1},
-    {"replicas made", NULL, a_keyspace_is_made, at_rest, 2},
+    {"replicas made", NULL, a_keyspace_is_made, has_converged, 2},
     {"replicas move, the one that comes", make_keyspace_and_join, node_1_is_drained, has_drained, 4},
     {"replicas move, the one that goes", make_keyspace_and_join, node_1_is_drained, has_drained, 1},
     {"replicas move, one that stays", make_keyspace_and_join, node_1_is_drained, has_drained, 2},
-    {"a partition is split, a member", make_keyspace, a_partition_is_split, at_rest, 1},
-    {"a partition is split, another", make_keyspace, a_partition_is_split, at_rest, 3},
-    {"partitions are merged, a member", make_keyspace, partitions_are_merged, at_rest, 1},
-    {"partitions are merged, another", make_keyspace, partitions_are_merged, at_rest, 3},
-    {"a founder with an empty disk", make_keyspace_and_join, a_disk_is_lost, at_rest, 2},
+    {"a partition is split, a member", make_keyspace, a_partition_is_split, has_converged, 1},
+    {"a partition is split, another", make_keyspace, a_partition_is_split, has_converged, 3},
+    {"partitions are merged, a member", make_keyspace, partitions_are_merged, has_converged, 1},
+    {"partitions are merged, another", make_keyspace, partitions_are_merged, has_converged, 3},
+    {"a founder with an empty disk", make_keyspace_and_join, a_disk_is_lost, has_converged, 2},
 };
 
 /* ---- one world ---- */
@@ -193,10 +187,10 @@ static bool one_kill(const struct script *s, u32 k)
     o.founders = 3;
     struct world *w = run_begin(&o, 7);
     cluster_start(w);
-    CHECK(run_until(w, STEP_MAX, at_rest));
+    CHECK(run_until(w, STEP_MAX, has_converged));
     load(w);
     if (s->prepare) s->prepare(w);
-    CHECK(run_until(w, REST_MAX, at_rest));
+    CHECK(run_until(w, REST_MAX, has_converged));
     struct host *h = w->hosts[s->target - 1];
     u32 boot = h->boot;
     disk_die_in(h->disk, k);
@@ -204,9 +198,9 @@ static bool one_kill(const struct script *s, u32 k)
     bool ended = begun && run_until(w, STEP_MAX + REST_MAX, s->ended);
     bool struck = h->boot != boot && h->disk->die_in == 0;
     disk_die_in(h->disk, 0);
-    ended = ended && run_until(w, REST_MAX, at_rest);
+    ended = ended && run_until(w, REST_MAX, has_converged);
     if (ended) read_everything(w);
-    ended = ended && run_until(w, REST_MAX, at_rest);
+    ended = ended && run_until(w, REST_MAX, has_converged);
     if (ended) groups_final(w);
     if (!ended || w->violation_count) tell(w, s, k);
     CHECK(ended);

@@ -51,12 +51,6 @@ static bool clients_rest(struct world *w)
     return true;
 }
 
-static bool rests(struct world *w)
-{
-    char why[256];
-    return groups_converged(w, why, sizeof why);
-}
-
 enum trouble { NONE, ONE_DIES, ALL_CUT, TROUBLES };
 
 static void cause(struct world *w, enum trouble what, u32 victim, u32 after)
@@ -89,7 +83,7 @@ static void one_world(u64 seed)
           (u32)(seed * 7 % 50));
     bool moved = run_until(w, STEP_MAX, has_left);
     for (u32 i = 0; i < w->client_count; i++) w->clients[i]->stopping = true;
-    bool ended = moved && run_until(w, STEP_MAX, clients_rest) && run_until(w, STEP_MAX, rests);
+    bool ended = moved && run_until(w, STEP_MAX, clients_rest) && run_until(w, STEP_MAX, has_converged);
     if (!ended) (void)groups_converged(w, why, sizeof why);
     if (ended) groups_final(w);
     if (ended) sides_final(w);

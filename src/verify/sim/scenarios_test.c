@@ -14,6 +14,7 @@
 #include "verify/sim/net.h"
 #include "verify/sim/run.h"
 #include "verify/sim/sides_internal.h"
+#include "verify/sim/testing/run_until.h"
 #include "verify/sim/workload/table.h"
 
 #include <stdio.h>
@@ -84,18 +85,11 @@ static void create_world(const char *features)
     w->clients[w->client_count++] = c;
 }
 
-static bool has_converged(void)
-{
-    char why[256];
-
-    return groups_converged(w, why, sizeof why);
-}
-
 static void start_world(void)
 {
     cluster_start(w);
     world_run(w, 3 * NANOS_SEC);
-    RUN_UNTIL(10 * NANOS_MS, has_converged());
+    RUN_UNTIL(10 * NANOS_MS, has_converged(w));
 }
 
 static void end_world(void)
@@ -173,7 +167,7 @@ TEST(scenarios, a_script_in_short_slices_is_neither_converged_nor_a_busy_loop)
     for (u32 i = 0; i < w->nodes; i++) w->hosts[i]->env.slice_units = 200;
     SUBMIT("EVAL", "for i = 1, 2e7 do end redis.call('INCR', KEYS[1])", "1", "n");
     RUN_UNTIL(NANOS_MS / 100, has_suspended_replica());
-    CHECK(!has_converged());
+    CHECK(!has_converged(w));
     await_reply();
     world_run(w, w->now + NANOS_SEC);
     end_world();
@@ -197,7 +191,7 @@ TEST(scenarios, a_write_to_all_replicas_may_fail_only_just_after_one_is_back)
     create_world("eventual");
     start_world();
     churn_ask(w->churn, &create, "creates a keyspace", 0);
-    RUN_UNTIL(10 * NANOS_MS, core_keyspace_named(churn_map(w), create.name) && has_converged());
+    RUN_UNTIL(10 * NANOS_MS, core_keyspace_named(churn_map(w), create.name) && has_converged(w));
     u32 keyspace = core_keyspace_named(churn_map(w), create.name)->id;
     host_crash(w->hosts[2], true, "its replica is missing");
     RUN_UNTIL(NANOS_MS, groups_host(w, 3));

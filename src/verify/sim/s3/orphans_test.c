@@ -26,13 +26,6 @@ static struct {
     enum chunk_use use;
 } call;
 
-static bool has_converged(struct world *w)
-{
-    char why[256];
-
-    return groups_converged(w, why, sizeof why);
-}
-
 static struct world *start_cluster_with_bucket(void)
 {
     static struct sim_options o;

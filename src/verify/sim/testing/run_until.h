@@ -1,6 +1,7 @@
 /* Runs a simulated world until a condition holds. */
 #pragma once
 
+#include "verify/sim/groups.h"
 #include "verify/sim/world.h"
 
 #define STEP (50 * NANOS_MS)
@@ -13,4 +14,11 @@ static inline bool run_until(struct world *w, nanos most, bool (*claim)(struct w
 
     while (!w->stopped && !(holds = claim(w)) && w->now < end) world_run(w, w->now + STEP);
     return holds;
+}
+
+static inline bool has_converged(struct world *w)
+{
+    char why[256];
+
+    return groups_converged(w, why, sizeof why);
 }
