@@ -29,6 +29,7 @@ from lib.topics import (
 
 HOUR_MS = 3600_000
 RECORDS_PER_MB = 40  # of fill()
+FILL_SLACK_MB = 3  # the last records of fill() may not be in a segment file yet
 WHY_NO_MOUNTS = in_namespaces("mount") if __name__ == "__main__" else None
 
 
@@ -229,7 +230,7 @@ def fill_every_replica(cluster, topic, megabytes):
     """A follower that lags when its disk fills has too little to free afterwards."""
     fill(cluster, topic, megabytes)
     wait_until(
-        lambda: min(map(segment_mb, cluster.nodes)) >= megabytes - 3,
+        lambda: min(map(segment_mb, cluster.nodes)) >= megabytes - FILL_SLACK_MB,
         lambda: f"files of {[segment_mb(node) for node in cluster.nodes]} MB grow to {megabytes}",
         0.1,
     )
