@@ -146,9 +146,9 @@ def without_metadata(directory):
         site.create_topic("events")
         site.fill("shop", "kept")
         revision = site.etcdctl_json("put", "a", "1")["header"]["revision"]
+        administer(site, "rebalance", "pause")  # or the small ranges merge again
         site.reshape("shop", "split", 0, "at=g")
         site.reshape("shop", "split", 1, "at=s")
-        administer(site, "rebalance", "pause")
         survivor = site.join()
         wait_until(lambda: "joining" not in site.output("node", "list"), "the node is up", POLL)
         site.move("shop", 1, survivor)
