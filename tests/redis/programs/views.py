@@ -7,7 +7,9 @@ REDIS_CLI = ["timeout", "120", "stdbuf", "-oL", "redis-cli", "-p", sys.argv[1], 
 
 
 def cli(*words: str, text: str | None = None) -> str:
-    done = subprocess.run([*REDIS_CLI, *words], input=text, capture_output=True, text=True, check=False)
+    """The slow log may hold binary arguments of earlier programs."""
+    done = subprocess.run([*REDIS_CLI, *words], input=text, capture_output=True, text=True,
+                          errors="replace", check=False)
     assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
     return done.stdout
 
