@@ -370,8 +370,13 @@ def kept_drop(directory):
         live = fillers.Redis(cluster, "live")
         fill(fillers.Redis(cluster, "old"))
         administer(cluster, "ks", "drop", "old")
+
+        def is_deleted():
+            live.add()  # a node may have gained space by itself
+            return "old@" not in cluster.quorate("ks", "dropped")
+
+        wait_until(is_deleted, "the dropped keyspace is deleted")
         write(live, RECOVERY_BYTES)
-        expect("old@" not in cluster.quorate("ks", "dropped"), "the keyspace is still kept")
 
 
 def garbage_after_shortage(directory):
