@@ -42,6 +42,21 @@ static err name_founders(struct replica_host *host, char *problem, size_t size)
     return replicas_save(&host->replicas);
 }
 
+/* A single node has lost its catalog. Its metadata replica may have any number if the cluster once
+ * had other nodes. The map of that replica then restores the other rows. */
+static err restore_core_row(struct replica_host *host, char *problem, size_t size)
+{
+    struct replica_row row = {.part = PART_CORE, .machine = REPLICA_CORE};
+    struct raft_config members = {0};
+
+    host_place_of(row.part, &row.keyspace_first, &row.keyspace_count);
+    if (!host_stored_members(host, &row, &members) || members.count > 1)
+        return name_founders(host, problem, size);
+    row.replica = members.members[0].id;
+    replicas_add(&host->replicas, &row);
+    return replicas_save(&host->replicas);
+}
+
 /* One replica, of a group whose members others change: no catalog. */
 static err add_fixed(struct replica_host *host, u32 level, char *problem, size_t size)
 {
@@ -99,6 +114,8 @@ static err add_replicas(struct replica_host *host, u32 level, char *problem, siz
         if (directory_has_log(env))
             e = directory_lacks_replicas(env, &host->self->config, problem, size);
         if (!e) e = name_founders(host, problem, size);
+    } else if (!e && !found && host->accepts_loss) {
+        e = restore_core_row(host, problem, size);
     }
     if (!e) e = knows_others(host, problem, size);
     if (!e) e = mending_boot(host, level, problem, size);

@@ -129,15 +129,22 @@ void host_erase_rest(struct replica_host *host)
         if (host->replicas.rows[i].deleting) host_erase(host, &host->replicas.rows[i]);
 }
 
-bool host_has_leftover(struct replica_host *host, const struct replica_row *row)
+bool host_stored_members(struct replica_host *host, const struct replica_row *row,
+                         struct raft_config *members)
 {
     struct parts_place place = place_of(host, row);
     struct store *store = parts_open_store(host->parts, row->part, &place);
+
+    bool has_checkpoint = part_stored_members(store, members) && members->count;
+    store_free(store);
+    return has_checkpoint;
+}
+
+bool host_has_leftover(struct replica_host *host, const struct replica_row *row)
+{
     struct raft_config members = {0};
 
-    bool has_checkpoint = part_stored_members(store, &members) && members.count;
-    store_free(store);
-    return has_checkpoint && !raft_config_find(&members, row->replica);
+    return host_stored_members(host, row, &members) && !raft_config_find(&members, row->replica);
 }
 
 /* ---- what others ask ---- */

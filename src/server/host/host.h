@@ -55,6 +55,10 @@ MUST_USE err host_open_store(struct replica_host *host, const struct part_host *
 MUST_USE err host_open_log(struct replica_host *host, char *problem, size_t size);
 struct wal_config host_log_config(const struct replica_host *host);
 void host_erase_rest(struct replica_host *host); /* deletions that a stop interrupted */
+/* The members in the checkpoint of `row`'s partition, which must not be running here. False: the
+ * store has no such checkpoint. */
+bool host_stored_members(struct replica_host *host, const struct replica_row *row,
+                         struct raft_config *members);
 /* The store has a checkpoint of this partition whose members do not include `row`'s replica: a store
  * that returns to an older state has the rows of deleted replicas again. No replica of the partition
  * may be running here. */

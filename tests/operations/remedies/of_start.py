@@ -43,6 +43,7 @@ def files_of_a_member(site):
 def files_of_a_single_node(site):
     site.restart(site.node(1), "--announce", "localhost")
     node, cluster = site.node(1), site.ask("/v1/cluster")["cluster"]
+    wait_until(Path(node.dir, "members").exists, "the node has saved its new address")
     old_boot = Path(node.dir, "boot").read_bytes()
     node.terminate()
     Path(node.dir, "identity").unlink()
@@ -60,6 +61,27 @@ def files_of_a_single_node(site):
         site.refusal(row, node)
         Path(node.dir, name).unlink()
         site.start()
+
+
+@follows("CATALOG_MISSING")
+def catalog_of_a_last_node(site):
+    """The node has joined, and the founder has left."""
+    for keyspace in "core", "default":
+        site.quorate("ks", "set", keyspace, "replicas=1", "--accept-risk")
+    founder, node = site.node(1), site.join()
+    site.drain(founder.id)
+    wait_until(lambda: "drained" in site.quorate("node", "list"), "the founder is empty", 0.1)
+    founder.terminate()
+    site.quorate("node", "remove", str(founder.id))
+    wait_until(lambda: Path(node.dir, "members").read_text().count("\n") == 1, "the node is alone")
+    node.terminate()
+    Path(node.dir, "replicas").unlink()
+    site.refusal("CATALOG_MISSING", node)
+    Path(node.dir, "accept-loss").touch()
+    site.restart(node)
+    site.await_service()
+    node.kill9()
+    node.start()
 
 
 @follows("MASTER_KEY_MISSING", "KEYS_MISSING", "KEYS_OUTDATED")
