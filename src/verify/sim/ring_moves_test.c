@@ -83,7 +83,8 @@ static void one_world(u64 seed)
           (u32)(seed * 7 % 50));
     bool moved = run_until(w, STEP_MAX, has_left);
     for (u32 i = 0; i < w->client_count; i++) w->clients[i]->stopping = true;
-    bool ended = moved && run_until(w, STEP_MAX, clients_rest) && run_until(w, STEP_MAX, has_converged);
+    bool ended = moved && run_until(w, STEP_MAX, clients_rest) &&
+                 run_until(w, STEP_MAX, has_converged);
     if (!ended) (void)groups_converged(w, why, sizeof why);
     if (ended) groups_final(w);
     if (ended) sides_final(w);
