@@ -8,6 +8,7 @@ from checks import assignments, create, describe, has_error, same, values, wait_
 from lib.cluster import run_limited
 from lib.kafka import java, output_of
 from lib.kafka_wire import Error
+from lib.patience import administer
 from lib.report import expect, wait_until
 
 
@@ -54,7 +55,7 @@ def leader_election_command(cluster):
     partition = describe(cluster, "elected")["partitions"][0]
     preferred, other, _ = partition["nodes"]
     if partition["leader-node"] != other:
-        cluster.quorate("group", "transfer", str(partition["group"]), f"to={other}")
+        administer(cluster, "group", "transfer", str(partition["group"]), f"to={other}")
     wait_leader(other)
     says(cluster.tool("LeaderElectionCommand", "--election-type", "preferred", "--topic", "elected",
                       "--partition", 0), "Successfully completed leader election")

@@ -2,6 +2,7 @@
 from checks import TIMEOUT_MS, assignments, create, describe, has_error, same, values, wait_replicas
 
 from lib.kafka_wire import Error
+from lib.patience import administer
 from lib.report import expect, wait_until
 
 
@@ -59,7 +60,7 @@ def preferred_leaders(cluster):
     cluster.create_topic("led")
     group = describe(cluster, "led")["partitions"][0]["group"]
     for node in cluster.nodes:
-        cluster.quorate("group", "transfer", str(group), f"to={node.id}")
+        administer(cluster, "group", "transfer", str(group), f"to={node.id}")
         wait_until(is_settled, "no election is needed", 0.1)
     cluster.quorate("topic", "delete", "led")
 

@@ -5,6 +5,7 @@ from steps import add_dead_topic, counted, dead_offsets, delayed, new_queue, sta
 
 from lib.kafka_share import ACCEPT, COPIES, NEVER_MS, REJECT, RELEASE, RENEW, Member, settings_of
 from lib.kafka_wire import Error
+from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.topics import equal, expect_equal_replicas, follower_of, restart_the_living
 
@@ -101,8 +102,8 @@ def moved_leader(cluster):
         described = json.loads(cluster.quorate("topic", "describe", q.topic, "--json"))
         with Member(q) as before:
             before.take(1)
-            cluster.quorate("group", "transfer", str(described["partitions"][0]["group"]),
-                            f"to={new.id}")
+            administer(cluster, "group", "transfer", str(described["partitions"][0]["group"]),
+                       f"to={new.id}")
             wait_until(lambda q=q, new=new: all(
                 cluster.topic_metadata(q.topic, node).partitions[0].leader_id == new.id
                 for node in cluster.nodes), "the leader has moved")
