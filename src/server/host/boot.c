@@ -50,8 +50,12 @@ static err restore_core_row(struct replica_host *host, char *problem, size_t siz
     struct raft_config members = {0};
 
     host_place_of(row.part, &row.keyspace_first, &row.keyspace_count);
-    if (!host_stored_members(host, &row, &members) || members.count > 1)
+    if (!host_stored_members(host, &row, &members) && host->self->config.self == 1)
         return name_founders(host, problem, size);
+    if (members.count != 1) { /* the groups would wait for nodes that have left */
+        snprintf(problem, size, REMEDY_CATALOG_NEEDED);
+        return ERR_NOT_FOUND;
+    }
     row.replica = members.members[0].id;
     replicas_add(&host->replicas, &row);
     return replicas_save(&host->replicas);

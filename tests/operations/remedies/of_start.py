@@ -63,7 +63,7 @@ def files_of_a_single_node(site):
         site.start()
 
 
-@follows("CATALOG_MISSING")
+@follows("CATALOG_MISSING", "CATALOG_NEEDED")
 def catalog_of_a_last_node(site):
     """The node has joined, and the founder has left."""
     for keyspace in "core", "default":
@@ -78,6 +78,12 @@ def catalog_of_a_last_node(site):
     Path(node.dir, "replicas").unlink()
     site.refusal("CATALOG_MISSING", node)
     Path(node.dir, "accept-loss").touch()
+    with_checkpoint = shutil.copytree(node.dir, f"{node.dir}.copy")
+    for name in "store", "store.sst":
+        shutil.rmtree(Path(node.dir, name))
+    site.refusal("CATALOG_NEEDED", node)
+    node.wipe()
+    Path(with_checkpoint).rename(node.dir)
     site.restart(node)
     site.await_service()
     node.kill9()
