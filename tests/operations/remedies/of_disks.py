@@ -347,6 +347,32 @@ def wiped_only_replica_of_registers(site):
     wipe_only_replica(site, "leader=none")
 
 
+def wipe_only_replica_without_majority(site, setting):
+    """The metadata group cannot record the new disk, so the reader's map keeps the old one."""
+    site.add_keyspace("data", setting, "partitions=hash:1", "replicas=1", "--accept-risk")
+    group = group_of_data(site)
+    wiped = site.node(group["members"][0]["node"])
+    reader, absent = (node for node in site.nodes if node is not wiped)
+    site.await_reply("OK", "SET", "k", "v", keyspace="data", at=reader)
+    absent.kill9()
+    wiped.kill9()
+    wiped.wipe()
+    wiped.start()
+    wait_until(lambda: f"leads part={group['id']} " in wiped.log_since_start(), "the replica runs")
+    expect(site.redis("GET", "k", keyspace="data", at=reader) is not None, "the replica serves")
+    site.start()
+
+
+@follows(nodes=3)
+def wiped_only_eventual_replica_without_majority(site):
+    wipe_only_replica_without_majority(site, "consistency=eventual")
+
+
+@follows(nodes=3)
+def wiped_only_causal_replica_without_majority(site):
+    wipe_only_replica_without_majority(site, "consistency=causal")
+
+
 @follows("STORE_DAMAGED", nodes=3)
 def damaged_store_of_a_member(site):
     add_large_table(site)

@@ -295,6 +295,16 @@ static void begin(struct call *k)
         call_execute_in_order(k);
 }
 
+/* A node's hello names its new disk before the map does. */
+static bool has_new_disk(const struct gateway *g, const struct core_member *m)
+{
+    const u8 *disk = m->node == g->self->config.self ? g->self->identity.incarnation
+                                                     : peers_incarnation(g->peers, m->node);
+
+    return disk && core_member_has_incarnation(m) &&
+           !mem_equal(disk, m->incarnation.bytes, sizeof m->incarnation.bytes);
+}
+
 bool copies_doubts_only_replica(const struct copies *c, const struct gateway_request *r)
 {
     if (c->set.majority > 1 || r->kind != GATEWAY_READ || !level_is_leaders(r->level) ||
@@ -302,7 +312,8 @@ bool copies_doubts_only_replica(const struct copies *c, const struct gateway_req
         return false;
     const struct core *map = map_newest(c->set.front->map);
     const struct core_part *p = map ? core_part(map, c->set.front->partition->id) : NULL;
-    return p && p->member_count == 1 && core_member_is_lost(map, &p->members[0]);
+    return p && p->member_count == 1 &&
+           (core_member_is_lost(map, &p->members[0]) || has_new_disk(c->set.front, &p->members[0]));
 }
 
 static void copies_submit(struct engine *e, struct gateway_request *r)

@@ -66,6 +66,7 @@ u64 part_age_us(struct part *p, u64 hlc)
 }
 nanos peers_silence(const struct peers *p, node_id of) { return (void)p, (void)of, 0; }
 double peers_phi(const struct peers *p, node_id of) { return (void)p, (void)of, 0; }
+const u8 *peers_incarnation(const struct peers *p, node_id of) { return (void)p, (void)of, NULL; }
 u64 peers_marks(const struct peers *p, node_id of)
 {
     return (void)p, w.slow_disks & BIT(of) ? STATUS_DISK_SLOW : 0;
