@@ -20,8 +20,19 @@ SKIPS = {
 # The tests learn the broker's features when one of them first creates a topic. TestGroupSimple
 # looks for KIP-848 before that, so on its own it skips that half even on Kafka.
 RUNS_AFTER = {"TestGroupSimple": "TestClient_ProduceLargeMessages"}
+# TestShareGroupETL expects no dead record, but its consumers can release one record five times,
+# which is the default limit. The library's CI raises the limit in Kafka's broker settings. Here the
+# limit is a setting of each group, and the test's groups have random names.
+SHARE_SETTING = '"share.record.lock.duration.ms",'
+DELIVERY_LIMIT = '"share.delivery.count.limit", "20",'
 TIME_LIMIT = 10 * WATCHDOG
 VERDICT = re.compile(r"^ *--- (PASS|FAIL|SKIP): (\S+)", re.MULTILINE)
+
+
+def raise_delivery_limit(test_file):
+    text = test_file.read_text()
+    expect(text.count(SHARE_SETTING) == 1, f"{test_file} sets up its groups in another way")
+    test_file.write_text(text.replace(SHARE_SETTING, DELIVERY_LIMIT + SHARE_SETTING))
 
 
 def built():
@@ -32,13 +43,21 @@ def built():
 
         shutil.copytree(SOURCES, place, dirs_exist_ok=True)
         tool("build", "-mod=mod", "-ldflags=-s -w", "-o", "client", ".")
+        module = Path(tool("list", "-m", "-f", "{{.Dir}}", MODULE).strip())
+        for source in filter(Path.is_file, module.rglob("*")):  # Go's own copy is read-only
+            copy = place / "library" / source.relative_to(module)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(source, copy)
+        package = place / "library/pkg/kgo"
+        raise_delivery_limit(package / "share_test.go")
+        tool("mod", "edit", f"-replace={MODULE}=./library")
         tool("test", "-mod=mod", "-vet=off", "-c", "-o", "tests", f"{MODULE}/pkg/kgo")
-        package = Path(tool("list", "-f", "{{.Dir}}", f"{MODULE}/pkg/kgo").strip())
         text = "".join(path.read_text() for path in sorted(package.glob("*_test.go")))
         tests = re.findall(r"^func (Test\w+)\((.*?)^}", text, re.MULTILINE | re.DOTALL)
         (place / "names").write_text(" ".join(n for n, body in tests if USES_A_BROKER.search(body)))
 
     digest = hashlib.sha256(b"".join(path.read_bytes() for path in sorted(SOURCES.iterdir())))
+    digest.update(DELIVERY_LIMIT.encode())
     return installed(f"franz-go-{digest.hexdigest()[:12]}", fill)
 
 
