@@ -1,5 +1,5 @@
-// robustness etcd|kubernetes: run that traffic of etcd's robustness tests until the input ends,
-// and check its history with their linearizability model.
+// robustness etcd|kubernetes DIRECTORY: run that traffic of etcd's robustness tests until the input
+// ends, save its history in DIRECTORY, and check the history with their linearizability model.
 package main
 
 import (
@@ -30,6 +30,10 @@ func record(kind traffic.Traffic) []report.ClientReport {
 	traffic.RequestTimeout = 10 * time.Second
 	Check(traffic.CheckEmptyDatabaseAtStart(ctx, zap.NewNop(), endpoints, clients))
 
+	var awaitRevision []func(int64)
+	for _, endpoint := range endpoints {
+		awaitRevision = append(awaitRevision, watchAll(ctx, clients, endpoint))
+	}
 	var running sync.WaitGroup
 	finish := make(chan struct{})
 	limiter := rate.NewLimiter(300, 10)
@@ -51,6 +55,10 @@ func record(kind traffic.Traffic) []report.ClientReport {
 	Must(io.ReadAll(os.Stdin))
 	close(finish)
 	running.Wait()
+	last := Must(Must(clients.NewClient(endpoints)).Get(ctx, "key")).Header.Revision
+	for _, await := range awaitRevision {
+		await(last)
+	}
 	return clients.Reports()
 }
 
@@ -89,6 +97,11 @@ func main() {
 		"etcd": traffic.EtcdPutDeleteLease, "kubernetes": traffic.Kubernetes,
 	}[os.Args[1]]
 	reports := record(kind)
+	history := Must(report.NewTestReport(zap.NewNop(), os.Args[2], nil, nil))
+	history.SetClientReports(reports)
+	Check(history.SaveEtcdData())
+	unknown, left := settleWrites(reports)
+	fmt.Printf("%d unknown writes, of which %d stay unknown; ", unknown, left)
 	config := validate.Config{ExpectRevisionUnique: kind.ExpectUniqueRevision()}
 	result := validate.ValidateAndReturnVisualize(zap.NewNop(), config, reports, nil, 5*time.Minute)
 	Check(result.Error())
