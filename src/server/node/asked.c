@@ -79,8 +79,7 @@ void node_on_peer_end(void *context)
 const u8 *node_on_incarnation(void *context, node_id node)
 {
     struct node *n = context;
-    return node == n->self.config.self ? n->self.identity.incarnation
-                                       : peers_incarnation(n->peers, node);
+    return peers_incarnation(n->peers, node);
 }
 
 struct live_support node_on_support_from(void *context, node_id node)

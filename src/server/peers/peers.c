@@ -257,6 +257,7 @@ nanos peers_last_departure(const struct peers *p)
 
 const u8 *peers_incarnation(const struct peers *p, node_id of)
 {
+    if (of == p->self->config.self) return p->self->identity.incarnation;
     const struct peer *q = peer_find(p, of);
     return q && q->boot ? q->hello.incarnation : NULL;
 }

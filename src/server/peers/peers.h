@@ -81,7 +81,8 @@ nanos peers_last_departure(const struct peers *p);
 /* How surprising that silence is (phi/phi.h): above PHI_GONE it is not there for all one can tell. To choose whom to ask first, and
  * whom to pass by where a stand-in may do; never for votes or membership. */
 double peers_phi(const struct peers *p, node_id of);
-const u8 *peers_incarnation(const struct peers *p, node_id of); /* 16 bytes; NULL: not met yet */
+/* The 16 bytes of a peer or of this node. NULL for a peer that has sent no hello yet. */
+const u8 *peers_incarnation(const struct peers *p, node_id of);
 /* The highest level that the node serves: frames to it may have what it brought. 0: not met. */
 u32 peers_level(const struct peers *p, node_id of);
 u64 peers_marks(const struct peers *p, node_id of);     /* of its latest STATUS */

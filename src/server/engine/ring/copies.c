@@ -298,8 +298,7 @@ static void begin(struct call *k)
 /* A node's hello names its new disk before the map does. */
 static bool has_new_disk(const struct gateway *g, const struct core_member *m)
 {
-    const u8 *disk = m->node == g->self->config.self ? g->self->identity.incarnation
-                                                     : peers_incarnation(g->peers, m->node);
+    const u8 *disk = peers_incarnation(g->peers, m->node);
 
     return disk && core_member_has_incarnation(m) &&
            !mem_equal(disk, m->incarnation.bytes, sizeof m->incarnation.bytes);
