@@ -2,6 +2,7 @@
  * the first is read at the revision of the first. So a long range holds up no write. */
 #include "frontend/etcd/kv.h"
 
+#include "base/mutant.h"
 #include "frontend/etcd/permissions.h"
 #include "server/gateway/routes.h"
 #include "server/node/memory.h"
@@ -18,7 +19,7 @@ static bool streams(const struct etcd_range_call *r) { return r->call.method->gr
 /* A single key costs one round trip either way. The rows of a span should not cross nodes. */
 struct level etcd_read_level(bool is_serializable, bool has_spans)
 {
-    if (is_serializable) return ETCD_SERIALIZABLE;
+    if (is_serializable || MUTANT(etcd_every_read_serializable)) return ETCD_SERIALIZABLE;
     return (struct level){has_spans ? LEVEL_FOLLOWER : LEVEL_LEASE, 0};
 }
 

@@ -61,11 +61,11 @@ def wait_for_writes(cluster, count):
 
 
 def robustness(traffic, directory):
-    choice = random.Random(SEED)
+    choice, checker = random.Random(SEED), program("robustness")
     with cluster_under_test(fresh(directory), progress_interval="200ms") as cluster:
         cluster.start()
         history = os.path.join(cluster.dir, "history")
-        with cluster.running([program("robustness"), traffic, history]) as client:
+        with cluster.running([checker, traffic, history]) as client:
             expect_line(client, "running")
             for fault in range(6 * SCALE):
                 wait_for_writes(cluster, 100)
