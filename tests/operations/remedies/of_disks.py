@@ -359,7 +359,8 @@ def wipe_only_replica_without_majority(site, setting):
     wiped.wipe()
     wiped.start()
     wait_until(lambda: f"leads part={group['id']} " in wiped.log_since_start(), "the replica runs")
-    expect(site.redis("GET", "k", keyspace="data", at=reader) is not None, "the replica serves")
+    reply = site.redis("GET", "k", keyspace="data", at=reader)
+    expect("NOQUORUM" in str(reply), f"the reply is {reply}")
     site.start()
 
 
