@@ -134,19 +134,20 @@ def check_unit_test(mutant: str, name: str) -> str:
     return name
 
 
-def run_suite(row: str, mutant: str = "") -> int:
+def run_suite(row: str, mutant: str = "") -> subprocess.CompletedProcess[str]:
     suite, *words = row.split()
     mutated = {"QUORATE_MUTANT": mutant} if mutant else {}
     with tempfile.TemporaryDirectory() as scratch:
         env = os.environ | {"QUORATE_BIN": str(BUILD / "quorate"), "TMPDIR": scratch} | mutated
         return subprocess.run([ROOT / "tests" / suite / "run.py", *words], env=env, cwd=ROOT,
-                              capture_output=True, check=False).returncode
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              errors="replace", check=False)
 
 
 def check_suite(mutant: str, row: str) -> str:
-    if control(run_suite, row) != 0:
-        raise NotCaughtError(f"the control fails: {row}")
-    if run_suite(row, mutant) != 1:
+    if (done := control(run_suite, row)).returncode != 0:
+        raise NotCaughtError(f"the control fails: {row}\n{done.stdout}")
+    if run_suite(row, mutant).returncode != 1:
         raise NotCaughtError(f"missed by {row}")
     return row
 

@@ -61,7 +61,7 @@ def run(root, rows, *words):
     ("second broken_test", 1, "second: the control fails"),
     ("second suite", 0, "second: caught by suite"),
     ("second suite --blind", 1, "second: missed by suite"),
-    ("second suite --broken", 1, "second: the control fails"),
+    ("second suite --broken", 1, "second: the control fails: suite --broken\nseed 3 trace-hash"),
     ("", 1, "second has no row"),
     ("second suite\nsecond suite", 1, "second has two rows"),
     ("second suite\nthird suite", 1, "third is no mutant"),
