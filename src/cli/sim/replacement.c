@@ -59,7 +59,9 @@ static u32 post(struct replacement *r, const struct core_keyspace *k, const char
 
     (void)snprintf(path, sizeof path, "/v1/keyspaces/%.*s/%s", STR_ARG(core_str(&k->name)), tail);
     http_ask(&q, &a);
-    if (a.status == 200 && !json_parse(&answer, buf_str(&a.body))) {
+    bool is_json = !json_parse(&answer, buf_str(&a.body));
+    r->is_stale = is_json && str_equal(json_get_str(&answer, 0, "error"), STR("STALE"));
+    if (a.status == 200 && is_json) {
         id = (u32)json_get_u64(&answer, 0, "id");
         r->epoch = u64_max(r->epoch, json_get_u64(&answer, 0, "epoch"));
     }
@@ -93,6 +95,7 @@ static bool reveal(struct replacement *r, u32 which, u32 id, const char *tail)
     r->awaited = "a switch";
     while ((k = row_of(r, id)) && k->hidden) {
         is_confirmed = post(r, k, tail);
+        if (r->is_stale) tail = "drop?erase=1"; /* the original has changed since the copy began */
         if (!is_confirmed) (void)tool_back_off(r->admin);
     }
     if (!k) return false;
