@@ -94,7 +94,7 @@ func checkWatches(reports []report.ClientReport) (events int) {
 
 func main() {
 	kind := map[string]traffic.Traffic{
-		"etcd": traffic.EtcdPutDeleteLease, "kubernetes": traffic.Kubernetes,
+		"etcd": linearCompaction{traffic.EtcdPutDeleteLease}, "kubernetes": traffic.Kubernetes,
 	}[os.Args[1]]
 	reports := record(kind)
 	history := Must(report.NewTestReport(zap.NewNop(), os.Args[2], nil, nil))
