@@ -49,6 +49,7 @@ struct etcd_endpoint {
     u64 part, term, cluster_id;
     u64 routes_version;
     bool is_elsewhere; /* the keyspace has residency=strict, and this node is outside */
+    bool has_floor;    /* a linearizable reply has come, so `floor` covers earlier boots too */
     u64 floor;         /* the highest revision that any reply has brought to this endpoint */
 
     char problem[400]; /* empty: none */

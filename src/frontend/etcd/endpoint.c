@@ -27,6 +27,7 @@ static void forget_keyspace(struct etcd_endpoint *e)
     e->route = NULL;
     e->keyspace = 0;
     e->part = e->term = e->floor = 0;
+    e->has_floor = false;
     etcd_services_reset(e);
 }
 

@@ -13,8 +13,11 @@
 /* A local read that is behind the floor asks the leader. If the leader does not answer in time, the
  * read is local again, so a node without a quorum still serves it. The floor of session
  * reads (replica/part/follow.c) cannot do this: it is a time, and such a read fails without a
- * leader. */
-enum attempt { ATTEMPT_FIRST, ATTEMPT_LEADER, ATTEMPT_LAST };
+ * leader.
+ *
+ * A restarted replica begins at its last checkpoint, and the endpoint has forgotten what it told
+ * before. So until the leader has answered once, a local read first asks the leader for a floor. */
+enum attempt { ATTEMPT_FLOOR, ATTEMPT_FIRST, ATTEMPT_LEADER, ATTEMPT_LAST };
 
 nanos etcd_default_deadline(const struct etcd_endpoint *e)
 {
@@ -27,7 +30,7 @@ static void on_reply(struct gateway_request *sent, const struct gateway_reply *r
 
 static void send_entry(struct etcd_request *r, struct gateway *gateway)
 {
-    bool asks_leader = r->attempt == ATTEMPT_LEADER;
+    bool asks_leader = r->attempt == ATTEMPT_FLOOR || r->attempt == ATTEMPT_LEADER;
     nanos soon = r->endpoint->frontend->self->now + FLOOR_WAIT;
 
     r->gateway = gateway;
@@ -62,9 +65,15 @@ static void release(struct etcd_request *r)
     f->requests--;
 }
 
+static bool respects_floor(const struct etcd_request *r)
+{
+    return !r->is_write && r->level.kind == LEVEL_LOCAL && !MUTANT(etcd_floor_ignored);
+}
+
 static bool needs_another_attempt(const struct etcd_request *r, const struct mvcc_reply *reply)
 {
-    if (r->is_write || r->level.kind != LEVEL_LOCAL || MUTANT(etcd_floor_ignored)) return false;
+    if (!respects_floor(r)) return false;
+    if (r->attempt == ATTEMPT_FLOOR) return true;
     if (r->attempt == ATTEMPT_FIRST) return reply && reply->revision < r->floor;
     return r->attempt == ATTEMPT_LEADER && !reply;
 }
@@ -78,7 +87,12 @@ static void on_reply(struct gateway_request *sent, const struct gateway_reply *r
     bool has_bytes = !reply->failed && reply->outcome.kind == OUTCOME_REPLY;
     bool is_decoded = has_bytes && mvcc_reply_decode(reply->bytes, &decoded) == OK;
 
+    if (is_decoded && r->keyspace == e->keyspace) {
+        e->floor = u64_max(e->floor, decoded.revision);
+        e->has_floor |= level_is_linearizable(sent->level);
+    }
     if (needs_another_attempt(r, is_decoded ? &decoded : NULL)) {
+        if (r->attempt == ATTEMPT_FLOOR) r->floor = e->floor;
         r->attempt++;
         r->entry = rcbuf_ref(sent->entry);
         dispatch(r, NULL); /* the next iteration finds the partition again */
@@ -93,7 +107,6 @@ static void on_reply(struct gateway_request *sent, const struct gateway_reply *r
     if (r->keyspace != e->keyspace) {
         r->done(r, r->is_write ? ETCD_TIMEOUT : ETCD_DROPPED, NULL);
     } else if (is_decoded) {
-        e->floor = u64_max(e->floor, decoded.revision);
         r->done(r, etcd_error_of_status(decoded.status), &decoded);
     } else {
         e->failed_writes += r->is_write;
@@ -113,7 +126,8 @@ void etcd_request_submit(struct etcd_endpoint *e, struct etcd_request *r, str bo
         &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = body});
     r->bytes = r->entry->len;
     r->floor = e->floor;
-    r->attempt = ATTEMPT_FIRST;
+    bool needs_floor = respects_floor(r) && !e->has_floor && !MUTANT(etcd_floor_lost_at_restart);
+    r->attempt = needs_floor ? ATTEMPT_FLOOR : ATTEMPT_FIRST;
     r->began = f->self->now;
     if (!r->deadline) r->deadline = etcd_default_deadline(e);
     if (r->conn)

@@ -19,7 +19,7 @@ static i64 oldest_allowed(const struct etcd_checker *c, const struct etcd_record
     if (is_linearizable(r))
         revision = timeline_highest(&c->told, ALL_ENDPOINTS, r->invoked);
     else if (r->step.serializable && r->returned - r->invoked < c->options->floor_wait)
-        revision = timeline_highest(&c->told, r->endpoint, r->invoked);
+        revision = timeline_highest(&c->told, r->endpoint / ETCD_BOOTS_PER_NODE, r->invoked);
     return revision ? revision : 1;
 }
 

@@ -48,8 +48,9 @@ void etcd_check_fail(struct etcd_checker *c, const struct etcd_record *r, const 
 
 static void note_told(struct etcd_checker *c, u32 endpoint, nanos at, i64 revision)
 {
-    assert(endpoint != ALL_ENDPOINTS);
+    assert(endpoint >= ETCD_BOOTS_PER_NODE);
     timeline_add(&c->told, ALL_ENDPOINTS, at, revision);
+    timeline_add(&c->told, endpoint / ETCD_BOOTS_PER_NODE, at, revision);
     timeline_add(&c->told, endpoint, at, revision);
 }
 

@@ -22,7 +22,7 @@ struct etcd_checker {
     struct findings *findings;
     u64 *coverage;
 
-    struct timeline told;        /* revisions that clients saw, by endpoint */
+    struct timeline told;        /* revisions that clients saw, by node and by endpoint */
     struct timeline compactions; /* compaction revisions */
     struct etcd_model model;
     struct checked_lease *leases; /* sorted by id */

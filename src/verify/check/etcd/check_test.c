@@ -39,7 +39,7 @@ static void end(struct story *s) { etcd_history_done(&s->history); }
 static struct etcd_record *call(struct story *s, struct etcd_record request,
                                 enum etcd_result result, i64 revision)
 {
-    request.endpoint = 1;
+    request.endpoint = ETCD_BOOTS_PER_NODE;
     request.invoked = s->now += NANOS_MS;
     struct etcd_record *r = etcd_history_add(&s->history, &request);
     r->result = result;
@@ -101,7 +101,8 @@ static struct etcd_notice *notice(struct story *s, struct etcd_watch_record *w,
 
 static struct etcd_watch_record *watch(struct story *s, i64 start, i64 revision)
 {
-    struct etcd_watch_record request = {.endpoint = 1, .span = EVERYTHING, .start_revision = start};
+    struct etcd_watch_record request = {
+        .endpoint = ETCD_BOOTS_PER_NODE, .span = EVERYTHING, .start_revision = start};
     struct etcd_watch_record *w = etcd_history_add_watch(&s->history, &request);
 
     notice(s, w, ETCD_NOTICE_CREATED, revision);
@@ -180,11 +181,11 @@ TEST(etcd_check, only_a_slow_serializable_read_or_another_endpoint_may_go_back)
     begin(&s);
     put(&s, "a", "x", 2);
     struct etcd_record *r = get(&s, "a", 1, "range(0)");
-    r->endpoint = 2;
+    r->endpoint = 2 * ETCD_BOOTS_PER_NODE;
     expect(&s, "which an endpoint had told");
     r->step.serializable = true;
     expect(&s, NULL);
-    r->endpoint = 1;
+    r->endpoint = ETCD_BOOTS_PER_NODE + 1; /* after a restart */
     expect(&s, "which its endpoint had told");
     r->returned += 150 * NANOS_MS;
     expect(&s, NULL);

@@ -7,6 +7,8 @@
 #include "base/buf.h"
 #include "verify/check/history.h"
 
+enum { ETCD_BOOTS_PER_NODE = 1000 };
+
 struct etcd_kv {
     str key, value;
     i64 create_revision, mod_revision, version, lease;
@@ -86,7 +88,7 @@ enum etcd_result {
 struct etcd_record {
     enum etcd_method method;
     u32 client;
-    u32 endpoint; /* one boot of one node; not 0 */
+    u32 endpoint; /* the node * ETCD_BOOTS_PER_NODE + its boot */
     nanos invoked, returned;
 
     struct etcd_step step;

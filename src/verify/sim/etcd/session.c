@@ -9,7 +9,7 @@
 #define CALL_DEADLINE (3 * NANOS_SEC) /* sent to the server */
 #define CALL_TIMEOUT  (4 * NANOS_SEC) /* then the client hangs up */
 
-enum { FIRST_PORT = 2379, ENDPOINTS_PER_NODE = 1000 };
+enum { FIRST_PORT = 2379 };
 
 static const struct {
     enum grpc_code code;
@@ -266,7 +266,7 @@ static void on_connected(struct client *c)
                                               .window_bytes = 512u << prng_below(&c->chance, 8)};
 
     s->grpc = grpc_client_new(&config);
-    s->endpoint = c->node * ENDPOINTS_PER_NODE + c->host->world->hosts[c->node - 1]->boot;
+    s->endpoint = c->node * ETCD_BOOTS_PER_NODE + c->host->world->hosts[c->node - 1]->boot;
     grpc_client_flush(s->grpc, &c->stream.out);
 }
 

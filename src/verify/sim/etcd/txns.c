@@ -10,6 +10,7 @@ struct generator {
     str last_value;
     /* One bit for each key. A request may not put a key twice, nor put and delete it. */
     u32 put, deleted;
+    u32 endpoint; /* of the last request */
 };
 
 static str key_of(const struct generator *g, u32 key)
@@ -146,9 +147,13 @@ static void turn(struct client *c)
     struct generator *g = c->state;
 
     if (session_of(c)->call_count >= CALLS_AT_ONCE) return;
-    *g = (struct generator){.client = c, .chance = &c->chance, .last_value = g->last_value};
-    struct etcd_step s = draw_step(g, 0);
-    s.serializable = s.kind == ETCD_STEP_RANGE && chance_one_in(&c->chance, 3);
+    bool is_new_endpoint = g->endpoint != session_of(c)->endpoint; /* may have just restarted */
+    *g = (struct generator){.client = c,
+                            .chance = &c->chance,
+                            .last_value = g->last_value,
+                            .endpoint = session_of(c)->endpoint};
+    struct etcd_step s = is_new_endpoint ? draw_range(g) : draw_step(g, 0);
+    s.serializable = is_new_endpoint || (s.kind == ETCD_STEP_RANGE && chance_one_in(&c->chance, 3));
     send_step(c, &s);
 }
 
