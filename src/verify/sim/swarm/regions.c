@@ -55,9 +55,20 @@ void regions_add_settings(struct churn *c, const struct core *map, enum feature 
     if (has_leader && chance_one_in(p, 2)) add_row(cmd, "leaders", "east");
 }
 
+static bool all_nodes_have_labels(const struct core *map)
+{
+    u32 count;
+    const struct core_node *const *nodes = core_nodes(map, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (nodes[i]->state != CORE_REMOVED && !nodes[i]->rack.len) return false;
+    return true;
+}
+
+/* A founder that reports its label later would get it only after a drain. */
 void regions_add_residency(struct churn *c, const struct core *map, struct core_command *cmd)
 {
-    if (!is_available(c, map)) return;
+    if (!is_available(c, map) || !all_nodes_have_labels(map)) return;
     add_row(cmd, "datacentres", NEAR);
     add_row(cmd, "residency", "strict");
     add_row(cmd, "description", CONFINED);
