@@ -13,7 +13,7 @@
 #define TOPICS         2
 
 enum { TAG_PROTO, TAG_QUEUED, TAG_SENT, TAG_PING, TAG_LOOK };
-enum { HAS_FAILED = 1, WAS_SEEN = 2 };
+enum { HAS_FAILED = 1, WAS_SEEN = 2, HAS_SUCCEEDED = 4 };
 
 struct seen { /* of another client: the latest of its messages, on this connection */
     u32 connection, number;
@@ -126,7 +126,8 @@ static void look(struct client *c)
     const struct messages *s = c->state;
     char key[64];
 
-    CLIENT_SEND(c, TAG_LOOK, s->look_for, STR("GET"), key_of(s->look_by, s->look_on, key));
+    CLIENT_SEND(c, TAG_LOOK, s->look_by * MESSAGES_MAX + s->look_for, STR("GET"),
+                key_of(s->look_by, s->look_on, key));
 }
 
 static void turn(struct client *c)
@@ -203,15 +204,23 @@ static void push(struct client *c, const struct reply *r)
     s->look_for = number;
 }
 
-static void check_look(struct client *c, u32 number, const struct reply *r)
+/* A write that a proxy has answered with UNKNOWN may run after later ones. */
+static bool may_run_late(const struct messages *publisher, i64 number)
+{
+    return number > 0 && publisher->was_proxied[number] &&
+           !(publisher->marks[number] & (HAS_SUCCEEDED | HAS_FAILED));
+}
+
+static void check_look(struct client *c, u32 place, const struct reply *r)
 {
     struct messages *s = c->state;
+    u32 by = place / MESSAGES_MAX, number = place % MESSAGES_MAX;
     i64 found = 0;
 
     if (s->look_for == number) s->look_for = 0;
     if (client_outcome(c, r) != HISTORY_OK) return;
     if (r->kind == REPLY_BULK) str_to_i64(r->text, &found);
-    if (found < (i64)number)
+    if (found < (i64)number && !may_run_late(state_of(c, by), found))
         world_violation(c->host->world,
                         "client %u got message %u, and its transaction has not been: %lld",
                         c->number, number, (long long)found);
@@ -225,8 +234,9 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
         check_look(c, place, r);
         return;
     }
-    bool failed = client_outcome(c, r) == HISTORY_FAILED;
-    if (tag == TAG_SENT && failed) check_mark(c, c->number, place, HAS_FAILED);
+    enum history_outcome outcome = client_outcome(c, r);
+    if (tag == TAG_SENT && outcome == HISTORY_FAILED) check_mark(c, c->number, place, HAS_FAILED);
+    if (tag == TAG_SENT && outcome == HISTORY_OK) check_mark(c, c->number, place, HAS_SUCCEEDED);
 }
 
 static void lost(struct client *c)
