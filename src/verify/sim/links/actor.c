@@ -79,7 +79,10 @@ bool actor_ask(struct actor *a, u32 side, const char *format, ...)
               (program_is_connected(&a->program, side) || connect_to(a, side));
     a->program.reply = a->program.replies = STR("");
     ok = ok && exchange(a, side, buf_str(&lines));
-    if (actor_reply_is(a, "-ELSEWHERE")) program_hang_up(&a->program, side);
+    /* A node's wall clock may stay wrong, and S3 refuses the signatures of that node. */
+    if (actor_reply_is(a, "-ELSEWHERE") ||
+        actor_reply_is(a, "-LINK the other cluster answers: 403"))
+        program_hang_up(&a->program, side);
     a->pair->operations += ok;
     world_say(a->pair->world, a->program.host, "side %u: %.*s -> %.*s", side,
               (int)size_min(strcspn((const char *)buf_bytes(&lines), "\n"), 50),
