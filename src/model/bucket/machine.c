@@ -344,10 +344,11 @@ static bool can_merge(const struct machine *left, const struct machine *right)
     return kv_can_merge(mine(left)->kv, mine(right)->kv);
 }
 
-static void merge(struct machine *left, const struct machine *right, u64 ver)
+static void merge(struct machine *left, const struct machine *right, u64 ver, u8 apply_ver)
 {
     struct bucket_state *state = &mine(left)->state;
     const struct bucket_state *other = &mine(right)->state;
+    (void)apply_ver;
 
     bucket_usage_reset(mine(left));
     kv_merge(mine(left)->kv, mine(right)->kv, ver);

@@ -600,7 +600,7 @@ static void merge(struct fixture *right)
     fixture_checkpoint(right, NULL, 0);
     fixture_checkpoint(f, NULL, 0);
     f->ver = u64_max(f->ver, right->ver);
-    f->m->ops->sharding->merge(f->m, right->m, f->ver);
+    f->m->ops->sharding->merge(f->m, right->m, f->ver, ENTRY_APPLY_VER_MAX);
     fixture_done(right);
 }
 

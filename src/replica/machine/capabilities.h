@@ -204,9 +204,9 @@ struct machine_sharding_ops {
     /* Of a span by key: the median key; empty: there are too few keys. */
     err (*middle)(const struct machine *m, struct buf *key);
     /* Absorbs the right neighbour, a machine of the same kind whose rows are all in the kvs. `ver`
-     * is as in `apply`. */
+     * is as in `apply`, and `apply_ver` is that of the MERGE entry. */
     bool (*can_merge)(const struct machine *left, const struct machine *right);
-    void (*merge)(struct machine *left, const struct machine *right, u64 ver);
+    void (*merge)(struct machine *left, const struct machine *right, u64 ver, u8 apply_ver);
 };
 
 /* ---- Backups (docs/formats/backup.md) ---- */

@@ -368,7 +368,7 @@ err merge_apply(struct part *p, const struct entry *e, struct log_pos at, struct
         return OK;
     }
     u64 ahead_us = machine_ahead_us(p->machine);
-    p->machine->ops->sharding->merge(p->machine, right->machine, at.index);
+    p->machine->ops->sharding->merge(p->machine, right->machine, at.index, e->apply_ver);
     if (!MUTANT(merge_forgets_sessions))
         session_unite(p->sessions, right->sessions, machine_ahead_us(p->machine) - ahead_us,
                       machine_ahead_us(p->machine) - machine_ahead_us(right->machine));

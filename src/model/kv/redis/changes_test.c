@@ -165,7 +165,7 @@ TEST(changes, go_on_at_the_time_behind_a_merge_with_stamps_ahead_of_it)
     put_ahead(&g, hour_us);
     CHECK_STR(apply(&g, "Q.FEED BEGIN 1mb"), "+OK\r\n");
     apply(&g, "SET a 1");
-    f.machine->ops->sharding->merge(f.machine, g.machine, ++f.ver);
+    f.machine->ops->sharding->merge(f.machine, g.machine, ++f.ver, ENTRY_APPLY_VER_MAX);
     f.now_us = g.now_us + 10;
     apply(&f, "SET b 2");
     read_behind(&f, place, &told);

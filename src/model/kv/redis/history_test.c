@@ -390,7 +390,8 @@ TEST(history, that_one_half_lacks_is_refused_behind_a_merge)
     u64 then = right.now_us = left.now_us;
     apply(&right, "SET foo 1");
     keep(&right, HOUR_US, 64 * MIB);
-    left.machine->ops->sharding->merge(left.machine, right.machine, ++left.ver);
+    left.machine->ops->sharding->merge(left.machine, right.machine, ++left.ver,
+                                       ENTRY_APPLY_VER_MAX);
     CHECK(begins(past(&left, then, "GET foo"), "-NOHISTORY the history of that time"));
     fixture_done(&left);
     fixture_done(&right);

@@ -566,13 +566,13 @@ static bool can_merge(const struct machine *left, const struct machine *right)
     return kv_can_merge(kv_of(left), kv_of(right));
 }
 
-static void merge(struct machine *left, const struct machine *right, u64 ver)
+static void merge(struct machine *left, const struct machine *right, u64 ver, u8 apply_ver)
 {
     kv_reads_forget(kv_machine_of(left));
     /* Both tell what they have by their own clocks, before these become one. */
     struct history *both = history_unite(kv_of(left), kv_of(right));
     changes_unite(kv_machine_of(left), kv_machine_of(right));
-    subscriptions_unite(kv_machine_of(left), kv_machine_of(right));
+    subscriptions_unite(kv_machine_of(left), kv_machine_of(right), apply_ver);
     cursors_unite(kv_machine_of(left), kv_machine_of(right));
     origin_unite(kv_machine_of(left), kv_machine_of(right));
     subjects_unite(kv_machine_of(left), kv_machine_of(right));

@@ -531,7 +531,7 @@ TEST(prepare, outcomes_keep_their_moment_behind_a_merge_with_stamps_ahead_of_it)
     buf_clear(&g.body);
     entry_put_ahead(hour_us, &g.body);
     fixture_apply(&g, ENTRY_TICK);
-    f.machine->ops->sharding->merge(f.machine, g.machine, ++f.ver);
+    f.machine->ops->sharding->merge(f.machine, g.machine, ++f.ver, ENTRY_APPLY_VER_MAX);
     CHECK_EQ(kv_told(f.kv, kv_txn_committed(kv_txns(f.kv), &id)->hlc), hlc_from_us(f.now_us));
     fixture_done(&f);
     fixture_done(&g);

@@ -348,3 +348,29 @@ void subscription_take_over(struct kv_machine *m, struct feed_subscription *s,
     subscription_save(s);
     subscription_end(m, parked);
 }
+
+/* A reader may continue under any name. It must record the same, and mostly has its old name. */
+struct feed_subscription *subscription_find_taker(const struct kv_machine *m,
+                                                  const struct kv_machine *neighbour,
+                                                  const struct feed_subscription *parked)
+{
+    struct feed_subscription *renamed = NULL, *named = NULL;
+    struct buf name = {0};
+
+    if (!parked->is_active || !subscription_is_parked(parked->name) ||
+        subscription_find(m, parked->name))
+        return NULL;
+    for (u32 i = 0; m->subscriptions && i < m->subscriptions->count; i++) {
+        struct feed_subscription *s = m->subscriptions->all[i];
+        if (!s->is_active || subscription_is_parked(s->name) ||
+            subscription_find(neighbour, s->name) || !subscriptions_record_the_same(s, parked))
+            continue;
+        buf_clear(&name);
+        if (str_equal(parked_name(s->name, &name), parked->name))
+            named = s;
+        else if (!subscription_find(neighbour, buf_str(&name)))
+            renamed = s;
+    }
+    buf_done(&name);
+    return named ? named : renamed;
+}

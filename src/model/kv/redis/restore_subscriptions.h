@@ -13,6 +13,19 @@
  * keeps. */
 #define SUBSCRIPTION_CONSUMER_PREFIX "consumer:"
 
+static inline bool subscription_is_parked(str name)
+{
+    return str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX));
+}
+
+/* Only then can one take over the other. */
+static inline bool subscriptions_record_the_same(const struct feed_subscription *a,
+                                                 const struct feed_subscription *b)
+{
+    return str_equal(a->prefix, b->prefix) && str_equal(a->fields, b->fields) &&
+           a->records == b->records;
+}
+
 bool is_row_of_feed_state(str key);
 bool restore_feed_state(struct restore_sink *sink, const struct backup_row *row);
 
@@ -28,3 +41,7 @@ bool feed_contents_add(struct feed_contents *c, str key, str value); /* false: m
 /* Moves the changes of a parked subscription into a new one, and removes the parked one. */
 void subscription_take_over(struct kv_machine *m, struct feed_subscription *s,
                             struct feed_subscription *parked);
+/* The subscription of `m` that has taken over what its neighbour still has as `parked`, or NULL. */
+struct feed_subscription *subscription_find_taker(const struct kv_machine *m,
+                                                  const struct kv_machine *neighbour,
+                                                  const struct feed_subscription *parked);

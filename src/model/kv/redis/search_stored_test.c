@@ -170,7 +170,8 @@ static void merge(struct world *w)
 
     checkpoint(right, NULL);
     checkpoint(left, NULL);
-    left->s.f.machine->ops->sharding->merge(left->s.f.machine, right->s.f.machine, ++w->ver);
+    left->s.f.machine->ops->sharding->merge(left->s.f.machine, right->s.f.machine, ++w->ver,
+                                            ENTRY_APPLY_VER_MAX);
     store_drop_local(left->s.f.store, right->id);
     checkpoint(left, NULL);
     close_replica(right);

@@ -22,8 +22,6 @@ static bool is_name(str name)
     return name.len && name.len <= SUBSCRIPTION_NAME_BYTES_MAX;
 }
 
-static bool is_parked(str name) { return str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX)); }
-
 /* False: the error is written. */
 static bool may_read(struct kv_call *c, const struct feed_subscription *s, u8 extent)
 {
@@ -43,7 +41,7 @@ struct feed_subscription *kv_get_subscription(struct kv_call *c)
                           "promote the mirror, or link it again with replace=yes");
         return NULL;
     }
-    if (s && !is_parked(s->name)) {
+    if (s && !subscription_is_parked(s->name)) {
         changes_open(&s->log);
         return s;
     }
@@ -94,7 +92,7 @@ static const char *read_settings(const struct kv_call *c, struct feed_subscripti
         } else if (str_is_word(option, "overflow") &&
                    (str_is_word(value, "refuse") || str_is_word(value, "drop"))) {
             s->refuses_writes = str_is_word(value, "refuse");
-        } else if (str_is_word(option, "from") && is_parked(value)) {
+        } else if (str_is_word(option, "from") && subscription_is_parked(value)) {
             *from = value;
         } else if (str_is_word(option, "field")) {
             buf_append_u32(fields, (u32)value.len);
@@ -108,16 +106,11 @@ static const char *read_settings(const struct kv_call *c, struct feed_subscripti
     if (s->records == WATCH_IMAGES && c->machine->kv->is_mirror)
         return "ERR a mirror records no images; subscribe at its source";
     if (!is_name(s->name)) return "ERR a name has 1 to 128 printable characters, and no spaces";
-    if (is_parked(s->name)) return "ERR only a restore gives names that begin with restored:";
+    if (subscription_is_parked(s->name))
+        return "ERR only a restore gives names that begin with restored:";
     if (s->prefix.len + fields->len > SETTINGS_BYTES_MAX)
         return "ERR the prefix and the fields have at most 16 KiB";
     return NULL;
-}
-
-static bool records_the_same(const struct feed_subscription *a, const struct feed_subscription *b)
-{
-    return str_equal(a->prefix, b->prefix) && str_equal(a->fields, b->fields) &&
-           a->records == b->records;
 }
 
 static const char *subscribe(struct kv_machine *m, const struct feed_subscription *wanted, str from)
@@ -126,13 +119,14 @@ static const char *subscribe(struct kv_machine *m, const struct feed_subscriptio
                              *parked = subscription_find(m, from);
 
     if (!s) {
-        if (from.len && !(parked && records_the_same(parked, wanted)))
+        if (from.len && !(parked && subscriptions_record_the_same(parked, wanted)))
             return "NOFEED no restored subscription has this name, prefix and fields";
         s = subscription_begin(m, wanted, parked != NULL);
         if (s && parked) subscription_take_over(m, s, parked);
         return s ? NULL : "ERR a keyspace has at most 64 subscriptions";
     }
-    bool is_same = records_the_same(s, wanted) && s->refuses_writes == wanted->refuses_writes &&
+    bool is_same = subscriptions_record_the_same(s, wanted) &&
+                   s->refuses_writes == wanted->refuses_writes &&
                    s->backlog_max == wanted->backlog_max;
     return is_same ? NULL : "ERR a subscription with this name has other settings";
 }

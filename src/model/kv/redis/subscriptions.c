@@ -505,16 +505,49 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
     subscription_save(s);
 }
 
-/* A subscription that one side lacks was being made or removed, and has no reader. It is dropped, and
- * a SUBSCRIBE that is under way is repeated because of the merge. `right` is left as it is. */
-void subscriptions_unite(struct kv_machine *left, struct kv_machine *right)
+/* Raises the limit of a parked subscription, which then has room for the log of `taken`. */
+static u64 make_room_for_log(struct feed_subscription *parked, struct feed_subscription *taken)
 {
+    changes_open(&taken->log);
+    changes_log_set_limits(&parked->log, parked->log.bytes_max + changes_log_bytes(&taken->log),
+                           parked->log.gone);
+    return parked->log.bytes_max;
+}
+
+/* Undoes each takeover that only `left` has applied. */
+static void park_again(struct kv_machine *left, struct kv_machine *right)
+{
+    for (u32 i = 0; right->subscriptions && i < right->subscriptions->count; i++) {
+        struct feed_subscription *parked = right->subscriptions->all[i];
+        struct feed_subscription *taken = subscription_find_taker(left, right, parked);
+        if (!taken) continue;
+        struct feed_subscription *again = activate(left, parked);
+        (void)make_room_for_log(again, taken);
+        subscription_take_over(left, again, taken);
+    }
+}
+
+/* A subscription that one side lacks was being made or removed, and has no reader. It is dropped, and
+ * a SUBSCRIBE that is under way is repeated because of the merge. If that SUBSCRIBE takes over a parked
+ * subscription, the changes of both sides stay parked. `right` is left as it is. */
+void subscriptions_unite(struct kv_machine *left, struct kv_machine *right, u8 apply_ver)
+{
+    bool keeps_parked = apply_ver >= ENTRY_APPLY_VER_3 && !MUTANT(merge_drops_restored_changes);
+
+    if (keeps_parked) park_again(left, right);
     for (u32 i = 0; left->subscriptions && i < left->subscriptions->count; i++) {
         struct feed_subscription *s = left->subscriptions->all[i];
         struct feed_subscription *other = subscription_find(right, s->name);
-        if (s->is_active && other)
+        struct feed_subscription *taken = keeps_parked ? subscription_find_taker(right, left, s)
+                                                       : NULL;
+        if (taken) {
+            u64 bytes_max = make_room_for_log(s, taken);
+            unite(left, s, right, taken); /* adopts the greater limit, which may be none */
+            changes_log_set_limits(&s->log, bytes_max, s->log.gone);
+        } else if (s->is_active && other) {
             unite(left, s, right, other);
-        else if (s->is_active)
+        } else if (s->is_active) {
             subscription_end(left, s);
+        }
     }
 }

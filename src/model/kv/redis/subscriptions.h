@@ -73,7 +73,7 @@ void subscriptions_each(struct kv_machine *m, enum machine_rows which, machine_r
                         void *context);
 MUST_USE err subscriptions_restore(struct kv_machine *m, str key, str value);
 u64 subscriptions_digest(struct kv_machine *m);
-void subscriptions_unite(struct kv_machine *left, struct kv_machine *right);
+void subscriptions_unite(struct kv_machine *left, struct kv_machine *right, u8 apply_ver);
 
 /* For the node: the name of each subscription. `m` may be of any model. */
 void kv_each_subscription(const struct machine *m, machine_key_fn fn, void *context);

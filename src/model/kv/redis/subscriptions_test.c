@@ -493,29 +493,67 @@ static bool flush_nothing(struct restore_sink *sink, struct buf *replies)
     return true;
 }
 
-TEST(subscriptions, place_new_changes_after_a_backup_from_a_later_time)
+static void restore_into_g(void)
 {
     struct backup_row row = {0};
 
+    checkpoint(&f, &disk);
+    fixture_init(&g);
+    struct restore_sink sink = {
+        .send = apply_to_g, .flush = flush_nothing, .stamp = kv_machine_of(f.machine)->kv->clock};
+    for (u32 at = 0; kept_next(&disk, &at, STR(""), &row.key, &row.value);)
+        CHECK(!is_row_of_feed_state(row.key) || restore_feed_state(&sink, &row));
+}
+
+TEST(subscriptions, place_new_changes_after_a_backup_from_a_later_time)
+{
     subscribe(&f, "");
     f.now_us += 5000000;
     apply(&f, "SET a 1");
     f.now_us += 5000000;
     tick(&f);
     CHECK_FETCHES(&f, &reader, "set a - [string 0 1] 0"); /* not acknowledged yet */
-    checkpoint(&f, &disk);
-
-    fixture_init(&g);
-    struct restore_sink sink = {
-        .send = apply_to_g, .flush = flush_nothing, .stamp = kv_machine_of(f.machine)->kv->clock};
-    for (u32 at = 0; kept_next(&disk, &at, STR(""), &row.key, &row.value);)
-        CHECK(!is_row_of_feed_state(row.key) || restore_feed_state(&sink, &row));
+    restore_into_g();
     apply(&g, "SET b 2");
     CHECK_STR(apply(&g, "Q.FEED SUBSCRIBE s \"\" FROM restored:s"), "+OK\r\n");
     apply(&g, "SET c 3");
     CHECK_FETCHES(&g, &reader, "set b - [string 0 2] 0; set c - [string 0 3] 0");
     fixture_done(&g);
     end();
+}
+
+/* `g` is the left side, with the key b, and `f` the right one, with a. */
+static void merge_during_takeover(struct kv_fixture *ahead, const char *name)
+{
+    subscribe(&f, "");
+    apply(&f, "SET a 1");
+    apply(&f, "SET b 2");
+    restore_into_g();
+    fixture_done(&f);
+    split_rows(&g, &f);
+    CHECK_STR(applyf(ahead, "Q.FEED SUBSCRIBE %s \"\" FROM restored:s", name), "+OK\r\n");
+    apply(&f, "SET {a}x 3");
+    g.now_us += 1000;
+    apply(&g, "SET {b}y 4");
+    merge_rows(&g, &f);
+    const struct feed_subscription *parked = subscription_find(kv_machine_of(g.machine),
+                                                               STR("restored:s"));
+    CHECK(parked && parked->log.bytes_max < 2 * parked->backlog_max);
+    CHECK_STR(apply(&g, "Q.FEED SUBSCRIBE s \"\" FROM restored:s"), "+OK\r\n");
+    CHECK_FETCHES(&g, &reader,
+                  "set a - [string 0 1] 0; set b - [string 0 2] 0; "
+                  "set {a}x - [string 0 3] 0; set {b}y - [string 0 4] 0");
+    fixture_done(&g);
+    fixture_init(&f);
+    end();
+}
+
+TEST(subscriptions, keep_restored_changes_through_a_merge_during_the_takeover)
+{
+    merge_during_takeover(&f, "s");
+    merge_during_takeover(&g, "s");
+    merge_during_takeover(&f, "renamed");
+    merge_during_takeover(&g, "renamed");
 }
 
 TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
@@ -533,6 +571,7 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, report_a_gap_of_one_partition),
           RUN(subscriptions, report_to_a_link_all_but_its_own_restart),
           RUN(subscriptions, report_a_foreign_restart_beside_a_prepared_transaction),
+          RUN(subscriptions, keep_restored_changes_through_a_merge_during_the_takeover),
           RUN(subscriptions, that_one_side_lacks_end_at_a_merge),
           RUN(subscriptions, place_new_changes_after_a_backup_from_a_later_time),
           RUN(backfill, is_broken_by_a_merge_unless_both_sides_are_done),

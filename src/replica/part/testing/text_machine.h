@@ -221,10 +221,12 @@ static inline bool texts_can_merge(const struct machine *left, const struct mach
     return texts_span(left)->slot_last + 1 == texts_span(right)->slot_first;
 }
 
-static inline void texts_merge(struct machine *left, const struct machine *right, u64 ver)
+static inline void texts_merge(struct machine *left, const struct machine *right, u64 ver,
+                               u8 apply_ver)
 {
     struct texts_state *s = &texts_of(left)->s, *r = &texts_of(right)->s;
 
+    (void)apply_ver;
     (void)ver;
     s->clock = u64_max(s->clock, r->clock);
     s->ahead_us = u64_max(s->ahead_us, r->ahead_us);

@@ -194,7 +194,8 @@ static inline void merge_one(struct set *s, u32 at)
     if (!kv_can_merge(left->f.kv, right->f.kv)) return;
     write_marker(right, NULL, 0);
     write_marker(left, NULL, 0);
-    left->f.machine->ops->sharding->merge(left->f.machine, right->f.machine, s->ver);
+    left->f.machine->ops->sharding->merge(left->f.machine, right->f.machine, s->ver,
+                                          ENTRY_APPLY_VER_MAX);
     store_drop_local(left->f.store, right->id);
     write_marker(left, NULL, 0);
     part_close(right);

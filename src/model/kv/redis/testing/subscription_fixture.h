@@ -184,7 +184,8 @@ static inline void split_rows(struct kv_fixture *left, struct kv_fixture *right)
 
 static inline void merge_rows(struct kv_fixture *left, struct kv_fixture *right)
 {
-    left->machine->ops->sharding->merge(left->machine, right->machine, ++left->ver);
+    left->machine->ops->sharding->merge(left->machine, right->machine, ++left->ver,
+                                        ENTRY_APPLY_VER_MAX);
     left->now_us = u64_max(left->now_us, right->now_us);
     fixture_done(right);
     tick(left);
