@@ -4,6 +4,7 @@
 #include "server/objects/objects_internal.h"
 
 #include "base/escape.h"
+#include "base/mutant.h"
 
 #define FENCE_WAIT  (45 * NANOS_SEC) /* for the chunks that are open at the start of a move */
 #define FENCE_AGAIN (100 * NANOS_MS)
@@ -12,6 +13,7 @@ struct chunk_holders {
     struct chunk_id id;
     erasure_set voters; /* that list it, without this member */
     bool is_here, is_damaged;
+    bool is_damaged_elsewhere; /* a voter has a file without a footer, so it was not just deleted */
 };
 
 struct pass {
@@ -45,7 +47,7 @@ static struct chunk_id id_at(const struct buf *ids, u32 index)
 /* ---- One chunk ---- */
 
 /* False: a holder has not answered. `out` stays empty if none has an intact footer any more. */
-static bool get_footer(struct pass *p, const struct chunk_holders *c, struct buf *out)
+static bool get_footer(struct pass *p, struct chunk_holders *c, struct buf *out)
 {
     struct chunk_request request = {.op = CHUNK_FOOTER, .id = c->id};
     struct chunk_calls calls = {0};
@@ -58,6 +60,7 @@ static bool get_footer(struct pass *p, const struct chunk_holders *c, struct buf
         chunk_call_each(p->co, &calls, &p->group, BIT(position), &request);
         buf_append_str(out, buf_str(&calls.at[position].data));
         have_answered &= calls.at[position].status <= CHUNK_DAMAGED;
+        c->is_damaged_elsewhere |= calls.at[position].status == CHUNK_DAMAGED;
     }
     chunk_calls_done(&calls);
     return out->len || have_answered;
@@ -115,6 +118,15 @@ static void keep_outgoing(struct pass *p, const struct chunk_holders *c)
     p->is_unfinished |= !is_copied;
 }
 
+/* The outgoing member has given no list, but may come back with the last intact fragment. */
+static bool awaits_outgoing(const struct pass *p, const struct chunk_holders *c)
+{
+    const struct chunk_group *g = &p->group;
+
+    return p->is_move && c->is_damaged_elsewhere && !MUTANT(move_abandons_failed_disk) &&
+           BIT(p->position) & g->voters & ~(p->answered | g->given_up);
+}
+
 static void rebuild(struct pass *p, struct chunk_holders *c, enum chunk_use use, str footer,
                     str name)
 {
@@ -160,11 +172,13 @@ static void mend(struct pass *p, struct chunk_holders *c)
     if (use != CHUNK_UNUSED) p->is_unfinished |= !get_footer(p, c, &footer);
     if (footer.len)
         use = chunk_ask_use(p->co, p->group.id, buf_str(&footer), &name);
-    else if (c->is_damaged && use != CHUNK_UNUSED)
+    else if ((c->is_damaged || awaits_outgoing(p, c)) && use != CHUNK_UNUSED)
         use = chunk_search_use(p->co, p->group.id, &c->id);
     bool may_be_needed = p->is_move || use == CHUNK_IN_USE || use == CHUNK_USE_UNKNOWN;
     if (use == CHUNK_UNUSED)
         delete_own(p, c);
+    else if (!footer.len && awaits_outgoing(p, c))
+        p->is_unfinished |= use != CHUNK_DYING;
     else if (!footer.len)
         keep_outgoing(p, c);
     else if (!has_intact(c) && may_be_needed)

@@ -190,6 +190,28 @@ def footerless_and_drained(directory):
         verify(cluster.s3(attempts=2), box, bodies)
 
 
+def last_copy_on_failed_disk(directory):
+    with S3Cluster(directory, settings=["chunk-groups=16", "moves-per-node=4"]) as cluster:
+        cluster.start()
+        box, node = cluster.bucket("copies"), cluster.node(3)
+        bodies = fill(cluster.s3(), box, [MIB] * 3)
+        cluster.wait_repaired(9)
+        groups = {path.parent for path in cluster.fragments(node)}
+        others = set(cluster.fragments()) - set(cluster.fragments(node))
+        break_disk(node)
+        for path in others:
+            path.write_bytes(b"")
+        cluster.add_node().start()
+        cluster.drain(node.id)
+        wait_until(lambda: next(row["replicas"] for row in cluster.ask("/v1/nodes")["nodes"]
+                                if row["id"] == node.id) <= len(groups),
+                   "all other groups have moved", 0.2)
+        Path(node.dir, "chunks").unlink()
+        Path(node.dir, "chunks.failed").rename(Path(node.dir, "chunks"))
+        wait_until(lambda: not cluster.fragments(node), "the node has no fragment", 0.2)
+        verify(cluster.s3(attempts=2), box, bodies)
+
+
 @contextlib.contextmanager
 def under_load(cluster, box, at):
     """Yields the acknowledged objects. Each is read back at once."""
@@ -350,6 +372,7 @@ CASES = [
     ("an object beyond repair is named, and its fragments are kept", beyond_repair),
     ("a move keeps the intact stripes of such an object", damaged_and_drained),
     ("a move keeps a fragment whose chunk has no intact footer", footerless_and_drained),
+    ("a move waits for a failed disk with the last intact fragment", last_copy_on_failed_disk),
     ("a node whose chunk disk fails can be drained, and gets no fragments", failed_disks),
     ("a drain under load loses nothing", drained),
     ("a node with an empty disk gets its fragments back", replaced),
