@@ -105,6 +105,7 @@ bool part_cut_hold_undrained(struct part *p, u64 id, nanos until, u64 *last_hlc)
     u64 last = stamp_last_hlc(p);
     p->cut.lead = hlc_from_us(stamp_lead_us(p));
     *last_hlc = u64_max(last - u64_min(last, p->cut.lead), hlc_from_us(stamp_common_us(p)));
+    p->cut.held_hlc = *last_hlc + p->cut.lead;
     return true;
 }
 
@@ -129,7 +130,9 @@ bool part_cut_make(struct part *p, u64 id, u64 stamp)
         give_up(p, PART_CUT_FAILED);
         return false;
     }
-    u64 index = ticks_barrier(p, stamp + p->cut.lead + 1);
+    /* Only the permanent offset is added. Another node's time may be ahead of ours, and each cut would add that difference again. */
+    u64 offset = MUTANT(cuts_push_time_ahead) ? p->cut.lead : hlc_from_us(p->stamp.ahead_us);
+    u64 index = ticks_barrier(p, u64_max(stamp + offset, u64_max(p->cut.held_hlc, stamp_last_hlc(p))) + 1);
     p->cut.state = index ? PART_CUT_LOGGED : PART_CUT_FAILED;
     p->cut.stamp = stamp;
     p->cut.index = index;

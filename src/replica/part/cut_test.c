@@ -241,6 +241,22 @@ TEST(cut, of_a_clock_far_ahead_is_refused)
     one_free(o);
 }
 
+TEST(cut, does_not_add_up_the_lead_of_another_nodes_clock)
+{
+    struct one *o = one_with(texts_with_backups);
+
+    for (u64 seconds = 3; seconds <= 5; seconds++) {
+        u64 hlc;
+        CHECK(part_cut_hold(o->part, 7, env_mono(o->f.env) + 30 * NANOS_SEC, &hlc));
+        u64 stamp = hlc + hlc_from_us(seconds * 1000 * 1000);
+        CHECK(part_cut_make(o->part, 7, stamp));
+        o->state_wanted = PART_CUT_READY;
+        fixture_run(&o->f, has_state);
+        CHECK_EQ(machine_clock_hlc(part_machine(o->part)), stamp + 1);
+    }
+    one_free(o);
+}
+
 TEST(cut, leaves_out_rows_that_the_state_does_not_have)
 {
     struct one *o = one_with(texts_with_backups);
@@ -277,5 +293,6 @@ TEST_MAIN(RUN(cut, holds_what_was_stamped_before_it_and_nothing_later),
           RUN(cut, tells_large_rows_piece_by_piece),
           RUN(cut, is_refused_when_its_hold_has_lapsed_or_is_anothers),
           RUN(cut, of_a_clock_far_ahead_is_refused),
+          RUN(cut, does_not_add_up_the_lead_of_another_nodes_clock),
           RUN(cut, leaves_out_rows_that_the_state_does_not_have),
           RUN(cut, is_refused_where_the_machine_knows_no_backups))

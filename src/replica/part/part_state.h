@@ -432,6 +432,7 @@ struct part {
         nanos pause_until; /* no further entry is applied before; see part_cut_settle */
         u64 id, stamp, index, term;
         u64 lead;               /* stamps are so far ahead of the cluster's time here */
+        u64 held_hlc;           /* the log's time when the hold began */
         bool frozen;            /* WRITING: the checkpoint holds exactly what is applied at index */
         struct part_rows *rows; /* WRITING and READY */
     } cut;
