@@ -402,7 +402,7 @@ static bool upgrade(struct churn *c, const struct core *map, bool back)
     }
     struct host *h = w->hosts[prng_below(world_chance(w, CHANCE_MEMBERS), w->nodes)];
     for (u32 i = 0; i < w->nodes && (!is_member(h) || !h->config.level_max != back); i++) h = w->hosts[h->id % w->nodes];
-    if (!is_member(h) || !h->config.level_max != back || (back && c->raises)) return false;
+    if (!is_member(h) || !h->config.level_max != back || (back && c->raises) || !faults_allow_stop(w, h)) return false;
     change_program(c, h, back ? levels_old(w) : 0);
     return true;
 }
@@ -413,7 +413,7 @@ static void fire_stop(struct world *w, void *context, u64 arg)
 {
     struct host *h = context;
     (void)arg;
-    if (!h->up || h->parked || faults_are_over(w)) return;
+    if (!h->up || h->parked || faults_are_over(w) || !faults_allow_stop(w, h)) return;
     swarm_reach(w, FEATURE_RESTART);
     world_say(w, h, "operator: rolling restart");
     host_push(h, &(struct env_event){.kind = ENV_STOP});

@@ -190,11 +190,16 @@ static bool strike_rotation_crash(struct world *w, struct prng *p)
 }
 
 /* A clean stop, as SIGTERM asks for it: leadership moves away, the log is checkpointed. */
+bool faults_allow_stop(const struct world *w, const struct host *h)
+{
+    return !w->swarm || !w->options->memory || w->faults->over || groups_can_do_without(w, h);
+}
+
 static bool strike_stop(struct world *w, struct prng *p)
 {
     u32 leader = any_leader(w);
     struct host *h = leader && chance_one_in(p, 2) ? w->hosts[leader - 1] : any_up(w, p);
-    if (!h) return false;
+    if (!h || !faults_allow_stop(w, h)) return false;
     world_say(w, h, "is asked to stop");
     h->stopping_boot = h->boot + 1;
     host_push(h, &(struct env_event){.kind = ENV_STOP});

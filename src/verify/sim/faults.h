@@ -41,6 +41,9 @@ const char *faults_name(u32 row); /* NULL: no such row */
 /* May a disk lose what it had? */
 bool faults_lose_disks(const struct world *w);
 bool faults_skew_clocks(const struct world *w);
+/* A pause or a stalled disk can end a stop like a crash. The swarm cannot judge what a majority
+ * with durability=memory then loses. */
+bool faults_allow_stop(const struct world *w, const struct host *h);
 
 /* Upper bound of every wall clock's distance from the world's time, in microseconds, with all steps. */
 u64 faults_wall_error_us(const struct world *w);
