@@ -81,7 +81,7 @@ bool actor_ask(struct actor *a, u32 side, const char *format, ...)
     ok = ok && exchange(a, side, buf_str(&lines));
     /* A node's wall clock may stay wrong, and S3 refuses the signatures of that node. */
     if (actor_reply_is(a, "-ELSEWHERE") ||
-        actor_reply_is(a, "-LINK the other cluster answers: 403"))
+        actor_reply_is(a, "-LINK the other cluster answers: 403 RequestTimeTooSkewed"))
         program_hang_up(&a->program, side);
     a->pair->operations += ok;
     world_say(a->pair->world, a->program.host, "side %u: %.*s -> %.*s", side,
