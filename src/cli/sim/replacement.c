@@ -44,8 +44,13 @@ static const struct core_keyspace *row_of(struct replacement *r, u32 id)
     return map ? core_keyspace(map, id) : NULL;
 }
 
-/* One attempt. Returns the keyspace id in the answer, or 0. */
-static u32 post(struct replacement *r, const struct core_keyspace *k, const char *tail)
+struct posted {
+    u32 id;        /* of the keyspace in the answer; 0: the request failed */
+    bool is_stale; /* the request was refused with STALE */
+};
+
+/* One attempt. */
+static struct posted post(struct replacement *r, const struct core_keyspace *k, const char *tail)
 {
     char path[512];
     struct http_request q = {.place = tool_any_admin_port(r->admin),
@@ -55,19 +60,19 @@ static u32 post(struct replacement *r, const struct core_keyspace *k, const char
                              .env = &r->admin->env};
     struct http_answer a;
     struct json answer = {0};
-    u32 id = 0;
+    struct posted result = {0};
 
     (void)snprintf(path, sizeof path, "/v1/keyspaces/%.*s/%s", STR_ARG(core_str(&k->name)), tail);
     http_ask(&q, &a);
     bool is_json = !json_parse(&answer, buf_str(&a.body));
-    r->is_stale = is_json && str_equal(json_get_str(&answer, 0, "error"), STR("STALE"));
+    result.is_stale = is_json && str_equal(json_get_str(&answer, 0, "error"), STR("STALE"));
     if (a.status == 200 && is_json) {
-        id = (u32)json_get_u64(&answer, 0, "id");
+        result.id = (u32)json_get_u64(&answer, 0, "id");
         r->epoch = u64_max(r->epoch, json_get_u64(&answer, 0, "epoch"));
     }
     json_done(&answer);
     http_answer_done(&a);
-    return id;
+    return result;
 }
 
 static bool all_nodes_are_fenced(const struct replacement *r)
@@ -94,8 +99,9 @@ static bool reveal(struct replacement *r, u32 which, u32 id, const char *tail)
     const struct core_keyspace old = *k;
     r->awaited = "a switch";
     while ((k = row_of(r, id)) && k->hidden) {
-        is_confirmed = post(r, k, tail);
-        if (r->is_stale) tail = "drop?erase=1"; /* the original has changed since the copy began */
+        struct posted result = post(r, k, tail);
+        is_confirmed = result.id;
+        if (result.is_stale) tail = "drop?erase=1"; /* the original changed after the copy began */
         if (!is_confirmed) (void)tool_back_off(r->admin);
     }
     if (!k) return false;
@@ -133,7 +139,7 @@ static bool replace(struct replacement *r, u32 which, struct key_set *original)
     do {
         r->awaited = "a loaded copy";
         const struct core_keyspace *k = row_of(r, r->ids[which]);
-        u32 id = k ? post(r, k, "stage") : 0;
+        u32 id = k ? post(r, k, "stage").id : 0;
         if (!id || !row_of(r, id) || !memory_backup_restore(&r->backup, r->admin, which, id))
             continue;
         if (which == REPLACED_ETCD && !overtake(r, id)) continue;

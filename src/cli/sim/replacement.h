@@ -20,7 +20,6 @@ struct replacement {
     u64 epoch;                   /* of the newest map that the operator has seen */
     struct memory_backup backup;
     const char *awaited; /* by the operator, for the report of a stall */
-    bool is_stale;       /* the last request was refused with STALE */
     bool is_ending;
 
     struct key_set live;
