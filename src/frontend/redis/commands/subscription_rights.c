@@ -20,8 +20,7 @@ static bool is_of_consumer(const struct call *call, str name)
     const struct core *map = routes_map(call->door->routes);
 
     return str_begins(name, STR(SUBSCRIPTION_CONSUMER_PREFIX)) ||
-           (map && str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX)) &&
-            extension_awaits_subscription(map, name));
+           (map && subscription_is_parked(name) && extension_awaits_subscription(map, name));
 }
 
 /* A link is a client like any other, and its user is known by the right to Q.LINK HELLO. Consumers

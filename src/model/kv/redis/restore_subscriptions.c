@@ -124,8 +124,7 @@ static str parked_name(str name, struct buf *out)
         const u8 *token = (const u8 *)memrchr(name.at, ':', name.len) + 1;
         name = str_from(token, (size_t)(name.at + name.len - token));
     }
-    if (!str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX)))
-        buf_append_text(out, SUBSCRIPTION_RESTORED_PREFIX);
+    if (!subscription_is_parked(name)) buf_append_text(out, SUBSCRIPTION_RESTORED_PREFIX);
     buf_append_str(out, name);
     return buf_str(out);
 }
