@@ -205,6 +205,9 @@ class S3Cluster(Endpoints, Cluster):
                 found += [Path(folder, name) for name in files if "-" in name or ".tmp" in name]
         return found
 
+    def replicas_on(self, node):
+        return next(n["replicas"] for n in self.ask("/v1/nodes")["nodes"] if n["id"] == node.id)
+
     def total(self, metric):
         return sum(n.metric(metric) for n in self.nodes if n.serving())
 

@@ -74,9 +74,6 @@ class Site(S3Cluster):
         wait_until(lambda: list(counts().values()) == [3] * chunks, counts, 0.2)
         self.await_intact(3)
 
-    def replicas_on(self, node):
-        return next(n["replicas"] for n in self.ask("/v1/nodes")["nodes"] if n["id"] == node.id)
-
 
 def fragments(root):
     return list(Path(root).glob("*.*/*-*"))

@@ -203,8 +203,7 @@ def last_copy_on_failed_disk(directory):
             path.write_bytes(b"")
         cluster.add_node().start()
         cluster.drain(node.id)
-        wait_until(lambda: next(row["replicas"] for row in cluster.ask("/v1/nodes")["nodes"]
-                                if row["id"] == node.id) <= len(groups),
+        wait_until(lambda: cluster.replicas_on(node) <= len(groups),
                    "all other groups have moved", 0.2)
         Path(node.dir, "chunks").unlink()
         Path(node.dir, "chunks.failed").rename(Path(node.dir, "chunks"))
