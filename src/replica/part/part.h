@@ -83,6 +83,7 @@ struct part_answer {
     u64 hlc; /* of the state as of the answer: who has seen this sees nothing older */
     const struct cost *cost; /* borrowed for the call; NULL: not asked for */
     str reply;               /* borrowed for the call */
+    bool needs_residency;    /* copied from the request of a read */
 };
 
 struct part_request {
@@ -100,6 +101,7 @@ struct part_request {
     u64 floor;          /* READ: a state with a lower hlc does not do; 0: any does */
     u64 tracks; /* READ, WRITE: its client keeps copies of what it reads, under this session; 0: it does not */
     bool wants_cost;
+    bool needs_residency; /* the host must check again at the answer that the asker may get data */
 };
 
 /* Answers a lease read of a COMMAND at once, if the read is short and its rows are in memory. `now` must be a clock reading

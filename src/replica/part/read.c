@@ -30,10 +30,19 @@ void read_admit(struct part *p, const struct queued *q)
     *place = *q;
 }
 
+static struct part_answer answer_of(struct part *p, const struct queued *q, enum part_status status,
+                                    const struct cost *cost, str reply)
+{
+    struct part_answer a = part_answer_of(p, &q->req.from, status, 0, cost, reply);
+
+    a.needs_residency = q->req.needs_residency;
+    return a;
+}
+
 void read_finish(struct part *p, struct queued *q, enum part_status status, const struct cost *cost, str reply)
 {
     struct rcbuf *entry = q->req.entry;
-    struct part_answer a = part_answer_of(p, &q->req.from, status, 0, q->req.wants_cost ? cost : NULL, reply);
+    struct part_answer a = answer_of(p, q, status, q->req.wants_cost ? cost : NULL, reply);
     if (status == PART_DONE) a.hlc = u64_max(a.hlc, q->next_hlc); /* or its session could see an expired key again */
     bool waits = UNLIKELY(p->options.has_siblings) && status == PART_DONE && ahead_holds(p, &a, p->read.saw);
     if (!waits) part_give(p, &a);
@@ -43,7 +52,7 @@ void read_finish(struct part *p, struct queued *q, enum part_status status, cons
 /* Clients elsewhere may still have copies of what it tells: then it is given later. */
 static void give(struct part *p, struct queued *q, enum part_status status, const struct cost *cost, str reply)
 {
-    struct part_answer a = part_answer_of(p, &q->req.from, status, 0, cost, reply);
+    struct part_answer a = answer_of(p, q, status, cost, reply);
     bool later = UNLIKELY(p->track != NULL) && q->req.kind == PART_READ && track_holds_read(p, &q->req, &a);
 
     if (later)

@@ -183,6 +183,8 @@ bool gateway_is_idle(const struct gateway *g);
 
 /* Does residency=strict keep this entry of that node from the partition? */
 bool gateway_excludes(struct gateway *g, node_id node, str entry);
+/* Must this answer be dropped? A long poll may have waited since before its node was excluded. */
+bool gateway_withholds(struct gateway *g, const struct part_answer *a);
 
 /* ---- about this node's replica of a partition without a leader ---- */
 

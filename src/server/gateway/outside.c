@@ -79,6 +79,13 @@ bool gateway_excludes(struct gateway *g, node_id node, str entry)
            !controls_topic(k, entry) && !is_member(core_part(map, g->partition->id), node);
 }
 
+/* A read that was admitted from an excluded node has no user data, and so needs no residency. */
+bool gateway_withholds(struct gateway *g, const struct part_answer *a)
+{
+    return (a->needs_residency || a->status == PART_TRACKED) &&
+           gateway_excludes(g, a->to.node, STR("")) && !MUTANT(held_read_leaves_residency);
+}
+
 /* `default` holds the decisions of other keyspaces' transactions, so txn/members.c guards PREPAREs. */
 static bool meets_guard(const struct gateway *g, const struct gateway_request *r, str entry)
 {

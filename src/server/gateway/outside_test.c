@@ -55,6 +55,25 @@ TEST(outside, a_partition_that_has_left_the_map_keeps_its_residency)
     core_free(map);
 }
 
+TEST(outside, a_read_from_before_the_residency_gets_no_answer)
+{
+    struct core *map = map_with_strict_keyspace();
+    struct partition partition = {.id = core_keyspace_named(map, STR("people"))->parts[0]->id};
+    struct gateway g = {.self = &w.self, .map = &(struct map){0}, .partition = &partition};
+
+    w.map = map;
+    w.self.config.self = SELF;
+    for (u32 i = 0; i < 2; i++) {
+        struct part_answer control = {.to.node = i ? OUTSIDE : INSIDE};
+        struct part_answer read = {.to = control.to, .needs_residency = true};
+        struct part_answer news = {.to = control.to, .status = PART_TRACKED};
+        CHECK(!gateway_withholds(&g, &control));
+        CHECK_EQ(gateway_withholds(&g, &read), control.to.node == OUTSIDE);
+        CHECK_EQ(gateway_withholds(&g, &news), control.to.node == OUTSIDE);
+    }
+    core_free(map);
+}
+
 TEST(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged)
 {
     struct core *map = map_with_strict_keyspace();
@@ -80,5 +99,6 @@ TEST(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged)
     core_free(map);
 }
 
-TEST_MAIN(RUN(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged),
+TEST_MAIN(RUN(outside, a_read_from_before_the_residency_gets_no_answer),
+          RUN(outside, a_request_from_before_a_drop_was_known_is_not_acknowledged),
           RUN(outside, a_partition_that_has_left_the_map_keeps_its_residency))

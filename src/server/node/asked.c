@@ -43,11 +43,13 @@ static void answer_peer(struct node *n, const struct part_answer *a)
 void node_on_answer(void *context, const struct part_answer *a)
 {
     struct node *n = context;
+    const struct partition *h = parts_way(n->host.parts, a->part);
+
     if (a->to.node == n->self.config.self && (a->to.number & CLUSTER_NUMBER) == CLUSTER_NUMBER)
         cluster_on_answer(n->cluster, a);
     else if (a->to.node == n->self.config.self)
-        gateway_on_answer(parts_way(n->host.parts, a->part)->gateway, a);
-    else
+        gateway_on_answer(h->gateway, a);
+    else if (!h || !h->gateway || !gateway_withholds(h->gateway, a))
         answer_peer(n, a);
 }
 
@@ -360,7 +362,8 @@ static err on_forward(struct node *n, struct partition *h, node_id from, const s
                                .tracks = fw.kind == PART_WRITE  ? fw.floor
                                          : fw.kind == PART_READ ? fw.index
                                                                 : 0,
-                               .wants_cost = fw.wants_cost};
+                               .wants_cost = fw.wants_cost,
+                               .needs_residency = h->gateway && !gateway_excludes(h->gateway, from, STR(""))};
     if (UNLIKELY(fw.trace != NULL)) {
         req.wants_cost = true;
         parts_trace(h, &(struct part_trace){req.from, *fw.trace, fw.kind == PART_WRITE});

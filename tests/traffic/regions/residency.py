@@ -278,7 +278,8 @@ def etcd_api(directory):
             administer(cluster, "ks", "set", "etcd", "residency=strict")
             wait_until(lambda: all(has_setting(n, "etcd", "residency", "strict")
                                    for n in cluster.nodes), "all nodes have the setting")
-            cluster.etcdctl("put", KEY.decode(), VALUE.decode(), at=near, user=user)
+            # Later messages would overwrite a short value in the node's receive buffer.
+            cluster.etcdctl("put", KEY.decode(), VALUE.decode() * 5000, at=near, user=user)
             for words in (("get", "--prefix", ""), ("put", "k", "v"),
                           ("snapshot", "save", os.path.join(directory, "snapshot"))):
                 done = cluster.try_etcdctl(*words, at=far, user=user)
