@@ -1,5 +1,6 @@
 /* From a message to JSON, by a walk over its descriptor. */
 #include "base/base64.h"
+#include "base/digits.h"
 #include "wire/grpc/json.h"
 #include "wire/json/unicode.h"
 
@@ -18,6 +19,20 @@ static void append_base64(struct buf *out, str bytes)
     buf_append_u8(out, '"');
     base64_append(out, bytes, BASE64_PADDED);
     buf_append_u8(out, '"');
+}
+
+static void append_quoted(struct buf *out, str text)
+{
+    buf_append_u8(out, '"');
+    buf_append_str(out, text);
+    buf_append_u8(out, '"');
+}
+
+static void append_i64(struct buf *out, i64 number)
+{
+    u8 text[DIGITS_I64_MAX];
+
+    append_quoted(out, str_from(text, digits_write_i64(number, text)));
 }
 
 static size_t value_size(ProtobufCType type)
@@ -68,7 +83,7 @@ static void append_enum(struct buf *out, const ProtobufCEnumDescriptor *type, i3
     const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(type, number);
 
     if (value)
-        buf_printf(out, "\"%s\"", value->name);
+        append_quoted(out, str_of(value->name));
     else
         buf_printf(out, "%" PRIi32, number);
 }
@@ -78,7 +93,7 @@ static void append_scalar(struct buf *out, const ProtobufCFieldDescriptor *field
     switch (field->type) {
     case PROTOBUF_C_TYPE_INT32: buf_printf(out, "%" PRIi32, *(const i32 *)value); break;
     case PROTOBUF_C_TYPE_UINT32: buf_printf(out, "%" PRIu32, *(const u32 *)value); break;
-    case PROTOBUF_C_TYPE_INT64: buf_printf(out, "\"%" PRIi64 "\"", *(const i64 *)value); break;
+    case PROTOBUF_C_TYPE_INT64: append_i64(out, *(const i64 *)value); break;
     case PROTOBUF_C_TYPE_UINT64: buf_printf(out, "\"%" PRIu64 "\"", *(const u64 *)value); break;
     case PROTOBUF_C_TYPE_BOOL: buf_append_text(out, *(const u32 *)value ? "true" : "false"); break;
     case PROTOBUF_C_TYPE_ENUM: append_enum(out, field->descriptor, *(const i32 *)value); break;
@@ -105,7 +120,10 @@ static const ProtobufCMessage *append_members(struct level *l, struct buf *out)
         while (l->element < count) {
             const void *value = values + l->element * value_size(field->type);
             if (l->has_members) buf_append_u8(out, ',');
-            if (l->element++ == 0) buf_printf(out, "\"%s\":%s", field->name, is_array ? "[" : "");
+            if (l->element++ == 0) {
+                append_quoted(out, str_of(field->name));
+                buf_append_text(out, is_array ? ":[" : ":");
+            }
             l->has_members = true;
             if (field->type == PROTOBUF_C_TYPE_MESSAGE) return *(ProtobufCMessage *const *)value;
             append_scalar(out, field, value);

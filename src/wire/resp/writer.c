@@ -3,6 +3,7 @@
 #include "wire/resp/resp.h"
 
 #include "base/assert.h"
+#include "base/digits.h"
 
 #include <math.h>
 #include <stdarg.h>
@@ -10,20 +11,7 @@
 
 #define HEADER_MAX (1 + RESP_I64_TEXT + 2)
 
-u32 resp_format_i64(i64 v, u8 out[RESP_I64_TEXT])
-{
-    u8 digits[RESP_I64_TEXT];
-    u64 left = v < 0 ? 0 - (u64)v : (u64)v;
-    u32 count = 0, len = 0;
-
-    do {
-        digits[count++] = (u8)('0' + left % 10);
-        left /= 10;
-    } while (left);
-    if (v < 0) out[len++] = '-';
-    while (count) out[len++] = digits[--count];
-    return len;
-}
+u32 resp_format_i64(i64 v, u8 out[RESP_I64_TEXT]) { return digits_write_i64(v, out); }
 
 static inline u32 format_header(u8 at[HEADER_MAX], u8 type, i64 number)
 {
