@@ -363,7 +363,8 @@ static err on_forward(struct node *n, struct partition *h, node_id from, const s
                                          : fw.kind == PART_READ ? fw.index
                                                                 : 0,
                                .wants_cost = fw.wants_cost,
-                               .needs_residency = h->gateway && !gateway_excludes(h->gateway, from, STR(""))};
+                               .needs_residency = h->gateway &&
+                                                  !gateway_excludes(h->gateway, from, STR(""))};
     if (UNLIKELY(fw.trace != NULL)) {
         req.wants_cost = true;
         parts_trace(h, &(struct part_trace){req.from, *fw.trace, fw.kind == PART_WRITE});
