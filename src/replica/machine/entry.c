@@ -190,7 +190,11 @@ err entry_decode_command(struct reader *r, struct entry_command *out)
     /* Every argument takes four bytes at least: a false count cannot ask for more memory than that. */
     if (r->bad || out->argc == 0 || out->argc > reader_left(r) / 4) return ERR_MALFORMED;
     if (out->argc > ENTRY_ARGS_INLINE) out->argv = mem_zalloc_array(out->argc, sizeof *out->argv);
-    for (u32 i = 0; i < out->argc; i++) out->argv[i] = reader_str(r, reader_u32(r));
+    /* With locals, the stores to argv cannot alias the reader, which then stays in registers. */
+    struct reader rest = *r;
+    str *argv = out->argv;
+    for (u32 i = 0, argc = out->argc; i < argc; i++) argv[i] = reader_str(&rest, reader_u32(&rest));
+    *r = rest;
     if (UNLIKELY(db & ENTRY_HAS_RIGHTS)) out->rights = reader_str(r, reader_u32(r));
     if (!r->bad) return OK;
     entry_command_done(out);
