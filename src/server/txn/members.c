@@ -1,6 +1,7 @@
 /* Who takes part in a transaction, and how each is asked. */
 #include "server/txn/txn_internal.h"
 
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "model/core/hidden.h"
 #include "model/core/residency.h"
@@ -12,10 +13,11 @@
 struct partition *txn_route(struct txns *ts, u32 keyspace, str key, u64 *part)
 {
     routes_look(ts->routes);
-    struct keyspace_routes *k = routes_hold(ts->routes, keyspace);
-    struct partition *h = routes_find(ts->routes, k, key, part);
-    routes_release(k);
-    return h;
+    if (!ts->recent || ts->recent->id != keyspace) {
+        routes_release(ts->recent);
+        ts->recent = routes_hold(ts->routes, keyspace);
+    }
+    return routes_find(ts->routes, ts->recent, key, part);
 }
 
 const struct txn_model *txn_model_of(const struct txn *t, u32 keyspace)
@@ -51,6 +53,25 @@ struct rcbuf *txn_entry(u8 op, u8 flags, str body)
 
 /* ---- who takes part ---- */
 
+/* Never 0. */
+static u64 span_hash(const struct txns *ts, u64 part)
+{
+    const struct core *map = routes_map(ts->routes);
+    const struct core_part *p = map ? core_part(map, part) : NULL;
+
+    if (!p) return 1;
+    u64 hash = hash_mix(hash64(p->from.at, p->from.len), hash64(p->to.at, p->to.len));
+    return hash_mix(hash, (u64)p->slot_first << 16 | p->slot_last) | 2;
+}
+
+bool txn_members_have_moved(const struct txn *t)
+{
+    if (!t->member_count || !t->members[0].span_hash) return false; /* it had no time slices */
+    for (u32 i = 0; i < t->member_count; i++)
+        if (t->members[i].span_hash != span_hash(t->txns, t->members[i].part)) return true;
+    return !txn_has_all(t);
+}
+
 static struct member *add_member(struct txn *t, const struct partition *h, u32 keyspace)
 {
     t->members = mem_grow(t->members, t->member_count, &t->member_cap, sizeof *t->members);
@@ -60,6 +81,7 @@ static struct member *add_member(struct txn *t, const struct partition *h, u32 k
                          .part = h->id,
                          .keyspace = keyspace,
                          .model = txn_model_of(t, keyspace),
+                         .span_hash = t->meter.scheduler ? span_hash(t->txns, h->id) : 0,
                          .mark = {.part = h->id}};
     assert(m->model); /* the keyspace has a route */
     return m;
@@ -94,6 +116,8 @@ enum spread txn_place_everywhere(struct txn *t, u32 keyspace)
 static struct member *member_of(struct txn *t, u32 keyspace, u8 db, str key, enum spread *how)
 {
     u64 part;
+
+    meter_work(&t->meter, METER_ROW + key.len + t->member_count);
     struct partition *h = txn_route(t->txns, keyspace, key, &part);
     bool is_open = !is_closed(t, keyspace);
 
@@ -117,6 +141,15 @@ struct member *txn_place_key(struct txn *t, u32 keyspace, str key)
     return member_of(t, keyspace, 0, key, &how);
 }
 
+static void note_key(struct member *m, str key)
+{
+    if (!m->txn->by_db || (m->key_count && str_equal(key, m->last_key))) return;
+    buf_append_u32(&m->keys, (u32)key.len);
+    buf_append_str(&m->keys, key);
+    m->key_count++;
+    m->last_key = key;
+}
+
 static enum spread place_watches(struct txn *t)
 {
     struct reader r = reader_of(buf_str(&t->watches));
@@ -128,8 +161,10 @@ static enum spread place_watches(struct txn *t)
         struct reader w = reader_of(watch);
         u8 db = reader_u8(&w);
         reader_str(&w, 1 + 8);
-        struct member *m = member_of(t, keyspace, db, reader_str(&w, reader_u32(&w)), &how);
+        str key = reader_str(&w, reader_u32(&w));
+        struct member *m = member_of(t, keyspace, db, key, &how);
         if (!m) break;
+        note_key(m, key);
         buf_append_str(&m->watches, watch);
         m->watch_count++;
     }
@@ -164,8 +199,9 @@ static struct member *place_command(struct txn *t, u32 keyspace, str command, u3
     err bad = model->inspect(&r, &keys, &c);
     assert(!bad); /* a door wrote it */
     for (u32 i = 0; i < keys.count && *how == TOGETHER; i++) {
-        const struct member *m = member_of(t, keyspace, c.db, keys.at[i].name, how);
+        struct member *m = member_of(t, keyspace, c.db, keys.at[i].name, how);
         if (!m) break;
+        note_key(m, keys.at[i].name);
         if (found && (u32)(m - t->members) != place) *how = APART;
         place = (u32)(m - t->members);
         found = true;
@@ -240,6 +276,7 @@ enum spread txn_place(struct txn *t)
     for (u32 i = 0; i < t->command_count && how == TOGETHER; i++) {
         u32 keyspace = reader_u32(&r);
         str command = reader_str(&r, reader_u32(&r));
+        meter_work(&t->meter, METER_ROW);
         struct member *m = place_command(t, keyspace, command, i ? t->places[i - 1] : 0, &how);
         if (!m) break;
         buf_append_str(&m->commands, command);

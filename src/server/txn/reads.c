@@ -4,37 +4,20 @@
 
 static void read_votes(struct txn *t);
 
-/* The member's keys, borrowed from `exec`. One that several commands in a row name comes once. */
-static struct txn_keys keys_of(const struct member *m, struct buf *exec)
-{
-    u32 kept = 0;
-
-    txn_put_exec(m, exec);
-    struct txn_keys keys = txn_keys_of(m->model, buf_str(exec));
-    for (u32 i = 0; i < keys.count; i++)
-        if (!kept || !str_equal(keys.at[i].name, keys.at[kept - 1].name))
-            keys.at[kept++] = keys.at[i];
-    keys.count = kept;
-    return keys;
-}
-
 static void put_versions(struct member *m, str versions)
 {
-    struct buf exec = {0};
-    struct reader r = reader_of(versions);
+    struct reader r = reader_of(versions), keys = reader_of(buf_str(&m->keys));
 
     if (MUTANT(fractured_read)) return;
-    struct txn_keys keys = keys_of(m, &exec);
-    for (u32 i = 0; i < keys.count; i++) {
+    for (u32 i = 0; i < m->key_count; i++) {
+        str key = reader_str(&keys, reader_u32(&keys));
         buf_append_u8(&m->watches, m->db);
         buf_append_str(&m->watches, reader_str(&r, 1 + 8));
-        buf_append_u32(&m->watches, (u32)keys.at[i].name.len);
-        buf_append_str(&m->watches, keys.at[i].name);
+        buf_append_u32(&m->watches, (u32)key.len);
+        buf_append_str(&m->watches, key);
         m->watch_count++;
     }
     if (r.bad || reader_left(&r)) m->vote = 0;
-    txn_keys_done(&keys);
-    buf_done(&exec);
 }
 
 /* The values are copied twice more on their way to the client. */
@@ -90,19 +73,13 @@ static void ask_read(struct member *m, enum gateway_kind kind, struct rcbuf *ent
 
 static void ask_versions(struct member *m)
 {
-    struct buf exec = {0}, body = {0};
-    struct txn_keys keys = keys_of(m, &exec);
+    struct buf body = {0};
 
     buf_append_u8(&body, m->db);
-    buf_append_u32(&body, keys.count);
-    for (u32 i = 0; i < keys.count; i++) {
-        buf_append_u32(&body, (u32)keys.at[i].name.len);
-        buf_append_str(&body, keys.at[i].name);
-    }
+    buf_append_u32(&body, m->key_count);
+    buf_append_str(&body, buf_str(&m->keys));
     ask_read(m, GATEWAY_VERSIONS,
              txn_entry(ENTRY_COMMAND, m->txn->spec.entry_flags, buf_str(&body)));
-    buf_done(&exec);
-    txn_keys_done(&keys);
     buf_done(&body);
 }
 

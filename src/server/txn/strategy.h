@@ -1,5 +1,5 @@
 /* The coordinator's state, and the steps of an attempt, for code that decides how a transaction
- * runs. Without a strategy an attempt is txn_dispatch(t, txn_place(t)). A frontend supplies one to
+ * runs. Without a strategy an attempt is txn_place_then(t, txn_dispatch). A frontend supplies one to
  * do more: to ask partitions for something first, or to replace a command whose keys lie in several
  * partitions by inner transactions. frontend/redis/txn does both. */
 #pragma once
@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "model/txn/model.h"
 #include "replica/machine/work_memory.h"
+#include "runtime/env/sliced.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
 #include "server/self/self.h"
@@ -30,6 +31,8 @@ struct txns {
     struct self *self;
     struct parts *parts;
     struct routes *routes;
+    struct keyspace_routes *recent; /* held, or each key would build its keyspace's table again */
+    struct sliced slices;           /* by keyspace: slices.c */
     struct txns_calls calls;
     u64 number; /* of the latest try */
     u64 backoffs;
@@ -52,6 +55,11 @@ struct member { /* a partition that takes part in a try */
     struct buf own_key;
     u32 watch_count, command_count;
     struct buf watches, commands;
+    /* With txn.by_db: the keys of both, each len:u32 | key. A key that follows itself comes once. */
+    struct buf keys;
+    u32 key_count;
+    str last_key;
+    u64 span_hash; /* when the member was added, if that was in a time slice */
     u8 vote;      /* 0: none, it failed */
     u64 prepared; /* the stamp of its PREPARE, as all logs have it */
     struct outcome failure;
@@ -68,6 +76,15 @@ struct txn_locks {
     struct kv_txid id;
     u64 *parts; /* that have them; owned */
     u32 count;  /* 0: there are none */
+};
+
+enum spread { TOGETHER, APART, NOWHERE };
+
+struct txn_slices { /* slices.c */
+    struct sliced_task task;
+    void (*work)(struct txn *t), (*next)(struct txn *t);
+    void (*on_placed)(struct txn *t, enum spread how);
+    enum spread how;
 };
 
 struct txn {
@@ -98,6 +115,12 @@ struct txn {
     bool is_heir, is_weighed; /* TXN_IS_... */
     nanos wake_at;            /* while it sleeps */
     struct list link, asleep;
+    struct {
+        struct buf replies, messages;
+        bool is_malformed;
+    } joined;           /* of all members, at the end */
+    struct meter meter; /* suspends only the `work` of txn_in_slices */
+    struct txn_slices slices;
 };
 
 void txn_end(struct txn *t, const struct txn_result *r); /* calls `done`, and frees `t` */
@@ -106,10 +129,18 @@ void txn_try_again(struct txn *t, nanos later);
 void txn_sleep_and_try_again(struct txn *t);
 const struct txn_model *txn_model_of(const struct txn *t, u32 keyspace); /* as txns_calls.model */
 
+/* Calls `work` and then `next`. If the work covers many bytes, it runs in time slices: t->meter may
+ * suspend it, and the map and the partitions may change meanwhile. So `work` must not send a request
+ * or end the transaction, and no request of `t` may be under way. */
+void txn_in_slices(struct txn *t, size_t bytes, void (*work)(struct txn *t),
+                   void (*next)(struct txn *t));
+
 /* ---- participants ---- */
 
-enum spread { TOGETHER, APART, NOWHERE };
 enum spread txn_place(struct txn *t); /* makes the members of this try */
+/* txn_place in time slices, and then `on_placed`. If a member's partition has split, merged or gone
+ * meanwhile, the transaction tries again instead. */
+void txn_place_then(struct txn *t, void (*on_placed)(struct txn *t, enum spread how));
 /* Sends the attempt to the members that txn_place made. Ends it unless `how` is TOGETHER. */
 void txn_dispatch(struct txn *t, enum spread how);
 

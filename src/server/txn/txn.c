@@ -2,6 +2,7 @@
 #include "server/txn/txn_internal.h"
 
 #include "base/bytes.h"
+#include "base/fiber.h"
 #include "replica/machine/parcel.h"
 
 #include <stdio.h>
@@ -60,6 +61,7 @@ void txn_forget_members(struct txn *t)
         buf_done(&t->members[i].own_key);
         buf_done(&t->members[i].watches);
         buf_done(&t->members[i].commands);
+        buf_done(&t->members[i].keys);
         buf_done(&t->members[i].replies);
     }
     work_memory_count(t->txns->calls.work, &t->memory, 0);
@@ -78,6 +80,8 @@ static void txn_free(struct txn *t)
     list_remove(&t->asleep);
     buf_done(&t->watches);
     buf_done(&t->commands);
+    buf_done(&t->joined.replies);
+    buf_done(&t->joined.messages);
     mem_free(t->marks);
     mem_free(t);
 }
@@ -153,8 +157,8 @@ void txn_take_messages(struct reader *from, u32 up_to, u32 command, struct buf *
     }
 }
 
-/* In the order of the commands. False: they are not as they have to be. */
-static bool join_replies(struct txn *t, struct buf *out, struct buf *messages)
+/* In the order of the commands. */
+static void join_replies(struct txn *t)
 {
     for (u32 i = 0; i < t->member_count; i++) {
         struct member *m = &t->members[i];
@@ -162,31 +166,28 @@ static bool join_replies(struct txn *t, struct buf *out, struct buf *messages)
         m->next = reader_of(m->model->replies_of(parcel_open(buf_str(&m->replies), &own)));
         m->messages = reader_of(own);
     }
-    for (u32 i = 0; i < t->command_count; i++) {
+    for (u32 i = 0; i < t->command_count && !t->joined.is_malformed; i++) {
         struct member *m = &t->members[t->places[i]];
         struct reader *r = &m->next;
-        txn_take_messages(&m->messages, m->joined++, i, messages);
+        txn_take_messages(&m->messages, m->joined++, i, &t->joined.messages);
         size_t bytes = m->model->reply_length(str_from(r->at, reader_left(r)));
-        if (!bytes) return false;
-        buf_append_str(out, reader_str(r, bytes));
+        t->joined.is_malformed = !bytes;
+        buf_append_str(&t->joined.replies, reader_str(r, bytes));
+        meter_work(&t->meter, METER_STEP + bytes);
     }
-    return true;
 }
 
-void txn_end_done(struct txn *t)
+static void end_joined(struct txn *t)
 {
-    struct buf replies = {0}, messages = {0};
-    struct txn_result r = {.end = TXN_DONE};
-
-    if (join_replies(t, &replies, &messages))
-        r.messages = buf_str(&messages);
+    if (t->joined.is_malformed)
+        end_failed(t, (struct outcome){.kind = OUTCOME_REPLY_LOST});
     else
-        r = (struct txn_result){.end = TXN_FAILED, .outcome = {.kind = OUTCOME_REPLY_LOST}};
-    r.replies = buf_str(&replies);
-    txn_end(t, &r);
-    buf_done(&replies);
-    buf_done(&messages);
+        txn_end(t, &(struct txn_result){.end = TXN_DONE,
+                                        .replies = buf_str(&t->joined.replies),
+                                        .messages = buf_str(&t->joined.messages)});
 }
+
+void txn_end_done(struct txn *t) { txn_in_slices(t, t->commands.len, join_replies, end_joined); }
 
 /* ---- the decision ---- */
 
@@ -564,7 +565,7 @@ static void begin_try(struct txn *t)
     if (t->spec.strategy)
         t->spec.strategy->attempt(t);
     else
-        txn_dispatch(t, txn_place(t));
+        txn_place_then(t, txn_dispatch);
 }
 
 static void tell_nobody(void *context, const struct txn_result *r) { (void)context, (void)r; }
@@ -596,6 +597,7 @@ struct txns *txns_new(struct self *self, const struct map *map, struct parts *pa
     ts->calls = *calls;
     ts->routes = routes_new(map, parts);
     ts->routes->reaches_hidden = true; /* for outcomes; members.c starts nothing there */
+    sliced_init(&ts->slices, self->env, FIBER_STACK);
     list_init(&ts->sleeping);
     list_init(&ts->all);
     list_init(&ts->letters);
@@ -608,9 +610,11 @@ struct txns *txns_new(struct self *self, const struct map *map, struct parts *pa
 void txns_free(struct txns *ts)
 {
     if (!ts) return;
+    sliced_done(&ts->slices);
     LIST_EACH_SAFE(l, &ts->all) txn_free(CONTAINER_OF(l, struct txn, link));
     errands_free(ts);
     rescue_free(ts);
+    routes_release(ts->recent);
     routes_free(ts->routes);
     mem_free(ts);
 }

@@ -14,6 +14,8 @@ void txn_ask(struct member *m, u8 op, str body,
              void (*done)(struct gateway_request *req, const struct gateway_reply *reply));
 /* Between two questions a partition may go, and its gateway with it: by a merge, or with its keyspace. */
 bool txn_has_all(const struct txn *t);
+/* While txn_place was suspended, a member's partition has gone or has got another span. */
+bool txn_members_have_moved(const struct txn *t);
 
 /* whole.c */
 enum spread txn_place_whole(struct txn *t);        /* txn_place, with spec.is_whole */

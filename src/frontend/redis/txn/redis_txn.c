@@ -23,17 +23,17 @@ static bool prepares_scripts(const struct txn *t, enum spread how)
     return how == TOGETHER && t->traits & TXN_FINDS_KEYS && t->member_count > 1;
 }
 
-static enum spread place(struct txn *t)
+static enum spread with_scripts(const struct txn *t, enum spread how)
 {
-    enum spread how = txn_place(t);
-
     return prepares_scripts(t, how) && !txn_may_prepare_scripts(t) ? APART : how;
 }
 
-static void attempt(struct txn *t)
+static enum spread place(struct txn *t) { return with_scripts(t, txn_place(t)); }
+
+static void on_placed(struct txn *t, enum spread placed)
 {
     const struct redis_txn *x = redis_txn_of(t);
-    enum spread how = x->run || x->is_apart ? APART : place(t);
+    enum spread how = with_scripts(t, placed);
 
     if (how == APART && x->never_copies) {
         txn_dispatch(t, how);
@@ -61,6 +61,14 @@ static void attempt(struct txn *t)
     } else {
         txn_dispatch(t, how);
     }
+}
+
+static void attempt(struct txn *t)
+{
+    if (redis_txn_of(t)->run || redis_txn_of(t)->is_apart)
+        on_placed(t, APART);
+    else
+        txn_place_then(t, on_placed);
 }
 
 /* A script that met a lock tries again in its partition. If that keeps happening, or if the script

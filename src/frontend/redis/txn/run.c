@@ -53,23 +53,23 @@ bool run_next_command(struct command_walk *w)
     return true;
 }
 
-/* False: a command needs the partition itself: a lock's token is the version of its entry, and a range has keys that are not known here. */
-static bool want_keys(struct txn *t)
+static void want_keys(struct txn *t)
 {
     struct command_walk w = run_commands_of(t);
-    bool may = true;
     u32 at;
 
     while (run_next_command(&w)) {
-        may &= w.row->run != cmd_q_lock && w.row->run != cmd_q_scan;
+        /* A lock's token is the version of its entry, and a range has keys that are not known here. */
+        run_of(t)->needs_partition |= w.row->run == cmd_q_lock || w.row->run == cmd_q_scan;
         struct key_walk k = command_keys(w.row, w.c.argv, w.c.argc);
         bool has_key = false;
-        for (; command_next_key(&k, &at); has_key = true)
+        for (; command_next_key(&k, &at); has_key = true) {
+            meter_work(&t->meter, METER_ROW);
             read_set_want(&run_of(t)->keys, w.keyspace, w.c.db, w.c.argv[at]);
+        }
         if (!has_key && w.row->flags & CMD_AS_SCRIPT) /* the first copy needs a partition to ask */
             read_set_want(&run_of(t)->keys, w.keyspace, w.c.db, STR(""));
     }
-    return may;
 }
 
 /* ---- copying ---- */
@@ -122,7 +122,7 @@ static void ask_for_watched(const struct txn *t, struct txn *inner)
     }
 }
 
-static void copy_keys(struct txn *t)
+static void make_copier(struct txn *t)
 {
     bool locks = t->tries > FREE_TRIES && !t->spec.past;
     struct txn *inner = run_new_inner(t,
@@ -137,6 +137,7 @@ static void copy_keys(struct txn *t)
     for (u32 i = 0; i < run_of(t)->keys.count; i++) {
         const struct copy *c = run_of(t)->keys.all[i];
         const str dump[] = {STR("dump"), c->key}, ends[] = {STR("pexpiretime"), c->key};
+        meter_work(&t->meter, METER_ROW);
         ask(inner, c->keyspace, c->db, dump, ARRAY_LEN(dump));
         ask(inner, c->keyspace, c->db, ends, ARRAY_LEN(ends));
     }
@@ -145,25 +146,44 @@ static void copy_keys(struct txn *t)
         if (reads_functions(w.row)) ask(inner, w.keyspace, w.c.db, dump, ARRAY_LEN(dump));
     }
     if (locks) ask_for_watched(t, inner);
-    txn_begin(inner);
+    run_of(t)->copier = inner;
 }
 
-void txn_run(struct txn *t)
+static void begin_copier(struct txn *t) { txn_begin(run_of(t)->copier); }
+
+static void copy_keys(struct txn *t)
 {
-    if (!run_of(t)) {
-        redis_txn_of(t)->run = mem_zalloc(sizeof(struct txn_run));
-        run_of(t)->seed = env_random(t->txns->self->env);
-        if (!want_keys(t)) {
-            txn_end(t, &(struct txn_result){.end = TXN_SPREAD});
-            return;
-        }
-        if (!redis_txn_of(t)->is_apart) run_of(t)->plan = plan_new(t);
-    }
+    txn_in_slices(t, run_of(t)->keys.count * sizeof(struct copy), make_copier, begin_copier);
+}
+
+static void try_run(struct txn *t)
+{
     txn_unlock(t->txns, &run_of(t)->locks);
     if (run_of(t)->plan)
         plan_try(t);
     else
         copy_keys(t);
+}
+
+static void on_keys_known(struct txn *t)
+{
+    if (run_of(t)->needs_partition) {
+        txn_end(t, &(struct txn_result){.end = TXN_SPREAD});
+        return;
+    }
+    if (!redis_txn_of(t)->is_apart) run_of(t)->plan = plan_new(t);
+    try_run(t);
+}
+
+void txn_run(struct txn *t)
+{
+    if (run_of(t)) {
+        try_run(t);
+        return;
+    }
+    redis_txn_of(t)->run = mem_zalloc(sizeof(struct txn_run));
+    run_of(t)->seed = env_random(t->txns->self->env);
+    txn_in_slices(t, t->commands.len, want_keys, on_keys_known);
 }
 
 /* ---- running ---- */

@@ -10,6 +10,8 @@ struct plan;
 struct txn_run {
     struct plan *plan; /* NULL: the commands run on copies */
     struct read_set keys;
+    bool needs_partition;   /* a command cannot run on copies */
+    struct txn *copier;     /* until it has begun */
     u64 seed;               /* of all tries: a script that asks for chance asks for the same keys */
     u64 time_us;            /* at which the commands ran last */
     u64 values_hash;        /* of the values that they saw then, if they lacked keys; else 0 */
