@@ -10,14 +10,15 @@
 #include "frontend/redis/place.h"
 #include "frontend/redis/together.h"
 
-enum { COMPARED_MAX = 256 }; /* watches more than these may be kept twice */
+enum { COMPARED_MAX = 256 }; /* beyond so many watches, a key may be kept twice */
 
 /* The first sight of a key is what counts: watching it again changes nothing. */
 static bool is_watched(const struct transaction *t, u8 db, str key)
 {
     struct reader r = reader_of(buf_str(&t->watches));
 
-    for (u32 i = 0; i < t->watch_count && i < COMPARED_MAX; i++) {
+    if (t->watch_count > COMPARED_MAX) return false;
+    for (u32 i = 0; i < t->watch_count; i++) {
         u8 watched_db = reader_u8(&r);
         reader_u8(&r);
         reader_u64(&r);
