@@ -39,7 +39,7 @@ static void drop(struct client *c, enum limit_id limit, const char *why)
 void redis_push_drop(struct client *c, const char *why) { drop(c, LIMIT_CLIENT_PUSH, why); }
 
 /* Each subscriber gets its own copy, so one large message could exhaust the node within an iteration. */
-void redis_push(struct client *c, str bytes)
+static void push(struct client *c, str bytes, bool may_be_too_slow)
 {
     struct redis_door *d = c->door;
 
@@ -52,9 +52,14 @@ void redis_push(struct client *c, str bytes)
         c->queue.written += bytes.len;
         d->stats.bytes_out += bytes.len;
         if (c->stream.out.len > FLUSH_BYTES) env_flush(d->env, &c->stream);
-        if (UNLIKELY(is_too_slow(c))) redis_push_drop(c, "does not read its messages");
+        if (may_be_too_slow && UNLIKELY(is_too_slow(c)))
+            redis_push_drop(c, "does not read its messages");
         if (bytes.len > LARGE_BYTES && !c->stream.out.len) buf_done(&c->stream.out);
     }
     redis_memory_recount(c);
     redis_client_touch(c);
 }
+
+void redis_push(struct client *c, str bytes) { push(c, bytes, true); }
+
+void redis_push_behind_reply(struct client *c, str bytes) { push(c, bytes, false); }

@@ -26,3 +26,5 @@ void redis_push_limits_init(struct push_limits *l);
  * does not keep them back. No reply of this client may be open (reply.h). */
 void redis_push(struct client *c, str bytes);
 void redis_push_drop(struct client *c, const char *why); /* as at its limit */
+/* The same directly behind a reply, whose length does not make the client a slow one. */
+void redis_push_behind_reply(struct client *c, str bytes);

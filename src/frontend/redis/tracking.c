@@ -188,19 +188,23 @@ static bool is_overtaken(const struct tracking *t, const struct slot *s, u64 has
     return false;
 }
 
+/* To remember more would stall the event loop. The client then drops its whole cache. */
+enum { KEYS_PER_REPLY_MAX = 32768 };
+
 struct answered {
     struct slot *slot;
     bool told; /* the partition tells when they change */
     struct buf void_keys;
-    u32 void_count;
+    u32 void_count, key_count;
 };
 
 static void take_key(void *context, str key)
 {
     struct answered *a = context;
     struct client *c = a->slot->client;
-    u64 hash = hash64(key.at, key.len);
 
+    if (++a->key_count > KEYS_PER_REPLY_MAX) return;
+    u64 hash = hash64(key.at, key.len);
     if (a->told && !is_overtaken(&c->door->tracking, a->slot, hash)) {
         redis_copies_remember(c, a->slot->ask.keyspace, key, hash);
         return;
@@ -222,14 +226,17 @@ void redis_tracking_answered(struct slot *s, const struct gateway_reply *reply)
         if (note.kind == PARCEL_KEY_READ) take_key(&a, note.channel);
         if (note.kind == PARCEL_KEYS_UNLISTED) redis_tell_changed(s->client, 0, STR(""), s);
     }
-    if (a.void_count) redis_tell_changed(s->client, a.void_count, buf_str(&a.void_keys), s);
+    if (a.key_count > KEYS_PER_REPLY_MAX)
+        redis_tell_changed(s->client, 0, STR(""), s);
+    else if (a.void_count)
+        redis_tell_changed(s->client, a.void_count, buf_str(&a.void_keys), s);
     s->tracking.is_answered = true;
     buf_done(&a.void_keys);
 }
 
 void redis_tracking_follow(struct slot *s)
 {
-    if (!s->client->gone) redis_push(s->client, buf_str(&s->tracking.behind));
+    if (!s->client->gone) redis_push_behind_reply(s->client, buf_str(&s->tracking.behind));
     buf_done(&s->tracking.behind);
 }
 

@@ -244,7 +244,24 @@ TEST(tracking, a_session_that_cannot_end_yet_does_not_keep_the_node_busy)
     fixture_free(f);
 }
 
-TEST_MAIN(RUN(tracking, a_session_that_cannot_end_yet_does_not_keep_the_node_busy),
+TEST(tracking, a_read_of_very_many_keys_is_followed_by_an_order_to_drop_the_cache)
+{
+    enum { KEYS = 40000 };
+    struct fixture *f = fixture_open();
+    struct far_end *e = keeper(f, "");
+    struct buf request = {0};
+
+    buf_printf(&request, "*%d\r\n$6\r\nEXISTS\r\n", 1 + KEYS);
+    for (u32 i = 0; i < KEYS; i++) buf_printf(&request, "$5\r\n%05u\r\n", i);
+    CHECK_EQ(fixture_stream(f, e, buf_str(&request)), request.len);
+    fixture_answer(f, f->request_count - 1, ":0\r\n");
+    CHECK_GOT(e, ":0\r\n" TOLD_ALL);
+    buf_done(&request);
+    fixture_free(f);
+}
+
+TEST_MAIN(RUN(tracking, a_read_of_very_many_keys_is_followed_by_an_order_to_drop_the_cache),
+          RUN(tracking, a_session_that_cannot_end_yet_does_not_keep_the_node_busy),
           RUN(tracking, who_has_read_a_key_is_told_once_when_it_changes),
           RUN(tracking, a_client_hears_of_its_own_write_behind_the_reply),
           RUN(tracking, a_key_that_changed_while_its_value_was_on_the_way_is_void_behind_it),
