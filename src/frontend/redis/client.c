@@ -262,7 +262,7 @@ void redis_client_closed(struct client *c)
     c->gone = true;
     redis_client_leave_line(c);
     redis_queue_abandon(c);
-    redis_subscriptions_drop(c);
+    redis_subscriptions_drop_gone(c);
     redis_tracking_end(c);
     buf_clear(&c->stream.out);
     if (c->closed || c->closing) buf_clear(&c->stream.in); /* what follows a QUIT is not wanted */

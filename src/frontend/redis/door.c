@@ -85,6 +85,7 @@ void *redis_door_new(struct node *n, u32 kind)
     d->bulkhead = &d->admission->bulkhead;
     d->access = node_access(n);
     d->txns = node_txns(n);
+    sliced_init(&d->long_calls, d->self->env, FIBER_STACK);
     sliced_init(&d->backlog, d->self->env, FIBER_STACK);
     list_init(&d->paused_producers);
     d->workplaces = workplaces_new(d->self->env, d->config->value_bytes_max);
@@ -127,6 +128,7 @@ void redis_door_free(void *door)
     if (!d) return;
     d->stopping = true;
     redis_jobs_cancel_all(d);
+    sliced_done(&d->long_calls);
     redis_keyspace_changes_drop(d);
     acl_changes_drop(d);
     redis_etcd_cursors_free(d->etcd_cursors);

@@ -58,6 +58,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct open_reply reply;            /* reply.c */
     struct push_limits push;            /* push.c */
     struct tracking tracking;           /* tracking.c */
+    struct sliced long_calls;           /* by keyspace: long_call.c */
     struct subscriptions subscriptions; /* pubsub/, as the next six */
     size_t subscriptions_counted;       /* of their bytes, in the node's room */
     struct others others;

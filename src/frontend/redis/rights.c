@@ -493,6 +493,11 @@ static bool may_stay(struct client *c)
     return true;
 }
 
+void redis_rights_recheck(struct redis_door *d)
+{
+    d->users_version = access_version(d->access) - 1;
+}
+
 void redis_rights_turn(struct redis_door *d)
 {
     u64 version = access_version(d->access);

@@ -48,3 +48,4 @@ bool redis_rights_allow_keyspace(const struct call *call, str name, struct resp_
 
 /* Some user has changed: who is gone, or listens to what it may not hear any more, is cut off. */
 void redis_rights_turn(struct redis_door *d);
+void redis_rights_recheck(struct redis_door *d); /* at the next turn, even if no user has changed */

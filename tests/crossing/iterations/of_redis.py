@@ -1,5 +1,6 @@
 """Long Redis requests. Each combines a large value with many arguments, a costly pattern or a large
-count. A word with # is repeated for MANY numbers, with `,` between the words of each."""
+count. A word with # is repeated for MANY numbers, with `,` between the words of each. A word with
+## is repeated for SIZE numbers."""
 import json
 
 from lib.commands import NOT_ABOUT_KEYS, read_table, select
@@ -130,6 +131,12 @@ PUBLISH <name> x; PUBSUB CHANNELS <pattern>
 MULTI; PUBLISH <name> x; PUBSUB CHANNELS <pattern>; EXEC
 SELECT etcd; SET <name> 1; SCAN 0 MATCH <pattern>; SELECT default
 CLIENT TRACKING ON BCAST PREFIX,p#:; CLIENT TRACKING OFF
+SELECT spread; MGET w:##; SELECT default
+SELECT spread; DEL w:##; SELECT default
+SELECT spread; SUNION w:##; SELECT default
+WATCH w:##; UNWATCH
+CONFIG GET x##
+COMMAND DOCS x##
 FLUSHALL
 """
 
@@ -156,7 +163,8 @@ LEFT_OUT = {
 def words_of(request):
     for word in request.split():
         if "#" in word:
-            yield from (part.replace("#", str(i)) for i in range(MANY) for part in word.split(","))
+            count, parts = SIZE if "##" in word else MANY, word.replace("##", "#").split(",")
+            yield from (part.replace("#", str(i)) for i in range(count) for part in parts)
         else:
             yield WORDS.get(word, word)
 

@@ -4,6 +4,7 @@
 #include "frontend/redis/commands/client_filter.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/version.h"
 
 static const char bad_name[] =
@@ -73,6 +74,7 @@ static void describe_ids(const struct call *call, struct buf *out)
     i64 id;
 
     for (u32 i = 3; i < call->argc && str_to_i64(call->argv[i], &id); i++) {
+        (void)redis_long_call_step(call);
         struct client *c = redis_client_find(call->door, (u64)id);
         if (c) redis_client_describe(c, out);
     }
@@ -92,6 +94,7 @@ void door_client_list(struct call *call)
     struct buf text = {0};
 
     if (!client_filter_check(call)) return;
+    if (names_only_ids(call) && redis_long_call_defers(call, call->argc)) return;
     (names_only_ids(call) ? describe_ids : describe_matching)(call, &text);
     resp_verbatim_txt(&call->w, buf_str(&text));
     buf_done(&text);

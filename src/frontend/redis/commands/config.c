@@ -9,6 +9,7 @@
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/version.h"
 
 struct parameter {
@@ -278,7 +279,7 @@ static bool is_pattern(str s)
 /* Which argument asks for this parameter first? 0: none. */
 static u32 asked_by(const struct call *call, const char *name)
 {
-    for (u32 i = 2; i < call->argc; i++) {
+    for (u32 i = 2; i < call->argc && redis_long_call_step(call); i++) {
         str arg = call->argv[i];
         bool hit = is_pattern(arg) ? redis_glob_matches_name(arg, name) : str_is_word(arg, name);
         if (hit) return i;
@@ -291,6 +292,7 @@ void door_config_get(struct call *call)
     u8 value[VALUE_MAX];
     u32 count = 0;
 
+    if (redis_long_call_defers(call, call->argc)) return;
     for (u32 i = 0; name_at(i); i++) count += is_in_version(call, i) && asked_by(call, name_at(i));
     resp_map(&call->w, count);
     for (u32 i = 0; name_at(i); i++) {

@@ -3,7 +3,9 @@
 #include "frontend/redis/commands/connection.h"
 #include "frontend/redis/commands/pubsub.h"
 #include "frontend/redis/commands/transaction.h"
+#include "frontend/redis/commands/pubsub.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "model/core/topics.h"
@@ -133,7 +135,12 @@ void door_quit(struct call *call)
 
 void door_reset(struct call *call)
 {
-    redis_client_reset(call->client);
+    struct client *c = call->client;
+
+    c->settings.reply_off = c->settings.reply_skip = false; /* before a slot copies them */
+    if (redis_long_call_defers(call, subscriptions_count(c))) return;
+    redis_subscriptions_drop_in(call);
+    redis_client_reset(c);
     call->w.proto = 2;
     resp_simple(&call->w, "RESET");
 }

@@ -9,6 +9,7 @@
 #include "frontend/redis/commands/cache_view.h"
 #include "frontend/redis/commands/memory_view.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/commands/info_newer.h"
 
 #include <stdio.h>
@@ -397,7 +398,7 @@ static const struct {
 static bool is_wanted(const struct call *call, size_t section)
 {
     if (call->argc == 1) return sections[section].by_default;
-    for (u32 a = 1; a < call->argc; a++) {
+    for (u32 a = 1; a < call->argc && redis_long_call_step(call); a++) {
         str arg = call->argv[a];
         if (str_is_word(arg, sections[section].name)) return true;
         if (str_is_word(arg, "all") || str_is_word(arg, "everything")) return true;
@@ -413,14 +414,16 @@ void door_info(struct call *call)
                      .keyspace = call->client->keyspace,
                      .now = call->door->self->now,
                      .out = &text};
-    bool first = true;
+    bool first = true, wanted[ARRAY_LEN(sections)];
 
+    if (redis_long_call_defers(call, call->argc)) return;
+    for (size_t s = 0; s < ARRAY_LEN(sections); s++) wanted[s] = is_wanted(call, s);
     buf_init(&text, 0);
     node_view(call->door->node, &i.view);
     for (u32 m = 0; m < i.view.member_count; m++)
         if (i.view.members[m].id == i.view.self) i.self = &i.view.members[m];
     for (size_t s = 0; s < ARRAY_LEN(sections); s++) {
-        if (!is_wanted(call, s)) continue;
+        if (!wanted[s]) continue;
         buf_printf(&text, "%s# %s\r\n", first ? "" : "\r\n", sections[s].title);
         sections[s].write(&i);
         first = false;

@@ -2,6 +2,7 @@
  * rows. */
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/commands/usage.h"
+#include "frontend/redis/long_call.h"
 
 #include <stdio.h>
 
@@ -258,8 +259,9 @@ void door_command_info(struct call *call)
         door_command(call);
         return;
     }
+    if (redis_long_call_defers(call, call->argc)) return;
     resp_array(&call->w, call->argc - 2);
-    for (u32 i = 2; i < call->argc; i++) {
+    for (u32 i = 2; i < call->argc && redis_long_call_step(call); i++) {
         const struct redis_command *cmd = find_named(call->argv[i]);
         if (cmd)
             reply_info(&call->w, cmd);
@@ -310,8 +312,10 @@ void door_command_docs(struct call *call)
         introspect_each_command(write_docs, &call->w);
         return;
     }
-    for (u32 i = 2; i < call->argc; i++) found += find_named(call->argv[i]) != NULL;
+    if (redis_long_call_defers(call, call->argc)) return;
+    for (u32 i = 2; i < call->argc && redis_long_call_step(call); i++)
+        found += find_named(call->argv[i]) != NULL;
     resp_map(&call->w, found);
-    for (u32 i = 2; i < call->argc; i++)
+    for (u32 i = 2; i < call->argc && redis_long_call_step(call); i++)
         if ((cmd = find_named(call->argv[i]))) reply_docs(&call->w, cmd);
 }

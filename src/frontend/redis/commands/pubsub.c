@@ -3,9 +3,11 @@
 
 #include "base/mem.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/deliver.h"
 #include "frontend/redis/pubsub/publish.h"
+#include "frontend/redis/rights.h"
 #include "frontend/redis/version.h"
 
 #define RESERVE_PARTS 64 /* a keyspace may have one such part of the memory, whatever others hold */
@@ -84,6 +86,28 @@ static void subscribe_and_tell(struct client *c, enum channel_kind kind, const s
     buf_done(&out);
 }
 
+static enum channel_kind kind_subscribed_by(const struct redis_command *cmd)
+{
+    if (cmd->serve == door_subscribe) return CHANNEL_PLAIN;
+    return cmd->serve == door_psubscribe ? CHANNEL_PATTERN : CHANNEL_SHARD;
+}
+
+/* Behind listen_to. Each confirmation leaves before a message of its channel can. */
+static void subscribe_in_slices(struct call *call)
+{
+    struct client *c = call->client;
+    enum channel_kind kind = kind_subscribed_by(call->command);
+
+    for (u32 i = 1; i < call->argc; i++) {
+        (void)redis_long_call_step(call);
+        if (c->gone)
+            others_unlisten(c->door, c->keyspace->id, kind, call->argv[i]);
+        else
+            subscribe_and_tell(c, kind, &call->argv[i], 1);
+    }
+    redis_rights_recheck(c->door); /* the user may have lost a channel meanwhile */
+}
+
 static void on_heard(struct hearing *h)
 {
     awaited_close(&CONTAINER_OF(h, struct subscribing, hearing)->awaited);
@@ -97,10 +121,14 @@ static void subscribing_answer(struct awaited *a)
 
     err bad = entry_decode_command(&r, &args);
     assert(!bad); /* we wrote it */
-    subscribe_and_tell(a->slot->client, s->kind, args.argv + 1, args.argc - 1);
+    bool is_long = args.argc > LONG_CALL_ITEMS;
+    if (is_long)
+        redis_long_call_start(a->slot, subscribe_in_slices, args.argv, args.argc);
+    else
+        subscribe_and_tell(a->slot->client, s->kind, args.argv + 1, args.argc - 1);
     entry_command_done(&args);
-    buf_clear(&s->args); /* they are subscriptions now */
-    redis_slot_answer(a->slot, STR(""));
+    buf_clear(&s->args); /* they are subscriptions now, or the long call's */
+    if (!is_long) redis_slot_answer(a->slot, STR(""));
 }
 
 static void subscribing_free(struct awaited *a)
@@ -125,7 +153,8 @@ static bool must_wait(struct call *call, enum channel_kind kind)
     struct subscribing *s = mem_zalloc(sizeof *s);
 
     s->hearing.done = on_heard;
-    if (!others_must_hear(c->door, &s->hearing)) {
+    bool must_hear = others_must_hear(c->door, &s->hearing);
+    if (!must_hear && call->argc <= LONG_CALL_ITEMS) {
         mem_free(s);
         return false;
     }
@@ -137,6 +166,7 @@ static bool must_wait(struct call *call, enum channel_kind kind)
     struct slot *slot = redis_slot_push(c, call->request_bytes);
     redis_slot_hold(slot);
     awaited_begin(&s->awaited, slot); /* it is open until all have heard */
+    if (!must_hear) awaited_close(&s->awaited);
     return true;
 }
 
@@ -214,21 +244,38 @@ static void unsubscribe_first(struct client *c, enum channel_kind kind, struct r
     buf_done(&name);
 }
 
+/* The confirmations so far leave before other work can push a message. */
+static void step_after(const struct call *call, struct buf *confirmations)
+{
+    if (!call->long_call) return;
+    redis_push(call->client, buf_str(confirmations));
+    buf_clear(confirmations);
+    (void)redis_long_call_step(call);
+}
+
 static void unsubscribe_from(struct call *call, enum channel_kind kind, struct resp_writer *w)
 {
     struct client *c = call->client;
 
-    for (u32 i = 1; i < call->argc; i++) unsubscribe_one(c, kind, call->argv[i], w);
+    for (u32 i = 1; i < call->argc; i++) {
+        unsubscribe_one(c, kind, call->argv[i], w);
+        step_after(call, w->out);
+    }
     if (call->argc > 1) return;
     if (!subscriptions_of(c, kind)) put_confirmation(w, c, unsubscribe_words[kind], kind, NULL);
-    while (subscriptions_of(c, kind)) unsubscribe_first(c, kind, w);
+    while (subscriptions_of(c, kind)) {
+        unsubscribe_first(c, kind, w);
+        step_after(call, w->out);
+    }
 }
 
 static void unsubscribe(struct call *call, enum channel_kind kind)
 {
     struct buf out = {0};
     struct resp_writer w = {&out, call->client->settings.proto};
+    u32 count = call->argc > 1 ? call->argc - 1 : subscriptions_of(call->client, kind);
 
+    if (redis_long_call_defers(call, count)) return;
     if (call->in_exec) {
         unsubscribe_from(call, kind, &call->w);
     } else {
@@ -245,8 +292,9 @@ void door_unsubscribe(struct call *call) { unsubscribe(call, CHANNEL_PLAIN); }
 void door_punsubscribe(struct call *call) { unsubscribe(call, CHANNEL_PATTERN); }
 void door_sunsubscribe(struct call *call) { unsubscribe(call, CHANNEL_SHARD); }
 
-void redis_subscriptions_drop(struct client *c)
+void redis_subscriptions_drop_in(struct call *call)
 {
+    struct client *c = call->client;
     struct redis_door *d = c->door;
 
     for (u32 kind = 0; kind < CHANNEL_KINDS; kind++)
@@ -254,8 +302,22 @@ void redis_subscriptions_drop(struct client *c)
             const struct channel *ch = subscriptions_first(c, (enum channel_kind)kind);
             others_unlisten(d, ch->keyspace->keyspace, (enum channel_kind)kind, channel_name(ch));
             subscriptions_remove_first(&d->subscriptions, c, (enum channel_kind)kind);
+            (void)redis_long_call_step(call);
         }
     recount(d);
+}
+
+void redis_subscriptions_drop(struct client *c)
+{
+    redis_subscriptions_drop_in(&(struct call){.client = c});
+}
+
+void redis_subscriptions_drop_gone(struct client *c)
+{
+    if (subscriptions_count(c) > LONG_CALL_ITEMS)
+        redis_long_call_start(redis_slot_push(c, 0), redis_subscriptions_drop_in, NULL, 0);
+    else
+        redis_subscriptions_drop(c);
 }
 
 /* ---- PUBLISH ---- */

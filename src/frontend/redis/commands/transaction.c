@@ -18,6 +18,7 @@
 #include "frontend/redis/commands/thinking.h"
 #include "frontend/redis/commands/topic.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/publish.h"
 #include "frontend/redis/rights.h"
@@ -330,9 +331,12 @@ void redis_transaction_queue(struct call *call)
 
 /* --- EXEC --- */
 
+/* An EXEC with more commands of the frontend, or more bytes of them, runs those in time slices. */
+enum { INLINE_LOCALS_MAX = 32, INLINE_BYTES_MAX = 16 * 1024 };
+
 /* Run the next queued command of the door; its reply goes to w. `counted`: if one of them publishes. */
 static void run_local(struct client *c, struct reader *locals, struct counted *counted,
-                      struct resp_writer *w)
+                      struct long_call *long_call, struct resp_writer *w)
 {
     struct entry_command args;
 
@@ -347,18 +351,28 @@ static void run_local(struct client *c, struct reader *locals, struct counted *c
                         .argc = args.argc,
                         .w = *w,
                         .in_exec = true,
-                        .counted = counted};
+                        .counted = counted,
+                        .long_call = long_call};
     row->serve(&call);
+    (void)redis_long_call_step(&call);
     assert(!call.later);
     w->proto = call.w.proto; /* HELLO may have changed it */
     entry_command_done(&args);
 }
 
-/* An EXEC with commands of the door needs these when its entry is answered: publishes:u8, steps:u32,
- * the steps, the locals. */
+/* An EXEC with Pub/Sub commands is never suspended: a message could overtake a confirmation. */
+static bool has_long_locals(const struct transaction *t)
+{
+    return !t->publishes &&
+           (t->local_count > INLINE_LOCALS_MAX || t->locals.len > INLINE_BYTES_MAX);
+}
+
+/* An EXEC with commands of the door needs these when its entry is answered: publishes:u8, is_long:u8,
+ * steps:u32, the steps, the locals. */
 static void keep_plan(struct slot *s, const struct transaction *t)
 {
     buf_append_u8(&s->bytes, t->publishes);
+    buf_append_u8(&s->bytes, has_long_locals(t));
     buf_append_u32(&s->bytes, (u32)t->steps.len);
     buf_append_str(&s->bytes, buf_str(&t->steps));
     buf_append_str(&s->bytes, buf_str(&t->locals));
@@ -387,12 +401,13 @@ static const u8 *array_of(str reply, size_t count)
 
 /* The array of the entry's replies, one element per data command, becomes the array of all. Returns
  * false if `reply` is no such array. */
-static bool merge_replies(struct slot *s, str reply, struct counted *counted, struct resp_writer *w)
+static bool merge_replies(struct slot *s, str reply, struct counted *counted,
+                          struct long_call *long_call, struct resp_writer *w)
 {
     struct client *c = s->client;
     struct reader r = reader_of(buf_str(&s->bytes));
     u32 data = 0;
-    reader_u8(&r);
+    reader_take(&r, 2);
     str steps = reader_str(&r, reader_u32(&r));
     size_t asked = 0;
 
@@ -402,7 +417,7 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted, st
     resp_array(w, steps.len);
     for (size_t i = 0; i < steps.len; i++) {
         if (steps.at[i] == STEP_LOCAL) {
-            run_local(c, &r, counted, w);
+            run_local(c, &r, counted, long_call, w);
             continue;
         }
         if (steps.at[i] == STEP_RECORD) skip_command(&r);
@@ -414,6 +429,20 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted, st
         at += bytes;
     }
     return at == end;
+}
+
+static void put_merged(struct slot *s, str reply, struct counted *counted,
+                       struct long_call *long_call, struct resp_writer *w)
+{
+    if (merge_replies(s, reply, counted, long_call, w)) return;
+    buf_clear(w->out);
+    resp_error(w, "UNKNOWN the transaction ran, but its replies can not be read");
+}
+
+/* The only argument is the entry's reply. */
+static void merge_in_slices(struct call *call)
+{
+    put_merged(redis_long_call_slot(call), call->argv[0], NULL, call->long_call, &call->w);
 }
 
 static void finish_exec(struct slot *s, const struct gateway_reply *reply)
@@ -429,12 +458,13 @@ static void finish_exec(struct slot *s, const struct gateway_reply *reply)
         redis_slot_answer(s, bytes);
         return;
     }
+    if (buf_bytes(&s->bytes)[1]) {
+        redis_long_call_start(s, merge_in_slices, &bytes, 1);
+        return;
+    }
     struct counted *counted = publishes ? counted_new(s) : NULL;
     buf_clear(out);
-    if (!merge_replies(s, bytes, counted, &w)) {
-        buf_clear(out);
-        resp_error(&w, "UNKNOWN the transaction ran, but its replies can not be read");
-    }
+    put_merged(s, bytes, counted, NULL, &w);
     if (counted)
         counted_seal(counted, buf_str(out));
     else
@@ -463,7 +493,7 @@ static void run_locals(struct client *c, const struct transaction *t, struct cou
     struct reader r = reader_of(buf_str(&t->locals));
 
     resp_array(w, t->steps.len);
-    for (size_t i = 0; i < t->steps.len; i++) run_local(c, &r, counted, w);
+    for (size_t i = 0; i < t->steps.len; i++) run_local(c, &r, counted, NULL, w);
 }
 
 /* Nothing for the keyspace in it. */
@@ -471,7 +501,7 @@ static void exec_here(struct call *call, const struct transaction *t)
 {
     struct client *c = call->client;
 
-    if (!t->publishes && !t->query_count) {
+    if (!t->publishes && !t->query_count && !has_long_locals(t)) {
         run_locals(c, t, NULL, &call->w);
         size_t from = call->door->reply.from;
         redis_calls_count_inner(call->door, buf_str(&t->numbers),
@@ -487,10 +517,15 @@ static void exec_here(struct call *call, const struct transaction *t)
         s->finish(s, &(struct gateway_reply){.bytes = STR("*0\r\n")});
         return;
     }
+    redis_slot_hold(s);
+    if (has_long_locals(t)) {
+        keep_plan(s, t);
+        finish_exec(s, &(struct gateway_reply){.bytes = STR("*0\r\n")});
+        return;
+    }
     struct counted *counted = counted_new(s);
     struct buf out = {0};
     struct resp_writer w = {&out, c->settings.proto};
-    redis_slot_hold(s);
     run_locals(c, t, counted, &w);
     counted_seal(counted, buf_str(&out));
     buf_done(&out);

@@ -271,6 +271,7 @@ struct partition *parts_way(struct parts *ps, u64 id)
     return NULL;
 }
 struct partition *parts_find(struct parts *ps, u64 id) { return parts_way(ps, id); }
+struct work_budget *parts_work_budget(struct parts *ps) { return (void)ps, NULL; }
 void parts_hold(struct parts *ps, const struct partition *h) { (void)ps, (void)h; }
 node_id partition_leader(const struct partition *h) { return h->leader_hint; }
 

@@ -1,0 +1,119 @@
+/* See long_call.h. */
+#include "frontend/redis/long_call.h"
+
+#include "base/mem.h"
+#include "frontend/redis/dispatch.h"
+#include "frontend/redis/door_state.h"
+#include "replica/machine/work_memory.h"
+
+enum { COPIED_BYTES_MAX = 1 << 20 };
+
+struct long_call {
+    struct sliced_task task;
+    struct meter meter;
+    struct slot *slot;
+    void (*serve)(struct call *call);
+    struct buf args, reply;
+    struct work_memory memory; /* of the reply */
+    size_t metered_bytes;      /* likewise */
+    bool is_exec;              /* it has had its effects, so it cannot be refused */
+    bool has_no_memory;
+};
+
+static struct work_budget *budget_of(const struct long_call *l)
+{
+    return parts_work_budget(node_parts(l->slot->client->door->node));
+}
+
+static void run(struct sliced_task *task, struct meter_scheduler *scheduler)
+{
+    struct long_call *l = CONTAINER_OF(task, struct long_call, task);
+    struct client *c = l->slot->client;
+    struct reader r = reader_of(buf_str(&l->args));
+    struct entry_command args = {0};
+
+    err bad = l->args.len ? entry_decode_command(&r, &args) : OK;
+    assert(!bad); /* we wrote it */
+    l->meter.scheduler = scheduler;
+    l->serve(&(struct call){.door = c->door,
+                            .client = c,
+                            .command = l->slot->call.command,
+                            .argv = args.argv,
+                            .argc = args.argc,
+                            .w = {&l->reply, c->settings.proto},
+                            .long_call = l});
+    entry_command_done(&args);
+}
+
+/* A copy of a very long reply would stall the loop, so the connection takes the buffer if it can. */
+static void answer(struct slot *s, struct buf *reply)
+{
+    struct client *c = s->client;
+    bool is_next = list_first(&c->queue.slots) == &s->link && !c->stream.out.len;
+
+    if (reply->len > COPIED_BYTES_MAX && is_next && !c->gone && !s->silent) {
+        c->queue.written += reply->len;
+        c->door->stats.bytes_out += reply->len;
+        reply->limit = c->stream.out.limit;
+        buf_done(&c->stream.out);
+        c->stream.out = *reply;
+        *reply = (struct buf){0};
+    }
+    redis_slot_answer(s, reply->len ? buf_str(reply) : STR(""));
+}
+
+static void on_done(struct sliced_task *task, bool is_cancelled)
+{
+    struct long_call *l = CONTAINER_OF(task, struct long_call, task);
+    struct buf *reply = &l->reply;
+
+    work_memory_count(budget_of(l), &l->memory, 0);
+    if (l->has_no_memory) {
+        buf_clear(reply);
+        work_memory_reply_refusal(reply);
+    }
+    if (!is_cancelled) answer(l->slot, reply);
+    buf_done(&l->args);
+    buf_done(reply);
+    mem_free(l);
+}
+
+void redis_long_call_start(struct slot *s, void (*serve)(struct call *call), const str *argv,
+                           u32 argc)
+{
+    struct long_call *l = mem_alloc(sizeof *l);
+
+    *l = (struct long_call){.task = {.run = run, .done = on_done}, .slot = s, .serve = serve};
+    l->is_exec = s->call.command && s->call.command->serve == door_exec;
+    if (argc) entry_encode_command(0, argv, argc, &l->args);
+    s->must_end = true;
+    sliced_start(&s->client->door->long_calls, s->ask.keyspace, &l->task);
+}
+
+bool redis_long_call_defers(struct call *call, u64 items)
+{
+    if (items <= LONG_CALL_ITEMS || call->in_exec || call->long_call) return false;
+    struct slot *s = redis_slot_push(call->client, call->request_bytes);
+
+    call->later = true;
+    redis_slot_hold(s);
+    redis_long_call_start(s, call->command->serve, call->argv, call->argc);
+    return true;
+}
+
+struct slot *redis_long_call_slot(const struct call *call) { return call->long_call->slot; }
+
+bool redis_long_call_step(const struct call *call)
+{
+    struct long_call *l = call->long_call;
+
+    if (!l) return true;
+    size_t written = l->reply.len - size_min(l->reply.len, l->metered_bytes);
+    l->metered_bytes = l->reply.len;
+    meter_work(&l->meter, METER_ROW + written);
+    /* The reply is copied once more on its way to the client. */
+    work_memory_count(budget_of(l), &l->memory, 2 * l->reply.len);
+    if (l->reply.len && !l->is_exec)
+        l->has_no_memory |= work_memory_refuses(budget_of(l), &l->memory);
+    return !l->has_no_memory;
+}
