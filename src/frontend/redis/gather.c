@@ -213,9 +213,12 @@ static void ask_partition(struct gather *g, struct gather_ask *a, struct partiti
     gateway_submit(h->gateway, &a->req);
 }
 
+/* Each partition gets a copy of the entry, so a very long entry goes to fewer at a time. */
 static struct gather_ask *free_ask(struct gather *g)
 {
-    for (u32 i = 0; i < GATHER_WIDTH; i++)
+    size_t width = size_min(GATHER_WIDTH, 1 + 8 * MIB / (1 + g->entry.len));
+
+    for (size_t i = 0; i < width; i++)
         if (!g->asks[i].under_way) return &g->asks[i];
     return NULL;
 }
