@@ -20,8 +20,8 @@ struct call { /* one run of a handler */
     bool in_exec;            /* answer at once */
     struct counted *counted; /* then: the reply, if there is one of CMD_PUBSUB among the commands */
     struct long_call *long_call; /* NULL: the handler does not run in time slices */
-    bool later;              /* the handler has pushed a slot of its own, and written nothing */
-    bool waits;              /* with `later`, but no slot: redis_must_wait has said so */
+    bool later;                  /* the handler has pushed a slot of its own, and written nothing */
+    bool waits;                  /* with `later`, but no slot: redis_must_wait has said so */
     bool has_user_quota;
 };
 

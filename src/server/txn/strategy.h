@@ -49,19 +49,18 @@ struct member { /* a partition that takes part in a try */
     struct gateway *gateway;
     u64 part;
     u32 keyspace;
+    u32 watch_count, command_count, key_count;
     const struct txn_model *model; /* of the keyspace */
-    u8 db;                         /* of all its keys, if it has no other part than to be read */
     str key;                       /* one of its, the transaction's, or own_key */
     struct buf own_key;
-    u32 watch_count, command_count;
     struct buf watches, commands;
     /* With txn.by_db: the keys of both, each len:u32 | key. A key that follows itself comes once. */
     struct buf keys;
-    u32 key_count;
     str last_key;
     u64 span_hash; /* when the member was added, if that was in a time slice */
-    u8 vote;      /* 0: none, it failed */
-    u64 prepared; /* the stamp of its PREPARE, as all logs have it */
+    u8 db;         /* of all its keys, if it has no other part than to be read */
+    u8 vote;       /* 0: none, it failed */
+    u64 prepared;  /* the stamp of its PREPARE, as all logs have it */
     struct outcome failure;
     char name[48]; /* its */
     bool is_under_way, was_asked;

@@ -3,7 +3,6 @@
 #include "frontend/redis/commands/connection.h"
 #include "frontend/redis/commands/pubsub.h"
 #include "frontend/redis/commands/transaction.h"
-#include "frontend/redis/commands/pubsub.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/long_call.h"
 #include "frontend/redis/place.h"

@@ -247,7 +247,7 @@ static void unsubscribe_first(struct client *c, enum channel_kind kind, struct r
 /* The confirmations so far leave before other work can push a message. */
 static void step_after(const struct call *call, struct buf *confirmations)
 {
-    if (!call->long_call) return;
+    if (!call->long_call || call->in_exec) return;
     redis_push(call->client, buf_str(confirmations));
     buf_clear(confirmations);
     (void)redis_long_call_step(call);

@@ -4,7 +4,6 @@
 #include "base/types.h"
 
 struct call;
-struct call;
 struct client;
 
 /* It speaks RESP2 and has subscriptions: what is no command about them is refused, because it could
