@@ -138,7 +138,14 @@ TEST(map_copy, an_answer_to_nothing_is_not_read)
     close_both();
 }
 
-TEST_MAIN(RUN(map_copy, changes_in_one_answer_are_read),
+TEST(map_copy, a_node_without_a_map_has_epoch_0)
+{
+    CHECK_EQ(map_epoch(NULL), 0);
+    CHECK(!map_is_founded(NULL));
+}
+
+TEST_MAIN(RUN(map_copy, a_node_without_a_map_has_epoch_0),
+          RUN(map_copy, changes_in_one_answer_are_read),
           RUN(map_copy, changes_in_several_answers_are_read_beside_the_map_that_is_in_use),
           RUN(map_copy, a_map_that_only_a_newer_program_reads_stops_the_node),
           RUN(map_copy, an_answer_to_nothing_is_not_read))

@@ -13,7 +13,7 @@ void map_done(struct map *m)
 
 static u64 epoch_of(const struct core *core)
 {
-    const struct core_cluster *k = core_cluster(core);
+    const struct core_cluster *k = core ? core_cluster(core) : NULL;
     return k ? k->epoch : 0;
 }
 

@@ -27,7 +27,7 @@ void map_done(struct map *m);
 
 /* core_cluster() of it is NULL before the cluster is founded. NULL: `m` is, as the members of this cluster are fixed. */
 const struct core *map_newest(const struct map *m);
-u64 map_epoch(const struct map *m); /* 0: not founded */
+u64 map_epoch(const struct map *m); /* 0: not founded, or `m` is NULL */
 bool map_is_founded(const struct map *m);
 
 /* The core's group. */
