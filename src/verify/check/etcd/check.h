@@ -10,6 +10,7 @@
 struct etcd_check_options {
     nanos lease_slack; /* by how much wrong clocks may shorten a lease */
     nanos floor_wait;  /* a serializable read that took this long may be behind its endpoint */
+    u64 log_gain_ppm;  /* how much faster than real time a log's time may run */
 };
 
 /* What the history contained, to show that a test reached it. */

@@ -10,18 +10,21 @@
 struct story {
     struct etcd_history history;
     nanos now;
+    u64 log_gain_ppm;
 };
 
 static void begin(struct story *s)
 {
     etcd_history_init(&s->history);
     s->now = NANOS_SEC;
+    s->log_gain_ppm = 0;
 }
 
 /* `expected` is a part of the violation, or NULL if the history is right. */
 static void expect(struct story *s, const char *expected)
 {
-    const struct etcd_check_options options = {.floor_wait = 150 * NANOS_MS};
+    const struct etcd_check_options options = {.floor_wait = 150 * NANOS_MS,
+                                               .log_gain_ppm = s->log_gain_ppm};
     u64 coverage[ETCD_COVERED_COUNT] = {0};
     struct findings f;
 
@@ -330,6 +333,10 @@ TEST(etcd_check, a_lease_lasts_for_its_ttl_from_the_latest_renewal)
     struct etcd_record *renewal = lease_call(&s, ETCD_METHOD_RENEW, 7, 2);
     s.now += 1500 * NANOS_MS;
     event(&s, watch(&s, 3, 2), "a", NULL, 3);
+    expect(&s, "ms early");
+    s.log_gain_ppm = 300000; /* 600 ms of the TTL */
+    expect(&s, NULL);
+    s.log_gain_ppm = 200000;
     expect(&s, "ms early");
     renewal->result = ETCD_RESULT_UNKNOWN;
     expect(&s, NULL);

@@ -66,7 +66,9 @@ void etcd_check_lease_expired(struct etcd_checker *c, i64 id, i64 revision)
 
 static bool may_have_ended(const struct etcd_checker *c, const struct checked_lease *l, nanos by)
 {
-    return l->revoke_invoked <= by || by + c->options->lease_slack >= promised_until(l->promise);
+    if (l->revoke_invoked <= by || !l->promise) return true;
+    nanos gain = (nanos)l->promise->ttl_sec * (NANOS_SEC / 1000000) * c->options->log_gain_ppm;
+    return by + c->options->lease_slack + gain >= promised_until(l->promise);
 }
 
 bool etcd_check_lease_may_be_missing(struct etcd_checker *c, i64 id, const struct etcd_record *r)

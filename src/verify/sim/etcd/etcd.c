@@ -12,7 +12,7 @@
 #define STEP       (100 * NANOS_MS)
 /* A node waits 150 ms for its floor, by a clock that may run 20% fast. */
 #define FLOOR_WAIT (120 * NANOS_MS)
-/* Leases count in the log's time, and two wall clocks differ by up to a second. */
+/* Leases count in the log's time. A jump of that time by less than a second restarts no lease. */
 #define LEASE_SLACK (1100 * NANOS_MS)
 
 enum { ETCD_LEVEL = 3, FAILED_ONE_IN = 10 };
@@ -122,7 +122,7 @@ void sim_etcd_forget_reads(struct world *w, nanos until)
 
 void sim_etcd_check(struct world *w, struct findings *findings, u64 coverage[ETCD_COVERED_COUNT])
 {
-    const struct etcd_check_options options = {LEASE_SLACK, FLOOR_WAIT};
+    const struct etcd_check_options options = {LEASE_SLACK, FLOOR_WAIT, faults_log_gain_ppm(w)};
 
     etcd_check(&w->etcd->history, &options, findings, coverage);
 }
