@@ -22,12 +22,12 @@ void kv_for_make(const struct span *span, struct kv_for *out)
     }
 }
 
-bool kv_for_take(const str **argv, u32 *argc, struct span *span)
+bool kv_for_take_words(const str **argv, u32 *argc, struct span *span)
 {
     const str *a = *argv;
     i64 first = 0, last = 0;
 
-    if (LIKELY(*argc <= KV_FOR_WORDS || !str_equal(a[0], STR(KV_FOR)))) return false;
+    if (LIKELY(!str_equal(a[0], STR(KV_FOR)))) return false;
     *span = (struct span){.by_key = str_equal(a[1], STR("keys")), .from = a[2], .to = a[3]};
     if (!span->by_key) {
         if (!str_to_i64(a[2], &first) || !str_to_i64(a[3], &last)) return false;

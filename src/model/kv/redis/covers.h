@@ -16,6 +16,10 @@ struct kv_for {
     str words[KV_FOR_WORDS];
 };
 void kv_for_make(const struct span *span, struct kv_for *out); /* borrows the span's keys */
+bool kv_for_take_words(const str **argv, u32 *argc, struct span *span); /* for kv_for_take */
 /* Is it such a command? Then its span, borrowed, and *argv and *argc are those of the command
  * itself. */
-bool kv_for_take(const str **argv, u32 *argc, struct span *span);
+static inline bool kv_for_take(const str **argv, u32 *argc, struct span *span)
+{
+    return *argc > KV_FOR_WORDS && kv_for_take_words(argv, argc, span);
+}

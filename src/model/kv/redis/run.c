@@ -192,7 +192,7 @@ err kv_run_command(struct kv_call *c, str body)
     c->argc = cmd.argc;
     c->db = cmd.db;
     /* kv_covers has checked the span. */
-    if (UNLIKELY(c->argc > KV_FOR_WORDS)) (void)kv_for_take(&c->argv, &c->argc, &span);
+    (void)kv_for_take(&c->argv, &c->argc, &span);
     if (meets_view_guard(c, true) && view_guard_refuses_command(c)) {
         entry_command_done(&cmd);
         return OK;
@@ -275,7 +275,7 @@ static void run_next(struct kv_call *c, struct reader *r)
     c->argv = cmd.argv;
     c->argc = cmd.argc;
     c->db = cmd.db;
-    if (UNLIKELY(c->argc > KV_FOR_WORDS)) (void)kv_for_take(&c->argv, &c->argc, &span); /* of a PREPARE with TXN_WHOLE */
+    (void)kv_for_take(&c->argv, &c->argc, &span); /* of a PREPARE with TXN_WHOLE */
     if (!view_charge(c->view, 0))
         kv_reply_too_many_steps(c);
     else if (LIKELY(!cmd.rights.len))
