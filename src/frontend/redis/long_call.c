@@ -6,8 +6,6 @@
 #include "frontend/redis/door_state.h"
 #include "replica/machine/work_memory.h"
 
-enum { COPIED_BYTES_MAX = 1 << 20 };
-
 struct long_call {
     struct sliced_task task;
     struct meter meter;
@@ -45,23 +43,6 @@ static void run(struct sliced_task *task, struct meter_scheduler *scheduler)
     entry_command_done(&args);
 }
 
-/* A copy of a very long reply would stall the loop, so the connection takes the buffer if it can. */
-static void answer(struct slot *s, struct buf *reply)
-{
-    struct client *c = s->client;
-    bool is_next = list_first(&c->queue.slots) == &s->link && !c->stream.out.len;
-
-    if (reply->len > COPIED_BYTES_MAX && is_next && !c->gone && !s->silent) {
-        c->queue.written += reply->len;
-        c->door->stats.bytes_out += reply->len;
-        reply->limit = c->stream.out.limit;
-        buf_done(&c->stream.out);
-        c->stream.out = *reply;
-        *reply = (struct buf){0};
-    }
-    redis_slot_answer(s, reply->len ? buf_str(reply) : STR(""));
-}
-
 static void on_done(struct sliced_task *task, bool is_cancelled)
 {
     struct long_call *l = CONTAINER_OF(task, struct long_call, task);
@@ -72,7 +53,7 @@ static void on_done(struct sliced_task *task, bool is_cancelled)
         buf_clear(reply);
         work_memory_reply_refusal(reply);
     }
-    if (!is_cancelled) answer(l->slot, reply);
+    if (!is_cancelled) redis_slot_answer_buffer(l->slot, reply);
     buf_done(&l->args);
     buf_done(reply);
     mem_free(l);

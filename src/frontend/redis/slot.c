@@ -10,7 +10,8 @@
 #include "frontend/redis/together.h"
 #include "model/kv/redis/context.h"
 
-#define SLOTS_KEPT 16384u /* for requests to come */
+#define SLOTS_KEPT       16384u /* for requests to come */
+#define COPIED_BYTES_MAX MIB    /* the copy of a much longer reply would stall the loop */
 
 void redis_slots_init(struct slots *s)
 {
@@ -187,13 +188,33 @@ void redis_slot_send_messages(struct slot *s, u32 keyspace, u32 command)
     }
 }
 
+static void swap_contents(struct buf *a, struct buf *b)
+{
+    struct buf old_a = *a, old_b = *b;
+
+    *a = old_b;
+    *b = old_a;
+    a->limit = old_a.limit;
+    b->limit = old_b.limit;
+}
+
+/* Whether redis_slot_answer_buffer has left the reply in the slot, for the connection to take. */
+static bool can_hand_over(const struct slot *s, str reply)
+{
+    return !s->ready && reply.at == buf_bytes(&s->bytes) && reply.len == s->bytes.len &&
+           !s->client->stream.out.len;
+}
+
 /* One reply goes to the connection. */
 static void send_reply(struct client *c, struct slot *s, str reply)
 {
     if (UNLIKELY(s->messages.len)) redis_slot_send_messages(s, s->ask.keyspace, UINT32_MAX);
     if (UNLIKELY(c->tracking.is_on)) redis_tracking_look(c->door);
     if (c->gone || s->silent) return;
-    buf_append_str(&c->stream.out, reply);
+    if (UNLIKELY(reply.len > COPIED_BYTES_MAX) && can_hand_over(s, reply))
+        swap_contents(&c->stream.out, &s->bytes);
+    else
+        buf_append_str(&c->stream.out, reply);
     c->queue.written += reply.len;
     c->door->stats.bytes_out += reply.len;
 }
@@ -286,6 +307,15 @@ void redis_slot_answer(struct slot *s, str reply)
     redis_memory_recount(c);
     redis_client_touch(c);
     redis_client_wake(c);
+}
+
+void redis_slot_answer_buffer(struct slot *s, struct buf *reply)
+{
+    if (reply->len > COPIED_BYTES_MAX && list_first(&s->client->queue.slots) == &s->link) {
+        swap_contents(&s->bytes, reply);
+        reply = &s->bytes;
+    }
+    redis_slot_answer(s, reply->len ? buf_str(reply) : STR(""));
 }
 
 /* What a client sent before it hung up is executed, as Redis does, and nobody misses a read. A connection that is gone is freed with its

@@ -107,6 +107,8 @@ void redis_slot_expect_short(struct slot *s);
 void redis_count_lookup(struct redis_door *d, str reply); /* as a keyspace hit or miss */
 /* The reply is known: it leaves as soon as all before it have. The slot is gone afterwards. */
 void redis_slot_answer(struct slot *s, str reply);
+/* The same, without a copy of a long reply if possible. The caller still frees `reply`. */
+void redis_slot_answer_buffer(struct slot *s, struct buf *reply);
 /* The reply is known, and earlier ones are not. */
 void redis_slot_keep(struct slot *s, str reply);
 /* The connection is gone: forget what was only for its eyes, let writes go on. */
