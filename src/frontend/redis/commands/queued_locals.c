@@ -1,0 +1,200 @@
+/* See queued_locals.h. */
+#include "frontend/redis/commands/queued_locals.h"
+
+#include "frontend/redis/commands/queued_queries.h"
+#include "frontend/redis/commands/transaction.h"
+#include "frontend/redis/dispatch.h"
+#include "frontend/redis/door_state.h"
+#include "frontend/redis/long_call.h"
+#include "frontend/redis/pubsub/publish.h"
+
+/* An EXEC with more commands of the frontend, or more bytes of them, runs those in time slices. */
+enum { INLINE_LOCALS_MAX = 32, INLINE_BYTES_MAX = 16 * 1024 };
+
+/* Run the next queued command of the door; its reply goes to w. `counted`: if one of them publishes. */
+static void run_local(struct client *c, struct reader *locals, struct counted *counted,
+                      struct long_call *long_call, struct resp_writer *w)
+{
+    struct entry_command args;
+
+    err e = entry_decode_command(locals, &args);
+    assert(e == OK); /* we wrote it */
+    const struct redis_command *row = command_of(&door_commands, args.argv, args.argc);
+    assert(row);
+    struct call call = {.door = c->door,
+                        .client = c,
+                        .command = row,
+                        .argv = args.argv,
+                        .argc = args.argc,
+                        .w = *w,
+                        .in_exec = true,
+                        .counted = counted,
+                        .long_call = long_call};
+    row->serve(&call);
+    (void)redis_long_call_step(&call);
+    assert(!call.later);
+    w->proto = call.w.proto; /* HELLO may have changed it */
+    entry_command_done(&args);
+}
+
+/* An EXEC with Pub/Sub commands is never suspended: a message could overtake a confirmation. */
+static bool has_long_locals(const struct transaction *t)
+{
+    return !t->publishes &&
+           (t->local_count > INLINE_LOCALS_MAX || t->locals.len > INLINE_BYTES_MAX);
+}
+
+/* An EXEC with commands of the door needs these when its entry is answered: publishes:u8, is_long:u8,
+ * steps:u32, the steps, the locals. */
+static void keep_plan(struct slot *s, const struct transaction *t)
+{
+    buf_append_u8(&s->bytes, t->publishes);
+    buf_append_u8(&s->bytes, has_long_locals(t));
+    buf_append_u32(&s->bytes, (u32)t->steps.len);
+    buf_append_str(&s->bytes, buf_str(&t->steps));
+    buf_append_str(&s->bytes, buf_str(&t->locals));
+}
+
+static void skip_command(struct reader *locals)
+{
+    struct entry_command args;
+
+    err e = entry_decode_command(locals, &args);
+    assert(e == OK); /* we wrote it */
+    entry_command_done(&args);
+}
+
+/* Where the elements of this array begin; NULL if it is not one of `count`. */
+static const u8 *array_of(str reply, size_t count)
+{
+    const u8 *line_end = reply.len ? memchr(reply.at, '\n', reply.len) : NULL;
+    i64 number;
+
+    if (!line_end || line_end < reply.at + 3 || reply.at[0] != '*') return NULL;
+    if (!str_to_i64(str_from(reply.at + 1, (size_t)(line_end - reply.at) - 2), &number))
+        return NULL;
+    return number >= 0 && (u64)number == count ? line_end + 1 : NULL;
+}
+
+/* The array of the entry's replies, one element per data command, becomes the array of all. Returns
+ * false if `reply` is no such array. */
+static bool merge_replies(struct slot *s, str reply, struct counted *counted,
+                          struct long_call *long_call, struct resp_writer *w)
+{
+    struct client *c = s->client;
+    struct reader r = reader_of(buf_str(&s->bytes));
+    u32 data = 0;
+    reader_take(&r, 2);
+    str steps = reader_str(&r, reader_u32(&r));
+    size_t asked = 0;
+
+    for (size_t i = 0; i < steps.len; i++) asked += steps.at[i] != STEP_LOCAL;
+    const u8 *at = array_of(reply, asked), *end = reply.at + reply.len;
+    if (!at) return false;
+    resp_array(w, steps.len);
+    for (size_t i = 0; i < steps.len; i++) {
+        if (steps.at[i] == STEP_LOCAL) {
+            run_local(c, &r, counted, long_call, w);
+            continue;
+        }
+        if (steps.at[i] == STEP_RECORD) skip_command(&r);
+        if (UNLIKELY(s->messages.len)) redis_slot_send_messages(s, c->keyspace->id, data);
+        data++;
+        size_t bytes = resp_value_length(str_from(at, (size_t)(end - at)));
+        if (bytes == 0) return false;
+        buf_append(w->out, at, bytes);
+        at += bytes;
+    }
+    return at == end;
+}
+
+static void put_merged(struct slot *s, str reply, struct counted *counted,
+                       struct long_call *long_call, struct resp_writer *w)
+{
+    if (merge_replies(s, reply, counted, long_call, w)) return;
+    buf_clear(w->out);
+    resp_error(w, "UNKNOWN the transaction ran, but its replies can not be read");
+}
+
+/* The only argument is the entry's reply. */
+static void merge_in_slices(struct call *call)
+{
+    put_merged(redis_long_call_slot(call), call->argv[0], NULL, call->long_call, &call->w);
+}
+
+static void finish_exec(struct slot *s, const struct gateway_reply *reply)
+{
+    struct client *c = s->client;
+    struct buf *out = &c->door->exec;
+    struct resp_writer w = {out, c->settings.proto};
+    str bytes = reply->bytes;
+    bool ran = !reply->failed && bytes.len > 1 && bytes.at[0] == '*' && bytes.at[1] != '-';
+    bool publishes = buf_bytes(&s->bytes)[0];
+
+    if (!ran) { /* an error, or a null for a watched key that changed */
+        redis_slot_answer(s, bytes);
+        return;
+    }
+    if (buf_bytes(&s->bytes)[1]) {
+        redis_long_call_start(s, merge_in_slices, &bytes, 1);
+        return;
+    }
+    struct counted *counted = publishes ? counted_new(s) : NULL;
+    buf_clear(out);
+    put_merged(s, bytes, counted, NULL, &w);
+    if (counted)
+        counted_seal(counted, buf_str(out));
+    else
+        redis_slot_answer(s, buf_str(out));
+    if (out->cap > MIB) buf_done(out);
+}
+
+void redis_locals_follow(struct slot *s, const struct transaction *t)
+{
+    keep_plan(s, t);
+    s->finish = finish_exec;
+    redis_slot_decide(s); /* a queued SELECT, for example, changes what later requests mean */
+}
+
+static void run_locals(struct client *c, const struct transaction *t, struct counted *counted,
+                       struct resp_writer *w)
+{
+    struct reader r = reader_of(buf_str(&t->locals));
+
+    resp_array(w, t->steps.len);
+    for (size_t i = 0; i < t->steps.len; i++) run_local(c, &r, counted, NULL, w);
+}
+
+void redis_locals_exec(struct call *call, const struct transaction *t)
+{
+    struct client *c = call->client;
+
+    if (!t->publishes && !t->query_count && !has_long_locals(t)) {
+        run_locals(c, t, NULL, &call->w);
+        size_t from = call->door->reply.from;
+        redis_calls_count_inner(call->door, buf_str(&t->numbers),
+                                str_from(buf_bytes(call->w.out) + from, call->w.out->len - from));
+        return;
+    }
+    redis_reply_leave(call->door); /* the client may be sent what it publishes */
+    call->later = true;
+    struct slot *s = redis_slot_push(c, call->request_bytes);
+    buf_append_str(&redis_calls_more(s)->inner, buf_str(&t->numbers));
+    if (t->query_count) {
+        redis_queries_follow(s, t);
+        s->finish(s, &(struct gateway_reply){.bytes = STR("*0\r\n")});
+        return;
+    }
+    redis_slot_hold(s);
+    if (has_long_locals(t)) {
+        keep_plan(s, t);
+        finish_exec(s, &(struct gateway_reply){.bytes = STR("*0\r\n")});
+        return;
+    }
+    struct counted *counted = counted_new(s);
+    struct buf out = {0};
+    struct resp_writer w = {&out, c->settings.proto};
+    run_locals(c, t, counted, &w);
+    counted_seal(counted, buf_str(&out));
+    buf_done(&out);
+}
