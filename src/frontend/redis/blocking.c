@@ -136,7 +136,8 @@ static struct rcbuf *entry_with(const struct block *b, const u32 *keys, u32 coun
     const str *args = b->args.argv;
     u32 behind = b->shape.first + b->shape.count, at = 0;
     bool has_ids = b->shape.has_ids;
-    str *argv = mem_zalloc_array(b->args.argc, sizeof *argv);
+    str *argv = mem_zalloc_array(b->args.argc - (b->shape.count - count) * (1 + has_ids),
+                                 sizeof *argv);
     char number[16];
 
     for (u32 i = 0; i < b->shape.first; i++) argv[at++] = args[i];
@@ -245,16 +246,16 @@ static void try_next(struct block *b)
 {
     u64 part, other;
     struct partition *h = partition_of(b, b->next, &part);
-    u32 *keys = mem_zalloc_array(b->shape.count, sizeof *keys), count = 0;
+    u32 *keys = NULL, count = 0, cap = 0;
 
     if (is_apart(b)) {
-        mem_free(keys);
         ask_for_length(b);
         return;
     }
     for (b->tried = b->next; b->tried < b->shape.count; b->tried++) {
         partition_of(b, b->tried, &other);
         if (other != part) break;
+        keys = mem_grow(keys, count, &cap, sizeof *keys);
         keys[count++] = b->tried;
     }
     if (h)
@@ -287,7 +288,7 @@ static void ask_for_id(struct block *b, u32 key)
 /* Tries begin when all are known. */
 static void find_ids(struct block *b)
 {
-    u32 key = 0;
+    u32 key = b->asked_id;
 
     while (key < b->shape.count && !(b->shape.has_ids && str_equal(*id_of(b, key), STR("$"))))
         key++;
