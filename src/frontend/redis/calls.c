@@ -114,6 +114,14 @@ void redis_calls_count_us(const struct call *call, u64 us, bool failed)
     buf_done(&args);
 }
 
+static void count_one(struct redis_door *d, u16 number, str reply)
+{
+    bool failed = str_begins(reply, STR("-"));
+
+    redis_calls_add(d, redis_call_at(number), failed);
+    if (failed) redis_door_count_error(d, reply);
+}
+
 void redis_calls_count_inner(struct redis_door *d, str numbers, str reply)
 {
     struct reader r = reader_of(numbers);
@@ -122,13 +130,18 @@ void redis_calls_count_inner(struct redis_door *d, str numbers, str reply)
 
     if (!resp_take_number(reply, '*', &count, &rest)) return; /* it did not run */
     for (; reader_left(&r) && rest.len; count--) {
-        const struct redis_command *cmd = redis_call_at(reader_u16(&r));
-        bool failed = rest.at[0] == '-';
         size_t len = resp_value_length(rest);
-        redis_calls_add(d, cmd, failed);
-        if (failed) redis_door_count_error(d, rest);
+        count_one(d, reader_u16(&r), rest);
         rest = str_from(rest.at + len, rest.len - len);
     }
+}
+
+void redis_calls_count_next(struct slot *s, str reply)
+{
+    struct buf *numbers = &redis_calls_more(s)->inner;
+
+    count_one(s->client->door, get_u16(buf_bytes(numbers)), reply);
+    buf_consume(numbers, sizeof(u16));
 }
 
 /* ---- answered later ---- */

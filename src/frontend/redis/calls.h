@@ -59,6 +59,8 @@ void redis_calls_add(struct redis_door *d, const struct redis_command *cmd, bool
 void redis_calls_reject(struct redis_door *d, const struct redis_command *cmd);
 /* The commands of an EXEC: their numbers, and the array of their replies. */
 void redis_calls_count_inner(struct redis_door *d, str numbers, str reply);
+/* Counts the next command of a long EXEC now, so that nothing has to parse the whole reply. */
+void redis_calls_count_next(struct slot *s, str reply);
 
 /* Answered later: the slot is new, ... */
 void redis_calls_begin(struct slot *s);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/pubsub/publish.h"
 #include "replica/machine/work_memory.h"
 
 struct long_call {
@@ -12,6 +13,7 @@ struct long_call {
     struct slot *slot;
     void (*serve)(struct call *call);
     struct buf args, reply;
+    struct counted *counted;   /* NULL: the reply has no gaps */
     struct work_memory memory; /* of the reply */
     size_t metered_bytes;      /* likewise */
     bool is_exec;              /* it has had its effects, so it cannot be refused */
@@ -53,7 +55,10 @@ static void on_done(struct sliced_task *task, bool is_cancelled)
         buf_clear(reply);
         work_memory_reply_refusal(reply);
     }
-    if (!is_cancelled) redis_slot_answer_buffer(l->slot, reply);
+    if (!is_cancelled && l->counted)
+        counted_seal_buffer(l->counted, reply);
+    else if (!is_cancelled)
+        redis_slot_answer_buffer(l->slot, reply);
     buf_done(&l->args);
     buf_done(reply);
     mem_free(l);
@@ -83,6 +88,11 @@ bool redis_long_call_defers(struct call *call, u64 items)
 }
 
 struct slot *redis_long_call_slot(const struct call *call) { return call->long_call->slot; }
+
+struct counted *redis_long_call_count(const struct call *call)
+{
+    return call->long_call->counted = counted_new(call->long_call->slot);
+}
 
 bool redis_long_call_step(const struct call *call)
 {

@@ -11,6 +11,7 @@
 #include "base/str.h"
 
 struct call;
+struct counted;
 struct slot;
 
 enum { LONG_CALL_ITEMS = 1024 }; /* more than these take time slices */
@@ -21,5 +22,7 @@ bool redis_long_call_defers(struct call *call, u64 items);
 void redis_long_call_start(struct slot *s, void (*serve)(struct call *call), const str *argv,
                            u32 argc);
 struct slot *redis_long_call_slot(const struct call *call); /* for that `serve` */
+/* Likewise. The reply may then have gaps for the numbers of other nodes (pubsub/publish.h). */
+struct counted *redis_long_call_count(const struct call *call);
 /* Before each item. False: --memory-strict has no room for the reply, which becomes an error. */
 bool redis_long_call_step(const struct call *call);

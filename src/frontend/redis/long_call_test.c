@@ -127,10 +127,12 @@ TEST(long_call, subscriptions_end_in_steps)
 
 TEST(long_call, a_client_that_hangs_up_at_any_step_leaves_no_subscription)
 {
-    for (u32 steps = 0; steps < 30; steps++) {
+    for (u32 run = 0; run < 60; run++) {
         struct scene s = scene_open();
-        begin(&s, "SUBSCRIBE", "");
-        for (u32 i = 0; i < steps; i++) run_one_iteration(s.f);
+        bool in_exec = run % 2;
+        if (in_exec) fixture_send(s.f, s.wide, "MULTI\r\n");
+        begin(&s, "SUBSCRIBE", in_exec ? "EXEC\r\n" : "");
+        for (u32 i = 0; i < run / 2; i++) run_one_iteration(s.f);
         fixture_hang_up(s.f, s.wide);
         CHECK_EQ(subscription_count(&s), 0);
         const struct others *o = &((const struct redis_door *)s.f->door)->others;
@@ -149,6 +151,11 @@ TEST(long_call, the_node_can_stop_during_a_suspension)
         CHECK(run_queue_has(s.f->self.env, RUN_SLICED));
         cluster_close(&s.cf);
     }
+    struct scene s = scene_open();
+    fixture_send(s.f, s.wide, "MULTI\r\nPUBLISH other x\r\n");
+    begin(&s, "SUBSCRIBE", "EXEC\r\n");
+    CHECK(run_queue_has(s.f->self.env, RUN_SLICED));
+    cluster_close(&s.cf);
 }
 
 TEST(long_call, keys_of_several_partitions_are_routed_in_steps)
@@ -193,8 +200,38 @@ TEST(long_call, the_commands_of_a_long_exec_run_in_steps)
         fixture_turn(s.f);
         CHECK_EQ(count_of(s.wide, "$-1\r\n"), MANY + i);
         CHECK(ends_with(s.wide, "$-1\r\n+PONG\r\n"));
+        fixture_send(s.f, s.other, "INFO commandstats\r\n");
+        CHECK_EQ(count_of(s.other, "cmdstat_command|info:calls=1,"), 1);
         cluster_close(&s.cf);
     }
+}
+
+TEST(long_call, messages_follow_the_reply_of_an_exec_that_subscribes)
+{
+    struct scene s = scene_open();
+
+    fixture_send(s.f, s.wide, "MULTI\r\nPUBLISH other x\r\n");
+    begin(&s, "SUBSCRIBE", "EXEC\r\n");
+    CHECK(subscription_count(&s) > 0 && subscription_count(&s) < MANY);
+    ask(&s, "PUBLISH k0 early\r\n");
+    CHECK_GOT(s.wide, "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
+    fixture_turn(s.f);
+    CHECK_GOT(s.other, ":1\r\n");
+    CHECK(str_begins(buf_str(&s.wide->got), STR("*2\r\n:0\r\n*3\r\n")));
+    CHECK_EQ(count_of(s.wide, "subscribe"), MANY);
+    CHECK(ends_with(s.wide, "$2\r\nk0\r\n$5\r\nearly\r\n"));
+    cluster_close(&s.cf);
+}
+
+TEST(long_call, an_exec_with_an_administrative_command_is_never_suspended)
+{
+    struct scene s = scene_open();
+
+    fixture_send(s.f, s.wide, "MULTI\r\nCONFIG SET slowlog-max-len 7\r\n");
+    begin(&s, "COMMAND INFO", "CONFIG SET slowlog-max-len 8\r\nEXEC\r\n");
+    ask(&s, "CONFIG GET slowlog-max-len\r\n");
+    CHECK(ends_with(s.other, "$1\r\n8\r\n"));
+    cluster_close(&s.cf);
 }
 
 TEST_MAIN(RUN(long_call, others_are_served_and_its_own_connection_waits),
@@ -204,4 +241,6 @@ TEST_MAIN(RUN(long_call, others_are_served_and_its_own_connection_waits),
           RUN(long_call, the_node_can_stop_during_a_suspension),
           RUN(long_call, keys_of_several_partitions_are_routed_in_steps),
           RUN(long_call, a_split_during_the_routing_makes_it_begin_again),
-          RUN(long_call, the_commands_of_a_long_exec_run_in_steps))
+          RUN(long_call, the_commands_of_a_long_exec_run_in_steps),
+          RUN(long_call, messages_follow_the_reply_of_an_exec_that_subscribes),
+          RUN(long_call, an_exec_with_an_administrative_command_is_never_suspended))

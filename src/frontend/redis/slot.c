@@ -105,7 +105,7 @@ struct slot *redis_slot_push(struct client *c, size_t request_bytes)
     s->together = NULL;
     s->block = NULL;
     s->awaited = NULL;
-    s->is_message = s->must_end = false;
+    s->is_message = s->holds_messages = s->must_end = false;
     s->request_bytes = request_bytes;
     s->reply_room = c->queue.reply_guess;
     c->queue.reply_room += s->reply_room;

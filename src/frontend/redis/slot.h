@@ -48,8 +48,9 @@ struct slot { /* a struct is written by the file named beside it, all else by sl
         *awaited; /* other nodes have a part in its reply (pubsub/); NULL: they have not */
     str messages; /* owned: they leave with its reply (machine/parcel.h); empty: none */
     bool is_write, is_lookup;
-    bool is_message; /* a PUBLISH: the next one need not wait for its reply */
-    bool must_end;   /* also without its client: it publishes, or what follows depends on it */
+    bool is_message;     /* a PUBLISH: the next one need not wait for its reply */
+    bool holds_messages; /* a barrier that subscribes: messages to its client follow its reply */
+    bool must_end;       /* also without its client: it publishes, or what follows depends on it */
 
     struct slot_ask ask;           /* ask.c */
     struct slot_call call;         /* calls.c */

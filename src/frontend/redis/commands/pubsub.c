@@ -198,6 +198,20 @@ static bool is_elsewhere(struct call *call)
     return true;
 }
 
+/* The confirmations are part of the EXEC's reply, so messages wait behind that reply. */
+static void subscribe_in_exec(struct call *call, enum channel_kind kind)
+{
+    struct client *c = call->client;
+
+    call->counted->has_subscribed = true;
+    call->counted->awaited.slot->holds_messages = true;
+    for (u32 i = 1; i < call->argc && !c->gone; i++) {
+        listen_to(c, kind, &call->argv[i], 1);
+        subscribe_now(c, kind, &call->argv[i], 1, &call->w);
+        (void)redis_long_call_step(call);
+    }
+}
+
 static void subscribe(struct call *call, enum channel_kind kind)
 {
     struct client *c = call->client;
@@ -207,9 +221,7 @@ static void subscribe(struct call *call, enum channel_kind kind)
     if (c->gone) return; /* nobody listens */
     if ((kind == CHANNEL_SHARD && is_elsewhere(call)) || !has_room(call)) return;
     if (call->in_exec) {
-        listen_to(c, kind, names, count);
-        subscribe_now(c, kind, names, count, &call->w);
-        call->counted->has_subscribed = true;
+        subscribe_in_exec(call, kind);
         return;
     }
     redis_reply_leave(call->door);
@@ -247,9 +259,10 @@ static void unsubscribe_first(struct client *c, enum channel_kind kind, struct r
 /* The confirmations so far leave before other work can push a message. */
 static void step_after(const struct call *call, struct buf *confirmations)
 {
-    if (!call->long_call || call->in_exec) return;
-    redis_push(call->client, buf_str(confirmations));
-    buf_clear(confirmations);
+    if (call->long_call && !call->in_exec) {
+        redis_push(call->client, buf_str(confirmations));
+        buf_clear(confirmations);
+    }
     (void)redis_long_call_step(call);
 }
 

@@ -7,6 +7,7 @@
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/long_call.h"
 #include "frontend/redis/pubsub/publish.h"
+#include "frontend/redis/rights.h"
 
 /* An EXEC with more commands of the frontend, or more bytes of them, runs those in time slices. */
 enum { INLINE_LOCALS_MAX = 32, INLINE_BYTES_MAX = 16 * 1024 };
@@ -37,10 +38,10 @@ static void run_local(struct client *c, struct reader *locals, struct counted *c
     entry_command_done(&args);
 }
 
-/* An EXEC with Pub/Sub commands is never suspended: a message could overtake a confirmation. */
+/* Other clients must not see half of an administrator's changes, so that EXEC is never suspended. */
 static bool has_long_locals(const struct transaction *t)
 {
-    return !t->publishes &&
+    return !t->administers &&
            (t->local_count > INLINE_LOCALS_MAX || t->locals.len > INLINE_BYTES_MAX);
 }
 
@@ -54,6 +55,9 @@ static void keep_plan(struct slot *s, const struct transaction *t)
     buf_append_str(&s->bytes, buf_str(&t->steps));
     buf_append_str(&s->bytes, buf_str(&t->locals));
 }
+
+static bool publishes(const struct slot *s) { return buf_bytes(&s->bytes)[0]; }
+static bool is_long(const struct slot *s) { return buf_bytes(&s->bytes)[1]; }
 
 static void skip_command(struct reader *locals)
 {
@@ -93,17 +97,20 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted,
     if (!at) return false;
     resp_array(w, steps.len);
     for (size_t i = 0; i < steps.len; i++) {
+        size_t from = w->out->len;
         if (steps.at[i] == STEP_LOCAL) {
             run_local(c, &r, counted, long_call, w);
-            continue;
+        } else {
+            if (steps.at[i] == STEP_RECORD) skip_command(&r);
+            if (UNLIKELY(s->messages.len)) redis_slot_send_messages(s, c->keyspace->id, data);
+            data++;
+            size_t bytes = resp_value_length(str_from(at, (size_t)(end - at)));
+            if (bytes == 0) return false;
+            buf_append(w->out, at, bytes);
+            at += bytes;
         }
-        if (steps.at[i] == STEP_RECORD) skip_command(&r);
-        if (UNLIKELY(s->messages.len)) redis_slot_send_messages(s, c->keyspace->id, data);
-        data++;
-        size_t bytes = resp_value_length(str_from(at, (size_t)(end - at)));
-        if (bytes == 0) return false;
-        buf_append(w->out, at, bytes);
-        at += bytes;
+        if (long_call)
+            redis_calls_count_next(s, str_from(buf_bytes(w->out) + from, w->out->len - from));
     }
     return at == end;
 }
@@ -119,7 +126,11 @@ static void put_merged(struct slot *s, str reply, struct counted *counted,
 /* The only argument is the entry's reply. */
 static void merge_in_slices(struct call *call)
 {
-    put_merged(redis_long_call_slot(call), call->argv[0], NULL, call->long_call, &call->w);
+    struct slot *s = redis_long_call_slot(call);
+    struct counted *counted = publishes(s) ? redis_long_call_count(call) : NULL;
+
+    put_merged(s, call->argv[0], counted, call->long_call, &call->w);
+    if (counted) redis_rights_recheck(call->door); /* the user may have lost a channel meanwhile */
 }
 
 static void finish_exec(struct slot *s, const struct gateway_reply *reply)
@@ -129,17 +140,16 @@ static void finish_exec(struct slot *s, const struct gateway_reply *reply)
     struct resp_writer w = {out, c->settings.proto};
     str bytes = reply->bytes;
     bool ran = !reply->failed && bytes.len > 1 && bytes.at[0] == '*' && bytes.at[1] != '-';
-    bool publishes = buf_bytes(&s->bytes)[0];
 
     if (!ran) { /* an error, or a null for a watched key that changed */
         redis_slot_answer(s, bytes);
         return;
     }
-    if (buf_bytes(&s->bytes)[1]) {
+    if (is_long(s)) {
         redis_long_call_start(s, merge_in_slices, &bytes, 1);
         return;
     }
-    struct counted *counted = publishes ? counted_new(s) : NULL;
+    struct counted *counted = publishes(s) ? counted_new(s) : NULL;
     buf_clear(out);
     put_merged(s, bytes, counted, NULL, &w);
     if (counted)

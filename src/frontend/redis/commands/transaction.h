@@ -18,6 +18,7 @@ struct transaction {
     bool dirty; /* a command was refused: EXEC will be refused */
     bool writes, has_scripts, has_evalsha;
     bool publishes;        /* or subscribes */
+    bool administers;      /* one of the frontend's commands has CMD_ADMIN */
     u64 users_version;     /* access.h, when its first command was queued */
     u8 db;                 /* of the next queued command: SELECT may be queued */
     u32 admitted_keyspace; /* quotas.c: its quota refuses no further command of the transaction */

@@ -50,14 +50,19 @@ static str words_for(const struct wording *m, u8 proto)
  * number that its client has selected. */
 enum audience { ALL, SELECTED_BY_NUMBER, SELECTED_OTHERWISE, NOBODY };
 
-/* From Redis 7.2 on, a client gets its own messages after the reply. Beyond the limit of pushes,
- * redis_push drops the client anyway. */
+/* From Redis 7.2 on, a client gets its own messages after the reply. Other messages follow the reply
+ * of an EXEC that subscribes. Beyond the limit of pushes, redis_push drops the client anyway. */
 static struct slot *reply_before(struct redis_door *d, const struct delivery *late,
                                  const struct client *c)
 {
     struct slot *s = late ? others_publisher(d, late->question) : d->publisher;
 
-    if (!s || s->client != c || redis_version(d) < REDIS_7_2) return NULL;
+    if (s && s->client == c) {
+        if (redis_version(d) < REDIS_7_2) return NULL;
+    } else {
+        s = c->queue.barrier;
+        if (!s || !s->holds_messages) return NULL;
+    }
     return !d->push.drop || s->tracking.behind.len <= d->push.drop ? s : NULL;
 }
 

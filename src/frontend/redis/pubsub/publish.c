@@ -30,24 +30,31 @@ static void counted_free(struct awaited *a)
     mem_free(r);
 }
 
+/* The gaps are filled in place, from the last to the first, because the text may be very long. */
 static void answer(struct awaited *a)
 {
     struct counted *r = CONTAINER_OF(a, struct counted, awaited);
-    str text = buf_str(&r->text);
-    struct buf out = {0};
-    struct resp_writer w = {&out, 2};
-    size_t from = 0;
+    struct buf fillings = {0};
+    size_t end = r->text.len;
 
     LIST_EACH(l, &r->gaps)
     {
         struct gap *g = CONTAINER_OF(l, struct gap, link);
-        buf_append(&out, text.at + from, g->at - from);
-        g->put(g, &w);
-        from = g->at;
+        g->filling_at = fillings.len;
+        g->put(g, &(struct resp_writer){&fillings, 2});
     }
-    buf_append(&out, text.at + from, text.len - from);
-    redis_slot_answer(a->slot, buf_str(&out));
-    buf_done(&out);
+    buf_append_str(&r->text, buf_str(&fillings));
+    for (struct list *l = r->gaps.prev; l != &r->gaps; l = l->prev) {
+        const struct gap *g = CONTAINER_OF(l, struct gap, link);
+        u8 *at = buf_bytes(&r->text) + g->at;
+        memmove(at + fillings.len, at, end - g->at);
+        mem_copy(at + g->filling_at, buf_bytes(&fillings) + g->filling_at,
+                 fillings.len - g->filling_at);
+        buf_truncate(&fillings, g->filling_at);
+        end = g->at;
+    }
+    buf_done(&fillings);
+    redis_slot_answer_buffer(a->slot, &r->text);
 }
 
 struct counted *counted_new(struct slot *s)
@@ -115,6 +122,14 @@ void counted_seal(struct counted *r, str text)
     if (r->has_subscribed && others_must_hear(r->awaited.slot->client->door, &r->hearing))
         r->awaited.open++;
     awaited_seal(&r->awaited);
+}
+
+void counted_seal_buffer(struct counted *r, struct buf *text)
+{
+    assert(!r->text.cap);
+    r->text = *text;
+    *text = (struct buf){0};
+    counted_seal(r, STR(""));
 }
 
 void messages_publish(struct redis_door *d, const struct message *m)

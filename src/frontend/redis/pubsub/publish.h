@@ -25,7 +25,8 @@ struct gap { /* the first member of what fills it; zero to begin */
     struct buf replies; /* of the nodes, one after the other */
     struct list link;
     struct counted *of;
-    size_t at; /* in its text */
+    size_t at;         /* in its text */
+    size_t filling_at; /* the length of what fills the gaps before it */
 };
 
 struct counted *counted_new(struct slot *s);
@@ -35,6 +36,7 @@ void counted_add_gap(struct counted *r, struct gap *g, const struct buf *text);
 void counted_publish(struct counted *r, const struct message *m, struct buf *text);
 /* This is the reply but for its numbers. It leaves now, or later. */
 void counted_seal(struct counted *r, str text);
+void counted_seal_buffer(struct counted *r, struct buf *text); /* takes the text, without a copy */
 
 /* Without anybody who wants to know the number. */
 void messages_publish(struct redis_door *d, const struct message *m);
