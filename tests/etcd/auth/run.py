@@ -290,6 +290,22 @@ def redis_fencing(cluster):
         equal(client.call("GET", "f"), b"2")
 
 
+def too_long(cluster):
+    root = login(cluster, "root")
+    for path in "auth/user/add", "auth/role/add":
+        equal(call(cluster, root, path, name="n" * 256),
+              "quorate: a name has 1 to 255 bytes, and no blanks")
+    succeeds(call(cluster, root, "auth/role/add", name="long"))
+
+    def grant(key):
+        return call(cluster, root, "auth/role/grant", name="long", perm={"key": b64(key)})
+
+    # The longest key that fits, and then one whose escaped form takes the rules beyond 64 KiB.
+    expect(any(isinstance(grant("k" * n), dict) for n in range(16384, 16200, -1)), "no key fits")
+    reply = grant("\1" * 16384)
+    expect("at most 16384 bytes" in reply, reply)
+
+
 def audit(cluster):
     def events():
         lines = [line for node in cluster.nodes
@@ -317,6 +333,7 @@ def guessing(cluster):
 
 
 CASES = [
+    ("a name or rules that are too long are refused", too_long),
     ("both branches and nested compares of a Txn are checked", transactions),
     ("a lease is as protected as its keys", leases),
     ("a running watch ends when its permission is revoked", watches),
