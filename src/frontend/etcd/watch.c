@@ -10,6 +10,7 @@
 #include "server/access/access.h"
 
 #define WATCHERS_BYTES_MAX (256 * MIB) /* per endpoint, spans included: a million watchers */
+#define TURN_FREES_MAX     512         /* watchers of closed streams */
 #define PROBE_EVERY        NANOS_SEC
 #define LEADERLESS_MAX     (3 * NANOS_SEC) /* then streams with `hasleader` end */
 
@@ -24,6 +25,7 @@ static struct etcd_watches *watches_of(struct etcd_endpoint *e)
     list_init(&ws->awaiting_head);
     list_init(&ws->cold);
     list_init(&ws->waking);
+    list_init(&ws->closed);
     return ws;
 }
 
@@ -72,6 +74,13 @@ static struct etcd_watcher *find_watcher(const struct watch_stream *s, i64 id)
     return NULL;
 }
 
+static bool has_room(struct etcd_watches *ws)
+{
+    while (ws->index.bytes >= WATCHERS_BYTES_MAX)
+        if (!watch_free_closed(ws)) return false;
+    return true;
+}
+
 /* NULL: the watcher may be created. Clients match these texts. */
 static const char *refusal_of(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *m,
                               struct mvcc_span span)
@@ -84,8 +93,7 @@ static const char *refusal_of(struct watch_stream *s, const Etcdserverpb__WatchC
     if (is_bounded && str_compare(span.key, span.end) >= 0) return "mvcc: watcher range is empty";
     if (m->watch_id && find_watcher(s, m->watch_id))
         return "mvcc: duplicate watch ID provided on the WatchStream";
-    if (s->call.endpoint->watches->index.bytes >= WATCHERS_BYTES_MAX)
-        return "quorate: this endpoint has too many watchers";
+    if (!has_room(s->call.endpoint->watches)) return "quorate: this endpoint has too many watchers";
     return NULL;
 }
 
@@ -223,8 +231,7 @@ static void on_close(struct etcd_call *call)
     struct watch_stream *s = CONTAINER_OF(call, struct watch_stream, call);
 
     if (!s->link.next) return;
-    LIST_EACH_SAFE(l, &s->watchers) watcher_free(CONTAINER_OF(l, struct etcd_watcher, in_stream));
-    hash_table_done(&s->ids);
+    watch_stream_close_watchers(s);
     list_remove(&s->queued);
     list_remove(&s->link);
     s->link.next = NULL;
@@ -291,6 +298,7 @@ static void check_permissions(struct etcd_watches *ws)
 static bool turn(struct etcd_endpoint *e)
 {
     if (!e->watches) return false;
+    for (u32 i = 0; i < TURN_FREES_MAX && watch_free_closed(e->watches); i++) continue;
     watch_feed_turn(e->watches);
     watch_catch_up_turn(e->watches);
     check_leader(e->watches);
@@ -308,6 +316,7 @@ static nanos deadline(const struct etcd_endpoint *e)
     const struct etcd_watches *ws = e->watches;
 
     if (!ws) return NANOS_NEVER;
+    if (!list_is_empty(&ws->closed)) return watch_now(ws);
     nanos at = u64_min(watch_feed_deadline(ws), watch_delivery_deadline(ws));
     return ws->leader_streams ? u64_min(at, ws->probe_at) : at;
 }
@@ -327,6 +336,7 @@ static void done(struct etcd_endpoint *e)
 {
     if (!e->watches) return;
     reset(e);
+    while (watch_free_closed(e->watches)) continue;
     watch_index_done(&e->watches->index);
     buf_done(&e->watches->response);
     mem_free(e->watches);

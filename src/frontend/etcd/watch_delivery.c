@@ -110,6 +110,27 @@ void watcher_free(struct etcd_watcher *w)
     mem_free(w);
 }
 
+void watch_stream_close_watchers(struct watch_stream *s)
+{
+    struct etcd_endpoint *e = s->call.endpoint;
+
+    LIST_EACH(l, &s->watchers) list_remove(&CONTAINER_OF(l, struct etcd_watcher, in_stream)->link);
+    list_splice(&e->watches->closed, &s->watchers);
+    e->watchers -= s->ids.count;
+    hash_table_done(&s->ids);
+}
+
+bool watch_free_closed(struct etcd_watches *ws)
+{
+    if (list_is_empty(&ws->closed)) return false;
+    struct etcd_watcher *w = CONTAINER_OF(ws->closed.next, struct etcd_watcher, in_stream);
+
+    list_remove(&w->in_stream);
+    watch_index_release(&ws->index, w->group);
+    mem_free(w);
+    return true;
+}
+
 /* ---- responses ---- */
 
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision)

@@ -89,6 +89,7 @@ struct etcd_watches {
     struct list streams, ready, awaiting_head;
     struct list cold;   /* busy watchers that wait for a catch-up read */
     struct list waking; /* busy watchers of waiters */
+    struct list closed; /* watchers of closed streams, by in_stream; each still holds its group */
     u32 waiter_count;
 
     /* watch_feed.c */
@@ -171,6 +172,9 @@ void watcher_requeue(struct etcd_watcher *w); /* a cold one becomes idle, or wai
 void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
 void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment);
 void watch_group_wake(struct watch_group *group, u64 revision); /* it has an event there */
+/* Ends all watchers of a stream. They stay in watches->closed, because freeing them takes long. */
+void watch_stream_close_watchers(struct watch_stream *s);
+bool watch_free_closed(struct etcd_watches *ws); /* one watcher; false: there was none */
 void watch_stream_queue(struct watch_stream *s);
 /* A response without events. */
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);

@@ -62,6 +62,36 @@ def send(cluster, path, body):
             events += line.count(b'"kv":')
 
 
+@contextlib.contextmanager
+def watch(cluster, requests):
+    """Yields the responses of a stream. It sends OPERATIONS requests after as many responses."""
+    texts = [json.dumps(request).encode() for request in requests]
+    batches = (b"".join(texts[i:i + OPERATIONS]) for i in range(0, len(texts), OPERATIONS))
+
+    def responses(sock, response):
+        for count, line in enumerate(response, 1):
+            if count % OPERATIONS == 0:
+                sock.sendall(next(batches, b""))
+            yield json.loads(line)["result"]
+
+    with contextlib.closing(cluster.http()) as connection:
+        connection.request("POST", "/v3/watch", next(batches),
+                           {"Content-Length": sum(map(len, texts))})
+        sock = connection.sock
+        with connection.getresponse() as response:
+            yield responses(sock, response)
+
+
+def close_many_watchers(cluster):
+    requests = [{"create_request": {"key": b64(f"w/{i}"), "range_end": b64("x")}}
+                for i in range(SIZE // 2)]
+    with watch(cluster, requests) as responses:
+        expect(all(next(responses)["created"] for _ in requests), "all watchers are created")
+    for _ in range(3):  # the node sees the end of the stream before it answers these
+        cluster.etcd("kv/range", key=b64("x"))
+
+
 def cases(cluster):
     for name, request in CASES.items():
         yield name, lambda request=request: send(cluster, *request)
+    yield "Watch stream that closes", lambda: close_many_watchers(cluster)
