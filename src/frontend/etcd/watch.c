@@ -195,7 +195,7 @@ static void on_message(struct etcd_call *call, const ProtobufCMessage *message)
         break;
     default: break;
     }
-    if (!grpc_call_is_writable(&call->grpc)) pause_requests(s);
+    if (!watch_stream_is_writable(s)) pause_requests(s);
 }
 
 /* ---- streams ---- */
@@ -232,6 +232,7 @@ static void on_close(struct etcd_call *call)
 
     if (!s->link.next) return;
     watch_stream_close_watchers(s);
+    watch_stream_drop_output(s);
     list_remove(&s->queued);
     list_remove(&s->link);
     s->link.next = NULL;

@@ -115,7 +115,7 @@ static bool serve_covered(struct etcd_watches *ws, const struct watch_catch_up *
         struct etcd_watcher *w = watcher_of(l);
         if (steps >= WATCH_TURN_STEPS) break; /* the remaining watchers get another read */
         if (!covers(c, w, events.through)) continue;
-        if (grpc_call_is_writable(&w->stream->call.grpc)) steps += serve_from_batch(w, &batch);
+        if (watch_stream_is_writable(w->stream)) steps += serve_from_batch(w, &batch);
         watcher_requeue(w);
     }
     batch_done(&batch);

@@ -133,15 +133,6 @@ bool watch_free_closed(struct etcd_watches *ws)
 
 /* ---- responses ---- */
 
-void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision)
-{
-    Etcdserverpb__ResponseHeader header = etcd_header(s->call.endpoint, revision);
-
-    response->header = &header;
-    grpc_call_send(&s->call.grpc, &response->base);
-    response->header = NULL;
-}
-
 static void send_progress(struct watch_stream *s, i64 id)
 {
     Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
@@ -163,7 +154,7 @@ void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
     at = protobuf_put_number(at, FIELD_FRAGMENT, is_fragment);
 
     const str pieces[] = {str_from(start, (size_t)(at - start)), buf_str(&ws->response)};
-    grpc_call_send_encoded(&w->stream->call.grpc, pieces, ARRAY_LEN(pieces));
+    watch_stream_send_encoded(w->stream, pieces, ARRAY_LEN(pieces));
     w->had_events = true;
     buf_clear(&ws->response);
     if (ws->response.cap > 4 * MIB) buf_done(&ws->response);
@@ -240,6 +231,7 @@ static u32 serve_stream(struct watch_stream *s)
 {
     struct etcd_watches *ws = s->call.endpoint->watches;
 
+    if (s->conversion) return 1; /* its end queues the stream */
     if (!grpc_call_is_writable(&s->call.grpc)) {
         s->was_stalled = true;
         grpc_call_want_writable(&s->call.grpc);
@@ -270,7 +262,7 @@ static void notify_progress(struct etcd_watches *ws)
         {
             struct etcd_watcher *w = CONTAINER_OF(l, struct etcd_watcher, in_stream);
             bool is_idle = !w->is_busy && !w->had_events && w->next <= ws->head + 1;
-            if (w->progress_notify && is_idle && grpc_call_is_writable(&s->call.grpc))
+            if (w->progress_notify && is_idle && watch_stream_is_writable(s))
                 send_progress(s, w->id);
             w->had_events = false;
         }

@@ -69,6 +69,8 @@ struct watch_stream {
     bool wants_progress;
     u64 progress_revision;      /* the answer waits until the head is here */
     u64 progress_revision_next; /* of the latest request, which may need another answer */
+    struct offload *conversion; /* watch_output.c: of a large response to JSON */
+    struct buf unsent;          /* gRPC frames that wait for the conversion */
     struct list link;           /* in watches->streams; next is NULL before the start */
     struct list queued;         /* in watches->ready, watches->awaiting_head, or alone */
 };
@@ -161,6 +163,14 @@ void watch_catch_up_turn(struct etcd_watches *ws);
 nanos watch_catch_up_deadline(const struct etcd_watches *ws);
 void watch_catch_up_stop(struct etcd_watches *ws);
 
+/* ---- watch_output.c ---- */
+
+bool watch_stream_is_writable(const struct watch_stream *s);
+/* Both always take the response, and keep the order. The first is for one without events. */
+void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);
+void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 count);
+void watch_stream_drop_output(struct watch_stream *s);
+
 /* ---- watch_delivery.c ---- */
 
 /* Copies `settings`. The watcher begins at settings->next. */
@@ -176,7 +186,5 @@ void watch_group_wake(struct watch_group *group, u64 revision); /* it has an eve
 void watch_stream_close_watchers(struct watch_stream *s);
 bool watch_free_closed(struct etcd_watches *ws); /* one watcher; false: there was none */
 void watch_stream_queue(struct watch_stream *s);
-/* A response without events. */
-void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);
 void watch_delivery_turn(struct etcd_watches *ws);
 nanos watch_delivery_deadline(const struct etcd_watches *ws);

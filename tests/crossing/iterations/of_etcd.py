@@ -29,7 +29,7 @@ CASES = {
     "DeleteRange": ("kv/deleterange",
                     {"key": b64("k/1"), "range_end": b64("k/2"), "prev_kv": True}),
     "LeaseRevoke": ("lease/revoke", {"ID": LEASE}),
-    "Compact": ("kv/compaction", {"revision": SIZE // OPERATIONS + 4, "physical": True}),
+    "Compact": ("kv/compaction", {"revision": SIZE // OPERATIONS + 5, "physical": True}),
     "Defragment": ("maintenance/defragment", {}),
 }
 LEFT_OUT = {
@@ -91,7 +91,17 @@ def close_many_watchers(cluster):
         cluster.etcd("kv/range", key=b64("x"))
 
 
+def watch_large_revision(cluster):
+    keys = {"key": b64("k/2"), "range_end": b64("k/4"), "prev_kv": True}
+    reply = cluster.etcd("kv/deleterange", **keys)
+    request = {"create_request": keys | {"start_revision": reply["header"]["revision"]}}
+    with watch(cluster, [request]) as responses:
+        events = next(r["events"] for r in responses if "events" in r)
+    expect([e["prev_kv"] for e in events] == reply["prev_kvs"], "one response has all events")
+
+
 def cases(cluster):
+    yield "Watch of a large revision", lambda: watch_large_revision(cluster)
     for name, request in CASES.items():
         yield name, lambda request=request: send(cluster, *request)
     yield "Watch stream that closes", lambda: close_many_watchers(cluster)
