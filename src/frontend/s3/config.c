@@ -5,7 +5,8 @@
 #include "wire/s3/cors.h"
 #include "wire/s3/lifecycle.h"
 
-#define TAGS_LEVEL 4
+#define TAGS_LEVEL        4
+#define MATCH_INLINE_COST (4 * MIB) /* bytes of rules times bytes of header names: about 1 ms */
 
 static const struct {
     size_t bytes_max;
@@ -127,29 +128,46 @@ static void add_joined(struct s3_call *call, const char *field, const struct s3_
     buf_done(&text);
 }
 
+struct matching {
+    const struct s3_element *root, *rule;
+    const struct s3_cors_request *request;
+    bool is_for_all;
+};
+
+static err match(void *context)
+{
+    struct matching *m = context;
+
+    m->rule = s3_cors_match(m->root, m->request, &m->is_for_all);
+    return OK;
+}
+
 static bool add_fields(struct s3_call *call, const struct s3_cors_request *request)
 {
     const struct core *map = objects_map(call->co);
     const struct core_keyspace *k = map ? core_bucket_named(map, call->request.bucket) : NULL;
-    const struct s3_element *root, *rule;
-    bool is_for_all;
+    struct matching m = {.request = request};
 
     if (!k || !request->origin.len) return false;
     call->bucket = k->id;
     if (s3_ask(call, request_for(BUCKET_GET_CONFIG, BUCKET_CONFIG_CORS, STR(""))) ||
         !call->answer.reply.record.len ||
-        s3_xml_parse(call->answer.reply.record, &call->arena, &root))
+        s3_xml_parse(call->answer.reply.record, &call->arena, &m.root))
         return false;
     s3_add_field(call, STR("Vary"),
                  STR("Origin, Access-Control-Request-Headers, Access-Control-Request-Method"));
-    if (!(rule = s3_cors_match(root, request, &is_for_all))) return false;
-    s3_add_field(call, STR("Access-Control-Allow-Origin"), is_for_all ? STR("*") : request->origin);
-    if (!is_for_all) s3_add_field(call, STR("Access-Control-Allow-Credentials"), STR("true"));
+    /* Each header of a preflight is compared with each element of the rules. */
+    bool is_long = call->answer.reply.record.len * request->headers.len > MATCH_INLINE_COST;
+    if ((is_long ? coroutine_run_job(call->co, LANE_SHORT, match, &m) : match(&m)) || !m.rule)
+        return false;
+    s3_add_field(call, STR("Access-Control-Allow-Origin"),
+                 m.is_for_all ? STR("*") : request->origin);
+    if (!m.is_for_all) s3_add_field(call, STR("Access-Control-Allow-Credentials"), STR("true"));
     if (request->headers.len)
         s3_add_field(call, STR("Access-Control-Allow-Headers"), request->headers);
-    add_joined(call, "Access-Control-Allow-Methods", rule, "AllowedMethod");
-    add_joined(call, "Access-Control-Expose-Headers", rule, "ExposeHeader");
-    add_joined(call, "Access-Control-Max-Age", rule, "MaxAgeSeconds");
+    add_joined(call, "Access-Control-Allow-Methods", m.rule, "AllowedMethod");
+    add_joined(call, "Access-Control-Expose-Headers", m.rule, "ExposeHeader");
+    add_joined(call, "Access-Control-Max-Age", m.rule, "MaxAgeSeconds");
     return true;
 }
 

@@ -11,7 +11,14 @@ KEYS = [f"{i}/{'k' * 200}" for i in range(1000)]
 LARGE = bytes(4 * 2**20)
 DELETE = "<Delete>" + "".join(f"<Object><Key>{key}</Key></Object>" for key in KEYS) + "</Delete>"
 DELETE_MD5 = base64.b64encode(hashlib.md5(DELETE.encode()).digest()).decode()
+HEADERS = [f"h{i}" for i in range(500)]
+CORS = ("<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin>"
+        + "".join(f"<AllowedHeader>{name}</AllowedHeader>" for name in HEADERS)
+        + "<AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>")
+PREFLIGHT = {"origin": "http://a.test", "access-control-request-method": "GET",
+             "access-control-request-headers": ",".join(HEADERS * 4)}
 CASES = {
+    "PREFLIGHT_OBJECT": ("OPTIONS", "/long/large", None, PREFLIGHT),
     "LIST_OBJECTS": ("GET", "/long?delimiter=%2F"),
     "LIST_OBJECTS_V2": ("GET", "/long?encoding-type=url&list-type=2"),
     "LIST_VERSIONS": ("GET", "/long?versions="),
@@ -36,6 +43,7 @@ def load(cluster):
                if not re.fullmatch("|".join([*CASES, *LEFT_OUT.values()]), name)]
     expect(not missing, f"no case for {missing}")
     cluster.must_s3("PUT", "/long")
+    cluster.must_s3("PUT", "/long?cors=", CORS)
     for key in KEYS:
         cluster.must_s3("PUT", f"/long/{key}")
         cluster.must_s3("POST", f"/long/{key}?uploads=")
