@@ -120,6 +120,18 @@ static size_t count_plain(str text)
     return n;
 }
 
+/* Not by buf_printf, which is too slow for a text of millions of these. */
+static void put_control(struct buf *out, u8 c)
+{
+    u8 *start = buf_reserve(out, sizeof "&#x1f;"), *at = start + 3;
+
+    memcpy(start, "&#x", 3);
+    if (c >= 0x10) *at++ = '1';
+    *at++ = (u8) "0123456789abcdef"[c & 0xf];
+    *at++ = ';';
+    buf_extend(out, (size_t)(at - start));
+}
+
 void s3_xml_put(struct buf *out, const char *name, str text)
 {
     buf_printf(out, "<%s>", name);
@@ -130,7 +142,7 @@ void s3_xml_put(struct buf *out, const char *name, str text)
         if (c == '&' || c == '<' || c == '>')
             buf_append_text(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
         else if (c < ' ')
-            buf_printf(out, "&#x%x;", c);
+            put_control(out, c);
         else
             buf_append_str(out, valid ? str_from(text.at, len) : STR("\xef\xbf\xbd"));
     }

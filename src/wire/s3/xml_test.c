@@ -66,6 +66,9 @@ TEST(xml, written_text_stays_text)
     s3_xml_put(&out, "Key", STR("</Key>&\r\xc3\xa9\xff"));
     CHECK_STR(buf_str(&out), "<Key>&lt;/Key&gt;&amp;&#xd;\xc3\xa9\xef\xbf\xbd</Key>");
     buf_clear(&out);
+    s3_xml_put(&out, "Key", STR("\0\x0f\x10\x1f"));
+    CHECK_STR(buf_str(&out), "<Key>&#x0;&#xf;&#x10;&#x1f;</Key>");
+    buf_clear(&out);
     s3_xml_put_error(&out, S3_BAD_XML, STR(""), STR("/b/<k"), STR("1"));
     CHECK_EQ(parse(buf_str(&out)), S3_OK);
     buf_done(&out);

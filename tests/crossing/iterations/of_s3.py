@@ -11,6 +11,8 @@ KEYS = [f"{i}/{'k' * 200}" for i in range(1000)]
 LARGE = bytes(4 * 2**20)
 DELETE = "<Delete>" + "".join(f"<Object><Key>{key}</Key></Object>" for key in KEYS) + "</Delete>"
 DELETE_MD5 = base64.b64encode(hashlib.md5(DELETE.encode()).digest()).decode()
+TABS = "<Delete><Object><Key>" + "\t" * 30_000 + "</Key></Object></Delete>"
+TABS_MD5 = base64.b64encode(hashlib.md5(TABS.encode()).digest()).decode()
 HEADERS = [f"h{i}" for i in range(500)]
 CORS = ("<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin>"
         + "".join(f"<AllowedHeader>{name}</AllowedHeader>" for name in HEADERS)
@@ -27,6 +29,8 @@ CASES = {
     "GET_OBJECT": ("GET", "/long/large"),
     "COPY_OBJECT": ("PUT", "/long/copy", None, {"x-amz-copy-source": "/long/large"}),
     "DELETE_OBJECTS": ("POST", "/long?delete=", DELETE, {"content-md5": DELETE_MD5}),
+    "DELETE_OBJECTS with a key to escape":
+        ("POST", "/long?delete=", TABS, {"content-md5": TABS_MD5}),
 }
 LEFT_OUT = {
     "it is about one object or a bucket's settings":
