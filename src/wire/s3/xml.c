@@ -123,9 +123,10 @@ static size_t count_plain(str text)
 /* Not by buf_printf, which is too slow for a text of millions of these. */
 static void put_control(struct buf *out, u8 c)
 {
-    u8 *start = buf_reserve(out, sizeof "&#x1f;"), *at = start + 3;
+    static const u8 prefix[] = {'&', '#', 'x'};
+    u8 *start = buf_reserve(out, sizeof "&#x1f;"), *at = start + sizeof prefix;
 
-    memcpy(start, "&#x", 3);
+    memcpy(start, prefix, sizeof prefix);
     if (c >= 0x10) *at++ = '1';
     *at++ = (u8) "0123456789abcdef"[c & 0xf];
     *at++ = ';';
