@@ -3,7 +3,10 @@
 #include "base/mem.h"
 #include "base/search.h"
 
+#include <stdlib.h>
+
 #define RUN_BYTES 24
+#define FEW_RUNS  1024 /* inserting more, one by one, could take quadratic time */
 
 void dots_done(struct dots *d)
 {
@@ -32,11 +35,14 @@ static u32 find(const struct dots *d, u64 actor, u64 counter)
     return at;
 }
 
-bool dots_has(const struct dots *d, struct dot dot)
+const struct dot_run *dots_run_of(const struct dots *d, struct dot dot)
 {
     u32 at = find(d, dot.actor, dot.counter);
-    return at < d->count && d->runs[at].actor == dot.actor && d->runs[at].first <= dot.counter;
+    bool has = at < d->count && d->runs[at].actor == dot.actor && d->runs[at].first <= dot.counter;
+    return has ? &d->runs[at] : NULL;
 }
+
+bool dots_has(const struct dots *d, struct dot dot) { return dots_run_of(d, dot) != NULL; }
 
 bool dots_covers(const struct dots *d, const struct dots *others)
 {
@@ -93,9 +99,33 @@ void dots_add_run(struct dots *d, struct dot_run run)
     d->runs[at] = run;
 }
 
+static int compare_runs(const void *a, const void *b)
+{
+    const struct dot_run *x = a, *y = b;
+
+    if (x->actor != y->actor) return x->actor < y->actor ? -1 : 1;
+    return (x->first > y->first) - (x->first < y->first);
+}
+
+void dots_add_runs(struct dots *d, struct dot_run *runs, u32 count)
+{
+    if (count) qsort(runs, count, sizeof *runs, compare_runs);
+    for (u32 i = 0; i < count; i++) dots_add_run(d, runs[i]);
+}
+
 void dots_join(struct dots *d, const struct dots *others)
 {
-    for (u32 i = 0; i < others->count; i++) dots_add_run(d, others->runs[i]);
+    if (others->count <= FEW_RUNS) {
+        for (u32 i = 0; i < others->count; i++) dots_add_run(d, others->runs[i]);
+        return;
+    }
+    u32 count = d->count + others->count;
+    struct dot_run *all = mem_zalloc_array(count, sizeof *all);
+    mem_copy(all, d->runs, d->count * sizeof *all);
+    mem_copy(all + d->count, others->runs, others->count * sizeof *all);
+    dots_clear(d);
+    dots_add_runs(d, all, count);
+    mem_free(all);
 }
 
 static void push(struct dots *d, u64 actor, u64 first, u64 last)

@@ -26,6 +26,7 @@ static inline void dots_clear(struct dots *d) { d->count = 0; }
 void dots_copy(struct dots *to, const struct dots *from);
 
 bool dots_has(const struct dots *d, struct dot dot);
+const struct dot_run *dots_run_of(const struct dots *d, struct dot dot); /* NULL: d lacks the dot */
 bool dots_covers(const struct dots *d, const struct dots *others); /* all of them */
 bool dots_equal(const struct dots *a, const struct dots *b);
 u64 dots_count(const struct dots *d);
@@ -34,6 +35,8 @@ u64 dots_last(const struct dots *d, u64 actor); /* the greatest number of this o
 void dots_add(struct dots *d, struct dot dot);
 void dots_add_run(struct dots *d, struct dot_run run);
 void dots_join(struct dots *d, const struct dots *others);
+/* Adds `count` runs in any order, and sorts them: one by one, each could move all the others. */
+void dots_add_runs(struct dots *d, struct dot_run *runs, u32 count);
 void dots_remove(struct dots *d, const struct dots *others);
 void dots_meet(struct dots *d, const struct dots *others); /* what both have */
 /* The first `most` of them stay. */

@@ -76,6 +76,25 @@ TEST(dots, are_sets)
     }
 }
 
+TEST(dots, of_many_runs_join_like_few)
+{
+    struct dots odd = {0}, even = {0};
+
+    for (u64 i = 1; i <= 2000; i++) {
+        dots_add(&odd, (struct dot){1 + i % 2, 2 * i - 1});
+        dots_add(&even, (struct dot){1 + i % 2, 2 * i});
+    }
+    struct dots one_by_one = {0};
+    dots_copy(&one_by_one, &odd);
+    for (u32 i = 0; i < even.count; i++) dots_add_run(&one_by_one, even.runs[i]);
+    dots_join(&odd, &even);
+    CHECK(dots_equal(&odd, &one_by_one));
+    CHECK_EQ(dots_count(&odd), 4000);
+    dots_done(&one_by_one);
+    dots_done(&odd);
+    dots_done(&even);
+}
+
 TEST(dots, are_cut_after_so_many)
 {
     struct dots d = {0};
@@ -115,5 +134,5 @@ TEST(dots, have_one_way_to_be_written)
     CHECK_EQ(decode((struct dot_run[]){{1, 3, UINT64_MAX}, {1, 1, 1}}, 2), ERR_MALFORMED);
 }
 
-TEST_MAIN(RUN(dots, are_sets), RUN(dots, are_cut_after_so_many),
-          RUN(dots, have_one_way_to_be_written))
+TEST_MAIN(RUN(dots, are_sets), RUN(dots, of_many_runs_join_like_few),
+          RUN(dots, are_cut_after_so_many), RUN(dots, have_one_way_to_be_written))

@@ -330,13 +330,20 @@ static void join_range(struct ring_call *c, const struct news *n, struct buf *en
 static err own_of(const struct news *n, struct reader *r, struct dots *out)
 {
     struct ring_item i = {0};
+    struct dot_run *runs = NULL;
+    u32 count = 0, cap = 0;
     err e = OK;
 
     *r = n->items;
     for (u32 k = 0; k < n->count && !e; k++) {
         e = ring_next_item(r, &i);
-        dots_join(out, &i.own);
+        for (u32 j = 0; j < i.own.count; j++) {
+            runs = mem_grow(runs, count, &cap, sizeof *runs);
+            runs[count++] = i.own.runs[j];
+        }
     }
+    dots_add_runs(out, runs, count);
+    mem_free(runs);
     dots_done(&i.own);
     return e;
 }

@@ -87,11 +87,8 @@ static void see_actors_whole(struct dots *own, const struct dots *clock)
 
     for (u32 i = 0; i < own->count; i++) {
         struct dot_run run = own->runs[i];
-        for (u32 k = 0; k < clock->count; k++) {
-            const struct dot_run *r = &clock->runs[k];
-            if (r->actor == run.actor && r->first <= run.first && r->last >= run.last) run = *r;
-        }
-        dots_add_run(&whole, run);
+        const struct dot_run *r = dots_run_of(clock, (struct dot){run.actor, run.first});
+        dots_add_run(&whole, r && r->last >= run.last ? *r : run);
     }
     dots_done(own);
     *own = whole;
