@@ -83,16 +83,6 @@ void etcd_change_submit(struct etcd_change *change, const struct core_command *c
         etcd_call_fail(&change->call, ETCD_OUTSIDE_TENANT);
         return;
     }
-    /* The core refuses these too, but a command cannot encode every length. */
-    if (cmd->name.len > CORE_TEXT_BYTES_MAX) {
-        refuse(change, STR("a name has 1 to 255 bytes, and no blanks"));
-        return;
-    }
-    if (cmd->key.len > UINT16_MAX) {
-        refuse(change,
-               STR("the rules of one user are at most 16384 bytes: move shared rules into a role"));
-        return;
-    }
     /* The check has read other rows than the command changes. */
     if (change->is_by_tenant) checked.if_epoch = core_cluster(etcd_auth_map(&change->call))->epoch;
     change->is_proposed = true;

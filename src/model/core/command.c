@@ -80,11 +80,24 @@ static bool has_listener_lists(const struct core_command *c)
     return false;
 }
 
+/* Whether the texts that may come from a client fit the lengths of their fields. */
+static bool texts_fit(const struct core_command *c)
+{
+    const char *fields = fields_of[c->op];
+
+    for (u32 i = 0; strchr(fields, 'R') && i < c->row_count; i++)
+        if (c->rows[i].name.len > UINT8_MAX || c->rows[i].value.len > UINT8_MAX) return false;
+    return (!strchr(fields, 'a') || c->name.len <= UINT8_MAX) &&
+           (!strchr(fields, 'w') || c->owner.len <= UINT8_MAX) &&
+           (!strchr(fields, 'b') || c->key.len <= UINT16_MAX);
+}
+
 void core_command_encode(const struct core_command *c, struct buf *out)
 {
     assert(c->op > 0 && c->op < CORE_OPS_END);
     buf_append_u8(out, c->if_epoch ? CONDITIONAL_FMT : COMMAND_FMT);
     buf_append_u8(out, c->op);
+    if (!texts_fit(c)) return; /* without its fields, the core refuses the command as malformed */
     if (c->if_epoch) buf_append_u64(out, c->if_epoch);
     for (const char *f = fields_of[c->op]; *f; f++) {
         switch (*f) {

@@ -93,6 +93,25 @@ TEST(command, survives_encoding_and_refuses_every_shorter_form)
     buf_done(&again);
 }
 
+TEST(command, with_a_text_that_is_too_long_is_malformed)
+{
+    static const u8 bytes[UINT16_MAX + 1];
+    const str name = str_from(bytes, UINT8_MAX + 1);
+    const struct core_command commands[] = {
+        {CORE_USER_DROP, .name = name},
+        {CORE_USER_SET, .name = STR("a"), .key = str_from(bytes, sizeof bytes), .if_epoch = 1},
+        {CORE_DEFINE, .owner = name},
+        {CORE_SETTINGS, .rows = {{STR("a"), name}}, .row_count = 1}};
+
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        struct buf out = {0};
+        struct core_command decoded;
+        core_command_encode(&commands[i], &out);
+        CHECK_EQ(core_command_decode(buf_str(&out), &decoded), ERR_MALFORMED);
+        buf_done(&out);
+    }
+}
+
 TEST(command, a_reply_has_the_bytes_of_the_format_page)
 {
     struct core_fixture f;
@@ -203,6 +222,7 @@ TEST(rows, survive_encoding_and_refuse_every_shorter_form)
 
 TEST_MAIN(RUN(command, has_the_bytes_of_the_format_page),
           RUN(command, survives_encoding_and_refuses_every_shorter_form),
+          RUN(command, with_a_text_that_is_too_long_is_malformed),
           RUN(command, a_reply_has_the_bytes_of_the_format_page),
           RUN(rows, have_the_bytes_of_the_format_page),
           RUN(rows, survive_encoding_and_refuse_every_shorter_form))

@@ -254,6 +254,7 @@ const char *access_change(const struct core *map, struct access_wish *w, struct 
     *cmd = (struct core_command){.op = w->drops ? CORE_USER_DROP : CORE_USER_SET,
                                  .flags = w->is_role ? CORE_IS_ROLE : 0,
                                  .name = w->name};
+    if (w->name.len > CORE_TEXT_BYTES_MAX) return "a name has 1 to 255 bytes, and no blanks";
     if (w->is_role && auth_role_named(w->name))
         return w->drops ? "this role is built in and cannot be dropped"
                         : "this role is built in and cannot be changed: choose another name";
@@ -266,6 +267,8 @@ const char *access_change(const struct core *map, struct access_wish *w, struct 
     if (w->is_role) r->on = true;
     const char *problem = take_words(map, r, w);
     if (!problem) auth_rules_print(r, rules);
+    if (!problem && rules->len > UINT16_MAX) /* the core refuses what a command can encode */
+        problem = "the rules of one user are at most 16384 bytes: move shared rules into a role";
     if (!problem && locks_out(map, w, buf_str(rules))) problem = locked_out;
     auth_rules_free(r);
     if (!problem && core_cluster(map)->version >= 3) {
