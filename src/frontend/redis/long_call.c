@@ -51,7 +51,7 @@ static void on_done(struct sliced_task *task, bool is_cancelled)
     struct buf *reply = &l->reply;
 
     work_memory_count(budget_of(l), &l->memory, 0);
-    if (l->has_no_memory) {
+    if (l->has_no_memory && !l->is_exec) {
         buf_clear(reply);
         work_memory_reply_refusal(reply);
     }
@@ -89,6 +89,8 @@ bool redis_long_call_defers(struct call *call, u64 items)
 
 struct slot *redis_long_call_slot(const struct call *call) { return call->long_call->slot; }
 
+struct meter *redis_long_call_meter(const struct call *call) { return &call->long_call->meter; }
+
 struct counted *redis_long_call_count(const struct call *call)
 {
     return call->long_call->counted = counted_new(call->long_call->slot);
@@ -104,7 +106,6 @@ bool redis_long_call_step(const struct call *call)
     meter_work(&l->meter, METER_ROW + written);
     /* The reply is copied once more on its way to the client. */
     work_memory_count(budget_of(l), &l->memory, 2 * l->reply.len);
-    if (l->reply.len && !l->is_exec)
-        l->has_no_memory |= work_memory_refuses(budget_of(l), &l->memory);
+    if (l->reply.len) l->has_no_memory |= work_memory_refuses(budget_of(l), &l->memory);
     return !l->has_no_memory;
 }

@@ -1,6 +1,7 @@
 /* COMMAND LIST, COMMAND GETKEYS and every container's HELP. */
 #include "base/glob.h"
 #include "frontend/redis/commands/introspect.h"
+#include "frontend/redis/long_call.h"
 
 #include <stdio.h>
 
@@ -82,6 +83,7 @@ static void reply_keys(struct call *call, const struct redis_command *cmd, bool 
     }
     resp_array(&call->w, count);
     for (u32 at; count && command_next_use(&k, &at, &access); count--) {
+        if (!redis_long_call_step(call)) return;
         if (with_access) resp_array(&call->w, 2);
         resp_bulk(&call->w, argv[at]);
         if (with_access) introspect_reply_words(&call->w, (const char *)access.at, access.len, false);
@@ -108,7 +110,7 @@ static void reply_query(struct call *call, bool with_access)
         resp_error(&call->w, "ERR The command has no key arguments");
     else if (!command_takes(cmd, call->argc - 2))
         resp_error(&call->w, "ERR Invalid number of arguments specified for command");
-    else
+    else if (!redis_long_call_defers(call, call->argc))
         reply_keys(call, cmd, with_access);
 }
 

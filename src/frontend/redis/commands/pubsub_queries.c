@@ -2,12 +2,14 @@
 #include "frontend/redis/commands/pubsub_queries.h"
 
 #include "base/mem.h"
+#include "base/meter.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/pubsub/backlog.h"
 #include "frontend/redis/pubsub/deliver.h"
 #include "frontend/redis/pubsub/publish.h"
 
-#include <stdlib.h>
+#define INLINE_SORT_BYTES (64 * KIB)
 
 enum form {
     FORM_NAMES, /* CHANNELS: each once, whoever listens */
@@ -50,11 +52,12 @@ static int compare_names(const void *a, const void *b)
     return str_compare(((const struct row *)a)->name, ((const struct row *)b)->name);
 }
 
-static void put_names(struct resp_writer *w, enum form form, struct row *rows, u32 count)
+static void put_names(struct resp_writer *w, enum form form, struct row *rows, u32 count,
+                      struct meter *meter)
 {
     u32 kept = 0;
 
-    if (count) qsort(rows, count, sizeof *rows, compare_names);
+    if (count) meter_sort(meter, rows, count, sizeof *rows, compare_names);
     for (u32 i = 0; i < count; i++)
         if (!i || !str_equal(rows[i].name, rows[i - 1].name)) rows[kept++] = rows[i];
     if (form == FORM_COUNT) {
@@ -62,7 +65,10 @@ static void put_names(struct resp_writer *w, enum form form, struct row *rows, u
         return;
     }
     resp_array(w, kept);
-    for (u32 i = 0; i < kept; i++) resp_bulk(w, rows[i].name);
+    for (u32 i = 0; i < kept; i++) {
+        resp_bulk(w, rows[i].name);
+        meter_work(meter, METER_ROW);
+    }
 }
 
 /* Each node names them all, in the order of the question. */
@@ -90,7 +96,7 @@ static void put_listing(struct resp_writer *w, const struct listing *l)
     if (l->form == FORM_ROWS)
         put_rows(w, rows, count, l->names);
     else
-        put_names(w, l->form, rows, count);
+        put_names(w, l->form, rows, count, NULL);
     mem_free(rows);
 }
 
@@ -115,12 +121,29 @@ static void on_all_answered(struct question *q)
     awaited_close(&CONTAINER_OF(q, struct listing, gap.question)->awaited);
 }
 
+/* The arguments are the form, as one byte, and the nodes' replies. */
+static void put_names_in_slices(struct call *call)
+{
+    u32 count;
+    struct row *rows = rows_of(call->argv[1], &count);
+
+    put_names(&call->w, call->argv[0].at[0], rows, count, redis_long_call_meter(call));
+    mem_free(rows);
+}
+
 static void answer(struct awaited *a)
 {
     struct listing *l = CONTAINER_OF(a, struct listing, awaited);
     struct buf out = {0};
     struct resp_writer w = {&out, a->slot->client->settings.proto};
 
+    if (!l->done && !l->too_many && l->form != FORM_ROWS &&
+        l->gap.replies.len > INLINE_SORT_BYTES) {
+        const u8 form = (u8)l->form;
+        const str argv[] = {str_from(&form, 1), buf_str(&l->gap.replies)};
+        redis_long_call_start(a->slot, put_names_in_slices, argv, ARRAY_LEN(argv));
+        return;
+    }
     put_listing(&w, l);
     if (l->done)
         l->done(a->slot, l->context, buf_str(&out));
