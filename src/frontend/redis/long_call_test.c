@@ -223,6 +223,54 @@ TEST(long_call, messages_follow_the_reply_of_an_exec_that_subscribes)
     cluster_close(&s.cf);
 }
 
+TEST(long_call, many_channels_are_listed_in_order)
+{
+    struct scene s = scene_open();
+
+    begin(&s, "SUBSCRIBE", "");
+    fixture_turn(s.f);
+    for (u32 i = 0; i < 100; i++) {
+        char request[1100];
+        (void)snprintf(request, sizeof request, "SUBSCRIBE %01000u\r\n", i);
+        fixture_send(s.f, s.wide, request);
+    }
+    fixture_send(s.f, s.other, "PUBSUB CHANNELS\r\nPING\r\n");
+    CHECK_EQ(count_of(s.other, "$"), MANY + 100);
+    CHECK(ends_with(s.other, "k998\r\n$4\r\nk999\r\n+PONG\r\n"));
+    cluster_close(&s.cf);
+}
+
+TEST(long_call, no_held_message_follows_the_last_unsubscribe)
+{
+    struct scene s = scene_open();
+
+    fixture_send(s.f, s.wide, "MULTI\r\n");
+    begin(&s, "SUBSCRIBE", "UNSUBSCRIBE\r\nEXEC\r\n");
+    ask(&s, "PUBLISH k0 early\r\n");
+    fixture_turn(s.f);
+    CHECK_GOT(s.other, ":1\r\n");
+    CHECK(ends_with(s.wide, ":0\r\n"));
+    cluster_close(&s.cf);
+}
+
+TEST(long_call, an_exec_with_many_large_messages_is_not_suspended)
+{
+    struct scene s = scene_open();
+    struct buf request = {0};
+
+    buf_append_text(&request, "MULTI\r\n");
+    for (u32 i = 0; i < 100; i++) buf_printf(&request, "PUBLISH c %0300u\r\n", i);
+    buf_append_text(&request, "EXEC\r\n");
+    fixture_deliver(s.f, s.wide, buf_str(&request));
+    for (u32 i = 0; i < 20; i++) {
+        (void)admission_turn(&s.f->admission);
+        redis_door_flush(s.f->door);
+    }
+    CHECK_EQ(count_of(s.wide, ":0\r\n"), 100);
+    buf_done(&request);
+    cluster_close(&s.cf);
+}
+
 TEST(long_call, an_exec_with_an_administrative_command_is_never_suspended)
 {
     struct scene s = scene_open();
@@ -243,4 +291,7 @@ TEST_MAIN(RUN(long_call, others_are_served_and_its_own_connection_waits),
           RUN(long_call, a_split_during_the_routing_makes_it_begin_again),
           RUN(long_call, the_commands_of_a_long_exec_run_in_steps),
           RUN(long_call, messages_follow_the_reply_of_an_exec_that_subscribes),
+          RUN(long_call, many_channels_are_listed_in_order),
+          RUN(long_call, no_held_message_follows_the_last_unsubscribe),
+          RUN(long_call, an_exec_with_many_large_messages_is_not_suspended),
           RUN(long_call, an_exec_with_an_administrative_command_is_never_suspended))

@@ -448,21 +448,25 @@ bool redis_rights_allow_keyspace(const struct call *call, str name, struct resp_
 
 /* ---- when users have changed ---- */
 
-static bool may_listen(struct client *c, enum channel_kind kind)
+static bool may_listen_to(struct client *c, enum channel_kind kind, str name)
 {
     static const char *const commands[CHANNEL_KINDS] = {"subscribe", "psubscribe", "ssubscribe"};
+    struct auth_request r = {.command = str_of(commands[kind]),
+                             .categories = ACL_PUBSUB | ACL_SLOW,
+                             .keyspace = core_str(&c->keyspace->name),
+                             .channels = &name,
+                             .channel_count = 1,
+                             .has_patterns = kind == CHANNEL_PATTERN};
 
+    return access_would_allow(c->door->access, &c->principal, &r);
+}
+
+static bool may_listen(struct client *c, enum channel_kind kind)
+{
     LIST_EACH(at, &c->subscriber->of[kind])
     {
         const struct channel *channel = CONTAINER_OF(at, struct subscription, of_client)->channel;
-        str name = channel_name(channel);
-        struct auth_request r = {.command = str_of(commands[kind]),
-                                 .categories = ACL_PUBSUB | ACL_SLOW,
-                                 .keyspace = core_str(&c->keyspace->name),
-                                 .channels = &name,
-                                 .channel_count = 1,
-                                 .has_patterns = kind == CHANNEL_PATTERN};
-        if (!access_would_allow(c->door->access, &c->principal, &r)) return false;
+        if (!may_listen_to(c, kind, channel_name(channel))) return false;
     }
     return true;
 }
@@ -493,9 +497,14 @@ static bool may_stay(struct client *c)
     return true;
 }
 
-void redis_rights_recheck(struct redis_door *d)
+bool redis_rights_keep_channel(struct client *c, enum channel_kind kind, str name)
 {
-    d->users_version = access_version(d->access) - 1;
+    if (c->gone || c->closed) return false;
+    if (c->job && !c->job->user.len) return true;
+    if (access_scope(c->door->access, &c->principal) == ACCESS_ALL || may_listen_to(c, kind, name))
+        return true;
+    redis_client_close_now(c);
+    return false;
 }
 
 void redis_rights_turn(struct redis_door *d)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/str.h"
+#include "frontend/redis/pubsub/subscriptions.h"
 #include "model/kv/redis/rights_question.h"
 
 struct auth_user;
@@ -48,4 +49,6 @@ bool redis_rights_allow_keyspace(const struct call *call, str name, struct resp_
 
 /* Some user has changed: who is gone, or listens to what it may not hear any more, is cut off. */
 void redis_rights_turn(struct redis_door *d);
-void redis_rights_recheck(struct redis_door *d); /* at the next turn, even if no user has changed */
+/* For a subscription that begins later than its check. If the user has lost the channel meanwhile,
+ * the connection is closed, as redis_rights_turn would do. False: the connection is closed. */
+bool redis_rights_keep_channel(struct client *c, enum channel_kind kind, str name);

@@ -72,6 +72,7 @@ static void slot_free(struct slot *s)
     s->state = NULL;
     mem_free((void *)s->messages.at);
     s->messages = (str){0};
+    s->sent_messages_bytes = 0;
     if (d->slots.free_count == SLOTS_KEPT) {
         mem_free(s);
         return;
@@ -171,8 +172,8 @@ void redis_slot_send_messages(struct slot *s, u32 keyspace, u32 command)
 {
     struct reader r = reader_of(s->messages);
     struct parcel_message m;
-    size_t sent = 0;
 
+    reader_take(&r, s->sent_messages_bytes);
     while (parcel_next(&r, &m) && m.command <= command) {
         struct message out = {keyspace, m.kind, m.channel, m.text};
         s->client->door->publisher = s;
@@ -180,12 +181,9 @@ void redis_slot_send_messages(struct slot *s, u32 keyspace, u32 command)
         s->client->door->publisher = NULL;
         if (m.kind == PARCEL_DENIED && m.text.len && s->call.command)
             acl_log_add_script(s->client, s->call.command->name, m.text.at[0], m.channel);
-        sent = s->messages.len - reader_left(&r);
+        s->sent_messages_bytes = s->messages.len - reader_left(&r);
     }
-    if (sent) { /* the rest begins where they did */
-        s->messages.len -= sent;
-        memmove((void *)s->messages.at, s->messages.at + sent, s->messages.len);
-    }
+    if (s->sent_messages_bytes == s->messages.len) s->messages.len = s->sent_messages_bytes = 0;
 }
 
 static void swap_contents(struct buf *a, struct buf *b)

@@ -47,6 +47,7 @@ struct slot { /* a struct is written by the file named beside it, all else by sl
     struct awaited
         *awaited; /* other nodes have a part in its reply (pubsub/); NULL: they have not */
     str messages; /* owned: they leave with its reply (machine/parcel.h); empty: none */
+    size_t sent_messages_bytes; /* an EXEC sends them command by command */
     bool is_write, is_lookup;
     bool is_message;     /* a PUBLISH: the next one need not wait for its reply */
     bool holds_messages; /* a barrier that subscribes: messages to its client follow its reply */

@@ -83,6 +83,12 @@ def check_users(suite: Suite) -> None:
             users.quota_holds(cluster)
         with suite.case("a monitor with limited rights outlives a change of users"):
             users.monitor_outlives_a_change_of_users(cluster)
+        with suite.case("a name or rules that are too long are refused"):
+            users.long_texts_are_refused(cluster)
+    with (suite.case("a user who loses a channel during a long SUBSCRIBE gets no message"),
+          Cluster(os.path.join(suite.dir, "subscribe"), 1, ["--memory", "1GB"]) as cluster):
+        cluster.start()
+        users.channel_is_lost_during_a_subscribe(cluster)
     with (suite.case("a tracking client without a login learns no key names once there are users"),
           Cluster(os.path.join(suite.dir, "tracking"), 1, ["--memory", "128MB"]) as cluster):
         cluster.start()

@@ -42,6 +42,29 @@ def monitor_outlives_a_change_of_users(cluster: Cluster) -> None:
         expect(admin.call("CLIENT", "KILL", "USER", "watcher") == 1, "the monitor was closed")
 
 
+def channel_is_lost_during_a_subscribe(cluster: Cluster) -> None:
+    """The SUBSCRIBE runs in time slices, and reaches the channel after the user has lost it."""
+    node, others = cluster.node(1), [f"c{i}" for i in range(100_000)]
+    with node.client() as admin, node.client() as listener:
+        admin.must("ACL", "SETUSER", "listener", "on", f">{PASSWORD}", "+@pubsub", "&c*", "&secret")
+        listener.must("AUTH", "listener", PASSWORD)
+        listener.must("SUBSCRIBE", *others, "secret", *(f"{name}b" for name in others))
+        admin.must("ACL", "SETUSER", "listener", "resetchannels", "&c*")
+
+        def is_disconnected() -> bool:
+            expect(admin.call("PUBLISH", "secret", "x") == 0, "the user got a message")
+            return bool(admin.call("PUBLISH", "c0", "x") == 0)
+        wait_until(is_disconnected, "the end of the connection", every=0)
+
+
+def long_texts_are_refused(cluster: Cluster) -> None:
+    with cluster.node(1).client() as admin:
+        for words in (("SETUSER", "n" * 256), ("DELUSER", "n" * 256),
+                      ("SETUSER", "wordy", *(f"~{i:01000}" for i in range(70)))):
+            reply = admin.call("ACL", *words)
+            expect(isinstance(reply, RespError) and "bytes" in reply, f"{words[0]}: {reply!r}")
+
+
 def tracking_ends_without_a_login(cluster: Cluster) -> None:
     """The cluster has no users yet. Both clients ask for the names of all keys that change."""
     node = cluster.node(1)

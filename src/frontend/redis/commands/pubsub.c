@@ -92,20 +92,21 @@ static enum channel_kind kind_subscribed_by(const struct redis_command *cmd)
     return cmd->serve == door_psubscribe ? CHANNEL_PATTERN : CHANNEL_SHARD;
 }
 
-/* Behind listen_to. Each confirmation leaves before a message of its channel can. */
+/* Behind listen_to and a wait. Each confirmation leaves before a message of its channel can. */
+static void subscribe_late(struct client *c, enum channel_kind kind, const str *name)
+{
+    if (redis_rights_keep_channel(c, kind, *name))
+        subscribe_and_tell(c, kind, name, 1);
+    else
+        others_unlisten(c->door, c->keyspace->id, kind, *name);
+}
+
 static void subscribe_in_slices(struct call *call)
 {
-    struct client *c = call->client;
-    enum channel_kind kind = kind_subscribed_by(call->command);
-
     for (u32 i = 1; i < call->argc; i++) {
         (void)redis_long_call_step(call);
-        if (c->gone)
-            others_unlisten(c->door, c->keyspace->id, kind, call->argv[i]);
-        else
-            subscribe_and_tell(c, kind, &call->argv[i], 1);
+        subscribe_late(call->client, kind_subscribed_by(call->command), &call->argv[i]);
     }
-    redis_rights_recheck(c->door); /* the user may have lost a channel meanwhile */
 }
 
 static void on_heard(struct hearing *h)
@@ -122,10 +123,9 @@ static void subscribing_answer(struct awaited *a)
     err bad = entry_decode_command(&r, &args);
     assert(!bad); /* we wrote it */
     bool is_long = args.argc > LONG_CALL_ITEMS;
-    if (is_long)
-        redis_long_call_start(a->slot, subscribe_in_slices, args.argv, args.argc);
-    else
-        subscribe_and_tell(a->slot->client, s->kind, args.argv + 1, args.argc - 1);
+    if (is_long) redis_long_call_start(a->slot, subscribe_in_slices, args.argv, args.argc);
+    for (u32 i = 1; !is_long && i < args.argc; i++)
+        subscribe_late(a->slot->client, s->kind, &args.argv[i]);
     entry_command_done(&args);
     buf_clear(&s->args); /* they are subscriptions now, or the long call's */
     if (!is_long) redis_slot_answer(a->slot, STR(""));
@@ -205,7 +205,7 @@ static void subscribe_in_exec(struct call *call, enum channel_kind kind)
 
     call->counted->has_subscribed = true;
     call->counted->awaited.slot->holds_messages = true;
-    for (u32 i = 1; i < call->argc && !c->gone; i++) {
+    for (u32 i = 1; i < call->argc && redis_rights_keep_channel(c, kind, call->argv[i]); i++) {
         listen_to(c, kind, &call->argv[i], 1);
         subscribe_now(c, kind, &call->argv[i], 1, &call->w);
         (void)redis_long_call_step(call);

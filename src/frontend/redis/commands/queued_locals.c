@@ -7,10 +7,38 @@
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/long_call.h"
 #include "frontend/redis/pubsub/publish.h"
-#include "frontend/redis/rights.h"
+#include "replica/machine/work_memory.h"
 
-/* An EXEC with more commands of the frontend, or more bytes of them, runs those in time slices. */
-enum { INLINE_LOCALS_MAX = 32, INLINE_BYTES_MAX = 16 * 1024 };
+/* The work of an EXEC is estimated in fast commands, such as PUBLISH. Up to INLINE_WORK_MAX, nothing
+ * runs between its commands, so its messages stay together and in the order of the commits. */
+enum { INLINE_WORK_MAX = 32 * 1024, SLOW_COMMAND_WORK = 1024, ITEM_WORK = 32 };
+
+/* These change nothing, and their replies can be very long. */
+static bool only_lists(const struct redis_command *cmd)
+{
+    return str_begins(str_of(cmd->name), STR("command")) || cmd->serve == door_info ||
+           cmd->serve == door_config_get || cmd->serve == door_client_list;
+}
+
+static bool ends_all_subscriptions(const struct call *call)
+{
+    void (*serve)(struct call *) = call->command->serve;
+
+    return call->argc == 1 &&
+           (serve == door_unsubscribe || serve == door_punsubscribe || serve == door_sunsubscribe);
+}
+
+void redis_locals_add(struct transaction *t, const struct call *call)
+{
+    const struct redis_command *cmd = call->command;
+    u64 items = ends_all_subscriptions(call) ? subscriptions_count(call->client) : call->argc - 1;
+
+    t->publishes |= (cmd->flags & CMD_PUBSUB) != 0;
+    t->administers |= (cmd->flags & CMD_ADMIN) && !only_lists(cmd);
+    t->local_work += cmd->flags & CMD_FAST ? 1 : SLOW_COMMAND_WORK + items * ITEM_WORK;
+    t->local_count++;
+    entry_encode_command(0, call->argv, call->argc, &t->locals);
+}
 
 /* Run the next queued command of the door; its reply goes to w. `counted`: if one of them publishes. */
 static void run_local(struct client *c, struct reader *locals, struct counted *counted,
@@ -31,8 +59,12 @@ static void run_local(struct client *c, struct reader *locals, struct counted *c
                         .in_exec = true,
                         .counted = counted,
                         .long_call = long_call};
+    size_t from = w->out->len;
     row->serve(&call);
-    (void)redis_long_call_step(&call);
+    if (!redis_long_call_step(&call) && only_lists(row)) {
+        buf_truncate(w->out, from);
+        work_memory_reply_refusal(w->out);
+    }
     assert(!call.later);
     w->proto = call.w.proto; /* HELLO may have changed it */
     entry_command_done(&args);
@@ -41,8 +73,7 @@ static void run_local(struct client *c, struct reader *locals, struct counted *c
 /* Other clients must not see half of an administrator's changes, so that EXEC is never suspended. */
 static bool has_long_locals(const struct transaction *t)
 {
-    return !t->administers &&
-           (t->local_count > INLINE_LOCALS_MAX || t->locals.len > INLINE_BYTES_MAX);
+    return !t->administers && t->local_work + t->command_count > INLINE_WORK_MAX;
 }
 
 /* An EXEC with commands of the door needs these when its entry is answered: publishes:u8, is_long:u8,
@@ -108,6 +139,7 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted,
             if (bytes == 0) return false;
             buf_append(w->out, at, bytes);
             at += bytes;
+            (void)redis_long_call_step(&(struct call){.long_call = long_call});
         }
         if (long_call)
             redis_calls_count_next(s, str_from(buf_bytes(w->out) + from, w->out->len - from));
@@ -130,7 +162,9 @@ static void merge_in_slices(struct call *call)
     struct counted *counted = publishes(s) ? redis_long_call_count(call) : NULL;
 
     put_merged(s, call->argv[0], counted, call->long_call, &call->w);
-    if (counted) redis_rights_recheck(call->door); /* the user may have lost a channel meanwhile */
+    /* Without a subscription, a RESP2 client would take a held message for its next reply. */
+    if (s->holds_messages && call->w.proto < 3 && !s->client->subscriber)
+        buf_done(&s->tracking.behind);
 }
 
 static void finish_exec(struct slot *s, const struct gateway_reply *reply)

@@ -6,6 +6,7 @@ struct call;
 struct slot;
 struct transaction;
 
+void redis_locals_add(struct transaction *t, const struct call *call);
 /* Runs the commands when the slot's entry has been applied. */
 void redis_locals_follow(struct slot *s, const struct transaction *t);
 /* Answers an EXEC that needs no entry. */

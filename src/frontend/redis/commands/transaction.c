@@ -315,10 +315,7 @@ void redis_transaction_queue(struct call *call)
         } else if (cmd->run) {
             redis_transaction_add(c, cmd, call->argv, call->argc);
         } else {
-            t->publishes |= (cmd->flags & CMD_PUBSUB) != 0;
-            t->administers |= (cmd->flags & CMD_ADMIN) != 0;
-            entry_encode_command(0, call->argv, call->argc, &t->locals);
-            t->local_count++;
+            redis_locals_add(t, call);
             add_step(c, cmd, STEP_LOCAL);
         }
         resp_simple(&w, "QUEUED");

@@ -18,7 +18,8 @@ struct transaction {
     bool dirty; /* a command was refused: EXEC will be refused */
     bool writes, has_scripts, has_evalsha;
     bool publishes;        /* or subscribes */
-    bool administers;      /* one of the frontend's commands has CMD_ADMIN */
+    bool administers;      /* changes the node */
+    u64 local_work;        /* queued_locals.c */
     u64 users_version;     /* access.h, when its first command was queued */
     u8 db;                 /* of the next queued command: SELECT may be queued */
     u32 admitted_keyspace; /* quotas.c: its quota refuses no further command of the transaction */

@@ -51,19 +51,15 @@ static str words_for(const struct wording *m, u8 proto)
 enum audience { ALL, SELECTED_BY_NUMBER, SELECTED_OTHERWISE, NOBODY };
 
 /* From Redis 7.2 on, a client gets its own messages after the reply. Other messages follow the reply
- * of an EXEC that subscribes. Beyond the limit of pushes, redis_push drops the client anyway. */
+ * of an EXEC that subscribes. */
 static struct slot *reply_before(struct redis_door *d, const struct delivery *late,
                                  const struct client *c)
 {
     struct slot *s = late ? others_publisher(d, late->question) : d->publisher;
 
-    if (s && s->client == c) {
-        if (redis_version(d) < REDIS_7_2) return NULL;
-    } else {
-        s = c->queue.barrier;
-        if (!s || !s->holds_messages) return NULL;
-    }
-    return !d->push.drop || s->tracking.behind.len <= d->push.drop ? s : NULL;
+    if (s && s->client == c) return redis_version(d) < REDIS_7_2 ? NULL : s;
+    s = c->queue.barrier;
+    return s && s->holds_messages ? s : NULL;
 }
 
 /* The caller of a late delivery has pinned the channel. */
@@ -85,10 +81,12 @@ static u32 push_to(struct redis_door *d, struct channel *ch, const struct messag
         if (audience == (c->settings.by_number ? SELECTED_OTHERWISE : SELECTED_BY_NUMBER)) continue;
         str push = words_for(&words, c->settings.proto);
         struct slot *reply = reply_before(d, late, c);
-        if (reply)
-            buf_append_str(&reply->tracking.behind, push);
-        else
+        if (!reply)
             redis_push(c, push);
+        else if (d->push.drop && reply->tracking.behind.len > d->push.drop)
+            redis_push_drop(c, "gets too many messages during one request");
+        else
+            buf_append_str(&reply->tracking.behind, push);
         count++;
         if (late) meter_work(&late->meter, PUSH_COST + push.len);
     }
