@@ -9,4 +9,5 @@ KNOWN = {
     "SELECT spread; SUNION w:##; SELECT default": 25,
     # OpenSSL's first digest.
     "Snapshot": 10,
+    "PUT_OBJECT": 10,
 }
