@@ -59,12 +59,21 @@ struct kafka_call *kafka_background_call(struct kafka_frontend *f,
     return call;
 }
 
+static void decode_body(struct kafka_call *call)
+{
+    void *request = NULL;
+
+    call->internal.decode_error = kafka_decode_request(call->internal.frame, &call->arena,
+                                                       &request);
+    call->request = request;
+}
+
 static err decode(struct kafka_call *call, str frame)
 {
     struct kafka_request_header *header = &call->internal.header;
-    void *request = NULL;
+    bool borrows = call->handler->flags & KAFKA_API_BORROWS;
 
-    if (!(call->handler->flags & KAFKA_API_BORROWS)) frame = kafka_copy_str(&call->arena, frame);
+    if (!borrows) frame = kafka_copy_str(&call->arena, frame);
     if (call->internal.is_bare) {
         struct kafka_sasl_authenticate_request *bare = KAFKA_NEW(&call->arena,
                                                                  sasl_authenticate_request);
@@ -74,15 +83,28 @@ static err decode(struct kafka_call *call, str frame)
     }
     err e = kafka_decode_request_header(frame, header);
     if (e) return e;
+    call->internal.frame = frame;
     if (call->handler == &kafka_unknown_version_handler)
         header->api_version = 0;
+    else if (kafka_is_large(call) && !borrows)
+        call->internal.is_decoding = true;
     else
-        e = kafka_decode_request(frame, &call->arena, &request);
+        decode_body(call);
     if (header->client_id.len) call->client_id = kafka_copy_str(&call->arena, header->client_id);
     header->client_id = call->client_id;
     call->version = header->api_version;
-    call->request = request;
-    return e;
+    return call->internal.decode_error;
+}
+
+static void handle_decoded(struct kafka_call *call)
+{
+    if (call->internal.decode_error) {
+        kafka_refuse_undecodable(call->conn, call->handler, call->internal.decode_error);
+        kafka_call_cancel(call);
+        return;
+    }
+    call->internal.is_decoding = false;
+    call->handler->handle(call);
 }
 
 /* A decoded request counts in the node's budget as input, until its call is freed. */
@@ -92,6 +114,18 @@ static void count_memory(struct kafka_call *call, size_t bytes)
 
     room_change(room, ROOM_INPUT, call->internal.counted_bytes, bytes);
     call->internal.counted_bytes = bytes;
+}
+
+static void count_arena(struct kafka_call *call)
+{
+    if (call->internal.has_ended || call->internal.work) return;
+    count_memory(call, size_max(call->internal.counted_bytes, mem_arena_used(&call->arena)));
+}
+
+/* A call that waits for a worker holds its memory for longer. */
+static bool may_offload(const struct kafka_call *call)
+{
+    return !admission_is_overdrawn(call->frontend->admission.admission);
 }
 
 bool kafka_call_reserve(struct kafka_call *call, size_t bytes)
@@ -109,6 +143,7 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
     struct kafka_call *call = new_call(f, handler);
 
     call->internal.is_bare = c->bare_sasl != NULL;
+    call->request_bytes = KAFKA_FRAME_PREFIX_BYTES + frame.len;
     err e = decode(call, frame);
     if (e) {
         mem_arena_done(&call->arena);
@@ -117,9 +152,8 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
     }
     call->conn = c;
     call->response = kafka_new(&call->arena, kafka_schema_of(handler->key)->response(), 1);
-    call->request_bytes = KAFKA_FRAME_PREFIX_BYTES + frame.len;
     call->internal.is_shed = admission_is_shed(&c->admission);
-    count_memory(call, mem_arena_used(&call->arena));
+    count_arena(call);
     list_push(&c->calls, &call->internal.link);
     c->backlog.requests++;
     c->backlog.request_bytes += call->request_bytes;
@@ -132,8 +166,11 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
     if (UNLIKELY(traces_are_on(f->traces)) && handler->key != KAFKA_API_PRODUCE &&
         !(handler->flags & KAFKA_API_BEFORE_LOGIN))
         call->trace = traces_sample(f->traces);
-    handler->handle(call);
-    if (!call->internal.has_ended) count_memory(call, mem_arena_used(&call->arena));
+    if (call->internal.is_decoding)
+        kafka_offload(call, true, decode_body, handle_decoded);
+    else
+        handler->handle(call);
+    count_arena(call);
     return OK;
 }
 
@@ -183,6 +220,41 @@ void kafka_unhold(struct kafka_call *call)
     if (!call->internal.holds) return; /* the steps were cancelled */
     call->internal.holds--;
     kafka_call_settle(call);
+}
+
+static void run_work(void *context)
+{
+    struct kafka_call *call = context;
+
+    call->internal.work(call);
+}
+
+static void on_work_done(struct kafka_call *call, void *context)
+{
+    (void)context;
+    call->internal.work = NULL;
+    call->must_finish = false;
+    count_arena(call);
+    if (kafka_map(call->frontend))
+        call->internal.after_work(call);
+    else
+        kafka_disconnect(call, "this node has no cluster map");
+    count_arena(call);
+    if (call->conn->has_input_ended) kafka_conn_cancel_waits(call->conn);
+}
+
+void kafka_offload(struct kafka_call *call, bool is_large, kafka_call_fn work, kafka_call_fn next)
+{
+    if (!is_large || !may_offload(call)) {
+        work(call);
+        next(call);
+        return;
+    }
+    assert(list_is_empty(&call->internal.steps));
+    call->internal.work = work;
+    call->internal.after_work = next;
+    call->must_finish = true; /* a job is no long wait */
+    kafka_run_job(call, run_work, on_work_done, call);
 }
 
 /* ---- the end ---- */
@@ -322,11 +394,13 @@ static void on_encoded(struct kafka_call *call, void *context)
 
 void kafka_respond_owned(struct kafka_call *call)
 {
-    if (call->internal.has_ended || mem_arena_used(&call->arena) <= INLINE_ARENA_BYTES) {
+    if (call->internal.has_ended || mem_arena_used(&call->arena) <= INLINE_ARENA_BYTES ||
+        !may_offload(call)) {
         kafka_respond(call);
         return;
     }
     set_throttle(call);
+    call->must_finish = true;
     kafka_run_job(call, encode_on_worker, on_encoded, call);
 }
 
@@ -357,7 +431,8 @@ void kafka_calls_free_ended(struct kafka_frontend *f)
     for (struct list *at; (at = list_first(&f->ended));) {
         struct kafka_call *call = call_at(at);
         list_remove(at);
-        if (call->handler && call->handler->release) call->handler->release(call);
+        if (call->handler && call->handler->release && !call->internal.is_decoding)
+            call->handler->release(call);
         if (call->conn) {
             call->conn->refs--;
             kafka_conn_touch(call->conn);

@@ -208,6 +208,16 @@ void kafka_raise(struct kafka_frontend *f, struct kafka_signal *signal);
 void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_step_fn done,
                    void *context);
 
+/* Runs `work` and then `next`, for a client's call that has no step under way. With `is_large`,
+ * `work` is a job, unless the node is short of memory. So it may use only the call's request,
+ * response, state and arena, and the cluster map may have changed when `next` runs. */
+void kafka_offload(struct kafka_call *call, bool is_large, kafka_call_fn work, kafka_call_fn next);
+
+static inline bool kafka_is_large(const struct kafka_call *call)
+{
+    return call->request_bytes > 128 * KIB;
+}
+
 /* A step that another mechanism ends, such as a password check or a queue of waiting calls. The
  * holder calls kafka_unhold once, which may run the function given to kafka_then. If the call ends
  * first, the handler's `release` must make the holder forget it. */

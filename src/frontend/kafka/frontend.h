@@ -143,12 +143,17 @@ struct kafka_call_internal {
     struct list steps;
     u32 holds, jobs;
     void (*then)(struct kafka_call *call);
+    void (*work)(struct kafka_call *call); /* of kafka_offload; NULL: no worker has the call */
+    void (*after_work)(struct kafka_call *call);
+    str frame; /* while is_decoding */
+    err decode_error;
     struct buf output;    /* the response, while an earlier one is missing */
     struct buf encoded;   /* by a worker thread */
     size_t counted_bytes; /* in the node's memory budget */
     bool is_bare, has_ended;
-    bool is_shed; /* by admission control: its writes are refused */
-    bool closes;  /* the connection closes in place of its response */
+    bool is_decoding; /* its handler has not seen it */
+    bool is_shed;     /* by admission control: its writes are refused */
+    bool closes;      /* the connection closes in place of its response */
 };
 
 /* The cluster map, borrowed until the handler or callback returns. NULL: this node has none yet.

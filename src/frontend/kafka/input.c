@@ -125,6 +125,13 @@ static bool is_within_quota(struct kafka_conn *c, const struct kafka_handler *ha
 
 /* ---- requests ---- */
 
+void kafka_refuse_undecodable(struct kafka_conn *c, const struct kafka_handler *handler, err e)
+{
+    kafka_conn_warn(c, "cannot decode a %s request: %s", kafka_schema_of(handler->key)->name,
+                    err_text(e));
+    refuse(c);
+}
+
 static u32 start(struct kafka_conn *c, const struct kafka_handler *handler, size_t bytes)
 {
     u32 cost = admission_begin_request(&c->admission, bytes);
@@ -132,11 +139,7 @@ static u32 start(struct kafka_conn *c, const struct kafka_handler *handler, size
                          bytes - KAFKA_FRAME_PREFIX_BYTES);
     err e = kafka_call_start(c, handler, frame);
 
-    if (e) {
-        kafka_conn_warn(c, "cannot decode a %s request: %s", kafka_schema_of(handler->key)->name,
-                        err_text(e));
-        refuse(c);
-    }
+    if (e) kafka_refuse_undecodable(c, handler, e);
     if (!e && c->is_logged_in) admission_establish(&c->admission);
     admission_consume(&c->admission, bytes);
     if (admission_has_large_input(&c->admission)) admission_release_input(&c->admission);

@@ -28,9 +28,12 @@ void kafka_conns_flush(struct kafka_frontend *f);
 
 extern const struct admission_ops kafka_admission_ops;
 
+void kafka_refuse_undecodable(struct kafka_conn *c, const struct kafka_handler *handler, err e);
+
 /* ---- call.c ---- */
 
-/* Decodes a frame and runs its handler. An error of the decoder starts nothing. */
+/* Decodes a frame and runs its handler. An error of the decoder starts nothing. A large body is
+ * decoded later, and an error in it cancels the call. */
 MUST_USE err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, str frame);
 void kafka_call_cancel(struct kafka_call *call); /* its connection closes in place of a response */
 void kafka_call_settle(struct kafka_call *call); /* after a step: perhaps runs its `then` */
