@@ -5,6 +5,7 @@
  * waiting read (TOPIC_WAIT) at each partition. So does a node that forwards. */
 #include "frontend/kafka/records/fetch.h"
 
+#include "frontend/kafka/listener.h"
 #include "frontend/kafka/quota.h"
 
 static void wake(struct kafka_fetch *fetch)
@@ -142,6 +143,24 @@ void kafka_resume_fetches(struct kafka_frontend *f)
     }
 }
 
+static void after_update(struct kafka_call *call)
+{
+    struct kafka_fetch_response *response = call->response;
+    struct kafka_fetch *fetch = call->state;
+
+    if (fetch->has_too_many) {
+        kafka_disconnect(call, "a Fetch request names more partitions than a cluster can have");
+        return;
+    }
+    /* It may outlast this iteration. On a node without room, kafka_offload does not wait. */
+    if (kafka_is_large(call)) kafka_call_reserve(call, fetch->session->bytes);
+    response->error_code = (i16)fetch_session_cache(fetch);
+    if (response->error_code)
+        kafka_respond(call);
+    else
+        advance(call);
+}
+
 void kafka_handle_fetch(struct kafka_call *call)
 {
     const struct kafka_fetch_request *request = call->request;
@@ -161,12 +180,10 @@ void kafka_handle_fetch(struct kafka_call *call)
                                 size_min(call->frontend->fetches->response_bytes_max, allowance));
     list_init(&fetch->memory.link);
     response->error_code = (i16)fetch_session_begin(fetch);
-    if (response->error_code == KAFKA_INVALID_REQUEST)
-        kafka_disconnect(call, "a Fetch request names more partitions than a cluster can have");
-    else if (response->error_code)
+    if (response->error_code)
         kafka_respond(call);
     else
-        advance(call);
+        kafka_offload(call, kafka_is_large(call), fetch_session_update, after_update);
 }
 
 void kafka_release_fetch(struct kafka_call *call)

@@ -33,6 +33,7 @@ struct fetch_progress {
     struct buf records;
     struct buf aborted; /* the transactions that overlap `records`, as topic_fetched has them */
     u32 reserved_bytes; /* of the response, for a read under way */
+    struct kafka_partition_data *result; /* NULL: the response does not list it */
     node_id preferred_replica;
     bool has_offsets;
     bool is_full; /* it gets no more records in this response */
@@ -83,6 +84,7 @@ struct kafka_fetch { /* call->state */
     struct kafka_call *call;
     struct fetch_session *session;
     bool is_incremental;
+    bool has_too_many; /* partitions: more than a cluster can have */
     nanos wait_until;
     nanos pass_at; /* a fresh reading of the clock, for leases */
     size_t bytes, reserved_bytes, bytes_max;
@@ -101,8 +103,11 @@ struct kafka_fetch { /* call->state */
 
 /* ---- fetch_session.c ---- */
 
-/* Finds or makes the request's session and applies the request's changes to it. */
+/* A request calls these three in order. Until the third, its session is not in the cache, so a
+ * worker thread may apply the request's changes to it. */
 enum kafka_error fetch_session_begin(struct kafka_fetch *fetch);
+void fetch_session_update(struct kafka_call *call);
+enum kafka_error fetch_session_cache(struct kafka_fetch *fetch);
 void fetch_session_end(struct kafka_fetches *all, struct fetch_session *s);
 void fetch_sessions_expire(struct kafka_fetches *all, nanos now); /* NANOS_NEVER: all of them */
 

@@ -3,8 +3,9 @@
 #include "frontend/kafka/records/fetch.h"
 #include "wire/kafka/batch.h"
 
-#define ZSTD_SINCE      10  /* a version of Fetch */
-#define PARTITION_BYTES 128 /* an estimate of what a partition adds to its records in a response */
+#define ZSTD_SINCE            10 /* a version of Fetch */
+#define PARTITION_BYTES       128 /* an estimate of what a partition adds to its records in a response */
+#define INLINE_PARTITIONS_MAX 8192 /* of a session; above, workers build and encode the response */
 
 static bool has_zstd(str batches)
 {
@@ -50,26 +51,34 @@ static struct kafka_aborted_transaction_array aborted_of(struct kafka_call *call
 static void describe(struct kafka_call *call, struct fetch_partition *p,
                      struct kafka_partition_data *out)
 {
-    struct kafka_fetch_response *response = call->response;
-    const struct fetch_progress *at = &p->progress;
+    struct fetch_progress *at = &p->progress;
 
+    at->result = out;
     out->partition_index = p->index;
     out->error_code = (i16)at->error;
     out->high_watermark = -1;
     p->sent = at->offsets;
     p->has_sent = !at->error;
-    if (at->error) {
-        const struct core *map = kafka_map(call->frontend);
-        kafka_hint_leader(call, map ? core_part(map, at->part) : NULL, at->error,
-                          &out->current_leader, &response->node_endpoints);
-        return;
-    }
+    if (at->error) return;
     out->high_watermark = (i64)at->offsets.end;
     out->last_stable_offset = (i64)at->offsets.stable;
     out->log_start_offset = (i64)at->offsets.start;
     out->aborted_transactions = aborted_of(call, buf_str(&at->aborted));
     if (at->preferred_replica) out->preferred_read_replica = (i32)at->preferred_replica;
     out->records = buf_str(&at->records);
+}
+
+/* The part of `describe` that needs the event loop. */
+static void hint_or_charge(struct kafka_call *call, const struct fetch_progress *at)
+{
+    struct kafka_fetch_response *response = call->response;
+
+    if (at->error) {
+        const struct core *map = kafka_map(call->frontend);
+        kafka_hint_leader(call, map ? core_part(map, at->part) : NULL, at->error,
+                          &at->result->current_leader, &response->node_endpoints);
+        return;
+    }
     call->record_bytes += at->records.len;
     if (at->records.len) kafka_charge_topic(call, at->part);
     call->frontend->stats.fetched_bytes += at->records.len;
@@ -99,9 +108,14 @@ static void rotate(struct fetch_session *s)
     list_splice(&s->order, &served);
 }
 
-void fetch_respond(struct kafka_fetch *fetch)
+static bool is_wide(const struct kafka_fetch *fetch)
 {
-    struct kafka_call *call = fetch->call;
+    return fetch->session->partitions.count > INLINE_PARTITIONS_MAX;
+}
+
+static void list_partitions(struct kafka_call *call)
+{
+    struct kafka_fetch *fetch = call->state;
     struct kafka_fetch_response *response = call->response;
     struct fetch_session *s = fetch->session;
     struct fetch_partition **listed = kafka_alloc(call, s->partitions.count, sizeof(void *));
@@ -127,9 +141,34 @@ void fetch_respond(struct kafka_fetch *fetch)
         topic->partitions.count++;
         describe(call, listed[i], &data[i]);
     }
+}
+
+static void respond(struct kafka_call *call)
+{
+    struct kafka_fetch *fetch = call->state;
+    struct kafka_fetch_response *response = call->response;
+    struct fetch_session *s = fetch->session;
+    size_t count = 0;
+
+    LIST_EACH(at, &s->order)
+    {
+        const struct fetch_progress *progress = &fetch_partition_at(at)->progress;
+        if (!progress->result) continue;
+        hint_or_charge(call, progress);
+        count++;
+    }
     response->session_id = s->id;
-    call->expected_bytes = call->record_bytes + (size_t)count * PARTITION_BYTES;
+    call->expected_bytes = call->record_bytes + count * PARTITION_BYTES;
     rotate(s);
+    if (is_wide(fetch)) {
+        kafka_respond_owned(call); /* the session is the call's until its release */
+        return;
+    }
     kafka_respond(call);
     fetch_free_records(fetch); /* the connection has a copy */
+}
+
+void fetch_respond(struct kafka_fetch *fetch)
+{
+    kafka_offload(fetch->call, is_wide(fetch), list_partitions, respond);
 }

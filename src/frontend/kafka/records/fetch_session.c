@@ -122,13 +122,18 @@ static void forget_topic(struct fetch_session *s, const struct kafka_forgotten_t
     }
 }
 
-static bool update(struct fetch_session *s, const struct kafka_fetch_request *request)
+void fetch_session_update(struct kafka_call *call)
 {
-    for (u32 i = 0; i < request->topics.count; i++)
-        if (!update_topic(s, &request->topics.at[i])) return false;
+    const struct kafka_fetch_request *request = call->request;
+    struct kafka_fetch *fetch = call->state;
+    struct fetch_session *s = fetch->session;
+
+    for (u32 i = 0; i < request->topics.count; i++) {
+        fetch->has_too_many = !update_topic(s, &request->topics.at[i]);
+        if (fetch->has_too_many) return;
+    }
     for (u32 i = 0; request->session_epoch > 0 && i < request->forgotten_topics_data.count; i++)
         forget_topic(s, &request->forgotten_topics_data.at[i]);
-    return true;
 }
 
 /* ---- the cache ---- */
@@ -142,7 +147,12 @@ static struct fetch_session *find_session(const struct kafka_fetches *all, i32 i
 
 static void free_session(struct fetch_session *s)
 {
-    LIST_EACH_SAFE(at, &s->order) remove_partition(s, fetch_partition_at(at));
+    LIST_EACH_SAFE(at, &s->order)
+    {
+        struct fetch_partition *p = fetch_partition_at(at);
+        if (--p->topic->partition_count == 0) mem_free(p->topic);
+        mem_free(p);
+    }
     hash_table_done(&s->topics);
     hash_table_done(&s->partitions);
     mem_free(s);
@@ -194,10 +204,9 @@ static void cache(struct kafka_frontend *f, struct fetch_session *s, i32 id)
 
 /* ---- requests ---- */
 
-static enum kafka_error begin_full(struct kafka_fetch *fetch)
+static void begin_full(struct kafka_fetch *fetch)
 {
     struct kafka_call *call = fetch->call;
-    const struct kafka_fetch_request *request = call->request;
     struct fetch_session *s = mem_alloc(sizeof *s);
 
     *s = (struct fetch_session){.owner = kafka_user_key(call->conn),
@@ -207,9 +216,6 @@ static enum kafka_error begin_full(struct kafka_fetch *fetch)
     list_init(&s->order);
     list_init(&s->by_use);
     fetch->session = s;
-    if (!update(s, request)) return KAFKA_INVALID_REQUEST;
-    if (request->session_epoch == EPOCH_NEW && s->partitions.count) cache(call->frontend, s, 0);
-    return KAFKA_NONE;
 }
 
 static enum kafka_error begin_incremental(struct kafka_fetch *fetch, struct fetch_session *s)
@@ -225,10 +231,7 @@ static enum kafka_error begin_incremental(struct kafka_fetch *fetch, struct fetc
     fetch->session = s;
     fetch->is_incremental = true;
     uncache(call->frontend->fetches, s); /* its size may change */
-    if (!update(s, request)) return KAFKA_INVALID_REQUEST;
-    if (!s->partitions.count) return KAFKA_NONE; /* the response closes it with id 0 */
-    cache(call->frontend, s, request->session_id);
-    return s->id ? KAFKA_NONE : KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+    return KAFKA_NONE;
 }
 
 enum kafka_error fetch_session_begin(struct kafka_fetch *fetch)
@@ -243,7 +246,19 @@ enum kafka_error fetch_session_begin(struct kafka_fetch *fetch)
     if (request->session_epoch != EPOCH_NEW && request->session_epoch != EPOCH_NONE)
         return begin_incremental(fetch, named);
     if (named) uncache(all, named);
-    return begin_full(fetch);
+    begin_full(fetch);
+    return KAFKA_NONE;
+}
+
+enum kafka_error fetch_session_cache(struct kafka_fetch *fetch)
+{
+    const struct kafka_fetch_request *request = fetch->call->request;
+    struct fetch_session *s = fetch->session;
+
+    if (!s->partitions.count) return KAFKA_NONE; /* the response closes it with id 0 */
+    if (request->session_epoch == EPOCH_NONE) return KAFKA_NONE;
+    cache(fetch->call->frontend, s, fetch->is_incremental ? request->session_id : 0);
+    return s->id || !fetch->is_incremental ? KAFKA_NONE : KAFKA_FETCH_SESSION_ID_NOT_FOUND;
 }
 
 void fetch_session_end(struct kafka_fetches *all, struct fetch_session *s)
