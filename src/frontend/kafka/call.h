@@ -193,6 +193,9 @@ void kafka_sleep_until(struct kafka_call *call, nanos at, kafka_step_fn done, vo
 /* Calls `each` for the indexes below `count`, a few in each iteration. It may start steps. */
 typedef void (*kafka_item_fn)(struct kafka_call *call, void *context, u32 index);
 void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void *context);
+/* The same for items with small results: hundreds in each iteration. Where kafka_for_each would
+ * disconnect for lack of memory, this finishes the list at once. */
+void kafka_for_each_small(struct kafka_call *call, u32 count, kafka_item_fn each, void *context);
 
 /* A sleep that ends early when `signal` is raised, which its owner does before it frees it.
  * `signal` may be NULL. */

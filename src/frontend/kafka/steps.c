@@ -165,13 +165,21 @@ void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_st
 
 /* ---- long lists ---- */
 
-#define ITEMS_PER_ITERATION 16
+#define ITEMS_PER_ITERATION       16
+#define SMALL_ITEMS_PER_ITERATION 512
 
 struct items {
     u32 next, count;
     kafka_item_fn each;
     void *context;
+    bool are_small;
 };
+
+static void run_batch(struct kafka_call *call, struct items *all, u32 most)
+{
+    for (u32 i = 0; i < most && all->next < all->count; i++)
+        all->each(call, all->context, all->next++);
+}
 
 static void run_items(struct kafka_call *call, void *context)
 {
@@ -184,12 +192,13 @@ static void run_items(struct kafka_call *call, void *context)
     struct kafka_frontend *f = call->frontend;
     u32 most = f->items_at == f->self->now ? 1 : ITEMS_PER_ITERATION;
     f->items_at = f->self->now;
-    for (u32 i = 0; i < most && all->next < all->count; i++)
-        all->each(call, all->context, all->next++);
+    run_batch(call, all, all->are_small ? SMALL_ITEMS_PER_ITERATION : most);
     if (all->next == all->count) return;
     size_t counted = call->internal.counted_bytes;
     if (kafka_call_reserve(call, size_max(mem_arena_used(&call->arena), counted) - counted))
         kafka_sleep_until(call, call->frontend->self->now + 1, run_items, all);
+    else if (all->are_small)
+        run_batch(call, all, all->count);
     else
         kafka_disconnect(call, "the node has no memory for the response");
 }
@@ -198,6 +207,14 @@ void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void
 {
     struct items *all = kafka_alloc(call, 1, sizeof *all);
 
-    *all = (struct items){0, count, each, context};
+    *all = (struct items){0, count, each, context, .are_small = false};
+    run_items(call, all);
+}
+
+void kafka_for_each_small(struct kafka_call *call, u32 count, kafka_item_fn each, void *context)
+{
+    struct items *all = kafka_alloc(call, 1, sizeof *all);
+
+    *all = (struct items){0, count, each, context, .are_small = true};
     run_items(call, all);
 }

@@ -78,6 +78,9 @@ void kafka_admin_static_settings(struct kafka_call *call,
 void kafka_admin_init(struct kafka_frontend *f); /* first_use.c */
 void kafka_admin_done(struct kafka_frontend *f);
 
+struct kafka_admin_topics { /* call->state of the next three */
+    const bool *repeats;    /* for each topic of the request */
+};
 void kafka_handle_create_topics(struct kafka_call *call); /* topics.c */
 void kafka_handle_delete_topics(struct kafka_call *call);
 void kafka_handle_create_partitions(struct kafka_call *call);

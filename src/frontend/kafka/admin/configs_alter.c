@@ -144,6 +144,24 @@ static void replace_in_group(struct target *t, const struct kafka_alter_configs_
     finish_group(t, r->resource_name, is_valid && !validate_only, &changes);
 }
 
+static void replace_in_resource(struct kafka_call *call, void *context, u32 index)
+{
+    const struct kafka_alter_configs_request *request = call->request;
+    struct kafka_alter_configs_response *response = call->response;
+    const struct kafka_alter_configs_resource *resource = &request->resources.at[index];
+    struct kafka_alter_configs_resource_response *result = &response->responses.at[index];
+    struct target t;
+
+    (void)context;
+    result->resource_type = resource->resource_type;
+    result->resource_name = resource->resource_name;
+    if (!find_target(call, result, &t)) return;
+    if (resource->resource_type == KAFKA_CONFIG_GROUP)
+        replace_in_group(&t, resource, request->validate_only);
+    else if (replace_all(&t, resource->configs))
+        finish(&t, resource->resource_name, request->validate_only);
+}
+
 void kafka_handle_alter_configs(struct kafka_call *call)
 {
     const struct kafka_alter_configs_request *request = call->request;
@@ -151,19 +169,8 @@ void kafka_handle_alter_configs(struct kafka_call *call)
     u32 count = request->resources.count;
 
     response->responses = KAFKA_NEW_ARRAY(&call->arena, alter_configs_resource_response, count);
-    for (u32 i = 0; i < count; i++) {
-        const struct kafka_alter_configs_resource *resource = &request->resources.at[i];
-        struct kafka_alter_configs_resource_response *result = &response->responses.at[i];
-        struct target t;
-        result->resource_type = resource->resource_type;
-        result->resource_name = resource->resource_name;
-        if (!find_target(call, result, &t)) continue;
-        if (resource->resource_type == KAFKA_CONFIG_GROUP)
-            replace_in_group(&t, resource, request->validate_only);
-        else if (replace_all(&t, resource->configs))
-            finish(&t, resource->resource_name, request->validate_only);
-    }
-    kafka_then(call, kafka_respond);
+    kafka_for_each_small(call, count, replace_in_resource, NULL);
+    kafka_then(call, kafka_respond_owned);
 }
 
 /* ---- IncrementalAlterConfigs ---- */
@@ -230,6 +237,24 @@ static void edit_group(struct target *t, const struct kafka_incremental_alter_co
     finish_group(t, r->resource_name, is_valid && !validate_only, &changes);
 }
 
+static void edit_resource(struct kafka_call *call, void *context, u32 index)
+{
+    const struct kafka_incremental_alter_configs_request *request = call->request;
+    struct kafka_incremental_alter_configs_response *response = call->response;
+    const struct kafka_incremental_alter_configs_resource *resource = &request->resources.at[index];
+    struct kafka_alter_configs_resource_response *result = &response->responses.at[index];
+    struct target t;
+
+    (void)context;
+    result->resource_type = resource->resource_type;
+    result->resource_name = resource->resource_name;
+    if (!find_target(call, result, &t)) return;
+    if (resource->resource_type == KAFKA_CONFIG_GROUP)
+        edit_group(&t, resource, request->validate_only);
+    else if (edit_all(&t, resource->configs))
+        finish(&t, resource->resource_name, request->validate_only);
+}
+
 void kafka_handle_incremental_alter_configs(struct kafka_call *call)
 {
     const struct kafka_incremental_alter_configs_request *request = call->request;
@@ -237,17 +262,6 @@ void kafka_handle_incremental_alter_configs(struct kafka_call *call)
     u32 count = request->resources.count;
 
     response->responses = KAFKA_NEW_ARRAY(&call->arena, alter_configs_resource_response, count);
-    for (u32 i = 0; i < count; i++) {
-        const struct kafka_incremental_alter_configs_resource *resource = &request->resources.at[i];
-        struct kafka_alter_configs_resource_response *result = &response->responses.at[i];
-        struct target t;
-        result->resource_type = resource->resource_type;
-        result->resource_name = resource->resource_name;
-        if (!find_target(call, result, &t)) continue;
-        if (resource->resource_type == KAFKA_CONFIG_GROUP)
-            edit_group(&t, resource, request->validate_only);
-        else if (edit_all(&t, resource->configs))
-            finish(&t, resource->resource_name, request->validate_only);
-    }
-    kafka_then(call, kafka_respond);
+    kafka_for_each_small(call, count, edit_resource, NULL);
+    kafka_then(call, kafka_respond_owned);
 }

@@ -120,6 +120,28 @@ static void reassign(struct kafka_admin_item item, str name,
     buf_done(&assignment);
 }
 
+struct cursor {
+    u32 topic, first; /* `first` counts the partitions of the earlier topics */
+};
+
+static void reassign_next(struct kafka_call *call, void *context, u32 index)
+{
+    const struct kafka_alter_partition_reassignments_request *request = call->request;
+    struct kafka_alter_partition_reassignments_response *response = call->response;
+    struct cursor *at = context;
+
+    while (index - at->first == request->topics.at[at->topic].partitions.count) {
+        at->topic++;
+        at->first = index;
+    }
+    const struct kafka_reassignable_topic *t = &request->topics.at[at->topic];
+    const struct kafka_reassignable_partition *wanted = &t->partitions.at[index - at->first];
+    struct kafka_reassignable_partition_response *result =
+        &response->responses.at[at->topic].partitions.at[index - at->first];
+    result->partition_index = wanted->partition_index;
+    reassign(KAFKA_ADMIN_ITEM(call, result), t->name, wanted);
+}
+
 void kafka_handle_alter_reassignments(struct kafka_call *call)
 {
     const struct kafka_alter_partition_reassignments_request *request = call->request;
@@ -132,19 +154,17 @@ void kafka_handle_alter_reassignments(struct kafka_call *call)
                                               request->topics.count);
     else
         response->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    u32 count = 0;
     for (u32 i = 0; i < response->responses.count; i++) {
         const struct kafka_reassignable_topic *t = &request->topics.at[i];
         struct kafka_reassignable_topic_response *result = &response->responses.at[i];
         result->name = t->name;
         result->partitions = KAFKA_NEW_ARRAY(&call->arena, reassignable_partition_response,
                                              t->partitions.count);
-        for (u32 j = 0; j < t->partitions.count; j++) {
-            result->partitions.at[j].partition_index = t->partitions.at[j].partition_index;
-            reassign(KAFKA_ADMIN_ITEM(call, &result->partitions.at[j]), t->name,
-                     &t->partitions.at[j]);
-        }
+        count += t->partitions.count;
     }
-    kafka_then(call, kafka_respond);
+    kafka_for_each_small(call, count, reassign_next, kafka_alloc(call, 1, sizeof(struct cursor)));
+    kafka_then(call, kafka_respond_owned);
 }
 
 /* ---- ListPartitionReassignments ---- */

@@ -2,9 +2,12 @@
 #include "frontend/kafka/admin/admin_internal.h"
 
 static const struct kafka_handler handlers[] = {
-    {KAFKA_API_CREATE_TOPICS, 2, 7, .handle = kafka_handle_create_topics},
-    {KAFKA_API_DELETE_TOPICS, 1, 6, .handle = kafka_handle_delete_topics},
-    {KAFKA_API_CREATE_PARTITIONS, 0, 3, .handle = kafka_handle_create_partitions},
+    {KAFKA_API_CREATE_TOPICS, 2, 7, kafka_handle_create_topics,
+     .state_bytes = sizeof(struct kafka_admin_topics)},
+    {KAFKA_API_DELETE_TOPICS, 1, 6, kafka_handle_delete_topics,
+     .state_bytes = sizeof(struct kafka_admin_topics)},
+    {KAFKA_API_CREATE_PARTITIONS, 0, 3, kafka_handle_create_partitions,
+     .state_bytes = sizeof(struct kafka_admin_topics)},
     {KAFKA_API_DESCRIBE_CONFIGS, 1, 4, .handle = kafka_handle_describe_configs},
     {KAFKA_API_ALTER_CONFIGS, 0, 2, .handle = kafka_handle_alter_configs},
     {KAFKA_API_INCREMENTAL_ALTER_CONFIGS, 0, 1, .handle = kafka_handle_incremental_alter_configs},

@@ -25,6 +25,13 @@ static void fail_repeated(struct kafka_admin_item item)
     kafka_admin_fail(item, KAFKA_INVALID_REQUEST, "the request names this topic twice");
 }
 
+static bool is_repeated(const struct kafka_call *call, u32 index)
+{
+    const struct kafka_admin_topics *state = call->state;
+
+    return state->repeats[index];
+}
+
 /* ---- CreateTopics ---- */
 
 static bool take_assignments(struct kafka_admin_item item, const struct kafka_creatable_topic *t,
@@ -111,7 +118,7 @@ static void respond_with_ids(struct kafka_call *call)
     kafka_respond_owned(call);
 }
 
-static void create_topic(struct kafka_call *call, void *repeats, u32 index)
+static void create_topic(struct kafka_call *call, void *context, u32 index)
 {
     const struct kafka_create_topics_request *request = call->request;
     struct kafka_create_topics_response *response = call->response;
@@ -121,8 +128,9 @@ static void create_topic(struct kafka_call *call, void *repeats, u32 index)
     struct core_topic_change change = {.action = CORE_TOPIC_CREATE, .name = topic->name};
     struct buf assignment = {0};
 
+    (void)context;
     result->name = topic->name;
-    if (((const bool *)repeats)[index]) {
+    if (is_repeated(call, index)) {
         fail_repeated(item);
     } else if (take_creation(item, topic, &assignment, &change)) {
         describe_creation(call, &change, result);
@@ -131,18 +139,30 @@ static void create_topic(struct kafka_call *call, void *repeats, u32 index)
     buf_done(&assignment);
 }
 
-void kafka_handle_create_topics(struct kafka_call *call)
+static void prepare_creations(struct kafka_call *call)
 {
     const struct kafka_create_topics_request *request = call->request;
     struct kafka_create_topics_response *response = call->response;
     const struct kafka_creatable_topic *topics = request->topics.at;
     u32 count = request->topics.count;
-    const bool *repeats = kafka_admin_find_repeats(call, &topics->name, sizeof *topics, count);
+    struct kafka_admin_topics *state = call->state;
+
+    state->repeats = kafka_admin_find_repeats(call, &topics->name, sizeof *topics, count);
+    response->topics = KAFKA_NEW_ARRAY(&call->arena, creatable_topic_result, count);
+}
+
+static void create_topics(struct kafka_call *call)
+{
+    const struct kafka_create_topics_request *request = call->request;
 
     kafka_set_timeout(call, request->timeout_ms);
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, creatable_topic_result, count);
-    kafka_for_each(call, count, create_topic, (void *)repeats);
+    kafka_for_each(call, request->topics.count, create_topic, NULL);
     kafka_then(call, respond_with_ids);
+}
+
+void kafka_handle_create_topics(struct kafka_call *call)
+{
+    kafka_offload(call, kafka_is_large(call), prepare_creations, create_topics);
 }
 
 /* ---- DeleteTopics ---- */
@@ -161,12 +181,18 @@ static bool name_by_id(struct kafka_admin_item item, struct kafka_deletable_topi
     return true;
 }
 
-static void delete_topic(struct kafka_call *call, struct kafka_deletable_topic_result *result)
+static void delete_topic(struct kafka_call *call, void *results, u32 index)
 {
     static const struct kafka_uuid nil;
+    struct kafka_deletable_topic_result *result = (struct kafka_deletable_topic_result *)results +
+                                                  index;
     struct kafka_admin_item item = KAFKA_ADMIN_ITEM(call, result);
     bool has_id = !mem_equal(&result->topic_id, &nil, sizeof nil);
 
+    if (is_repeated(call, index) && result->name.at) {
+        fail_repeated(item);
+        return;
+    }
     if (has_id == (result->name.at != NULL)) {
         kafka_admin_fail(item, KAFKA_INVALID_REQUEST, "give either a topic's name or its id");
         return;
@@ -179,13 +205,13 @@ static void delete_topic(struct kafka_call *call, struct kafka_deletable_topic_r
     if (kafka_admin_check(item, &change)) kafka_admin_submit(item, &change, result->name);
 }
 
-void kafka_handle_delete_topics(struct kafka_call *call)
+static void prepare_deletions(struct kafka_call *call)
 {
     const struct kafka_delete_topics_request *request = call->request;
     struct kafka_delete_topics_response *response = call->response;
     u32 count = request->topics.count + request->topic_names.count; /* a version has only one */
+    struct kafka_admin_topics *state = call->state;
 
-    kafka_set_timeout(call, request->timeout_ms);
     response->responses = KAFKA_NEW_ARRAY(&call->arena, deletable_topic_result, count);
     struct kafka_deletable_topic_result *results = response->responses.at;
     for (u32 i = 0; i < request->topic_names.count; i++)
@@ -194,14 +220,22 @@ void kafka_handle_delete_topics(struct kafka_call *call)
         results[i].name = request->topics.at[i].name;
         results[i].topic_id = request->topics.at[i].topic_id;
     }
-    const bool *repeats = kafka_admin_find_repeats(call, &results->name, sizeof *results, count);
-    for (u32 i = 0; i < count; i++) {
-        if (repeats[i] && results[i].name.at)
-            fail_repeated(KAFKA_ADMIN_ITEM(call, &results[i]));
-        else
-            delete_topic(call, &results[i]);
-    }
-    kafka_then(call, kafka_respond);
+    state->repeats = kafka_admin_find_repeats(call, &results->name, sizeof *results, count);
+}
+
+static void delete_topics(struct kafka_call *call)
+{
+    const struct kafka_delete_topics_request *request = call->request;
+    struct kafka_delete_topics_response *response = call->response;
+
+    kafka_set_timeout(call, request->timeout_ms);
+    kafka_for_each_small(call, response->responses.count, delete_topic, response->responses.at);
+    kafka_then(call, kafka_respond_owned);
+}
+
+void kafka_handle_delete_topics(struct kafka_call *call)
+{
+    kafka_offload(call, kafka_is_large(call), prepare_deletions, delete_topics);
 }
 
 /* ---- CreatePartitions ---- */
@@ -229,27 +263,46 @@ static bool take_growth(struct kafka_admin_item item, const struct kafka_create_
     return kafka_admin_check(item, change);
 }
 
-void kafka_handle_create_partitions(struct kafka_call *call)
+static void grow_topic(struct kafka_call *call, void *context, u32 index)
+{
+    const struct kafka_create_partitions_request *request = call->request;
+    struct kafka_create_partitions_response *response = call->response;
+    const struct kafka_create_partitions_topic *topic = &request->topics.at[index];
+    struct kafka_admin_item item = KAFKA_ADMIN_ITEM(call, &response->results.at[index]);
+    struct core_topic_change change = {.action = CORE_TOPIC_ALTER};
+    struct buf assignment = {0};
+
+    (void)context;
+    response->results.at[index].name = topic->name;
+    if (is_repeated(call, index))
+        fail_repeated(item);
+    else if (take_growth(item, topic, &assignment, &change) && !request->validate_only)
+        kafka_admin_submit(item, &change, topic->name);
+    buf_done(&assignment);
+}
+
+static void prepare_growth(struct kafka_call *call)
 {
     const struct kafka_create_partitions_request *request = call->request;
     struct kafka_create_partitions_response *response = call->response;
     const struct kafka_create_partitions_topic *topics = request->topics.at;
     u32 count = request->topics.count;
-    const bool *repeats = kafka_admin_find_repeats(call, &topics->name, sizeof *topics, count);
-    struct buf assignment = {0};
+    struct kafka_admin_topics *state = call->state;
+
+    state->repeats = kafka_admin_find_repeats(call, &topics->name, sizeof *topics, count);
+    response->results = KAFKA_NEW_ARRAY(&call->arena, create_partitions_topic_result, count);
+}
+
+static void grow_topics(struct kafka_call *call)
+{
+    const struct kafka_create_partitions_request *request = call->request;
 
     kafka_set_timeout(call, request->timeout_ms);
-    response->results = KAFKA_NEW_ARRAY(&call->arena, create_partitions_topic_result, count);
-    for (u32 i = 0; i < count; i++) {
-        struct kafka_admin_item item = KAFKA_ADMIN_ITEM(call, &response->results.at[i]);
-        struct core_topic_change change = {.action = CORE_TOPIC_ALTER};
-        response->results.at[i].name = topics[i].name;
-        buf_clear(&assignment);
-        if (repeats[i])
-            fail_repeated(item);
-        else if (take_growth(item, &topics[i], &assignment, &change) && !request->validate_only)
-            kafka_admin_submit(item, &change, topics[i].name);
-    }
-    buf_done(&assignment);
-    kafka_then(call, kafka_respond);
+    kafka_for_each_small(call, request->topics.count, grow_topic, NULL);
+    kafka_then(call, kafka_respond_owned);
+}
+
+void kafka_handle_create_partitions(struct kafka_call *call)
+{
+    kafka_offload(call, kafka_is_large(call), prepare_growth, grow_topics);
 }
