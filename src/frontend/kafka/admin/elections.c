@@ -72,7 +72,7 @@ static void look(struct kafka_call *call)
     }
     if (!waits || f->self->now + LOOK_EVERY >
                       u64_min(call->deadline, call->began_at + LOOKS_MAX * LOOK_EVERY)) {
-        kafka_respond(call);
+        kafka_respond_owned(call);
         return;
     }
     kafka_sleep_until(call, f->self->now + LOOK_EVERY, NULL, NULL);

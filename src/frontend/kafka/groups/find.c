@@ -71,7 +71,7 @@ static void attempt(struct kafka_call *call, void *context)
         response->host = s->results.at->host;
         response->port = s->results.at->port;
     }
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
 void kafka_handle_find_coordinator(struct kafka_call *call)

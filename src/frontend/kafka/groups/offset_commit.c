@@ -62,7 +62,7 @@ static void end_commit(struct kafka_call *call, enum kafka_error error)
         for (u32 i = 0; i < all.count; i++)
             if (!all.at[i].error_code) all.at[i].error_code = error;
     }
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
 static void on_committed(struct kafka_call *call, void *context, const struct kafka_reply *reply)

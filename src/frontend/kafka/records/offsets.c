@@ -100,7 +100,7 @@ void kafka_handle_list_offsets(struct kafka_call *call)
                                        request->topics.count);
     for (u32 i = 0; i < request->topics.count; i++)
         list_offsets(call, &request->topics.at[i], &response->topics.at[i]);
-    kafka_then(call, kafka_respond);
+    kafka_then(call, kafka_respond_owned);
 }
 
 /* ---- OffsetForLeaderEpoch ---- */
@@ -156,7 +156,7 @@ void kafka_handle_offset_for_leader_epoch(struct kafka_call *call)
                                        request->topics.count);
     for (u32 i = 0; i < request->topics.count; i++)
         find_epoch_ends(call, &request->topics.at[i], &response->topics.at[i]);
-    kafka_then(call, kafka_respond);
+    kafka_then(call, kafka_respond_owned);
 }
 
 /* ---- DeleteRecords ---- */
@@ -222,7 +222,7 @@ static void audit_and_respond(struct kafka_call *call)
                         result->error_code);
         }
     }
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
 void kafka_handle_delete_records(struct kafka_call *call)
@@ -303,5 +303,5 @@ void kafka_handle_describe_producers(struct kafka_call *call)
     response->topics = KAFKA_NEW_ARRAY(&call->arena, topic_response, request->topics.count);
     for (u32 i = 0; i < request->topics.count; i++)
         describe_producers(call, &request->topics.at[i], &response->topics.at[i]);
-    kafka_then(call, kafka_respond);
+    kafka_then(call, kafka_respond_owned);
 }

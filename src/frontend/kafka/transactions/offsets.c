@@ -15,7 +15,7 @@ static void end_commit(struct kafka_call *call, enum kafka_error error)
         for (u32 i = 0; i < topic->partitions.count; i++)
             if (!topic->partitions.at[i].error_code) topic->partitions.at[i].error_code = error;
     }
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
 static enum kafka_error translate(const struct kafka_call *call, enum kafka_error error)
