@@ -144,10 +144,18 @@ static int by_topic(const void *a, const void *b)
     return order ? order : by_place(a, b);
 }
 
+struct lookup {
+    bool wants_all;
+    struct wanted *wanted;
+    u32 count;
+    u64 electing; /* the partition that the response waits for */
+};
+
 /* Without repetitions, which would let a short request ask for a response of any length. */
-static u32 distinct_topics(struct kafka_call *call, struct wanted **out)
+static void find_distinct_topics(struct kafka_call *call)
 {
     const struct kafka_metadata_request *request = call->request;
+    struct lookup *l = call->state;
     struct wanted *all = kafka_alloc(call, request->topics.count, sizeof *all);
     u32 count = 0;
 
@@ -160,8 +168,8 @@ static u32 distinct_topics(struct kafka_call *call, struct wanted **out)
     for (u32 i = 0; i < request->topics.count; i++)
         if (!count || compare_topics(&all[count - 1], &all[i])) all[count++] = all[i];
     qsort(all, count, sizeof *all, by_place);
-    *out = all;
-    return count;
+    l->wanted = all;
+    l->count = count;
 }
 
 static void describe_named(struct kafka_call *call, const struct wanted *wanted, u32 count)
@@ -198,13 +206,6 @@ static bool lacks_a_topic(const struct kafka_metadata_response *response)
         if (response->topics.at[i].error_code == KAFKA_LEADER_NOT_AVAILABLE) return true;
     return false;
 }
-
-struct lookup {
-    bool wants_all;
-    struct wanted *wanted;
-    u32 count;
-    u64 electing; /* the partition that the response waits for */
-};
 
 static void respond(struct kafka_call *call, const struct lookup *l)
 {
@@ -289,10 +290,12 @@ static void respond_after_elections(struct kafka_call *call, void *context)
     respond(call, l);
 }
 
+static void look_up(struct kafka_call *call) { respond_after_elections(call, call->state); }
+
 void kafka_handle_metadata(struct kafka_call *call)
 {
     const struct kafka_metadata_request *request = call->request;
-    struct lookup *l = kafka_alloc(call, 1, sizeof *l);
+    struct lookup *l = call->state = kafka_alloc(call, 1, sizeof *l);
 
     if (request->topics.count > TOPICS_MAX) {
         kafka_disconnect(call, "a Metadata request names more than 100,000 topics");
@@ -300,6 +303,5 @@ void kafka_handle_metadata(struct kafka_call *call)
     }
     /* Version 0 has no null, and asks for all topics with an empty list. */
     l->wants_all = !request->topics.at || (call->version == 0 && request->topics.count == 0);
-    if (!l->wants_all) l->count = distinct_topics(call, &l->wanted);
-    respond_after_elections(call, l);
+    kafka_offload(call, kafka_is_large(call), find_distinct_topics, look_up);
 }

@@ -57,6 +57,11 @@ void kafka_handle_describe_cluster(struct kafka_call *call)
 
 /* ---- DescribeTopicPartitions: pages in the order of names ---- */
 
+struct page {
+    struct kafka_str_array names;
+    u32 room; /* for more partitions */
+};
+
 static int compare_strs(const void *a, const void *b)
 {
     return str_compare(*(const str *)a, *(const str *)b);
@@ -66,7 +71,7 @@ static int compare_strs(const void *a, const void *b)
 static struct kafka_str_array sorted_names(struct kafka_call *call)
 {
     const struct kafka_describe_topic_partitions_request *request = call->request;
-    const struct core *map = kafka_map(call->frontend);
+    const struct core *map = request->topics.count ? NULL : kafka_map(call->frontend);
     const struct core_keyspace *topic;
     str from = request->cursor ? request->cursor->topic_name : STR("");
     u32 most = request->topics.count, at = 0;
@@ -80,7 +85,7 @@ static struct kafka_str_array sorted_names(struct kafka_call *call)
         str name = kafka_listed_name(topic);
         if (str_compare(name, from) >= 0 &&
             kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, name))
-            names.at[names.count++] = name;
+            names.at[names.count++] = kafka_copy_str(&call->arena, name);
     }
     qsort(names.at, names.count, sizeof *names.at, compare_strs);
     return names;
@@ -134,33 +139,55 @@ static void describe_topic(struct kafka_call *call, u32 first, u32 room,
     if (first + count < topic->part_count) continue_at(call, result->name, first + count);
 }
 
-void kafka_handle_describe_topic_partitions(struct kafka_call *call)
+static void add_to_page(struct kafka_call *call, void *context, u32 index)
 {
     const struct kafka_describe_topic_partitions_request *request = call->request;
     struct kafka_describe_topic_partitions_response *response = call->response;
     const struct kafka_cursor *cursor = request->cursor;
-    struct kafka_str_array names = sorted_names(call);
-    i32 limit = request->response_partition_limit;
-    u32 room = limit < 1 ? 1 : (u32)u64_min((u32)limit, PAGE_PARTITIONS_MAX);
+    struct page *page = context;
+    str name = page->names.at[index];
 
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, describe_topic_partitions_response_topic,
-                                       names.count);
-    response->topics.count = 0;
-    for (u32 i = 0; i < names.count && !response->next_cursor; i++) {
-        if (i && str_equal(names.at[i], names.at[i - 1])) continue;
-        if (!room) {
-            continue_at(call, names.at[i], 0);
-            break;
-        }
-        struct kafka_describe_topic_partitions_response_topic *result =
-            &response->topics.at[response->topics.count++];
-        bool resumes = cursor && cursor->partition_index > 0 &&
-                       str_equal(cursor->topic_name, names.at[i]);
-        result->name = names.at[i];
-        describe_topic(call, resumes ? (u32)cursor->partition_index : 0, room, result);
-        room -= result->partitions.count;
+    if (response->next_cursor || (index && str_equal(name, page->names.at[index - 1]))) return;
+    if (!page->room) {
+        continue_at(call, name, 0);
+        return;
     }
-    kafka_respond(call);
+    struct kafka_describe_topic_partitions_response_topic *result =
+        &response->topics.at[response->topics.count++];
+    bool resumes = cursor && cursor->partition_index > 0 && str_equal(cursor->topic_name, name);
+    result->name = name;
+    describe_topic(call, resumes ? (u32)cursor->partition_index : 0, page->room, result);
+    page->room -= result->partitions.count;
+}
+
+static void prepare_page(struct kafka_call *call)
+{
+    const struct kafka_describe_topic_partitions_request *request = call->request;
+    struct kafka_describe_topic_partitions_response *response = call->response;
+    struct page *page = call->state = kafka_alloc(call, 1, sizeof *page);
+    i32 limit = request->response_partition_limit;
+
+    page->names = sorted_names(call);
+    page->room = limit < 1 ? 1 : (u32)u64_min((u32)limit, PAGE_PARTITIONS_MAX);
+    response->topics = KAFKA_NEW_ARRAY(&call->arena, describe_topic_partitions_response_topic,
+                                       page->names.count);
+    response->topics.count = 0;
+}
+
+static void fill_page(struct kafka_call *call)
+{
+    struct page *page = call->state;
+
+    kafka_for_each_small(call, page->names.count, add_to_page, page);
+    kafka_then(call, kafka_respond_owned);
+}
+
+void kafka_handle_describe_topic_partitions(struct kafka_call *call)
+{
+    const struct kafka_describe_topic_partitions_request *request = call->request;
+
+    /* Without names in the request, prepare_page reads the cluster map. */
+    kafka_offload(call, request->topics.count && kafka_is_large(call), prepare_page, fill_page);
 }
 
 /* ---- DescribeLogDirs: this node's replicas ---- */
