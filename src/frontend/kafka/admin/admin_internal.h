@@ -15,6 +15,10 @@ enum kafka_config_resource_type {
     KAFKA_CONFIG_GROUP = 32,
 };
 
+/* Room for `count` structs of a response, which the caller appends. It touches no memory yet. */
+#define KAFKA_ROOM_FOR(call, name, count)                                                          \
+    mem_arena_alloc(&(call)->arena, (count) * sizeof(struct kafka_##name))
+
 /* ---- change.c ---- */
 
 /* Where the outcome for one topic, partition or resource goes in the response. */

@@ -192,22 +192,23 @@ void kafka_handle_describe_topic_partitions(struct kafka_call *call)
 
 /* ---- DescribeLogDirs: this node's replicas ---- */
 
-static struct kafka_describe_log_dirs_partition_array
-local_partitions(struct kafka_call *call, const struct kafka_selected_topic *t)
+static void add_if_local(struct kafka_call *call, struct kafka_selected_partition p)
 {
-    struct parts *parts = node_parts(call->frontend->node);
-    struct kafka_describe_log_dirs_partition_array local = KAFKA_NEW_ARRAY(
-        &call->arena, describe_log_dirs_partition, t->indexes.count);
+    const struct kafka_describe_log_dirs_response *response = call->response;
+    struct kafka_describe_log_dirs_topic_array *topics = &response->results.at->topics;
+    const struct partition *h = p.part ? parts_find(node_parts(call->frontend->node), p.part->id)
+                                       : NULL;
 
-    local.count = 0;
-    for (u32 i = 0; i < t->indexes.count; i++) {
-        const struct core_part *p = kafka_selected_partition(t, i);
-        const struct partition *h = p ? parts_find(parts, p->id) : NULL;
-        if (!h || !h->part) continue;
-        local.at[local.count++] = (struct kafka_describe_log_dirs_partition){
-            .partition_index = t->indexes.at[i], .partition_size = (i64)part_bytes(h->part)};
-    }
-    return local;
+    if (!h || !h->part) return;
+    if (!p.topic->has_result)
+        topics->at[topics->count++] = (struct kafka_describe_log_dirs_topic){
+            p.topic->name,
+            {.at = KAFKA_ROOM_FOR(call, describe_log_dirs_partition, p.topic->indexes.count)}};
+    p.topic->has_result = true;
+    struct kafka_describe_log_dirs_partition_array *local =
+        &topics->at[topics->count - 1].partitions;
+    local->at[local->count++] = (struct kafka_describe_log_dirs_partition){
+        .partition_index = p.index, .partition_size = (i64)part_bytes(h->part)};
 }
 
 static void describe_directory(struct kafka_call *call, struct kafka_describe_log_dirs_result *dir)
@@ -224,13 +225,8 @@ static void describe_directory(struct kafka_call *call, struct kafka_describe_lo
         dir->usable_bytes = (i64)usable;
     }
     KAFKA_SELECT(call, request->topics, topic, partitions, &selection);
-    dir->topics = KAFKA_NEW_ARRAY(&call->arena, describe_log_dirs_topic, selection.count);
-    dir->topics.count = 0;
-    for (u32 i = 0; i < selection.count; i++) {
-        struct kafka_describe_log_dirs_topic topic = {selection.at[i].name,
-                                                      local_partitions(call, &selection.at[i])};
-        if (topic.partitions.count) dir->topics.at[dir->topics.count++] = topic;
-    }
+    dir->topics.at = KAFKA_ROOM_FOR(call, describe_log_dirs_topic, selection.count);
+    kafka_for_each_selected(call, selection, add_if_local);
 }
 
 void kafka_handle_describe_log_dirs(struct kafka_call *call)
@@ -243,5 +239,5 @@ void kafka_handle_describe_log_dirs(struct kafka_call *call)
     } else {
         response->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     }
-    kafka_respond(call);
+    kafka_then(call, kafka_respond_owned);
 }

@@ -63,10 +63,11 @@ static void look(struct kafka_call *call)
 
     for (u32 i = 0; map && i < response->replica_election_results.count; i++) {
         const struct kafka_replica_election_result *t = &response->replica_election_results.at[i];
-        const struct core_keyspace *topic = kafka_listed_named(map, t->topic);
-        for (u32 j = 0; topic && j < t->partition_result.count; j++) {
+        for (u32 j = 0; j < t->partition_result.count; j++) {
             struct kafka_partition_result *result = &t->partition_result.at[j];
-            if (result->error_code == PENDING)
+            if (result->error_code != PENDING) continue;
+            const struct core_keyspace *topic = kafka_listed_named(map, t->topic);
+            if (topic)
                 waits |= pursue(f, core_topic_partition(topic, result->partition_id), result);
         }
     }
@@ -80,22 +81,18 @@ static void look(struct kafka_call *call)
 }
 
 /* A request for all partitions hears only of those that needed an election. */
-static void list_partitions(struct kafka_call *call, const struct kafka_selected_topic *t,
-                            struct kafka_replica_election_result *out)
+static void list_partition(struct kafka_call *call, struct kafka_selected_partition p)
 {
     const struct kafka_elect_leaders_request *request = call->request;
     const struct kafka_elect_leaders_response *response = call->response;
+    struct kafka_partition_result_array *all =
+        &response->replica_election_results.at[p.topic_place].partition_result;
+    i16 error = response->error_code;
 
-    out->topic = t->name;
-    out->partition_result = KAFKA_NEW_ARRAY(&call->arena, partition_result, t->indexes.count);
-    out->partition_result.count = 0;
-    for (u32 i = 0; i < t->indexes.count; i++) {
-        i16 error = response->error_code;
-        if (!error) error = (i16)first_verdict(call, kafka_selected_partition(t, i));
-        if (error == KAFKA_ELECTION_NOT_NEEDED && !request->topic_partitions.at) continue;
-        out->partition_result.at[out->partition_result.count++] = (struct kafka_partition_result){
-            .partition_id = t->indexes.at[i], .error_code = error};
-    }
+    if (!error) error = (i16)first_verdict(call, p.part);
+    if (error == KAFKA_ELECTION_NOT_NEEDED && !request->topic_partitions.at) return;
+    all->at[all->count++] = (struct kafka_partition_result){.partition_id = p.index,
+                                                            .error_code = error};
 }
 
 void kafka_handle_elect_leaders(struct kafka_call *call)
@@ -117,6 +114,9 @@ void kafka_handle_elect_leaders(struct kafka_call *call)
     response->replica_election_results = KAFKA_NEW_ARRAY(&call->arena, replica_election_result,
                                                          selection.count);
     for (u32 i = 0; i < selection.count; i++)
-        list_partitions(call, &selection.at[i], &response->replica_election_results.at[i]);
-    look(call);
+        response->replica_election_results.at[i] = (struct kafka_replica_election_result){
+            selection.at[i].name,
+            {.at = KAFKA_ROOM_FOR(call, partition_result, selection.at[i].indexes.count)}};
+    kafka_for_each_selected(call, selection, list_partition);
+    kafka_then(call, look);
 }

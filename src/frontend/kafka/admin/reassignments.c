@@ -177,21 +177,23 @@ static struct kafka_i32_array to_array(struct kafka_call *call, const struct nod
     return array;
 }
 
-static struct kafka_ongoing_partition_reassignment_array
-list_ongoing(struct kafka_call *call, const struct kafka_selected_topic *t)
+static void add_if_ongoing(struct kafka_call *call, struct kafka_selected_partition p)
 {
-    struct kafka_ongoing_partition_reassignment_array all = {
-        .at = kafka_alloc(call, t->indexes.count, sizeof *all.at)};
+    struct kafka_list_partition_reassignments_response *response = call->response;
+    struct kafka_ongoing_topic_reassignment_array *topics = &response->topics;
+    struct reassignment r;
 
-    for (u32 i = 0; i < t->indexes.count; i++) {
-        const struct core_part *p = kafka_selected_partition(t, i);
-        struct reassignment r;
-        if (!p || !find_reassignment(kafka_map(call->frontend), p, &r)) continue;
-        all.at[all.count++] = (struct kafka_ongoing_partition_reassignment){
-            t->indexes.at[i], to_array(call, &r.replicas), to_array(call, &r.adding),
-            to_array(call, &r.removing)};
-    }
-    return all;
+    if (!p.part || !find_reassignment(kafka_map(call->frontend), p.part, &r)) return;
+    if (!p.topic->has_result)
+        topics->at[topics->count++] = (struct kafka_ongoing_topic_reassignment){
+            p.topic->name,
+            {.at = KAFKA_ROOM_FOR(call, ongoing_partition_reassignment, p.topic->indexes.count)}};
+    p.topic->has_result = true;
+    struct kafka_ongoing_partition_reassignment_array *all =
+        &topics->at[topics->count - 1].partitions;
+    all->at[all->count++] = (struct kafka_ongoing_partition_reassignment){
+        p.index, to_array(call, &r.replicas), to_array(call, &r.adding),
+        to_array(call, &r.removing)};
 }
 
 void kafka_handle_list_reassignments(struct kafka_call *call)
@@ -204,11 +206,7 @@ void kafka_handle_list_reassignments(struct kafka_call *call)
         KAFKA_SELECT(call, request->topics, name, partition_indexes, &selection);
     else
         response->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    response->topics.at = kafka_alloc(call, selection.count, sizeof *response->topics.at);
-    for (u32 i = 0; i < selection.count; i++) {
-        struct kafka_ongoing_topic_reassignment topic = {selection.at[i].name,
-                                                         list_ongoing(call, &selection.at[i])};
-        if (topic.partitions.count) response->topics.at[response->topics.count++] = topic;
-    }
-    kafka_respond(call);
+    response->topics.at = KAFKA_ROOM_FOR(call, ongoing_topic_reassignment, selection.count);
+    kafka_for_each_selected(call, selection, add_if_ongoing);
+    kafka_then(call, kafka_respond_owned);
 }

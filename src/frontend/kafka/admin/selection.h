@@ -5,8 +5,8 @@
 
 struct kafka_selected_topic {
     str name;
-    const struct core_keyspace *topic; /* NULL: it does not exist. Borrowed from the map */
-    struct kafka_i32_array indexes;    /* may name partitions that do not exist */
+    struct kafka_i32_array indexes; /* may name partitions that do not exist */
+    bool has_result;                /* for the handler's use */
 };
 
 struct kafka_selection {
@@ -26,12 +26,18 @@ struct kafka_selection kafka_select_all(struct kafka_call *call);
         (out)->count = (list).count;                                                               \
         (out)->at = kafka_alloc(call, (list).count, sizeof *(out)->at);                            \
         for (u32 i_ = 0; i_ < (list).count; i_++)                                                  \
-            (out)->at[i_] = kafka_select(call, (list).at[i_].name_field,                           \
-                                         (list).at[i_].indexes_field);                             \
+            (out)->at[i_] = (struct kafka_selected_topic){(list).at[i_].name_field,                \
+                                                          (list).at[i_].indexes_field, false};     \
     } while (0)
 
-struct kafka_selected_topic kafka_select(struct kafka_call *call, str name,
-                                         struct kafka_i32_array indexes);
+struct kafka_selected_partition {
+    struct kafka_selected_topic *topic;
+    u32 topic_place; /* in the selection */
+    i32 index;
+    const struct core_part *part; /* NULL: it does not exist. Borrowed from the map */
+};
 
-/* The partition with the `i`-th index of the selected topic. NULL: it does not exist. */
-const struct core_part *kafka_selected_partition(const struct kafka_selected_topic *t, u32 i);
+/* kafka_for_each_small over the partitions, in the order of the selection. */
+typedef void (*kafka_selected_fn)(struct kafka_call *call, struct kafka_selected_partition p);
+void kafka_for_each_selected(struct kafka_call *call, struct kafka_selection selection,
+                             kafka_selected_fn each);
