@@ -5,6 +5,18 @@ from lib import kafka_wire
 from lib.kafka import now_ms
 
 TOPICS, ELEMENTS = 30, 900
+# A second request of these APIs has so many elements.
+WIDE = {"Fetch": 12_000, "OffsetCommit": 30_000, "ElectLeaders": 60_000, "DeleteTopics": 12_000}
+# These get a list of so many topics that do not exist.
+UNKNOWN_TOPICS = 12_000
+TOPIC_LISTS = {
+    "CreatePartitions": ("topics", lambda name: {"name": name}),
+    "DescribeTopicPartitions": ("topics", lambda name: {"name": name}),
+    "AlterPartitionReassignments": ("topics", lambda name: {"name": name, "partitions": [{}]}),
+    "AlterConfigs": ("resources", lambda name: {"resource_type": 2, "resource_name": name}),
+    "IncrementalAlterConfigs": ("resources",
+                                lambda name: {"resource_type": 2, "resource_name": name}),
+}
 
 
 def value_of(codec, field, number, elements):
@@ -41,15 +53,26 @@ def load(cluster):
         cluster.create_topic(f"t{i}", partitions=3)
 
 
-def send(cluster, api):
+def send(cluster, api, elements=None):
     newest = 3 if api == "ApiVersions" else 12  # later versions name topics by id
     version = min(kafka_wire.APIS[api].max, newest)
     fields = fields_of(kafka_wire.Codec(version),
-                       f"{kafka_wire.APIS[api].prefix}_request", 0, ELEMENTS)
+                       f"{kafka_wire.APIS[api].prefix}_request", 0, elements or ELEMENTS)
     with cluster.connect() as c, contextlib.suppress(kafka_wire.Closed):
         c.call(api, version, **fields)
+
+
+def send_unknown_topics(cluster, api):
+    field, item = TOPIC_LISTS[api]
+    items = [item(f"unknown-{i}") for i in range(UNKNOWN_TOPICS)]
+    with cluster.connect() as c:
+        c.call(api, kafka_wire.APIS[api].max, **{field: items})
 
 
 def cases(cluster):
     for api in sorted(kafka_wire.APIS, key=lambda name: name.startswith("Delete")):
         yield api, lambda api=api: send(cluster, api)
+        if api in WIDE:
+            yield f"{api} <wide>", lambda api=api: send(cluster, api, WIDE[api])
+        if api in TOPIC_LISTS:
+            yield f"{api} <wide>", lambda api=api: send_unknown_topics(cluster, api)

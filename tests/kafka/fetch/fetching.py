@@ -1,5 +1,5 @@
 """Limits, long polls and sessions of Fetch, on one node with 64 MiB of memory."""
-from lib.kafka_wire import Error
+from lib.kafka_wire import Error, request_frame
 from lib.report import expect, wait_until
 from wire import (batch, equal, fetch, partitions_of, send_fetch, start_waiting, values)
 
@@ -121,10 +121,34 @@ def session_memory(cluster, c):
     expect(0 < node.metric("kafka_fetch_session_bytes") <= 1 << 20, "sessions exceed their memory")
 
 
+def wide(cluster, c):
+    """Worker threads decode, build and encode a request of this size."""
+    count, topic = 9000, "very-wide"
+    offsets = dict.fromkeys(range(count), 0)
+    cluster.create_topic(topic, partitions=2)
+    cluster.produce(topic, 1, ["a"])
+    with cluster.connect() as leaving:
+        send_fetch(leaving, topic, offsets)
+    send_fetch(c, topic, offsets)
+    send_fetch(c, topic, {1: 0})
+    replies = partitions_of(c.receive())
+    equal(list(replies), list(offsets), "the order of partitions")
+    equal([p.error_code for p in replies.values()],
+          [Error.NONE] * 2 + [Error.UNKNOWN_TOPIC_OR_PARTITION] * (count - 2))
+    equal(values(replies[1]), ["a"])
+    equal(counts(c.receive()), {1: 1}, "the next request")
+
+    before = cluster.node(1).metric("kafka_bad_requests_total")
+    c.send_frame(request_frame("Fetch", 12, {"topics": [{"partitions": [{}] * count}]})[:-99])
+    equal(c.socket.recv(1), b"", "a truncated request closes the connection")
+    equal(cluster.node(1).metric("kafka_bad_requests_total"), before + 1)
+
+
 CASES = [
     ("a fetch keeps its byte limits, from memory and from disk", limits),
     ("a long poll ends with records, its time, its client or its topic", long_poll),
     ("a session returns only what has changed", sessions),
     ("a session takes its partitions in turn", fairness),
     ("sessions stay within their memory", session_memory),
+    ("a fetch of 9,000 partitions is answered in order", wide),
 ]
