@@ -58,6 +58,7 @@ def check(directory, protocol, only=""):
 run_cases("iterations", [
     ("a script and a pattern yield", lambda d: check(d, of_redis, "EVAL <power>|^SSCAN")),
     ("a command with many arguments yields", lambda d: check(d, of_redis, "##")),
+    ("a wide Kafka request yields", lambda d: check(d, of_kafka, "<wide>")),
     ("each Redis command yields", lambda d: check(d, of_redis)),
     ("an eventual keyspace yields", lambda d: check(d, of_eventual)),
     ("a function on a ledger yields", lambda d: check(d, of_ledger)),
