@@ -27,7 +27,7 @@ void dots_copy(struct dots *to, const struct dots *from);
 
 bool dots_has(const struct dots *d, struct dot dot);
 const struct dot_run *dots_run_of(const struct dots *d, struct dot dot); /* NULL: d lacks the dot */
-bool dots_covers(const struct dots *d, const struct dots *others); /* all of them */
+bool dots_covers(const struct dots *d, const struct dots *others);       /* all of them */
 bool dots_equal(const struct dots *a, const struct dots *b);
 u64 dots_count(const struct dots *d);
 u64 dots_last(const struct dots *d, u64 actor); /* the greatest number of this one; 0: none */
