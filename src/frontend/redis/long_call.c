@@ -16,7 +16,7 @@ struct long_call {
     struct counted *counted;   /* NULL: the reply has no gaps */
     struct work_memory memory; /* of the reply */
     size_t metered_bytes;      /* likewise */
-    bool is_exec;              /* it has had its effects, so it cannot be refused */
+    bool is_refusable;         /* as a whole: it has no effect before its reply */
     bool has_no_memory;
 };
 
@@ -51,7 +51,7 @@ static void on_done(struct sliced_task *task, bool is_cancelled)
     struct buf *reply = &l->reply;
 
     work_memory_count(budget_of(l), &l->memory, 0);
-    if (l->has_no_memory && !l->is_exec) {
+    if (l->has_no_memory && l->is_refusable) {
         buf_clear(reply);
         work_memory_reply_refusal(reply);
     }
@@ -64,16 +64,22 @@ static void on_done(struct sliced_task *task, bool is_cancelled)
     mem_free(l);
 }
 
-void redis_long_call_start(struct slot *s, void (*serve)(struct call *call), const str *argv,
-                           u32 argc)
+static void start(struct slot *s, void (*serve)(struct call *call), const str *argv, u32 argc,
+                  bool is_refusable)
 {
     struct long_call *l = mem_alloc(sizeof *l);
 
     *l = (struct long_call){.task = {.run = run, .done = on_done}, .slot = s, .serve = serve};
-    l->is_exec = s->call.command && s->call.command->serve == door_exec;
+    l->is_refusable = is_refusable;
     if (argc) entry_encode_command(0, argv, argc, &l->args);
     s->must_end = true;
     sliced_start(&s->client->door->long_calls, s->ask.keyspace, &l->task);
+}
+
+void redis_long_call_start(struct slot *s, void (*serve)(struct call *call), const str *argv,
+                           u32 argc)
+{
+    start(s, serve, argv, argc, false);
 }
 
 bool redis_long_call_defers(struct call *call, u64 items)
@@ -83,7 +89,7 @@ bool redis_long_call_defers(struct call *call, u64 items)
 
     call->later = true;
     redis_slot_hold(s);
-    redis_long_call_start(s, call->command->serve, call->argv, call->argc);
+    start(s, call->command->serve, call->argv, call->argc, true);
     return true;
 }
 
