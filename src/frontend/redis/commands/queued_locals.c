@@ -13,7 +13,7 @@
  * runs between its commands, so its messages stay together and in the order of the commits. */
 enum { INLINE_WORK_MAX = 32 * 1024, SLOW_COMMAND_WORK = 1024, ITEM_WORK = 32 };
 
-/* These change nothing, and their replies can be very long. */
+/* Commands that change nothing, and can have very long replies. */
 static bool only_lists(const struct redis_command *cmd)
 {
     return str_begins(str_of(cmd->name), STR("command")) || cmd->serve == door_info ||
@@ -40,7 +40,7 @@ void redis_locals_add(struct transaction *t, const struct call *call)
     entry_encode_command(0, call->argv, call->argc, &t->locals);
 }
 
-/* Run the next queued command of the door; its reply goes to w. `counted`: if one of them publishes. */
+/* Runs the next queued command, and writes the reply to w. `counted` is NULL without Pub/Sub. */
 static void run_local(struct client *c, struct reader *locals, struct counted *counted,
                       struct long_call *long_call, struct resp_writer *w)
 {
@@ -76,8 +76,8 @@ static bool has_long_locals(const struct transaction *t)
     return !t->administers && t->local_work + t->command_count > INLINE_WORK_MAX;
 }
 
-/* An EXEC with commands of the door needs these when its entry is answered: publishes:u8, is_long:u8,
- * steps:u32, the steps, the locals. */
+/* The slot keeps what finish_exec needs: publishes:u8, is_long:u8, steps:u32, the steps, and the
+ * frontend's commands. */
 static void keep_plan(struct slot *s, const struct transaction *t)
 {
     buf_append_u8(&s->bytes, t->publishes);
@@ -99,7 +99,7 @@ static void skip_command(struct reader *locals)
     entry_command_done(&args);
 }
 
-/* Where the elements of this array begin; NULL if it is not one of `count`. */
+/* The first element; NULL unless `reply` is an array of `count` elements. */
 static const u8 *array_of(str reply, size_t count)
 {
     const u8 *line_end = reply.len ? memchr(reply.at, '\n', reply.len) : NULL;
