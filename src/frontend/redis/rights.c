@@ -497,12 +497,21 @@ static bool may_stay(struct client *c)
     return true;
 }
 
+static bool may_still_subscribe(struct client *c, enum channel_kind kind, str name)
+{
+    enum access_scope scope = access_scope(c->door->access, &c->principal);
+
+    if (scope == ACCESS_ALL || (c->job && !c->job->user.len)) return true;
+    if (scope == ACCESS_NEEDS_LOGIN)
+        return c->door->config->sentinel_anonymous && kind != CHANNEL_SHARD &&
+               sentinel_announces_on(name);
+    return may_listen_to(c, kind, name);
+}
+
 bool redis_rights_keep_channel(struct client *c, enum channel_kind kind, str name)
 {
     if (c->gone || c->closed) return false;
-    if (c->job && !c->job->user.len) return true;
-    if (access_scope(c->door->access, &c->principal) == ACCESS_ALL || may_listen_to(c, kind, name))
-        return true;
+    if (may_still_subscribe(c, kind, name)) return true;
     redis_client_close_now(c);
     return false;
 }

@@ -115,10 +115,8 @@ static bool is_one_of(str name, const char *const *names, size_t count)
     return false;
 }
 
-bool sentinel_is_discovery(const struct redis_command *cmd, const str *argv, u32 argc)
+bool sentinel_announces_on(str channel)
 {
-    static const char *const commands[] = {"ping", "client|setinfo", "client|setname",
-                                           "unsubscribe", "punsubscribe"};
     static const char *const channels[] = {SENTINEL_SWITCH_CHANNEL,
                                            "switch-master",
                                            "+sdown",
@@ -132,11 +130,19 @@ bool sentinel_is_discovery(const struct redis_command *cmd, const str *argv, u32
                                            "+slave-reconf-done",
                                            "+replica-reconf-done"};
 
+    return is_one_of(channel, channels, ARRAY_LEN(channels));
+}
+
+bool sentinel_is_discovery(const struct redis_command *cmd, const str *argv, u32 argc)
+{
+    static const char *const commands[] = {"ping", "client|setinfo", "client|setname",
+                                           "unsubscribe", "punsubscribe"};
+
     if (cmd->serve != door_subscribe && cmd->serve != door_psubscribe)
         return !strcmp(cmd->group, "sentinel") ||
                is_one_of(str_of(cmd->name), commands, ARRAY_LEN(commands));
     for (u32 i = 1; i < argc; i++)
-        if (!is_one_of(argv[i], channels, ARRAY_LEN(channels))) return false;
+        if (!sentinel_announces_on(argv[i])) return false;
     return true;
 }
 

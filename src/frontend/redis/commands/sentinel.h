@@ -22,3 +22,4 @@ void sentinel_turn(struct redis_door *d);
 /* Does a library send this to a sentinel? None of these commands shows a key, or a message on a
  * channel of an application. */
 bool sentinel_is_discovery(const struct redis_command *cmd, const str *argv, u32 argc);
+bool sentinel_announces_on(str channel); /* or a pattern that clients use for such channels */
