@@ -75,7 +75,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct acl_log acl_log;            /* commands/acl_log.c */
     struct retries retries;            /* retry.c */
     struct rcblock *entries;           /* dispatch.c: where the next write's entry lies */
-    struct buf exec;                   /* commands/transaction.c: a reply that is put together */
+    struct buf exec;                   /* commands/queued_locals.c: the reply of an EXEC */
     struct stale_read stale_read;      /* sample_commands.c */
     struct remembered remembered;      /* commands/remembered.c */
     struct sentinel sentinel;          /* commands/sentinel.c */
