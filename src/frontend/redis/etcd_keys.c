@@ -3,14 +3,14 @@
 #include "frontend/redis/etcd_keys.h"
 
 #include "base/glob.h"
+#include "base/meter.h"
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/etcd_cursors.h"
+#include "frontend/redis/long_call.h"
 #include "frontend/redis/place.h"
-#include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/rights.h"
-#include "frontend/redis/txn/workplace.h"
 #include "model/mvcc/reply.h"
 #include "security/auth/range.h"
 #include "server/access/authorize.h"
@@ -346,75 +346,50 @@ static void put_scan(struct slot *s, struct reader *results, struct reader match
     rights_question_done(&q);
 }
 
-struct scan { /* a page on its way through the pattern */
-    struct awaited awaited;
-    struct sliced_task task;
-    struct meter meter;
-    struct buf pattern, results, matches;
-    bool is_left;
+struct matching {
+    struct meter *meter;
+    const struct client *client;
 };
 
-static bool spend(void *scan, size_t bytes)
+static bool spend(void *matching, size_t bytes)
 {
-    struct scan *x = scan;
+    const struct matching *m = matching;
 
-    meter_work(&x->meter, 4 * bytes);
-    return !x->is_left;
+    meter_work(m->meter, 4 * bytes);
+    return !m->client->gone;
 }
 
-static void match_keys(struct sliced_task *task, struct meter_scheduler *scheduler)
+/* All keys are matched first, because the user's rules may change while the meter yields. */
+static void match_and_put_scan(struct slot *s, str results, struct meter *meter,
+                               struct resp_writer *w)
 {
-    struct scan *x = CONTAINER_OF(task, struct scan, task);
-    struct reader results = reader_of(buf_str(&x->results));
-    struct mvcc_result result;
+    struct matching m = {meter, s->client};
+    struct reader r = reader_of(results);
+    struct mvcc_result result = {0};
+    struct buf matches = {0};
 
-    x->meter.scheduler = scheduler;
-    if (!mvcc_result_next(&results, &result)) return;
-    for (struct mvcc_row row; mvcc_row_next(&result.rows, &row);)
-        buf_append_u8(&x->matches, glob_match_metered(buf_str(&x->pattern), row.key, spend, x));
+    if (mvcc_result_next(&r, &result))
+        for (struct mvcc_row row; mvcc_row_next(&result.rows, &row);)
+            buf_append_u8(&matches, glob_match_metered(buf_str(&s->bytes), row.key, spend, &m));
+    r = reader_of(results);
+    put_scan(s, &r, reader_of(buf_str(&matches)), w);
+    buf_done(&matches);
 }
 
-static void answer_scan(struct awaited *a)
+static void scan_in_slices(struct call *call)
 {
-    struct scan *x = CONTAINER_OF(a, struct scan, awaited);
-    const struct translation *t = a->slot->state;
-    struct reader results = reader_of(buf_str(&x->results));
-    struct buf out = {0};
-
-    put_scan(a->slot, &results, reader_of(buf_str(&x->matches)),
-             &(struct resp_writer){&out, t->proto});
-    redis_slot_answer(a->slot, buf_str(&out));
-    buf_done(&out);
+    match_and_put_scan(redis_long_call_slot(call), call->argv[0], redis_long_call_meter(call),
+                       &call->w);
 }
 
-static void leave_scan(struct awaited *a) { CONTAINER_OF(a, struct scan, awaited)->is_left = true; }
-
-static void on_matched(struct sliced_task *task, bool is_cancelled)
+static void finish_scan(struct slot *s, struct reader body, struct resp_writer *w)
 {
-    struct scan *x = CONTAINER_OF(task, struct scan, task);
+    str results = reader_str(&body, reader_left(&body));
 
-    if (!is_cancelled && !x->is_left) awaited_close(&x->awaited);
-    buf_done(&x->pattern);
-    buf_done(&x->results);
-    buf_done(&x->matches);
-    mem_free(x);
-}
-
-static void finish_scan(struct slot *s, struct reader results)
-{
-    struct scan *x = mem_alloc(sizeof *x);
-
-    *x = (struct scan){.awaited = {.answer = answer_scan, .free = leave_scan},
-                       .task = {.run = match_keys, .done = on_matched}};
-    buf_append_str(&x->pattern, buf_str(&s->bytes));
-    buf_append_str(&x->results, reader_str(&results, reader_left(&results)));
-    awaited_begin(&x->awaited, s);
-    if (x->pattern.len * x->results.len > INLINE_MATCH_MAX) {
-        sliced_start(&s->client->door->workplaces->tasks, s->ask.keyspace, &x->task);
-    } else {
-        match_keys(&x->task, NULL);
-        on_matched(&x->task, false);
-    }
+    if (s->bytes.len * results.len > INLINE_MATCH_MAX)
+        redis_long_call_start(s, scan_in_slices, &results, 1);
+    else
+        match_and_put_scan(s, results, NULL, w);
 }
 
 static void put_failure(u8 status, struct resp_writer *w)
@@ -441,7 +416,7 @@ static void finish(struct slot *s, const struct gateway_reply *answer)
     else if (reply.status)
         put_failure(reply.status, &w);
     else if (t->operation == OP_SCAN)
-        finish_scan(s, reply.body);
+        finish_scan(s, reply.body, &w);
     else
         put_txn(t, &reply.body, &w);
     if (out.len) redis_slot_answer(s, buf_str(&out));
