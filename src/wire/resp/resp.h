@@ -72,6 +72,7 @@ void resp_push(struct resp_writer *w, size_t count);
 void resp_bool(struct resp_writer *w, bool v);     /* :1 / :0 in RESP2 */
 void resp_double(struct resp_writer *w, double v); /* bulk in RESP2, 17 significant digits as Redis */
 void resp_verbatim_txt(struct resp_writer *w, str s); /* bulk in RESP2 */
+void resp_verbatim_txt_head(struct resp_writer *w, size_t len); /* the text and CRLF must follow */
 
 #define RESP_I64_TEXT 20
 /* Decimal text of v, not NUL-terminated; returns its length. */

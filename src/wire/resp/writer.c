@@ -171,14 +171,19 @@ void resp_double(struct resp_writer *w, double v)
         resp_bulk_text(w, text);
 }
 
-void resp_verbatim_txt(struct resp_writer *w, str s)
+void resp_verbatim_txt_head(struct resp_writer *w, size_t len)
 {
     if (w->proto < 3) {
-        resp_bulk(w, s);
+        put_header(w->out, '$', (i64)len);
         return;
     }
-    put_header(w->out, '=', (i64)s.len + 4);
+    put_header(w->out, '=', (i64)len + 4);
     buf_append(w->out, "txt:", 4);
+}
+
+void resp_verbatim_txt(struct resp_writer *w, str s)
+{
+    resp_verbatim_txt_head(w, s.len);
     buf_append_str(w->out, s);
     buf_append(w->out, "\r\n", 2);
 }

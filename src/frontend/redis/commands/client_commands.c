@@ -96,7 +96,11 @@ void door_client_list(struct call *call)
     if (!client_filter_check(call)) return;
     if (names_only_ids(call) && redis_long_call_defers(call, call->argc)) return;
     (names_only_ids(call) ? describe_ids : describe_matching)(call, &text);
-    resp_verbatim_txt(&call->w, buf_str(&text));
+    resp_verbatim_txt_head(&call->w, text.len);
+    for (struct reader r = reader_of(buf_str(&text));
+         reader_left(&r) && redis_long_call_step(call);)
+        buf_append_str(call->w.out, reader_str(&r, size_min(reader_left(&r), 64 * KIB)));
+    buf_append_text(call->w.out, "\r\n");
     buf_done(&text);
 }
 
