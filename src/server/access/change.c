@@ -267,7 +267,8 @@ const char *access_change(const struct core *map, struct access_wish *w, struct 
     if (w->is_role) r->on = true;
     const char *problem = take_words(map, r, w);
     if (!problem) auth_rules_print(r, rules);
-    if (!problem && rules->len > UINT16_MAX) /* the core refuses what a command can encode */
+    /* A command cannot encode longer rules. Up to this length, the core itself checks the limit. */
+    if (!problem && rules->len > UINT16_MAX)
         problem = "the rules of one user are at most 16384 bytes: move shared rules into a role";
     if (!problem && locks_out(map, w, buf_str(rules))) problem = locked_out;
     auth_rules_free(r);
