@@ -105,6 +105,17 @@ def many_scripts(directory):
         )
 
 
+def long_exec(directory):
+    """All replies together would have 400 MB."""
+    with tenants(directory, "64MB", "--memory-strict", names=["hog"]) as (node, hog):
+        before = node.memory_kb("VmHWM")
+        hog.pipeline([("MULTI",), ("SET", "k", 1), *[("COMMAND", "DOCS")] * 2000, ("PING",)])
+        replies = hog.must("EXEC")
+        same([replies[0], replies[-1], hog.call("GET", "k")], ["OK", "PONG", b"1"])
+        expect("limit=memory.node" in str(replies[-2]), "the last listing is not refused")
+        expect(node.memory_kb("VmHWM") < before + 64 * KIB, "the replies exceed the budget")
+
+
 def pinned(directory):
     with tenants(directory, "64MB", "--memory-strict") as (node, shop, hog):
         hog.must("SET", "k", "v")
@@ -127,5 +138,6 @@ CASES = [
     ("a query holds each parameter once", parameters),
     ("only a strict node stops a large script", large_script),
     ("scripts that do not fit together take turns", many_scripts),
+    ("a strict node refuses the listings of an EXEC, not its writes", long_exec),
     ("a strict node refuses growth only to the owner of pinned state", pinned),
 ]
