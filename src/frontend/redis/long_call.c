@@ -56,7 +56,7 @@ static void on_done(struct sliced_task *task, bool is_cancelled)
         work_memory_reply_refusal(reply);
     }
     if (!is_cancelled && l->counted)
-        counted_seal_buffer(l->counted, reply);
+        counted_seal(l->counted, reply);
     else if (!is_cancelled)
         redis_slot_answer_buffer(l->slot, reply);
     buf_done(&l->args);

@@ -223,7 +223,7 @@ TEST(long_call, messages_follow_the_reply_of_an_exec_that_subscribes)
     cluster_close(&s.cf);
 }
 
-TEST(long_call, many_channels_are_listed_in_order)
+static struct scene scene_with_many_channels(void)
 {
     struct scene s = scene_open();
 
@@ -234,9 +234,57 @@ TEST(long_call, many_channels_are_listed_in_order)
         (void)snprintf(request, sizeof request, "SUBSCRIBE %01000u\r\n", i);
         fixture_send(s.f, s.wide, request);
     }
+    return s;
+}
+
+TEST(long_call, many_channels_are_listed_in_order)
+{
+    struct scene s = scene_with_many_channels();
+
     fixture_send(s.f, s.other, "PUBSUB CHANNELS\r\nPING\r\n");
     CHECK_EQ(count_of(s.other, "$"), MANY + 100);
     CHECK(ends_with(s.other, "k998\r\n$4\r\nk999\r\n+PONG\r\n"));
+    buf_clear(&s.other->got);
+    fixture_send(s.f, s.other, "MULTI\r\nPUBSUB CHANNELS\r\nPUBLISH k0 x\r\nEXEC\r\nPING\r\n");
+    CHECK_EQ(count_of(s.other, "$"), MANY + 100);
+    CHECK(ends_with(s.other, "k998\r\n$4\r\nk999\r\n:1\r\n+PONG\r\n"));
+    cluster_close(&s.cf);
+}
+
+TEST(long_call, a_client_can_hang_up_while_its_channels_are_sorted)
+{
+    static const char *const requests[] = {"PUBSUB CHANNELS\r\n",
+                                           "MULTI\r\nPUBSUB CHANNELS\r\nEXEC\r\n"};
+
+    for (u32 i = 0; i < ARRAY_LEN(requests); i++) {
+        struct scene s = scene_with_many_channels();
+        struct redis_door *d = s.f->door;
+        ask(&s, requests[i]);
+        for (u32 step = 0; step < 100000 && list_is_empty(&d->long_calls.queues); step++) {
+            sliced_run_now(&d->backlog, ORDERS);
+            others_take_own_replies(d);
+        }
+        sliced_run_now(&d->long_calls, ORDERS);
+        CHECK(!list_is_empty(&d->long_calls.queues));
+        fixture_hang_up(s.f, s.other);
+        CHECK(list_is_empty(&d->long_calls.queues));
+        cluster_close(&s.cf);
+    }
+}
+
+TEST(long_call, client_reply_and_client_caching_act_as_in_a_short_exec)
+{
+    struct scene s = scene_open();
+
+    fixture_send(s.f, s.wide, "HELLO 3\r\nCLIENT TRACKING ON OPTOUT\r\nMULTI\r\n");
+    begin(&s, "COMMAND INFO", "CLIENT CACHING NO\r\nEXEC\r\nCLIENT TRACKINGINFO\r\nMULTI\r\n");
+    fixture_turn(s.f);
+    CHECK_EQ(count_of(s.wide, "optout"), 1);
+    CHECK_EQ(count_of(s.wide, "caching-no"), 0);
+    buf_clear(&s.wide->got);
+    begin(&s, "COMMAND INFO", "CLIENT REPLY OFF\r\nEXEC\r\nCLIENT REPLY ON\r\n");
+    fixture_turn(s.f);
+    CHECK_GOT(s.wide, "+QUEUED\r\n+QUEUED\r\n+OK\r\n");
     cluster_close(&s.cf);
 }
 
@@ -292,6 +340,8 @@ TEST_MAIN(RUN(long_call, others_are_served_and_its_own_connection_waits),
           RUN(long_call, the_commands_of_a_long_exec_run_in_steps),
           RUN(long_call, messages_follow_the_reply_of_an_exec_that_subscribes),
           RUN(long_call, many_channels_are_listed_in_order),
+          RUN(long_call, a_client_can_hang_up_while_its_channels_are_sorted),
+          RUN(long_call, client_reply_and_client_caching_act_as_in_a_short_exec),
           RUN(long_call, no_held_message_follows_the_last_unsubscribe),
           RUN(long_call, an_exec_with_many_large_messages_is_not_suspended),
           RUN(long_call, an_exec_with_an_administrative_command_is_never_suspended))

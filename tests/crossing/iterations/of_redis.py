@@ -7,7 +7,7 @@ from lib.commands import NOT_ABOUT_KEYS, read_table, select
 from lib.report import expect
 from lib.resp import RespError
 
-SIZE, MANY = 20_000, 1000
+SIZE, MANY, CHANNELS = 20_000, 1000, 10_000
 PATTERN = "*" + "a" * 500 + "b"  # against LONG_NAME
 LONG_NAME = "a" * 3000
 DOCUMENT = json.dumps({"n": 0, "list": list(range(SIZE)),
@@ -20,6 +20,8 @@ WORDS = {
     "<json>": "return #cjson.encode(cjson.decode(ARGV[1]))",
     "<find>": "return string.find(string.rep('a', 1000), '.-b')",
     "<keys>": "return #redis.call('keys', '*')",
+    "<channels>": "return #redis.call('pubsub', 'channels')",
+    "<publish>": "redis.call('publish', 'c', 'x')",
     "<long>": "local x = 0 " + "".join(f"x = x + {i} " for i in range(SIZE)),
     "<library>": "#!lua name=l\nfor i = 1, 3000 do local x = i ^ 1.5 end "
                  "redis.register_function{function_name='f', flags={'no-writes'}, "
@@ -139,6 +141,9 @@ CONFIG GET x##
 COMMAND DOCS x##
 COMMAND GETKEYSANDFLAGS MGET w:##
 MULTI; PUBLISH c x; COMMAND DOCS x##; EXEC
+SELECT channels; MULTI; PUBSUB CHANNELS; EXEC; SELECT default
+SELECT channels; EVAL <channels> 0; SELECT default
+MULTI; {"EVAL <publish> 0; " * MANY}PING; EXEC
 FLUSHALL
 """
 
@@ -174,6 +179,7 @@ def words_of(request):
 def load(cluster):
     elements = [f"e{i * 7919 % SIZE}" for i in range(SIZE)] + [LONG_NAME]
     cluster.make_keyspace("spread", "partitions=hash:4", "replicas=1")
+    cluster.make_keyspace("channels", "replicas=1")
     cluster.etcd("kv/range", key="aw==")  # waits for the keyspace
     with cluster.node(1).client() as c:
         check_coverage(read_table(c))
@@ -199,7 +205,12 @@ def check_coverage(table):
 
 
 def cases(cluster):
-    with cluster.node(1).client() as c, cluster.node(1).client() as subscriber:
+    node = cluster.node(1)
+    with node.client() as c, node.client() as subscriber, node.client() as of_many:
+        of_many.must("SELECT", "channels")
+        of_many.must("SUBSCRIBE", *(f"c{i * 7919 % CHANNELS}" for i in range(CHANNELS)))
+        for _ in range(CHANNELS - 1):
+            of_many.receive()
         subscriber.must("PSUBSCRIBE", PATTERN)
         subscriber.must("SUBSCRIBE", LONG_NAME)
         reads = {name.upper() for name, row in read_table(c).items() if "readonly" in row.flags}

@@ -343,8 +343,9 @@ static void publish_and_count(struct call *call, const struct message *m)
     redis_slot_expect_short(s);
     redis_slot_is_message(s);
     struct counted *r = counted_new(s);
-    counted_publish(r, m, &r->text);
-    counted_seal(r, STR(""));
+    struct buf text = {0};
+    counted_publish(r, m, &text);
+    counted_seal(r, &text);
 }
 
 static void publish_here(struct call *call, const struct message *m)

@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "base/meter.h"
 #include "frontend/redis/dispatch.h"
-#include "frontend/redis/long_call.h"
 #include "frontend/redis/pubsub/backlog.h"
 #include "frontend/redis/pubsub/deliver.h"
 #include "frontend/redis/pubsub/publish.h"
@@ -18,8 +17,9 @@ enum form {
 };
 
 struct listing {
-    struct gap gap;
+    struct gap gap;         /* its `replies` are the nodes' rows, and later the reply */
     struct awaited awaited; /* not inside MULTI */
+    struct sliced_task sorting;
     enum form form;
     u32 names; /* that were asked for */
     size_t bytes_max;
@@ -83,26 +83,30 @@ static void put_rows(struct resp_writer *w, const struct row *rows, u32 count, u
     }
 }
 
-static void put_listing(struct resp_writer *w, const struct listing *l)
+/* Replaces the nodes' rows with the reply, which is the same in RESP2 and RESP3. */
+static void write_reply(struct listing *l, struct meter *meter)
 {
+    struct buf reply = {0};
+    struct resp_writer w = {&reply, 2};
     u32 count;
+    struct row *rows = rows_of(l->too_many ? STR("") : buf_str(&l->gap.replies), &count);
 
-    if (l->too_many) {
-        resp_error(w, "TOOBIG limit=command.reply-bytes there are too many channels for one reply; "
-                      "name a narrower pattern");
-        return;
-    }
-    struct row *rows = rows_of(buf_str(&l->gap.replies), &count);
-    if (l->form == FORM_ROWS)
-        put_rows(w, rows, count, l->names);
+    if (l->too_many)
+        resp_error(&w,
+                   "TOOBIG limit=command.reply-bytes there are too many channels for one reply; "
+                   "name a narrower pattern");
+    else if (l->form == FORM_ROWS)
+        put_rows(&w, rows, count, l->names);
     else
-        put_names(w, l->form, rows, count, NULL);
+        put_names(&w, l->form, rows, count, meter);
     mem_free(rows);
+    buf_done(&l->gap.replies);
+    l->gap.replies = reply;
 }
 
 static void put_gap(struct gap *g, struct resp_writer *w)
 {
-    put_listing(w, CONTAINER_OF(g, struct listing, gap));
+    buf_append_str(w->out, buf_str(&g->replies));
 }
 
 static void on_answered(struct question *q, str reply)
@@ -116,41 +120,51 @@ static void on_answered(struct question *q, str reply)
     if (exec) exec->listed_bytes += reply.len;
 }
 
-static void on_all_answered(struct question *q)
+static struct awaited *awaited_of(struct listing *l)
 {
-    awaited_close(&CONTAINER_OF(q, struct listing, gap.question)->awaited);
+    return l->gap.of ? &l->gap.of->awaited : &l->awaited;
 }
 
-/* The arguments are the form, as one byte, and the nodes' replies. */
-static void put_names_in_slices(struct call *call)
+static bool has_long_sort(const struct listing *l)
 {
-    u32 count;
-    struct row *rows = rows_of(call->argv[1], &count);
+    return !l->too_many && l->form != FORM_ROWS && l->gap.replies.len > INLINE_SORT_BYTES;
+}
 
-    put_names(&call->w, call->argv[0].at[0], rows, count, redis_long_call_meter(call));
-    mem_free(rows);
+static void sort_in_slices(struct sliced_task *task, struct meter_scheduler *scheduler)
+{
+    write_reply(CONTAINER_OF(task, struct listing, sorting),
+                &(struct meter){.scheduler = scheduler});
+}
+
+static void on_sorted(struct sliced_task *task, bool is_cancelled)
+{
+    if (!is_cancelled) awaited_close(awaited_of(CONTAINER_OF(task, struct listing, sorting)));
+}
+
+static void on_all_answered(struct question *q)
+{
+    struct listing *l = CONTAINER_OF(q, struct listing, gap.question);
+    struct slot *s = awaited_of(l)->slot;
+
+    if (!has_long_sort(l)) {
+        write_reply(l, NULL);
+        awaited_close(awaited_of(l));
+        return;
+    }
+    s->must_end = true; /* the slot keeps the listing, even if the client disconnects */
+    l->sorting = (struct sliced_task){.run = sort_in_slices, .done = on_sorted};
+    sliced_start(&s->client->door->long_calls, s->ask.keyspace, &l->sorting);
 }
 
 static void answer(struct awaited *a)
 {
     struct listing *l = CONTAINER_OF(a, struct listing, awaited);
-    struct buf out = {0};
-    struct resp_writer w = {&out, a->slot->client->settings.proto};
 
-    if (!l->done && !l->too_many && l->form != FORM_ROWS &&
-        l->gap.replies.len > INLINE_SORT_BYTES) {
-        const u8 form = (u8)l->form;
-        const str argv[] = {str_from(&form, 1), buf_str(&l->gap.replies)};
-        redis_long_call_start(a->slot, put_names_in_slices, argv, ARRAY_LEN(argv));
-        return;
-    }
-    put_listing(&w, l);
     if (l->done)
-        l->done(a->slot, l->context, buf_str(&out));
+        l->done(a->slot, l->context, buf_str(&l->gap.replies));
     else
-        redis_slot_answer(a->slot, buf_str(&out));
+        redis_slot_answer_buffer(a->slot, &l->gap.replies);
     l->done = NULL;
-    buf_done(&out);
 }
 
 static void listing_free(struct awaited *a)
@@ -212,18 +226,22 @@ static void list_channels(struct call *call)
                                       call->argv, call->argc, &call->w);
 
     if (!l) return;
-    if (!question_is_open(&l->gap.question)) {
-        put_listing(&call->w, l);
+    bool has_all_rows = !question_is_open(&l->gap.question);
+    if (has_all_rows && !has_long_sort(l)) {
+        write_reply(l, NULL);
+        put_gap(&l->gap, &call->w);
         listing_free(&l->awaited);
         return;
     }
     if (call->in_exec) {
         counted_add_gap(call->counted, &l->gap, call->w.out);
-        return;
+        call->counted->awaited.open++;
+    } else {
+        redis_reply_leave(call->door);
+        call->later = true;
+        awaited_begin(&l->awaited, redis_slot_push(call->client, call->request_bytes));
     }
-    redis_reply_leave(call->door);
-    call->later = true;
-    awaited_begin(&l->awaited, redis_slot_push(call->client, call->request_bytes));
+    if (has_all_rows) on_all_answered(&l->gap.question);
 }
 
 void redis_pubsub_query(struct slot *s, const str *argv, u32 argc, void *context,
@@ -241,7 +259,7 @@ void redis_pubsub_query(struct slot *s, const str *argv, u32 argc, void *context
     l->done = done;
     l->context = context;
     awaited_begin(&l->awaited, s);
-    if (!question_is_open(&l->gap.question)) awaited_close(&l->awaited);
+    if (!question_is_open(&l->gap.question)) on_all_answered(&l->gap.question);
 }
 
 void door_pubsub_channels(struct call *call) { list_channels(call); }

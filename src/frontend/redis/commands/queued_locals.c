@@ -9,8 +9,8 @@
 #include "frontend/redis/pubsub/publish.h"
 #include "replica/machine/work_memory.h"
 
-/* The work of an EXEC is estimated in fast commands, such as PUBLISH. Up to INLINE_WORK_MAX, nothing
- * runs between its commands, so its messages stay together and in the order of the commits. */
+/* The work of an EXEC is estimated in fast commands, such as PUBLISH. Up to INLINE_WORK_MAX, the
+ * EXEC does not yield, so the messages of one EXEC stay together and in the order of the commits. */
 enum { INLINE_WORK_MAX = 32 * 1024, SLOW_COMMAND_WORK = 1024, ITEM_WORK = 32 };
 
 /* Commands that change nothing, and can have very long replies. */
@@ -70,7 +70,7 @@ static void run_local(struct client *c, struct reader *locals, struct counted *c
     entry_command_done(&args);
 }
 
-/* Other clients must not see half of an administrator's changes, so that EXEC is never suspended. */
+/* An EXEC with an administrative change never yields: other clients must not see half of the change. */
 static bool has_long_locals(const struct transaction *t)
 {
     return !t->administers && t->local_work + t->command_count > INLINE_WORK_MAX;
@@ -111,8 +111,8 @@ static const u8 *array_of(str reply, size_t count)
     return number >= 0 && (u64)number == count ? line_end + 1 : NULL;
 }
 
-/* The array of the entry's replies, one element per data command, becomes the array of all. Returns
- * false if `reply` is no such array. */
+/* Merges the entry's replies, one for each data command, with those of the frontend's commands.
+ * Returns false if `reply` is not an array of that length. */
 static bool merge_replies(struct slot *s, str reply, struct counted *counted,
                           struct long_call *long_call, struct resp_writer *w)
 {
@@ -150,7 +150,10 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted,
 static void put_merged(struct slot *s, str reply, struct counted *counted,
                        struct long_call *long_call, struct resp_writer *w)
 {
-    if (merge_replies(s, reply, counted, long_call, w)) return;
+    bool is_merged = merge_replies(s, reply, counted, long_call, w);
+
+    s->client->tracking.caching = CACHING_UNSAID; /* a queued CLIENT CACHING ends with the EXEC */
+    if (is_merged) return;
     buf_clear(w->out);
     resp_error(w, "UNKNOWN the transaction ran, but its replies can not be read");
 }
@@ -162,6 +165,9 @@ static void merge_in_slices(struct call *call)
     struct counted *counted = publishes(s) ? redis_long_call_count(call) : NULL;
 
     put_merged(s, call->argv[0], counted, call->long_call, &call->w);
+    /* As in a short EXEC of such commands, a queued CLIENT REPLY applies to the EXEC's own reply. */
+    if (!counted && array_of(call->argv[0], 0))
+        s->silent = s->client->settings.reply_off || s->client->settings.reply_skip;
     /* Without a subscription, a RESP2 client would take a held message for its next reply. */
     if (s->holds_messages && call->w.proto < 3 && !s->client->subscriber)
         buf_done(&s->tracking.behind);
@@ -187,7 +193,7 @@ static void finish_exec(struct slot *s, const struct gateway_reply *reply)
     buf_clear(out);
     put_merged(s, bytes, counted, NULL, &w);
     if (counted)
-        counted_seal(counted, buf_str(out));
+        counted_seal(counted, out);
     else
         redis_slot_answer(s, buf_str(out));
     if (out->cap > MIB) buf_done(out);
@@ -239,6 +245,5 @@ void redis_locals_exec(struct call *call, const struct transaction *t)
     struct buf out = {0};
     struct resp_writer w = {&out, c->settings.proto};
     run_locals(c, t, counted, &w);
-    counted_seal(counted, buf_str(&out));
-    buf_done(&out);
+    counted_seal(counted, &out);
 }

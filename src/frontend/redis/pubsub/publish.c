@@ -83,9 +83,7 @@ void counted_add_gap(struct counted *r, struct gap *g, const struct buf *text)
 {
     g->of = r;
     g->at = text->len;
-    g->question.done = on_all_answered;
     list_push(&r->gaps, &g->link);
-    if (question_is_open(&g->question)) r->awaited.open++;
 }
 
 static void put_number(struct gap *g, struct resp_writer *w)
@@ -107,6 +105,8 @@ void counted_publish(struct counted *r, const struct message *m, struct buf *tex
     if (!messages_deliver(d, m, NULL, &here)) backlog_add_message(d, m, others_ask_self(d, q));
     d->publisher = NULL;
     n->count += here;
+    q->done = on_all_answered;
+    if (question_is_open(q)) r->awaited.open++;
     counted_add_gap(r, &n->gap, text);
 }
 
@@ -115,21 +115,14 @@ static void on_heard(struct hearing *h)
     awaited_close(&CONTAINER_OF(h, struct counted, hearing)->awaited);
 }
 
-void counted_seal(struct counted *r, str text)
+void counted_seal(struct counted *r, struct buf *text)
 {
-    buf_append_str(&r->text, text);
+    r->text = *text;
+    *text = (struct buf){0};
     r->hearing.done = on_heard;
     if (r->has_subscribed && others_must_hear(r->awaited.slot->client->door, &r->hearing))
         r->awaited.open++;
     awaited_seal(&r->awaited);
-}
-
-void counted_seal_buffer(struct counted *r, struct buf *text)
-{
-    assert(!r->text.cap);
-    r->text = *text;
-    *text = (struct buf){0};
-    counted_seal(r, STR(""));
 }
 
 void messages_publish(struct redis_door *d, const struct message *m)

@@ -22,7 +22,7 @@ struct counted { /* a reply with such numbers */
 struct gap { /* the first member of what fills it; zero to begin */
     struct question question;
     void (*put)(struct gap *g, struct resp_writer *w);
-    struct buf replies; /* of the nodes, one after the other */
+    struct buf replies; /* for `put` */
     struct list link;
     struct counted *of;
     size_t at;         /* in its text */
@@ -30,13 +30,13 @@ struct gap { /* the first member of what fills it; zero to begin */
 };
 
 struct counted *counted_new(struct slot *s);
-/* The gap belongs to the end of `text`, and is freed with the reply. Its question has been asked. */
+/* The gap belongs to the end of `text`, and is freed with the reply. The reply waits for it only if
+ * the caller counts it in `awaited.open`. */
 void counted_add_gap(struct counted *r, struct gap *g, const struct buf *text);
 /* Publishes. The number belongs to the end of `text`, where counted_seal will find it. */
 void counted_publish(struct counted *r, const struct message *m, struct buf *text);
-/* This is the reply but for its numbers. It leaves now, or later. */
-void counted_seal(struct counted *r, str text);
-void counted_seal_buffer(struct counted *r, struct buf *text); /* takes the text, without a copy */
+/* Takes `text`, the reply but for its gaps. The reply leaves now, or later. */
+void counted_seal(struct counted *r, struct buf *text);
 
 /* Without anybody who wants to know the number. */
 void messages_publish(struct redis_door *d, const struct message *m);
