@@ -197,6 +197,36 @@ void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void
  * disconnect for lack of memory, this finishes the list at once. */
 void kafka_for_each_small(struct kafka_call *call, u32 count, kafka_item_fn each, void *context);
 
+/* kafka_for_each_small over a list of lists, such as topics and their partitions. `each` gets one
+ * slice of an inner list, so a long list takes several calls, between which the map may change:
+ *
+ *     if (!at->inner) allocate the results of list at->outer;
+ *     for (u32 i; kafka_slice_next(at, length, &i);) handle element i;
+ */
+struct kafka_slice {
+    u32 outer, inner;
+    enum kafka_error error; /* for the use of `each`; KAFKA_NONE at the start of each inner list */
+    u32 budget;             /* elements left for this iteration */
+    bool is_paused;         /* the inner list has more elements */
+};
+typedef void (*kafka_slice_fn)(struct kafka_call *call, void *context, struct kafka_slice *at);
+void kafka_for_each_nested(struct kafka_call *call, u32 count, kafka_slice_fn each, void *context);
+
+static inline bool kafka_slice_next(struct kafka_slice *at, u32 length, u32 *out)
+{
+    at->is_paused = at->inner < length && !at->budget;
+    if (at->inner == length || at->is_paused) return false;
+    at->budget--;
+    *out = at->inner++;
+    return true;
+}
+
+/* An array of a response whose elements the caller initializes one by one. Unlike KAFKA_NEW_ARRAY,
+ * it takes the same time for any count. */
+#define KAFKA_UNINIT_ARRAY(call, name, count)                                                      \
+    ((struct kafka_##name##_array){                                                                \
+        mem_arena_alloc(&(call)->arena, (count) * sizeof(struct kafka_##name)), count})
+
 /* A sleep that ends early when `signal` is raised, which its owner does before it frees it.
  * `signal` may be NULL. */
 struct kafka_signal {

@@ -169,16 +169,27 @@ void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_st
 #define SMALL_ITEMS_PER_ITERATION 512
 
 struct items {
-    u32 next, count;
+    u32 count;
     kafka_item_fn each;
+    kafka_slice_fn each_slice; /* instead of `each` */
     void *context;
     bool are_small;
+    struct kafka_slice at;
 };
 
 static void run_batch(struct kafka_call *call, struct items *all, u32 most)
 {
-    for (u32 i = 0; i < most && all->next < all->count; i++)
-        all->each(call, all->context, all->next++);
+    struct kafka_slice *at = &all->at;
+
+    for (at->budget = most; at->budget && at->outer < all->count;) {
+        if (all->each)
+            all->each(call, all->context, at->outer);
+        else
+            all->each_slice(call, all->context, at);
+        if (at->is_paused) return;
+        *at = (struct kafka_slice){.outer = at->outer + 1,
+                                   .budget = at->budget ? at->budget - 1 : 0};
+    }
 }
 
 static void run_items(struct kafka_call *call, void *context)
@@ -193,12 +204,12 @@ static void run_items(struct kafka_call *call, void *context)
     u32 most = f->items_at == f->self->now ? 1 : ITEMS_PER_ITERATION;
     f->items_at = f->self->now;
     run_batch(call, all, all->are_small ? SMALL_ITEMS_PER_ITERATION : most);
-    if (all->next == all->count) return;
+    if (all->at.outer == all->count) return;
     size_t counted = call->internal.counted_bytes;
     if (kafka_call_reserve(call, size_max(mem_arena_used(&call->arena), counted) - counted))
         kafka_sleep_until(call, call->frontend->self->now + 1, run_items, all);
     else if (all->are_small)
-        run_batch(call, all, all->count);
+        run_batch(call, all, UINT32_MAX);
     else
         kafka_disconnect(call, "the node has no memory for the response");
 }
@@ -207,7 +218,7 @@ void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void
 {
     struct items *all = kafka_alloc(call, 1, sizeof *all);
 
-    *all = (struct items){0, count, each, context, .are_small = false};
+    *all = (struct items){count, each, .context = context};
     run_items(call, all);
 }
 
@@ -215,6 +226,14 @@ void kafka_for_each_small(struct kafka_call *call, u32 count, kafka_item_fn each
 {
     struct items *all = kafka_alloc(call, 1, sizeof *all);
 
-    *all = (struct items){0, count, each, context, .are_small = true};
+    *all = (struct items){count, each, .context = context, .are_small = true};
+    run_items(call, all);
+}
+
+void kafka_for_each_nested(struct kafka_call *call, u32 count, kafka_slice_fn each, void *context)
+{
+    struct items *all = kafka_alloc(call, 1, sizeof *all);
+
+    *all = (struct items){count, .each_slice = each, .context = context, .are_small = true};
     run_items(call, all);
 }

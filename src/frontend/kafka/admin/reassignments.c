@@ -120,26 +120,23 @@ static void reassign(struct kafka_admin_item item, str name,
     buf_done(&assignment);
 }
 
-struct cursor {
-    u32 topic, first; /* `first` counts the partitions of the earlier topics */
-};
-
-static void reassign_next(struct kafka_call *call, void *context, u32 index)
+static void reassign_in_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
     const struct kafka_alter_partition_reassignments_request *request = call->request;
-    struct kafka_alter_partition_reassignments_response *response = call->response;
-    struct cursor *at = context;
+    const struct kafka_alter_partition_reassignments_response *response = context;
+    const struct kafka_reassignable_topic *t = &request->topics.at[at->outer];
+    struct kafka_reassignable_topic_response *out = &response->responses.at[at->outer];
 
-    while (index - at->first == request->topics.at[at->topic].partitions.count) {
-        at->topic++;
-        at->first = index;
+    if (!at->inner)
+        *out = (struct kafka_reassignable_topic_response){
+            .name = t->name,
+            .partitions = KAFKA_NEW_ARRAY(&call->arena, reassignable_partition_response,
+                                          t->partitions.count)};
+    for (u32 i; kafka_slice_next(at, t->partitions.count, &i);) {
+        struct kafka_reassignable_partition_response *result = &out->partitions.at[i];
+        result->partition_index = t->partitions.at[i].partition_index;
+        reassign(KAFKA_ADMIN_ITEM(call, result), t->name, &t->partitions.at[i]);
     }
-    const struct kafka_reassignable_topic *t = &request->topics.at[at->topic];
-    const struct kafka_reassignable_partition *wanted = &t->partitions.at[index - at->first];
-    struct kafka_reassignable_partition_response *result =
-        &response->responses.at[at->topic].partitions.at[index - at->first];
-    result->partition_index = wanted->partition_index;
-    reassign(KAFKA_ADMIN_ITEM(call, result), t->name, wanted);
 }
 
 void kafka_handle_alter_reassignments(struct kafka_call *call)
@@ -150,20 +147,11 @@ void kafka_handle_alter_reassignments(struct kafka_call *call)
     kafka_set_timeout(call, request->timeout_ms);
     response->allow_replication_factor_change = request->allow_replication_factor_change;
     if (kafka_authorize_cluster(call, KAFKA_OP_ALTER))
-        response->responses = KAFKA_NEW_ARRAY(&call->arena, reassignable_topic_response,
-                                              request->topics.count);
+        response->responses = KAFKA_UNINIT_ARRAY(call, reassignable_topic_response,
+                                                 request->topics.count);
     else
         response->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    u32 count = 0;
-    for (u32 i = 0; i < response->responses.count; i++) {
-        const struct kafka_reassignable_topic *t = &request->topics.at[i];
-        struct kafka_reassignable_topic_response *result = &response->responses.at[i];
-        result->name = t->name;
-        result->partitions = KAFKA_NEW_ARRAY(&call->arena, reassignable_partition_response,
-                                             t->partitions.count);
-        count += t->partitions.count;
-    }
-    kafka_for_each_small(call, count, reassign_next, kafka_alloc(call, 1, sizeof(struct cursor)));
+    kafka_for_each_nested(call, response->responses.count, reassign_in_topic, response);
     kafka_then(call, kafka_respond_owned);
 }
 

@@ -20,32 +20,29 @@ struct kafka_selection kafka_select_all(struct kafka_call *call)
     return all;
 }
 
-struct cursor {
+struct visit {
     struct kafka_selection selection;
     kafka_selected_fn each;
-    u32 topic, next;
 };
 
-static void visit_next(struct kafka_call *call, void *context, u32 number)
+static void visit_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    struct cursor *at = context;
-
-    (void)number;
-    for (; at->next == at->selection.at[at->topic].indexes.count; at->next = 0) at->topic++;
-    struct kafka_selected_topic *t = &at->selection.at[at->topic];
+    const struct visit *v = context;
+    struct kafka_selected_topic *t = &v->selection.at[at->outer];
     const struct core_keyspace *k = kafka_listed_named(kafka_map(call->frontend), t->name);
-    i32 index = t->indexes.at[at->next++];
-    at->each(call, (struct kafka_selected_partition){t, at->topic, index,
-                                                     k ? core_topic_partition(k, index) : NULL});
+
+    for (u32 i; kafka_slice_next(at, t->indexes.count, &i);) {
+        i32 index = t->indexes.at[i];
+        v->each(call, (struct kafka_selected_partition){t, at->outer, index,
+                                                        k ? core_topic_partition(k, index) : NULL});
+    }
 }
 
 void kafka_for_each_selected(struct kafka_call *call, struct kafka_selection selection,
                              kafka_selected_fn each)
 {
-    struct cursor *at = kafka_alloc(call, 1, sizeof *at);
-    u32 count = 0;
+    struct visit *v = kafka_alloc(call, 1, sizeof *v);
 
-    *at = (struct cursor){.selection = selection, .each = each};
-    for (u32 i = 0; i < selection.count; i++) count += selection.at[i].indexes.count;
-    kafka_for_each_small(call, count, visit_next, at);
+    *v = (struct visit){selection, each};
+    kafka_for_each_nested(call, selection.count, visit_topic, v);
 }

@@ -37,7 +37,7 @@ struct kafka_selected_partition {
     const struct core_part *part; /* NULL: it does not exist. Borrowed from the map */
 };
 
-/* kafka_for_each_small over the partitions, in the order of the selection. */
+/* kafka_for_each_nested over the partitions, in the order of the selection. */
 typedef void (*kafka_selected_fn)(struct kafka_call *call, struct kafka_selected_partition p);
 void kafka_for_each_selected(struct kafka_call *call, struct kafka_selection selection,
                              kafka_selected_fn each);
