@@ -40,9 +40,15 @@ bool kafka_admin_take_setting(struct kafka_admin_item item, enum core_topic_scop
     return true;
 }
 
-static bool find_target(struct kafka_call *call, struct kafka_alter_configs_resource_response *r,
-                        struct target *t)
+/* Also names the resource in element `index` of `results`. */
+static bool find_target(struct kafka_call *call,
+                        struct kafka_alter_configs_resource_response *results, u32 index, i8 type,
+                        str name, struct target *t)
 {
+    struct kafka_alter_configs_resource_response *r = &results[index];
+
+    r->resource_type = type;
+    r->resource_name = name;
     *t = (struct target){.item = KAFKA_ADMIN_ITEM(call, r)};
     switch (r->resource_type) {
     case KAFKA_CONFIG_TOPIC:
@@ -144,18 +150,14 @@ static void replace_in_group(struct target *t, const struct kafka_alter_configs_
     finish_group(t, r->resource_name, is_valid && !validate_only, &changes);
 }
 
-static void replace_in_resource(struct kafka_call *call, void *context, u32 index)
+static void replace_in_resource(struct kafka_call *call, void *results, u32 index)
 {
     const struct kafka_alter_configs_request *request = call->request;
-    struct kafka_alter_configs_response *response = call->response;
     const struct kafka_alter_configs_resource *resource = &request->resources.at[index];
-    struct kafka_alter_configs_resource_response *result = &response->responses.at[index];
     struct target t;
 
-    (void)context;
-    result->resource_type = resource->resource_type;
-    result->resource_name = resource->resource_name;
-    if (!find_target(call, result, &t)) return;
+    if (!find_target(call, results, index, resource->resource_type, resource->resource_name, &t))
+        return;
     if (resource->resource_type == KAFKA_CONFIG_GROUP)
         replace_in_group(&t, resource, request->validate_only);
     else if (replace_all(&t, resource->configs))
@@ -169,7 +171,7 @@ void kafka_handle_alter_configs(struct kafka_call *call)
     u32 count = request->resources.count;
 
     response->responses = KAFKA_NEW_ARRAY(&call->arena, alter_configs_resource_response, count);
-    kafka_for_each_small(call, count, replace_in_resource, NULL);
+    kafka_for_each_small(call, count, replace_in_resource, response->responses.at);
     kafka_then(call, kafka_respond_owned);
 }
 
@@ -237,18 +239,14 @@ static void edit_group(struct target *t, const struct kafka_incremental_alter_co
     finish_group(t, r->resource_name, is_valid && !validate_only, &changes);
 }
 
-static void edit_resource(struct kafka_call *call, void *context, u32 index)
+static void edit_resource(struct kafka_call *call, void *results, u32 index)
 {
     const struct kafka_incremental_alter_configs_request *request = call->request;
-    struct kafka_incremental_alter_configs_response *response = call->response;
     const struct kafka_incremental_alter_configs_resource *resource = &request->resources.at[index];
-    struct kafka_alter_configs_resource_response *result = &response->responses.at[index];
     struct target t;
 
-    (void)context;
-    result->resource_type = resource->resource_type;
-    result->resource_name = resource->resource_name;
-    if (!find_target(call, result, &t)) return;
+    if (!find_target(call, results, index, resource->resource_type, resource->resource_name, &t))
+        return;
     if (resource->resource_type == KAFKA_CONFIG_GROUP)
         edit_group(&t, resource, request->validate_only);
     else if (edit_all(&t, resource->configs))
@@ -262,6 +260,6 @@ void kafka_handle_incremental_alter_configs(struct kafka_call *call)
     u32 count = request->resources.count;
 
     response->responses = KAFKA_NEW_ARRAY(&call->arena, alter_configs_resource_response, count);
-    kafka_for_each_small(call, count, edit_resource, NULL);
+    kafka_for_each_small(call, count, edit_resource, response->responses.at);
     kafka_then(call, kafka_respond_owned);
 }
