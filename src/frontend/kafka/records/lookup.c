@@ -32,6 +32,15 @@ struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_opera
     return with_records(k);
 }
 
+struct kafka_topic kafka_topic_of_slice(struct kafka_call *call, enum kafka_operation op, str name,
+                                        struct kafka_slice *at)
+{
+    if (at->error) return (struct kafka_topic){.error = at->error};
+    struct kafka_topic topic = kafka_topic_named(call, op, name);
+    if (!topic.is_internal) at->error = topic.error;
+    return topic;
+}
+
 enum kafka_error kafka_find_partition(struct kafka_call *call, struct kafka_topic topic, i32 index,
                                       i32 epoch, const struct core_part **out)
 {

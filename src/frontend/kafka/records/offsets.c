@@ -59,16 +59,19 @@ static void list_internal_offset(struct kafka_call *call, i64 timestamp,
     result->timestamp = result->leader_epoch = -1;
 }
 
-static void list_offsets(struct kafka_call *call, const struct kafka_list_offsets_topic *asked,
-                         struct kafka_list_offsets_topic_response *out)
+static void list_offsets(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
     const struct kafka_list_offsets_request *request = call->request;
-    struct kafka_topic topic = kafka_topic_named(call, KAFKA_OP_DESCRIBE, asked->name);
+    const struct kafka_list_offsets_response *response = context;
+    const struct kafka_list_offsets_topic *asked = &request->topics.at[at->outer];
+    struct kafka_list_offsets_topic_response *out = &response->topics.at[at->outer];
+    struct kafka_topic topic = kafka_topic_of_slice(call, KAFKA_OP_DESCRIBE, asked->name, at);
 
-    out->name = asked->name;
-    out->partitions = KAFKA_NEW_ARRAY(&call->arena, list_offsets_partition_response,
-                                      asked->partitions.count);
-    for (u32 i = 0; i < asked->partitions.count; i++) {
+    if (!at->inner)
+        *out = (struct kafka_list_offsets_topic_response){
+            asked->name, KAFKA_NEW_ARRAY(&call->arena, list_offsets_partition_response,
+                                         asked->partitions.count)};
+    for (u32 i; kafka_slice_next(at, asked->partitions.count, &i);) {
         const struct kafka_list_offsets_partition *one = &asked->partitions.at[i];
         struct kafka_list_offsets_partition_response *result = &out->partitions.at[i];
         struct topic_request read = {
@@ -96,10 +99,8 @@ void kafka_handle_list_offsets(struct kafka_call *call)
     struct kafka_list_offsets_response *response = call->response;
 
     if (request->timeout_ms > 0) kafka_set_timeout(call, request->timeout_ms);
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, list_offsets_topic_response,
-                                       request->topics.count);
-    for (u32 i = 0; i < request->topics.count; i++)
-        list_offsets(call, &request->topics.at[i], &response->topics.at[i]);
+    response->topics = KAFKA_UNINIT_ARRAY(call, list_offsets_topic_response, request->topics.count);
+    kafka_for_each_nested(call, request->topics.count, list_offsets, response);
     kafka_then(call, kafka_respond_owned);
 }
 
@@ -117,16 +118,19 @@ static void on_epoch_end(struct kafka_call *call, void *context, const struct ka
     result->leader_epoch = found.position.leader_epoch;
 }
 
-static void find_epoch_ends(struct kafka_call *call,
-                            const struct kafka_offset_for_leader_topic *asked,
-                            struct kafka_offset_for_leader_topic_result *out)
+static void find_epoch_ends(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    struct kafka_topic topic = kafka_topic_named(call, KAFKA_OP_DESCRIBE, asked->topic);
+    const struct kafka_offset_for_leader_epoch_request *request = call->request;
+    const struct kafka_offset_for_leader_epoch_response *response = context;
+    const struct kafka_offset_for_leader_topic *asked = &request->topics.at[at->outer];
+    struct kafka_offset_for_leader_topic_result *out = &response->topics.at[at->outer];
+    struct kafka_topic topic = kafka_topic_of_slice(call, KAFKA_OP_DESCRIBE, asked->topic, at);
 
-    out->topic = asked->topic;
-    out->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_for_leader_epoch_end_offset,
-                                      asked->partitions.count);
-    for (u32 i = 0; i < asked->partitions.count; i++) {
+    if (!at->inner)
+        *out = (struct kafka_offset_for_leader_topic_result){
+            asked->topic, KAFKA_NEW_ARRAY(&call->arena, offset_for_leader_epoch_end_offset,
+                                          asked->partitions.count)};
+    for (u32 i; kafka_slice_next(at, asked->partitions.count, &i);) {
         const struct kafka_offset_for_leader_partition *one = &asked->partitions.at[i];
         struct kafka_offset_for_leader_epoch_end_offset *result = &out->partitions.at[i];
         struct topic_request read = {TOPIC_EPOCH_END, .leader_epoch = one->leader_epoch};
@@ -152,10 +156,9 @@ void kafka_handle_offset_for_leader_epoch(struct kafka_call *call)
     const struct kafka_offset_for_leader_epoch_request *request = call->request;
     struct kafka_offset_for_leader_epoch_response *response = call->response;
 
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, offset_for_leader_topic_result,
-                                       request->topics.count);
-    for (u32 i = 0; i < request->topics.count; i++)
-        find_epoch_ends(call, &request->topics.at[i], &response->topics.at[i]);
+    response->topics = KAFKA_UNINIT_ARRAY(call, offset_for_leader_topic_result,
+                                          request->topics.count);
+    kafka_for_each_nested(call, request->topics.count, find_epoch_ends, response);
     kafka_then(call, kafka_respond_owned);
 }
 
@@ -180,15 +183,19 @@ static enum kafka_error check_deletion(struct kafka_call *call, const struct cor
     return offset < TOPIC_LATEST ? KAFKA_OFFSET_OUT_OF_RANGE : KAFKA_NONE;
 }
 
-static void delete_records(struct kafka_call *call, const struct kafka_delete_records_topic *asked,
-                           struct kafka_delete_records_topic_result *out)
+static void delete_records(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    struct kafka_topic topic = kafka_topic_named(call, KAFKA_OP_DELETE, asked->name);
+    const struct kafka_delete_records_request *request = call->request;
+    const struct kafka_delete_records_response *response = context;
+    const struct kafka_delete_records_topic *asked = &request->topics.at[at->outer];
+    struct kafka_delete_records_topic_result *out = &response->topics.at[at->outer];
+    struct kafka_topic topic = kafka_topic_of_slice(call, KAFKA_OP_DELETE, asked->name, at);
 
-    out->name = asked->name;
-    out->partitions = KAFKA_NEW_ARRAY(&call->arena, delete_records_partition_result,
-                                      asked->partitions.count);
-    for (u32 i = 0; i < asked->partitions.count; i++) {
+    if (!at->inner)
+        *out = (struct kafka_delete_records_topic_result){
+            asked->name, KAFKA_NEW_ARRAY(&call->arena, delete_records_partition_result,
+                                         asked->partitions.count)};
+    for (u32 i; kafka_slice_next(at, asked->partitions.count, &i);) {
         const struct kafka_delete_records_partition *one = &asked->partitions.at[i];
         struct kafka_delete_records_partition_result *result = &out->partitions.at[i];
         u64 before = one->offset == TOPIC_LATEST ? TOPIC_END_OFFSET : (u64)one->offset;
@@ -207,22 +214,27 @@ static void delete_records(struct kafka_call *call, const struct kafka_delete_re
     }
 }
 
+static void audit_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
+{
+    const struct kafka_delete_records_response *response = context;
+    const struct kafka_delete_records_topic_result *topic = &response->topics.at[at->outer];
+
+    for (u32 i; kafka_slice_next(at, topic->partitions.count, &i);) {
+        const struct kafka_delete_records_partition_result *result = &topic->partitions.at[i];
+        if (result->error_code && result->error_code != KAFKA_REQUEST_TIMED_OUT) continue;
+        kafka_audit(call,
+                    kafka_printf(&call->arena, "%.*s partition %d", STR_ARG(topic->name),
+                                 result->partition_index),
+                    result->error_code);
+    }
+}
+
 static void audit_and_respond(struct kafka_call *call)
 {
-    const struct kafka_delete_records_response *response = call->response;
+    struct kafka_delete_records_response *response = call->response;
 
-    for (u32 i = 0; i < response->topics.count; i++) {
-        const struct kafka_delete_records_topic_result *topic = &response->topics.at[i];
-        for (u32 k = 0; k < topic->partitions.count; k++) {
-            const struct kafka_delete_records_partition_result *result = &topic->partitions.at[k];
-            if (result->error_code && result->error_code != KAFKA_REQUEST_TIMED_OUT) continue;
-            kafka_audit(call,
-                        kafka_printf(&call->arena, "%.*s partition %d", STR_ARG(topic->name),
-                                     result->partition_index),
-                        result->error_code);
-        }
-    }
-    kafka_respond_owned(call);
+    kafka_for_each_nested(call, response->topics.count, audit_topic, response);
+    kafka_then(call, kafka_respond_owned);
 }
 
 void kafka_handle_delete_records(struct kafka_call *call)
@@ -231,10 +243,8 @@ void kafka_handle_delete_records(struct kafka_call *call)
     struct kafka_delete_records_response *response = call->response;
 
     kafka_set_timeout(call, request->timeout_ms);
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, delete_records_topic_result,
-                                       request->topics.count);
-    for (u32 i = 0; i < request->topics.count; i++)
-        delete_records(call, &request->topics.at[i], &response->topics.at[i]);
+    response->topics = KAFKA_UNINIT_ARRAY(call, delete_records_topic_result, request->topics.count);
+    kafka_for_each_nested(call, request->topics.count, delete_records, response);
     kafka_then(call, audit_and_respond);
 }
 
@@ -270,17 +280,20 @@ static void on_producers(struct kafka_call *call, void *context, const struct ka
 }
 
 /* A tool may ask any replica. Every node answers, with the leader's table. */
-static void describe_producers(struct kafka_call *call,
-                               const struct kafka_describe_producers_topic_request *asked,
-                               struct kafka_topic_response *out)
+static void describe_producers(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    struct kafka_topic topic = kafka_topic_named(call, KAFKA_OP_READ, asked->name);
+    const struct kafka_describe_producers_request *request = call->request;
+    const struct kafka_describe_producers_response *response = context;
+    const struct kafka_describe_producers_topic_request *asked = &request->topics.at[at->outer];
+    struct kafka_topic_response *out = &response->topics.at[at->outer];
+    struct kafka_topic topic = kafka_topic_of_slice(call, KAFKA_OP_READ, asked->name, at);
     const struct topic_request read = {.kind = TOPIC_PRODUCERS};
 
-    out->name = asked->name;
-    out->partitions = KAFKA_NEW_ARRAY(&call->arena, partition_response,
-                                      asked->partition_indexes.count);
-    for (u32 i = 0; i < asked->partition_indexes.count; i++) {
+    if (!at->inner)
+        *out = (struct kafka_topic_response){
+            asked->name,
+            KAFKA_NEW_ARRAY(&call->arena, partition_response, asked->partition_indexes.count)};
+    for (u32 i; kafka_slice_next(at, asked->partition_indexes.count, &i);) {
         struct kafka_partition_response *result = &out->partitions.at[i];
         const struct core_part *p;
 
@@ -300,8 +313,7 @@ void kafka_handle_describe_producers(struct kafka_call *call)
     const struct kafka_describe_producers_request *request = call->request;
     struct kafka_describe_producers_response *response = call->response;
 
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, topic_response, request->topics.count);
-    for (u32 i = 0; i < request->topics.count; i++)
-        describe_producers(call, &request->topics.at[i], &response->topics.at[i]);
+    response->topics = KAFKA_UNINIT_ARRAY(call, topic_response, request->topics.count);
+    kafka_for_each_nested(call, request->topics.count, describe_producers, response);
     kafka_then(call, kafka_respond_owned);
 }

@@ -19,20 +19,19 @@ static void on_marked(struct kafka_call *call, void *context, const struct kafka
 }
 
 static void abort_in_topic(struct kafka_call *call, const struct kafka_writable_txn_marker *marker,
-                           const struct kafka_writable_txn_marker_topic *in,
-                           enum kafka_error refusal,
+                           const struct kafka_writable_txn_marker_topic *in, struct kafka_slice *at,
                            struct kafka_writable_txn_marker_topic_result *out)
 {
-    struct kafka_topic topic = refusal ? (struct kafka_topic){.error = refusal}
-                                       : kafka_topic_named(call, KAFKA_OP_DESCRIBE, in->name);
+    struct kafka_topic topic = kafka_topic_of_slice(call, KAFKA_OP_DESCRIBE, in->name, at);
     struct topic_request write = {TOPIC_MARKER, .marker = {.producer_id = (u64)marker->producer_id,
                                                            .epoch = (u16)marker->producer_epoch}};
     u32 *writes = call->state;
 
-    out->name = in->name;
-    out->partitions = KAFKA_NEW_ARRAY(&call->arena, writable_txn_marker_partition_result,
-                                      in->partition_indexes.count);
-    for (u32 i = 0; i < in->partition_indexes.count; i++) {
+    if (!at->inner)
+        *out = (struct kafka_writable_txn_marker_topic_result){
+            in->name, KAFKA_NEW_ARRAY(&call->arena, writable_txn_marker_partition_result,
+                                      in->partition_indexes.count)};
+    for (u32 i; kafka_slice_next(at, in->partition_indexes.count, &i);) {
         struct kafka_writable_txn_marker_partition_result *result = &out->partitions.at[i];
         const struct core_part *p;
 
@@ -49,24 +48,46 @@ static void abort_in_topic(struct kafka_call *call, const struct kafka_writable_
     }
 }
 
+/* The outer list has an item for each marker, followed by one for each of its topics. */
+struct progress {
+    bool is_allowed;
+    u32 marker, marker_item;
+};
+
+static void abort_next(struct kafka_call *call, void *context, struct kafka_slice *at)
+{
+    const struct kafka_write_txn_markers_request *r = call->request;
+    const struct kafka_write_txn_markers_response *response = call->response;
+    struct progress *p = context;
+
+    if (at->outer - p->marker_item > r->markers.at[p->marker].topics.count) {
+        p->marker++;
+        p->marker_item = at->outer;
+    }
+    const struct kafka_writable_txn_marker *in = &r->markers.at[p->marker];
+    struct kafka_writable_txn_marker_result *out = &response->markers.at[p->marker];
+    if (at->outer == p->marker_item) {
+        *out = (struct kafka_writable_txn_marker_result){
+            in->producer_id,
+            KAFKA_UNINIT_ARRAY(call, writable_txn_marker_topic_result, in->topics.count)};
+        return;
+    }
+    if (in->transaction_result) at->error = KAFKA_INVALID_REQUEST;
+    if (!p->is_allowed) at->error = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    u32 t = at->outer - p->marker_item - 1;
+    abort_in_topic(call, in, &in->topics.at[t], at, &out->topics.at[t]);
+}
+
 void kafka_handle_write_markers(struct kafka_call *call)
 {
     const struct kafka_write_txn_markers_request *r = call->request;
     struct kafka_write_txn_markers_response *response = call->response;
-    bool is_allowed = kafka_authorize_cluster(call, KAFKA_OP_ALTER);
+    struct progress *p = kafka_alloc(call, 1, sizeof *p);
+    u32 items = r->markers.count;
 
-    response->markers = KAFKA_NEW_ARRAY(&call->arena, writable_txn_marker_result, r->markers.count);
-    for (u32 m = 0; m < r->markers.count; m++) {
-        const struct kafka_writable_txn_marker *in = &r->markers.at[m];
-        struct kafka_writable_txn_marker_result *out = &response->markers.at[m];
-        enum kafka_error refusal = in->transaction_result ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
-
-        if (!is_allowed) refusal = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-        out->producer_id = in->producer_id;
-        out->topics = KAFKA_NEW_ARRAY(&call->arena, writable_txn_marker_topic_result,
-                                      in->topics.count);
-        for (u32 t = 0; t < in->topics.count; t++)
-            abort_in_topic(call, in, &in->topics.at[t], refusal, &out->topics.at[t]);
-    }
-    kafka_then(call, kafka_respond);
+    p->is_allowed = kafka_authorize_cluster(call, KAFKA_OP_ALTER);
+    response->markers = KAFKA_UNINIT_ARRAY(call, writable_txn_marker_result, r->markers.count);
+    for (u32 m = 0; m < r->markers.count; m++) items += r->markers.at[m].topics.count;
+    kafka_for_each_nested(call, items, abort_next, p);
+    kafka_then(call, kafka_respond_owned);
 }
