@@ -65,6 +65,15 @@ struct coordinator_partition kafka_partition_key(const struct core_keyspace *top
 
 /* ---- offset_commit.c ---- */
 
+/* The state of a call that collects one entry from its partitions over several iterations, or the
+ * first member of it. */
+struct kafka_collection {
+    struct buf bytes;
+    enum kafka_error error; /* of the whole request */
+};
+void kafka_release_collection(struct kafka_call *call);
+void kafka_sort_collection(struct kafka_call *call); /* into a set; for kafka_offload */
+
 /* The topic of a request about offsets: by its id if there is one, or by name. NULL: see *error. */
 const struct core_keyspace *kafka_find_offset_topic(struct kafka_call *call,
                                                     enum kafka_operation op, str name,

@@ -126,16 +126,16 @@ static void end_deletion(struct kafka_call *call, enum kafka_error error)
 
     response->error_code = error;
     if (error) response->topics.count = 0;
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
 static void on_offsets_deleted(struct kafka_call *call, void *context,
                                const struct kafka_reply *reply)
 {
-    const struct deletion *d = context;
-    const struct kafka_offset_delete_response *response = call->response;
-    enum kafka_error error = kafka_group_answer_of(call, d->group.id, reply).error;
-    str id = kafka_group_quoted(call, d->group.id);
+    const struct kafka_offset_delete_request *r = call->request;
+    const struct kafka_offset_delete_response *response = context;
+    enum kafka_error error = kafka_group_answer_of(call, r->group_id, reply).error;
+    str id = kafka_group_quoted(call, r->group_id);
 
     for (u32 t = 0; t < response->topics.count; t++) {
         const struct kafka_offset_delete_response_topic *topic = &response->topics.at[t];
@@ -151,54 +151,69 @@ static void on_offsets_deleted(struct kafka_call *call, void *context,
     end_deletion(call, error);
 }
 
-static void add_topic(struct kafka_call *call, const struct kafka_offset_delete_request_topic *in,
-                      bool is_subscribed, struct kafka_offset_delete_response_topic *result,
-                      struct buf *set)
+static void add_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    enum kafka_error error;
-    const struct core_keyspace *k = kafka_offset_topic(call, KAFKA_OP_READ, in->name,
-                                                       (struct kafka_uuid){0}, &error);
+    const struct deletion *d = context;
+    const struct kafka_offset_delete_response *response = call->response;
+    const struct kafka_offset_delete_request_topic *in = &d->request->topics.at[at->outer];
+    struct kafka_offset_delete_response_topic *result = &response->topics.at[at->outer];
+    struct kafka_offset_deletion *s = call->state;
+    const struct core_keyspace *k =
+        at->error ? NULL : kafka_find_offset_topic(call, KAFKA_OP_READ, in->name, NULL, &at->error);
 
-    result->name = in->name;
-    result->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_delete_response_partition,
-                                         in->partitions.count);
-    for (u32 i = 0; i < in->partitions.count; i++) {
+    if (!at->inner)
+        *result = (struct kafka_offset_delete_response_topic){
+            in->name,
+            KAFKA_NEW_ARRAY(&call->arena, offset_delete_response_partition, in->partitions.count)};
+    for (u32 i; kafka_slice_next(at, in->partitions.count, &i);) {
         struct kafka_offset_delete_response_partition *out = &result->partitions.at[i];
         out->partition_index = in->partitions.at[i].partition_index;
         if (!k) {
-            out->error_code = error;
+            out->error_code = at->error;
         } else if (!core_topic_partition(k, out->partition_index)) {
             out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        } else if (is_subscribed) {
+        } else if (d->is_subscribed[at->outer]) {
             out->error_code = KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
         } else {
             struct coordinator_partition p = coordinator_partition_of(kafka_listed_id(k).bytes,
                                                                       (u32)out->partition_index);
-            buf_append(set, &p, sizeof p);
+            buf_append(&s->set.bytes, &p, sizeof p);
         }
     }
+}
+
+static void delete_offsets(struct kafka_call *call)
+{
+    const struct kafka_offset_delete_request *r = call->request;
+    struct kafka_offset_deletion *s = call->state;
+    enum kafka_error error = KAFKA_NONE;
+    struct coordinator_request request = {.kind = COORDINATOR_DELETE_OFFSETS,
+                                          .group = r->group_id,
+                                          .epoch = s->group_epoch,
+                                          .deleted = buf_str(&s->set.bytes)};
+
+    if (request.deleted.len)
+        error = kafka_group_submit(call, KAFKA_GROUP_WRITE, &request, on_offsets_deleted,
+                                   call->response);
+    if (error || !request.deleted.len) end_deletion(call, error);
+}
+
+static void sort_partitions(struct kafka_call *call)
+{
+    kafka_offload(call, kafka_is_large(call), kafka_sort_collection, delete_offsets);
 }
 
 static void on_marked(struct kafka_call *call, void *context)
 {
     struct deletion *d = context;
-    const struct kafka_offset_delete_request *r = d->request;
+    struct kafka_offset_deletion *s = call->state;
     struct kafka_offset_delete_response *response = call->response;
-    enum kafka_error error = KAFKA_NONE;
-    struct buf set = {0};
 
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, offset_delete_response_topic, r->topics.count);
-    for (u32 t = 0; t < r->topics.count; t++)
-        add_topic(call, &r->topics.at[t], d->is_subscribed[t], &response->topics.at[t], &set);
-    coordinator_set_sort(&set);
-    struct coordinator_request request = {.kind = COORDINATOR_DELETE_OFFSETS,
-                                          .group = r->group_id,
-                                          .epoch = d->group.epoch,
-                                          .deleted = buf_str(&set)};
-    if (set.len)
-        error = kafka_group_submit(call, KAFKA_GROUP_WRITE, &request, on_offsets_deleted, d);
-    if (error || !set.len) end_deletion(call, error);
-    buf_done(&set);
+    s->group_epoch = d->group.epoch;
+    response->topics = KAFKA_UNINIT_ARRAY(call, offset_delete_response_topic,
+                                          d->request->topics.count);
+    kafka_for_each_nested(call, response->topics.count, add_topic, d);
+    kafka_then(call, sort_partitions);
 }
 
 static void on_described(struct kafka_call *call, void *context, const struct kafka_reply *reply)

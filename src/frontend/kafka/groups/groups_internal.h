@@ -116,6 +116,10 @@ struct kafka_consumer_state { /* consumer.c */
 void kafka_handle_consumer_heartbeat(struct kafka_call *call);
 void kafka_release_consumer(struct kafka_call *call);
 
+struct kafka_offset_deletion { /* delete.c */
+    struct kafka_collection set;
+    i32 group_epoch;
+};
 void kafka_handle_offset_commit(struct kafka_call *call); /* offset_commit.c */
 void kafka_handle_offset_fetch(struct kafka_call *call);  /* offset_fetch.c */
 void kafka_handle_offset_delete(struct kafka_call *call); /* delete.c */

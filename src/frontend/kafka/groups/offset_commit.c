@@ -6,6 +6,20 @@
 #define TOPIC_IDS_SINCE     10
 #define MINUTE_MS           60000
 
+void kafka_release_collection(struct kafka_call *call)
+{
+    struct kafka_collection *c = call->state;
+
+    buf_done(&c->bytes);
+}
+
+void kafka_sort_collection(struct kafka_call *call)
+{
+    struct kafka_collection *c = call->state;
+
+    coordinator_set_sort(&c->bytes);
+}
+
 const struct core_keyspace *kafka_find_offset_topic(struct kafka_call *call,
                                                     enum kafka_operation op, str name,
                                                     const struct kafka_uuid *id,
@@ -73,54 +87,68 @@ static void on_committed(struct kafka_call *call, void *context, const struct ka
     end_commit(call, kafka_group_answer_of(call, r->group_id, reply).error);
 }
 
-static void add_topic(struct kafka_call *call, const struct kafka_offset_commit_request_topic *in,
-                      enum kafka_error error, struct kafka_offset_commit_response_topic *result,
-                      struct buf *records)
+static void add_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    const struct core_keyspace *k =
-        error ? NULL : kafka_offset_topic(call, KAFKA_OP_READ, in->name, in->topic_id, &error);
+    const struct kafka_offset_commit_request *r = call->request;
+    const struct kafka_offset_commit_response *response = call->response;
+    const struct kafka_offset_commit_request_topic *in = &r->topics.at[at->outer];
+    struct kafka_offset_commit_response_topic *result = &response->topics.at[at->outer];
+    struct kafka_collection *records = context;
 
-    result->name = in->name;
-    result->topic_id = in->topic_id;
-    result->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_commit_response_partition,
-                                         in->partitions.count);
-    for (u32 i = 0; i < in->partitions.count; i++) {
+    if (!at->inner) {
+        at->error = records->error;
+        *result = (struct kafka_offset_commit_response_topic){
+            .name = in->name,
+            .topic_id = in->topic_id,
+            .partitions = KAFKA_NEW_ARRAY(&call->arena, offset_commit_response_partition,
+                                          in->partitions.count)};
+    }
+    const struct core_keyspace *k = at->error ? NULL
+                                              : kafka_offset_topic(call, KAFKA_OP_READ, in->name,
+                                                                   in->topic_id, &at->error);
+    for (u32 i; kafka_slice_next(at, in->partitions.count, &i);) {
         const struct kafka_offset_commit_request_partition *p = &in->partitions.at[i];
         struct kafka_offset_commit_response_partition *out = &result->partitions.at[i];
         out->partition_index = p->partition_index;
         struct coordinator_offset offset = {.offset = p->committed_offset,
                                             .leader_epoch = p->committed_leader_epoch,
                                             .metadata = p->committed_metadata};
-        out->error_code = (i16)(k ? kafka_add_offset(k, p->partition_index, offset, records)
-                                  : error);
+        out->error_code = (i16)(k ? kafka_add_offset(k, p->partition_index, offset, &records->bytes)
+                                  : at->error);
     }
 }
 
-void kafka_handle_offset_commit(struct kafka_call *call)
+static void commit(struct kafka_call *call)
 {
     const struct kafka_offset_commit_request *r = call->request;
-    struct kafka_offset_commit_response *response = call->response;
-    enum kafka_error error = kafka_authorize(call, KAFKA_OP_READ, KAFKA_ON_GROUP, r->group_id)
-                                 ? KAFKA_NONE
-                                 : KAFKA_GROUP_AUTHORIZATION_FAILED;
-    struct buf records = {0};
-
-    response->topics = KAFKA_NEW_ARRAY(&call->arena, offset_commit_response_topic, r->topics.count);
-    for (u32 t = 0; t < r->topics.count; t++)
-        add_topic(call, &r->topics.at[t], error, &response->topics.at[t], &records);
+    struct kafka_collection *records = call->state;
+    enum kafka_error error = records->error;
     struct coordinator_request request = {
         .kind = COORDINATOR_COMMIT,
         .group = r->group_id,
         .member = r->member_id,
         .instance = r->group_instance_id,
         .epoch = r->generation_id_or_member_epoch,
-        .commit = {.offsets = buf_str(&records),
+        .commit = {.offsets = buf_str(&records->bytes),
                    .retention_ms = r->retention_time_ms > 0 ? (u64)r->retention_time_ms
                                                             : kafka_offset_retention_ms(call),
                    .map_epoch = kafka_group_map_epoch(call),
                    .has_member_epochs = call->version >= MEMBER_EPOCHS_SINCE}};
-    if (records.len)
+    if (records->bytes.len)
         error = kafka_group_submit(call, KAFKA_GROUP_WRITE, &request, on_committed, NULL);
-    if (error || !records.len) end_commit(call, error);
-    buf_done(&records);
+    if (error || !records->bytes.len) end_commit(call, error);
+    buf_done(&records->bytes);
+}
+
+void kafka_handle_offset_commit(struct kafka_call *call)
+{
+    const struct kafka_offset_commit_request *r = call->request;
+    struct kafka_offset_commit_response *response = call->response;
+    struct kafka_collection *records = call->state;
+
+    if (!kafka_authorize(call, KAFKA_OP_READ, KAFKA_ON_GROUP, r->group_id))
+        records->error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    response->topics = KAFKA_UNINIT_ARRAY(call, offset_commit_response_topic, r->topics.count);
+    kafka_for_each_nested(call, r->topics.count, add_topic, records);
+    kafka_then(call, commit);
 }

@@ -79,59 +79,74 @@ static void on_partitions_added(struct kafka_call *call, const struct kafka_grou
         for (u32 i = 0; i < all.count; i++)
             if (!all.at[i].partition_error_code) all.at[i].partition_error_code = answer->error;
     }
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
-/* Returns whether all of the topic's partitions may be added. */
-static bool list_topic(struct kafka_call *call, const struct kafka_add_partitions_to_txn_topic *in,
-                       enum kafka_error refusal,
-                       struct kafka_add_partitions_to_txn_topic_result *out, struct buf *set)
+static void list_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    struct kafka_topic topic = refusal ? (struct kafka_topic){.error = refusal}
-                                       : kafka_topic_named(call, KAFKA_OP_WRITE, in->name);
-    bool is_valid = true;
+    const struct kafka_add_partitions_to_txn_request *r = call->request;
+    const struct kafka_add_partitions_to_txn_response *response = call->response;
+    const struct kafka_add_partitions_to_txn_topic *in = &r->v3_and_below_topics.at[at->outer];
+    struct kafka_add_partitions_to_txn_topic_result *out =
+        &response->results_by_topic_v3_and_below.at[at->outer];
+    const enum kafka_error *refusal = context;
+    struct kafka_collection *set = call->state;
 
-    out->name = in->name;
-    out->results_by_partition = KAFKA_NEW_ARRAY(
-        &call->arena, add_partitions_to_txn_partition_result, in->partitions.count);
-    for (u32 i = 0; i < in->partitions.count; i++) {
+    if (!at->inner) {
+        at->error = *refusal;
+        *out = (struct kafka_add_partitions_to_txn_topic_result){
+            in->name, KAFKA_NEW_ARRAY(&call->arena, add_partitions_to_txn_partition_result,
+                                      in->partitions.count)};
+    }
+    struct kafka_topic topic = kafka_topic_of_slice(call, KAFKA_OP_WRITE, in->name, at);
+    for (u32 i; kafka_slice_next(at, in->partitions.count, &i);) {
         const struct core_part *p;
         i32 index = in->partitions.at[i];
         enum kafka_error error = kafka_find_partition(call, topic, index, KAFKA_ANY_EPOCH, &p);
         out->results_by_partition.at[i].partition_index = index;
         out->results_by_partition.at[i].partition_error_code = error;
-        is_valid &= !error;
-        if (error) continue;
+        if (error) {
+            set->error = error;
+            continue;
+        }
         struct coordinator_partition added = kafka_partition_key(topic.keyspace, index);
-        buf_append(set, &added, sizeof added);
+        buf_append(&set->bytes, &added, sizeof added);
     }
-    return is_valid;
+}
+
+static void enlist_partitions(struct kafka_call *call)
+{
+    const struct kafka_add_partitions_to_txn_request *r = call->request;
+    struct kafka_collection *set = call->state;
+    struct coordinator_transaction asked = {
+        .producer = {r->v3_and_below_producer_id, r->v3_and_below_producer_epoch},
+        .partitions = kafka_copy_str(&call->arena, buf_str(&set->bytes))};
+
+    buf_done(&set->bytes);
+    if (!set->error && asked.partitions.len)
+        kafka_txn_enlist(call, r->v3_and_below_transactional_id, asked, on_partitions_added);
+    else
+        on_partitions_added(call,
+                            &(struct kafka_group_answer){.error = KAFKA_OPERATION_NOT_ATTEMPTED});
+}
+
+static void sort_partitions(struct kafka_call *call)
+{
+    kafka_offload(call, kafka_is_large(call), kafka_sort_collection, enlist_partitions);
 }
 
 void kafka_handle_add_partitions(struct kafka_call *call)
 {
     const struct kafka_add_partitions_to_txn_request *r = call->request;
     struct kafka_add_partitions_to_txn_response *response = call->response;
-    enum kafka_error refusal = kafka_txn_admit(call, r->v3_and_below_transactional_id);
+    enum kafka_error *refusal = kafka_alloc(call, 1, sizeof *refusal);
     u32 count = r->v3_and_below_topics.count;
-    struct buf set = {0};
-    bool is_valid = true;
 
-    response->results_by_topic_v3_and_below = KAFKA_NEW_ARRAY(
-        &call->arena, add_partitions_to_txn_topic_result, count);
-    for (u32 t = 0; t < count; t++)
-        is_valid &= list_topic(call, &r->v3_and_below_topics.at[t], refusal,
-                               &response->results_by_topic_v3_and_below.at[t], &set);
-    coordinator_set_sort(&set);
-    struct coordinator_transaction asked = {
-        .producer = {r->v3_and_below_producer_id, r->v3_and_below_producer_epoch},
-        .partitions = kafka_copy_str(&call->arena, buf_str(&set))};
-    buf_done(&set);
-    if (is_valid && asked.partitions.len)
-        kafka_txn_enlist(call, r->v3_and_below_transactional_id, asked, on_partitions_added);
-    else
-        on_partitions_added(call,
-                            &(struct kafka_group_answer){.error = KAFKA_OPERATION_NOT_ATTEMPTED});
+    *refusal = kafka_txn_admit(call, r->v3_and_below_transactional_id);
+    response->results_by_topic_v3_and_below = KAFKA_UNINIT_ARRAY(
+        call, add_partitions_to_txn_topic_result, count);
+    kafka_for_each_nested(call, count, list_topic, refusal);
+    kafka_then(call, sort_partitions);
 }
 
 /* ---- AddOffsetsToTxn ---- */

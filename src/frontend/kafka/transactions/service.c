@@ -4,12 +4,13 @@
 
 static const struct kafka_handler handlers[] = {
     /* Later versions are for brokers. */
-    {KAFKA_API_ADD_PARTITIONS_TO_TXN, 0, 3, .handle = kafka_handle_add_partitions},
+    {KAFKA_API_ADD_PARTITIONS_TO_TXN, 0, 3, kafka_handle_add_partitions,
+     .state_bytes = sizeof(struct kafka_collection), .release = kafka_release_collection},
     {KAFKA_API_ADD_OFFSETS_TO_TXN, 0, 4, .handle = kafka_handle_add_offsets},
     {KAFKA_API_END_TXN, 0, 5, .handle = kafka_handle_end_txn},
     {KAFKA_API_WRITE_TXN_MARKERS, 1, 2, kafka_handle_write_markers, .state_bytes = sizeof(u32)},
     {KAFKA_API_TXN_OFFSET_COMMIT, 0, 6, kafka_handle_txn_offset_commit,
-     .state_bytes = sizeof(struct coordinator_request)},
+     .state_bytes = sizeof(struct kafka_txn_commit), .release = kafka_release_collection},
     {KAFKA_API_DESCRIBE_TRANSACTIONS, 0, 0, kafka_handle_describe_transactions,
      .state_bytes = sizeof(struct kafka_group_batch)},
     {KAFKA_API_LIST_TRANSACTIONS, 0, 2, kafka_handle_list_transactions,

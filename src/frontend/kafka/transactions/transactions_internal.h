@@ -51,6 +51,11 @@ void kafka_handle_list_transactions(struct kafka_call *call);
 void kafka_release_list_transactions(struct kafka_call *call);
 void kafka_handle_write_markers(struct kafka_call *call); /* abort.c */
 
+struct kafka_txn_commit { /* call->state */
+    struct kafka_collection records;
+    struct coordinator_request stage;
+};
+
 struct kafka_txn_listing { /* call->state */
     struct kafka_group_batch batch;
     struct topic_regex *pattern;
