@@ -43,6 +43,7 @@ static bool delete_group(struct kafka_call *call, u32 index)
     struct coordinator_request request = {.kind = COORDINATOR_DELETE,
                                           .group = r->groups_names.at[index]};
 
+    kafka_init(KAFKA_TYPE(deletable_group_result), result);
     result->group_id = request.group;
     result->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (kafka_authorize(call, KAFKA_OP_DELETE, KAFKA_ON_GROUP, request.group))
@@ -56,9 +57,8 @@ void kafka_handle_delete_groups(struct kafka_call *call)
     const struct kafka_delete_groups_request *r = call->request;
     struct kafka_delete_groups_response *response = call->response;
 
-    response->results = KAFKA_NEW_ARRAY(&call->arena, deletable_group_result,
-                                        r->groups_names.count);
-    kafka_group_each(call, r->groups_names.count, delete_group, kafka_respond);
+    response->results = KAFKA_UNINIT_ARRAY(call, deletable_group_result, r->groups_names.count);
+    kafka_group_each(call, r->groups_names.count, delete_group, kafka_respond_owned);
 }
 
 /* ---- OffsetDelete: a worker checks the subscriptions, because they may be regular expressions ---- */

@@ -88,6 +88,7 @@ static bool start_classic(struct kafka_call *call, u32 index)
     struct kafka_describe_groups_response *response = call->response;
     struct kafka_describe_groups_described_group *result = &response->groups.at[index];
 
+    kafka_init(KAFKA_TYPE(describe_groups_described_group), result);
     result->group_id = r->groups.at[index];
     result->error_code = kafka_group_describe(call, result->group_id, on_classic, result);
     return !result->error_code;
@@ -99,9 +100,8 @@ void kafka_handle_describe_groups(struct kafka_call *call)
     struct kafka_describe_groups_response *response = call->response;
 
     if (!kafka_group_has_room(call, r->groups.count, sizeof *response->groups.at)) return;
-    response->groups = KAFKA_NEW_ARRAY(&call->arena, describe_groups_described_group,
-                                       r->groups.count);
-    kafka_group_each(call, r->groups.count, start_classic, kafka_respond);
+    response->groups = KAFKA_UNINIT_ARRAY(call, describe_groups_described_group, r->groups.count);
+    kafka_group_each(call, r->groups.count, start_classic, kafka_respond_owned);
 }
 
 /* ---- ConsumerGroupDescribe ---- */
@@ -190,6 +190,7 @@ static bool start_consumer(struct kafka_call *call, u32 index)
     struct kafka_consumer_group_describe_response *response = call->response;
     struct kafka_consumer_group_describe_described_group *result = &response->groups.at[index];
 
+    kafka_init(KAFKA_TYPE(consumer_group_describe_described_group), result);
     result->group_id = r->group_ids.at[index];
     result->error_code = kafka_group_describe(call, result->group_id, on_consumer, result);
     return !result->error_code;
@@ -201,7 +202,7 @@ void kafka_handle_consumer_describe(struct kafka_call *call)
     struct kafka_consumer_group_describe_response *response = call->response;
 
     if (!kafka_group_has_room(call, r->group_ids.count, sizeof *response->groups.at)) return;
-    response->groups = KAFKA_NEW_ARRAY(&call->arena, consumer_group_describe_described_group,
-                                       r->group_ids.count);
-    kafka_group_each(call, r->group_ids.count, start_consumer, kafka_respond);
+    response->groups = KAFKA_UNINIT_ARRAY(call, consumer_group_describe_described_group,
+                                          r->group_ids.count);
+    kafka_group_each(call, r->group_ids.count, start_consumer, kafka_respond_owned);
 }

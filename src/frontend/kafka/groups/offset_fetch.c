@@ -193,6 +193,7 @@ static bool start_group(struct kafka_call *call, u32 index)
     struct buf wanted = {0};
     enum kafka_error error = KAFKA_GROUP_AUTHORIZATION_FAILED;
 
+    kafka_init(KAFKA_TYPE(offset_fetch_response_group), result);
     if (kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_GROUP, in.group_id))
         error = list_wanted(call, &in, result, &wanted);
     struct coordinator_request request = {.kind = COORDINATOR_FETCH,
@@ -265,7 +266,7 @@ static void finish(struct kafka_call *call)
         put_group_error(call, groups->error_code);
     else if (call->version < BATCHED_SINCE)
         put_single_group(call, groups);
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
 void kafka_handle_offset_fetch(struct kafka_call *call)
@@ -274,6 +275,6 @@ void kafka_handle_offset_fetch(struct kafka_call *call)
     struct kafka_offset_fetch_response *response = call->response;
     u32 count = call->version < BATCHED_SINCE ? 1 : r->groups.count;
 
-    response->groups = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_group, count);
+    response->groups = KAFKA_UNINIT_ARRAY(call, offset_fetch_response_group, count);
     kafka_group_each(call, count, start_group, finish);
 }

@@ -10,6 +10,7 @@
 #define PAUSE_MIN          (5 * NANOS_MS)
 #define PAUSE_MAX          (100 * NANOS_MS)
 #define BATCH_STEPS        32
+#define BATCH_GROUPS       512 /* counting those that start no step */
 #define RESPONSE_BYTES_MAX (64 * MIB)
 
 static const struct refusal {
@@ -214,9 +215,12 @@ struct coordinator_profile kafka_group_profile(struct kafka_call *call, i32 sess
 static void continue_batch(struct kafka_call *call)
 {
     struct kafka_group_batch *batch = call->state;
+    u64 end = u64_min(batch->count, batch->next + BATCH_GROUPS);
 
-    for (u32 steps = 0; steps < BATCH_STEPS && batch->next < batch->count;)
+    for (u32 steps = 0; steps < BATCH_STEPS && batch->next < end;)
         steps += batch->start(call, batch->next++);
+    if (batch->next < batch->count)
+        kafka_sleep_until(call, call->frontend->self->now + 1, NULL, NULL);
     kafka_then(call, batch->next < batch->count ? continue_batch : batch->finish);
 }
 

@@ -136,6 +136,7 @@ static bool describe(struct kafka_call *call, u32 index)
     struct kafka_share_group_describe_response *response = call->response;
     struct kafka_described_share_group *out = &response->groups.at[index];
 
+    kafka_init(KAFKA_TYPE(described_share_group), out);
     out->group_id = r->group_ids.at[index];
     out->error_code = kafka_group_describe(call, out->group_id, on_described, out);
     return !out->error_code;
@@ -147,6 +148,6 @@ void kafka_handle_share_describe(struct kafka_call *call)
     struct kafka_share_group_describe_response *response = call->response;
 
     if (!kafka_group_has_room(call, r->group_ids.count, sizeof *response->groups.at)) return;
-    response->groups = KAFKA_NEW_ARRAY(&call->arena, described_share_group, r->group_ids.count);
-    kafka_group_each(call, r->group_ids.count, describe, kafka_respond);
+    response->groups = KAFKA_UNINIT_ARRAY(call, described_share_group, r->group_ids.count);
+    kafka_group_each(call, r->group_ids.count, describe, kafka_respond_owned);
 }

@@ -97,6 +97,7 @@ static bool describe_group(struct kafka_call *call, u32 index)
     struct kafka_share_group_offsets *out = &response->groups.at[index];
     struct coordinator_request read = {COORDINATOR_SHARE_CONFIG, .group = in->group_id};
 
+    kafka_init(KAFKA_TYPE(share_group_offsets), out);
     out->group_id = in->group_id;
     if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_GROUP, in->group_id))
         out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
@@ -120,8 +121,8 @@ void kafka_handle_describe_share_offsets(struct kafka_call *call)
     struct kafka_describe_share_group_offsets_response *response = call->response;
 
     if (!kafka_group_has_room(call, r->groups.count, sizeof *response->groups.at)) return;
-    response->groups = KAFKA_NEW_ARRAY(&call->arena, share_group_offsets, r->groups.count);
-    kafka_group_each(call, r->groups.count, describe_group, kafka_respond);
+    response->groups = KAFKA_UNINIT_ARRAY(call, share_group_offsets, r->groups.count);
+    kafka_group_each(call, r->groups.count, describe_group, kafka_respond_owned);
 }
 
 /* ---- AlterShareGroupOffsets ---- */

@@ -50,6 +50,7 @@ static bool describe(struct kafka_call *call, u32 index)
     struct coordinator_request read = {COORDINATOR_DESCRIBE_TRANSACTION,
                                        .group = r->transactional_ids.at[index]};
 
+    kafka_init(KAFKA_TYPE(described_transaction), out);
     out->transactional_id = read.group;
     if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TRANSACTIONAL_ID, read.group))
         out->error_code = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
@@ -70,8 +71,8 @@ void kafka_handle_describe_transactions(struct kafka_call *call)
         kafka_disconnect(call, "DescribeTransactions names too many ids");
         return;
     }
-    response->transaction_states = KAFKA_NEW_ARRAY(&call->arena, described_transaction, count);
-    kafka_group_each(call, count, describe, kafka_respond);
+    response->transaction_states = KAFKA_UNINIT_ARRAY(call, described_transaction, count);
+    kafka_group_each(call, count, describe, kafka_respond_owned);
 }
 
 /* ---- ListTransactions ---- */
