@@ -1,4 +1,5 @@
 /* The table of the APIs for consumer groups. */
+#include "frontend/kafka/brokers.h"
 #include "frontend/kafka/groups/groups_internal.h"
 
 #define WAITS                                                                                      \
@@ -7,7 +8,8 @@
 #define BATCH .state_bytes = sizeof(struct kafka_group_batch)
 
 static const struct kafka_handler handlers[] = {
-    {KAFKA_API_FIND_COORDINATOR, 0, 6, .handle = kafka_handle_find_coordinator},
+    {KAFKA_API_FIND_COORDINATOR, 0, 6, kafka_handle_find_coordinator,
+     .state_bytes = sizeof(struct kafka_broker)},
     {KAFKA_API_JOIN_GROUP, 0, 9, kafka_handle_join_group, WAITS},
     {KAFKA_API_SYNC_GROUP, 0, 5, kafka_handle_sync_group, WAITS},
     {KAFKA_API_HEARTBEAT, 0, 4, .handle = kafka_handle_heartbeat},
