@@ -138,35 +138,43 @@ static int compare_names(const void *a, const void *b)
     return str_compare(*(const str *)a, *(const str *)b);
 }
 
+/* The two functions below may run on a worker, so they cannot use kafka_body. */
+static str move_to_arena(struct kafka_call *call, struct buf *bytes)
+{
+    str copy = kafka_copy_str(&call->arena, bytes->len ? buf_str(bytes) : STR(""));
+
+    buf_done(bytes);
+    return copy;
+}
+
 str kafka_group_sorted_names(struct kafka_call *call, struct kafka_str_array names)
 {
     str *sorted = kafka_alloc(call, names.count, sizeof *sorted);
-    struct buf *list = kafka_body(call);
+    struct buf list = {0};
 
     mem_copy(sorted, names.at, names.count * sizeof *sorted);
     qsort(sorted, names.count, sizeof *sorted, compare_names);
     for (u32 i = 0; i < names.count; i++)
-        if (!i || !str_equal(sorted[i - 1], sorted[i])) coordinator_list_append(sorted[i], list);
-    return kafka_copy_str(&call->arena, buf_str(list));
+        if (!i || !str_equal(sorted[i - 1], sorted[i])) coordinator_list_append(sorted[i], &list);
+    return move_to_arena(call, &list);
 }
 
 str kafka_group_set_of(struct kafka_call *call,
                        struct kafka_consumer_group_heartbeat_topic_partitions_array topics)
 {
-    struct buf *set = kafka_body(call);
+    struct buf set = {0};
 
     /* kafka_group_submit refuses what is longer than the limit. */
     for (u32 t = 0; t < topics.count; t++) {
         for (u32 i = 0; i < topics.at[t].partitions.count; i++) {
             struct coordinator_partition p = coordinator_partition_of(
                 topics.at[t].topic_id.bytes, (u32)topics.at[t].partitions.at[i]);
-            if (set->len > COORDINATOR_GROUP_BYTES_MAX)
-                return kafka_copy_str(&call->arena, buf_str(set));
-            buf_append(set, &p, sizeof p);
+            if (set.len > COORDINATOR_GROUP_BYTES_MAX) return move_to_arena(call, &set);
+            buf_append(&set, &p, sizeof p);
         }
     }
-    coordinator_set_sort(set);
-    return kafka_copy_str(&call->arena, buf_str(set));
+    coordinator_set_sort(&set);
+    return move_to_arena(call, &set);
 }
 
 /* NULL: the request is complete. */
@@ -204,24 +212,45 @@ static enum kafka_error check(struct kafka_call *call, str *message)
         *message = kafka_printf(&call->arena, "the regular expression is refused: %s", problem);
         return KAFKA_INVALID_REGULAR_EXPRESSION;
     }
-    for (u32 i = 0; i < r->subscribed_topic_names.count; i++)
-        if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC,
-                             r->subscribed_topic_names.at[i]))
-            return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return KAFKA_NONE;
 }
 
-void kafka_handle_consumer_heartbeat(struct kafka_call *call)
+static void authorize_topic(struct kafka_call *call, void *context, u32 index)
+{
+    const struct kafka_consumer_group_heartbeat_request *r = call->request;
+    struct kafka_consumer_group_heartbeat_response *response = context;
+
+    if (!response->error_code && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC,
+                                                  r->subscribed_topic_names.at[index]))
+        response->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+static void sort_lists(struct kafka_call *call)
 {
     const struct kafka_consumer_group_heartbeat_request *r = call->request;
     struct kafka_consumer_state *s = call->state;
-    str message = {0};
-    enum kafka_error error = r->member_epoch > 0 ? kafka_group_admit_heartbeat(call, r->group_id)
-                                                 : kafka_group_admit_member(call, r->group_id);
+    struct coordinator_heartbeat *h = &s->request.heartbeat;
 
-    if (!error) error = check(call, &message);
-    if (error) {
-        fail(call, error, message);
+    if (r->subscribed_topic_names.at)
+        h->topics = kafka_group_sorted_names(call, r->subscribed_topic_names);
+    if (r->topic_partitions.at) h->owned = kafka_group_set_of(call, r->topic_partitions);
+}
+
+static void on_sorted(struct kafka_call *call)
+{
+    const struct kafka_consumer_group_heartbeat_request *r = call->request;
+
+    submit(call, r->member_epoch < 0 ? KAFKA_GROUP_WRITE : KAFKA_GROUP_READ);
+}
+
+static void on_authorized(struct kafka_call *call)
+{
+    const struct kafka_consumer_group_heartbeat_request *r = call->request;
+    const struct kafka_consumer_group_heartbeat_response *response = call->response;
+    struct kafka_consumer_state *s = call->state;
+
+    if (response->error_code) {
+        fail(call, response->error_code, (str){0});
         return;
     }
     i32 session_ms = (i32)kafka_group_setting(call, CORE_TOPIC_CONSUMER_SESSION_MS);
@@ -239,11 +268,23 @@ void kafka_handle_consumer_heartbeat(struct kafka_call *call)
     struct coordinator_heartbeat *h = &s->request.heartbeat;
     if (kafka_groups_may_mix(call)) h->flags |= COORDINATOR_MAY_CONVERT;
     if (r->subscribed_topic_regex.at) h->flags |= COORDINATOR_HAS_REGEX;
-    if (r->subscribed_topic_names.at) {
-        h->flags |= COORDINATOR_HAS_TOPICS;
-        h->topics = kafka_group_sorted_names(call, r->subscribed_topic_names);
-    }
+    if (r->subscribed_topic_names.at) h->flags |= COORDINATOR_HAS_TOPICS;
     if (r->topic_partitions.at || !r->member_epoch) h->flags |= COORDINATOR_HAS_OWNED;
-    if (r->topic_partitions.at) h->owned = kafka_group_set_of(call, r->topic_partitions);
-    submit(call, r->member_epoch < 0 ? KAFKA_GROUP_WRITE : KAFKA_GROUP_READ);
+    kafka_offload(call, kafka_is_large(call), sort_lists, on_sorted);
+}
+
+void kafka_handle_consumer_heartbeat(struct kafka_call *call)
+{
+    const struct kafka_consumer_group_heartbeat_request *r = call->request;
+    str message = {0};
+    enum kafka_error error = r->member_epoch > 0 ? kafka_group_admit_heartbeat(call, r->group_id)
+                                                 : kafka_group_admit_member(call, r->group_id);
+
+    if (!error) error = check(call, &message);
+    if (error) {
+        fail(call, error, message);
+        return;
+    }
+    kafka_for_each_small(call, r->subscribed_topic_names.count, authorize_topic, call->response);
+    kafka_then(call, on_authorized);
 }

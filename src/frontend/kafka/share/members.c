@@ -68,32 +68,66 @@ static void submit(struct kafka_call *call, enum kafka_group_access access)
     if (error) fail(call, error, (str){0});
 }
 
-void kafka_handle_share_heartbeat(struct kafka_call *call)
+static void authorize_topic(struct kafka_call *call, void *context, u32 index)
+{
+    const struct kafka_share_group_heartbeat_request *r = call->request;
+    struct kafka_share_group_heartbeat_response *response = context;
+
+    if (!response->error_code && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC,
+                                                  r->subscribed_topic_names.at[index]))
+        response->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+static void sort_topics(struct kafka_call *call)
 {
     const struct kafka_share_group_heartbeat_request *r = call->request;
     struct coordinator_request *request = call->state;
-    struct kafka_str_array names = r->subscribed_topic_names;
-    i32 session_ms = (i32)kafka_group_setting(call, CORE_TOPIC_CONSUMER_SESSION_MS);
-    enum kafka_error error = r->member_epoch > 0 ? kafka_group_admit_heartbeat(call, r->group_id)
-                                                 : kafka_group_admit_member(call, r->group_id);
 
-    if (!error && !r->member_epoch && !names.count) error = KAFKA_INVALID_REQUEST;
-    for (u32 i = 0; i < names.count && !error; i++)
-        if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, names.at[i]))
-            error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    if (error) {
-        fail(call, error, (str){0});
+    request->heartbeat.topics = kafka_group_sorted_names(call, r->subscribed_topic_names);
+}
+
+static void on_sorted(struct kafka_call *call)
+{
+    const struct kafka_share_group_heartbeat_request *r = call->request;
+    /* Only a read refuses an id that JoinGroup has handed out. */
+    bool may_be_pending = !r->member_epoch && r->member_id.len >= COORDINATOR_UUID_BYTES;
+
+    submit(call, r->member_epoch > 0 || may_be_pending ? KAFKA_GROUP_READ : KAFKA_GROUP_WRITE);
+}
+
+static void on_authorized(struct kafka_call *call)
+{
+    const struct kafka_share_group_heartbeat_request *r = call->request;
+    const struct kafka_share_group_heartbeat_response *response = call->response;
+    struct coordinator_request *request = call->state;
+    i32 session_ms = (i32)kafka_group_setting(call, CORE_TOPIC_CONSUMER_SESSION_MS);
+
+    if (response->error_code) {
+        fail(call, response->error_code, (str){0});
         return;
     }
     *request = (struct coordinator_request){
         COORDINATOR_SHARE_HEARTBEAT, r->group_id, r->member_id, .epoch = r->member_epoch,
         .heartbeat = {.profile = kafka_group_profile(call, session_ms, 0),
-                      .flags = names.at ? COORDINATOR_HAS_TOPICS : 0,
-                      .rack = r->rack_id,
-                      .topics = kafka_group_sorted_names(call, names)}};
-    /* Only a read refuses an id that JoinGroup has handed out. */
-    bool may_be_pending = !r->member_epoch && r->member_id.len >= COORDINATOR_UUID_BYTES;
-    submit(call, r->member_epoch > 0 || may_be_pending ? KAFKA_GROUP_READ : KAFKA_GROUP_WRITE);
+                      .flags = r->subscribed_topic_names.at ? COORDINATOR_HAS_TOPICS : 0,
+                      .rack = r->rack_id}};
+    kafka_offload(call, kafka_is_large(call), sort_topics, on_sorted);
+}
+
+void kafka_handle_share_heartbeat(struct kafka_call *call)
+{
+    const struct kafka_share_group_heartbeat_request *r = call->request;
+    u32 count = r->subscribed_topic_names.count;
+    enum kafka_error error = r->member_epoch > 0 ? kafka_group_admit_heartbeat(call, r->group_id)
+                                                 : kafka_group_admit_member(call, r->group_id);
+
+    if (!error && !r->member_epoch && !count) error = KAFKA_INVALID_REQUEST;
+    if (error) {
+        fail(call, error, (str){0});
+        return;
+    }
+    kafka_for_each_small(call, count, authorize_topic, call->response);
+    kafka_then(call, on_authorized);
 }
 
 /* ---- ShareGroupDescribe ---- */
