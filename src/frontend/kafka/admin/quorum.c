@@ -66,17 +66,21 @@ static enum kafka_error describe_quorum(struct kafka_call *call, struct kafka_qu
 }
 
 /* As in Kafka, a request must name exactly the partition of the metadata. */
-static void describe_topic(struct kafka_call *call, const struct kafka_quorum_request_topic *asked,
-                           struct kafka_quorum_topic *out)
+static void describe_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
     const struct kafka_describe_quorum_request *request = call->request;
+    const struct kafka_describe_quorum_response *response = context;
+    const struct kafka_quorum_request_topic *asked = &request->topics.at[at->outer];
+    struct kafka_quorum_topic *out = &response->topics.at[at->outer];
     bool is_metadata = request->topics.count == 1 &&
                        str_equal(asked->topic_name, STR(METADATA_TOPIC)) &&
                        asked->partitions.count == 1 && asked->partitions.at[0].partition_index == 0;
 
-    out->topic_name = asked->topic_name;
-    out->partitions = KAFKA_NEW_ARRAY(&call->arena, quorum_partition, asked->partitions.count);
-    for (u32 i = 0; i < asked->partitions.count; i++) {
+    if (!at->inner)
+        *out = (struct kafka_quorum_topic){
+            asked->topic_name,
+            KAFKA_NEW_ARRAY(&call->arena, quorum_partition, asked->partitions.count)};
+    for (u32 i; kafka_slice_next(at, asked->partitions.count, &i);) {
         struct kafka_quorum_partition *result = &out->partitions.at[i];
         result->partition_index = asked->partitions.at[i].partition_index;
         result->leader_id = -1;
@@ -98,8 +102,7 @@ void kafka_handle_describe_quorum(struct kafka_call *call)
     else if (partitions > CORE_PARTS_MAX)
         response->error_code = KAFKA_INVALID_REQUEST;
     else
-        response->topics = KAFKA_NEW_ARRAY(&call->arena, quorum_topic, request->topics.count);
-    for (u32 i = 0; i < response->topics.count; i++)
-        describe_topic(call, &request->topics.at[i], &response->topics.at[i]);
-    kafka_respond(call);
+        response->topics = KAFKA_UNINIT_ARRAY(call, quorum_topic, request->topics.count);
+    kafka_for_each_nested(call, response->topics.count, describe_topic, response);
+    kafka_then(call, kafka_respond_owned);
 }

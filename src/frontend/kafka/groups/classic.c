@@ -377,7 +377,7 @@ void kafka_handle_leave_group(struct kafka_call *call)
         coordinator_list_append(r->member_id, &leaving);
         coordinator_list_append(STR(""), &leaving);
     }
-    for (u32 i = 0; i < r->members.count; i++) {
+    for (u32 i = 0; i < u64_min(r->members.count, COORDINATOR_MEMBERS_MAX); i++) {
         coordinator_list_append(r->members.at[i].member_id, &leaving);
         coordinator_list_append(r->members.at[i].group_instance_id, &leaving);
     }

@@ -116,6 +116,12 @@ struct kafka_consumer_state { /* consumer.c */
 void kafka_handle_consumer_heartbeat(struct kafka_call *call);
 void kafka_release_consumer(struct kafka_call *call);
 
+struct kafka_group_filter { /* list.c */
+    bool sees_all;
+    u32 phases, types; /* a bit for each that is wanted */
+    u32 cap;           /* of the response's array */
+};
+
 struct kafka_offset_deletion { /* delete.c */
     struct kafka_collection set;
     i32 group_epoch;

@@ -4,15 +4,9 @@
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/groups/groups_internal.h"
 
-struct filter {
-    bool sees_all;
-    u32 phases, types; /* a bit for each that is wanted */
-    u32 cap;           /* of the response's array */
-};
-
 struct listing { /* of one partition */
     u64 part;
-    struct filter *filter;
+    struct kafka_group_filter *filter;
 };
 
 static bool is_wanted(struct kafka_str_array filter, const char *name)
@@ -22,7 +16,7 @@ static bool is_wanted(struct kafka_str_array filter, const char *name)
     return !filter.count;
 }
 
-static void add_group(struct kafka_call *call, struct filter *filter,
+static void add_group(struct kafka_call *call, struct kafka_group_filter *filter,
                       const struct coordinator_group *g)
 {
     struct kafka_list_groups_response *response = call->response;
@@ -76,22 +70,28 @@ static void finish(struct kafka_call *call)
     kafka_respond(call);
 }
 
-void kafka_handle_list_groups(struct kafka_call *call)
+static void read_filters(struct kafka_call *call)
 {
     const struct kafka_list_groups_request *r = call->request;
-    struct kafka_list_groups_response *response = call->response;
-    struct kafka_frontend *f = call->frontend;
-    const struct core_keyspace *coordinator = core_coordinator(kafka_map(f));
-    struct filter *filter = kafka_alloc(call, 1, sizeof *filter);
+    struct kafka_group_filter *filter = call->state;
 
-    filter->sees_all = kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_CLUSTER,
-                                        KAFKA_CLUSTER_NAME);
-    if (MUTANT(access_kafka_lists_all_groups)) filter->sees_all = true;
     for (u32 phase = 0; phase < COORDINATOR_PHASES; phase++)
         if (is_wanted(r->states_filter, coordinator_phase_name(phase)))
             filter->phases |= BIT(phase);
     for (u32 type = 0; type < COORDINATOR_GROUP_TYPES; type++)
         if (is_wanted(r->types_filter, coordinator_type_name(type))) filter->types |= BIT(type);
+}
+
+static void start_listing(struct kafka_call *call)
+{
+    struct kafka_list_groups_response *response = call->response;
+    struct kafka_frontend *f = call->frontend;
+    const struct core_keyspace *coordinator = core_coordinator(kafka_map(f));
+    struct kafka_group_filter *filter = call->state;
+
+    filter->sees_all = kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_CLUSTER,
+                                        KAFKA_CLUSTER_NAME);
+    if (MUTANT(access_kafka_lists_all_groups)) filter->sees_all = true;
     for (u32 i = 0; coordinator && i < coordinator->part_count; i++) {
         node_id broker = kafka_broker_of(f, coordinator->parts[i]);
         if (!broker || !kafka_node_is_alive(f, broker))
@@ -102,4 +102,9 @@ void kafka_handle_list_groups(struct kafka_call *call)
         read_page(call, listing, STR(""));
     }
     kafka_then(call, finish);
+}
+
+void kafka_handle_list_groups(struct kafka_call *call)
+{
+    kafka_offload(call, kafka_is_large(call), read_filters, start_listing);
 }

@@ -24,7 +24,8 @@ static const struct kafka_handler handlers[] = {
     {KAFKA_API_DELETE_GROUPS, 0, 3, kafka_handle_delete_groups, BATCH},
     {KAFKA_API_DESCRIBE_GROUPS, 0, 6, kafka_handle_describe_groups, BATCH},
     {KAFKA_API_CONSUMER_GROUP_DESCRIBE, 0, 1, kafka_handle_consumer_describe, BATCH},
-    {KAFKA_API_LIST_GROUPS, 0, 5, .handle = kafka_handle_list_groups},
+    {KAFKA_API_LIST_GROUPS, 0, 5, kafka_handle_list_groups,
+     .state_bytes = sizeof(struct kafka_group_filter)},
 };
 
 static void init(struct kafka_frontend *f)

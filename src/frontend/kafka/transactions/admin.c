@@ -173,12 +173,15 @@ static void respond_with_list(struct kafka_call *call)
     if (!response->error_code)
         response->transaction_states = (struct kafka_listed_transaction_array){
             found, (u32)(listing->found.len / sizeof(struct kafka_listed_transaction))};
-    kafka_respond(call);
+    kafka_respond_owned(call);
 }
 
 /* Kafka has two further states, which no transaction has here. */
-static u32 read_state_filters(struct kafka_call *call, struct kafka_str_array names)
+static void read_state_filters(struct kafka_call *call)
 {
+    const struct kafka_list_transactions_request *r = call->request;
+    struct kafka_txn_listing *listing = call->state;
+    struct kafka_str_array names = r->state_filters;
     struct kafka_list_transactions_response *response = call->response;
     struct kafka_str_array *unknown = &response->unknown_state_filters;
     u32 states = names.count ? 0 : UINT32_MAX;
@@ -195,10 +198,10 @@ static u32 read_state_filters(struct kafka_call *call, struct kafka_str_array na
             !str_equal(names.at[i], STR("PrepareEpochFence")))
             unknown->at[unknown->count++] = names.at[i];
     }
-    return states;
+    listing->states = states;
 }
 
-void kafka_handle_list_transactions(struct kafka_call *call)
+static void start_listing(struct kafka_call *call)
 {
     const struct kafka_list_transactions_request *r = call->request;
     struct kafka_list_transactions_response *response = call->response;
@@ -207,7 +210,6 @@ void kafka_handle_list_transactions(struct kafka_call *call)
     const struct core_keyspace *coordinator = core_coordinator(kafka_map(f));
     const char *problem;
 
-    listing->states = read_state_filters(call, r->state_filters);
     if (r->producer_id_filters.count > PRODUCER_FILTERS_MAX)
         response->error_code = KAFKA_INVALID_REQUEST;
     if (r->transactional_id_pattern.len &&
@@ -223,6 +225,11 @@ void kafka_handle_list_transactions(struct kafka_call *call)
     }
     read_page(call);
     kafka_then(call, respond_with_list);
+}
+
+void kafka_handle_list_transactions(struct kafka_call *call)
+{
+    kafka_offload(call, kafka_is_large(call), read_state_filters, start_listing);
 }
 
 void kafka_release_list_transactions(struct kafka_call *call)
