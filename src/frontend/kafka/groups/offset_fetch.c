@@ -6,6 +6,7 @@
 
 #define GROUP_ERROR_SINCE 2
 #define BATCHED_SINCE     8
+#define INLINE_SORT_MAX   1024 /* partitions; a worker sorts more */
 
 typedef struct kafka_offset_fetch_response_partitions partition_result;
 typedef struct kafka_offset_fetch_response_topics topic_result;
@@ -35,33 +36,6 @@ static partition_result no_offset(i32 index, enum kafka_error error)
 }
 
 /* ---- the partitions that a request names ---- */
-
-/* "No offset" makes a consumer reset its position, so a node that may lack a topic only because its
- * cluster map is old does not say that. */
-static enum kafka_error list_topic(struct kafka_call *call,
-                                   const struct kafka_offset_fetch_request_topics *in,
-                                   topic_result *result, struct buf *wanted)
-{
-    enum kafka_error error;
-    const struct core_keyspace *k = kafka_offset_topic(call, KAFKA_OP_DESCRIBE, in->name,
-                                                       in->topic_id, &error);
-    bool is_unknown = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-
-    if (is_unknown) error = KAFKA_NONE; /* no offsets */
-    *result = (topic_result){in->name, in->topic_id,
-                             KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partitions,
-                                             in->partition_indexes.count)};
-    if (k) result->topic_id = kafka_listed_id(k);
-    for (u32 i = 0; i < in->partition_indexes.count; i++) {
-        i32 index = in->partition_indexes.at[i];
-        struct coordinator_partition p = coordinator_partition_of(result->topic_id.bytes,
-                                                                  (u32)index);
-        result->partitions.at[i] = no_offset(index, error);
-        if (k) buf_append(wanted, &p, sizeof p);
-    }
-    return is_unknown && kafka_map_may_be_old(call->frontend) ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS
-                                                              : KAFKA_NONE;
-}
 
 static void fill_topic(struct kafka_call *call, struct found found, topic_result *topic)
 {
@@ -148,64 +122,114 @@ static void on_fetched(struct kafka_call *call, void *context, const struct kafk
     mem_free(found.at);
 }
 
-static struct kafka_offset_fetch_request_group single_group(struct kafka_call *call)
+struct query {                                         /* about one group */
+    const struct kafka_offset_fetch_request_group *in; /* NULL before version 8 */
+    group_result *result;
+    struct coordinator_request request;
+    struct coordinator_partition *wanted; /* has room for all partitions that are named */
+    u32 wanted_count;
+};
+
+static struct kafka_offset_fetch_request_topics topic_at(const struct kafka_call *call,
+                                                         const struct query *q, u32 t)
 {
     const struct kafka_offset_fetch_request *r = call->request;
-    struct kafka_offset_fetch_request_group group = {.group_id = r->group_id, .member_epoch = -1};
 
-    if (!r->topics.at) return group;
-    group.topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_request_topics, r->topics.count);
-    for (u32 t = 0; t < r->topics.count; t++) {
-        group.topics.at[t].name = r->topics.at[t].name;
-        group.topics.at[t].partition_indexes = r->topics.at[t].partition_indexes;
-    }
-    return group;
+    if (q->in) return q->in->topics.at[t];
+    return (struct kafka_offset_fetch_request_topics){
+        .name = r->topics.at[t].name, .partition_indexes = r->topics.at[t].partition_indexes};
 }
 
-static enum kafka_error list_wanted(struct kafka_call *call,
-                                    const struct kafka_offset_fetch_request_group *in,
-                                    group_result *result, struct buf *wanted)
+/* May run on a worker. */
+static void sort_wanted(void *context)
 {
-    size_t bytes = 0;
+    struct query *q = context;
+    struct buf set = {0};
 
-    for (u32 t = 0; t < in->topics.count; t++)
-        bytes += sizeof(topic_result) +
-                 in->topics.at[t].partition_indexes.count * sizeof(partition_result);
-    enum kafka_error error = kafka_group_reserve(call, bytes);
-    if (error || !in->topics.at) return error;
-    result->topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_topics, in->topics.count);
-    for (u32 t = 0; t < in->topics.count; t++) {
-        enum kafka_error its = list_topic(call, &in->topics.at[t], &result->topics.at[t], wanted);
-        if (its) error = its;
+    buf_append(&set, q->wanted, q->wanted_count * sizeof *q->wanted);
+    coordinator_set_sort(&set);
+    mem_copy(q->wanted, buf_bytes(&set), set.len);
+    q->request.fetch.partitions = str_from((const void *)q->wanted, set.len);
+    buf_done(&set);
+}
+
+static void submit(struct kafka_call *call, void *context)
+{
+    struct query *q = context;
+
+    if (!q->result->error_code)
+        q->result->error_code = kafka_group_submit(call, KAFKA_GROUP_READ, &q->request, on_fetched,
+                                                   q->result);
+}
+
+/* "No offset" makes a consumer reset its position, so a node that may lack a topic only because its
+ * cluster map is old does not say that. */
+static void list_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
+{
+    struct query *q = context;
+    struct kafka_offset_fetch_request_topics in = topic_at(call, q, at->outer);
+    topic_result *result = &q->result->topics.at[at->outer];
+
+    if (!at->inner) {
+        const struct core_keyspace *k = kafka_offset_topic(call, KAFKA_OP_DESCRIBE, in.name,
+                                                           in.topic_id, &at->error);
+        *result = (topic_result){
+            in.name, k ? kafka_listed_id(k) : in.topic_id,
+            KAFKA_UNINIT_ARRAY(call, offset_fetch_response_partitions, in.partition_indexes.count)};
     }
-    coordinator_set_sort(wanted);
-    return error;
+    bool is_unknown = at->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* it has no offsets */
+    if (is_unknown && kafka_map_may_be_old(call->frontend))
+        q->result->error_code = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    for (u32 i; kafka_slice_next(at, in.partition_indexes.count, &i);) {
+        i32 index = in.partition_indexes.at[i];
+        result->partitions.at[i] = no_offset(index, is_unknown ? KAFKA_NONE : at->error);
+        if (!at->error)
+            q->wanted[q->wanted_count++] = coordinator_partition_of(result->topic_id.bytes,
+                                                                    (u32)index);
+    }
+    if (at->is_paused || at->outer + 1 < q->result->topics.count) return;
+    if (q->wanted_count > INLINE_SORT_MAX) {
+        kafka_run_job(call, sort_wanted, submit, q);
+        return;
+    }
+    sort_wanted(q);
+    submit(call, q);
 }
 
 static bool start_group(struct kafka_call *call, u32 index)
 {
     const struct kafka_offset_fetch_request *r = call->request;
     struct kafka_offset_fetch_response *response = call->response;
-    struct kafka_offset_fetch_request_group in = call->version < BATCHED_SINCE
-                                                     ? single_group(call)
-                                                     : r->groups.at[index];
+    const struct kafka_offset_fetch_request_group *in = call->version < BATCHED_SINCE
+                                                            ? NULL
+                                                            : &r->groups.at[index];
     group_result *result = &response->groups.at[index];
-    struct buf wanted = {0};
-    enum kafka_error error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    bool wants_all = in ? !in->topics.at : !r->topics.at;
+    u32 topics = in ? in->topics.count : r->topics.count;
+    struct query *q = kafka_alloc(call, 1, sizeof *q);
+    size_t partitions = 0;
 
     kafka_init(KAFKA_TYPE(offset_fetch_response_group), result);
-    if (kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_GROUP, in.group_id))
-        error = list_wanted(call, &in, result, &wanted);
-    struct coordinator_request request = {.kind = COORDINATOR_FETCH,
-                                          .group = in.group_id,
-                                          .member = in.member_id,
-                                          .epoch = in.member_epoch,
-                                          .fetch = {!in.topics.at, buf_str(&wanted)}};
-    if (!error) error = kafka_group_submit(call, KAFKA_GROUP_READ, &request, on_fetched, result);
-    buf_done(&wanted);
-    result->group_id = in.group_id;
-    result->error_code = error;
-    return !error;
+    result->group_id = in ? in->group_id : r->group_id;
+    *q = (struct query){in, result,
+                        .request = {.kind = COORDINATOR_FETCH,
+                                    .group = result->group_id,
+                                    .member = in ? in->member_id : (str){0},
+                                    .epoch = in ? in->member_epoch : -1,
+                                    .fetch = {wants_all, STR("")}}};
+    for (u32 t = 0; t < topics; t++) partitions += topic_at(call, q, t).partition_indexes.count;
+    result->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    if (kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_GROUP, result->group_id))
+        result->error_code = kafka_group_reserve(call, topics * sizeof(topic_result) +
+                                                           partitions * sizeof(partition_result));
+    if (result->error_code) return false;
+    if (!wants_all) result->topics = KAFKA_UNINIT_ARRAY(call, offset_fetch_response_topics, topics);
+    q->wanted = mem_arena_alloc(&call->arena, partitions * sizeof *q->wanted);
+    if (topics)
+        kafka_for_each_nested(call, topics, list_topic, q);
+    else
+        submit(call, q);
+    return true;
 }
 
 /* ---- the response ---- */
@@ -251,22 +275,28 @@ static void put_single_group(struct kafka_call *call, const group_result *group)
     }
 }
 
-static void finish(struct kafka_call *call)
+static void convert_response(struct kafka_call *call)
 {
     struct kafka_offset_fetch_response *response = call->response;
     group_result *groups = response->groups.at;
 
     for (u32 i = 0; i < response->groups.count; i++)
         if (groups[i].error_code) groups[i].topics.count = 0;
-    if (call->version < GROUP_ERROR_SINCE && groups->error_code == KAFKA_MESSAGE_TOO_LARGE) {
-        kafka_disconnect(call, "OffsetFetch names too many partitions");
-        return;
-    }
     if (call->version < GROUP_ERROR_SINCE && groups->error_code)
         put_group_error(call, groups->error_code);
     else if (call->version < BATCHED_SINCE)
         put_single_group(call, groups);
-    kafka_respond_owned(call);
+}
+
+static void finish(struct kafka_call *call)
+{
+    const struct kafka_offset_fetch_response *response = call->response;
+
+    if (call->version < GROUP_ERROR_SINCE &&
+        response->groups.at->error_code == KAFKA_MESSAGE_TOO_LARGE)
+        kafka_disconnect(call, "OffsetFetch names too many partitions");
+    else
+        kafka_offload(call, kafka_is_large(call), convert_response, kafka_respond_owned);
 }
 
 void kafka_handle_offset_fetch(struct kafka_call *call)
