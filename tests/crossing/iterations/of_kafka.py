@@ -7,7 +7,7 @@ from lib.kafka import now_ms
 TOPICS, ELEMENTS = 30, 900
 # A second request of these APIs has so many elements.
 WIDE = {"Fetch": 12_000, "OffsetCommit": 30_000, "ElectLeaders": 60_000, "DeleteTopics": 12_000}
-# These get a list of so many topics that do not exist.
+# These get a list of so many topics, groups or keys that do not exist.
 UNKNOWN_TOPICS = 12_000
 TOPIC_LISTS = {
     "CreatePartitions": ("topics", lambda name: {"name": name}),
@@ -16,7 +16,22 @@ TOPIC_LISTS = {
     "AlterConfigs": ("resources", lambda name: {"resource_type": 2, "resource_name": name}),
     "IncrementalAlterConfigs": ("resources",
                                 lambda name: {"resource_type": 2, "resource_name": name}),
+    "ListOffsets": ("topics", lambda name: {"name": name, "partitions": [{}] * 2}),
+    "OffsetForLeaderEpoch": ("topics", lambda name: {"topic": name, "partitions": [{}] * 2}),
+    "DeleteRecords": ("topics", lambda name: {"name": name, "partitions": [{}] * 2}),
+    "DescribeProducers": ("topics", lambda name: {"name": name, "partition_indexes": [0, 1]}),
+    "WriteTxnMarkers": ("markers",
+                        lambda name: {"topics": [{"name": name, "partition_indexes": [0]}]}),
+    "AddPartitionsToTxn": ("v3_and_below_topics", lambda name: {"name": name, "partitions": [0]}),
+    "TxnOffsetCommit": ("topics", lambda name: {"name": name, "partitions": [{}] * 2}),
+    "OffsetFetch": ("topics", lambda name: {"name": name, "partition_indexes": [0, 1]}),
+    "FindCoordinator": ("coordinator_keys", str),
+    # The frontend refuses so long an id without a request to the coordinator.
+    "DeleteGroups": ("groups_names", lambda name: name.ljust(513)),
+    "ShareGroupDescribe": ("group_ids", lambda name: name.ljust(513)),
 }
+# The last versions that take these lists and name topics.
+VERSIONS = {"AddPartitionsToTxn": 3, "TxnOffsetCommit": 5, "OffsetFetch": 7}
 
 
 def value_of(codec, field, number, elements):
@@ -66,7 +81,7 @@ def send_unknown_topics(cluster, api):
     field, item = TOPIC_LISTS[api]
     items = [item(f"unknown-{i}") for i in range(UNKNOWN_TOPICS)]
     with cluster.connect() as c:
-        c.call(api, kafka_wire.APIS[api].max, **{field: items})
+        c.call(api, VERSIONS.get(api, kafka_wire.APIS[api].max), **{field: items})
 
 
 def cases(cluster):
