@@ -76,6 +76,14 @@ struct etcd_response {
 size_t etcd_gathered_bytes_max(const struct etcd_endpoint *e);
 bool etcd_may_gather(const struct etcd_endpoint *e, size_t bytes);
 
+/* A worker thread converts a message that is larger than this. */
+size_t etcd_inline_bytes_max(const struct node_config *config);
+
+/* Sends an encoded response as JSON, and frees `encoded`. call->encoding is set until `then`, which
+ * runs only if the call is still open. */
+void etcd_send_as_json(struct etcd_call *call, struct buf encoded,
+                       void (*then)(struct etcd_call *call));
+
 /* Frees `rows`, which is empty, or is the buffer that r->result.rows reads. */
 void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows);
 

@@ -1,10 +1,12 @@
-/* Sends KV responses. A worker thread sorts and encodes the large ones. */
+/* Sends KV responses. A worker thread sorts and encodes the large ones, and converts large watch
+ * responses to JSON. */
 #include "frontend/etcd/kv.h"
 
 #include "server/node/memory.h"
 
-#define INLINE_PIECE_DIVISOR 32 /* 32 KiB of rows */
+#define INLINE_PIECE_DIVISOR 32 /* 32 KiB */
 #define MEMORY_FACTOR        3  /* the rows, the message, and its encoding */
+#define JSON_MEMORY_FACTOR   8  /* the encoding, the message, and its text */
 
 struct encoding {
     struct offload offload;
@@ -17,6 +19,11 @@ struct encoding {
     size_t gathered_bytes;
     struct work_memory memory;
 };
+
+size_t etcd_inline_bytes_max(const struct node_config *config)
+{
+    return config->etcd_piece_bytes / INLINE_PIECE_DIVISOR;
+}
 
 size_t etcd_gathered_bytes_max(const struct etcd_endpoint *e)
 {
@@ -49,6 +56,19 @@ static void encode(struct offload *o)
     const ProtobufCMessage *message = e->response.build(&arena, &e->response);
 
     if (message) grpc_frame_response(e->method, e->is_json, message, &e->encoded);
+    mem_arena_done(&arena);
+    buf_done(&e->rows);
+}
+
+static void convert(struct offload *o)
+{
+    struct encoding *e = CONTAINER_OF(o, struct encoding, offload);
+    struct mem_arena arena = {0};
+    ProtobufCMessage *message;
+
+    if (!protobuf_decode(e->method->response, buf_str(&e->rows), PROTOBUF_TRUSTED, &arena,
+                         &message))
+        grpc_frame_response(e->method, true, message, &e->encoded);
     mem_arena_done(&arena);
     buf_done(&e->rows);
 }
@@ -91,6 +111,7 @@ static void start(void (*run)(struct offload *o), struct etcd_call *call,
 {
     struct etcd_frontend *f = call->endpoint->frontend;
     struct encoding *e = mem_alloc(sizeof *e);
+    bool has_rows = run != convert;
 
     *e = (struct encoding){.offload = {.run = run, .done = on_encoded},
                            .call = call,
@@ -99,12 +120,13 @@ static void start(void (*run)(struct offload *o), struct etcd_call *call,
                            .is_json = grpc_call_is_json(&call->grpc),
                            .response = *r,
                            .rows = rows,
-                           .gathered_bytes = rows.len};
+                           .gathered_bytes = has_rows ? rows.len : 0};
     buf_append_str(&e->ops, r->ops);
     e->response.ops = buf_str(&e->ops);
     e->response.result.rows = reader_of(buf_str(&e->rows));
-    call->endpoint->gathered_bytes += rows.len;
-    work_memory_count(node_work_budget(f->node), &e->memory, MEMORY_FACTOR * rows.len);
+    call->endpoint->gathered_bytes += e->gathered_bytes;
+    work_memory_count(node_work_budget(f->node), &e->memory,
+                      (has_rows ? MEMORY_FACTOR : JSON_MEMORY_FACTOR) * rows.len);
     call->encoding = &e->offload;
     offload_start(&f->encodings, &e->offload);
 }
@@ -114,11 +136,17 @@ void etcd_prune_rows(struct etcd_call *call, const struct etcd_response *r, stru
     start(prune, call, r, rows);
 }
 
+void etcd_send_as_json(struct etcd_call *call, struct buf encoded,
+                       void (*then)(struct etcd_call *call))
+{
+    start(convert, call, &(struct etcd_response){.then = then}, encoded);
+}
+
 void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows)
 {
     struct etcd_frontend *f = call->endpoint->frontend;
     size_t bytes = reader_left(&r->result.rows), piece = f->self->config.etcd_piece_bytes;
-    bool is_large = bytes > piece / INLINE_PIECE_DIVISOR;
+    bool is_large = bytes > etcd_inline_bytes_max(&f->self->config);
     bool fits = is_large && (rows.len || !call->endpoint->gathered_bytes ||
                              etcd_may_gather(call->endpoint, MEMORY_FACTOR * bytes));
 

@@ -232,7 +232,7 @@ static void on_close(struct etcd_call *call)
 
     if (!s->link.next) return;
     watch_stream_close_watchers(s);
-    watch_stream_drop_output(s);
+    buf_done(&s->unsent);
     list_remove(&s->queued);
     list_remove(&s->link);
     s->link.next = NULL;

@@ -231,7 +231,7 @@ static u32 serve_stream(struct watch_stream *s)
 {
     struct etcd_watches *ws = s->call.endpoint->watches;
 
-    if (s->conversion) return 1; /* its end queues the stream */
+    if (s->call.encoding) return 1; /* its end queues the stream */
     if (!grpc_call_is_writable(&s->call.grpc)) {
         s->was_stalled = true;
         grpc_call_want_writable(&s->call.grpc);

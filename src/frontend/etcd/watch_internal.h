@@ -69,8 +69,7 @@ struct watch_stream {
     bool wants_progress;
     u64 progress_revision;      /* the answer waits until the head is here */
     u64 progress_revision_next; /* of the latest request, which may need another answer */
-    struct offload *conversion; /* watch_output.c: of a large response to JSON */
-    struct buf unsent;          /* gRPC frames that wait for the conversion */
+    struct buf unsent;          /* gRPC frames that wait for call.encoding */
     struct list link;           /* in watches->streams; next is NULL before the start */
     struct list queued;         /* in watches->ready, watches->awaiting_head, or alone */
 };
@@ -169,7 +168,6 @@ bool watch_stream_is_writable(const struct watch_stream *s);
 /* Both always take the response, and keep the order. The first is for one without events. */
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);
 void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 count);
-void watch_stream_drop_output(struct watch_stream *s);
 
 /* ---- watch_delivery.c ---- */
 
