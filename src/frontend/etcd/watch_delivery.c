@@ -79,7 +79,9 @@ struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvc
     w->group = watch_index_hold(&ws->index, span);
     list_push(&w->group->idle, &w->link);
     if (w->stream) {
-        list_push(&w->stream->watchers, &w->in_stream);
+        struct list *watchers = &w->stream->watchers;
+        w->is_future = w->next > ws->head + 1;
+        list_insert_before(w->is_future ? watchers->next : watchers, &w->in_stream);
         hash_table_add(&w->stream->ids, &w->by_id, watch_id_hash(w->id));
         ws->endpoint->watchers++;
     } else {
@@ -209,16 +211,27 @@ void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason)
 /* ---- streams ---- */
 
 /* A client resumes after the revision of a progress notification, so none may lie before the start
- * of a watcher. */
+ * of a watcher. Each call checks one future watcher, and queues the stream for the next. */
+static bool have_all_started(struct watch_stream *s)
+{
+    if (list_is_empty(&s->watchers)) return true;
+    struct etcd_watcher *w = CONTAINER_OF(s->watchers.next, struct etcd_watcher, in_stream);
+
+    if (!w->is_future) return true;
+    if (w->next > w->watches->head + 1) return false;
+    w->is_future = false;
+    list_remove(&w->in_stream);
+    list_push(&s->watchers, &w->in_stream);
+    watch_stream_queue(s);
+    return false;
+}
+
 static void answer_progress(struct watch_stream *s)
 {
     struct etcd_watches *ws = s->call.endpoint->watches;
-    bool is_due = ws->head >= s->progress_revision;
 
     if (s->busy_count && !MUTANT(etcd_progress_ahead_of_events)) return;
-    for (struct list *l = s->watchers.next; is_due && l != &s->watchers; l = l->next)
-        is_due = CONTAINER_OF(l, struct etcd_watcher, in_stream)->next <= ws->head + 1;
-    if (is_due) {
+    if (ws->head >= s->progress_revision && have_all_started(s)) {
         send_progress(s, WATCH_WHOLE_STREAM);
         s->progress_revision = s->progress_revision_next;
         s->wants_progress = ws->head < s->progress_revision;

@@ -49,7 +49,9 @@ struct etcd_watcher {
     i64 id;
     u64 serial; /* in the order of creation */
     u64 next;   /* of an idle watcher only a lower bound: it has had all up to the head */
-    bool prev_kv, no_put, no_delete, fragment, progress_notify;
+    bool prev_kv : 1, no_put : 1, no_delete : 1, fragment : 1, progress_notify : 1;
+    bool
+        is_future; /* it began after the head, and no progress request has seen the head reach it */
     bool is_busy;
     bool is_unverified; /* only the keyspace knows whether `next` is compacted */
     bool had_events;    /* since the last progress notification was due */
@@ -60,7 +62,7 @@ struct etcd_watcher {
 
 struct watch_stream {
     struct etcd_call call;
-    struct list watchers;
+    struct list watchers; /* those with is_future come first */
     struct hash_table ids;
     i64 next_id;
     struct list busy; /* those of the busy watchers that wait for this stream */
