@@ -42,16 +42,6 @@ void watcher_wake(struct etcd_watcher *w, u64 revision)
     wait_for_stream(w);
 }
 
-void watch_group_wake(struct watch_group *group, u64 revision)
-{
-    LIST_EACH_SAFE(l, &group->idle)
-    {
-        struct etcd_watcher *w = CONTAINER_OF(l, struct etcd_watcher, link);
-        if (w->next <= revision || MUTANT(etcd_future_watch_gets_old_events))
-            watcher_wake(w, revision);
-    }
-}
-
 /* After a response. */
 static void place(struct etcd_watcher *w)
 {
@@ -231,7 +221,7 @@ static void answer_progress(struct watch_stream *s)
     struct etcd_watches *ws = s->call.endpoint->watches;
 
     if (s->busy_count && !MUTANT(etcd_progress_ahead_of_events)) return;
-    if (ws->head >= s->progress_revision && have_all_started(s)) {
+    if (!ws->matching.is_active && ws->head >= s->progress_revision && have_all_started(s)) {
         send_progress(s, WATCH_WHOLE_STREAM);
         s->progress_revision = s->progress_revision_next;
         s->wants_progress = ws->head < s->progress_revision;
@@ -286,6 +276,7 @@ void watch_delivery_turn(struct etcd_watches *ws)
 {
     struct list woken;
 
+    watch_feed_match(ws); /* here, so that progress is reported before the feed reads again */
     if (!ws->head) return;
     list_init(&woken);
     list_splice(&woken, &ws->waking);
@@ -305,7 +296,7 @@ void watch_delivery_turn(struct etcd_watches *ws)
         ws->notify_at = watch_now(ws) + watch_config(ws)->etcd_progress_interval;
         if (!ws->notify_revision) ws->notify_revision = watch_revision(ws);
     }
-    if (ws->notify_revision && ws->head >= ws->notify_revision) {
+    if (ws->notify_revision && ws->head >= ws->notify_revision && !ws->matching.is_active) {
         ws->notify_revision = 0;
         notify_progress(ws);
     }

@@ -4,10 +4,12 @@
 #include "frontend/etcd/watch_internal.h"
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "base/search.h"
 
 /* Each watcher that a batch wakes scans the rest of that batch. */
 enum { BATCH_ROWS = 512 };
+enum { MATCH_PIECE_DIVISOR = 128 }; /* 8,192 steps at a time */
 
 /* ---- events ---- */
 
@@ -95,30 +97,103 @@ static void ring_add(struct etcd_watches *ws, struct watch_event *e)
     ws->ring_bytes += sizeof *e + e->bytes;
 }
 
-/* ---- the reader ---- */
+/* ---- matching ---- */
 
-static void move_head(struct etcd_watches *ws, u64 revision)
+static struct etcd_watcher *take_candidate(struct watch_matching *m)
 {
-    ws->head = revision;
-    list_splice(&ws->ready, &ws->awaiting_head);
+    struct etcd_watcher *w = CONTAINER_OF(m->candidates.next, struct etcd_watcher, link);
+
+    list_remove(&w->link);
+    return w;
 }
 
-static void wake_all_until(struct watch_group *group, u64 revision)
+static void check_candidate(struct watch_matching *m)
 {
-    LIST_EACH_SAFE(l, &group->idle)
-    {
-        struct etcd_watcher *w = CONTAINER_OF(l, struct etcd_watcher, link);
-        if (w->next <= revision) watcher_wake(w, u64_max(w->next, w->watches->head + 1));
+    struct etcd_watcher *w = take_candidate(m);
+
+    if (w->next <= m->through)
+        watcher_wake(w, u64_max(w->next, m->from));
+    else if (MUTANT(etcd_future_watch_gets_old_events) && m->walk.key)
+        watcher_wake(w, m->from);
+    else
+        list_push(&w->group->idle, &w->link);
+}
+
+/* False: the event needs no walk. */
+static bool begin_event(struct etcd_watches *ws)
+{
+    struct watch_matching *m = &ws->matching;
+    const struct watch_event *e = ws->ring[m->next_event++];
+    struct watch_group *group = watch_index_find_key(&ws->index, e->key);
+
+    m->from = m->through = e->revision;
+    m->walk.key = &e->key;
+    if (group) list_splice(&m->candidates, &group->idle);
+    if (m->has_all_ranges) return false;
+    /* With very many overlapping ranges, each watcher searches the rest of the batch itself. */
+    m->has_all_ranges = m->walk.steps >= WATCH_TURN_STEPS;
+    if (m->has_all_ranges) {
+        m->walk.key = NULL;
+        m->through = ws->head;
+    }
+    return true;
+}
+
+void watch_feed_match(struct etcd_watches *ws)
+{
+    struct watch_matching *m = &ws->matching;
+    u32 steps_max = (u32)(watch_config(ws)->etcd_piece_bytes / MATCH_PIECE_DIVISOR) + 1;
+
+    for (u64 steps = 0; m->is_active && steps < steps_max; steps++) {
+        u64 before = m->walk.steps;
+        if (!list_is_empty(&m->candidates)) {
+            check_candidate(m);
+        } else if (!m->walk.after && m->next_event == ws->ring_end) {
+            m->is_active = false;
+            list_splice(&ws->ready, &ws->awaiting_head);
+        } else if (m->walk.after || begin_event(ws)) {
+            watch_index_walk(&ws->index, &m->walk, steps_max, &m->candidates);
+        }
+        steps += m->walk.steps - before;
     }
 }
+
+/* Moves the head. The events before `first_event` have been matched. */
+static void start_matching(struct etcd_watches *ws, u32 first_event, u64 head)
+{
+    struct watch_matching *m = &ws->matching;
+
+    assert(!m->is_active);
+    *m = (struct watch_matching){
+        .is_active = true, .next_event = first_event, .from = ws->head + 1, .through = head};
+    list_init(&m->candidates);
+    ws->head = head;
+}
+
+static void stop_matching(struct etcd_watches *ws)
+{
+    struct watch_matching *m = &ws->matching;
+
+    while (m->is_active && !list_is_empty(&m->candidates)) {
+        struct etcd_watcher *w = take_candidate(m);
+        list_push(&w->group->idle, &w->link);
+    }
+    watch_index_end_walk(&ws->index, &m->walk);
+    m->is_active = false;
+}
+
+/* ---- the reader ---- */
 
 /* The feed does not have the changes up to `revision`. Each watcher must read them for itself. */
 static void skip_to(struct etcd_watches *ws, u64 revision)
 {
+    struct watch_matching *m = &ws->matching;
+
     ring_trim(ws, 0);
     ws->ring_from = revision + 1;
-    watch_index_visit(&ws->index, NULL, revision, wake_all_until);
-    move_head(ws, revision);
+    start_matching(ws, ws->ring_end, revision);
+    watch_index_collect_keys(&ws->index, &m->candidates);
+    watch_index_walk(&ws->index, &m->walk, 1, &m->candidates);
 }
 
 /* False: there was nothing new. */
@@ -126,20 +201,11 @@ static bool take_events(struct etcd_watches *ws, const struct mvcc_reply *reply)
 {
     struct mvcc_events events;
     struct mvcc_event event;
-    u64 steps = 0;
 
     if (mvcc_events_decode(reply->body, &events) || events.through <= ws->head) return false;
     ring_trim(ws, watch_config(ws)->etcd_ring_bytes);
-    while (mvcc_event_next(&events.events, &event)) {
-        struct watch_event *e = watch_event_new(&event);
-        ring_add(ws, e);
-        if (steps < WATCH_TURN_STEPS)
-            steps += watch_index_visit(&ws->index, &e->key, e->revision, watch_group_wake);
-    }
-    /* With very many overlapping ranges, each watcher searches the batch in a turn of its own. */
-    if (steps >= WATCH_TURN_STEPS)
-        watch_index_visit(&ws->index, NULL, events.through, wake_all_until);
-    move_head(ws, events.through);
+    start_matching(ws, ws->ring_end, events.through);
+    while (mvcc_event_next(&events.events, &event)) ring_add(ws, watch_event_new(&event));
     return true;
 }
 
@@ -157,6 +223,7 @@ static void on_read(struct etcd_request *r, enum etcd_error error, struct mvcc_r
         skip_to(ws, ws->head + 1);
     else
         has_advanced = reply && !error && take_events(ws, reply);
+    watch_feed_match(ws);
     /* A replica that does not hold the read must not be asked in a tight loop. */
     if (!has_advanced) ws->read_at += WATCH_RETRY;
 }
@@ -172,7 +239,7 @@ void watch_feed_turn(struct etcd_watches *ws)
         watch_feed_stop(ws);
         return;
     }
-    if (ws->reader.entry || watch_now(ws) < ws->read_at) return;
+    if (ws->reader.entry || ws->matching.is_active || watch_now(ws) < ws->read_at) return;
     struct buf *body = etcd_body(ws->endpoint);
     struct mvcc_changes changes = {.from = ws->head ? ws->head + 1 : 0,
                                    .flags = MVCC_PREVIOUS | MVCC_WAIT | MVCC_UNSWEPT,
@@ -189,12 +256,14 @@ void watch_feed_turn(struct etcd_watches *ws)
 
 nanos watch_feed_deadline(const struct etcd_watches *ws)
 {
+    if (ws->matching.is_active) return watch_now(ws);
     return is_needed(ws) && !ws->reader.entry ? ws->read_at : NANOS_NEVER;
 }
 
 void watch_feed_stop(struct etcd_watches *ws)
 {
     etcd_request_cancel(&ws->reader);
+    stop_matching(ws);
     ring_trim(ws, 0);
     mem_free(ws->ring);
     ws->ring = NULL;

@@ -90,22 +90,28 @@ static struct watch_group *find_range(struct watch_group *root, struct mvcc_span
     return root;
 }
 
-/* A NULL key visits all. */
-static u64 visit_ranges(struct watch_group *root, const str *key, u64 revision, watch_group_fn fn)
+/* Skips the ranges up to `after`. Returns the last range of this part, or NULL at the end. */
+static struct watch_group *walk_ranges(struct watch_group *root, const struct watch_group *after,
+                                       struct watch_walk *walk, u64 steps_max, struct list *out)
 {
-    u64 steps = 0;
+    const str *key = walk->key;
 
     for (; root && (!key || ends_after(root->furthest->span, *key)); root = root->children[1]) {
-        steps += 1 + visit_ranges(root->children[0], key, revision, fn);
+        if (after && compare_spans(root->span, after->span) <= 0) continue;
+        walk->steps++;
+        struct watch_group *last = walk_ranges(root->children[0], after, walk, steps_max, out);
+        if (last) return last;
         if (key && str_compare(root->span.key, *key) > 0) break;
-        if (!key || ends_after(root->span, *key)) fn(root, revision);
+        if (!key || ends_after(root->span, *key)) list_splice(out, &root->idle);
+        if (walk->steps >= steps_max) return root;
+        after = NULL;
     }
-    return steps;
+    return NULL;
 }
 
 /* ---- the index ---- */
 
-static struct watch_group *find_key(const struct watch_index *index, str key)
+struct watch_group *watch_index_find_key(const struct watch_index *index, str key)
 {
     if (!index->keys.count) return NULL;
     for (struct hash_link *l = hash_table_find(&index->keys, hash64(key.at, key.len)); l;
@@ -138,7 +144,7 @@ static struct watch_group *group_new(struct watch_index *index, struct mvcc_span
 struct watch_group *watch_index_hold(struct watch_index *index, struct mvcc_span span)
 {
     struct watch_group *group = span.end.len ? find_range(index->ranges, span)
-                                             : find_key(index, span.key);
+                                             : watch_index_find_key(index, span.key);
 
     if (!group) {
         group = group_new(index, span);
@@ -170,14 +176,25 @@ void watch_index_done(struct watch_index *index)
     hash_table_done(&index->keys);
 }
 
-u64 watch_index_visit(struct watch_index *index, const str *key, u64 revision, watch_group_fn fn)
+void watch_index_end_walk(struct watch_index *index, struct watch_walk *walk)
 {
-    struct watch_group *group = key ? find_key(index, *key) : NULL;
+    if (walk->after) watch_index_release(index, walk->after);
+    walk->after = NULL;
+}
 
-    if (group) fn(group, revision);
-    u64 steps = visit_ranges(index->ranges, key, revision, fn);
-    for (u32 i = 0; !key && i < index->keys.cap; i++)
+void watch_index_walk(struct watch_index *index, struct watch_walk *walk, u32 steps,
+                      struct list *out)
+{
+    struct watch_group *last = walk_ranges(index->ranges, walk->after, walk, walk->steps + steps,
+                                           out);
+
+    watch_index_end_walk(index, walk);
+    if (last) walk->after = watch_index_hold(index, last->span);
+}
+
+void watch_index_collect_keys(struct watch_index *index, struct list *out)
+{
+    for (u32 i = 0; i < index->keys.cap; i++)
         for (struct hash_link *l = index->keys.buckets[i]; l; l = l->next)
-            fn(CONTAINER_OF(l, struct watch_group, by_key), revision);
-    return steps;
+            list_splice(out, &CONTAINER_OF(l, struct watch_group, by_key)->idle);
 }

@@ -41,6 +41,12 @@ struct watch_index {
     size_t bytes;
 };
 
+struct watch_walk { /* over the ranges, in order. The index may change between its parts */
+    const str *key; /* NULL: all ranges */
+    struct watch_group *after; /* held; NULL before the first part and after the last */
+    u64 steps;                 /* ranges looked at */
+};
+
 struct etcd_watcher {
     struct etcd_watches *watches;
     struct watch_stream *stream; /* NULL: a waiter's */
@@ -55,7 +61,7 @@ struct etcd_watcher {
     bool is_busy;
     bool is_unverified; /* only the keyspace knows whether `next` is compacted */
     bool had_events;    /* since the last progress notification was due */
-    struct list link;   /* in group->idle, stream->busy, watches->cold or watches->waking */
+    struct list link;   /* in group->idle, stream->busy, or a list of `watches` */
     struct list in_stream;
     struct hash_link by_id;
 };
@@ -86,6 +92,18 @@ struct watch_catch_up {
     nanos retry_at;
 };
 
+/* The search for the idle watchers that the latest batch of events concerns. Until it ends, an idle
+ * watcher may lack events of that batch, so no progress is reported and the feed reads no more. */
+struct watch_matching {
+    bool is_active;
+    u32 next_event; /* in the ring */
+    u64 from,
+        through; /* a candidate whose `next` is at most `through` continues at `from` or later */
+    bool has_all_ranges; /* the remaining events need no walk */
+    struct watch_walk walk;
+    struct list candidates; /* idle watchers */
+};
+
 struct etcd_watches {
     struct etcd_endpoint *endpoint;
     struct watch_index index;
@@ -101,6 +119,7 @@ struct etcd_watches {
     struct watch_event **ring; /* [ring_start, ring_end) */
     u32 ring_start, ring_end, ring_cap;
     size_t ring_bytes;
+    struct watch_matching matching;
     struct etcd_request reader;
     bool reader_has_failed;
     nanos read_at; /* of the request under way, or the earliest time for the next */
@@ -141,19 +160,23 @@ static inline u64 watch_id_hash(i64 id) { return hash64(&id, sizeof id); }
 
 /* ---- watch_index.c ---- */
 
-typedef void (*watch_group_fn)(struct watch_group *group, u64 revision);
-
 struct watch_group *watch_index_hold(struct watch_index *index, struct mvcc_span span);
 void watch_index_release(struct watch_index *index, struct watch_group *group);
-/* Visits the groups whose span has the key. A NULL key visits all. */
-u64 watch_index_visit(struct watch_index *index, const str *key, u64 revision,
-                      watch_group_fn fn); /* returns the ranges looked at */
+struct watch_group *watch_index_find_key(const struct watch_index *index, str key); /* or NULL */
+/* The next part of a walk, about `steps` long. Moves the idle watchers of the ranges that have the
+ * key to `out`. */
+void watch_index_walk(struct watch_index *index, struct watch_walk *walk, u32 steps,
+                      struct list *out);
+void watch_index_end_walk(struct watch_index *index, struct watch_walk *walk); /* early */
+void watch_index_collect_keys(struct watch_index *index,
+                              struct list *out); /* the same for all single keys */
 void watch_index_done(struct watch_index *index);
 
 /* ---- watch_feed.c ---- */
 
 struct watch_event *watch_event_new(const struct mvcc_event *event); /* free with mem_free */
 u32 watch_ring_find(const struct etcd_watches *ws, u64 revision); /* its first event, or a later */
+void watch_feed_match(struct etcd_watches *ws);                   /* continues ws->matching */
 void watch_feed_turn(struct etcd_watches *ws);
 nanos watch_feed_deadline(const struct etcd_watches *ws);
 void watch_feed_stop(struct etcd_watches *ws);
@@ -181,7 +204,6 @@ void watcher_wake(struct etcd_watcher *w, u64 revision); /* an idle one; it cont
 void watcher_requeue(struct etcd_watcher *w); /* a cold one becomes idle, or waits for its stream */
 void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
 void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment);
-void watch_group_wake(struct watch_group *group, u64 revision); /* it has an event there */
 /* Ends all watchers of a stream. They stay in watches->closed, because freeing them takes long. */
 void watch_stream_close_watchers(struct watch_stream *s);
 bool watch_free_closed(struct etcd_watches *ws); /* one watcher; false: there was none */
