@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/slab.h"
 #include "frontend/etcd/door.h"
+#include "frontend/etcd/kv.h"
 #include "frontend/etcd/watch.h"
 #include "server/gateway/routes.h"
 
@@ -60,6 +61,8 @@ static void make_server(struct etcd_frontend *f, u32 kind)
         .methods = f->methods,
         .method_count = f->method_count,
         .json_alias = {"/v3beta/", "/v3/"},
+        .workers = &f->encodings,
+        .inline_json_bytes = etcd_inline_bytes_max(config),
         .message_bytes_max = (u32)(config->etcd_request_bytes_max + MESSAGE_SLACK_BYTES),
         .decoding = {.depth = ETCD_MESSAGE_DEPTH_MAX},
         .too_complex = etcd_error_status(ETCD_TOO_MANY_OPS),

@@ -2,6 +2,7 @@
  * cancellation work under overload. An exchange with something to deliver then waits in
  * conn->ready until admission serves the connection. */
 #include "base/mutant.h"
+#include "runtime/env/offload.h"
 #include "server/grpc/server_internal.h"
 #include "wire/grpc/frame.h"
 
@@ -10,6 +11,31 @@
 #define EVICTION_TIME     (2 * NANOS_SEC) /* admission needs several checks to call a reader slow */
 #define UPLOAD_STEP_BYTES (32 * KIB)
 #define UPLOAD_STEP_TIME  (600 * NANOS_MS) /* an upload that needs longer for a step is slow */
+
+/* The conversion of a JSON request to protobuf. The request stays in the input meanwhile. */
+struct json_parse {
+    struct offload offload;
+    struct grpc_exchange *exchange; /* only for the loop, and until a cancellation */
+    const ProtobufCMessageDescriptor *type;
+    u32 depth_max;
+    bool is_done;
+    struct buf text, encoded;
+    err error;
+    char problem[PROTOBUF_JSON_PROBLEM_BYTES];
+};
+
+static void parse_free(struct json_parse *p)
+{
+    buf_done(&p->text);
+    buf_done(&p->encoded);
+    mem_free(p);
+}
+
+/* The exchange waits for the handler or for a worker, and not for its client. */
+static bool is_held(const struct grpc_exchange *x)
+{
+    return x->input.is_paused || (x->input.parse && !x->input.parse->is_done);
+}
 
 /* ---- memory ---- */
 
@@ -102,7 +128,7 @@ static void dequeue(struct grpc_exchange *x)
 
 static void enqueue(struct grpc_exchange *x)
 {
-    if (!list_is_empty(&x->ready) || x->input.is_paused) return;
+    if (!list_is_empty(&x->ready) || is_held(x)) return;
     list_remove(&x->input.upload);
     list_push(&x->conn->ready, &x->ready);
     x->input.queued = x->input.bytes.len + 1;
@@ -111,8 +137,15 @@ static void enqueue(struct grpc_exchange *x)
 
 void exchange_drop_input(struct grpc_exchange *x)
 {
+    struct json_parse *p = x->input.parse;
+
     dequeue(x);
     buf_clear(&x->input.bytes);
+    x->input.parse = NULL;
+    if (p && p->is_done)
+        parse_free(p);
+    else if (p)
+        offload_cancel(&p->offload);
 }
 
 void exchange_release_input(struct grpc_exchange *x) { count_memory(x, 0); }
@@ -177,7 +210,7 @@ static void update(struct grpc_exchange *x)
     if (x->input.has_ended || (is_client_stream(x) && (bytes || !x->call))) enqueue(x);
     if (x->input.has_ended) return;
     x->conn->transport->want_input(x, !is_client_stream(x) || (!bytes && !x->input.is_paused));
-    if (list_is_empty(&x->ready) && !x->input.is_paused) note_upload(x);
+    if (list_is_empty(&x->ready) && !is_held(x)) note_upload(x);
     x->input.progress_at = grpc_now(x->conn->server);
     grpc_check_at(x->conn->server, exchange_upload_deadline(x));
 }
@@ -212,7 +245,7 @@ void exchange_on_end(struct grpc_exchange *x)
 /* A client that stops in the middle of a large message must not keep the memory. */
 nanos exchange_upload_deadline(const struct grpc_exchange *x)
 {
-    if (x->input.bytes.len <= IDLE_BUFFER_BYTES || x->input.is_paused || !list_is_empty(&x->ready))
+    if (x->input.bytes.len <= IDLE_BUFFER_BYTES || is_held(x) || !list_is_empty(&x->ready))
         return NANOS_NEVER;
     return x->input.progress_at + x->conn->server->config.handshake_timeout;
 }
@@ -230,6 +263,50 @@ void grpc_call_resume(struct grpc_call *call)
     struct grpc_exchange *x = call->exchange;
     x->input.is_paused = false;
     update(x);
+}
+
+/* ---- large JSON requests ---- */
+
+static void run_parse(struct offload *o)
+{
+    struct json_parse *p = CONTAINER_OF(o, struct json_parse, offload);
+
+    p->error = protobuf_from_json(p->type, buf_str(&p->text), p->depth_max, &p->encoded,
+                                  p->problem);
+    buf_done(&p->text);
+}
+
+static void on_parsed(struct offload *o)
+{
+    struct json_parse *p = CONTAINER_OF(o, struct json_parse, offload);
+
+    if (o->is_cancelled) {
+        parse_free(p);
+        return;
+    }
+    p->is_done = true;
+    grpc_conn_mark_dirty(p->exchange->conn);
+    update(p->exchange);
+}
+
+/* False: the loop can go on with this exchange. The worker gets a copy of the message, because the
+ * input may grow or be freed. */
+static bool start_parse(struct grpc_exchange *x)
+{
+    const struct grpc_server_config *config = &x->conn->server->config;
+
+    if (x->format != EXCHANGE_JSON || !config->workers || x->input.parse) return false;
+    size_t bytes = measure_message(x);
+    if (bytes <= config->inline_json_bytes) return false;
+    struct json_parse *p = x->input.parse = mem_alloc(sizeof *p);
+
+    *p = (struct json_parse){.offload = {.run = run_parse, .done = on_parsed},
+                             .exchange = x,
+                             .type = x->method->request,
+                             .depth_max = config->decoding.depth};
+    buf_append(&p->text, buf_bytes(&x->input.bytes), bytes);
+    offload_start(config->workers, &p->offload);
+    return true;
 }
 
 /* ---- delivery ---- */
@@ -260,19 +337,22 @@ static void decode_and_deliver(struct grpc_exchange *x, str encoded)
 static void deliver_json(struct grpc_exchange *x, str text)
 {
     const struct grpc_server_config *config = &x->conn->server->config;
-    char problem[PROTOBUF_JSON_PROBLEM_BYTES];
-    struct buf encoded = {0};
+    struct json_parse here = {0}, *p = x->input.parse ? x->input.parse : &here;
 
-    err e = protobuf_from_json(x->method->request, text, config->decoding.depth, &encoded, problem);
-    if (e == ERR_TOO_BIG)
+    x->input.parse = NULL;
+    if (p == &here)
+        p->error = protobuf_from_json(x->method->request, text, config->decoding.depth, &p->encoded,
+                                      p->problem);
+    if (p->error == ERR_TOO_BIG)
         exchange_finish(x, config->too_complex.code, config->too_complex.message);
-    else if (e)
-        exchange_finish(x, GRPC_INVALID_ARGUMENT, problem);
-    else if (encoded.len > config->message_bytes_max)
-        refuse_size(x, encoded.len, config->message_bytes_max);
+    else if (p->error)
+        exchange_finish(x, GRPC_INVALID_ARGUMENT, p->problem);
+    else if (p->encoded.len > config->message_bytes_max)
+        refuse_size(x, p->encoded.len, config->message_bytes_max);
     else
-        decode_and_deliver(x, buf_str(&encoded));
-    buf_done(&encoded);
+        decode_and_deliver(x, buf_str(&p->encoded));
+    buf_done(&p->encoded);
+    if (p != &here) parse_free(p);
 }
 
 static void deliver_message(struct grpc_exchange *x, size_t bytes)
@@ -332,6 +412,8 @@ static void start_call(struct grpc_exchange *x)
 /* Returns the bytes of the message, if there was one. */
 static size_t deliver(struct grpc_exchange *x)
 {
+    /* First, so that on_start checks a unary call in the iteration that delivers its message. */
+    if (x->method && start_parse(x)) return 0;
     if (!x->call) start_call(x);
     if (x->is_finished || x->input.is_paused) return 0;
     size_t bytes = x->method ? measure_message(x) : 0;

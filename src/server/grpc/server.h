@@ -19,6 +19,7 @@ struct admission_conn;
 struct grpc_conn;
 struct grpc_exchange;
 struct grpc_server;
+struct offloads;
 
 struct grpc_method {
     const char *path;          /* "/package.Service/Method" */
@@ -74,6 +75,8 @@ struct grpc_server_config {
     struct {
         const char *from, *to; /* a JSON path that begins with `from` is read with `to`; or NULL */
     } json_alias;
+    struct offloads *workers; /* NULL: the loop parses all requests */
+    size_t inline_json_bytes; /* a worker parses a longer JSON request */
 
     u32 message_bytes_max;           /* of a request (2 MiB); beyond it: RESOURCE_EXHAUSTED */
     struct protobuf_limits decoding; /* (depth 100, 200,000 fields) */

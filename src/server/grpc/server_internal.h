@@ -36,9 +36,10 @@ struct grpc_exchange {
     struct { /* input.c */
         struct buf bytes;
         struct json_splitter splitter;
-        size_t counted;    /* in conn->input_bytes */
-        size_t queued;     /* in the admission_conn, while it is ready */
-        size_t unreturned; /* of the HTTP/2 window */
+        struct json_parse *parse; /* of the first message, by a worker; or NULL */
+        size_t counted;           /* in conn->input_bytes */
+        size_t queued;            /* in the admission_conn, while it is ready */
+        size_t unreturned;        /* of the HTTP/2 window */
         nanos progress_at;
         struct list upload; /* in the server's `uploads` */
         nanos step_at;      /* when the message had grown to `step_bytes` */

@@ -13,6 +13,7 @@ ALL = {"key": b64("k"), "range_end": b64("l")}
 SORTED = ALL | {"sort_order": "DESCEND", "sort_target": "VALUE"}
 CASES = {
     "Range": ("kv/range", ALL),
+    "Range with a long JSON text": ("kv/range", {"key": b64("x"), "unknown": [0] * 5 * SIZE}),
     "Range sorted": ("kv/range", SORTED),
     "Range sorted with a limit": ("kv/range", SORTED | {"limit": 5000}),
     "Txn that reads": ("kv/txn", {"success": [{"request_range": SORTED}]}),
@@ -100,7 +101,16 @@ def watch_large_revision(cluster):
     expect([e["prev_kv"] for e in events] == reply["prev_kvs"], "one response has all events")
 
 
+def watch_long_requests(cluster):
+    requests = [{"create_request": {"key": b64("x"), "watch_id": i, "unknown": [0] * (i % 2 * SIZE)}}
+                for i in range(1, 5)]
+    with watch(cluster, requests) as responses:
+        ids = [next(responses)["watch_id"] for _ in requests]
+    expect(ids == ["1", "2", "3", "4"], f"short requests wait for long ones: {ids}")
+
+
 def cases(cluster):
+    yield "Watch with long JSON texts", lambda: watch_long_requests(cluster)
     yield "Watch of a large revision", lambda: watch_large_revision(cluster)
     for name, request in CASES.items():
         yield name, lambda request=request: send(cluster, *request)
