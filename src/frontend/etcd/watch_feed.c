@@ -1,6 +1,7 @@
-/* One reader for each endpoint asks the nearest replica for the changes after the head, and waits
- * there when there are none. It encodes each event once. A new leader, a snapshot or a moved
- * replica need nothing special: the reader asks again. It runs only while there are watchers. */
+/* One reader for each endpoint asks the nearest replica for the changes after the head, and
+ * waits there when there are none. It encodes each event once, and reads a long revision in
+ * pieces. A new leader, a snapshot or a moved replica need nothing special: the reader asks
+ * again. It runs only while there are watchers. */
 #include "frontend/etcd/watch_internal.h"
 
 #include "base/mem.h"
@@ -9,6 +10,7 @@
 
 /* Each watcher that a batch wakes scans the rest of that batch. */
 enum { BATCH_ROWS = 512 };
+enum { LONG_REVISION_ROWS = 2048 }; /* for each further read of one revision */
 enum { MATCH_PIECE_DIVISOR = 128 }; /* 8,192 steps at a time */
 
 /* ---- events ---- */
@@ -95,6 +97,27 @@ static void ring_add(struct etcd_watches *ws, struct watch_event *e)
     ws->ring = mem_grow(ws->ring, ws->ring_end, &ws->ring_cap, sizeof *ws->ring);
     ws->ring[ws->ring_end++] = e;
     ws->ring_bytes += sizeof *e + e->bytes;
+}
+
+/* The ring has only whole revisions. */
+static void end_partial(struct etcd_watches *ws, bool is_complete)
+{
+    for (u32 i = 0; i < ws->partial.count; i++) {
+        if (is_complete)
+            ring_add(ws, ws->partial.events[i]);
+        else
+            mem_free(ws->partial.events[i]);
+    }
+    mem_free(ws->partial.events);
+    memset(&ws->partial, 0, sizeof ws->partial);
+}
+
+static void partial_add(struct etcd_watches *ws, struct watch_event *e, size_t reply_bytes)
+{
+    ws->partial.events = mem_grow(ws->partial.events, ws->partial.count, &ws->partial.cap,
+                                  sizeof *ws->partial.events);
+    ws->partial.events[ws->partial.count++] = e;
+    ws->partial.reply_bytes += reply_bytes;
 }
 
 /* ---- matching ---- */
@@ -189,6 +212,7 @@ static void skip_to(struct etcd_watches *ws, u64 revision)
 {
     struct watch_matching *m = &ws->matching;
 
+    end_partial(ws, false);
     ring_trim(ws, 0);
     ws->ring_from = revision + 1;
     start_matching(ws, ws->ring_end, revision);
@@ -202,10 +226,22 @@ static bool take_events(struct etcd_watches *ws, const struct mvcc_reply *reply)
     struct mvcc_events events;
     struct mvcc_event event;
 
-    if (mvcc_events_decode(reply->body, &events) || events.through <= ws->head) return false;
-    ring_trim(ws, watch_config(ws)->etcd_ring_bytes);
-    start_matching(ws, ws->ring_end, events.through);
-    while (mvcc_event_next(&events.events, &event)) ring_add(ws, watch_event_new(&event));
+    if (mvcc_events_decode(reply->body, &events)) return false;
+    if (events.through <= ws->head && !events.next_sub) return false;
+    if (events.through > ws->head) {
+        ring_trim(ws, watch_config(ws)->etcd_ring_bytes);
+        start_matching(ws, ws->ring_end, events.through);
+        end_partial(ws, true);
+    }
+    size_t left = reader_left(&events.events);
+    for (; mvcc_event_next(&events.events, &event); left = reader_left(&events.events)) {
+        struct watch_event *e = watch_event_new(&event);
+        if (e->revision <= ws->head)
+            ring_add(ws, e);
+        else
+            partial_add(ws, e, left - reader_left(&events.events));
+    }
+    ws->partial.next_sub = events.next_sub;
     return true;
 }
 
@@ -219,7 +255,7 @@ static void on_read(struct etcd_request *r, enum etcd_error error, struct mvcc_r
         skip_to(ws, reply->revision);
     else if (reply && error == ETCD_COMPACTED)
         skip_to(ws, u64_max(mvcc_reply_compacted(reply) - 1, ws->head + 1));
-    else if (reply && error == ETCD_REPLY_TOO_LARGE)
+    else if (ws->partial.reply_bytes > MVCC_REPLY_BYTES_MAX)
         skip_to(ws, ws->head + 1);
     else
         has_advanced = reply && !error && take_events(ws, reply);
@@ -242,9 +278,15 @@ void watch_feed_turn(struct etcd_watches *ws)
     if (ws->reader.entry || ws->matching.is_active || watch_now(ws) < ws->read_at) return;
     struct buf *body = etcd_body(ws->endpoint);
     struct mvcc_changes changes = {.from = ws->head ? ws->head + 1 : 0,
-                                   .flags = MVCC_PREVIOUS | MVCC_WAIT | MVCC_UNSWEPT,
+                                   .sub = ws->partial.next_sub,
+                                   .flags = MVCC_PREVIOUS | MVCC_WAIT | MVCC_UNSWEPT |
+                                            MVCC_SPLIT_REVISIONS,
                                    .budget = {(u32)watch_config(ws)->etcd_piece_bytes, BATCH_ROWS}};
 
+    if (ws->partial.count >= BATCH_ROWS) {
+        changes.to = changes.from;
+        changes.budget.rows_max = LONG_REVISION_ROWS;
+    }
     mvcc_encode_changes(&changes, body);
     ws->read_at = watch_now(ws);
     /* The feed begins at the current revision, if a leader can tell it. */
@@ -264,6 +306,7 @@ void watch_feed_stop(struct etcd_watches *ws)
 {
     etcd_request_cancel(&ws->reader);
     stop_matching(ws);
+    end_partial(ws, false);
     ring_trim(ws, 0);
     mem_free(ws->ring);
     ws->ring = NULL;

@@ -119,6 +119,12 @@ struct etcd_watches {
     struct watch_event **ring; /* [ring_start, ring_end) */
     u32 ring_start, ring_end, ring_cap;
     size_t ring_bytes;
+    struct { /* the events of revision head + 1, if a reply has ended within it */
+        struct watch_event **events;
+        u32 count, cap;
+        u32 next_sub;
+        size_t reply_bytes;
+    } partial;
     struct watch_matching matching;
     struct etcd_request reader;
     bool reader_has_failed;

@@ -101,6 +101,15 @@ def watch_large_revision(cluster):
     expect([e["prev_kv"] for e in events] == reply["prev_kvs"], "one response has all events")
 
 
+def watch_live_revision(cluster):
+    keys = {"key": b64("k/4"), "range_end": b64("k/9"), "prev_kv": True}
+    with watch(cluster, [{"create_request": keys}]) as responses:
+        expect(next(responses)["created"], "the watcher is created")
+        reply = cluster.etcd("kv/deleterange", **keys)
+        events = next(responses)["events"]
+    expect([e["prev_kv"] for e in events] == reply["prev_kvs"], "one response has all events")
+
+
 def watch_long_requests(cluster):
     requests = [{"create_request": {"key": b64("x"), "watch_id": i, "unknown": [0] * (i % 2 * SIZE)}}
                 for i in range(1, 5)]
@@ -112,6 +121,7 @@ def watch_long_requests(cluster):
 def cases(cluster):
     yield "Watch with long JSON texts", lambda: watch_long_requests(cluster)
     yield "Watch of a large revision", lambda: watch_large_revision(cluster)
+    yield "Watch of a large revision, live", lambda: watch_live_revision(cluster)
     for name, request in CASES.items():
         yield name, lambda request=request: send(cluster, *request)
     yield "Watch stream that closes", lambda: close_many_watchers(cluster)
