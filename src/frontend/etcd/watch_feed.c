@@ -11,7 +11,6 @@
 /* Each watcher that a batch wakes scans the rest of that batch. */
 enum { BATCH_ROWS = 512 };
 enum { LONG_REVISION_ROWS = 2048 }; /* for each further read of one revision */
-enum { MATCH_PIECE_DIVISOR = 128 }; /* 8,192 steps at a time */
 
 /* ---- events ---- */
 
@@ -165,7 +164,7 @@ static bool begin_event(struct etcd_watches *ws)
 void watch_feed_match(struct etcd_watches *ws)
 {
     struct watch_matching *m = &ws->matching;
-    u32 steps_max = (u32)(watch_config(ws)->etcd_piece_bytes / MATCH_PIECE_DIVISOR) + 1;
+    u32 steps_max = watch_part_steps(ws);
 
     for (u64 steps = 0; m->is_active && steps < steps_max; steps++) {
         u64 before = m->walk.steps;
@@ -250,6 +249,7 @@ static void on_read(struct etcd_request *r, enum etcd_error error, struct mvcc_r
     struct etcd_watches *ws = CONTAINER_OF(r, struct etcd_watches, reader);
     bool has_advanced = true;
 
+    if (ws->long_response.watcher) return; /* the reader asks again after it */
     ws->reader_has_failed = !reply;
     if (reply && !ws->head)
         skip_to(ws, reply->revision);
@@ -275,7 +275,8 @@ void watch_feed_turn(struct etcd_watches *ws)
         watch_feed_stop(ws);
         return;
     }
-    if (ws->reader.entry || ws->matching.is_active || watch_now(ws) < ws->read_at) return;
+    if (ws->matching.is_active || ws->long_response.watcher) return;
+    if (ws->reader.entry || watch_now(ws) < ws->read_at) return;
     struct buf *body = etcd_body(ws->endpoint);
     struct mvcc_changes changes = {.from = ws->head ? ws->head + 1 : 0,
                                    .sub = ws->partial.next_sub,

@@ -104,6 +104,15 @@ struct watch_matching {
     struct list candidates; /* idle watchers */
 };
 
+/* A response that takes several iterations to build. Meanwhile the ring does not change, and it
+ * serves no other watcher. */
+struct watch_long_response {
+    struct etcd_watcher *watcher; /* busy, and in no list. NULL: there is no such response */
+    u32 at, end;                  /* the remaining events, in the ring */
+    struct buf frame;
+    size_t empty_bytes; /* of the frame without events */
+};
+
 struct etcd_watches {
     struct etcd_endpoint *endpoint;
     struct watch_index index;
@@ -136,6 +145,7 @@ struct etcd_watches {
     /* watch_delivery.c */
     u64 last_serial;
     struct buf response;
+    struct watch_long_response long_response;
     nanos notify_at;
     u64 notify_revision; /* not 0: progress notifications wait until the head is here */
 
@@ -154,6 +164,12 @@ static inline nanos watch_now(const struct etcd_watches *ws)
 static inline const struct node_config *watch_config(const struct etcd_watches *ws)
 {
     return &ws->endpoint->frontend->self->config;
+}
+
+/* Of matching, or of a long response, in one iteration: about 4,000. */
+static inline u32 watch_part_steps(const struct etcd_watches *ws)
+{
+    return (u32)(watch_config(ws)->etcd_piece_bytes / 256) + 1;
 }
 
 /* The highest revision that this endpoint knows of. */
@@ -196,9 +212,11 @@ void watch_catch_up_stop(struct etcd_watches *ws);
 /* ---- watch_output.c ---- */
 
 bool watch_stream_is_writable(const struct watch_stream *s);
-/* Both always take the response, and keep the order. The first is for one without events. */
+/* All always take the response, and keep the order. The first is for one without events. */
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);
 void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 count);
+/* Frees `frame`, which begins with zeros for the head of a gRPC frame. Avoids a copy. */
+void watch_stream_send_frame(struct watch_stream *s, struct buf frame);
 
 /* ---- watch_delivery.c ---- */
 

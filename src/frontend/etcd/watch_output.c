@@ -47,6 +47,21 @@ void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 co
         grpc_call_send_encoded(&s->call.grpc, pieces, count);
 }
 
+void watch_stream_send_frame(struct watch_stream *s, struct buf frame)
+{
+    put_u32be(buf_bytes(&frame) + 1, (u32)(frame.len - GRPC_FRAME_HEAD_BYTES));
+    if (s->call.encoding) {
+        buf_append_str(&s->unsent, buf_str(&frame));
+    } else if (grpc_call_is_open(&s->call.grpc) && grpc_call_is_json(&s->call.grpc)) {
+        buf_consume(&frame, GRPC_FRAME_HEAD_BYTES);
+        etcd_send_as_json(&s->call, frame, on_converted);
+        return;
+    } else {
+        grpc_call_send_framed(&s->call.grpc, &frame);
+    }
+    buf_done(&frame);
+}
+
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision)
 {
     Etcdserverpb__ResponseHeader header = etcd_header(s->call.endpoint, revision);
