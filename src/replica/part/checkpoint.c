@@ -255,7 +255,7 @@ bool part_files_are_checkpointed(const struct part *p)
 /* store_freeze would settle the rows of the previous checkpoint all at once. */
 static bool has_settled(struct part *p)
 {
-    enum { ROWS_PER_TURN = 4096 };
+    enum { ROWS_PER_TURN = 1024 };
 
     if (store_checkpoint_running(p->store)) store_tidy(p->store, ROWS_PER_TURN);
     if (!store_checkpoint_running(p->store) || !p->host.wake) return true;
