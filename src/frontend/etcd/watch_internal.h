@@ -56,8 +56,8 @@ struct etcd_watcher {
     u64 serial; /* in the order of creation */
     u64 next;   /* of an idle watcher only a lower bound: it has had all up to the head */
     bool prev_kv : 1, no_put : 1, no_delete : 1, fragment : 1, progress_notify : 1;
-    bool
-        is_future; /* it began after the head, and no progress request has seen the head reach it */
+    /* The watcher began after the head, and no progress request has seen the head reach it. */
+    bool is_future;
     bool is_busy;
     bool is_unverified; /* only the keyspace knows whether `next` is compacted */
     bool had_events;    /* since the last progress notification was due */
@@ -97,8 +97,8 @@ struct watch_catch_up {
 struct watch_matching {
     bool is_active;
     u32 next_event; /* in the ring */
-    u64 from,
-        through; /* a candidate whose `next` is at most `through` continues at `from` or later */
+    /* A candidate whose `next` is at most `through` continues at `from` or later. */
+    u64 from, through;
     bool has_all_ranges; /* the remaining events need no walk */
     struct watch_walk walk;
     struct list candidates; /* idle watchers */
@@ -190,8 +190,8 @@ struct watch_group *watch_index_find_key(const struct watch_index *index, str ke
 void watch_index_walk(struct watch_index *index, struct watch_walk *walk, u32 steps,
                       struct list *out);
 void watch_index_end_walk(struct watch_index *index, struct watch_walk *walk); /* early */
-void watch_index_collect_keys(struct watch_index *index,
-                              struct list *out); /* the same for all single keys */
+/* Moves the idle watchers of all single keys to `out`. */
+void watch_index_collect_keys(struct watch_index *index, struct list *out);
 void watch_index_done(struct watch_index *index);
 
 /* ---- watch_feed.c ---- */
@@ -212,7 +212,7 @@ void watch_catch_up_stop(struct etcd_watches *ws);
 /* ---- watch_output.c ---- */
 
 bool watch_stream_is_writable(const struct watch_stream *s);
-/* All always take the response, and keep the order. The first is for one without events. */
+/* These three always take the response, and keep the order. The first is for one without events. */
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);
 void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 count);
 /* Frees `frame`, which begins with zeros for the head of a gRPC frame. Avoids a copy. */
