@@ -43,20 +43,23 @@ static void on_queue(struct kafka_call *call, void *context, const struct kafka_
 
 /* `indexes` NULL: all partitions. */
 static void describe_topic(struct kafka_call *call, struct kafka_share_group_offsets *group,
-                           str name, const struct kafka_i32_array *indexes)
+                           str name, const struct kafka_i32_array *indexes, struct kafka_slice *at)
 {
-    struct kafka_topic topic = kafka_topic_named(call, KAFKA_OP_DESCRIBE, name);
+    struct kafka_topic topic = kafka_topic_of_slice(call, KAFKA_OP_DESCRIBE, name, at);
     u32 count = indexes ? indexes->count : topic.keyspace->part_count;
     struct topic_request read = {TOPIC_QUEUES, .share.group = group->group_id};
 
-    /* A read under way takes about this much memory. */
-    if (!group->error_code) group->error_code = kafka_group_reserve(call, (size_t)count * 512);
-    if (group->error_code) return;
-    struct kafka_share_topic_offsets *out = &group->topics.at[group->topics.count++];
-    out->topic_name = kafka_copy_str(&call->arena, name);
-    out->partitions = KAFKA_NEW_ARRAY(&call->arena, share_offset, count);
-    if (topic.keyspace) mem_copy(out->topic_id.bytes, topic.keyspace->topic_id.bytes, 16);
-    for (u32 i = 0; i < count; i++) {
+    if (!at->inner) {
+        /* A read under way takes about this much memory. */
+        group->error_code = kafka_group_reserve(call, (size_t)count * 512);
+        if (group->error_code) return;
+        struct kafka_share_topic_offsets *added = &group->topics.at[group->topics.count++];
+        added->topic_name = kafka_copy_str(&call->arena, name);
+        added->partitions = KAFKA_UNINIT_ARRAY(call, share_offset, count);
+        if (topic.keyspace) mem_copy(added->topic_id.bytes, topic.keyspace->topic_id.bytes, 16);
+    }
+    struct kafka_share_topic_offsets *out = &group->topics.at[group->topics.count - 1];
+    for (u32 i; kafka_slice_next(at, count, &i);) {
         struct kafka_share_offset *offset = &out->partitions.at[i];
         const struct core_part *p;
         *offset = (struct kafka_share_offset){indexes ? indexes->at[i] : (i32)i, -1, -1, .lag = -1};
@@ -85,8 +88,21 @@ static void on_topics(struct kafka_call *call, void *context, const struct kafka
         const struct core_keyspace *k = core_topic_with_id(
             map, coordinator_set_at(share.topics, i)->topic);
         if (k && kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&k->name)))
-            describe_topic(call, group, core_str(&k->name), NULL);
+            describe_topic(call, group, core_str(&k->name), NULL,
+                           &(struct kafka_slice){.budget = UINT32_MAX});
     }
+}
+
+static void describe_named_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
+{
+    const struct kafka_describe_share_group_offsets_request *r = call->request;
+    const struct kafka_describe_share_group_offsets_response *response = call->response;
+    struct kafka_share_group_offsets *group = context;
+    const struct kafka_wanted_share_group *in = &r->groups.at[group - response->groups.at];
+
+    if (at->inner || !group->error_code)
+        describe_topic(call, group, in->topics.at[at->outer].topic_name,
+                       &in->topics.at[at->outer].partitions, at);
 }
 
 static bool describe_group(struct kafka_call *call, u32 index)
@@ -110,8 +126,8 @@ static bool describe_group(struct kafka_call *call, u32 index)
     else if (!(out->error_code = kafka_group_reserve(call,
                                                      in->topics.count * sizeof *out->topics.at)))
         out->topics.at = kafka_alloc(call, in->topics.count, sizeof *out->topics.at);
-    for (u32 t = 0; in->topics.at && t < in->topics.count && !out->error_code; t++)
-        describe_topic(call, out, in->topics.at[t].topic_name, &in->topics.at[t].partitions);
+    if (in->topics.count && !out->error_code)
+        kafka_for_each_nested(call, in->topics.count, describe_named_topic, out);
     return true;
 }
 
@@ -144,7 +160,26 @@ static void end_alteration(struct kafka_call *call)
     const struct kafka_alter_share_group_offsets_response *response = call->response;
 
     kafka_audit(call, kafka_group_quoted(call, r->group_id), response->error_code);
-    kafka_respond(call);
+    kafka_respond_owned(call);
+}
+
+static void reset_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
+{
+    const struct kafka_alter_share_group_offsets_request *r = call->request;
+    const struct kafka_alter_share_group_offsets_response *response = context;
+    struct kafka_altered_share_topic *topic = &response->responses.at[at->outer];
+
+    for (u32 i; kafka_slice_next(at, topic->partitions.count, &i);) {
+        struct kafka_altered_share_partition *result = &topic->partitions.at[i];
+        struct coordinator_partition key = coordinator_partition_of(topic->topic_id.bytes,
+                                                                    (u32)result->partition_index);
+        const struct core_part *p = share_find_part(kafka_map(call->frontend), &key);
+        if (!p && !result->error_code) result->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        if (!result->error_code)
+            reset_queue(call, p, r->group_id,
+                        (u64)r->topics.at[at->outer].partitions.at[i].start_offset, on_altered,
+                        result);
+    }
 }
 
 static void on_registered(struct kafka_call *call, void *context, const struct kafka_reply *reply)
@@ -155,19 +190,7 @@ static void on_registered(struct kafka_call *call, void *context, const struct k
 
     response->error_code = a.error;
     response->error_message = a.message;
-    for (u32 t = 0; t < r->topics.count && !a.error; t++) {
-        struct kafka_altered_share_topic *topic = &response->responses.at[t];
-        for (u32 i = 0; i < topic->partitions.count; i++) {
-            struct kafka_altered_share_partition *result = &topic->partitions.at[i];
-            struct coordinator_partition key = coordinator_partition_of(
-                topic->topic_id.bytes, (u32)result->partition_index);
-            const struct core_part *p = share_find_part(kafka_map(call->frontend), &key);
-            if (!p && !result->error_code) result->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-            if (!result->error_code)
-                reset_queue(call, p, r->group_id,
-                            (u64)r->topics.at[t].partitions.at[i].start_offset, on_altered, result);
-        }
-    }
+    if (!a.error) kafka_for_each_nested(call, r->topics.count, reset_topic, response);
 }
 
 static void list_starts(struct kafka_call *call, const struct kafka_share_topic_starts *in,
