@@ -165,8 +165,7 @@ void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_st
 
 /* ---- long lists ---- */
 
-#define ITEMS_PER_ITERATION       16
-#define SMALL_ITEMS_PER_ITERATION 512
+#define ITEMS_PER_ITERATION 16
 
 struct items {
     u32 count;
@@ -202,8 +201,8 @@ static void run_items(struct kafka_call *call, void *context)
     }
     struct kafka_frontend *f = call->frontend;
     u32 most = f->items_at == f->self->now ? 1 : ITEMS_PER_ITERATION;
-    f->items_at = f->self->now;
-    run_batch(call, all, all->are_small ? SMALL_ITEMS_PER_ITERATION : most);
+    if (!all->are_small) f->items_at = f->self->now;
+    run_batch(call, all, all->are_small ? KAFKA_SMALL_ITEMS_PER_ITERATION : most);
     if (all->at.outer == all->count) return;
     size_t counted = call->internal.counted_bytes;
     if (kafka_call_reserve(call, size_max(mem_arena_used(&call->arena), counted) - counted))

@@ -3,8 +3,9 @@ import contextlib
 
 from lib import kafka_wire
 from lib.kafka import now_ms
+from lib.report import expect
 
-TOPICS, ELEMENTS = 30, 900
+TOPICS, ELEMENTS, BATCHES = 30, 900, 4000
 # A second request of these APIs has so many elements.
 WIDE = {"Fetch": 12_000, "OffsetCommit": 30_000, "ElectLeaders": 60_000, "DeleteTopics": 12_000}
 # These get a list of so many topics, groups or keys that do not exist.
@@ -64,6 +65,7 @@ BATCH = kafka_wire.batch(["x"] * 20, now_ms())
 
 
 def load(cluster):
+    cluster.create_topic("wide", partitions=1)
     for i in range(TOPICS):
         cluster.create_topic(f"t{i}", partitions=3)
 
@@ -84,7 +86,22 @@ def send_unknown_topics(cluster, api):
         c.call(api, VERSIONS.get(api, kafka_wire.APIS[api].max), **{field: items})
 
 
+def produce_many_batches(cluster):
+    """A pipelined request reuses the connection's input, and its batch must come last."""
+    def offsets(response):
+        return [p.base_offset for p in response.responses[0].partition_responses]
+
+    batch = {"index": 0, "records": kafka_wire.batch(["x"], now_ms())}
+    with cluster.connect() as c:
+        for count in BATCHES, 1:
+            c.send("Produce", 9, acks=-1, timeout_ms=60_000,
+                   topic_data=[{"name": "wide", "partition_data": [batch] * count}])
+        expect(offsets(c.receive()) + offsets(c.receive()) == list(range(BATCHES + 1)),
+               "the batches are not in the order of the requests")
+
+
 def cases(cluster):
+    yield "Produce <wide>", lambda: produce_many_batches(cluster)
     for api in sorted(kafka_wire.APIS, key=lambda name: name.startswith("Delete")):
         yield api, lambda api=api: send(cluster, api)
         if api in WIDE:

@@ -1,5 +1,5 @@
 /* Produce. Each batch is copied once, into the entry that goes to its partition's log, and is
- * validated there. The batches of a request are submitted together and in order, and only then may
+ * validated there. The batches of a request are submitted in order, and only then may
  * the connection's next request start. Every value of `acks` takes the same durable path.
  * A worker recompresses a batch whose codec is not the topic's compression.type. */
 #include "frontend/kafka/listed.h"
@@ -155,7 +155,7 @@ static void finish(struct kafka_call *call)
         timings_add(&node_latencies(call->frontend->node)->produces,
                     (call->frontend->self->now - call->began_at) / 1000);
     if (produce->wants_response) {
-        kafka_respond(call);
+        (produce->is_wide ? kafka_respond_owned : kafka_respond)(call);
     } else if (produce->first_error) {
         char why[96];
         snprintf(why, sizeof why, "a batch with acks=0 failed with %s",
@@ -209,16 +209,21 @@ static struct rcbuf *take_entry(struct kafka_call *call, struct produce_batch *b
     return entry;
 }
 
+static void submit_batch(struct kafka_call *call, void *context, u32 index)
+{
+    struct kafka_produce *produce = context;
+    struct produce_batch *b = &produce->batches[index];
+
+    if (!b->result->error_code)
+        kafka_write_entry(call, b->part, take_entry(call, b), on_written, b);
+    if (index + 1 == produce->count) kafka_pipeline(call);
+}
+
 static void submit(struct kafka_call *call)
 {
     struct kafka_produce *produce = call->state;
 
-    for (u32 i = 0; i < produce->count; i++) {
-        struct produce_batch *b = &produce->batches[i];
-        if (!b->result->error_code)
-            kafka_write_entry(call, b->part, take_entry(call, b), on_written, b);
-    }
-    kafka_pipeline(call);
+    kafka_for_each_small(call, produce->count, submit_batch, produce);
 }
 
 /* ---- transactions ---- */
@@ -450,21 +455,28 @@ static u32 copies_for(struct kafka_call *call, const struct core_keyspace *k,
     return request->acks == -1 ? core_topic_copies_needed(kafka_map(call->frontend), k, p) : 0;
 }
 
-static void take_topic(struct kafka_call *call, const struct kafka_topic_produce_data *data,
-                       struct kafka_topic_produce_response *response)
+static void take_topic(struct kafka_call *call, void *context, struct kafka_slice *at)
 {
-    struct kafka_produce *produce = call->state;
-    struct kafka_topic topic = find_topic(call, data);
+    const struct kafka_produce_request *request = call->request;
+    const struct kafka_produce_response *all = call->response;
+    const struct kafka_topic_produce_data *data = &request->topic_data.at[at->outer];
+    struct kafka_topic_produce_response *response = &all->responses.at[at->outer];
+    struct kafka_produce *produce = context;
+    struct kafka_topic topic = at->error ? (struct kafka_topic){.error = at->error}
+                                         : find_topic(call, data);
     struct produce_batch blank = {0};
 
+    if (!topic.is_internal) at->error = topic.error;
     if (!topic.error) blank = batch_for(call, topic.keyspace);
     if (!topic.error && produce->traces && !produce->count)
         call->traced.keyspace = kafka_copy_str(&call->arena, core_str(&topic.keyspace->name));
-    response->name = kafka_copy_str(&call->arena, data->name);
-    response->topic_id = data->topic_id;
-    response->partition_responses = KAFKA_NEW_ARRAY(&call->arena, partition_produce_response,
-                                                    data->partition_data.count);
-    for (u32 i = 0; i < data->partition_data.count; i++) {
+    if (!at->inner)
+        *response = (struct kafka_topic_produce_response){
+            .name = kafka_copy_str(&call->arena, data->name),
+            .topic_id = data->topic_id,
+            .partition_responses = KAFKA_NEW_ARRAY(&call->arena, partition_produce_response,
+                                                   data->partition_data.count)};
+    for (u32 i; kafka_slice_next(at, data->partition_data.count, &i);) {
         const struct kafka_partition_produce_data *sent = &data->partition_data.at[i];
         struct kafka_partition_produce_response *result = &response->partition_responses.at[i];
         const struct core_part *p;
@@ -504,10 +516,31 @@ static void take_topic(struct kafka_call *call, const struct kafka_topic_produce
     }
 }
 
-void kafka_handle_produce(struct kafka_call *call)
+static void validate(struct kafka_call *call)
+{
+    struct kafka_produce *produce = call->state;
+
+    if (!produce->is_wide && validate_inline(produce))
+        after_validation(call, produce);
+    else
+        kafka_run_job(call, validate_on_worker, after_validation, produce);
+    kafka_then(call, finish);
+}
+
+static void take_topics(struct kafka_call *call)
 {
     const struct kafka_produce_request *request = call->request;
     struct kafka_produce_response *response = call->response;
+
+    response->responses = KAFKA_UNINIT_ARRAY(call, topic_produce_response,
+                                             request->topic_data.count);
+    kafka_for_each_nested(call, request->topic_data.count, take_topic, call->state);
+    kafka_then(call, validate);
+}
+
+void kafka_handle_produce(struct kafka_call *call)
+{
+    const struct kafka_produce_request *request = call->request;
     struct kafka_produce *produce = call->state;
     size_t count = 0;
 
@@ -523,14 +556,10 @@ void kafka_handle_produce(struct kafka_call *call)
         produce->transactional_id = kafka_copy_str(&call->arena, request->transactional_id);
     if (traces_are_on(call->frontend->traces))
         produce->traces = kafka_alloc(call, 1, sizeof *produce->traces);
-    produce->batches = kafka_alloc(call, count, sizeof *produce->batches);
-    response->responses = KAFKA_NEW_ARRAY(&call->arena, topic_produce_response,
-                                          request->topic_data.count);
-    for (u32 i = 0; i < request->topic_data.count; i++)
-        take_topic(call, &request->topic_data.at[i], &response->responses.at[i]);
-    if (validate_inline(produce))
-        after_validation(call, produce);
+    produce->batches = mem_arena_alloc(&call->arena, count * sizeof *produce->batches);
+    produce->is_wide = request->topic_data.count + count > KAFKA_SMALL_ITEMS_PER_ITERATION;
+    if (produce->is_wide)
+        kafka_keep_request(call, take_topics);
     else
-        kafka_run_job(call, validate_on_worker, after_validation, produce);
-    kafka_then(call, finish);
+        take_topics(call);
 }

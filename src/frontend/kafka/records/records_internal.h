@@ -53,6 +53,7 @@ struct kafka_produce {
     u32 count;
     enum kafka_error first_error;
     bool wants_response;
+    bool is_wide;                  /* its topics and partitions take several iterations */
     str transactional_id;          /* in the call's arena; null: none that the client may use */
     struct produce_traces *traces; /* in the call's arena; NULL: the node traces nothing */
 };
