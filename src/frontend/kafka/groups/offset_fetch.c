@@ -205,7 +205,7 @@ static bool start_group(struct kafka_call *call, u32 index)
                                                             : &r->groups.at[index];
     group_result *result = &response->groups.at[index];
     bool wants_all = in ? !in->topics.at : !r->topics.at;
-    u32 topics = in ? in->topics.count : r->topics.count;
+    u32 topics = wants_all ? 0 : in ? in->topics.count : r->topics.count;
     struct query *q = kafka_alloc(call, 1, sizeof *q);
     size_t partitions = 0;
 

@@ -175,7 +175,7 @@ static void reset_topic(struct kafka_call *call, void *context, struct kafka_sli
                                                                     (u32)result->partition_index);
         const struct core_part *p = share_find_part(kafka_map(call->frontend), &key);
         if (!p && !result->error_code) result->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        if (!result->error_code)
+        if (p && !result->error_code)
             reset_queue(call, p, r->group_id,
                         (u64)r->topics.at[at->outer].partitions.at[i].start_offset, on_altered,
                         result);
