@@ -111,8 +111,8 @@ def watch_live_revision(cluster):
 
 
 def watch_long_requests(cluster):
-    requests = [{"create_request": {"key": b64("x"), "watch_id": i, "unknown": [0] * (i % 2 * SIZE)}}
-                for i in range(1, 5)]
+    requests = [{"create_request": {"key": b64("x"), "watch_id": i,
+                                    "unknown": [0] * (i % 2 * SIZE)}} for i in range(1, 5)]
     with watch(cluster, requests) as responses:
         ids = [next(responses)["watch_id"] for _ in requests]
     expect(ids == ["1", "2", "3", "4"], f"short requests wait for long ones: {ids}")
