@@ -215,14 +215,26 @@ static enum kafka_error check(struct kafka_call *call, str *message)
     return KAFKA_NONE;
 }
 
+struct topic_check {
+    struct kafka_str_array names;
+    i16 *error;
+};
+
 static void authorize_topic(struct kafka_call *call, void *context, u32 index)
 {
-    const struct kafka_consumer_group_heartbeat_request *r = call->request;
-    struct kafka_consumer_group_heartbeat_response *response = context;
+    const struct topic_check *c = context;
 
-    if (!response->error_code && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC,
-                                                  r->subscribed_topic_names.at[index]))
-        response->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (!*c->error && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, c->names.at[index]))
+        *c->error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+void kafka_group_authorize_topics(struct kafka_call *call, struct kafka_str_array names, i16 *error)
+{
+    struct topic_check *c = kafka_alloc(call, 1, sizeof *c);
+
+    c->names = names;
+    c->error = error;
+    kafka_for_each_small(call, names.count, authorize_topic, c);
 }
 
 static void sort_lists(struct kafka_call *call)
@@ -276,6 +288,7 @@ static void on_authorized(struct kafka_call *call)
 void kafka_handle_consumer_heartbeat(struct kafka_call *call)
 {
     const struct kafka_consumer_group_heartbeat_request *r = call->request;
+    struct kafka_consumer_group_heartbeat_response *response = call->response;
     str message = {0};
     enum kafka_error error = r->member_epoch > 0 ? kafka_group_admit_heartbeat(call, r->group_id)
                                                  : kafka_group_admit_member(call, r->group_id);
@@ -285,6 +298,6 @@ void kafka_handle_consumer_heartbeat(struct kafka_call *call)
         fail(call, error, message);
         return;
     }
-    kafka_for_each_small(call, r->subscribed_topic_names.count, authorize_topic, call->response);
+    kafka_group_authorize_topics(call, r->subscribed_topic_names, &response->error_code);
     kafka_then(call, on_authorized);
 }

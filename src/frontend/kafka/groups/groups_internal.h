@@ -42,6 +42,9 @@ void kafka_group_waiter_done(struct kafka_group_waiter *waiter);
 struct kafka_consumer_group_heartbeat_assignment *
 kafka_group_put_assignment(struct kafka_call *call, str set);
 i32 kafka_group_heartbeat_ms(struct kafka_call *call);
+/* Sets *error unless the client may describe each topic. May take steps: continue with kafka_then. */
+void kafka_group_authorize_topics(struct kafka_call *call, struct kafka_str_array names,
+                                  i16 *error);
 str kafka_group_sorted_names(struct kafka_call *call, struct kafka_str_array names); /* a list */
 str kafka_group_set_of(struct kafka_call *call,
                        struct kafka_consumer_group_heartbeat_topic_partitions_array topics);

@@ -68,16 +68,6 @@ static void submit(struct kafka_call *call, enum kafka_group_access access)
     if (error) fail(call, error, (str){0});
 }
 
-static void authorize_topic(struct kafka_call *call, void *context, u32 index)
-{
-    const struct kafka_share_group_heartbeat_request *r = call->request;
-    struct kafka_share_group_heartbeat_response *response = context;
-
-    if (!response->error_code && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC,
-                                                  r->subscribed_topic_names.at[index]))
-        response->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
-}
-
 static void sort_topics(struct kafka_call *call)
 {
     const struct kafka_share_group_heartbeat_request *r = call->request;
@@ -117,16 +107,17 @@ static void on_authorized(struct kafka_call *call)
 void kafka_handle_share_heartbeat(struct kafka_call *call)
 {
     const struct kafka_share_group_heartbeat_request *r = call->request;
-    u32 count = r->subscribed_topic_names.count;
+    struct kafka_share_group_heartbeat_response *response = call->response;
+    struct kafka_str_array names = r->subscribed_topic_names;
     enum kafka_error error = r->member_epoch > 0 ? kafka_group_admit_heartbeat(call, r->group_id)
                                                  : kafka_group_admit_member(call, r->group_id);
 
-    if (!error && !r->member_epoch && !count) error = KAFKA_INVALID_REQUEST;
+    if (!error && !r->member_epoch && !names.count) error = KAFKA_INVALID_REQUEST;
     if (error) {
         fail(call, error, (str){0});
         return;
     }
-    kafka_for_each_small(call, count, authorize_topic, call->response);
+    kafka_group_authorize_topics(call, names, &response->error_code);
     kafka_then(call, on_authorized);
 }
 
