@@ -88,16 +88,16 @@ def send_unknown_topics(cluster, api):
 
 def produce_many_batches(cluster):
     """A pipelined request reuses the connection's input, and its batch must come last."""
-    def offsets(response):
-        return [p.base_offset for p in response.responses[0].partition_responses]
-
+    cluster.partition_leader("wide")  # the node has just restarted
     batch = {"index": 0, "records": kafka_wire.batch(["x"], now_ms())}
     with cluster.connect() as c:
         for count in BATCHES, 1:
             c.send("Produce", 9, acks=-1, timeout_ms=60_000,
                    topic_data=[{"name": "wide", "partition_data": [batch] * count}])
-        expect(offsets(c.receive()) + offsets(c.receive()) == list(range(BATCHES + 1)),
-               "the batches are not in the order of the requests")
+        results = [p for _ in range(2) for p in c.receive().responses[0].partition_responses]
+    wrong = [(offset, p) for offset, p in enumerate(results) if p.base_offset != offset]
+    expect(len(results) == BATCHES + 1 and not wrong,
+           f"{len(wrong)} batches are refused or out of order: {wrong[:1]}")
 
 
 def cases(cluster):
