@@ -5,8 +5,16 @@
 #include "server/node/memory.h"
 
 #define INLINE_PIECE_DIVISOR 32 /* 32 KiB */
-#define MEMORY_FACTOR        3  /* the rows, the message, and its encoding */
-#define JSON_MEMORY_FACTOR   8  /* the encoding, the message, and its text */
+
+struct encoding_cost {
+    size_t factor;    /* memory for each byte of input */
+    bool is_gathered; /* the input counts in the endpoint's gathered_bytes */
+};
+
+/* The rows, the message, and its encoding. */
+static const struct encoding_cost rows_cost = {.factor = 3, .is_gathered = true};
+/* The encoding, the message, and its text. */
+static const struct encoding_cost json_cost = {.factor = 8};
 
 struct encoding {
     struct offload offload;
@@ -107,11 +115,10 @@ static void on_encoded(struct offload *o)
 }
 
 static void start(void (*run)(struct offload *o), struct etcd_call *call,
-                  const struct etcd_response *r, struct buf rows)
+                  const struct etcd_response *r, struct buf rows, struct encoding_cost cost)
 {
     struct etcd_frontend *f = call->endpoint->frontend;
     struct encoding *e = mem_alloc(sizeof *e);
-    bool has_rows = run != convert;
 
     *e = (struct encoding){.offload = {.run = run, .done = on_encoded},
                            .call = call,
@@ -120,26 +127,25 @@ static void start(void (*run)(struct offload *o), struct etcd_call *call,
                            .is_json = grpc_call_is_json(&call->grpc),
                            .response = *r,
                            .rows = rows,
-                           .gathered_bytes = has_rows ? rows.len : 0};
+                           .gathered_bytes = cost.is_gathered ? rows.len : 0};
     buf_append_str(&e->ops, r->ops);
     e->response.ops = buf_str(&e->ops);
     e->response.result.rows = reader_of(buf_str(&e->rows));
     call->endpoint->gathered_bytes += e->gathered_bytes;
-    work_memory_count(node_work_budget(f->node), &e->memory,
-                      (has_rows ? MEMORY_FACTOR : JSON_MEMORY_FACTOR) * rows.len);
+    work_memory_count(node_work_budget(f->node), &e->memory, cost.factor * rows.len);
     call->encoding = &e->offload;
     offload_start(&f->encodings, &e->offload);
 }
 
 void etcd_prune_rows(struct etcd_call *call, const struct etcd_response *r, struct buf rows)
 {
-    start(prune, call, r, rows);
+    start(prune, call, r, rows, rows_cost);
 }
 
 void etcd_send_as_json(struct etcd_call *call, struct buf encoded,
                        void (*then)(struct etcd_call *call))
 {
-    start(convert, call, &(struct etcd_response){.then = then}, encoded);
+    start(convert, call, &(struct etcd_response){.then = then}, encoded, json_cost);
 }
 
 void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct buf rows)
@@ -148,7 +154,7 @@ void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct 
     size_t bytes = reader_left(&r->result.rows), piece = f->self->config.etcd_piece_bytes;
     bool is_large = bytes > etcd_inline_bytes_max(&f->self->config);
     bool fits = is_large && (rows.len || !call->endpoint->gathered_bytes ||
-                             etcd_may_gather(call->endpoint, MEMORY_FACTOR * bytes));
+                             etcd_may_gather(call->endpoint, rows_cost.factor * bytes));
 
     /* A write has happened, so the loop encodes its response even then. */
     if (!fits && bytes > 2 * piece && !call->request.is_write) {
@@ -157,7 +163,7 @@ void etcd_send_response(struct etcd_call *call, struct etcd_response *r, struct 
     }
     if (fits) {
         if (!rows.len) buf_append_str(&rows, reader_str(&r->result.rows, bytes));
-        start(encode, call, r, rows);
+        start(encode, call, r, rows, rows_cost);
         return;
     }
     const ProtobufCMessage *message = r->build(&f->arena, r);
