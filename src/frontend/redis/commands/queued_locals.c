@@ -76,19 +76,24 @@ static bool has_long_locals(const struct transaction *t)
     return !t->administers && t->local_work + t->command_count > INLINE_WORK_MAX;
 }
 
-/* The slot keeps what finish_exec needs: publishes:u8, is_long:u8, steps:u32, the steps, and the
- * frontend's commands. */
+/* The slot keeps what finish_exec needs: flags:u8, steps:u32, the steps, and the frontend's
+ * commands. */
+enum plan_flag { PLAN_PUBLISHES = 1, PLAN_IS_LONG = 2, PLAN_IS_LOCAL = 4 /* no data commands */ };
+
 static void keep_plan(struct slot *s, const struct transaction *t)
 {
-    buf_append_u8(&s->bytes, t->publishes);
-    buf_append_u8(&s->bytes, has_long_locals(t));
+    buf_append_u8(&s->bytes, (t->publishes ? PLAN_PUBLISHES : 0) |
+                                 (has_long_locals(t) ? PLAN_IS_LONG : 0) |
+                                 (t->local_count == t->steps.len ? PLAN_IS_LOCAL : 0));
     buf_append_u32(&s->bytes, (u32)t->steps.len);
     buf_append_str(&s->bytes, buf_str(&t->steps));
     buf_append_str(&s->bytes, buf_str(&t->locals));
 }
 
-static bool publishes(const struct slot *s) { return buf_bytes(&s->bytes)[0]; }
-static bool is_long(const struct slot *s) { return buf_bytes(&s->bytes)[1]; }
+static bool plan_has(const struct slot *s, enum plan_flag flag)
+{
+    return buf_bytes(&s->bytes)[0] & flag;
+}
 
 static void skip_command(struct reader *locals)
 {
@@ -119,7 +124,7 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted,
     struct client *c = s->client;
     struct reader r = reader_of(buf_str(&s->bytes));
     u32 data = 0;
-    reader_take(&r, 2);
+    reader_take(&r, 1);
     str steps = reader_str(&r, reader_u32(&r));
     size_t asked = 0;
 
@@ -162,11 +167,11 @@ static void put_merged(struct slot *s, str reply, struct counted *counted,
 static void merge_in_slices(struct call *call)
 {
     struct slot *s = redis_long_call_slot(call);
-    struct counted *counted = publishes(s) ? redis_long_call_count(call) : NULL;
+    struct counted *counted = plan_has(s, PLAN_PUBLISHES) ? redis_long_call_count(call) : NULL;
 
     put_merged(s, call->argv[0], counted, call->long_call, &call->w);
     /* As in a short EXEC of such commands, a queued CLIENT REPLY applies to the EXEC's own reply. */
-    if (!counted && array_of(call->argv[0], 0))
+    if (!counted && plan_has(s, PLAN_IS_LOCAL))
         s->silent = s->client->settings.reply_off || s->client->settings.reply_skip;
     /* Without a subscription, a RESP2 client would take a held message for its next reply. */
     if (s->holds_messages && call->w.proto < 3 && !s->client->subscriber)
@@ -185,11 +190,11 @@ static void finish_exec(struct slot *s, const struct gateway_reply *reply)
         redis_slot_answer(s, bytes);
         return;
     }
-    if (is_long(s)) {
+    if (plan_has(s, PLAN_IS_LONG)) {
         redis_long_call_start(s, merge_in_slices, &bytes, 1);
         return;
     }
-    struct counted *counted = publishes(s) ? counted_new(s) : NULL;
+    struct counted *counted = plan_has(s, PLAN_PUBLISHES) ? counted_new(s) : NULL;
     buf_clear(out);
     put_merged(s, bytes, counted, NULL, &w);
     if (counted)
