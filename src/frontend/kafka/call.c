@@ -257,13 +257,6 @@ void kafka_offload(struct kafka_call *call, bool is_large, kafka_call_fn work, k
     kafka_run_job(call, run_work, on_work_done, call);
 }
 
-void kafka_keep_request(struct kafka_call *call, kafka_call_fn next)
-{
-    call->internal.frame = kafka_copy_str(&call->arena, call->internal.frame);
-    count_arena(call);
-    kafka_offload(call, kafka_is_large(call), decode_body, next);
-}
-
 /* ---- the end ---- */
 
 static void retire(struct kafka_call *call)

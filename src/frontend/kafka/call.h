@@ -198,9 +198,6 @@ void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void
 #define KAFKA_SMALL_ITEMS_PER_ITERATION 512
 void kafka_for_each_small(struct kafka_call *call, u32 count, kafka_item_fn each, void *context);
 
-/* Ends KAFKA_API_BORROWS for this call: copies its request, and then calls `next`. */
-void kafka_keep_request(struct kafka_call *call, kafka_call_fn next);
-
 /* kafka_for_each_small over a list of lists, such as topics and their partitions. `each` gets one
  * slice of an inner list, so a long list takes several calls, between which the map may change:
  *

@@ -145,7 +145,7 @@ struct kafka_call_internal {
     void (*then)(struct kafka_call *call);
     void (*work)(struct kafka_call *call); /* of kafka_offload; NULL: no worker has the call */
     void (*after_work)(struct kafka_call *call);
-    str frame; /* while is_decoding */
+    str frame; /* with KAFKA_API_BORROWS, valid only until the handler returns */
     err decode_error;
     struct buf output;    /* the response, while an earlier one is missing */
     struct buf encoded;   /* by a worker thread */

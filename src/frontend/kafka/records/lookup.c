@@ -32,13 +32,21 @@ struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_opera
     return with_records(k);
 }
 
+struct kafka_topic kafka_find_topic_of_slice(struct kafka_call *call, enum kafka_operation op,
+                                             str name, const struct kafka_uuid *id,
+                                             struct kafka_slice *at)
+{
+    if (at->error) return (struct kafka_topic){.error = at->error};
+    struct kafka_topic topic = id ? kafka_topic_with_id(call, op, *id)
+                                  : kafka_topic_named(call, op, name);
+    if (!topic.is_internal) at->error = topic.error;
+    return topic;
+}
+
 struct kafka_topic kafka_topic_of_slice(struct kafka_call *call, enum kafka_operation op, str name,
                                         struct kafka_slice *at)
 {
-    if (at->error) return (struct kafka_topic){.error = at->error};
-    struct kafka_topic topic = kafka_topic_named(call, op, name);
-    if (!topic.is_internal) at->error = topic.error;
-    return topic;
+    return kafka_find_topic_of_slice(call, op, name, NULL, at);
 }
 
 enum kafka_error kafka_find_partition(struct kafka_call *call, struct kafka_topic topic, i32 index,

@@ -425,15 +425,15 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
 }
 
 static struct kafka_topic find_topic(struct kafka_call *call,
-                                     const struct kafka_topic_produce_data *data)
+                                     const struct kafka_topic_produce_data *data,
+                                     struct kafka_slice *at)
 {
     const struct kafka_produce_request *request = call->request;
 
     if (request->acks < -1 || request->acks > 1)
         return (struct kafka_topic){.error = KAFKA_INVALID_REQUIRED_ACKS};
-    if (call->version >= TOPIC_IDS_SINCE)
-        return kafka_topic_with_id(call, KAFKA_OP_WRITE, data->topic_id);
-    return kafka_topic_named(call, KAFKA_OP_WRITE, data->name);
+    return kafka_find_topic_of_slice(call, KAFKA_OP_WRITE, data->name,
+                                     call->version >= TOPIC_IDS_SINCE ? &data->topic_id : NULL, at);
 }
 
 /* A producer with acks=0 would not send a refused batch again, so any node forwards its batches. */
@@ -462,11 +462,9 @@ static void take_topic(struct kafka_call *call, void *context, struct kafka_slic
     const struct kafka_topic_produce_data *data = &request->topic_data.at[at->outer];
     struct kafka_topic_produce_response *response = &all->responses.at[at->outer];
     struct kafka_produce *produce = context;
-    struct kafka_topic topic = at->error ? (struct kafka_topic){.error = at->error}
-                                         : find_topic(call, data);
+    struct kafka_topic topic = find_topic(call, data, at);
     struct produce_batch blank = {0};
 
-    if (!topic.is_internal) at->error = topic.error;
     if (!topic.error) blank = batch_for(call, topic.keyspace);
     if (!topic.error && produce->traces && !produce->count)
         call->traced.keyspace = kafka_copy_str(&call->arena, core_str(&topic.keyspace->name));
@@ -527,20 +525,29 @@ static void validate(struct kafka_call *call)
     kafka_then(call, finish);
 }
 
-static void take_topics(struct kafka_call *call)
+static void move_to_copy(str *field, str frame, str copy)
+{
+    if (field->len) field->at = copy.at + (field->at - frame.at);
+}
+
+/* The request borrows the connection's input, which is valid only in this iteration. */
+static void keep_request(struct kafka_call *call)
 {
     const struct kafka_produce_request *request = call->request;
-    struct kafka_produce_response *response = call->response;
+    str frame = call->internal.frame, copy = kafka_copy_str(&call->arena, frame);
 
-    response->responses = KAFKA_UNINIT_ARRAY(call, topic_produce_response,
-                                             request->topic_data.count);
-    kafka_for_each_nested(call, request->topic_data.count, take_topic, call->state);
-    kafka_then(call, validate);
+    for (u32 t = 0; t < request->topic_data.count; t++) {
+        struct kafka_topic_produce_data *data = &request->topic_data.at[t];
+        move_to_copy(&data->name, frame, copy);
+        for (u32 i = 0; i < data->partition_data.count; i++)
+            move_to_copy(&data->partition_data.at[i].records, frame, copy);
+    }
 }
 
 void kafka_handle_produce(struct kafka_call *call)
 {
     const struct kafka_produce_request *request = call->request;
+    struct kafka_produce_response *response = call->response;
     struct kafka_produce *produce = call->state;
     size_t count = 0;
 
@@ -558,8 +565,9 @@ void kafka_handle_produce(struct kafka_call *call)
         produce->traces = kafka_alloc(call, 1, sizeof *produce->traces);
     produce->batches = mem_arena_alloc(&call->arena, count * sizeof *produce->batches);
     produce->is_wide = request->topic_data.count + count > KAFKA_SMALL_ITEMS_PER_ITERATION;
-    if (produce->is_wide)
-        kafka_keep_request(call, take_topics);
-    else
-        take_topics(call);
+    if (produce->is_wide) keep_request(call);
+    response->responses = KAFKA_UNINIT_ARRAY(call, topic_produce_response,
+                                             request->topic_data.count);
+    kafka_for_each_nested(call, request->topic_data.count, take_topic, produce);
+    kafka_then(call, validate);
 }

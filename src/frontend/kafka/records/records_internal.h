@@ -23,6 +23,10 @@ struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_opera
 /* kafka_topic_named for a slice. It keeps an error in `at`, so that a refusal is logged once. */
 struct kafka_topic kafka_topic_of_slice(struct kafka_call *call, enum kafka_operation op, str name,
                                         struct kafka_slice *at);
+/* The same by `id`, unless that is NULL. */
+struct kafka_topic kafka_find_topic_of_slice(struct kafka_call *call, enum kafka_operation op,
+                                             str name, const struct kafka_uuid *id,
+                                             struct kafka_slice *at);
 
 #define KAFKA_ANY_EPOCH      (-1)
 #define KAFKA_READ_COMMITTED 1 /* isolation_level */
