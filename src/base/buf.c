@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/heap.h"
 #include "base/mem.h"
 
 #include <stdarg.h>
@@ -30,6 +31,25 @@ u8 *buf_make_room(struct buf *b, size_t bytes)
         b->data = mem_resize(b->data, b->cap);
     }
     return b->data + b->len;
+}
+
+/* The allocator gives so large a block its own mapping, and the kernel grows that without a copy.
+ * Untouched pages take no memory. */
+void buf_expect_growth(struct buf *b)
+{
+    if (b->len >= 4 * MIB && b->cap < HEAP_OWN_MAPPING) buf_make_room(b, HEAP_OWN_MAPPING - b->len);
+}
+
+void buf_append_owned(struct buf *b, struct buf *from)
+{
+    if (b->len || b->limit || from->limit) {
+        buf_append_str(b, buf_str(from));
+        buf_done(from);
+        return;
+    }
+    buf_done(b);
+    *b = *from;
+    *from = (struct buf){0};
 }
 
 void buf_shrink(struct buf *b)

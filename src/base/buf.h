@@ -25,7 +25,12 @@ static inline str buf_str(const struct buf *b) { return str_from(buf_bytes(b), b
 static inline size_t buf_room(const struct buf *b) { return b->limit ? b->limit - b->len : SIZE_MAX / 2; }
 
 MUST_USE err buf_append_try(struct buf *b, const void *data, size_t bytes);
+/* Empties `from`. An empty `b` takes its memory, without a copy. */
+void buf_append_owned(struct buf *b, struct buf *from);
 void buf_shrink(struct buf *b); /* no more memory than it needs */
+/* For a buffer that grows over many time slices: call this in each. Later growth then copies no
+ * large buffer. */
+void buf_expect_growth(struct buf *b);
 u8 *buf_make_room(struct buf *b, size_t bytes); /* move or grow: the rare half of buf_reserve */
 
 /* Room at the end, not yet live. */

@@ -14,7 +14,6 @@
 #define SMALL_HEAP (32 * MIB) /* a node at rest keeps small pages, of which it touches few */
 #define GROWTH                                                                                     \
     (16 * MIB) /* at a time, so that nearly all of it is asked for before it is touched */
-#define OWN_MAPPING     (32 * MIB) /* as glibc would find out by itself, were it not told the others */
 #define BYTES_PER_ARENA (256 * MIB)
 #define ARENAS_MAX      128
 
@@ -22,8 +21,8 @@
 void heap_begin(struct heap *h)
 {
     *h = (struct heap){.begin = sbrk(0), .end = sbrk(0)};
-    mallopt(M_MMAP_THRESHOLD, (int)OWN_MAPPING);
-    mallopt(M_TRIM_THRESHOLD, (int)(2 * OWN_MAPPING));
+    mallopt(M_MMAP_THRESHOLD, (int)HEAP_OWN_MAPPING);
+    mallopt(M_TRIM_THRESHOLD, (int)(2 * HEAP_OWN_MAPPING));
     mallopt(M_TOP_PAD, (int)GROWTH);
 }
 

@@ -8,6 +8,8 @@
 
 #include "base/types.h"
 
+#define HEAP_OWN_MAPPING (32 * MIB) /* a block of this size is mapped on its own */
+
 struct heap {
     u8 *begin, *end;
     u64 kept; /* resident bytes after the latest heap_rest */

@@ -109,6 +109,7 @@ bool redis_long_call_step(const struct call *call)
     if (!l) return true;
     size_t written = l->reply.len - size_min(l->reply.len, l->metered_bytes);
     l->metered_bytes = l->reply.len;
+    buf_expect_growth(&l->reply);
     meter_work(&l->meter, METER_ROW + written);
     /* The reply is copied once more on its way to the client. */
     work_memory_count(budget_of(l), &l->memory, 2 * l->reply.len);

@@ -57,6 +57,7 @@ static void append_event(struct mvcc *m, struct mvcc_change *change, bool with_p
     buf_append_u8(out, has_previous);
     mvcc_row_encode(&change->row, out);
     if (has_previous) mvcc_row_encode(&previous, out);
+    buf_expect_growth(out); /* a revision is read whole */
 }
 
 /* Appends the events through revision `last`, and returns the first position that it leaves out. */

@@ -138,12 +138,12 @@ static err apply_command(struct mvcc *m, const struct entry *e, bool continues, 
         buf_truncate(out, work->reply_at);
         work->reply_at = 0;
     }
-    if (work->is_paused) return OK;
-    end_reply(m, request.kind, status, reply);
-    if (continues) {
-        buf_append_str(out, buf_str(reply));
-        buf_done(reply);
+    if (work->is_paused) {
+        buf_expect_growth(&work->reply);
+        return OK;
     }
+    end_reply(m, request.kind, status, reply);
+    if (continues) buf_append_owned(out, reply);
     return OK;
 }
 
