@@ -105,7 +105,7 @@ static void on_encoded(struct offload *o)
     if (is_open && o->run == prune) {
         e->response.on_pruned(e->call, buf_str(&e->encoded));
     } else if (is_open) {
-        if (has_message) grpc_call_send_framed(&e->call->grpc, &e->encoded);
+        if (has_message) grpc_call_send_framed(&e->call->grpc, &e->encoded, 1);
         conclude(e->call, &e->response, has_message);
     }
     buf_done(&e->rows);

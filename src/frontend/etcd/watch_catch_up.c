@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 enum { READ_ROWS = 2000, JSON_READ_BYTES = 8 * KIB /* JSON costs ten times more than protobuf */ };
+enum { LONG_REPLY_ROWS = 2 * READ_ROWS, LONG_REPLY_BYTES = 4 * MIB };
 
 static struct etcd_watcher *watcher_of(struct list *link)
 {
@@ -100,7 +101,36 @@ static bool covers(const struct watch_catch_up *c, const struct etcd_watcher *w,
            c->from <= w->next && w->next <= through;
 }
 
-/* False: the replica has none of the requested revisions yet. */
+/* A read ends with a whole revision, so its reply can far exceed its budget. */
+static bool is_long(struct mvcc_events events)
+{
+    struct mvcc_event event;
+    u32 count = 0;
+
+    if (reader_left(&events.events) > LONG_REPLY_BYTES) return true;
+    while (count <= LONG_REPLY_ROWS && mvcc_event_next(&events.events, &event)) count++;
+    return count > LONG_REPLY_ROWS;
+}
+
+/* Serves one watcher. The others get another read. False: another long response is under way. */
+static bool serve_long(struct etcd_watches *ws, const struct watch_catch_up *c,
+                       struct mvcc_events events)
+{
+    if (ws->long_response.watcher) return false;
+    LIST_EACH_SAFE(l, &ws->cold)
+    {
+        struct etcd_watcher *w = watcher_of(l);
+        if (!covers(c, w, events.through)) continue;
+        if (watch_stream_is_writable(w->stream)) {
+            watcher_serve_long_history(w, events);
+            break;
+        }
+        watcher_requeue(w);
+    }
+    return true;
+}
+
+/* False: the read must be repeated, as when the replica has none of the revisions yet. */
 static bool serve_covered(struct etcd_watches *ws, const struct watch_catch_up *c,
                           const struct mvcc_reply *reply)
 {
@@ -109,6 +139,7 @@ static bool serve_covered(struct etcd_watches *ws, const struct watch_catch_up *
     size_t steps = 0;
 
     if (mvcc_events_decode(reply->body, &events) || events.through < c->from) return false;
+    if (is_long(events)) return serve_long(ws, c, events);
     batch_init(&batch, events);
     LIST_EACH_SAFE(l, &ws->cold)
     {

@@ -6,16 +6,8 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "runtime/env/owners.h"
-#include "wire/grpc/frame.h"
 
-enum {
-    SHARED_TURN_STEPS = 8000, /* while tenants contend */
-    SCAN_STEPS = 2000,        /* for one response */
-    START_BYTES_MAX = ETCD_HEADER_BYTES_MAX + 2 * (1 + PROTOBUF_VARINT_BYTES_MAX),
-    FIELD_WATCH_ID = 2,
-    FIELD_FRAGMENT = 7,
-    FIELD_EVENTS = 11,
-};
+enum { SHARED_TURN_STEPS = 8000 }; /* while tenants contend */
 
 /* ---- watchers ---- */
 
@@ -44,9 +36,9 @@ void watcher_wake(struct etcd_watcher *w, u64 revision)
     wait_for_stream(w);
 }
 
-/* After a response. */
-static void place(struct etcd_watcher *w)
+void watcher_requeue(struct etcd_watcher *w)
 {
+    list_remove(&w->link);
     if (w->next <= w->watches->head) {
         wait_for_stream(w);
         return;
@@ -55,12 +47,6 @@ static void place(struct etcd_watcher *w)
     w->stream->busy_count--;
     list_push(&w->group->idle, &w->link);
     watch_stream_queue(w->stream); /* a progress request may wait for this */
-}
-
-void watcher_requeue(struct etcd_watcher *w)
-{
-    list_remove(&w->link);
-    place(w);
 }
 
 struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvcc_span span)
@@ -85,17 +71,11 @@ struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvc
     return w;
 }
 
-static void drop_long_response(struct etcd_watches *ws)
-{
-    buf_done(&ws->long_response.frame);
-    ws->long_response = (struct watch_long_response){0};
-}
-
 void watcher_free(struct etcd_watcher *w)
 {
     struct etcd_watches *ws = w->watches;
 
-    if (ws->long_response.watcher == w) drop_long_response(ws);
+    if (ws->long_response.watcher == w) watch_long_response_drop(ws);
     list_remove(&w->link);
     watch_index_release(&ws->index, w->group);
     if (w->stream) {
@@ -116,7 +96,7 @@ void watch_stream_close_watchers(struct watch_stream *s)
     struct etcd_endpoint *e = s->call.endpoint;
     const struct etcd_watcher *served = e->watches->long_response.watcher;
 
-    if (served && served->stream == s) drop_long_response(e->watches);
+    if (served && served->stream == s) watch_long_response_drop(e->watches);
     LIST_EACH(l, &s->watchers) list_remove(&CONTAINER_OF(l, struct etcd_watcher, in_stream)->link);
     list_splice(&e->watches->closed, &s->watchers);
     e->watchers -= s->ids.count;
@@ -142,118 +122,6 @@ static void send_progress(struct watch_stream *s, i64 id)
 
     response.watch_id = id;
     watch_stream_send(s, &response, s->call.endpoint->watches->head);
-}
-
-/* The fields of a response that come before its events. */
-static str encode_start(const struct etcd_watcher *w, u64 through, bool is_fragment,
-                        u8 out[START_BYTES_MAX])
-{
-    u8 *at = etcd_encode_header(out, w->watches->endpoint, through);
-
-    at = protobuf_put_number(at, FIELD_WATCH_ID, (u64)w->id);
-    at = protobuf_put_number(at, FIELD_FRAGMENT, is_fragment);
-    return str_from(out, (size_t)(at - out));
-}
-
-/* Sends the events that watcher_add_event has gathered. Some clients resume after the header's revision, so
- * that is the last one which the response covers, not the current one. */
-void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
-{
-    struct etcd_watches *ws = w->watches;
-    u8 start[START_BYTES_MAX];
-
-    if (!ws->response.len) return;
-    const str pieces[] = {encode_start(w, through, is_fragment, start), buf_str(&ws->response)};
-    watch_stream_send_encoded(w->stream, pieces, ARRAY_LEN(pieces));
-    w->had_events = true;
-    buf_clear(&ws->response);
-    if (ws->response.cap > 4 * MIB) buf_done(&ws->response);
-}
-
-static void append_event(struct etcd_watcher *w, const struct watch_event *e, struct buf *out)
-{
-    size_t bytes = w->prev_kv ? e->bytes : e->plain_bytes;
-
-    if (e->is_delete ? w->no_delete : w->no_put) return;
-    if (w->fragment && out->len + bytes > watch_config(w->watches)->etcd_request_bytes_max)
-        watcher_send_events(w, e->revision, true);
-    u8 *at = buf_reserve(out, 1 + PROTOBUF_VARINT_BYTES_MAX);
-    buf_extend(out, (size_t)(protobuf_put_length(at, FIELD_EVENTS, bytes) - at));
-    buf_append(out, e->encoded, bytes);
-}
-
-void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e)
-{
-    append_event(w, e, &w->watches->response);
-}
-
-static u64 revision_at(const struct etcd_watches *ws, u32 at)
-{
-    return at < ws->ring_end ? ws->ring[at]->revision : ws->head + 1;
-}
-
-/* Takes the events gathered so far. The response ends with the revision of the event `at`. */
-static void begin_long_response(struct etcd_watcher *w, u32 at)
-{
-    struct etcd_watches *ws = w->watches;
-    struct watch_long_response *r = &ws->long_response;
-    u8 start[START_BYTES_MAX];
-
-    *r = (struct watch_long_response){
-        .watcher = w, .at = at, .end = watch_ring_find(ws, revision_at(ws, at) + 1)};
-    buf_append(&r->frame, (u8[GRPC_FRAME_HEAD_BYTES]){0}, GRPC_FRAME_HEAD_BYTES);
-    buf_append_str(&r->frame, encode_start(w, revision_at(ws, r->end) - 1, false, start));
-    r->empty_bytes = r->frame.len;
-    buf_append_str(&r->frame, buf_str(&ws->response));
-    buf_done(&ws->response);
-}
-
-static void continue_long_response(struct etcd_watches *ws)
-{
-    struct watch_long_response *r = &ws->long_response;
-    struct etcd_watcher *w = r->watcher;
-    size_t before = r->frame.len, steps = 0;
-
-    for (; r->at < r->end; r->at++) {
-        if (steps++ + (r->frame.len - before) / 256 >= watch_part_steps(ws)) return;
-        const struct watch_event *e = ws->ring[r->at];
-        if (mvcc_span_contains(w->group->span, e->key)) append_event(w, e, &r->frame);
-    }
-    w->next = revision_at(ws, r->end);
-    if (r->frame.len > r->empty_bytes) {
-        watch_stream_send_frame(w->stream, r->frame);
-        r->frame = (struct buf){0};
-        w->had_events = true;
-    }
-    drop_long_response(ws);
-    place(w);
-}
-
-/* One response of whole revisions. Returns the steps that it took. */
-static u32 serve_from_ring(struct etcd_watcher *w)
-{
-    struct etcd_watches *ws = w->watches;
-    size_t bytes_max = watch_config(ws)->etcd_piece_bytes, bytes = 0;
-    u32 first = watch_ring_find(ws, w->next), at = first;
-
-    for (; at < ws->ring_end; at++) {
-        const struct watch_event *e = ws->ring[at];
-        bool is_spent = bytes >= bytes_max || at - first >= SCAN_STEPS;
-        if (is_spent && at > first && e->revision != ws->ring[at - 1]->revision) break;
-        /* No other response may come between two fragments, so those are built at once. */
-        if (is_spent && !w->fragment &&
-            at - first + ws->response.len / 256 >= watch_part_steps(ws)) {
-            begin_long_response(w, at);
-            return watch_part_steps(ws);
-        }
-        if (!mvcc_span_contains(w->group->span, e->key)) continue;
-        watcher_add_event(w, e);
-        bytes += e->plain_bytes;
-    }
-    w->next = revision_at(ws, at);
-    watcher_send_events(w, w->next - 1, false);
-    place(w);
-    return WATCH_RESPONSE_STEPS + at - first + (u32)(bytes / 256);
 }
 
 void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason)
@@ -320,7 +188,7 @@ static u32 serve_stream(struct watch_stream *s)
     struct etcd_watcher *w = CONTAINER_OF(s->busy.next, struct etcd_watcher, link);
     list_remove(&w->link);
     if (s->was_stalled && MUTANT(etcd_stalled_watcher_skips)) w->next = u64_max(w->next, ws->head);
-    if (!w->is_unverified && w->next >= ws->ring_from) return serve_from_ring(w);
+    if (!w->is_unverified && w->next >= ws->ring_from) return watcher_serve_from_ring(w);
     list_push(&ws->cold, &w->link);
     watch_stream_queue(s);
     return 1;
@@ -355,7 +223,7 @@ void watch_delivery_turn(struct etcd_watches *ws)
         watcher_free(waiter->watcher);
         waiter->wake(waiter);
     }
-    if (ws->long_response.watcher) continue_long_response(ws);
+    if (ws->long_response.watcher) watch_long_response_continue(ws);
     bool is_shared = owners_contend(ws->endpoint->frontend->self->env, watch_now(ws));
     for (u32 steps = 0; steps < (is_shared ? SHARED_TURN_STEPS : WATCH_TURN_STEPS) &&
                         !list_is_empty(&ws->ready) && !ws->long_response.watcher;) {

@@ -105,12 +105,15 @@ struct watch_matching {
 };
 
 /* A response that takes several iterations to build. Meanwhile the ring does not change, and it
- * serves no other watcher. */
+ * serves no other watcher. Its fragments are sent together: no other response may come between. */
 struct watch_long_response {
     struct etcd_watcher *watcher; /* busy, and in no list. NULL: there is no such response */
     u32 at, end;                  /* the remaining events, in the ring */
-    struct buf frame;
-    size_t empty_bytes; /* of the frame without events */
+    struct buf history;           /* or those of a catch-up read */
+    u64 through;
+    struct buf frames; /* one for each fragment */
+    u32 frame_count;
+    size_t frame_at, events_at; /* of the last frame */
 };
 
 struct etcd_watches {
@@ -215,8 +218,19 @@ bool watch_stream_is_writable(const struct watch_stream *s);
 /* These three always take the response, and keep the order. The first is for one without events. */
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);
 void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 count);
-/* Frees `frame`, which begins with zeros for the head of a gRPC frame. Avoids a copy. */
-void watch_stream_send_frame(struct watch_stream *s, struct buf frame);
+/* Takes `count` gRPC frames. Avoids a copy. */
+void watch_stream_send_frames(struct watch_stream *s, struct buf frames, u32 count);
+
+/* ---- watch_response.c ---- */
+
+void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
+void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment);
+/* One response of whole revisions. Returns the steps that it took. */
+u32 watcher_serve_from_ring(struct etcd_watcher *w);
+/* Begins a long response with a copy of `events`. No other may be under way. */
+void watcher_serve_long_history(struct etcd_watcher *w, struct mvcc_events events);
+void watch_long_response_continue(struct etcd_watches *ws);
+void watch_long_response_drop(struct etcd_watches *ws);
 
 /* ---- watch_delivery.c ---- */
 
@@ -225,9 +239,7 @@ struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvc
 void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason); /* and frees it */
 void watcher_free(struct etcd_watcher *w);
 void watcher_wake(struct etcd_watcher *w, u64 revision); /* an idle one; it continues there */
-void watcher_requeue(struct etcd_watcher *w); /* a cold one becomes idle, or waits for its stream */
-void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
-void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment);
+void watcher_requeue(struct etcd_watcher *w); /* a busy one becomes idle, or waits for its stream */
 /* Ends all watchers of a stream. They stay in watches->closed, because freeing them takes long. */
 void watch_stream_close_watchers(struct watch_stream *s);
 bool watch_free_closed(struct etcd_watches *ws); /* one watcher; false: there was none */

@@ -11,10 +11,8 @@ bool watch_stream_is_writable(const struct watch_stream *s)
     return !s->call.encoding && grpc_call_is_writable(&s->call.grpc);
 }
 
-static void on_converted(struct etcd_call *call)
+static void send_unsent(struct watch_stream *s)
 {
-    struct watch_stream *s = CONTAINER_OF(call, struct watch_stream, call);
-
     while (s->unsent.len && !s->call.encoding) {
         struct grpc_frame frame = grpc_frame_parse(buf_str(&s->unsent), UINT32_MAX);
         assert(frame.kind == GRPC_FRAME_COMPLETE);
@@ -22,6 +20,13 @@ static void on_converted(struct etcd_call *call)
         buf_consume(&s->unsent, GRPC_FRAME_HEAD_BYTES + frame.message.len);
     }
     if (!s->unsent.len) buf_done(&s->unsent);
+}
+
+static void on_converted(struct etcd_call *call)
+{
+    struct watch_stream *s = CONTAINER_OF(call, struct watch_stream, call);
+
+    send_unsent(s);
     watch_stream_queue(s);
 }
 
@@ -47,19 +52,20 @@ void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 co
         grpc_call_send_encoded(&s->call.grpc, pieces, count);
 }
 
-void watch_stream_send_frame(struct watch_stream *s, struct buf frame)
+void watch_stream_send_frames(struct watch_stream *s, struct buf frames, u32 count)
 {
-    put_u32be(buf_bytes(&frame) + 1, (u32)(frame.len - GRPC_FRAME_HEAD_BYTES));
-    if (s->call.encoding) {
-        buf_append_str(&s->unsent, buf_str(&frame));
-    } else if (grpc_call_is_open(&s->call.grpc) && grpc_call_is_json(&s->call.grpc)) {
-        buf_consume(&frame, GRPC_FRAME_HEAD_BYTES);
-        etcd_send_as_json(&s->call, frame, on_converted);
-        return;
+    bool is_json = grpc_call_is_open(&s->call.grpc) && grpc_call_is_json(&s->call.grpc);
+
+    if (s->call.encoding || (is_json && count > 1)) {
+        buf_append_owned(&s->unsent, &frames);
+        send_unsent(s);
+    } else if (is_json) {
+        buf_consume(&frames, GRPC_FRAME_HEAD_BYTES);
+        etcd_send_as_json(&s->call, frames, on_converted);
     } else {
-        grpc_call_send_framed(&s->call.grpc, &frame);
+        grpc_call_send_framed(&s->call.grpc, &frames, count);
+        buf_done(&frames);
     }
-    buf_done(&frame);
 }
 
 void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision)

@@ -92,13 +92,13 @@ static void note_output(struct grpc_exchange *x, size_t before)
     grpc_conn_mark_dirty(x->conn);
 }
 
-static void note_message(struct grpc_exchange *x, size_t before)
+static void note_messages(struct grpc_exchange *x, size_t before, u32 count)
 {
     struct grpc_server_stats *stats = &x->conn->server->stats;
 
-    stats->messages_sent++;
+    stats->messages_sent += count;
     stats->bytes_sent += x->stream.out.len - before;
-    exchange_stats(x)->messages_sent++;
+    exchange_stats(x)->messages_sent += count;
     note_output(x, before);
 }
 
@@ -122,22 +122,17 @@ void grpc_call_send(struct grpc_call *call, const ProtobufCMessage *message)
     size_t before = x->stream.out.len;
 
     grpc_frame_response(x->method, x->format != EXCHANGE_GRPC, message, &x->stream.out);
-    note_message(x, before);
+    note_messages(x, before, 1);
 }
 
-void grpc_call_send_framed(struct grpc_call *call, struct buf *framed)
+void grpc_call_send_framed(struct grpc_call *call, struct buf *framed, u32 count)
 {
     if (!grpc_call_is_open(call)) return;
     struct grpc_exchange *x = call->exchange;
-    struct buf before = x->stream.out;
+    size_t before = x->stream.out.len;
 
-    if (before.len) {
-        buf_append_str(&x->stream.out, buf_str(framed));
-    } else {
-        x->stream.out = *framed;
-        *framed = before;
-    }
-    note_message(x, before.len);
+    buf_append_owned(&x->stream.out, framed);
+    note_messages(x, before, count);
 }
 
 static void send_encoded_as_json(struct grpc_call *call, const str *pieces, u32 count)
@@ -167,7 +162,7 @@ void grpc_call_send_encoded(struct grpc_call *call, const str *pieces, u32 count
         return;
     }
     grpc_frame_put_encoded(pieces, count, &x->stream.out);
-    note_message(x, before);
+    note_messages(x, before, 1);
 }
 
 /* ---- the status ---- */

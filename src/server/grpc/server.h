@@ -166,10 +166,11 @@ void grpc_call_want_writable(struct grpc_call *call);
 void grpc_call_send(struct grpc_call *call, const ProtobufCMessage *message);
 void grpc_call_send_encoded(struct grpc_call *call, const str *pieces,
                             u32 count); /* concatenated */
-/* grpc_call_send in two steps. Any thread may take the first. The second may empty `framed`. */
+/* grpc_call_send in two steps. Any thread may take the first. The second sends `count`
+ * messages, and may empty `framed`. */
 void grpc_frame_response(const struct grpc_method *method, bool is_json,
                          const ProtobufCMessage *message, struct buf *out);
-void grpc_call_send_framed(struct grpc_call *call, struct buf *framed);
+void grpc_call_send_framed(struct grpc_call *call, struct buf *framed, u32 count);
 
 /* Ends the call after the messages sent so far. `message` is copied, and may be NULL. No callback
  * but on_close follows. */

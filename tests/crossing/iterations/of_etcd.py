@@ -93,7 +93,7 @@ def close_many_watchers(cluster):
 
 
 def watch_large_revision(cluster):
-    keys = {"key": b64("k/2"), "range_end": b64("k/4"), "prev_kv": True}
+    keys = {"key": b64("k/2"), "range_end": b64("k/6"), "prev_kv": True}
     reply = cluster.etcd("kv/deleterange", **keys)
     request = {"create_request": keys | {"start_revision": reply["header"]["revision"]}}
     with watch(cluster, [request]) as responses:
@@ -102,7 +102,7 @@ def watch_large_revision(cluster):
 
 
 def watch_live_revision(cluster):
-    keys = {"key": b64("k/4"), "range_end": b64("k/9"), "prev_kv": True}
+    keys = {"key": b64("k/10"), "range_end": b64("k/16"), "prev_kv": True}
     with watch(cluster, [{"create_request": keys}]) as responses:
         expect(next(responses)["created"], "the watcher is created")
         reply = cluster.etcd("kv/deleterange", **keys)

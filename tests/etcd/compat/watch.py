@@ -59,18 +59,26 @@ def same_as_etcd(directory):
         expect(ours == theirs, f"{ours}, but etcd says {theirs}")
 
 
+def expect_fragments(receive, wanted):
+    responses = [receive() for _ in wanted]
+    got = [(len(r["events"]), r.get("fragment", False)) for r in responses]
+    expect(got == wanted, f"events and fragment flags: {got}")
+
+
 def fragments(directory):
+    """A live watcher is served from the feed, and a later watcher from the history."""
+    whole, cut = [(5, False)], [(2, True), (2, True), (1, False)]
     with EtcdApiCluster(directory + "/fragments", 1, FLAGS) as cluster:
         cluster.start()
-        last = [put(cluster, f"k{i}", "v" * 700_000) for i in range(5)][-1]
-        cluster.post("/v3/kv/deleterange", {"key": b64("k"), "range_end": b64("l")})
-        for fragment, wanted in [(False, [(5, False)]), (True, [(2, True), (2, True), (1, False)])]:
+        for fragment, wanted in [(False, whole), (True, cut)]:
+            last = [put(cluster, f"k{i}", "v" * 700_000) for i in range(5)][-1]
             request = create("k", "l", start_revision=last + 1, prev_kv=True, fragment=fragment)
-            with stream(cluster, request) as receive:
-                expect(receive()["created"], "the watch is created")
-                responses = [receive() for _ in wanted]
-                got = [(len(r["events"]), r.get("fragment", False)) for r in responses]
-                expect(got == wanted, f"events and fragment flags: {got}")
+            for is_live in True, False:
+                with stream(cluster, request) as receive:
+                    expect(receive()["created"], "the watch is created")
+                    if is_live:
+                        cluster.post("/v3/kv/deleterange", {"key": b64("k"), "range_end": b64("l")})
+                    expect_fragments(receive, wanted)
 
 
 def oversized_revision(directory):

@@ -1,0 +1,211 @@
+/* Builds a watcher's responses. A response has whole revisions, so one for a large revision takes
+ * several iterations. */
+#include "frontend/etcd/watch_internal.h"
+
+#include "base/mem.h"
+#include "wire/grpc/frame.h"
+
+enum {
+    SCAN_STEPS = 2000, /* for one response */
+    START_BYTES_MAX = ETCD_HEADER_BYTES_MAX + 2 * (1 + PROTOBUF_VARINT_BYTES_MAX),
+    FIELD_WATCH_ID = 2,
+    FIELD_FRAGMENT = 7,
+    FIELD_EVENTS = 11,
+};
+
+/* The fields of a response that come before its events. */
+static str encode_start(const struct etcd_watcher *w, u64 through, bool is_fragment,
+                        u8 out[START_BYTES_MAX])
+{
+    u8 *at = etcd_encode_header(out, w->watches->endpoint, through);
+
+    at = protobuf_put_number(at, FIELD_WATCH_ID, (u64)w->id);
+    at = protobuf_put_number(at, FIELD_FRAGMENT, is_fragment);
+    return str_from(out, (size_t)(at - out));
+}
+
+/* Sends the events that watcher_add_event has gathered. Some clients resume after the header's revision, so
+ * that is the last one which the response covers, not the current one. */
+void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
+{
+    struct etcd_watches *ws = w->watches;
+    u8 start[START_BYTES_MAX];
+
+    if (!ws->response.len) return;
+    const str pieces[] = {encode_start(w, through, is_fragment, start), buf_str(&ws->response)};
+    watch_stream_send_encoded(w->stream, pieces, ARRAY_LEN(pieces));
+    w->had_events = true;
+    buf_clear(&ws->response);
+    if (ws->response.cap > 4 * MIB) buf_done(&ws->response);
+}
+
+/* 0: the watcher filters the event out. */
+static size_t event_bytes(const struct etcd_watcher *w, const struct watch_event *e)
+{
+    if (e->is_delete ? w->no_delete : w->no_put) return 0;
+    return w->prev_kv ? e->bytes : e->plain_bytes;
+}
+
+/* Whether the event must begin a new fragment, after `gathered` bytes of events. */
+static bool ends_fragment(const struct etcd_watcher *w, const struct watch_event *e,
+                          size_t gathered)
+{
+    return w->fragment && gathered && event_bytes(w, e) &&
+           gathered + event_bytes(w, e) > watch_config(w->watches)->etcd_request_bytes_max;
+}
+
+static void append_event(struct etcd_watcher *w, const struct watch_event *e, struct buf *out)
+{
+    size_t bytes = event_bytes(w, e);
+
+    if (!bytes) return;
+    u8 *at = buf_reserve(out, 1 + PROTOBUF_VARINT_BYTES_MAX);
+    buf_extend(out, (size_t)(protobuf_put_length(at, FIELD_EVENTS, bytes) - at));
+    buf_append(out, e->encoded, bytes);
+}
+
+void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e)
+{
+    if (ends_fragment(w, e, w->watches->response.len)) watcher_send_events(w, e->revision, true);
+    append_event(w, e, &w->watches->response);
+}
+
+static u64 revision_at(const struct etcd_watches *ws, u32 at)
+{
+    return at < ws->ring_end ? ws->ring[at]->revision : ws->head + 1;
+}
+
+/* ---- long responses ---- */
+
+static void begin_frame(struct watch_long_response *r)
+{
+    u8 start[START_BYTES_MAX];
+
+    r->frame_count++;
+    r->frame_at = r->frames.len;
+    buf_append(&r->frames, (u8[GRPC_FRAME_HEAD_BYTES]){0}, GRPC_FRAME_HEAD_BYTES);
+    buf_append_str(&r->frames, encode_start(r->watcher, r->through, false, start));
+    r->events_at = r->frames.len;
+}
+
+static void end_frame(struct watch_long_response *r, bool is_fragment)
+{
+    u8 *at = buf_reserve(&r->frames, 1 + PROTOBUF_VARINT_BYTES_MAX);
+
+    buf_extend(&r->frames, (size_t)(protobuf_put_number(at, FIELD_FRAGMENT, is_fragment) - at));
+    put_u32be(buf_bytes(&r->frames) + r->frame_at + 1,
+              (u32)(r->frames.len - r->frame_at - GRPC_FRAME_HEAD_BYTES));
+}
+
+/* Takes the events gathered so far. The response ends with the revision of the event `at`. */
+static void begin_long_response(struct etcd_watcher *w, u32 at)
+{
+    struct etcd_watches *ws = w->watches;
+    struct watch_long_response *r = &ws->long_response;
+
+    *r = (struct watch_long_response){
+        .watcher = w, .at = at, .end = watch_ring_find(ws, revision_at(ws, at) + 1)};
+    r->through = revision_at(ws, r->end) - 1;
+    begin_frame(r);
+    buf_append_owned(&r->frames, &ws->response);
+}
+
+void watcher_serve_long_history(struct etcd_watcher *w, struct mvcc_events events)
+{
+    struct watch_long_response *r = &w->watches->long_response;
+
+    assert(!r->watcher);
+    list_remove(&w->link);
+    w->is_unverified = false;
+    *r = (struct watch_long_response){.watcher = w, .through = events.through};
+    buf_append_str(&r->history, reader_str(&events.events, reader_left(&events.events)));
+    begin_frame(r);
+}
+
+void watch_long_response_drop(struct etcd_watches *ws)
+{
+    buf_done(&ws->long_response.frames);
+    buf_done(&ws->long_response.history);
+    ws->long_response = (struct watch_long_response){0};
+}
+
+static void add_to_frames(struct watch_long_response *r, const struct watch_event *e)
+{
+    struct etcd_watcher *w = r->watcher;
+
+    if (e->revision < w->next || !mvcc_span_contains(w->group->span, e->key)) return;
+    if (ends_fragment(w, e, r->frames.len - r->events_at)) {
+        end_frame(r, true);
+        begin_frame(r);
+    }
+    append_event(w, e, &r->frames);
+}
+
+static void add_from_history(struct watch_long_response *r)
+{
+    struct reader history = reader_of(buf_str(&r->history));
+    struct mvcc_event event;
+
+    if (!mvcc_event_next(&history, &event)) {
+        buf_clear(&r->history);
+        return;
+    }
+    struct watch_event *e = watch_event_new(&event);
+    add_to_frames(r, e);
+    mem_free(e);
+    buf_consume(&r->history, r->history.len - reader_left(&history));
+}
+
+void watch_long_response_continue(struct etcd_watches *ws)
+{
+    struct watch_long_response *r = &ws->long_response;
+    struct etcd_watcher *w = r->watcher;
+    size_t before = r->frames.len, unread = r->history.len;
+
+    buf_expect_growth(&r->frames);
+    for (size_t steps = 0; r->at < r->end || r->history.len; steps++) {
+        size_t bytes = r->frames.len - before + unread - r->history.len;
+        if (steps + bytes / 256 >= watch_part_steps(ws)) return;
+        if (r->history.len)
+            add_from_history(r);
+        else
+            add_to_frames(r, ws->ring[r->at++]);
+    }
+    w->next = r->through + 1;
+    if (r->frames.len > r->events_at) {
+        end_frame(r, false);
+        watch_stream_send_frames(w->stream, r->frames, r->frame_count);
+        r->frames = (struct buf){0};
+        w->had_events = true;
+    }
+    watch_long_response_drop(ws);
+    watcher_requeue(w);
+}
+
+/* ---- from the ring ---- */
+
+u32 watcher_serve_from_ring(struct etcd_watcher *w)
+{
+    struct etcd_watches *ws = w->watches;
+    size_t bytes_max = watch_config(ws)->etcd_piece_bytes, bytes = 0;
+    u32 first = watch_ring_find(ws, w->next), at = first;
+
+    for (; at < ws->ring_end; at++) {
+        const struct watch_event *e = ws->ring[at];
+        bool is_spent = bytes >= bytes_max || at - first >= SCAN_STEPS;
+        if (is_spent && at > first && e->revision != ws->ring[at - 1]->revision) break;
+        bool is_long = is_spent && at - first + ws->response.len / 256 >= watch_part_steps(ws);
+        bool matches = mvcc_span_contains(w->group->span, e->key);
+        if (is_long || (matches && ends_fragment(w, e, ws->response.len))) {
+            begin_long_response(w, at);
+            return watch_part_steps(ws);
+        }
+        if (!matches) continue;
+        append_event(w, e, &ws->response);
+        bytes += e->plain_bytes;
+    }
+    w->next = revision_at(ws, at);
+    watcher_send_events(w, w->next - 1, false);
+    watcher_requeue(w);
+    return WATCH_RESPONSE_STEPS + at - first + (u32)(bytes / 256);
+}
