@@ -1,6 +1,7 @@
 #include "algorithms/crdt/dots.h"
 
 #include "base/mem.h"
+#include "base/meter.h"
 #include "base/search.h"
 
 #include <stdlib.h>
@@ -107,10 +108,13 @@ static int compare_runs(const void *a, const void *b)
     return (x->first > y->first) - (x->first < y->first);
 }
 
-void dots_add_runs(struct dots *d, struct dot_run *runs, u32 count)
+void dots_add_runs(struct dots *d, struct dot_run *runs, u32 count, struct meter *meter)
 {
-    if (count) qsort(runs, count, sizeof *runs, compare_runs);
-    for (u32 i = 0; i < count; i++) dots_add_run(d, runs[i]);
+    if (count) meter_sort(meter, runs, count, sizeof *runs, compare_runs);
+    for (u32 i = 0; i < count; i++) {
+        meter_work(meter, METER_STEP);
+        dots_add_run(d, runs[i]);
+    }
 }
 
 void dots_join(struct dots *d, const struct dots *others)
@@ -124,7 +128,7 @@ void dots_join(struct dots *d, const struct dots *others)
     mem_copy(all, d->runs, d->count * sizeof *all);
     mem_copy(all + d->count, others->runs, others->count * sizeof *all);
     dots_clear(d);
-    dots_add_runs(d, all, count);
+    dots_add_runs(d, all, count, NULL);
     mem_free(all);
 }
 

@@ -8,6 +8,8 @@
 
 #include "base/buf.h"
 
+struct meter;
+
 struct dot {
     u64 actor, counter;
 };
@@ -36,7 +38,7 @@ void dots_add(struct dots *d, struct dot dot);
 void dots_add_run(struct dots *d, struct dot_run run);
 void dots_join(struct dots *d, const struct dots *others);
 /* Adds `count` runs in any order, and sorts them: one by one, each could move all the others. */
-void dots_add_runs(struct dots *d, struct dot_run *runs, u32 count);
+void dots_add_runs(struct dots *d, struct dot_run *runs, u32 count, struct meter *meter);
 void dots_remove(struct dots *d, const struct dots *others);
 void dots_meet(struct dots *d, const struct dots *others); /* what both have */
 /* The first `most` of them stay. */

@@ -17,8 +17,9 @@
 
 #include <stdlib.h>
 
-#define SINCE_MAX      10000 /* changes told at once */
-#define RANGE_ROWS_MAX 2000  /* of this replica that one range is compared with */
+#define SINCE_MAX       10000 /* changes told at once */
+#define UNMETERED_ITEMS 1024
+#define RANGE_ROWS_MAX  2000 /* of this replica that one range is compared with */
 
 struct news {
     u64 fence; /* the epoch of the members that the sender knew */
@@ -326,8 +327,14 @@ static void join_range(struct ring_call *c, const struct news *n, struct buf *en
     buf_done(&rows.bytes);
 }
 
+/* The store's charges cover the passes over a few items. */
+static struct meter *meter_for(const struct ring_call *c, const struct news *n)
+{
+    return n->count > UNMETERED_ITEMS ? store_meter(c->ring->store) : NULL;
+}
+
 /* The dots of all items, behind which `r` stands then. */
-static err own_of(const struct news *n, struct reader *r, struct dots *out)
+static err own_of(const struct news *n, struct reader *r, struct meter *meter, struct dots *out)
 {
     struct ring_item i = {0};
     struct dot_run *runs = NULL;
@@ -336,13 +343,14 @@ static err own_of(const struct news *n, struct reader *r, struct dots *out)
 
     *r = n->items;
     for (u32 k = 0; k < n->count && !e; k++) {
+        meter_work(meter, METER_STEP);
         e = ring_next_item(r, &i);
         for (u32 j = 0; j < i.own.count; j++) {
             runs = mem_grow(runs, count, &cap, sizeof *runs);
             runs[count++] = i.own.runs[j];
         }
     }
-    dots_add_runs(out, runs, count);
+    dots_add_runs(out, runs, count, meter);
     mem_free(runs);
     dots_done(&i.own);
     return e;
@@ -372,7 +380,8 @@ static void join_news(struct ring_call *c, struct reader *r, enum ring_gaps gaps
     ring_note(c, news_decode(r, &n));
     if (!ring_are_dots(c->ring, &n.clock)) ring_note(c, ERR_MALFORMED);
     bool are_several = n.count > 1 && !n.is_range;
-    if (!c->failed && (gaps == RING_NO_GAPS || are_several)) ring_note(c, own_of(&n, r, &own));
+    if (!c->failed && (gaps == RING_NO_GAPS || are_several))
+        ring_note(c, own_of(&n, r, meter_for(c, &n), &own));
     bool is_taken = gaps != RING_NO_GAPS || ring_has_causes(c->ring, &own, &n.clock);
     if (are_several) dots_copy(&before, &n.clock);
     if (are_several) dots_remove(&before, &own);
@@ -402,7 +411,7 @@ err ring_news_own(str news, struct dots *out)
     struct news n;
 
     err e = news_decode(&r, &n);
-    if (!e) e = own_of(&n, &r, out);
+    if (!e) e = own_of(&n, &r, NULL, out);
     dots_done(&n.clock);
     return e;
 }
@@ -574,8 +583,9 @@ void ring_put_news(struct ring_call *c, struct buf *out)
     if (c->restores) { /* a row may come in several commands, and be too large for one entry */
         n.clock = (struct dots){0};
         n.items = r;
-        ring_note(c, own_of(&n, &r, &n.clock));
+        ring_note(c, own_of(&n, &r, meter_for(c, &n), &n.clock));
         put_news(out, &n, buf_str(&c->items));
+        meter_work(meter_for(c, &n), out->len);
         dots_done(&n.clock);
     } else if (c->item_count == 1) {
         put_news(out, &n, buf_str(&c->items));
