@@ -107,36 +107,6 @@ static void handle_decoded(struct kafka_call *call)
     call->handler->handle(call);
 }
 
-/* A decoded request counts in the node's budget as input, until its call is freed. */
-static void count_memory(struct kafka_call *call, size_t bytes)
-{
-    struct room *room = &call->frontend->admission.admission->bulkhead.room;
-
-    room_change(room, ROOM_INPUT, call->internal.counted_bytes, bytes);
-    call->internal.counted_bytes = bytes;
-}
-
-static void count_arena(struct kafka_call *call)
-{
-    if (call->internal.has_ended || call->internal.work) return;
-    count_memory(call, size_max(call->internal.counted_bytes, mem_arena_used(&call->arena)));
-}
-
-/* A call that waits for a worker holds its memory for longer. */
-static bool may_offload(const struct kafka_call *call)
-{
-    return !admission_is_overdrawn(call->frontend->admission.admission);
-}
-
-bool kafka_call_reserve(struct kafka_call *call, size_t bytes)
-{
-    size_t total = call->internal.counted_bytes + bytes;
-
-    if (total > MIB && admission_is_overdrawn(call->frontend->admission.admission)) return false;
-    count_memory(call, total);
-    return true;
-}
-
 err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, str frame)
 {
     struct kafka_frontend *f = c->frontend;
@@ -153,7 +123,7 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
     call->conn = c;
     call->response = kafka_new(&call->arena, kafka_schema_of(handler->key)->response(), 1);
     call->internal.is_shed = admission_is_shed(&c->admission);
-    count_arena(call);
+    kafka_call_count_arena(call);
     list_push(&c->calls, &call->internal.link);
     c->backlog.requests++;
     c->backlog.request_bytes += call->request_bytes;
@@ -170,7 +140,7 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
         kafka_offload(call, true, decode_body, handle_decoded);
     else
         handler->handle(call);
-    count_arena(call);
+    kafka_call_count_arena(call);
     return OK;
 }
 
@@ -233,19 +203,26 @@ static void on_work_done(struct kafka_call *call, void *context)
 {
     (void)context;
     call->internal.work = NULL;
+    call->internal.needs_overdraft = false;
     call->must_finish = false;
-    count_arena(call);
+    kafka_call_count_arena(call);
     if (kafka_map(call->frontend))
         call->internal.after_work(call);
     else
         kafka_disconnect(call, "this node has no cluster map");
-    count_arena(call);
+    kafka_call_count_arena(call);
     if (call->conn->has_input_ended) kafka_conn_cancel_waits(call->conn);
+}
+
+static void start_work(struct kafka_call *call, void *context)
+{
+    if (kafka_call_may_grow(call, start_work, context))
+        kafka_run_job(call, run_work, on_work_done, call);
 }
 
 void kafka_offload(struct kafka_call *call, bool is_large, kafka_call_fn work, kafka_call_fn next)
 {
-    if (!is_large || !may_offload(call)) {
+    if (!is_large) {
         work(call);
         next(call);
         return;
@@ -254,7 +231,7 @@ void kafka_offload(struct kafka_call *call, bool is_large, kafka_call_fn work, k
     call->internal.work = work;
     call->internal.after_work = next;
     call->must_finish = true; /* a job is no long wait */
-    kafka_run_job(call, run_work, on_work_done, call);
+    start_work(call, NULL);
 }
 
 /* ---- the end ---- */
@@ -394,13 +371,13 @@ static void on_encoded(struct kafka_call *call, void *context)
 
 void kafka_respond_owned(struct kafka_call *call)
 {
-    if (call->internal.has_ended || mem_arena_used(&call->arena) <= INLINE_ARENA_BYTES ||
-        !may_offload(call)) {
+    if (call->internal.has_ended || mem_arena_used(&call->arena) <= INLINE_ARENA_BYTES) {
         kafka_respond(call);
         return;
     }
     set_throttle(call);
     call->must_finish = true;
+    call->internal.needs_overdraft = true; /* if it has the overdraft, it keeps it to its end */
     kafka_run_job(call, encode_on_worker, on_encoded, call);
 }
 
@@ -428,6 +405,7 @@ void kafka_disconnect(struct kafka_call *call, const char *why)
 
 void kafka_calls_free_ended(struct kafka_frontend *f)
 {
+    kafka_overdraft_pass_on(f);
     for (struct list *at; (at = list_first(&f->ended));) {
         struct kafka_call *call = call_at(at);
         list_remove(at);
@@ -437,7 +415,7 @@ void kafka_calls_free_ended(struct kafka_frontend *f)
             call->conn->refs--;
             kafka_conn_touch(call->conn);
         }
-        count_memory(call, 0);
+        kafka_call_count(call, 0);
         buf_done(&call->internal.output);
         buf_done(&call->internal.encoded);
         mem_arena_done(&call->arena);

@@ -194,7 +194,7 @@ void kafka_sleep_until(struct kafka_call *call, nanos at, kafka_step_fn done, vo
 typedef void (*kafka_item_fn)(struct kafka_call *call, void *context, u32 index);
 void kafka_for_each(struct kafka_call *call, u32 count, kafka_item_fn each, void *context);
 /* The same for items with small results: hundreds in each iteration. Where kafka_for_each would
- * disconnect for lack of memory, this finishes the list at once. */
+ * disconnect for lack of memory, the call waits (call_memory.c). */
 #define KAFKA_SMALL_ITEMS_PER_ITERATION 512
 void kafka_for_each_small(struct kafka_call *call, u32 count, kafka_item_fn each, void *context);
 
@@ -230,9 +230,6 @@ static inline bool kafka_slice_next(struct kafka_slice *at, u32 length, u32 *out
 
 /* A sleep that ends early when `signal` is raised, which its owner does before it frees it.
  * `signal` may be NULL. */
-struct kafka_signal {
-    struct list waiting;
-};
 void kafka_await(struct kafka_call *call, struct kafka_signal *signal, nanos until,
                  kafka_step_fn done, void *context);
 void kafka_raise(struct kafka_frontend *f, struct kafka_signal *signal);
@@ -243,13 +240,14 @@ void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_st
                    void *context);
 
 /* Runs `work` and then `next`, for a client's call that has no step under way. With `is_large`,
- * `work` is a job, unless the node is short of memory. So it may use only the call's request,
- * response, state and arena, and the cluster map may have changed when `next` runs. */
+ * `work` is a job. So it may use only the call's request, response, state and arena, and the
+ * cluster map may have changed when `next` runs. */
 void kafka_offload(struct kafka_call *call, bool is_large, kafka_call_fn work, kafka_call_fn next);
 
+#define KAFKA_LARGE_REQUEST_BYTES (128 * KIB)
 static inline bool kafka_is_large(const struct kafka_call *call)
 {
-    return call->request_bytes > 128 * KIB;
+    return call->request_bytes > KAFKA_LARGE_REQUEST_BYTES;
 }
 
 /* A step that another mechanism ends, such as a password check or a queue of waiting calls. The

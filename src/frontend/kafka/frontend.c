@@ -77,6 +77,7 @@ static void *make(struct node *n, u32 kind)
     wishes_init(&f->wishes, f->self);
     schedule_init(&f->timers);
     list_init(&f->awaiting_memory);
+    list_init(&f->overdraft_is_free.waiting);
     list_init(&f->background);
     list_init(&f->ended);
     list_init(&f->unrouted);

@@ -52,6 +52,10 @@ struct kafka_listener {
     char address[NODE_HOST_MAX + 8]; /* brokers.c: advertised until the map has the listener */
 };
 
+struct kafka_signal { /* see kafka_await */
+    struct list waiting;
+};
+
 struct kafka_frontend {
     struct node *node;
     struct self *self; /* self->now is the time of this iteration */
@@ -86,6 +90,8 @@ struct kafka_frontend {
     struct buf body;        /* kafka_body */
     u64 access_version;     /* at the latest check of the connections */
     nanos next_idle_check, next_resume, stop_at;
+    struct kafka_call *overdrawing; /* call_memory.c */
+    struct kafka_signal overdraft_is_free;
     nanos awaits_elections_from; /* metadata.c */
     struct offloads jobs;        /* steps.c */
     struct {                     /* conn.c: lines in the log */
@@ -150,6 +156,7 @@ struct kafka_call_internal {
     struct buf output;    /* the response, while an earlier one is missing */
     struct buf encoded;   /* by a worker thread */
     size_t counted_bytes; /* in the node's memory budget */
+    bool needs_overdraft; /* call_memory.c */
     bool is_bare, has_ended;
     bool is_decoding; /* its handler has not seen it */
     bool is_shed;     /* by admission control: its writes are refused */

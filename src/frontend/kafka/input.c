@@ -164,6 +164,10 @@ static u32 start_next(struct kafka_conn *c)
     if (!passes_guard(c, handler, bytes) || !is_within_quota(c, handler, bytes)) return 0;
     if (!has_room(c, handler)) return 0;
     if (!has_input(c, KAFKA_FRAME_PREFIX_BYTES + (size_t)bytes)) return 0;
+    if (!(handler->flags & KAFKA_API_BORROWS) && !kafka_may_copy_request(c->frontend, bytes)) {
+        kafka_conn_pause(c, c->frontend->self->now + WAIT_INTERVAL);
+        return 0;
+    }
     return start(c, handler, KAFKA_FRAME_PREFIX_BYTES + (size_t)bytes);
 }
 

@@ -38,9 +38,22 @@ MUST_USE err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *
 void kafka_call_cancel(struct kafka_call *call); /* its connection closes in place of a response */
 void kafka_call_settle(struct kafka_call *call); /* after a step: perhaps runs its `then` */
 void kafka_call_end_job(struct kafka_call *call);
+void kafka_calls_free_ended(struct kafka_frontend *f);
+
+/* ---- call_memory.c ---- */
+
+void kafka_call_count(struct kafka_call *call, size_t bytes); /* all that it holds */
+void kafka_call_count_arena(struct kafka_call *call);
 /* Counts bytes of a growing response. False: the response is large, and the node has no room. */
 bool kafka_call_reserve(struct kafka_call *call, size_t bytes);
-void kafka_calls_free_ended(struct kafka_frontend *f);
+/* Before a job or a time slice that cannot be refused. False: the call waits, and then runs `retry`.
+ * The caller clears `needs_overdraft` after that work. */
+bool kafka_call_may_grow(struct kafka_call *call, kafka_step_fn retry, void *context);
+/* False: the request would only wait for the overdraft. It stays in its connection's input, where
+ * it holds back further uploads. */
+bool kafka_may_copy_request(const struct kafka_frontend *f, size_t bytes);
+/* Gives an overdraft that its call no longer needs to the call that has waited longest. */
+void kafka_overdraft_pass_on(struct kafka_frontend *f);
 
 /* ---- steps.c, requests.c ---- */
 
@@ -52,6 +65,8 @@ struct kafka_step {
 
 void kafka_step_begin(struct kafka_call *call, struct kafka_step *s,
                       void (*cancel)(struct kafka_step *s));
+/* kafka_raise for the oldest waiter. Returns its call, or NULL. */
+struct kafka_call *kafka_raise_first(struct kafka_frontend *f, struct kafka_signal *signal);
 void kafka_timers_turn(struct kafka_frontend *f);
 void kafka_requests_turn(struct kafka_frontend *f);
 

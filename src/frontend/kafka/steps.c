@@ -47,13 +47,19 @@ void kafka_sleep_until(struct kafka_call *call, nanos at, kafka_step_fn done, vo
     kafka_await(call, NULL, at, done, context);
 }
 
+struct kafka_call *kafka_raise_first(struct kafka_frontend *f, struct kafka_signal *signal)
+{
+    if (list_is_empty(&signal->waiting)) return NULL;
+    struct sleep *s = CONTAINER_OF(signal->waiting.next, struct sleep, in_signal);
+
+    list_remove(&s->in_signal);
+    schedule_wake_at(&f->timers, &s->timer, f->self->now);
+    return s->step.call;
+}
+
 void kafka_raise(struct kafka_frontend *f, struct kafka_signal *signal)
 {
-    for (struct list *at; (at = list_first(&signal->waiting));) {
-        list_remove(at);
-        schedule_wake_at(&f->timers, &CONTAINER_OF(at, struct sleep, in_signal)->timer,
-                         f->self->now);
-    }
+    while (kafka_raise_first(f, signal)) continue;
 }
 
 void kafka_timers_turn(struct kafka_frontend *f)
@@ -203,13 +209,14 @@ static void run_items(struct kafka_call *call, void *context)
     u32 most = f->items_at == f->self->now ? 1 : ITEMS_PER_ITERATION;
     if (!all->are_small) f->items_at = f->self->now;
     run_batch(call, all, all->are_small ? KAFKA_SMALL_ITEMS_PER_ITERATION : most);
+    call->internal.needs_overdraft = false;
     if (all->at.outer == all->count) return;
     size_t counted = call->internal.counted_bytes;
-    if (kafka_call_reserve(call, size_max(mem_arena_used(&call->arena), counted) - counted))
-        kafka_sleep_until(call, call->frontend->self->now + 1, run_items, all);
-    else if (all->are_small)
-        run_batch(call, all, UINT32_MAX);
-    else
+    size_t uncounted = size_max(mem_arena_used(&call->arena), counted) - counted;
+    if (all->are_small ? kafka_call_may_grow(call, run_items, all)
+                       : kafka_call_reserve(call, uncounted))
+        kafka_sleep_until(call, f->self->now + 1, run_items, all);
+    else if (!all->are_small)
         kafka_disconnect(call, "the node has no memory for the response");
 }
 

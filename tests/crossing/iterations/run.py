@@ -11,6 +11,7 @@ import counter
 import of_etcd
 import of_eventual
 import of_kafka
+import of_kafka_overdraft
 import of_ledger
 import of_redis
 import of_s3
@@ -24,7 +25,8 @@ FLAGS = ["--request-timeout", "60s", "--reactors", "1", "--io", "thread"]
 
 def count(directory, protocol, only):
     """The longest iteration of each case that has a long one."""
-    with FourProtocols(directory, nodes=getattr(protocol, "NODES", 1), flags=FLAGS) as cluster:
+    flags = FLAGS + getattr(protocol, "FLAGS", [])
+    with FourProtocols(directory, nodes=getattr(protocol, "NODES", 1), flags=flags) as cluster:
         node, names = cluster.node(1), []
         cluster.start()
         protocol.load(cluster)
@@ -64,5 +66,6 @@ run_cases("iterations", [
     ("a function on a ledger yields", lambda d: check(d, of_ledger)),
     ("each etcd request yields", lambda d: check(d, of_etcd)),
     ("each Kafka request yields", lambda d: check(d, of_kafka)),
+    ("wide Kafka requests yield beyond the memory budget", lambda d: check(d, of_kafka_overdraft)),
     ("each S3 request yields", lambda d: check(d, of_s3)),
 ])

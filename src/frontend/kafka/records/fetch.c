@@ -152,7 +152,7 @@ static void after_update(struct kafka_call *call)
         kafka_disconnect(call, "a Fetch request names more partitions than a cluster can have");
         return;
     }
-    /* It may outlast this iteration. On a node without room, kafka_offload does not wait. */
+    /* It outlasts this iteration. On a node without room, kafka_offload waits for the overdraft. */
     if (kafka_is_large(call)) kafka_call_reserve(call, fetch->session->bytes);
     response->error_code = (i16)fetch_session_cache(fetch);
     if (response->error_code)

@@ -1,0 +1,79 @@
+/* A call's decoded request and its growing response count in the node's budget as input.
+ *
+ * A wide request needs many times its size, and no error can refuse it. So one call at a time may
+ * exceed the budget, and the other large calls wait for that overdraft. The overdraft is not
+ * counted while the call works, because admission would evict other clients' connections for it. */
+#include "frontend/kafka/listener.h"
+
+#define ALWAYS_FITS_BYTES MIB
+
+static struct admission *admission_of(const struct kafka_call *call)
+{
+    return call->frontend->admission.admission;
+}
+
+void kafka_call_count(struct kafka_call *call, size_t bytes)
+{
+    room_change(&admission_of(call)->bulkhead.room, ROOM_INPUT, call->internal.counted_bytes,
+                bytes);
+    call->internal.counted_bytes = bytes;
+}
+
+static size_t used_bytes(const struct kafka_call *call)
+{
+    return size_max(call->internal.counted_bytes, mem_arena_used(&call->arena));
+}
+
+void kafka_call_count_arena(struct kafka_call *call)
+{
+    if (call->internal.has_ended || call->internal.work || call == call->frontend->overdrawing)
+        return;
+    kafka_call_count(call, used_bytes(call));
+}
+
+bool kafka_call_reserve(struct kafka_call *call, size_t bytes)
+{
+    size_t total = call->internal.counted_bytes + bytes;
+
+    if (total > ALWAYS_FITS_BYTES && admission_is_overdrawn(admission_of(call))) return false;
+    kafka_call_count(call, total);
+    return true;
+}
+
+/* The size of a request that is still to be decoded is unknown. */
+static bool fits(const struct kafka_call *call)
+{
+    size_t bytes = used_bytes(call);
+
+    return !call->internal.is_decoding &&
+           (bytes <= ALWAYS_FITS_BYTES ||
+            bytes - call->internal.counted_bytes < room_free(&admission_of(call)->bulkhead.room));
+}
+
+bool kafka_call_may_grow(struct kafka_call *call, kafka_step_fn retry, void *context)
+{
+    struct kafka_frontend *f = call->frontend;
+
+    call->internal.needs_overdraft = !fits(call);
+    if (call->internal.needs_overdraft && !f->overdrawing) f->overdrawing = call;
+    if (call->internal.needs_overdraft && f->overdrawing == call) return true;
+    kafka_call_count(call, used_bytes(call));
+    if (!call->internal.needs_overdraft) return true;
+    kafka_await(call, &f->overdraft_is_free, NANOS_NEVER, retry, context);
+    return false;
+}
+
+bool kafka_may_copy_request(const struct kafka_frontend *f, size_t bytes)
+{
+    return !f->overdrawing || bytes <= KAFKA_LARGE_REQUEST_BYTES ||
+           bytes < room_free(&f->admission.admission->bulkhead.room);
+}
+
+void kafka_overdraft_pass_on(struct kafka_frontend *f)
+{
+    struct kafka_call *call = f->overdrawing;
+
+    if (!call || (call->internal.needs_overdraft && !call->internal.has_ended)) return;
+    f->overdrawing = kafka_raise_first(f, &f->overdraft_is_free);
+    kafka_call_count_arena(call);
+}
