@@ -136,6 +136,7 @@ CLIENT TRACKING ON BCAST PREFIX,p#:; CLIENT TRACKING OFF
 SELECT spread; MGET w:##; SELECT default
 SELECT spread; DEL w:##; SELECT default
 SELECT spread; SUNION w:##; SELECT default
+SELECT spread; BLPOP w:## 0.01; SELECT default
 WATCH w:##; UNWATCH
 CONFIG GET x##
 COMMAND DOCS x##
