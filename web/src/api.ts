@@ -11,17 +11,17 @@ let authorization = "";
 let asUser = ""; // the same, for the Redis port
 let inFlight = new AbortController();
 
-/** Forgets the credentials, and cancels the requests that carry them. */
+/** Forgets the credentials, and cancels all requests until the next login. Preact ends an unmounted page's polls only after a paint. */
 export function logOut(): void {
   authorization = "";
   asUser = "";
   inFlight.abort();
-  inFlight = new AbortController();
 }
 
 export function logIn(user: string, password: string): void {
   const text = new TextEncoder().encode(`${user}:${password}`);
   logOut();
+  inFlight = new AbortController();
   asUser = `&user=${encodeURIComponent(user)}&password=${encodeURIComponent(password)}`;
   authorization = `Basic ${btoa(String.fromCharCode(...text))}`;
 }

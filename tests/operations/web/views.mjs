@@ -195,8 +195,13 @@ export const views = {
     await page.clock.install();
     await open("keys?keyspace=sorted&pattern=deep&key=deep:er:est", "admin", password);
     await shows("deep:er:est", "of deep:er:est");
+    const polled = page.waitForEvent("requestfinished", (r) => r.url().endsWith("/v1/survey"));
+    await page.clock.pauseAt(Date.now() + 60_000); // no paint follows the logout, so the polls' timers outlive it
+    await polled;
     await logOut();
     const requests = recordRequests();
+    await page.clock.fastForward(60_000);
+    await page.clock.resume();
     await other.getByText("You have logged out.").waitFor();
     await page.clock.runFor(60_000); // any poll would be due
     assert.doesNotMatch(page.url() + await page.locator("body").innerText(), /deep|admin/);
