@@ -203,7 +203,7 @@ static void on_work_done(struct kafka_call *call, void *context)
 {
     (void)context;
     call->internal.work = NULL;
-    call->internal.needs_overdraft = false;
+    kafka_call_has_grown(call);
     call->must_finish = false;
     kafka_call_count_arena(call);
     if (kafka_map(call->frontend))
@@ -377,7 +377,7 @@ void kafka_respond_owned(struct kafka_call *call)
     }
     set_throttle(call);
     call->must_finish = true;
-    call->internal.needs_overdraft = true; /* if it has the overdraft, it keeps it to its end */
+    kafka_call_keep_overdraft(call);
     kafka_run_job(call, encode_on_worker, on_encoded, call);
 }
 

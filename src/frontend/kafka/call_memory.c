@@ -40,6 +40,11 @@ bool kafka_call_reserve(struct kafka_call *call, size_t bytes)
     return true;
 }
 
+bool kafka_call_reserve_arena(struct kafka_call *call)
+{
+    return kafka_call_reserve(call, used_bytes(call) - call->internal.counted_bytes);
+}
+
 /* The size of a request that is still to be decoded is unknown. */
 static bool fits(const struct kafka_call *call)
 {
@@ -62,6 +67,10 @@ bool kafka_call_may_grow(struct kafka_call *call, kafka_step_fn retry, void *con
     kafka_await(call, &f->overdraft_is_free, NANOS_NEVER, retry, context);
     return false;
 }
+
+void kafka_call_has_grown(struct kafka_call *call) { call->internal.needs_overdraft = false; }
+
+void kafka_call_keep_overdraft(struct kafka_call *call) { call->internal.needs_overdraft = true; }
 
 bool kafka_may_copy_request(const struct kafka_frontend *f, size_t bytes)
 {

@@ -46,9 +46,12 @@ void kafka_call_count(struct kafka_call *call, size_t bytes); /* all that it hol
 void kafka_call_count_arena(struct kafka_call *call);
 /* Counts bytes of a growing response. False: the response is large, and the node has no room. */
 bool kafka_call_reserve(struct kafka_call *call, size_t bytes);
-/* Before a job or a time slice that cannot be refused. False: the call waits, and then runs `retry`.
- * The caller clears `needs_overdraft` after that work. */
+bool kafka_call_reserve_arena(struct kafka_call *call); /* the same, for the arena's growth */
+/* Before a job or a time slice that cannot be refused. False: the call waits, and then runs `retry`. */
 bool kafka_call_may_grow(struct kafka_call *call, kafka_step_fn retry, void *context);
+void kafka_call_has_grown(struct kafka_call *call); /* after that job or time slice */
+/* If the call has the overdraft, it keeps the overdraft until it ends. */
+void kafka_call_keep_overdraft(struct kafka_call *call);
 /* False: the request would only wait for the overdraft. It stays in its connection's input, where
  * it holds back further uploads. */
 bool kafka_may_copy_request(const struct kafka_frontend *f, size_t bytes);

@@ -209,12 +209,9 @@ static void run_items(struct kafka_call *call, void *context)
     u32 most = f->items_at == f->self->now ? 1 : ITEMS_PER_ITERATION;
     if (!all->are_small) f->items_at = f->self->now;
     run_batch(call, all, all->are_small ? KAFKA_SMALL_ITEMS_PER_ITERATION : most);
-    call->internal.needs_overdraft = false;
+    kafka_call_has_grown(call);
     if (all->at.outer == all->count) return;
-    size_t counted = call->internal.counted_bytes;
-    size_t uncounted = size_max(mem_arena_used(&call->arena), counted) - counted;
-    if (all->are_small ? kafka_call_may_grow(call, run_items, all)
-                       : kafka_call_reserve(call, uncounted))
+    if (all->are_small ? kafka_call_may_grow(call, run_items, all) : kafka_call_reserve_arena(call))
         kafka_sleep_until(call, f->self->now + 1, run_items, all);
     else if (!all->are_small)
         kafka_disconnect(call, "the node has no memory for the response");
