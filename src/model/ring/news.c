@@ -17,9 +17,8 @@
 
 #include <stdlib.h>
 
-#define SINCE_MAX       10000 /* changes told at once */
-#define UNMETERED_ITEMS 1024
-#define RANGE_ROWS_MAX  2000 /* of this replica that one range is compared with */
+#define SINCE_MAX      10000 /* changes told at once */
+#define RANGE_ROWS_MAX 2000  /* of this replica that one range is compared with */
 
 struct news {
     u64 fence; /* the epoch of the members that the sender knew */
@@ -327,12 +326,6 @@ static void join_range(struct ring_call *c, const struct news *n, struct buf *en
     buf_done(&rows.bytes);
 }
 
-/* The store's charges cover the passes over a few items. */
-static struct meter *meter_for(const struct ring_call *c, const struct news *n)
-{
-    return n->count > UNMETERED_ITEMS ? store_meter(c->ring->store) : NULL;
-}
-
 /* The dots of all items, behind which `r` stands then. */
 static err own_of(const struct news *n, struct reader *r, struct meter *meter, struct dots *out)
 {
@@ -381,7 +374,7 @@ static void join_news(struct ring_call *c, struct reader *r, enum ring_gaps gaps
     if (!ring_are_dots(c->ring, &n.clock)) ring_note(c, ERR_MALFORMED);
     bool are_several = n.count > 1 && !n.is_range;
     if (!c->failed && (gaps == RING_NO_GAPS || are_several))
-        ring_note(c, own_of(&n, r, meter_for(c, &n), &own));
+        ring_note(c, own_of(&n, r, store_meter(c->ring->store), &own));
     bool is_taken = gaps != RING_NO_GAPS || ring_has_causes(c->ring, &own, &n.clock);
     if (are_several) dots_copy(&before, &n.clock);
     if (are_several) dots_remove(&before, &own);
@@ -583,9 +576,9 @@ void ring_put_news(struct ring_call *c, struct buf *out)
     if (c->restores) { /* a row may come in several commands, and be too large for one entry */
         n.clock = (struct dots){0};
         n.items = r;
-        ring_note(c, own_of(&n, &r, meter_for(c, &n), &n.clock));
+        ring_note(c, own_of(&n, &r, store_meter(c->ring->store), &n.clock));
         put_news(out, &n, buf_str(&c->items));
-        meter_work(meter_for(c, &n), out->len);
+        meter_work(store_meter(c->ring->store), out->len);
         dots_done(&n.clock);
     } else if (c->item_count == 1) {
         put_news(out, &n, buf_str(&c->items));

@@ -315,7 +315,6 @@ static void restore_rows(struct ring_call *c, str rows)
     struct buf prefix = {0};
     struct leaf leaf = {0};
     struct ring_item i = {0};
-    struct meter *meter = rows.len > 2 * ROWS_BYTES ? store_meter(c->ring->store) : NULL;
     bool is_whole = true;
 
     c->restores = true;
@@ -323,7 +322,7 @@ static void restore_rows(struct ring_call *c, str rows)
     for (u32 pass = 0; pass < 2 && is_whole; pass++) { /* all of them, or none */
         struct reader r = reader_of(rows);
         while (reader_left(&r) && is_whole && !c->failed) {
-            meter_work(meter, METER_ROW);
+            meter_work(store_meter(c->ring->store), METER_ROW);
             is_whole = !ring_next_item(&r, &i) && may_restore(&i, buf_str(&prefix), &leaf);
             if (pass && is_whole) ring_join_item(c, &i);
         }
