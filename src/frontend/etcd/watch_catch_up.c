@@ -70,8 +70,8 @@ static void batch_done(struct batch *b)
     mem_free(b->matches);
 }
 
-/* Returns the cost in steps. */
-static size_t serve_from_batch(struct etcd_watcher *w, struct batch *b)
+/* Adds its cost to `steps`. False: the events need fragments, and nothing was sent. */
+static bool serve_from_batch(struct etcd_watcher *w, struct batch *b, size_t *steps)
 {
     struct mvcc_span span = w->group->span;
     u32 first, at, count = 0;
@@ -82,14 +82,18 @@ static size_t serve_from_batch(struct etcd_watcher *w, struct batch *b)
         if (b->by_key[at].event->revision >= w->next) b->matches[count++] = b->by_key[at];
     if (count) qsort(b->matches, count, sizeof *b->matches, compare_order);
     for (u32 i = 0; i < count; i++) {
-        watcher_add_event(w, b->matches[i].event);
+        if (!watcher_add_event(w, b->matches[i].event)) {
+            buf_clear(&w->watches->response);
+            return false;
+        }
         bytes += b->matches[i].event->bytes;
     }
-    watcher_send_events(w, b->through, false);
+    watcher_send_events(w, b->through);
     w->next = b->through + 1;
     if (MUTANT(etcd_catch_up_repeats_revision) && w->next >= w->watches->ring_from) w->next--;
     w->is_unverified = false;
-    return (count ? WATCH_RESPONSE_STEPS : 1) + at - first + bytes / 256;
+    *steps += (count ? WATCH_RESPONSE_STEPS : 1) + at - first + bytes / 256;
+    return true;
 }
 
 /* ---- replies ---- */
@@ -112,41 +116,37 @@ static bool is_long(struct mvcc_events events)
     return count > LONG_REPLY_ROWS;
 }
 
-/* Serves one watcher. The others get another read. False: another long response is under way. */
-static bool serve_long(struct etcd_watches *ws, const struct watch_catch_up *c,
-                       struct mvcc_events events)
+static void serve_long(struct watch_catch_up *c, struct etcd_watcher *w, struct mvcc_events events)
 {
-    if (ws->long_response.watcher) return false;
-    LIST_EACH_SAFE(l, &ws->cold)
-    {
-        struct etcd_watcher *w = watcher_of(l);
-        if (!covers(c, w, events.through)) continue;
-        if (watch_stream_is_writable(w->stream)) {
-            watcher_serve_long_history(w, events);
-            break;
-        }
+    if (w->watches->long_response.watcher) {
+        c->retry_at = NANOS_NEVER;
         watcher_requeue(w);
+    } else {
+        watcher_serve_long_history(w, events);
     }
-    return true;
 }
 
 /* False: the read must be repeated, as when the replica has none of the revisions yet. */
-static bool serve_covered(struct etcd_watches *ws, const struct watch_catch_up *c,
+static bool serve_covered(struct etcd_watches *ws, struct watch_catch_up *c,
                           const struct mvcc_reply *reply)
 {
     struct mvcc_events events;
-    struct batch batch;
+    struct batch batch = {0};
     size_t steps = 0;
 
     if (mvcc_events_decode(reply->body, &events) || events.through < c->from) return false;
-    if (is_long(events)) return serve_long(ws, c, events);
-    batch_init(&batch, events);
+    bool is_long_reply = is_long(events);
+    if (!is_long_reply) batch_init(&batch, events);
     LIST_EACH_SAFE(l, &ws->cold)
     {
         struct etcd_watcher *w = watcher_of(l);
         if (steps >= WATCH_TURN_STEPS) break; /* the remaining watchers get another read */
         if (!covers(c, w, events.through)) continue;
-        if (watch_stream_is_writable(w->stream)) steps += serve_from_batch(w, &batch);
+        if (watch_stream_is_writable(w->stream) &&
+            (is_long_reply || !serve_from_batch(w, &batch, &steps))) {
+            serve_long(c, w, events);
+            break;
+        }
         watcher_requeue(w);
     }
     batch_done(&batch);
@@ -271,6 +271,12 @@ nanos watch_catch_up_deadline(const struct etcd_watches *ws)
 {
     if (list_is_empty(&ws->cold)) return NANOS_NEVER;
     return u64_max(watch_now(ws), u64_min(due_at(&ws->span_read), due_at(&ws->shared_read)));
+}
+
+void watch_catch_up_resume(struct etcd_watches *ws)
+{
+    if (ws->span_read.retry_at == NANOS_NEVER) ws->span_read.retry_at = 0;
+    if (ws->shared_read.retry_at == NANOS_NEVER) ws->shared_read.retry_at = 0;
 }
 
 void watch_catch_up_stop(struct etcd_watches *ws)

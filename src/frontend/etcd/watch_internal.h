@@ -89,7 +89,7 @@ struct watch_catch_up {
     bool prev_kv;
     u64 verifies_through; /* the serial of the last watcher that the read verifies */
     nanos local_until;    /* a read has failed, so the next ones ask no leader */
-    nanos retry_at;
+    nanos retry_at;       /* NANOS_NEVER: after the current long response */
 };
 
 /* The search for the idle watchers that the latest batch of events concerns. Until it ends, an idle
@@ -210,6 +210,7 @@ void watch_feed_stop(struct etcd_watches *ws);
 
 void watch_catch_up_turn(struct etcd_watches *ws);
 nanos watch_catch_up_deadline(const struct etcd_watches *ws);
+void watch_catch_up_resume(struct etcd_watches *ws); /* a long response has ended */
 void watch_catch_up_stop(struct etcd_watches *ws);
 
 /* ---- watch_output.c ---- */
@@ -223,8 +224,9 @@ void watch_stream_send_frames(struct watch_stream *s, struct buf frames, u32 cou
 
 /* ---- watch_response.c ---- */
 
-void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
-void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment);
+/* False: the event would begin a new fragment, and only a long response has fragments. */
+bool watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
+void watcher_send_events(struct etcd_watcher *w, u64 through);
 /* One response of whole revisions. Returns the steps that it took. */
 u32 watcher_serve_from_ring(struct etcd_watcher *w);
 /* Begins a long response with a copy of `events`. No other may be under way. */

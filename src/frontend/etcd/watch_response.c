@@ -14,25 +14,23 @@ enum {
 };
 
 /* The fields of a response that come before its events. */
-static str encode_start(const struct etcd_watcher *w, u64 through, bool is_fragment,
-                        u8 out[START_BYTES_MAX])
+static str encode_start(const struct etcd_watcher *w, u64 through, u8 out[START_BYTES_MAX])
 {
     u8 *at = etcd_encode_header(out, w->watches->endpoint, through);
 
     at = protobuf_put_number(at, FIELD_WATCH_ID, (u64)w->id);
-    at = protobuf_put_number(at, FIELD_FRAGMENT, is_fragment);
     return str_from(out, (size_t)(at - out));
 }
 
 /* Sends the events that watcher_add_event has gathered. Some clients resume after the header's revision, so
  * that is the last one which the response covers, not the current one. */
-void watcher_send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
+void watcher_send_events(struct etcd_watcher *w, u64 through)
 {
     struct etcd_watches *ws = w->watches;
     u8 start[START_BYTES_MAX];
 
     if (!ws->response.len) return;
-    const str pieces[] = {encode_start(w, through, is_fragment, start), buf_str(&ws->response)};
+    const str pieces[] = {encode_start(w, through, start), buf_str(&ws->response)};
     watch_stream_send_encoded(w->stream, pieces, ARRAY_LEN(pieces));
     w->had_events = true;
     buf_clear(&ws->response);
@@ -64,10 +62,11 @@ static void append_event(struct etcd_watcher *w, const struct watch_event *e, st
     buf_append(out, e->encoded, bytes);
 }
 
-void watcher_add_event(struct etcd_watcher *w, const struct watch_event *e)
+bool watcher_add_event(struct etcd_watcher *w, const struct watch_event *e)
 {
-    if (ends_fragment(w, e, w->watches->response.len)) watcher_send_events(w, e->revision, true);
+    if (ends_fragment(w, e, w->watches->response.len)) return false;
     append_event(w, e, &w->watches->response);
+    return true;
 }
 
 static u64 revision_at(const struct etcd_watches *ws, u32 at)
@@ -84,7 +83,7 @@ static void begin_frame(struct watch_long_response *r)
     r->frame_count++;
     r->frame_at = r->frames.len;
     buf_append(&r->frames, (u8[GRPC_FRAME_HEAD_BYTES]){0}, GRPC_FRAME_HEAD_BYTES);
-    buf_append_str(&r->frames, encode_start(r->watcher, r->through, false, start));
+    buf_append_str(&r->frames, encode_start(r->watcher, r->through, start));
     r->events_at = r->frames.len;
 }
 
@@ -127,6 +126,7 @@ void watch_long_response_drop(struct etcd_watches *ws)
     buf_done(&ws->long_response.frames);
     buf_done(&ws->long_response.history);
     ws->long_response = (struct watch_long_response){0};
+    watch_catch_up_resume(ws);
 }
 
 static void add_to_frames(struct watch_long_response *r, const struct watch_event *e)
@@ -196,16 +196,14 @@ u32 watcher_serve_from_ring(struct etcd_watcher *w)
         if (is_spent && at > first && e->revision != ws->ring[at - 1]->revision) break;
         bool is_long = is_spent && at - first + ws->response.len / 256 >= watch_part_steps(ws);
         bool matches = mvcc_span_contains(w->group->span, e->key);
-        if (is_long || (matches && ends_fragment(w, e, ws->response.len))) {
+        if (is_long || (matches && !watcher_add_event(w, e))) {
             begin_long_response(w, at);
             return watch_part_steps(ws);
         }
-        if (!matches) continue;
-        append_event(w, e, &ws->response);
-        bytes += e->plain_bytes;
+        if (matches) bytes += e->plain_bytes;
     }
     w->next = revision_at(ws, at);
-    watcher_send_events(w, w->next - 1, false);
+    watcher_send_events(w, w->next - 1);
     watcher_requeue(w);
     return WATCH_RESPONSE_STEPS + at - first + (u32)(bytes / 256);
 }

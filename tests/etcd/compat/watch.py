@@ -67,11 +67,13 @@ def expect_fragments(receive, wanted):
 
 def fragments(directory):
     """A live watcher is served from the feed, and a later watcher from the history."""
-    whole, cut = [(5, False)], [(2, True), (2, True), (1, False)]
+    first, rest = (2, True), (1, False)
     with EtcdApiCluster(directory + "/fragments", 1, FLAGS) as cluster:
         cluster.start()
-        for fragment, wanted in [(False, whole), (True, cut)]:
-            last = [put(cluster, f"k{i}", "v" * 700_000) for i in range(5)][-1]
+        for fragment, wanted in [(False, [(5, False)]), (True, [first, first, rest]),
+                                 (True, [first, rest])]:
+            keys = sum(count for count, _ in wanted)
+            last = [put(cluster, f"k{i}", "v" * 700_000) for i in range(keys)][-1]
             request = create("k", "l", start_revision=last + 1, prev_kv=True, fragment=fragment)
             for is_live in True, False:
                 with stream(cluster, request) as receive:
