@@ -63,8 +63,8 @@ static void decode_body(struct kafka_call *call)
 {
     void *request = NULL;
 
-    call->internal.decode_error = kafka_decode_request(call->internal.frame, &call->arena,
-                                                       &request);
+    call->internal.decode_error = kafka_decode_request(
+        call->internal.frame, &call->arena, kafka_decoded_bytes_max(call->frontend), &request);
     call->request = request;
 }
 

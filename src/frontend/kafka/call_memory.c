@@ -6,10 +6,20 @@
 #include "frontend/kafka/listener.h"
 
 #define ALWAYS_FITS_BYTES MIB
+/* A call takes about three times its decoded arrays, so the overdraft is a tenth of --memory. */
+#define STRICT_MEMORY_SHARE 32
 
 static struct admission *admission_of(const struct kafka_call *call)
 {
     return call->frontend->admission.admission;
+}
+
+size_t kafka_decoded_bytes_max(const struct kafka_frontend *f)
+{
+    const struct node_config *c = &f->self->config;
+    size_t share = size_max(c->memory_bytes / STRICT_MEMORY_SHARE, ALWAYS_FITS_BYTES);
+
+    return size_min(c->is_memory_strict ? share : SIZE_MAX, KAFKA_DECODED_BYTES_MAX);
 }
 
 void kafka_call_count(struct kafka_call *call, size_t bytes)

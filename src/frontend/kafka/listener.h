@@ -42,7 +42,8 @@ void kafka_calls_free_ended(struct kafka_frontend *f);
 
 /* ---- call_memory.c ---- */
 
-void kafka_call_count(struct kafka_call *call, size_t bytes); /* all that it holds */
+size_t kafka_decoded_bytes_max(const struct kafka_frontend *f); /* of one request; any thread */
+void kafka_call_count(struct kafka_call *call, size_t bytes);   /* all that it holds */
 void kafka_call_count_arena(struct kafka_call *call);
 /* Counts bytes of a growing response. False: the response is large, and the node has no room. */
 bool kafka_call_reserve(struct kafka_call *call, size_t bytes);

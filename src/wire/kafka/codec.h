@@ -83,7 +83,7 @@ void kafka_set_throttle(const struct kafka_schema *schema, void *response, u32 m
  * limit. A body is the struct kafka_*_request or kafka_*_response of the header's API.
  *
  * ERR_MALFORMED: truncated, a negative length, or null where the version does not allow it.
- * ERR_TOO_BIG: beyond KAFKA_DECODED_BYTES_MAX. */
+ * ERR_TOO_BIG: the arrays exceed `bytes_max`, or else KAFKA_DECODED_BYTES_MAX. */
 
 struct kafka_request_header {
     i16 api_key, api_version;
@@ -95,7 +95,8 @@ struct kafka_request_header {
 MUST_USE err kafka_decode_request_header(str frame, struct kafka_request_header *out);
 
 /* Reads the body of the same frame. ERR_UNSUPPORTED: the codec lacks the API or the version. */
-MUST_USE err kafka_decode_request(str frame, struct mem_arena *arena, void **body);
+MUST_USE err kafka_decode_request(str frame, struct mem_arena *arena, size_t bytes_max,
+                                  void **body);
 
 /* The codec must know the header's API and version. */
 void kafka_encode_request(const struct kafka_request_header *header, const void *body,

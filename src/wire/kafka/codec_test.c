@@ -17,7 +17,7 @@ static err try_request(str frame)
 {
     struct mem_arena arena = {0};
     void *body;
-    err e = kafka_decode_request(frame, &arena, &body);
+    err e = kafka_decode_request(frame, &arena, KAFKA_DECODED_BYTES_MAX, &body);
 
     mem_arena_done(&arena);
     return e;
@@ -43,8 +43,10 @@ TEST(codec, null_differs_from_empty_only_where_the_version_allows_it)
     struct buf out = {0};
     void *null, *empty;
 
-    CHECK_OK(kafka_decode_request(STR("\0\3\0\1\0\0\0\7\0\0\xff\xff\xff\xff"), &arena, &null));
-    CHECK_OK(kafka_decode_request(STR("\0\3\0\1\0\0\0\7\0\0\0\0\0\0"), &arena, &empty));
+    CHECK_OK(kafka_decode_request(STR("\0\3\0\1\0\0\0\7\0\0\xff\xff\xff\xff"), &arena,
+                                  KAFKA_DECODED_BYTES_MAX, &null));
+    CHECK_OK(kafka_decode_request(STR("\0\3\0\1\0\0\0\7\0\0\0\0\0\0"), &arena,
+                                  KAFKA_DECODED_BYTES_MAX, &empty));
     CHECK(!((struct kafka_metadata_request *)null)->topics.at);
     CHECK(((struct kafka_metadata_request *)empty)->topics.at);
     CHECK(((struct kafka_metadata_request *)empty)->allow_auto_topic_creation); /* the default */
@@ -110,7 +112,7 @@ TEST(codec, unknown_tags_and_trailing_bytes_are_skipped)
                                       "\1\5\2xy"
                                       "\2g\0\0\0\3\2m\0"
                                       "\2\1\1z\x80\1\0more"),
-                                  &arena, (void **)&request));
+                                  &arena, KAFKA_DECODED_BYTES_MAX, (void **)&request));
     CHECK_STR(request->member_id, "m");
     CHECK_EQ(request->generation_id, 3);
     mem_arena_done(&arena);
@@ -245,7 +247,7 @@ static void check_round_trip(const struct kafka_request_header *header, bool is_
         str frame = str_from(frame_of(&first).at, bytes);
 
         CHECK_EQ(is_response ? kafka_decode_response(header, frame, &arena, &body)
-                             : kafka_decode_request(frame, &arena, &body),
+                             : kafka_decode_request(frame, &arena, KAFKA_DECODED_BYTES_MAX, &body),
                  bytes < frame_of(&first).len ? ERR_MALFORMED : OK);
     }
     (is_response ? kafka_encode_response : kafka_encode_request)(header, body, &second);

@@ -6,7 +6,7 @@ struct decoder {
     struct reader in;
     struct kafka_version version;
     struct mem_arena *arena;
-    size_t allocated;
+    size_t allocated, allocated_max;
 };
 
 static void read_struct(struct decoder *d, const struct kafka_type *type, u8 *value);
@@ -39,7 +39,7 @@ static u8 *allocate(struct decoder *d, const struct kafka_field *f, u32 count)
     size_t bytes = count * (f->type ? f->type()->bytes : kafka_field_bytes(f));
 
     d->allocated += size_max(bytes, sizeof(u64));
-    if (d->allocated > KAFKA_DECODED_BYTES_MAX) {
+    if (d->allocated > d->allocated_max) {
         d->in.bad = true;
         return NULL;
     }
@@ -135,7 +135,7 @@ static void read_struct(struct decoder *d, const struct kafka_type *type, u8 *va
 
 static err result_of(const struct decoder *d)
 {
-    if (d->allocated > KAFKA_DECODED_BYTES_MAX) return ERR_TOO_BIG;
+    if (d->allocated > d->allocated_max) return ERR_TOO_BIG;
     return d->in.bad ? ERR_MALFORMED : OK;
 }
 
@@ -169,9 +169,9 @@ err kafka_decode_request_header(str frame, struct kafka_request_header *out)
     return result_of(&d);
 }
 
-err kafka_decode_request(str frame, struct mem_arena *arena, void **body)
+err kafka_decode_request(str frame, struct mem_arena *arena, size_t bytes_max, void **body)
 {
-    struct decoder d = {.in = reader_of(frame), .arena = arena};
+    struct decoder d = {.in = reader_of(frame), .arena = arena, .allocated_max = bytes_max};
     struct kafka_request_header header = read_request_header(&d);
     const struct kafka_schema *schema = kafka_schema_for(&header);
 
@@ -188,7 +188,8 @@ err kafka_decode_response(const struct kafka_request_header *request, str frame,
     const struct kafka_schema *schema = kafka_schema_for(request);
 
     assert(schema);
-    struct decoder d = {reader_of(frame), kafka_version_of(schema, request->api_version), arena, 0};
+    struct decoder d = {reader_of(frame), kafka_version_of(schema, request->api_version), arena, 0,
+                        KAFKA_DECODED_BYTES_MAX};
     if (kafka_read_i32(&d.in) != request->correlation_id && !d.in.bad) return ERR_STALE;
     if (kafka_response_header_has_tags(schema, request->api_version))
         read_tagged_fields(&d, NULL, NULL);
@@ -199,7 +200,8 @@ err kafka_decode_response(const struct kafka_request_header *request, str frame,
 err kafka_decode_embedded(const struct kafka_type *type, str bytes, struct mem_arena *arena,
                           void *value)
 {
-    struct decoder d = {.in = reader_of(bytes), .arena = arena};
+    struct decoder d = {
+        .in = reader_of(bytes), .arena = arena, .allocated_max = KAFKA_DECODED_BYTES_MAX};
     i16 version = kafka_read_i16(&d.in);
     const struct reader fields = d.in;
     err e = ERR_MALFORMED;

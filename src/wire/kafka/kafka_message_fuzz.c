@@ -12,7 +12,7 @@ static void check(const struct kafka_request_header *header, bool is_response, s
     for (u32 round = 0; round < 2; round++) {
         void *body;
         err e = is_response ? kafka_decode_response(header, frame, &arena, &body)
-                            : kafka_decode_request(frame, &arena, &body);
+                            : kafka_decode_request(frame, &arena, KAFKA_DECODED_BYTES_MAX, &body);
 
         assert(!e || round == 0);
         if (e) break;

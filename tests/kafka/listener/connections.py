@@ -284,6 +284,26 @@ def many_stalled_uploads(directory):
             target=send_and_ignore_errors, args=(c, most), daemon=True).start())
 
 
+def wide_requests_in_strict_mode(directory):
+    def list_offsets(topics):
+        topic = struct.pack(">hciiq", 1, b"u", 1, 0, -1)
+        return framed(header(APIS["ListOffsets"].key, 1) + struct.pack(">ii", -1, topics)
+                      + topic * topics)
+
+    with started(directory, *SMALL, "--memory-strict") as cluster, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(cluster.connect()) for _ in range(12)]
+        for c in clients:
+            c.socket.sendall(list_offsets(40_000))
+        for c in clients:
+            with c.socket.makefile("rb") as responses:
+                (size,) = struct.unpack(">i", responses.read(4))
+                equal(struct.unpack_from(">ii", responses.read(size)), (7, 40_000), "id and topics")
+            c.socket.sendall(list_offsets(150_000))
+            expect_closed(c, "a wider request")
+        expect("cannot decode a ListOffsets" in cluster.node(1).log(), "the log gives no reason")
+        expect_within_memory(cluster.node(1))
+
+
 def back_pressure(directory):
     """Without a quorum nothing is acknowledged, and the producer's 400 MB stay in its socket."""
     with started(directory, *SMALL, nodes=3) as cluster:
@@ -322,5 +342,6 @@ CASES = [
     ("300 clients that never read, and ask for one byte, leave memory for others",
      lambda directory: many_deaf_clients(directory, 1)),
     ("300 stalled uploads leave memory for others", many_stalled_uploads),
+    ("strict mode refuses a request that is too wide for its memory", wide_requests_in_strict_mode),
     ("a producer without a quorum is held back", back_pressure),
 ]
