@@ -150,23 +150,32 @@ def cut_links(directory):
         equal(wait_until(sends_client_away, "the connection is closed", 0.1), [1, 2, 3], "brokers")
 
 
+def ask_deposed_leader(cluster, net):
+    leader = cluster.partition_leader("t")
+    with cluster.connect(leader) as c:
+        c.call("ApiVersions", 0)
+        leader.pause()
+        isolate(net, leader, [node for node in cluster.nodes if node is not leader])
+        cluster.produce("t", 0, ["b"])
+        c.send("ListOffsets", 7, replica_id=-1, topics=[
+            {"name": "t", "partitions": [{"timestamp": LATEST}]}])
+        leader.resume()
+        return c.receive().topics[0].partitions[0]
+
+
 def deposed_leader(directory):
+    """A node that steps down before it reads the request refuses without asking its replica.
+    Such a round proves nothing, and the test cannot exclude it, so there are several rounds."""
     cluster = ProxiedCluster(tempfile.mkdtemp(dir=directory))
     with cluster, closing(Proxies(cluster)) as net:
         cluster.start()
         cluster.create_topic("t")
         cluster.produce("t", 0, ["a"])
-        leader = cluster.partition_leader("t")
-        with cluster.connect(leader) as c:
-            c.call("ApiVersions", 0)
-            leader.pause()
-            isolate(net, leader, [node for node in cluster.nodes if node is not leader])
-            cluster.produce("t", 0, ["b"])
-            c.send("ListOffsets", 7, replica_id=-1, topics=[
-                {"name": "t", "partitions": [{"timestamp": LATEST}]}])
-            leader.resume()
-            reply = c.receive().topics[0].partitions[0]
-        expect(reply.error_code, f"after two records, the end is {reply.offset}")
+        for _ in range(4):
+            reply = ask_deposed_leader(cluster, net)
+            expect(reply.error_code, f"the deposed leader lists the stale end {reply.offset}")
+            net.heal()
+            cluster.wait_ready()
 
 
 def lost_disk(directory):
