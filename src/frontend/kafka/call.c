@@ -59,21 +59,23 @@ struct kafka_call *kafka_background_call(struct kafka_frontend *f,
     return call;
 }
 
-static void decode_body(struct kafka_call *call)
+static err decode_body(struct kafka_call *call, size_t bytes_max)
 {
     void *request = NULL;
+    err e = kafka_decode_request(call->internal.frame, &call->arena, bytes_max, &request);
 
-    call->internal.decode_error = kafka_decode_request(
-        call->internal.frame, &call->arena, kafka_decoded_bytes_max(call->frontend), &request);
     call->request = request;
+    return e;
 }
 
+/* A large or wide body stays in the input, and the call has is_decoding. */
 static err decode(struct kafka_call *call, str frame)
 {
     struct kafka_request_header *header = &call->internal.header;
     bool borrows = call->handler->flags & KAFKA_API_BORROWS;
 
-    if (!borrows) frame = kafka_copy_str(&call->arena, frame);
+    call->internal.is_decoding = kafka_is_large(call) && !borrows;
+    if (!borrows && !call->internal.is_decoding) frame = kafka_copy_str(&call->arena, frame);
     if (call->internal.is_bare) {
         struct kafka_sasl_authenticate_request *bare = KAFKA_NEW(&call->arena,
                                                                  sasl_authenticate_request);
@@ -86,14 +88,18 @@ static err decode(struct kafka_call *call, str frame)
     call->internal.frame = frame;
     if (call->handler == &kafka_unknown_version_handler)
         header->api_version = 0;
-    else if (kafka_is_large(call) && !borrows)
-        call->internal.is_decoding = true;
-    else
-        decode_body(call);
+    else if (!call->internal.is_decoding)
+        e = decode_body(call, kafka_inline_decoded_bytes_max(call->frontend));
     if (header->client_id.len) call->client_id = kafka_copy_str(&call->arena, header->client_id);
     header->client_id = call->client_id;
     call->version = header->api_version;
-    return call->internal.decode_error;
+    call->internal.is_decoding |= e == ERR_TOO_BIG;
+    return call->internal.is_decoding ? OK : e;
+}
+
+static void decode_on_worker(struct kafka_call *call)
+{
+    call->internal.decode_error = decode_body(call, kafka_decoded_bytes_max(call->frontend));
 }
 
 static void handle_decoded(struct kafka_call *call)
@@ -107,10 +113,22 @@ static void handle_decoded(struct kafka_call *call)
     call->handler->handle(call);
 }
 
-err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, str frame)
+/* While the call waits for the overdraft, its frame in the input holds back further uploads. */
+static void take_frame(struct kafka_call *call, void *context)
+{
+    call->must_finish = true;
+    call->internal.is_in_input = !kafka_call_may_grow(call, take_frame, context);
+    if (call->internal.is_in_input) return;
+    call->internal.frame = kafka_copy_str(&call->arena, kafka_next_frame(call->conn));
+    kafka_consume_frame(call->conn);
+    kafka_offload(call, true, decode_on_worker, handle_decoded);
+}
+
+err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler)
 {
     struct kafka_frontend *f = c->frontend;
     struct kafka_call *call = new_call(f, handler);
+    str frame = kafka_next_frame(c);
 
     call->internal.is_bare = c->bare_sasl != NULL;
     call->request_bytes = KAFKA_FRAME_PREFIX_BYTES + frame.len;
@@ -118,6 +136,7 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
     if (e) {
         mem_arena_done(&call->arena);
         mem_free(call);
+        kafka_consume_frame(c);
         return e;
     }
     call->conn = c;
@@ -136,10 +155,12 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
     if (UNLIKELY(traces_are_on(f->traces)) && handler->key != KAFKA_API_PRODUCE &&
         !(handler->flags & KAFKA_API_BEFORE_LOGIN))
         call->trace = traces_sample(f->traces);
-    if (call->internal.is_decoding)
-        kafka_offload(call, true, decode_body, handle_decoded);
-    else
+    if (call->internal.is_decoding) {
+        take_frame(call, NULL);
+    } else {
         handler->handle(call);
+        kafka_consume_frame(c);
+    }
     kafka_call_count_arena(call);
     return OK;
 }

@@ -22,6 +22,13 @@ size_t kafka_decoded_bytes_max(const struct kafka_frontend *f)
     return size_min(c->is_memory_strict ? share : SIZE_MAX, KAFKA_DECODED_BYTES_MAX);
 }
 
+size_t kafka_inline_decoded_bytes_max(const struct kafka_frontend *f)
+{
+    bool has_room = room_free(&f->admission.admission->bulkhead.room) > 3 * ALWAYS_FITS_BYTES;
+
+    return has_room ? ALWAYS_FITS_BYTES : KAFKA_LARGE_REQUEST_BYTES;
+}
+
 void kafka_call_count(struct kafka_call *call, size_t bytes)
 {
     room_change(&admission_of(call)->bulkhead.room, ROOM_INPUT, call->internal.counted_bytes,
@@ -81,12 +88,6 @@ bool kafka_call_may_grow(struct kafka_call *call, kafka_step_fn retry, void *con
 void kafka_call_has_grown(struct kafka_call *call) { call->internal.needs_overdraft = false; }
 
 void kafka_call_keep_overdraft(struct kafka_call *call) { call->internal.needs_overdraft = true; }
-
-bool kafka_may_copy_request(const struct kafka_frontend *f, size_t bytes)
-{
-    return !f->overdrawing || bytes <= KAFKA_LARGE_REQUEST_BYTES ||
-           bytes < room_free(&f->admission.admission->bulkhead.room);
-}
 
 void kafka_overdraft_pass_on(struct kafka_frontend *f)
 {

@@ -159,6 +159,7 @@ struct kafka_call_internal {
     bool needs_overdraft; /* call_memory.c */
     bool is_bare, has_ended;
     bool is_decoding; /* its handler has not seen it */
+    bool is_in_input; /* the frame is not consumed, because the call waits for the overdraft */
     bool is_shed;     /* by admission control: its writes are refused */
     bool closes;      /* the connection closes in place of its response */
 };

@@ -132,20 +132,31 @@ void kafka_refuse_undecodable(struct kafka_conn *c, const struct kafka_handler *
     refuse(c);
 }
 
-static u32 start(struct kafka_conn *c, const struct kafka_handler *handler, size_t bytes)
+str kafka_next_frame(const struct kafka_conn *c)
 {
-    u32 cost = admission_begin_request(&c->admission, bytes);
-    str frame = str_from(buf_bytes(&c->stream.in) + KAFKA_FRAME_PREFIX_BYTES,
-                         bytes - KAFKA_FRAME_PREFIX_BYTES);
-    err e = kafka_call_start(c, handler, frame);
+    const u8 *head = buf_bytes(&c->stream.in);
 
-    if (e) kafka_refuse_undecodable(c, handler, e);
-    if (!e && c->is_logged_in) admission_establish(&c->admission);
+    return str_from(head + KAFKA_FRAME_PREFIX_BYTES, get_u32be(head));
+}
+
+void kafka_consume_frame(struct kafka_conn *c)
+{
+    size_t bytes = KAFKA_FRAME_PREFIX_BYTES + kafka_next_frame(c).len;
+
     admission_consume(&c->admission, bytes);
     if (admission_has_large_input(&c->admission)) admission_release_input(&c->admission);
     c->frontend->stats.bytes_in += bytes;
-    if (c->has_input_ended) kafka_conn_cancel_waits(c);
     kafka_conn_touch(c); /* the flush resumes reading */
+}
+
+static u32 start(struct kafka_conn *c, const struct kafka_handler *handler, size_t bytes)
+{
+    u32 cost = admission_begin_request(&c->admission, bytes);
+    err e = kafka_call_start(c, handler);
+
+    if (e) kafka_refuse_undecodable(c, handler, e);
+    if (!e && c->is_logged_in) admission_establish(&c->admission);
+    if (c->has_input_ended) kafka_conn_cancel_waits(c);
     return cost;
 }
 
@@ -164,10 +175,6 @@ static u32 start_next(struct kafka_conn *c)
     if (!passes_guard(c, handler, bytes) || !is_within_quota(c, handler, bytes)) return 0;
     if (!has_room(c, handler)) return 0;
     if (!has_input(c, KAFKA_FRAME_PREFIX_BYTES + (size_t)bytes)) return 0;
-    if (!(handler->flags & KAFKA_API_BORROWS) && !kafka_may_copy_request(c->frontend, bytes)) {
-        kafka_conn_pause(c, c->frontend->self->now + WAIT_INTERVAL);
-        return 0;
-    }
     return start(c, handler, KAFKA_FRAME_PREFIX_BYTES + (size_t)bytes);
 }
 

@@ -28,13 +28,16 @@ void kafka_conns_flush(struct kafka_frontend *f);
 
 extern const struct admission_ops kafka_admission_ops;
 
+/* The complete frame at the start of the input, without its prefix. */
+str kafka_next_frame(const struct kafka_conn *c);
+void kafka_consume_frame(struct kafka_conn *c);
 void kafka_refuse_undecodable(struct kafka_conn *c, const struct kafka_handler *handler, err e);
 
 /* ---- call.c ---- */
 
-/* Decodes a frame and runs its handler. An error of the decoder starts nothing. A large body is
- * decoded later, and an error in it cancels the call. */
-MUST_USE err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, str frame);
+/* Decodes and consumes the next frame, and runs the handler. An error of the decoder starts nothing.
+ * A large or wide frame is consumed and decoded later, and an error in that frame cancels the call. */
+MUST_USE err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler);
 void kafka_call_cancel(struct kafka_call *call); /* its connection closes in place of a response */
 void kafka_call_settle(struct kafka_call *call); /* after a step: perhaps runs its `then` */
 void kafka_call_end_job(struct kafka_call *call);
@@ -43,7 +46,9 @@ void kafka_calls_free_ended(struct kafka_frontend *f);
 /* ---- call_memory.c ---- */
 
 size_t kafka_decoded_bytes_max(const struct kafka_frontend *f); /* of one request; any thread */
-void kafka_call_count(struct kafka_call *call, size_t bytes);   /* all that it holds */
+/* Of a request that is decoded at once. A wider request waits for the overdraft. */
+size_t kafka_inline_decoded_bytes_max(const struct kafka_frontend *f);
+void kafka_call_count(struct kafka_call *call, size_t bytes); /* all that it holds */
 void kafka_call_count_arena(struct kafka_call *call);
 /* Counts bytes of a growing response. False: the response is large, and the node has no room. */
 bool kafka_call_reserve(struct kafka_call *call, size_t bytes);
@@ -53,9 +58,6 @@ bool kafka_call_may_grow(struct kafka_call *call, kafka_step_fn retry, void *con
 void kafka_call_has_grown(struct kafka_call *call); /* after that job or time slice */
 /* If the call has the overdraft, it keeps the overdraft until it ends. */
 void kafka_call_keep_overdraft(struct kafka_call *call);
-/* False: the request would only wait for the overdraft. It stays in its connection's input, where
- * it holds back further uploads. */
-bool kafka_may_copy_request(const struct kafka_frontend *f, size_t bytes);
 /* Gives an overdraft that its call no longer needs to the call that has waited longest. */
 void kafka_overdraft_pass_on(struct kafka_frontend *f);
 

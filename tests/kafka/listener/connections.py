@@ -304,6 +304,29 @@ def wide_requests_in_strict_mode(directory):
         expect_within_memory(cluster.node(1))
 
 
+def wide_produce_requests(directory):
+    """Each request decodes to 16 times its size. All arrive in one iteration of the node."""
+    topics = [{"name": "", "partition_data": []}] * 60_000
+    frame = request("Produce", 9, acks=-1, timeout_ms=60_000, topic_data=topics)
+    with started(directory, *SMALL, "--memory-strict") as cluster, contextlib.ExitStack() as stack:
+        node = cluster.node(1)
+        clients = [stack.enter_context(cluster.connect()) for _ in range(60)]
+        for c in clients:
+            c.socket.sendall(frame[:-1])
+        cluster.call("ApiVersions", 3)
+        node.pause()
+        for c in clients:
+            c.socket.sendall(frame[-1:])
+        node.resume()
+        sizes = set()
+        for c in clients:
+            with c.socket.makefile("rb") as responses:
+                sizes.add(len(responses.read(struct.unpack(">i", responses.read(4))[0])))
+        expect(len(sizes) == 1 and min(sizes) > 3 * len(topics), f"sizes of responses: {sizes}")
+        print(f"     peak memory {node.memory_kb('VmHWM') // 1024} MiB")
+        expect_within_memory(node)
+
+
 def back_pressure(directory):
     """Without a quorum nothing is acknowledged, and the producer's 400 MB stay in its socket."""
     with started(directory, *SMALL, nodes=3) as cluster:
@@ -343,5 +366,6 @@ CASES = [
      lambda directory: many_deaf_clients(directory, 1)),
     ("300 stalled uploads leave memory for others", many_stalled_uploads),
     ("strict mode refuses a request that is too wide for its memory", wide_requests_in_strict_mode),
+    ("60 wide Produce requests at once stay within the memory", wide_produce_requests),
     ("a producer without a quorum is held back", back_pressure),
 ]
