@@ -82,14 +82,33 @@ struct watch_stream {
     struct list queued;         /* in watches->ready, watches->awaiting_head, or alone */
 };
 
+struct watch_batch_event {
+    struct watch_event *event;
+    u32 order; /* in the batch */
+};
+
+struct watch_batch {
+    struct watch_batch_event *by_key;
+    struct watch_batch_event *matches; /* of the latest watch_batch_match */
+    u32 count;
+};
+
+struct watch_history { /* the reply of a catch-up read; zero: there is none */
+    u64 through;       /* 0: the batches are being freed */
+    struct buf unread; /* the events that are in no batch yet */
+    struct watch_batch *batches;
+    u32 count, cap;
+};
+
 struct watch_catch_up {
     struct etcd_request request;
-    struct watch_group *group; /* held during the read; NULL: all keys */
+    struct watch_group *group; /* held until the reply is used; NULL: all keys */
     u64 from;
     bool prev_kv;
     u64 verifies_through; /* the serial of the last watcher that the read verifies */
     nanos local_until;    /* a read has failed, so the next ones ask no leader */
-    nanos retry_at;       /* NANOS_NEVER: after the current long response */
+    nanos retry_at;
+    struct watch_history history;
 };
 
 /* The search for the idle watchers that the latest batch of events concerns. Until it ends, an idle
@@ -104,12 +123,12 @@ struct watch_matching {
     struct list candidates; /* idle watchers */
 };
 
-/* A response that takes several iterations to build. Meanwhile the ring does not change, and it
- * serves no other watcher. Its fragments are sent together: no other response may come between. */
+/* A response that may take several iterations to build. Meanwhile its events do not change, and no
+ * other watcher is served. Its fragments are sent together: no other response may come between. */
 struct watch_long_response {
-    struct etcd_watcher *watcher; /* busy, and in no list. NULL: there is no such response */
-    u32 at, end;                  /* the remaining events, in the ring */
-    struct buf history;           /* or those of a catch-up read */
+    struct etcd_watcher *watcher;  /* busy, and in no list. NULL: there is no such response */
+    struct watch_history *history; /* NULL: the events are in the ring */
+    u32 at, end;                   /* the remaining batches of the history, or events of the ring */
     u64 through;
     struct buf frames; /* one for each fragment */
     u32 frame_count;
@@ -210,8 +229,17 @@ void watch_feed_stop(struct etcd_watches *ws);
 
 void watch_catch_up_turn(struct etcd_watches *ws);
 nanos watch_catch_up_deadline(const struct etcd_watches *ws);
-void watch_catch_up_resume(struct etcd_watches *ws); /* a long response has ended */
 void watch_catch_up_stop(struct etcd_watches *ws);
+
+/* ---- watch_history.c ---- */
+
+/* Reads the first batch, and copies the other events. */
+void watch_history_begin(struct watch_history *h, const struct etcd_watches *ws,
+                         struct mvcc_events events);
+void watch_history_read_batch(struct watch_history *h, const struct etcd_watches *ws);
+void watch_history_free_batch(struct watch_history *h); /* after the last, `h` is zero */
+/* Fills b->matches with the span's events, in the order of the reply. Returns their number. */
+u32 watch_batch_match(struct watch_batch *b, struct mvcc_span span);
 
 /* ---- watch_output.c ---- */
 
@@ -224,14 +252,11 @@ void watch_stream_send_frames(struct watch_stream *s, struct buf frames, u32 cou
 
 /* ---- watch_response.c ---- */
 
-/* False: the event would begin a new fragment, and only a long response has fragments. */
-bool watcher_add_event(struct etcd_watcher *w, const struct watch_event *e);
-void watcher_send_events(struct etcd_watcher *w, u64 through);
-/* One response of whole revisions. Returns the steps that it took. */
+/* Each sends one response of whole revisions, or begins a long response. No long response may be
+ * under way. They return the steps that they took. */
 u32 watcher_serve_from_ring(struct etcd_watcher *w);
-/* Begins a long response with a copy of `events`. No other may be under way. */
-void watcher_serve_long_history(struct etcd_watcher *w, struct mvcc_events events);
-void watch_long_response_continue(struct etcd_watches *ws);
+u32 watcher_serve_from_history(struct etcd_watcher *w, struct watch_history *history);
+u32 watch_long_response_continue(struct etcd_watches *ws); /* returns the steps, too */
 void watch_long_response_drop(struct etcd_watches *ws);
 
 /* ---- watch_delivery.c ---- */

@@ -55,8 +55,9 @@ void watch_stream_send_encoded(struct watch_stream *s, const str *pieces, u32 co
 void watch_stream_send_frames(struct watch_stream *s, struct buf frames, u32 count)
 {
     bool is_json = grpc_call_is_open(&s->call.grpc) && grpc_call_is_json(&s->call.grpc);
+    bool is_small = frames.len <= etcd_inline_bytes_max(watch_config(s->call.endpoint->watches));
 
-    if (s->call.encoding || (is_json && count > 1)) {
+    if (s->call.encoding || (is_json && (count > 1 || is_small))) {
         buf_append_owned(&s->unsent, &frames);
         send_unsent(s);
     } else if (is_json) {

@@ -2,11 +2,12 @@
  * several iterations. */
 #include "frontend/etcd/watch_internal.h"
 
-#include "base/mem.h"
+#include "base/mutant.h"
 #include "wire/grpc/frame.h"
 
 enum {
     SCAN_STEPS = 2000, /* for one response */
+    SEARCH_STEPS = 4,  /* of a batch */
     START_BYTES_MAX = ETCD_HEADER_BYTES_MAX + 2 * (1 + PROTOBUF_VARINT_BYTES_MAX),
     FIELD_WATCH_ID = 2,
     FIELD_FRAGMENT = 7,
@@ -22,9 +23,9 @@ static str encode_start(const struct etcd_watcher *w, u64 through, u8 out[START_
     return str_from(out, (size_t)(at - out));
 }
 
-/* Sends the events that watcher_add_event has gathered. Some clients resume after the header's revision, so
- * that is the last one which the response covers, not the current one. */
-void watcher_send_events(struct etcd_watcher *w, u64 through)
+/* Sends the events that add_event has gathered. Some clients resume after the header's revision,
+ * so that is the last one which the response covers, not the current one. */
+static void send_events(struct etcd_watcher *w, u64 through)
 {
     struct etcd_watches *ws = w->watches;
     u8 start[START_BYTES_MAX];
@@ -62,7 +63,8 @@ static void append_event(struct etcd_watcher *w, const struct watch_event *e, st
     buf_append(out, e->encoded, bytes);
 }
 
-bool watcher_add_event(struct etcd_watcher *w, const struct watch_event *e)
+/* False: the event would begin a new fragment, and only a long response has fragments. */
+static bool add_event(struct etcd_watcher *w, const struct watch_event *e)
 {
     if (ends_fragment(w, e, w->watches->response.len)) return false;
     append_event(w, e, &w->watches->response);
@@ -109,24 +111,10 @@ static void begin_long_response(struct etcd_watcher *w, u32 at)
     buf_append_owned(&r->frames, &ws->response);
 }
 
-void watcher_serve_long_history(struct etcd_watcher *w, struct mvcc_events events)
-{
-    struct watch_long_response *r = &w->watches->long_response;
-
-    assert(!r->watcher);
-    list_remove(&w->link);
-    w->is_unverified = false;
-    *r = (struct watch_long_response){.watcher = w, .through = events.through};
-    buf_append_str(&r->history, reader_str(&events.events, reader_left(&events.events)));
-    begin_frame(r);
-}
-
 void watch_long_response_drop(struct etcd_watches *ws)
 {
     buf_done(&ws->long_response.frames);
-    buf_done(&ws->long_response.history);
     ws->long_response = (struct watch_long_response){0};
-    watch_catch_up_resume(ws);
 }
 
 static void add_to_frames(struct watch_long_response *r, const struct watch_event *e)
@@ -141,45 +129,57 @@ static void add_to_frames(struct watch_long_response *r, const struct watch_even
     append_event(w, e, &r->frames);
 }
 
-static void add_from_history(struct watch_long_response *r)
+/* Adds the next event of the ring, or the next batch of the history. Returns the steps. */
+static u32 add_next(struct etcd_watches *ws, struct watch_long_response *r)
 {
-    struct reader history = reader_of(buf_str(&r->history));
-    struct mvcc_event event;
-
-    if (!mvcc_event_next(&history, &event)) {
-        buf_clear(&r->history);
-        return;
+    if (!r->history) {
+        add_to_frames(r, ws->ring[r->at++]);
+        return 1;
     }
-    struct watch_event *e = watch_event_new(&event);
-    add_to_frames(r, e);
-    mem_free(e);
-    buf_consume(&r->history, r->history.len - reader_left(&history));
+    struct watch_batch *b = &r->history->batches[r->at++];
+    u32 count = watch_batch_match(b, r->watcher->group->span);
+    for (u32 i = 0; i < count; i++) add_to_frames(r, b->matches[i].event);
+    return SEARCH_STEPS + count;
 }
 
-void watch_long_response_continue(struct etcd_watches *ws)
+u32 watch_long_response_continue(struct etcd_watches *ws)
 {
     struct watch_long_response *r = &ws->long_response;
     struct etcd_watcher *w = r->watcher;
-    size_t before = r->frames.len, unread = r->history.len;
+    size_t before = r->frames.len;
+    u32 steps = 0, part_steps = watch_part_steps(ws);
 
     buf_expect_growth(&r->frames);
-    for (size_t steps = 0; r->at < r->end || r->history.len; steps++) {
-        size_t bytes = r->frames.len - before + unread - r->history.len;
-        if (steps + bytes / 256 >= watch_part_steps(ws)) return;
-        if (r->history.len)
-            add_from_history(r);
-        else
-            add_to_frames(r, ws->ring[r->at++]);
-    }
+    for (; r->at < r->end; steps += add_next(ws, r))
+        if (steps + (r->frames.len - before) / 256 >= part_steps) return part_steps;
+    steps += 1 + (u32)((r->frames.len - before) / 256);
     w->next = r->through + 1;
+    if (MUTANT(etcd_catch_up_repeats_revision) && r->history && w->next >= ws->ring_from) w->next--;
     if (r->frames.len > r->events_at) {
         end_frame(r, false);
         watch_stream_send_frames(w->stream, r->frames, r->frame_count);
         r->frames = (struct buf){0};
         w->had_events = true;
+        steps += WATCH_RESPONSE_STEPS;
     }
     watch_long_response_drop(ws);
     watcher_requeue(w);
+    return steps;
+}
+
+/* ---- from the history ---- */
+
+u32 watcher_serve_from_history(struct etcd_watcher *w, struct watch_history *history)
+{
+    struct watch_long_response *r = &w->watches->long_response;
+
+    assert(!r->watcher);
+    list_remove(&w->link);
+    w->is_unverified = false;
+    *r = (struct watch_long_response){
+        .watcher = w, .history = history, .end = history->count, .through = history->through};
+    begin_frame(r);
+    return watch_long_response_continue(w->watches);
 }
 
 /* ---- from the ring ---- */
@@ -196,14 +196,14 @@ u32 watcher_serve_from_ring(struct etcd_watcher *w)
         if (is_spent && at > first && e->revision != ws->ring[at - 1]->revision) break;
         bool is_long = is_spent && at - first + ws->response.len / 256 >= watch_part_steps(ws);
         bool matches = mvcc_span_contains(w->group->span, e->key);
-        if (is_long || (matches && !watcher_add_event(w, e))) {
+        if (is_long || (matches && !add_event(w, e))) {
             begin_long_response(w, at);
             return watch_part_steps(ws);
         }
         if (matches) bytes += e->plain_bytes;
     }
     w->next = revision_at(ws, at);
-    watcher_send_events(w, w->next - 1);
+    send_events(w, w->next - 1);
     watcher_requeue(w);
     return WATCH_RESPONSE_STEPS + at - first + (u32)(bytes / 256);
 }

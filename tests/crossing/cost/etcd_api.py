@@ -53,20 +53,30 @@ def paged_list(cluster: EtcdApiCluster, keys: int) -> None:
         expect(got == (keys - first, PAGE, first + PAGE < keys), f"the page at {first}: {got}")
 
 
+def await_revision(cluster: EtcdApiCluster, creates: list[dict], revision: str) -> None:
+    with contextlib.closing(cluster.http()) as connection:
+        connection.request("POST", "/v3/watch",
+                           "\n".join(json.dumps({"create_request": each}) for each in creates))
+        stream, served = connection.getresponse(), set()
+        while len(served) < len(creates):
+            result = json.loads(stream.readline())["result"]
+            if any(event["kv"]["mod_revision"] == revision for event in result.get("events", [])):
+                served.add(result.get("watch_id"))
+
+
 def resume(cluster: EtcdApiCluster, spans: int, watchers: int) -> None:
     """The watchers pass the whole history of `hot`, and wait for its deletion."""
     call(cluster, "kv/put", key=b64("hot"))
     last = call(cluster, "kv/deleterange", key=b64("hot"))["header"]["revision"]
     creates = [{"key": b64("hot"), "range_end": b64(f"hot{i % spans}"), "filters": ["NOPUT"],
                 "start_revision": 2 + i % 7} for i in range(watchers)]
-    with contextlib.closing(cluster.http()) as connection:
-        connection.request("POST", "/v3/watch",
-                           "\n".join(json.dumps({"create_request": each}) for each in creates))
-        stream, served = connection.getresponse(), set()
-        while len(served) < watchers:
-            result = json.loads(stream.readline())["result"]
-            if any(event["kv"]["mod_revision"] == last for event in result.get("events", [])):
-                served.add(result.get("watch_id"))
+    await_revision(cluster, creates, last)
+
+
+def resume_at_long_revision(cluster: EtcdApiCluster, revision: str, watchers: int) -> None:
+    """The revision has deleted all keys, and each watcher waits for one of them."""
+    await_revision(cluster, [{"key": b64(f"key/{i * 37:06}"), "start_revision": revision}
+                             for i in range(watchers)], revision)
 
 
 def requests(cluster: EtcdApiCluster) -> dict[str, Callable[[], object]]:
@@ -132,4 +142,10 @@ def check(cluster: EtcdApiCluster, steps: Callable[[], float], sizes: tuple[int,
         scans = measure(lambda spans=spans: resume(cluster, spans, WATCHERS)) / alone
         lines.append(f"{WATCHERS} resumed watchers of {spans} spans: the steps of {scans:.1f}")
         expect(scans <= WATCHERS / 5, lines[-1])
+    deleted = call(cluster, "kv/deleterange", key=b64("key/"), range_end=b64("key0"))
+    alone, together = (
+        measure(lambda n=n: resume_at_long_revision(cluster, deleted["header"]["revision"], n))
+        for n in (1, WATCHERS))
+    lines.append(f"{WATCHERS} watchers of one long revision: the steps of {together / alone:.1f}")
+    expect(together / alone <= WATCHERS / 2, lines[-1])
     return lines
