@@ -401,7 +401,7 @@ static err turn(struct part *p, bool *more)
     cut_turn(p);
     if (!e) e = fetch_for_reads(p, &p->submit.queue);
     if (!e) e = fetch_for_reads(p, &p->follow.reads);
-    if (!e) e = submit_turn(p);
+    if (!e) e = submit_turn(p, more);
     if (e) return e;
     if (UNLIKELY(p->flow != NULL)) flow_end_turn(p);
     e = fetch_for_entries(p);

@@ -55,7 +55,7 @@ void boot_before_healing(struct part *p, struct raft_message *m); /* one that ca
 struct queued *submit_queue(struct part *p, struct fifo *queue, struct part_request *req);
 void submit_refuse_as_full(struct part *p, struct part_request *req);
 void submit_unqueue(struct part *p, const struct part_request *req); /* its bytes are free again */
-err submit_turn(struct part *p);
+err submit_turn(struct part *p, bool *more);
 void submit_on_leadership_end(struct part *p);
 void submit_answer_pending(struct part *p, u64 index, u64 term, enum part_status status, str reply);
 void submit_on_became_leader(struct part *p);

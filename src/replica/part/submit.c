@@ -398,8 +398,9 @@ static void wait_for_work(struct part *p)
     }
 }
 
-err submit_turn(struct part *p)
+err submit_turn(struct part *p, bool *more)
 {
+    u64 proposed_before = p->stats.proposed;
     bool leader = raft_is_leader(p->raft);
     bool accepts = leader && accepts_writes(p) && ticks_may_stamp(p);
     bool has_backlog = p->read.ready.count && read_holds_apply(p);
@@ -468,6 +469,10 @@ err submit_turn(struct part *p)
             err e = propose_some(p, &progress);
             if (e) return e;
             if (!progress) break; /* a limit: the queue waits, its deadlines run */
+            if (p->submit.queue.count && p->stats.proposed - proposed_before >= PROPOSALS_PER_BATCH) {
+                *more = true;
+                break;
+            }
         }
     }
     if (accepts && !p->disk_full && !raft_is_read_only(p->raft) && !work_is_under_way(p)) {

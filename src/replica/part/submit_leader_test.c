@@ -14,6 +14,27 @@ TEST(submit, writes_that_are_more_than_the_log_in_memory_takes_go_in_parts)
     one_free(o);
 }
 
+static bool has_answers_after_short_turn(struct fixture *f)
+{
+    const struct part *p = one_of(f)->part;
+    u64 before = p->stats.proposed;
+    bool is_done = has_answers(f);
+
+    CHECK(p->stats.proposed - before <= 2048);
+    return is_done;
+}
+
+TEST(submit, a_long_queue_is_proposed_over_several_turns)
+{
+    one_tail_max = 16 * MIB;
+    struct one *o = one_new();
+
+    submit(o, 'k', 4000);
+    fixture_run(&o->f, has_answers_after_short_turn);
+    CHECK(o->part->stats.proposed >= 4000);
+    one_free(o);
+}
+
 /* The batch of a consumer can be that large. */
 TEST(submit, a_write_that_needs_the_whole_log_in_memory_displaces_the_kept_entries)
 {
@@ -115,5 +136,6 @@ TEST(submit, a_proposed_write_has_an_unknown_outcome_when_leadership_ends)
 TEST_MAIN(RUN(submit, a_write_that_needs_the_whole_log_in_memory_displaces_the_kept_entries),
           RUN(submit, a_write_that_is_longer_than_the_log_takes_is_refused),
           RUN(submit, writes_that_are_more_than_the_log_in_memory_takes_go_in_parts),
+          RUN(submit, a_long_queue_is_proposed_over_several_turns),
           RUN(submit, a_pipelined_read_waits_for_the_write_before_it),
           RUN(submit, a_proposed_write_has_an_unknown_outcome_when_leadership_ends))
