@@ -68,13 +68,12 @@ static err decode_body(struct kafka_call *call, size_t bytes_max)
     return e;
 }
 
-/* A large or wide body stays in the input, and the call has is_decoding. */
+/* With is_decoding, only the header. ERR_TOO_BIG: the body is too wide to be decoded at once. */
 static err decode(struct kafka_call *call, str frame)
 {
     struct kafka_request_header *header = &call->internal.header;
     bool borrows = call->handler->flags & KAFKA_API_BORROWS;
 
-    call->internal.is_decoding = kafka_is_large(call) && !borrows;
     if (!borrows && !call->internal.is_decoding) frame = kafka_copy_str(&call->arena, frame);
     if (call->internal.is_bare) {
         struct kafka_sasl_authenticate_request *bare = KAFKA_NEW(&call->arena,
@@ -93,8 +92,27 @@ static err decode(struct kafka_call *call, str frame)
     if (header->client_id.len) call->client_id = kafka_copy_str(&call->arena, header->client_id);
     header->client_id = call->client_id;
     call->version = header->api_version;
-    call->internal.is_decoding |= e == ERR_TOO_BIG;
-    return call->internal.is_decoding ? OK : e;
+    return e;
+}
+
+static err new_decoded_call(struct kafka_conn *c, const struct kafka_handler *handler, bool is_wide,
+                            struct kafka_call **out)
+{
+    struct kafka_call *call = new_call(c->frontend, handler);
+    str frame = kafka_next_frame(c);
+
+    call->internal.is_bare = c->bare_sasl != NULL;
+    call->request_bytes = KAFKA_FRAME_PREFIX_BYTES + frame.len;
+    call->internal.is_decoding = is_wide ||
+                                 (kafka_is_large(call) && !(handler->flags & KAFKA_API_BORROWS));
+    err e = decode(call, frame);
+    if (e) {
+        mem_arena_done(&call->arena);
+        mem_free(call);
+        return e;
+    }
+    *out = call;
+    return OK;
 }
 
 static void decode_on_worker(struct kafka_call *call)
@@ -127,15 +145,11 @@ static void take_frame(struct kafka_call *call, void *context)
 err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler)
 {
     struct kafka_frontend *f = c->frontend;
-    struct kafka_call *call = new_call(f, handler);
-    str frame = kafka_next_frame(c);
+    struct kafka_call *call = NULL;
+    err e = new_decoded_call(c, handler, false, &call);
 
-    call->internal.is_bare = c->bare_sasl != NULL;
-    call->request_bytes = KAFKA_FRAME_PREFIX_BYTES + frame.len;
-    err e = decode(call, frame);
+    if (e == ERR_TOO_BIG) e = new_decoded_call(c, handler, true, &call);
     if (e) {
-        mem_arena_done(&call->arena);
-        mem_free(call);
         kafka_consume_frame(c);
         return e;
     }

@@ -62,6 +62,12 @@ bool kafka_call_reserve_arena(struct kafka_call *call)
     return kafka_call_reserve(call, used_bytes(call) - call->internal.counted_bytes);
 }
 
+bool kafka_call_reserve_input(struct kafka_call *call)
+{
+    kafka_call_count(call, size_max(used_bytes(call), call->conn->stream.in.len));
+    return !admission_is_overdrawn(admission_of(call));
+}
+
 /* The size of a request that is still to be decoded is unknown. */
 static bool fits(const struct kafka_call *call)
 {

@@ -107,10 +107,10 @@ void kafka_conn_cancel_waits(struct kafka_conn *c)
 {
     if (list_is_empty(&c->calls)) return;
     struct kafka_call *call = CONTAINER_OF(c->calls.prev, struct kafka_call, internal.link);
-    /* No limit counts the input of a closed connection. */
-    bool is_uncounted = call->internal.is_in_input && c->admission.is_closed;
-    if (is_uncounted) kafka_conn_drain(c);
-    if (is_uncounted || (call->handler->flags & KAFKA_API_WAITS && !call->must_finish))
+    bool is_dropped = call->internal.is_in_input && c->admission.is_closed &&
+                      !kafka_call_reserve_input(call);
+    if (is_dropped) kafka_conn_drain(c);
+    if (is_dropped || (call->handler->flags & KAFKA_API_WAITS && !call->must_finish))
         kafka_call_cancel(call);
 }
 

@@ -53,6 +53,8 @@ void kafka_call_count_arena(struct kafka_call *call);
 /* Counts bytes of a growing response. False: the response is large, and the node has no room. */
 bool kafka_call_reserve(struct kafka_call *call, size_t bytes);
 bool kafka_call_reserve_arena(struct kafka_call *call); /* the same, for the arena's growth */
+/* Counts the input of a closed connection, which admission does not. False: the node has no room. */
+bool kafka_call_reserve_input(struct kafka_call *call);
 /* Before a job or a time slice that cannot be refused. False: the call waits, and then runs `retry`. */
 bool kafka_call_may_grow(struct kafka_call *call, kafka_step_fn retry, void *context);
 void kafka_call_has_grown(struct kafka_call *call); /* after that job or time slice */
