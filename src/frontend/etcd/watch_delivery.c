@@ -194,6 +194,18 @@ static u32 serve_stream(struct watch_stream *s)
     return 1;
 }
 
+static void serve_streams(struct etcd_watches *ws)
+{
+    bool is_shared = owners_contend(ws->endpoint->frontend->self->env, watch_now(ws));
+
+    for (u32 steps = 0; steps < (is_shared ? SHARED_TURN_STEPS : WATCH_TURN_STEPS) &&
+                        !list_is_empty(&ws->ready) && !ws->long_response.watcher;) {
+        struct watch_stream *s = CONTAINER_OF(ws->ready.next, struct watch_stream, queued);
+        list_remove(&s->queued);
+        steps += serve_stream(s);
+    }
+}
+
 static void notify_progress(struct etcd_watches *ws)
 {
     LIST_EACH(at, &ws->streams)
@@ -223,14 +235,10 @@ void watch_delivery_turn(struct etcd_watches *ws)
         watcher_free(waiter->watcher);
         waiter->wake(waiter);
     }
+    bool is_ring_in_use = watch_is_ring_in_use(ws);
     if (ws->long_response.watcher) watch_long_response_continue(ws);
-    bool is_shared = owners_contend(ws->endpoint->frontend->self->env, watch_now(ws));
-    for (u32 steps = 0; steps < (is_shared ? SHARED_TURN_STEPS : WATCH_TURN_STEPS) &&
-                        !list_is_empty(&ws->ready) && !ws->long_response.watcher;) {
-        struct watch_stream *s = CONTAINER_OF(ws->ready.next, struct watch_stream, queued);
-        list_remove(&s->queued);
-        steps += serve_stream(s);
-    }
+    /* Between two long responses from the ring, the catch-up reads get a turn. */
+    if (!is_ring_in_use) serve_streams(ws);
     if (watch_now(ws) >= ws->notify_at) {
         ws->notify_at = watch_now(ws) + watch_config(ws)->etcd_progress_interval;
         if (!ws->notify_revision) ws->notify_revision = watch_revision(ws);

@@ -244,17 +244,12 @@ static bool take_events(struct etcd_watches *ws, const struct mvcc_reply *reply)
     return true;
 }
 
-static bool is_ring_in_use(const struct etcd_watches *ws)
-{
-    return ws->long_response.watcher && !ws->long_response.history;
-}
-
 static void on_read(struct etcd_request *r, enum etcd_error error, struct mvcc_reply *reply)
 {
     struct etcd_watches *ws = CONTAINER_OF(r, struct etcd_watches, reader);
     bool has_advanced = true;
 
-    if (is_ring_in_use(ws)) return; /* the reader asks again later */
+    if (watch_is_ring_in_use(ws)) return; /* the reader asks again later */
     ws->reader_has_failed = !reply;
     if (reply && !ws->head)
         skip_to(ws, reply->revision);
@@ -280,7 +275,7 @@ void watch_feed_turn(struct etcd_watches *ws)
         watch_feed_stop(ws);
         return;
     }
-    if (ws->matching.is_active || is_ring_in_use(ws)) return;
+    if (ws->matching.is_active || watch_is_ring_in_use(ws)) return;
     if (ws->reader.entry || watch_now(ws) < ws->read_at) return;
     struct buf *body = etcd_body(ws->endpoint);
     struct mvcc_changes changes = {.from = ws->head ? ws->head + 1 : 0,

@@ -194,6 +194,11 @@ static inline u32 watch_part_steps(const struct etcd_watches *ws)
     return (u32)(watch_config(ws)->etcd_piece_bytes / 256) + 1;
 }
 
+static inline bool watch_is_ring_in_use(const struct etcd_watches *ws)
+{
+    return ws->long_response.watcher && !ws->long_response.history;
+}
+
 /* The highest revision that this endpoint knows of. */
 static inline u64 watch_revision(const struct etcd_watches *ws)
 {
