@@ -1,9 +1,18 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(quorate C CXX)
 
-set(CMAKE_C_STANDARD 17)
+foreach(compiler "GNU;16" "Clang;22")
+    list(POP_FRONT compiler id oldest)
+    if(CMAKE_C_COMPILER_ID STREQUAL id AND CMAKE_C_COMPILER_VERSION VERSION_LESS oldest)
+        message(FATAL_ERROR "Quorate needs GCC 16 or Clang 22. tools/toolchain.sh installs GCC 16.")
+    endif()
+endforeach()
+
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 17) # where RocksDB's C interface ends
+set(CMAKE_CXX_STANDARD 23) # where RocksDB's C interface ends
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)

@@ -28,7 +28,7 @@ import lint_cache
 
 ROOT = Path(__file__).resolve().parent.parent
 EXEMPT = "tools/lint-exempt.txt"
-LINTERS = ("clang-format", "clang-tidy", "mypy", "ruff", "shellcheck")
+LINTERS = ("clang-format", "clang-tidy-22", "mypy", "ruff", "shellcheck")
 SEARCH_PATH = f"{ROOT}/build-venv/bin{os.pathsep}{os.environ.get('PATH', '')}"
 FORMATTER = 14  # Debian 12's clang-format; each version formats a little differently
 FORMAT_BATCH = 200
@@ -116,9 +116,9 @@ def released_files() -> set[str]:
 
 
 def clang_tidy_job(path: str, exempt: dict[str, bool], generated: str, analyse: bool) -> Job:
-    dialect = ["-xc++", "-std=gnu++17"] if path.endswith(".cc") else ["-xc", "-std=gnu17"]
+    dialect = ["-xc++", "-std=gnu++23"] if path.endswith(".cc") else ["-xc", "-std=gnu23"]
     checks = [] if analyse else ["--checks=-clang-analyzer-*"]
-    command = ["clang-tidy", "--quiet", "--header-filter=.*", *checks, path, "--",
+    command = ["clang-tidy-22", "--quiet", "--header-filter=.*", *checks, path, "--",
                *dialect, *C_FLAGS, *ANALYZER_FLAGS]
     exemptions = [name for name in lint_cache.files_read(path) if name in exempt]
     return partial(lint_cache.unless_clean, path, [*command, *exemptions],

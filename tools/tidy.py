@@ -194,7 +194,7 @@ def check_documents(report):
 
 def check_headers(report, files):
     headers = [os.path.relpath(p, ROOT) for p in files if p.endswith(".h")]
-    flags = ["-std=gnu17", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-Wno-unused-function",
+    flags = ["-std=gnu23", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-Wno-unused-function",
              "-D_GNU_SOURCE", "-Isrc", "-isystem", "/usr/share/include/llhttp"]
 
     def compile_alone(path):

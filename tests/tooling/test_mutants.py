@@ -22,7 +22,7 @@ echo "seed $seed trace-hash 0"
 echo "violation: a stale read at seed $seed"
 exit 1
 """
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(planted NONE)
 foreach(name quorate sound_test blind_test broken_test)
     configure_file(tests/suite/run.py ${name} COPYONLY)

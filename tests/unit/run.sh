@@ -6,8 +6,8 @@ cd "$(dirname "$0")/../.." || exit
 build=${BUILD:-build}
 if [ $# -gt 0 ]; then
     build=build-${1%%,*}
-    [ -f "$build/build.ninja" ] || cmake -S . -B "$build" -G Ninja -DCMAKE_C_COMPILER=clang \
-        -DCMAKE_CXX_COMPILER=clang++ -DQUORATE_SANITIZE="$1" >/dev/null || exit
+    [ -f "$build/build.ninja" ] || cmake -S . -B "$build" -G Ninja -DCMAKE_C_COMPILER=clang-22 \
+        -DCMAKE_CXX_COMPILER=clang++-22 -DQUORATE_SANITIZE="$1" >/dev/null || exit
     shift
 fi
 pattern=$(IFS="|" && echo "^(${*:-.*})(_encrypted)?$")

@@ -133,6 +133,7 @@ static bool read_process(str command, struct buf *out)
     close(ends[1]);
     while (out->len < TOKEN_BYTES_MAX &&
            poll(&(struct pollfd){.fd = ends[0], .events = POLLIN}, 1, PROCESS_MS) > 0) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): all threads need the result */
         got = read(ends[0], buf_reserve(out, KIB), KIB);
         if (got <= 0) break;
         buf_extend(out, (size_t)got);

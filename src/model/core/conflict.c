@@ -2,7 +2,7 @@
 
 #define LETTERS 38 /* and 0: no more */
 
-static const char letters[LETTERS] = "\0abcdefghijklmnopqrstuvwxyz0123456789_";
+static const char letters[LETTERS + 1] = "\0abcdefghijklmnopqrstuvwxyz0123456789_";
 
 bool core_conflict_of_function(str name, u64 *out)
 {

@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
-static const u8 cluster[RING_CLUSTER_BYTES] = "the cluster's id";
+static const u8 cluster[RING_CLUSTER_BYTES] = "a cluster id";
 
 static void use(str text)
 {

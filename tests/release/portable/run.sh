@@ -3,10 +3,11 @@
 #
 # Both happen in a Debian 13 root that debootstrap makes, so this machine's packages stay as they
 # are. The root and its builds are kept in build-portable; remove that folder to start afresh.
-# Needs root. Ends with `N passed, N failed, N skipped`.
+# Needs root and micromamba. Ends with `N passed, N failed, N skipped`.
 set -u
 cd "$(dirname "$0")/../../.." || exit
 root=$PWD/build-portable/debian13
+toolchain=$PWD/build-portable/toolchain # at the same path in the root
 parts=" ${*:-debian13 arm64} "
 passed=0 failed=0
 
@@ -38,18 +39,20 @@ check() {
 
 # The default optimisation, on which gcc's warnings depend, without the debug information.
 inside() {
-    chroot "$root" env -i -C /source PATH=/usr/sbin:/usr/bin ${http_proxy:+"http_proxy=$http_proxy"} \
-        CMAKE_BUILD_TYPE=None CFLAGS=-O2 CXXFLAGS=-O2 "$@"
+    chroot "$root" env -i -C /source "PATH=$toolchain/bin:/usr/sbin:/usr/bin" \
+        ${http_proxy:+"http_proxy=$http_proxy"} CMAKE_BUILD_TYPE=None CFLAGS=-O2 CXXFLAGS=-O2 "$@"
 }
 
 make_root() {
     if [ ! -e "$root.complete" ]; then
-        rm -rf "$root" && mkdir -p "$root" &&
+        rm -rf "$root" "$toolchain" && mkdir -p "$root" &&
             debootstrap --variant=minbase --include=make trixie "$root" &&
+            tools/toolchain.sh "$toolchain" &&
             touch "$root.complete" || return
     fi
     cp /etc/resolv.conf /etc/hosts "$root/etc/" &&
-        mkdir -p "$root/source" &&
+        mkdir -p "$root/source" "$root$toolchain" &&
+        mount --bind -o ro "$toolchain" "$root$toolchain" &&
         mount --bind -o ro . "$root/source" &&
         mount -t proc proc "$root/proc" &&
         inside make setup

@@ -6,7 +6,8 @@ list=tools/packages-build.txt
 ! cmp -s "$list" /arm64/packages.txt || exit 0
 
 apt-get update -q
-DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends g++-aarch64-linux-gnu qemu-user
+DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends \
+    clang-22 g++-aarch64-linux-gnu qemu-user # Clang takes the linker and the C++ library from g++
 
 # An apt with a state of its own, which takes nothing for installed.
 state=$(mktemp -d)

@@ -8,7 +8,7 @@ dir=build-fuzz
 passed=0 failed=0
 
 [ -f "$dir/build.ninja" ] ||
-    cmake -S . -B "$dir" -G Ninja -DCMAKE_C_COMPILER=clang -DCMAKE_CXX_COMPILER=clang++ -DQUORATE_FUZZ=ON >/dev/null || exit 1
+    cmake -S . -B "$dir" -G Ninja -DCMAKE_C_COMPILER=clang-22 -DCMAKE_CXX_COMPILER=clang++-22 -DQUORATE_FUZZ=ON >/dev/null || exit 1
 mapfile -t names < <(find src -name '*_fuzz.c' -printf '%f\n' | sed 's/\.c$//' | sort)
 if ! ninja -C "$dir" "${names[@]}" >"$dir/build.log"; then
     tail -n 40 "$dir/build.log"
