@@ -7,8 +7,10 @@ UNTIL ?= 60s
 N ?= 5
 TIER ?= $(if $(SUITES),all,quick)
 LANES ?= 5
-RUN_TESTS = BUILD=$(BUILD) /usr/bin/python3 -m pytest -n $(LANES) --dist loadgroup --suites "$(SUITES)"
+RUN_TESTS = BUILD=$(BUILD) build-venv/bin/python -m pytest -n $(LANES) --dist loadgroup --suites "$(SUITES)"
 PREFIX ?= /usr/local
+# Tests, tools and benchmarks find their Python packages there.
+export PATH := $(CURDIR)/build-venv/bin:$(PATH)
 
 .PHONY: build run install release deb tarball package-test test test-all stress test-redis docs sim fuzz mutants chaos bench bench-rest tidy clean help \
         setup setup-quick setup-tests

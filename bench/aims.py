@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Latencies that the product aims for: failover, refusals, restarts, convergence.
 
 Tests measure them with `aim()` and never fail on them. This program runs those tests one at a time,

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Hit rates of a cache, beside redis-server with the same policy: a client asks for keys by Zipf's law and writes those that are
 missing. Both may keep as many keys of the same size; how much memory that takes each server is measured first.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a measurement leaves behind: bench/results/NAME.json, a table on the terminal, and with --docs its section and plots in
 docs/reference/performance.md. By itself (bench/docs.py NAME...) it writes sections anew from the latest results, without measuring."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What encryption at rest costs: processor time and rate of a request, with a master key beside without, in turn. The data is three times
 as large as the memory, so most GETs read tables. Medians."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Quorate's etcd API beside etcd 3.7: three durable nodes each, with default settings.
 
 Each figure is the median over rounds that measure both sides one after the other. The results go

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A keyspace that always takes writes beside a linearizable one, on the same three nodes: SETs of 50 connections, answered when two of three have them on disk. Then how
 long a node takes to have what the others wrote while it stood still. The generator takes as much of the machine as the nodes: only ratios within a run mean something."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How a server changes as things grow: keys, connections, the size of values, and data beyond --memory. Each curve beside Redis with
 appendfsync always, where it has one. Writes bench/results/growth.json; with --docs also docs/reference/performance.md, plots and a table
 for each. --short ends each curve earlier (a minute in all); whole, they take about half an hour."""

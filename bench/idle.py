@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What three nodes cost at rest: the processor time and wake-ups of each while nobody asks anything, with one group;
 then, with --groups N, the same with N groups and the resident memory that one replica of an idle group takes. Prints
 whether what was measured is within the limits, and fails if not: other work on the machine makes all of it worse."""

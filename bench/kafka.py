@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Quorate's topics beside Kafka's: three nodes each, acks=all, under Kafka's own load generators.
 
 Each figure is the median over rounds that measure all sides one after the other. The results go

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One node with much data: memory per key, GETs of 5 million keys, and data beyond --memory.
 
 The results go to bench/results/large.json, and with --docs to docs/reference/performance.md."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A query with ten hits on an index that far exceeds the node's memory, beside a small index.
 
 Each size has one node with --memory 1GB. The results go to bench/results/large_index.json, and with

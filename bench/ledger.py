@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How many writes a second a ledger of four nodes takes (consistency=byzantine f=1), and on what they spend their processor time: 50 connections, shared out
 among the nodes, 16 SETs at a time. `perf` samples all nodes in one more round, if it is here. The generator takes its part of the same cores."""
 import argparse

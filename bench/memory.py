@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Bytes in memory per key and per element of a large value: one Quorate node with room for all of it, and one Redis."""
 import argparse
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What one team's job costs the etcd client of another team, on one node and on three.
 
 Each job loads one of two clusters. Both get 200 etcd requests a second in a keyspace that the job

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate proxy` beside HAProxy with one thread, under wrk and in front of the same two backends.
 
 Each figure is a median over rounds, in which the two proxies alternate. The results go to

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a request costs a node with one reactor and with two, by reactor: processor time, as rates say little while the generator needs
 the same processors. The second reactor has all connections, and of the third node the partition, too. Medians of rounds in turn."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Quorate beside Redis and beside the floor (bench/floor.c: what system calls, loopback and flushes allow three nodes), all
 interleaved in one run on one device: only ratios within a run mean something. Writes bench/results/compare.json; with --docs also
 docs/reference/performance.md."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Quorate's S3 API beside MinIO: six nodes each, with four data and two parity fragments.
 
 wrk and curl send presigned requests, spread over all nodes. Each figure is the median over rounds

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What an index costs a write, and whether a selective query slows down as documents are added.
 
 Three nodes serve redis-benchmark. Each figure is a median over rounds. The results go to

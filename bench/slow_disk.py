@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Do reads wait for the disk? Every durable write of every node is delayed; GETs are measured alone and beside durable SETs, on
 three Quorate nodes and on a Redis with appendfsync always under the same delay."""
 import argparse

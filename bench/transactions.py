@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What it costs when the keys of one request lie in several partitions: three nodes, a keyspace of eight partitions, 50 connections that ask
 again as soon as they are answered. Of each shape: requests a second, their median time, and the processor time of all nodes for one. The generator takes as much of
 the machine as the nodes, so only ratios within a run mean something."""

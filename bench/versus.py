@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Quorate against the faster of Redis 8.8 and Valkey 9.1, for strings, collections and partitions.
 
 Each ratio is the median over rounds that measure both sides one after the other. Writes are

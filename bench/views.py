@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How many writes a second a view keeps up with, and what a read of it costs.
 
 Three nodes serve redis-benchmark. Each figure is a median over rounds. The results go to

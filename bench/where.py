@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Where the processor time of a request goes: `perf` samples the leader and a follower of three durable nodes with one reactor each, at
 four kinds of load, and each sample is counted for the folder of the source it was in, or for what the kernel did. Needs Debian's
 linux-perf, and binutils' nm."""

@@ -6,16 +6,30 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-# What Debian lacks comes from PyPI, into a virtual environment that needs no root.
+# needs TOOL VERSION REMEDY: Debian has no package of that version.
+needs() {
+    found=$("$1" --version 2>/dev/null | sed -n '1s/.* \([0-9]*\.[0-9.]*\).*/\1/p')
+    printf '%s\n' "$2" "$found" | sort --version-sort --check=quiet && return
+    echo "setup: Quorate needs $1 $2 or newer, and this system has ${found:-none}. $3" >&2
+    exit 1
+}
+
+# Python packages come from PyPI, into a virtual environment that needs no root.
+make_venv() {
+    wanted=$(cat .python-version tools/requirements-test.txt)
+    [ "$wanted" != "$(cat build-venv/installed 2>/dev/null)" ] || return 0
+    rm -rf build-venv
+    needs python3 "$(cat .python-version)" "Only the tests need it."
+    echo "setup: installing tools/requirements-test.txt into build-venv"
+    python3 -m venv build-venv
+    build-venv/bin/pip install -q --disable-pip-version-check -r tools/requirements-test.txt
+    echo "$wanted" >build-venv/installed
+}
+
 lists=" $* "
 finish() {
-    case $lists in *" test "*) ;; *) exit 0 ;; esac
-    if ! cmp -s tools/requirements-test.txt build-venv/requirements.txt; then
-        echo "setup: installing tools/requirements-test.txt into build-venv"
-        python3 -m venv --clear build-venv
-        build-venv/bin/pip install -q --disable-pip-version-check -r tools/requirements-test.txt
-        cp tools/requirements-test.txt build-venv/requirements.txt
-    fi
+    needs cmake 4.4 "tools/toolchain.sh installs it, with GCC 16."
+    case $lists in *" quick "*) make_venv ;; esac
     exit 0
 }
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Bundle the page: web/build.py makes src/frontend/admin/page.html.gz and page_policy.h, which are committed, so that who builds the
 program needs no node. --check says whether they are as old as the sources, and needs no node either; --same makes them anew
 and compares; --lint checks types and style."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An order saga without an orchestrator: four services react to each other's events.
 
 Each topic is a stream, and each service is a consumer group. A service commits its change, its
@@ -29,7 +29,7 @@ class Node:
     def __init__(self, address: str) -> None:
         host, _, port = address.rpartition(":")
         self.connection: Any = Connection(host=host, port=int(port), socket_timeout=15,
-                                          decode_responses=True)
+                                          decode_responses=True, protocol=2)
 
     def call(self, *words: str | int) -> Any:
         self.connection.send_command(*words)

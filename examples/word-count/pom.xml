@@ -4,7 +4,7 @@
   <artifactId>word-count</artifactId>
   <version>1</version>
 
-  <!-- The two jobs use different versions of Kafka's client. -->
+  <!-- The two jobs use different versions of Kafka's client. Flink has the version of its connector. -->
   <profiles>
     <profile>
       <id>streams</id>
@@ -22,17 +22,17 @@
         <dependency>
           <groupId>org.apache.flink</groupId>
           <artifactId>flink-clients</artifactId>
-          <version>2.0.0</version>
+          <version>2.2.1</version>
         </dependency>
         <dependency>
           <groupId>org.apache.flink</groupId>
           <artifactId>flink-connector-base</artifactId>
-          <version>2.0.0</version>
+          <version>2.2.1</version>
         </dependency>
         <dependency>
           <groupId>org.apache.flink</groupId>
           <artifactId>flink-connector-kafka</artifactId>
-          <version>4.0.1-2.0</version>
+          <version>5.0.0-2.2</version>
         </dependency>
       </dependencies>
     </profile>
@@ -42,7 +42,7 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

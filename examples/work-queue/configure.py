@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Creates the topics `jobs` and `failed-jobs`, and configures the share group `workers`.
 
     configure.py 127.0.0.1:9092 [SETTING=VALUE...]      the settings are librdkafka's"""

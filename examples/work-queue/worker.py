@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A worker of the share group `workers`. Each record of the topic `jobs` is a number to factorise.
 
     worker.py 127.0.0.1:9092 [SETTING=VALUE...]     the settings are librdkafka's"""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Clients that take memory and give nothing back, against a node with `--memory 256MB`: replies that nobody reads, half requests from
 thousands of connections, uploads that are slow or stand still. Resident memory (VmHWM) stays within 1.5 times `--memory` and 256 MB, and
 another client, that reads and writes short and long values, is answered without an error (the aim is within a second)."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A keyspace with a limit of memory, and its leader killed while it drops keys for it. Each key is written once, so what a
 replica has and what it has dropped must come to what was acknowledged: no key is missing without a reason, none comes back. The
 limit holds, and all replicas have the same keys."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Rows that workers fetch from RocksDB are never stale: clients read, overwrite and delete keys
 of more data than the memtable holds, through a `kill -9`, and compare each reply with a model."""
 

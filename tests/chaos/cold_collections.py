@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Collections whose pages are fetched by workers and edited in place stay equal to a model, through
 aborted scripts, transactions, flushes, splits, merges, a snapshot install and a restart."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Clients that keep copies of what they read (CLIENT TRACKING), at all nodes, while nodes are killed, paused and cut off. A copy counts as
 read when the client's node has answered a PING and has not said that the copy is void: the history of such reads, of ordinary ones and of
 writes must be linearizable. Then what it costs: writes of a key that a stopped node's clients keep, and of one that they do not."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A byte flipped in the middle of one node's log is reported, never "recovered" by dropping acknowledged
 entries, and repaired from the others; the torn tail that every crash may leave is neither."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A full file system: writes answer -DISKFULL, reads go on, and writes return by themselves when space does.
 Each node has a small tmpfs of its own, in a mount namespace of this script."""
 import argparse

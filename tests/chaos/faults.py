@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Failing writes, syncs and allocations, and death at every k-th write, in a build with QUORATE_FAULTS: the node
 stops with an error, nothing acknowledged is lost, and started again it goes on."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate feed` while nodes are killed, all of them at once too, and the reader itself: every change comes, each key's in order, and what
 comes twice has the same place. And the outbox: a consumer of a stream sees an event exactly if the keys of its transaction changed."""
 import argparse
@@ -14,6 +14,7 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, run, wait_until
 
 # The last one is what SELECT says of a keyspace that a node which has just started has not heard of.
@@ -66,7 +67,7 @@ class Writers:
         while not self.ended:
             node = random.choice(self.cluster.nodes)
             try:
-                with redis.Redis(port=node.redis_port, socket_timeout=WATCHDOG) as r:
+                with redis_client(port=node.redis_port) as r:
                     r.execute_command("SELECT", self.keyspace)
                     while not self.ended:
                         value += 1
@@ -145,7 +146,7 @@ def outbox(suite, cluster, count):
         latest = "0"
         while not ended.is_set():
             try:
-                with redis.Redis(port=random.choice(node).redis_port, decode_responses=True, socket_timeout=WATCHDOG) as r:
+                with redis_client(port=random.choice(node).redis_port, decode_responses=True) as r:
                     while not ended.is_set():
                         for _, entries in r.xread({"events": latest}, count=100, block=200):
                             for latest, fields in entries:
@@ -155,7 +156,7 @@ def outbox(suite, cluster, count):
 
     def transfer(number):
         try:
-            with redis.Redis(port=random.choice(node).redis_port, decode_responses=True, socket_timeout=WATCHDOG) as r:
+            with redis_client(port=random.choice(node).redis_port, decode_responses=True) as r:
                 with r.pipeline() as p:
                     p.watch("balance")
                     balance = int(p.get("balance") or 0)
@@ -179,7 +180,7 @@ def outbox(suite, cluster, count):
         worker.join()
     leader.start()
     cluster.wait_ready()
-    with redis.Redis(port=node[0].redis_port, decode_responses=True) as r:
+    with redis_client(port=node[0].redis_port, decode_responses=True) as r:
         applied = {str(n) for n in range(count) if r.exists(f"transfer:{n}")}
         balance = int(r.get("balance"))
     wait_until(lambda: len(seen) >= len(applied), "all events are seen")
@@ -191,7 +192,7 @@ def outbox(suite, cluster, count):
 
 
 def too_late(cluster):
-    with redis.Redis(port=cluster.nodes[0].redis_port, decode_responses=True) as r:
+    with redis_client(port=cluster.nodes[0].redis_port, decode_responses=True) as r:
         r.execute_command("Q.FEED", "BEGIN", "1mb")
         place = r.execute_command("Q.FEED", "READ", "$")[0]
         for i in range(60):

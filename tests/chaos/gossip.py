@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Who is there, by gossip: a node that is killed, one that sleeps, one whose packets by UDP are lost. All others say so, the
 advisory duties go to the oldest that is left, and the cluster's events are whole without the node that died."""
 import argparse

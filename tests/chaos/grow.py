@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Three nodes become five and then three others, one by one, under load: plain clients whose history is checked,
 redis-py's cluster client and redis-benchmark --cluster, on a keyspace of 32 partitions whose leaders are spread. No
 acknowledged write is missing, no error but those that can be tried again, and no more is moved than the new

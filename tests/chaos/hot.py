@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One partition takes all writes that the machine can send, while its leader and another member are replaced and it is split, again and
 again with a new keyspace. Each of these ends, and every acknowledged write is there, in the order of its connection, and once."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Queues as people build them: redis-py workers take jobs with BLPOP, or with BRPOPLPUSH and a list of what they are at, while the
 leader is killed. Each job is done once and none is lost, also jobs longer than a reply that is kept without need. Clients that wait
 are served in the order in which they came."""
@@ -13,6 +13,7 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, run, wait_until
 
 WORKERS = 8  # of each kind
@@ -36,7 +37,7 @@ class Jobs:
             self.done[number] = self.done.get(number, 0) + 1
 
     def connect(self, node):
-        return redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=WATCHDOG)
+        return redis_client(port=node.redis_port, decode_responses=True)
 
 
 def again(jobs, nodes, what):
@@ -147,7 +148,7 @@ def order(cluster, count):
     got, threads = [], []
 
     def wait(number):
-        with redis.Redis(port=cluster.nodes[number % 3].redis_port, decode_responses=True) as r:
+        with redis_client(port=cluster.nodes[number % 3].redis_port, decode_responses=True) as r:
             got.append((number, r.blpop("line", timeout=0)[1]))
 
     for i in range(count):
@@ -155,7 +156,7 @@ def order(cluster, count):
         thread.start()
         threads.append(thread)
         wait_until(lambda: blocked(cluster) == i + 1, f"{i + 1} clients wait")
-    with redis.Redis(port=cluster.nodes[0].redis_port) as r:
+    with redis_client(port=cluster.nodes[0].redis_port) as r:
         for i in range(count):
             r.rpush("line", i)
             threads[i].join(WATCHDOG)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Kill -9 under 50 writing clients, half of the kills at the present leader, half at a follower; each killed
 node is started again. No acknowledged write is missing, no read goes back, and writes through the other
 nodes flow again. The aim for that is 1 s in the median and 3 s at worst."""

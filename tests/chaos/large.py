@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Hashes, sets, sorted sets and lists of many elements, together larger than `--memory`: they are whole on every node,
 after a restart of all (the aim is 5 s), after their partition was split, and on a node that joined and took replicas."""
 import argparse

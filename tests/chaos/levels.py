@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Reads at every level, of real processes: `follower` reads stay linearizable while their leader sleeps, is killed and comes
 back deposed; sessions go on over other nodes by their token; `stale:MS` answers as long as it may when the leader is cut off, and not
 longer; the age that a reply tells is the one that was forced; a stopped replica is not among those that

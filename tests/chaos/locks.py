@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Locks with fencing tokens, by redis-py: a holder that is stopped past its lease and writes late is refused; clients that wait are
 served in their order; while nodes are killed, tokens only rise and no write comes behind one of a later holder."""
 import argparse
@@ -12,6 +12,7 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, run, wait_until
 
 LONG_MS = 3600000  # a lease that does not expire during the test
@@ -31,7 +32,7 @@ except redis.ResponseError as e:
 
 
 def connect(node):
-    return redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=WATCHDOG)
+    return redis_client(port=node.redis_port, decode_responses=True)
 
 
 def overtaken(cluster):

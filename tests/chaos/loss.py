@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A keyspace with durability=memory: nodes killed one at a time lose nothing. All killed at once, the group stays down by
 name until `quorate group recover ID --accept-loss`; then it has everything that its leader's loss window said was on disk."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`--memory 256MB` and data larger than that: 2 GB of values are written and read back exactly, each node's resident
 memory stays under 512 MB all the time (VmHWM), and the nodes restart (the aim is 5 s)."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Links cut between nodes in network namespaces, one way and both ways, under load: the history stays
 linearizable, the side with a quorum goes on, and healing needs nobody. Clients reach every node all the
 time, also the one that is cut off. Without namespaces a TCP proxy on each link does the cutting."""

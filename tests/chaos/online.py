@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Live traffic is checked while it runs (`quorate check --online`). One node is made to answer reads of one key
 from the past: every node logs it and counts it (the aim is within 5 s). And a minute of kill -9 and SIGSTOP under
 load, without that, raises no alarm (--minutes for longer)."""
@@ -10,10 +10,13 @@ import sys
 import threading
 import time
 
+from redis.exceptions import RedisError
+
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, Cluster
 from lib.history import History
 from lib.load import Load
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, run, wait_until
 
 ALERT_SECONDS = 5.0
@@ -46,8 +49,6 @@ class Traffic:
     time to live, deletes."""
 
     def __init__(self, cluster, clients=6, seed=1):
-        import redis
-        self.redis = redis
         self.cluster = cluster
         self.stopping = False
         self.done = 0
@@ -90,11 +91,11 @@ class Traffic:
         count, c = 0, None
         while not self.stopping:
             try:
-                c = c or self.redis.Redis(node.host, node.redis_port, socket_timeout=4, retry=None)
+                c = c or redis_client(node.host, node.redis_port, socket_timeout=4)
                 count += 1
                 self.act(c, number, chance, count)
                 self.done += 1
-            except self.redis.RedisError:
+            except RedisError:
                 c = None
                 time.sleep(0.05)
             time.sleep(0.002)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The order example while nodes and workers are killed: no order is lost, none is charged twice, every saga ends done, undone or
 parked, and money, stock and parcels are those of the orders that are done. Then steps that are HTTP calls, to a server here."""
 import argparse
@@ -15,6 +15,7 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, ROOT, Cluster, free_offset
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, run, wait_until
 
 EXAMPLE = os.path.join(ROOT, "examples", "order")
@@ -28,7 +29,7 @@ def again(cluster, what):
     while True:
         node = random.choice(cluster.nodes)
         try:
-            with redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=WATCHDOG) as r:
+            with redis_client(port=node.redis_port, decode_responses=True) as r:
                 return what(r)
         except (redis.ConnectionError, redis.TimeoutError):
             pass

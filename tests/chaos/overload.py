@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Two keyspaces of one cluster, led by one node: A at overload, and B with 200 requests a second on one connection. What B's
 requests take alone, beside processes that burn as much time of the processors elsewhere (so that a busy machine is told from a
 queue inside), and beside A; first with as many requests as A's connections carry, then with more than A's share of the node. B sees no error;

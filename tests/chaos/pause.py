@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """SIGSTOP of the leader for 5 s, then SIGCONT. While it sleeps another leader serves. Waking up it must not
 serve one read from before, and no write that only it knows may be acknowledged. The reads and
 writes that try it are already in its socket buffers when it wakes."""

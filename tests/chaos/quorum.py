@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Two of three nodes down: what is in no log answers -NOQUORUM (the aim is within 2 s) and is never done; what is in a
 log answers -UNKNOWN, never -NOQUORUM; when a node returns, service returns without anyone's help."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Groups split, merge and move, at chance, while nodes are killed and paused, under clients whose history is checked: no
 acknowledged write is missing, nothing is linearized wrongly, and at the end every group is led and at rest."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Scripts that take seconds: the leader dies under one, others want them to end, and everybody else waits."""
 import argparse
 import itertools

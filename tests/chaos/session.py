@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """INCR under Q.SESSION, its reply cut by closing the socket right after the send; then the leader is killed, the
 cluster restarted, or a follower rebuilt from a snapshot; then the call is repeated. Applied once."""
 import argparse

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The cuts of tests/engines/ring for minutes, and in network namespaces: packets are lost without a word, those of gossip too, and connections time out."""
 import argparse
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One follower at a hundredth of its speed (stopped 198 of every 200 ms), and writes faster than it can follow. The leader keeps
 indexes for it, not bytes: its memory stays flat, what waits for the follower stays under its limits, one snapshot at a time is
 on the way, and the aim is that the writes of the others take as long as when that follower is dead. Afterwards it catches up. (With all three well a

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One bit flipped in a file of one node's store, at rest and while the node runs: the node names the file, mends that by itself, and is
 refilled by the others. No key is missing on it, nor on a node that joins meanwhile, nor in a SCAN or a backup. A node that is alone goes
 on with what can be read when an operator accepts the loss."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Hashes, lists, sets and sorted sets that grow to thousands of elements and shrink again, under clients of their own, while groups
 split, merge and move and nodes are killed and paused. Every answer is that of a redis-server that gets the same commands; what
 transactions and scripts write into two keys at once is equal in both; what is taken from queues is taken once."""

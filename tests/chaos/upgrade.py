@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A cluster of the released program is restarted node by node with today's, goes on with both for a while, with kills and changes
 of its groups, goes back to the released one, comes forward again and is raised to the newest level: under clients whose
 history is checked, in three keyspaces. Nothing that was acknowledged is missing, and no call of a session runs twice."""

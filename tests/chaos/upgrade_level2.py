@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The rolling upgrade of upgrade.py from release 8a6c1c4: node by node, back, again, then the
 raise. The load also has what that release added: transactions and scripts over several partitions,
 and an eventual keyspace with TTLs."""

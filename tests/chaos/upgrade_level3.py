@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A short rolling upgrade from release 8547c5c2, with TLS and logins, under load on all four
 protocols. One node is downgraded again and one is killed, and then the level is raised."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Debian's etcdctl, etcd's Go client and the JSON gateway on three nodes with TLS and users,
 through a `kill -9` of the leader. The subfolders have the long tests."""
 import contextlib

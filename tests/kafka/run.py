@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """kcat on three nodes with TLS and users, through a `kill -9` of a partition's leader.
 tests/kafka/compat has the long tests."""
 import os

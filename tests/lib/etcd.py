@@ -49,11 +49,11 @@ def conda(name, *packages):
 
 
 def go(place, *words, needs="go.etcd.io/etcd/client/v3"):
-    """Run the Go tool in a module. etcd 3.7 needs Go 1.26, which Debian does not have."""
+    """Run the Go tool in a module. Without Go 1.27 on the machine, that of conda-forge is used."""
     tool = shutil.which("go")
     version = tool and run_limited([tool, "env", "GOVERSION"]).stdout
-    if not version or version < "go1.26" or version[5] == ".":
-        tool = str(conda("go-1.26", "go-nocgo=1.26") / "go")
+    if not version or version < "go1.27" or version[5] == ".":
+        tool = str(conda("go-1.27", "go-nocgo=1.27") / "go")
     install([tool, "-C", str(place), "mod", "download", needs])
     done = run_limited([tool, "-C", str(place), *words], BUILD_SECONDS)
     if done.returncode:

@@ -29,7 +29,7 @@ from lib.report import WATCHDOG, Skip, expect, wait_until
 
 KAFKA_VERSION = "4.4.0"
 KAFKA_ARTIFACTS = ("kafka_2.13", "kafka-tools")
-SLF4J = "org.slf4j:slf4j-simple:1.7.36"
+SLF4J = "org.slf4j:slf4j-simple:2.0.20"
 TOOLS = {"ConsumerGroupCommand": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
          "ConsoleConsumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
          "ConsoleShareConsumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
@@ -62,7 +62,7 @@ def installed(name, fill):
 
 def java_program(name):
     """java or mvn: the machine's if it has Maven, else those of conda-forge."""
-    return name if shutil.which("mvn") else str(conda("java-17", "openjdk=17", "maven") / name)
+    return name if shutil.which("mvn") else str(conda("java-25", "openjdk=25", "maven") / name)
 
 
 def maven(name, wanted):
@@ -113,7 +113,7 @@ def python_package(name, version):
 
 def confluent_kafka():
     """The module confluent_kafka, with its `admin`. It contains librdkafka of the same version."""
-    python_package("confluent-kafka", "2.16.0")
+    python_package("confluent-kafka", "2.16.2")
     importlib.import_module("confluent_kafka.admin")
     return sys.modules["confluent_kafka"]
 

@@ -36,7 +36,7 @@ os.environ.update({name: value for name, value in ISOLATED.items() if name.start
 @functools.cache
 def module(name):
     """boto3, or a module of botocore."""
-    python_package("boto3", "1.43.11")
+    python_package("boto3", "1.45.15")
     return importlib.import_module(name)
 
 

@@ -5,16 +5,15 @@ import shutil
 import tempfile
 from pathlib import Path
 
-import redis
-
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
 from lib.kafka import python_package
 from lib.keyspaces import Configuration, Keyspace
 from lib.patience import administer
-from lib.report import WATCHDOG, expect, wait_until
+from lib.redis_client import redis_client
+from lib.report import expect, wait_until
 from lib.resp import RespError
 
-VERSIONS = {"phe": "1.5.0", "opendp": "0.16.0", "numpy": "2.4.6"}
+VERSIONS = {"phe": "1.5.0", "opendp": "0.17.0", "numpy": "2.6.0"}
 
 
 def judge(module):
@@ -58,8 +57,8 @@ class Site(Cluster):
 
     def library(self, user, node):
         """An unmodified redis-py."""
-        return redis.Redis(node.host, node.redis_port, username=user, password=self.password(user),
-                           ssl=True, ssl_ca_certs=self.authority.ca, socket_timeout=WATCHDOG)
+        return redis_client(node.host, node.redis_port, username=user, password=self.password(user),
+                            ssl=True, ssl_ca_certs=self.authority.ca)
 
     def command(self, user, *words):
         at = next(n for n in self.nodes if n.serving())

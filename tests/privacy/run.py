@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Paillier counters, differentially private queries and secret-shared sums, on clusters with TLS
 and users. python-paillier, OpenDP and numpy come from PyPI. Words select cases."""
 import os

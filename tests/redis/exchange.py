@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Values go from a redis-server to Quorate and back by DUMP and RESTORE, in every form that Redis keeps
 them in, compressed too.
 

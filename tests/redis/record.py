@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Record golden/*.txt from a real Redis: record.py [FAMILY...]
 
 Starts the server that a family names on a free loopback port without persistence, plays every family's script in RESP2

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Record events.txt: which keyspace notifications a real Redis or Valkey sends for each command.
 
 A `>` line is a command, in redis-cli's quoting; each `=` line behind it an event: its class, as in

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Record files/SERVER.rdb and files/SERVER.aof/ from real servers: record_files.py [SERVER...]
 
 Each server gets the same values, in every encoding that it has.

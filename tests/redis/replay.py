@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Replay golden transcripts against a server: replay.py HOST PORT FILE...
 
 Prints every difference; the last line is `N passed, N failed`. Exit status 1 if any failed. The server's

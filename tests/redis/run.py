@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The golden transcripts of Redis 7.0.15 replayed over TCP against a three-node cluster: once through its
 leader, once through a follower. Prints every difference, counts each transcript as one test, and ends with `N passed, N failed, N skipped`."""
 import glob

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Redis's own test suite, against this program and against the redis-server it was written for.
 
     suite.py [--why] [UNIT...]      make test-redis ARGS="--why type/hash"

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """boto3 on three nodes with TLS and users, through a `kill -9`. The other s3 suites are longer."""
 import io
 import os

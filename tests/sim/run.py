@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Each mode of the simulator: its first two seeds, which `make test` runs, and further seeds.
 LONG=1 runs ten times as many, each twice as long."""
 import os

@@ -12,7 +12,7 @@ import pytest
 from lib.cluster import ROOT, run_limited
 from lib.report import WATCHDOG, wait_until
 
-SUITE = """#!/usr/bin/python3
+SUITE = """#!/usr/bin/env python3
 import os, sys, threading
 sys.path.insert(0, "tests")
 from lib.report import Skip, expect, run_cases
@@ -201,7 +201,7 @@ def test_unit_tests(tree, sanitizers, statement, expected, reason):
     tree.copy("tests/unit/run.sh")
     tree.write("planted.c", PROGRAM % statement)
     tree.write("CMakeLists.txt", f"""
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(planted C)
         enable_testing()
         add_executable(planted planted.c)
@@ -225,7 +225,7 @@ def test_fuzzers(tree):
         tree.write(f"src/{name}_fuzz.c", "int LLVMFuzzerTestOneInput(const char *at, unsigned long"
                                          f" size) {{ (void)at; (void)size; {statement}; }}\n")
     tree.write("CMakeLists.txt", """
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(planted C)
         add_compile_options(-fsanitize=fuzzer,address)
         add_link_options(-fsanitize=fuzzer,address)

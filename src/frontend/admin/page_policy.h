@@ -1,4 +1,4 @@
-/* Made by web/build.py from sources of this hash: b3823dea516874066c89ca27ca1a41bab22b3b2e7c982162d64fdb4b61d86ffa */
+/* Made by web/build.py from sources of this hash: 8a29bbd200831e3f97b73377d6290d0f7631cc9d63dbb426a76762c9508e1dfc */
 #pragma once
 
 /* clang-format off */

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Access control: which hosts are served, and that no path skips the check of a user's rules.
 
     tests/crossing/access/run.py [anonymous] [users] [logins] [routes] [etcd] [kafka]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The differential test for copies. The source runs the stream of crossing/differential. After each
 batch, an observer, a mirror and a cache must answer the batch's reads as the source does."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A command that is O(1) or O(log n) in Redis takes at most 3 times as many steps at 100,000
 elements as at 1,000, in every configuration. A step is a row that a node's store reads, scans or
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One random command stream gives the same replies, state and key events on every configuration
 as on one partition, unless docs/reference/redis.md lists a refusal.
 tests/README.md describes the parts.

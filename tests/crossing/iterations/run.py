@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """No request keeps the event loop for five million instructions (counter.py).
 
 ONLY=REGEX selects the requests of a protocol by their names."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Every verb on every kind of named object, by a second user. verbs.py has the table."""
 import contextlib
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A pipelined read that has to wait must not see the later writes of its connection."""
 import contextlib
 import itertools

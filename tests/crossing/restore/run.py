@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Whatever the random command stream of tests/crossing/differential leaves in a keyspace of any
 configuration, a backup and a restore bring it into another cluster unchanged. Then the
 cases of admin_port.py.

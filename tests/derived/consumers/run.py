@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Subscriptions, triggers, views and processors on three nodes with TLS and users. Words select
 cases. `SEED=7` draws other writes, and `LONG=1` makes 100,000 of them."""
 import os

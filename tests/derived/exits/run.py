@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Arbitrary bytes and long numbers survive a round trip through every exit of a Redis keyspace.
 Words select cases, and `SEED=7` draws other bytes."""
 import contextlib

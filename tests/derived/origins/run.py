@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Caches over an HTTP origin and over PostgreSQL, on three nodes with TLS and users. Words select
 cases."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Every write command, also with repeated arguments, against each kind of consumer, error mode and
 target setting. Words select cases, and `SEED=7` draws other arguments."""
 import functools

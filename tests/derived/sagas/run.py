@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate saga define`, the HTTP requests that a node makes for sagas and traces, and the example
 of a choreographed saga."""
 import contextlib

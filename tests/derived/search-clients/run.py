@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Redis OM for Python and for Node, unmodified and from their registries, on a keyspace of four
 partitions with TLS and users. Each saves through one node and queries through another, also after a
 `kill -9` of the first and of all nodes. Words select the libraries."""
@@ -22,9 +22,7 @@ def python(place):
 
 
 def redis_py(place):
-    install([sys.executable, "-m", "venv", place])
-    install([f"{place}/bin/pip", "install", "-q", "--no-compile", "redis==7.1.0"])
-    return [f"{place}/bin/python", f"{HERE}/pipelines.py"]
+    return [sys.executable, f"{HERE}/pipelines.py"]
 
 
 def node(place):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """JSON documents and secondary indexes on three nodes with TLS and users. Words select cases.
 `SEED=7` draws other documents and queries, and `LONG=1` ten times as many queries."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate sql` on three nodes with TLS and users. Words select cases. `SEED=7` draws other data
 and statements, and `LONG=1` twenty times as many statements."""
 import contextlib

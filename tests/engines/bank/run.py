@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Money moves between accounts in 8 partitions, on real nodes, while one after another is killed: by plain MULTI/EXEC of clients that know
 nothing of partitions. All that they hold together stays the same at every moment; every transfer that was answered is there once, none that
 was refused, and no key stays locked. Ends with `N passed, N failed, N skipped`. LONG=1: at least ten minutes of it; LONG=N: N seconds."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The commands that report what each consistency level costs and why a keyspace is unavailable: `price`, `why-unavailable` and
 `explain`. tests/operations/guides runs the examples of docs/reference/consistency.md."""
 import json

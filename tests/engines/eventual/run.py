@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Eventual keyspaces with real nodes: long pipelines, lost disks and nodes, restarts and restores.
 Ends with `N passed, N failed, N skipped`."""
 

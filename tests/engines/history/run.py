@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A keyspace read as it was, by redis-py, on real nodes: accounts whose sum never changes, counted up in many requests of one moment while
 money moves, a node is killed and partitions are split; and what was flushed or is too long ago is refused by name. Ends with
 `N passed, N failed, N skipped`."""
@@ -9,19 +9,18 @@ import threading
 import time
 
 import redis
-from redis.backoff import NoBackoff
-from redis.retry import Retry
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.keyspaces import Configuration, Keyspace
-from lib.report import WATCHDOG, expect, run_cases, wait_until
+from lib.redis_client import redis_client
+from lib.report import expect, run_cases, wait_until
 
 ACCOUNTS, MONEY = 60, 1000
 
 
 def connect(node, keyspace):
-    return redis.Redis(port=node.redis_port, db=keyspace, socket_timeout=WATCHDOG, retry=Retry(NoBackoff(), 0), decode_responses=True)
+    return redis_client(port=node.redis_port, db=keyspace, decode_responses=True)
 
 
 def make(cluster, name, *settings):

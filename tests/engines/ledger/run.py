@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Ledgers (consistency=byzantine) on four real nodes: what clients get when one is killed, and when one lies. Ends with
 `N passed, N failed, N skipped`."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members of a ledger come and go by its own word: a lost disk, a new machine; and clients of nodes that are no members. Ends with
 `N passed, N failed, N skipped`."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Clients of redis-py append to lists in 8 partitions by MULTI/EXEC and Q.TXN, and read several at one moment, while one node after another is killed.
 The lists tell in which order all of it happened; `quorate check` says whether there is one, in agreement with the clock. Ends with
 `N passed, N failed, N skipped`. LONG=1: at least ten minutes of it."""
@@ -9,13 +9,12 @@ import threading
 import time
 
 import redis
-from redis.backoff import NoBackoff
-from redis.retry import Retry
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib.cluster import Cluster, binary
 from lib.history import NOT_DONE, History, now
-from lib.report import WATCHDOG, expect, run_cases, wait_until
+from lib.redis_client import redis_client
+from lib.report import expect, run_cases, wait_until
 
 LONG = bool(os.environ.get("LONG"))
 SECONDS = 600 if LONG else 0
@@ -27,7 +26,7 @@ KEYSPACE = "order"
 
 
 def connect(node):
-    return redis.Redis(port=node.redis_port, db=KEYSPACE, socket_timeout=WATCHDOG, retry=Retry(NoBackoff(), 0), decode_responses=True)
+    return redis_client(port=node.redis_port, db=KEYSPACE, decode_responses=True)
 
 
 def make_keyspace(cluster):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Keyspaces of registers (leader=none) on real nodes: their commands, and what clients of the others feel when a node is killed. Ends with
 `N passed, N failed, N skipped`."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Keyspaces that always take writes, on real nodes: cut in two, killed, and on new disks. What was acknowledged is there in the end, once,
 and all replicas say the same. Ends with `N passed, N failed, N skipped`."""
 import os

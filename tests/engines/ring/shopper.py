@@ -5,13 +5,16 @@ import sys
 import threading
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 KEYS, LEFTOVERS = 16, 64
 
 
 class Shopper:
     def __init__(self, host, port, db, name):
-        self.redis = redis.Redis(host=host, port=port, db=db, socket_timeout=120, decode_responses=True)
+        self.redis = redis.Redis(host=host, port=port, db=db, socket_timeout=120, decode_responses=True,
+                                 retry=Retry(NoBackoff(), 0))
         self.name = name
         self.told = {"orders": 0, "unsure": 0, "there": {}, "gone": {}, "latest": {}, "refused": []}
 

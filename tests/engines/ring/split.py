@@ -22,15 +22,13 @@ NUMBER = "16"  # of the first keyspace that is made
 
 
 def install_programs(place):
-    install([sys.executable, "-m", "venv", f"{place}/python"])
-    install([f"{place}/python/bin/pip", "install", "-q", "--no-compile", "redis==5.2.1"])
-    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/js", "ioredis@5"])
+    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/js", "ioredis@6"])
     shutil.copy(f"{HERE}/shopper.js", f"{place}/js")
 
 
 def programs(place):
     """The words that begin one, by its library."""
-    return {"redis-py": [f"{place}/python/bin/python", f"{HERE}/shopper.py"], "ioredis": ["node", f"{place}/js/shopper.js"]}
+    return {"redis-py": [sys.executable, f"{HERE}/shopper.py"], "ioredis": ["node", f"{place}/js/shopper.js"]}
 
 
 @dataclasses.dataclass

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Commands on several keys answer the same wherever their keys lie. The golden transcripts of Redis and a list of this folder's own are sent to a
 keyspace of one partition and to one of eight, and the replies compared byte for byte. Ends with `N passed, N failed, N skipped`."""
 import glob

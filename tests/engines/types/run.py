@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What eventual keyspaces hold and say, on real nodes that are cut in two and killed: versions, lists, sketches, graphs, and requests that
 choose how many replicas they ask. Ends with `N passed, N failed, N skipped`."""
 import os

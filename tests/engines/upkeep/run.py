@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Ledgers in operation: a full disk, a limited past, restarts one by one, wrong clocks, writers that are named, agents and proofs across a change of members.
 Ends with `N passed, N failed, N skipped`."""
 import itertools

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcd's Auth service and Redis clients of an etcd keyspace, on three nodes with TLS.
 
 transcript.txt has the output of etcd 3.7. `SERVER=etcd run.py` checks that file against etcd

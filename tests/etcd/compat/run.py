@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The etcd API against etcd itself, its robustness tests and other clients. Words on the command
 line select the cases whose claims contain them. SEED=7 chooses other requests and faults."""
 import json
@@ -103,7 +103,7 @@ def python_client():
     with locked(place):
         install([sys.executable, "-m", "venv", str(place)])
         install([f"{place}/bin/pip", "install", "-q", "--no-compile", "etcd3==0.12.0",
-                 "protobuf==3.20.3", "etcd3gw==2.4.2"])
+                 "protobuf==3.20.3", "etcd3gw==2.8.0"])
     return [f"{place}/bin/python", f"{HERE}/python_client.py"]
 
 

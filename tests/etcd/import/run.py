@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate import etcd://` from a real etcd. etcd's JSON gateway is the judge of both sides."""
 import contextlib
 import itertools

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """docs/how-to/kubeadm.md. kubeadm writes the certificates and manifests. The test is the kubelet:
 it runs the commands of the manifests, for a single etcd member and a single API server."""
 import os

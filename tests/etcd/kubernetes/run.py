@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Kubernetes on the etcd API. `run.py storage` or `run.py Deployment` runs one case."""
 import os
 import sys

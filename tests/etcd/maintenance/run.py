@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The Cluster and Maintenance services, the health routes, and how Quorate's own tools and
 settings treat an etcd keyspace."""
 import base64

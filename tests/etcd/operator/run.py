@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An operator's tasks on an etcd keyspace, on the cluster of the manual: a host for each node, TLS,
 and users with roles."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The storage of a keyspace with model=etcd, on real processes: backups, snapshots, accepted
 losses, replicas that catch up or move, encryption, memory and disk space."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A control plane with a leader election, beside all jobs of lib/neighbours.py."""
 import json
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Run the shell examples of docs/kubernetes.md, in the notation of tests/operations/guides/run.py.
 Ports 2379 to 2381 and 6443 are replaced by free ones."""
 import os

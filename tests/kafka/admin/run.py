@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The administration of topics on real nodes: by `quorate topic`, by raw requests and by Kafka's
 own tools. Words select cases, as in `tests/kafka/admin/run.py TopicCommand`."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Kafka's clients and their own tests, on three nodes. Words select cases, as in
 `tests/kafka/compat/run.py kafkajs`. With SERVER=kafka they run on Kafka itself."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Programs that depend on Kafka's transactions, on three nodes and through kills. Words select
 cases, as in `tests/kafka/exactly-once/run.py Flink`. With SERVER=kafka they run on Kafka itself."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Produce, Fetch and the other APIs for records, with raw requests.
 
     tests/kafka/fetch/run.py [WORD...]      only the cases whose claims have one of the words"""

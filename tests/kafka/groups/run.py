@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Consumer groups and their offsets on three nodes. tests/kafka/security has the access checks.
 
     tests/kafka/groups/run.py [WORD...]     # only the cases that have one of the words

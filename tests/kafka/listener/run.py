@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The Kafka listener, through raw connections: framing, order, limits, Metadata, and random
 requests to every API. Words on the command line select cases."""
 

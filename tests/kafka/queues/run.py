@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Share groups: with raw requests, with Kafka's own programs, and the example.
 
     tests/kafka/queues/run.py [WORD...]     only the cases whose claims have one of the words"""

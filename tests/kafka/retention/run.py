@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Retention, compaction and deletion of topics, on real processes. The cases with full disks give
 each node a small tmpfs, in a mount namespace of this script."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """10,000 partitions on three nodes, in one topic and in many. Times and memory are recorded."""
 import contextlib
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Logins, ACLs and quotas of the Kafka port, on three nodes with TLS.
 tests/crossing/access runs rights.py.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Kafka's ClientCompatibilityTest on three nodes. It allows itself ten seconds in all, including
 the loading of its classes, so the runner starts no other suite beside it."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The storage of topics, on real processes: replicas that catch up, move or repair a damaged file,
 encryption, backups, and memory."""
 

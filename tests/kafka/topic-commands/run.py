@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Q.TOPIC: Redis clients write records, alone and in one commit with keys, and read them."""
 import contextlib
 import hashlib
@@ -15,6 +15,7 @@ from lib.cluster import run_limited
 from lib.kafka import KafkaCluster, confluent_kafka
 from lib.kafka_wire import batches
 from lib.patience import administer
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, run, wait_until
 from lib.resp import RespError
 from lib.topics import equal
@@ -313,8 +314,8 @@ def rights(cluster, _):
 
 
 def redis_py(cluster, node):
-    return redis.Redis("127.0.0.1", node.redis_port, username="admin", password="password",
-                       ssl=True, ssl_ca_certs=cluster.authority.ca, socket_timeout=WATCHDOG)
+    return redis_client("127.0.0.1", node.redis_port, username="admin", password="password",
+                        ssl=True, ssl_ca_certs=cluster.authority.ca)
 
 
 def outbox_through_kills(cluster, _):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Kafka's transactions, mostly with raw requests.
 
     tests/kafka/transactions/run.py [WORD...]   only the cases whose claims have one of the words"""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Run the shell examples of the pages that need a Kafka listener, in the notation of
 tests/operations/guides/run.py. Ports 9092 to 9094 are replaced by free ones."""
 import os

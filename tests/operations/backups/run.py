@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Selected, partial, incremental and rehearsed backups. Words select cases."""
 
 import os

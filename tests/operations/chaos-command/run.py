@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate chaos` on a cluster with a host for each node, TLS and users.
 
 usage: tests/operations/chaos-command/run.py [WORD...]     only the cases that have a WORD"""

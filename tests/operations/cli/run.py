@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The command line as people meet it: what is printed, what is refused and with which remedy, what a signal
 does. Ends with `N passed, N failed, N skipped`."""
 import contextlib

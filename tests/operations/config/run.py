@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Settings that cannot work are refused at once and by name, and SIGHUP never ends a node."""
 import os
 import signal

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An operator who trusts the product fills, breaks and wipes disks, nodes and racks as soon as any
 signal allows that, and mends only what `quorate status` names. Nothing may be lost.
 The seed chooses the order of the steps, their nodes and the sizes of the disks. LONG=1 runs ten.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 r"""Run the shell examples of the tutorial, the how-to guides and docs/reference/consistency.md.
 
 usage: tests/operations/guides/run.py [WORD...]     only the pages whose path contains a WORD

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """install.md, secure.md and migrate.md of docs/how-to, word for word, on hosts of their own.
 Between the steps, a host without credentials tries all ports. Then the tools run on the cluster."""
 import contextlib

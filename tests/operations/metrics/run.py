@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What Prometheus and Grafana get: the metrics of a running node, the alerts and the dashboard of share/. Ends with
 `N passed, N failed, N skipped`."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Host names, with the resolver's files replaced in a private mount namespace."""
 
 import os

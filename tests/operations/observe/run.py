@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The tools of docs/how-to/investigate.md and monitor.md, with TLS and users.
 Words select cases."""
 import os

@@ -4,7 +4,6 @@ import http.client
 import importlib
 import os
 import secrets
-import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -69,7 +68,6 @@ def redis_write(_, node, context):
 
 def etcd_write(cluster, node, context):
     python_package("grpcio", "1.86.1")
-    sys.path.insert(1, sys.path.pop())  # Debian's typing_extensions is too old for it
     grpc = importlib.import_module("grpc")
 
     def field(number, text):

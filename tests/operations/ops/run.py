@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A cluster as its operator meets it: the verbs of `quorate`, growing and shrinking, backup and restore under load.
 Ends with `N passed, N failed, N skipped`. QUORATE_BIN is the program; LONG=1 backs up more often."""
 import json

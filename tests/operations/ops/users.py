@@ -5,24 +5,18 @@ import subprocess
 import threading
 import time
 
+from redis.exceptions import AuthenticationError, NoPermissionError, RedisError
 from verbs import asked, done, has_map, make_keyspace, quorate, start
 from lib.cluster import DIE_WITH_PARENT, binary
-from lib.report import WATCHDOG, Skip, expect, wait_until
-
-try:
-    import redis
-    from redis.exceptions import AuthenticationError, NoPermissionError, RedisError
-except ImportError:
-    redis = None
+from lib.redis_client import redis_client
+from lib.report import WATCHDOG, expect, wait_until
 
 NOPERM = "no permissions"
 ADMIN = {"QUORATE_USER": "admin", "QUORATE_PASSWORD": "long secret"}  # for commands, and questions of this program
 
 
 def client(node, name=None, password=None, **options):
-    if redis is None:
-        raise Skip("needs redis-py (python3-redis)")
-    return redis.Redis(port=node.redis_port, username=name, password=password, decode_responses=True, socket_timeout=WATCHDOG, **options)
+    return redis_client(port=node.redis_port, username=name, password=password, decode_responses=True, **options)
 
 
 def refused(fn, *said):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate recover` after the loss of a majority. Words select cases."""
 
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Follows each remedy of src/wire/remedy/remedies.def on real nodes. The cases are in of_*.py.
 
     tests/operations/remedies/run.py NODE_SILENT "lost founder"

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The scrubber of store files, and the positions from which scrubbers continue."""
 
 import os

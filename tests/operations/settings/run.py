@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Every setting has a test that shows its effect. The settings are read from a running node.
 
     tests/operations/settings/run.py [SETTING...]      a flag without its dashes"""

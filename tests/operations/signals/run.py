@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the protocols report about leaders and replicas, and restarts without a quorum in reach."""
 import contextlib
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Whatever frees space works on full disks, and above a disk quota. For full disks each node has a
 small tmpfs, in a mount namespace of this script."""
 

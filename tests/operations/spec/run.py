@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate spec`, `diff` and `apply` on clusters with TLS and users. Words select cases."""
 import json
 import os

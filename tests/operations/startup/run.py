@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Nodes right after their start: what `/readyz` promises, and admin routes before a node has the
 cluster map. Ends with `N passed, N failed, N skipped`."""
 import http.client

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The page of the admin port as people use it, in headless Chromium, on three real nodes of which one after the other dies. What cannot
 be installed here is skipped by name. SCREENSHOTS=DIR keeps pictures. Ends with `N passed, N failed, N skipped`."""
 import os

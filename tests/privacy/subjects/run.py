@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Export, erasure and purge of data subjects, with TLS, users and encryption at rest.
 Words select cases."""
 import fcntl

@@ -1,4 +1,5 @@
 """Publish and subscribe through all nodes, with redis-py and with raw connections."""
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client
 
@@ -67,8 +68,8 @@ def what_was_written_before(addresses):
 def redis_py(addresses):
     """Its PubSub object: handlers, patterns, and coming back after its connection was cut."""
     import redis  # pylint: disable=import-outside-toplevel
-    r = redis.Redis(*addresses[0], decode_responses=True)
-    other = redis.Redis(*addresses[-1], decode_responses=True)
+    r = redis_client(*addresses[0], decode_responses=True)
+    other = redis_client(*addresses[-1], decode_responses=True)
     seen = []
     p = other.pubsub(ignore_subscribe_messages=True)
     p.subscribe(jobs=lambda m: seen.append(m["data"]))

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A node whose connections live on four reactors and move all the time: what its clients see is what one reactor shows. Alone:
 tests/redis/clients/reactors.py DIR, with $QUORATE_BIN, for a build with a sanitizer."""
 import os

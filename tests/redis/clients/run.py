@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Unmodified clients against every node of `quorate demo`: redis-cli, redis-benchmark and redis-py, also as cluster
 clients on a keyspace of 32 partitions. Ends with
 `N passed, N failed, N skipped`. --server HOST:PORT,... runs the same against servers that are up already
@@ -20,6 +20,7 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib.cluster import (ADMIN_PORT, DIE_WITH_PARENT, LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, PEER_PORT, REDIS_PORT, binary,
                          free_offset, http_get, run_limited)
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, Failed, Skip, aim, expect, run, wait_until
 from lib.resp import Client, Parser, RespError
 import messages
@@ -165,9 +166,8 @@ def benchmarks(suite, address, where):
 # --- redis-py ---
 
 def values_of_all_sizes(addresses):
-    import redis  # pylint: disable=import-outside-toplevel
     chance = random.Random(3)
-    clients = [redis.Redis(host=h, port=p, socket_timeout=WATCHDOG) for h, p in addresses]
+    clients = [redis_client(host=h, port=p) for h, p in addresses]
     sizes = [0, 1, 2, 15, 16, 255, 1023, 1024, 1025, 4095, 4096, 4097, 65535, 65536, 100_001, (1 << 20) - 1,
              1 << 20, (1 << 20) + 1, 3_333_333, 8 << 20]
     for turn, size in enumerate(sizes):
@@ -187,7 +187,7 @@ def values_of_all_sizes(addresses):
 def redis_py(addresses):
     import redis  # pylint: disable=import-outside-toplevel
     for number, (host, port) in enumerate(addresses):
-        r = redis.Redis(host=host, port=port, decode_responses=True, socket_timeout=WATCHDOG)
+        r = redis_client(host=host, port=port, decode_responses=True)
         p = f"py{number}:"
         expect(r.ping() is True, "ping")
         expect(r.set(p + "a", "1", ex=10000) is True and 10000 - WATCHDOG <= r.ttl(p + "a") <= 10000, "set with ex, ttl")
@@ -230,7 +230,7 @@ def redis_py(addresses):
         expect(r.client_setname("tester") and r.client_getname() == "tester", "client names")
         expect(r.dbsize() >= 500, "dbsize")
         expect(r.execute_command("WAIT", 0, 100) >= 0, "wait")
-        other = redis.Redis(host=host, port=port, db=3, decode_responses=True)
+        other = redis_client(host=host, port=port, db=3, decode_responses=True)
         other.set(p + "db", "three")
         expect(r.get(p + "db") is None and r.move(p + "n", 4) == 1, "databases are apart")
         r.close()
@@ -352,7 +352,6 @@ def cluster_benchmark(suite, address):
 
 
 def cluster_py(addresses):
-    import redis  # pylint: disable=import-outside-toplevel
     from redis.cluster import RedisCluster  # pylint: disable=import-outside-toplevel
     for number, (host, port) in enumerate(addresses):
         p = f"cp{number}:"
@@ -377,7 +376,7 @@ def cluster_py(addresses):
             for key in keys:
                 r.delete(key)
             r.close()
-        plain = redis.Redis(host=host, port=port, username=SPREAD, password="x", decode_responses=True)
+        plain = redis_client(host=host, port=port, username=SPREAD, password="x", decode_responses=True)
         names = [p + name for name in ("foo", "bar", "a", "b")]
         expect(plain.mset({name: name for name in names}) and plain.mget(names) == names, "MSET and MGET over several partitions")
         for before, name in zip(names, names[1:]):
@@ -387,8 +386,7 @@ def cluster_py(addresses):
 
 
 def many_look_like_one(addresses, number):
-    import redis  # pylint: disable=import-outside-toplevel
-    clients = [redis.Redis(host=h, port=p, db=number, decode_responses=True, socket_timeout=WATCHDOG) for h, p in addresses]
+    clients = [redis_client(host=h, port=p, db=number, decode_responses=True) for h, p in addresses]
     first, last = clients[0], clients[-1]
     last.flushall()
     expect(first.randomkey() is None and first.dbsize() == 0, "empty after FLUSHALL")
@@ -424,7 +422,7 @@ def many_look_like_one(addresses, number):
             expect(c.execute_command("Q.SESSION", "CALL", session, i + 1, "INCR", f"s{i}") == 1,
                    f"a session's call, time {turn + 1}, through node {i + 1}")
     expect(first.execute_command("Q.SESSION", "CLOSE", session) in (True, "OK", b"OK"), "a session's end")
-    other = redis.Redis(host=addresses[0][0], port=addresses[0][1], decode_responses=True)
+    other = redis_client(host=addresses[0][0], port=addresses[0][1], decode_responses=True)
     expect(other.get("m1") is None, "the default keyspace is another one")
     last.flushdb()
     expect(first.dbsize() == 0, "empty after FLUSHDB")

@@ -2,9 +2,9 @@
 import random
 import threading
 
-import redis
 from redis.exceptions import LockError, LockNotOwnedError, NoScriptError, ResponseError
 
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, wait_until
 
 ADD_UP = "local sum = 0 for i, k in ipairs(KEYS) do sum = sum + redis.call('incrby', k, ARGV[i]) end return sum"
@@ -20,7 +20,7 @@ def refused(call, *errors):
 
 
 def connect(address, db):
-    return redis.Redis(*address, db=db, decode_responses=True)
+    return redis_client(*address, db=db, decode_responses=True)
 
 
 def locks(addresses, db=0):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Every command and option in COMMAND DOCS of the newest Redis and Valkey exists here, or is left
 out with a reason. The same goes for what they allow inside a script, and for their Lua globals."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Values of every encoding go between Quorate and each Redis and Valkey by DUMP and RESTORE."""
 
 import os

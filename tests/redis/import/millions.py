@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Millions of keys of all types move from a redis-server while programs write to it, and are the same at the switch.
 
     millions.py [KEYS]        1,000,000 without it; 10,000,000 takes some 6 GB of memory and 20 GB of disk

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Moving in: `quorate import` from running servers, from clusters, from files; and what it says where it can't.
 
 The cases of this file are about an import that is interrupted and resumed; the other files have theirs.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Six client libraries, unmodified and from their registries, each as a plain client, as a client of a cluster and, but for
 node-redis, of Sentinel. Its program connects, sends a pipeline and a transaction, listens to a channel, says `ready`, and then counts while the node that it is connected
 to, or that leads, is killed. When it has been told that service is back, and could count twenty times more, it listens again, and says
@@ -20,16 +20,14 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def node_js(place: str) -> dict[str, list[str]]:
-    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", place, "ioredis@5", "redis@4"])
+    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", place, "ioredis@6", "redis@6"])
     for name in ("ioredis.js", "node_redis.js", "steps.js"):
         shutil.copy(f"{HERE}/{name}", place)
     return {"node-redis": ["node", f"{place}/node_redis.js"], "ioredis": ["node", f"{place}/ioredis.js"]}
 
 
 def python(place: str) -> dict[str, list[str]]:
-    install([sys.executable, "-m", "venv", place])
-    install([f"{place}/bin/pip", "install", "-q", "--no-compile", "redis==5.2.1"])
-    return {"redis-py": [f"{place}/bin/python", f"{HERE}/redis_py.py"]}
+    return {"redis-py": [sys.executable, f"{HERE}/redis_py.py"]}
 
 
 def go(place: str) -> dict[str, list[str]]:

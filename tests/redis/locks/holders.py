@@ -45,7 +45,8 @@ class Holder(threading.Thread):
     def increment(self):
         before = self.call(lambda r: r.get("app:counter"))
         after = str(int(before) + 1)
-        self.call(lambda r: r.set("app:counter", after, ifdeq=xxhash.xxh3_64_hexdigest(before)))
+        digest = xxhash.xxh3_64_hexdigest(before.encode())
+        self.call(lambda r: r.set("app:counter", after, ifdeq=digest))
         increments.append(after)
         if len(increments) % ROUNDS == 0:
             print("counted", flush=True)

@@ -1,23 +1,19 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A lock made of redis-py's SET IFEQ and DELEX (holders.py) has one holder at a time through a
 kill -9, on a cluster with TLS and users, in each kind of linearizable keyspace."""
 
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
-from lib.cache import CACHE
 from lib.cluster import DIE_WITH_PARENT
-from lib.install import install
 from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.namespaces import INSIDE, in_namespaces
 from lib.report import Skip, expect, run, wait_until
 from lib.secured import SecuredCluster
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-REDIS_PY = "redis==7.1.0"
 KINDS = ("single", "registers", "ledger")
 
 
@@ -29,8 +25,9 @@ def victim_of(keyspace):
     return keyspace.cluster.node(leader)
 
 
-def count_through_a_kill(cluster, python, keyspace):
-    words = [python, f"{HERE}/holders.py", cluster.authority.ca, "app", cluster.password("app")]
+def count_through_a_kill(cluster, keyspace):
+    words = [sys.executable, f"{HERE}/holders.py", cluster.authority.ca, "app",
+             cluster.password("app")]
     words += [str(keyspace.number), *map(cluster.redis_address, cluster.nodes)]
     with subprocess.Popen(
         DIE_WITH_PARENT + words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
@@ -56,17 +53,7 @@ def count_through_a_kill(cluster, python, keyspace):
     expect(increments == counter, f"{increments} increments, and the counter is {counter}")
 
 
-def python_with_redis():
-    place = os.path.join(CACHE, REDIS_PY)
-    if not os.path.exists(f"{place}/installed"):
-        install([sys.executable, "-m", "venv", place])
-        install([f"{place}/bin/pip", "install", "-q", REDIS_PY, "xxhash==3.5.0"])
-        Path(place, "installed").touch()
-    return f"{place}/bin/python"
-
-
 def body(suite):
-    python = python_with_redis()  # while the registry is in reach
     if not os.environ.get(INSIDE):
         os.rmdir(suite.dir)  # the script begins anew
     if why_not := in_namespaces("net"):
@@ -78,7 +65,7 @@ def body(suite):
         for configuration in (c for c in CONFIGURATIONS if c.name in KINDS):
             with suite.case(f"one holder at a time, and no increment lost: {configuration.name}"):
                 keyspace = Keyspace(cluster, configuration.name, configuration)
-                count_through_a_kill(cluster, python, keyspace)
+                count_through_a_kill(cluster, keyspace)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Programs that people use with Redis, unchanged, from their registries: redis-py's locks and django-redis (PyPI),
 rate-limiter-flexible, node-redis's client-side cache, Bull and socket.io (npm), redis_exporter (Go), redis-cli (Debian);
 BullMQ (npm), Celery (PyPI) and Sidekiq (Debian) with leaders killed midway. What cannot be installed here is skipped by
@@ -29,14 +29,14 @@ def run(words: list[str], **env: str) -> str:
 
 def python_programs(place: str, node: Node) -> None:
     install([sys.executable, "-m", "venv", f"{place}/python"])
-    install([f"{place}/python/bin/pip", "install", "-q", "--no-compile", "redis==5.2.1", "django==5.2.9", "django-redis==6.0.0"])
+    install([f"{place}/python/bin/pip", "install", "-q", "--no-compile", "django==6.1.4", "django-redis==7.0.0"])
     expect("ok" in run([f"{place}/python/bin/python", f"{HERE}/caches.py", str(node.redis_port)]), "it said ok")
 
 
 def node_programs(place: str, node: Node) -> None:
     os.makedirs(f"{place}/js")
-    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/js", "ioredis@5",
-             "rate-limiter-flexible@7"])
+    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/js", "ioredis@6",
+             "rate-limiter-flexible@11"])
     shutil.copy(f"{HERE}/limits.js", f"{place}/js")
     expect("ok" in run(["node", f"{place}/js/limits.js", str(node.redis_port)]), "it said ok")
 
@@ -80,7 +80,7 @@ def exporter(place: str, node: Node, port: int) -> None:
 
 def listening_node_programs(place: str, cluster: Any) -> None:
     os.makedirs(f"{place}/listening")
-    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/listening", "bull@4", "ioredis@5",
+    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/listening", "bull@4", "ioredis@6",
              "socket.io@4", "socket.io-client@4", "@socket.io/redis-adapter@8"])
     shutil.copy(f"{HERE}/messages.js", f"{place}/listening")
     ports = [str(n.redis_port) for n in cluster.nodes[:2]]
@@ -90,7 +90,7 @@ def listening_node_programs(place: str, cluster: Any) -> None:
 def install_celery(place: str) -> None:
     if not os.path.exists(f"{place}/celery/bin/celery"):
         install([sys.executable, "-m", "venv", f"{place}/celery"])
-        install([f"{place}/celery/bin/pip", "install", "-q", "--no-compile", "celery[redis]==5.5.3"])
+        install([f"{place}/celery/bin/pip", "install", "-q", "--no-compile", "celery[redis]==5.7.0"])
 
 
 def celery(place: str, cluster: Any) -> None:
@@ -144,7 +144,7 @@ def all_are_begun(begun: str, lost_at_most: int = 0) -> None:
 def bullmq(place: str, cluster: Any) -> None:
     """It promises each job at least once: what the dead node's workers had begun may be begun again."""
     os.makedirs(f"{place}/bullmq")
-    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/bullmq", "bullmq@6", "ioredis@5"])
+    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/bullmq", "bullmq@6", "ioredis@6"])
     shutil.copy(f"{HERE}/queue.js", f"{place}/bullmq")
     begun = f"{place}/bullmq/begun"
     ports = [str(n.redis_port) for n in cluster.nodes]
@@ -221,7 +221,7 @@ def celery_jobs(place: str, cluster: Any) -> None:
 
 def kept_copies(place: str, cluster: Cluster) -> None:
     os.makedirs(f"{place}/kept")
-    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/kept", "redis@5"])
+    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/kept", "redis@6"])
     shutil.copy(f"{HERE}/kept.js", f"{place}/kept")
     ports = [str(n.redis_port) for n in cluster.nodes]
     expect("ok" in run(["node", f"{place}/kept/kept.js", ports[0], ports[1]]), "it said ok")

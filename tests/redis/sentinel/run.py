@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Sentinel's discovery protocol on three nodes.
 tests/redis/libraries has five libraries in this mode."""
 

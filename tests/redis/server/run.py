@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Redis's commands about the server and its connections, where they need a real node."""
 
 import os
@@ -9,6 +9,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import redis
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.redis_client import redis_client
 from lib.report import expect, run, wait_until
 from lib.resp import Closed, RespError
 from lib.tls import Authority
@@ -156,17 +157,17 @@ def unix_socket_serves_without_tls(directory):
         cluster.tls = authority.context()
         node = cluster.start()
         expect(stat.S_IMODE(os.stat(path).st_mode) == 0o600, "the socket has other permissions")
-        client = redis.Redis(unix_socket_path=path)
+        client = redis_client(unix_socket_path=path)
         client.set("k", "v")
         expect(client.config_get("unixsocket") == {"unixsocket": path}, "CONFIG GET")
         with Cluster(os.path.join(directory, "second"), nodes=1, flags=flags) as second:
             expect(second.node(1).start().wait_dead() == 1, "a second node took the socket")
         node.kill9()
         cluster.start()
-        expect(redis.Redis(unix_socket_path=path).get("k") == b"v", "the write is lost")
+        expect(redis_client(unix_socket_path=path).get("k") == b"v", "the write is lost")
         client.config_set("requirepass", "secret")
         try:
-            expect(False, f"without the password: {redis.Redis(unix_socket_path=path).get('k')}")
+            expect(False, f"without the password: {redis_client(unix_socket_path=path).get('k')}")
         except redis.AuthenticationError:
             node.terminate()
         expect(not os.path.exists(path), "the socket's file stays after a clean stop")

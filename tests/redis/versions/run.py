@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """--redis-version beside the real servers, and scripts that depend on their client's node."""
 
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Commands and options of format level 3, while a cluster is upgraded from release 8a6c1c4.
 Until the level is raised a new node refuses them, and a script that uses them ends exactly as it
 does on that release. level4.py has the cases of the level after it."""

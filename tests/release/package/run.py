@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What `make install` puts where; what a service manager hears. The Debian package and the
 archive do the main job on a bare Debian in a directory. Ends with `N passed, N failed, N skipped`."""
 import os

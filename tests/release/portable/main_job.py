@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Three nodes of a build in the root of run.sh: writes, kill -9, reads. They start on directories
 that this machine's build wrote, and that build reads what they wrote in the end.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What programs may rely on, asked of a running one: commands and flags of the command line, commands of the Redis door, routes, and
 the shape of every answer, metrics and settings. A later program has all of it, and may have more.
 

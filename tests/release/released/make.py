@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Make the fixtures of this folder with the released program: `make.py [single] [three]` writes data/NAME.tar.xz, a directory
 of each node and what was in it. Its clocks say 2024 (libfaketime). Once made they stay: they are
 what users have on their disks."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Write the fixtures in data/8a6c1c4 with that release: `make_level2.py [cluster] [encrypted]`.
 They are made once and never again."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Write data/8547c5c2/cluster.tar.xz with that release. It is made once and never again."""
 
 import random

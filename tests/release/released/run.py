@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the released program left on disks, and what its users rely on, against today's: directories of a node and of a cluster, a
 backup, and every command, flag, route and shape of a reply. README.md says how the fixtures are made. Ends with `N passed,
 N failed, N skipped`."""

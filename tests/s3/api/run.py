@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The operations of the S3 API, with boto3 and raw requests. Words select cases."""
 import os
 import sys

@@ -8,7 +8,7 @@ from lib.etcd import go
 from lib.kafka import installed
 from lib.report import expect
 
-MODULE, VERSION = "github.com/minio/minio-go/v7", "v7.0.99"
+MODULE, VERSION = "github.com/minio/minio-go/v7", "v7.4.1"
 
 # The features that get 501, and the names of the tests that need each.
 NOT_IMPLEMENTED = {
@@ -24,7 +24,7 @@ NOT_IMPLEMENTED = {
 
 
 def build(place):
-    (place / "go.mod").write_text(f"module tests\n\ngo 1.25\n\nrequire {MODULE} {VERSION}\n")
+    (place / "go.mod").write_text(f"module tests\n\ngo 1.27\n\nrequire {MODULE} {VERSION}\n")
     source = go(place, "list", "-m", "-f", "{{.Dir}}", MODULE, needs=MODULE).strip()
     shutil.copyfile(f"{source}/functional_tests.go", place / "main.go")
     go(place, "build", "-mod=mod", "-ldflags=-s -w", "-o", "program", "main.go", needs=MODULE)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Other people's S3 clients with their default settings, on three nodes with TLS, users and a
 master key, through a `kill -9`. Words select cases."""
 import filecmp

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Disks that fail or fill up while their node runs, and racks. Words select cases."""
 import contextlib
 import json

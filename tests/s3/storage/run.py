@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Fragments through failures, moves and backups. Words select cases."""
 import os
 import sys

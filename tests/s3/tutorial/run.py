@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Run the shell examples of docs/s3.md, in the notation of tests/operations/guides/run.py."""
 import os
 import sys

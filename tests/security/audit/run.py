@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The audit log is complete and exact, and no log or command prints a control character.
 
 Routes and commands come from the product's tables. A new one must leave a line, or be listed in

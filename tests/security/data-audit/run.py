@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """--audit-data on a node with TLS, users and two event loops."""
 import contextlib
 import json

@@ -7,16 +7,16 @@ import os
 from pathlib import Path
 from unittest import mock
 
-import redis
 from lib import identity, s3
 from lib.cluster import EXTRA_PORT, free_offset, run_limited
 from lib.etcd import b64, read_line
 from lib.install import install
 from lib.kafka import confluent_kafka, installed
 from lib.protocols import exchange
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect
 
-VERSION = "8.8.1"
+VERSION = "9.17.0"
 
 
 def packages():
@@ -45,7 +45,7 @@ def provider_with_new_key(cluster, port):
 
 def use_redis(cluster, node, token):
     ca = cluster.authority.ca
-    with redis.Redis(node.host, node.redis_port, password=token, ssl=True, ssl_ca_certs=ca) as c:
+    with redis_client(node.host, node.redis_port, password=token, ssl=True, ssl_ca_certs=ca) as c:
         expect(c.set("k", "v"), "redis-py cannot write")
     words = ["redis-cli", "--tls", "--cacert", ca, "-p", str(node.redis_port), "-a", token]
     expect(run_limited([*words, "GET", "k"]).stdout == "v\n", "redis-cli cannot read")

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One identity on all ports: tokens, identity providers, and users across protocols."""
 
 import sys

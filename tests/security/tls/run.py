@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """TLS as people use it: certificates by `quorate cert`, three nodes, unmodified clients; nodes are killed, certificates change and a
 cluster goes over to TLS while clients write. Ends with `N passed, N failed, N skipped`."""
 import contextlib
@@ -17,6 +17,7 @@ import redis
 from automatic_users import AUTOMATIC_USERS
 from commands import COMMANDS
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, run_cases, wait_until
 from lib.resp import Client, Closed, encode
 from lib.tls import Authority, cert
@@ -45,7 +46,7 @@ class Writer:
     """redis-py in a thread: one new key after another, through any node. What was acknowledged is remembered."""
 
     def __init__(self, cluster, **options):
-        self.clients = [redis.Redis("127.0.0.1", n.redis_port, socket_timeout=WATCHDOG, **options) for n in cluster.nodes]
+        self.clients = [redis_client("127.0.0.1", n.redis_port, **options) for n in cluster.nodes]
         self.acknowledged, self.errors, self.stopping = [], [], False
         self.thread = threading.Thread(target=self._run, daemon=True)
 

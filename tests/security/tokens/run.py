@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """JSON Web Tokens at the admin port. The openssl command makes the keys and the signatures."""
 import base64
 import hmac

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Instructions of each step of a SET (16 at once, 256 B values, at the leader and one follower), and of a whole GET, lone GET, HGETALL,
 ZADD, LPUSH and etcd Put on one node, counted by callgrind and held within 3% of those in counts.json.
 Time says little on a shared machine; these numbers are the same every time with one compiler, C library and kind of processor, and

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The generated reference pages are current, and what tools/reference.py reads from the source
 holds for a running node. Ends with `N passed, N failed, N skipped`."""
 import base64

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The house rules and the linters on this tree; then the linters on a small tree with planted
 findings. Ends with `N passed, N failed, N skipped`."""
 import os

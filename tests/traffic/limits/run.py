@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Real nodes with many partitions, slow disks and parked sagas.
 Ends with `N passed, N failed, N skipped`."""
 import json

@@ -3,10 +3,9 @@ import contextlib
 import json
 import os
 
-import redis
-
 from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
 from lib.patience import administer
+from lib.redis_client import redis_client
 from lib.report import expect, wait_until
 from lib.resp import RespError
 
@@ -76,9 +75,9 @@ class Side(Cluster):
 
     def library(self, keyspace, node):
         """An unmodified redis-py."""
-        client = redis.Redis(node.host, node.redis_port, username="admin", password=PASSWORD,
-                             ssl=True, ssl_ca_certs=self.authority.ca, socket_timeout=5,
-                             single_connection_client=True)
+        client = redis_client(node.host, node.redis_port, username="admin", password=PASSWORD,
+                              ssl=True, ssl_ca_certs=self.authority.ca, socket_timeout=5,
+                              single_connection_client=True)
         client.execute_command("SELECT", keyspace)
         return client
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Links between two clusters of three nodes, with TLS and users. Words select cases."""
 import os
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The memory budget, and slow clients on each port. Words select cases."""
 
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A bucket as the cache of another cluster's: boto3 on two clusters of three nodes, with TLS and
 users. Words select cases."""
 import os

@@ -14,6 +14,7 @@ from lib.balancer import Child, Proxy, cluster_flags, free_port, haproxy
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.namespaces import must
 from lib.patience import administer
+from lib.redis_client import redis_client
 from lib.report import WATCHDOG, Skip, expect, wait_until
 from lib.resp import Client, Closed, encode
 from lib.s3 import MIB, S3Cluster, data, read
@@ -407,7 +408,7 @@ def secured(directory):
         s3 = cluster.s3()
         s3.create_bucket(Bucket="photos")
         s3.put_object(Bucket="photos", Key="a b/../c", Body=data(3 * MIB))
-        r = redis.Redis(
+        r = redis_client(
             "127.0.0.1",
             resp,
             db=1,

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`quorate proxy`, services and the PROXY protocol, judged by real clients. Words select cases."""
 
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The quotas of keyspaces and users on each protocol, with TLS and users. Words select cases."""
 import json
 import os

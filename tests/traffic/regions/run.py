@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Observers, preferred leaders, confined keyspaces and hot keys, with TLS and users.
 Words select cases."""
 import json

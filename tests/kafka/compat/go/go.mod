@@ -1,5 +1,5 @@
 module quorate/tests/kafka
 
-go 1.26
+go 1.27
 
-require github.com/twmb/franz-go v1.22.4
+require github.com/twmb/franz-go v1.22.6

@@ -1,5 +1,5 @@
 module quorate/tests/redis/libraries
 
-go 1.21
+go 1.27
 
-require github.com/redis/go-redis/v9 v9.7.0
+require github.com/redis/go-redis/v9 v9.24.1
