@@ -39,6 +39,9 @@ add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror -Wvla -fno-stric
                     -ffp-contract=off -fno-omit-frame-pointer
                     $<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>
                     $<$<COMPILE_LANGUAGE:CXX>:-fno-rtti>) # as Debian's RocksDB
+if(CMAKE_C_COMPILER_ID STREQUAL "Clang") # enumerators serve as named integers, also in sums
+    add_compile_options(-Wno-enum-enum-conversion -Wno-enum-float-conversion)
+endif()
 add_compile_definitions(_GNU_SOURCE)
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     add_compile_options(-fsigned-char) # as on x86-64: replicas must compare bytes alike

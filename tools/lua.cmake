@@ -11,6 +11,6 @@ add_library(lua_source STATIC ${lua_files})
 target_include_directories(lua_source PRIVATE src)
 
 # Lua's calls of the C library are renamed and counted as steps, so no build option may change them.
-# With _GNU_SOURCE, glibc 2.38 and later give strtoul another name.
-set_target_properties(lua_source PROPERTIES COMPILE_OPTIONS
+# With C23 or _GNU_SOURCE, glibc 2.38 and later give strtoul another name.
+set_target_properties(lua_source PROPERTIES C_STANDARD 17 COMPILE_OPTIONS
     "-O2;-w;-fsigned-char;-ffp-contract=off;-fno-omit-frame-pointer;-fno-builtin-bcmp;-U_GNU_SOURCE;-U_FORTIFY_SOURCE;-DLUA_USE_POSIX")
