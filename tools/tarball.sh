@@ -23,12 +23,10 @@ licence() {
 }
 licence liblua5.1.a
 [ ! -e /usr/share/llhttp/llhttp.c ] || licence llhttp.c
-# The system's C++ library, even if the compiler has brought its own.
-system=/usr/lib/$(uname -m)-linux-gnu
-for library in $(LD_LIBRARY_PATH=$system ldd "$build/quorate_portable" | awk '$2 == "=>" {print $3}'); do
+for library in $(ldd "$build/quorate_portable" | awk '$2 == "=>" {print $3}'); do
     case ${library##*/} in libc.so.* | libm.so.* | libpthread.so.* | libdl.so.* | librt.so.*) continue ;; esac
-    install -m 644 "$library" "$top/lib/quorate/"
-    licence "$(basename "$(readlink -f "$library")")"
+    install -s -m 644 "$library" "$top/lib/quorate/"
+    licence "${library##*/}" # by soname: a newer compiler may have brought its own C++ library
 done
 
 rm -f "$out"/quorate-*.tar.gz
