@@ -13,7 +13,7 @@ from lib.etcd import GO_SOURCES, cached_build, cluster_under_test, go
 from lib.report import expect
 
 MODULE, PACKAGE = "k8s.io/apiserver", "pkg/storage/etcd3"
-TESTS, WITH_SUBTESTS = 70, 509
+TESTS, WITH_SUBTESTS = 78, 917
 REPLACEMENT = GO_SOURCES / "testserver/test_server.go"
 # A busy machine misses these deadlines. Each row: a file, a duration in it, and the longer one.
 SHORT_DEADLINES = [(f"{PACKAGE}/compact_test.go", "100 * waitDelay", "5 * time.Second"),

@@ -18,11 +18,6 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// NewTestConfig returns a configuration of which RunEtcd reads only the progress interval.
-func NewTestConfig(testing.TB) *embed.Config {
-	return &embed.Config{}
-}
-
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
@@ -30,15 +25,16 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// RunEtcd asks the suite for an empty server, which lives until the connection closes.
-func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
-	interval := 10 * time.Minute
-	if config != nil && config.WatchProgressNotifyInterval != 0 {
-		interval = config.WatchProgressNotifyInterval
+// RunEtcd asks the suite for an empty server, which lives until the connection closes. Of the
+// configuration, only the progress interval has an effect.
+func RunEtcd(t testing.TB, changes ...func(*embed.Config)) *kubernetes.Client {
+	config := embed.Config{WatchProgressNotifyInterval: 10 * time.Minute}
+	for _, change := range changes {
+		change(&config)
 	}
 	suite := must(net.Dial("unix", os.Getenv("SERVER_FACTORY")))
 	t.Cleanup(func() { suite.Close() })
-	must(fmt.Fprintln(suite, interval.Milliseconds()))
+	must(fmt.Fprintln(suite, config.WatchProgressNotifyInterval.Milliseconds()))
 	endpoint := strings.TrimSpace(must(bufio.NewReader(suite).ReadString('\n')))
 
 	client := must(kubernetes.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop()}))
