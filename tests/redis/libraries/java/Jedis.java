@@ -8,10 +8,10 @@ import redis.clients.jedis.AbstractPipeline;
 import redis.clients.jedis.AbstractTransaction;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
-import redis.clients.jedis.JedisCluster;
-import redis.clients.jedis.JedisPooled;
 import redis.clients.jedis.JedisPubSub;
-import redis.clients.jedis.JedisSentineled;
+import redis.clients.jedis.RedisClient;
+import redis.clients.jedis.RedisClusterClient;
+import redis.clients.jedis.RedisSentinelClient;
 import redis.clients.jedis.Response;
 import redis.clients.jedis.UnifiedJedis;
 import redis.clients.jedis.exceptions.JedisException;
@@ -23,9 +23,13 @@ class JedisProgram {
         Set<HostAndPort> nodes = new HashSet<>();
         for (String port : System.getenv("PORTS").split(",")) nodes.add(new HostAndPort("127.0.0.1", Integer.parseInt(port)));
         DefaultJedisClientConfig config = DefaultJedisClientConfig.builder().timeoutMillis(120_000).build(); // only a hang takes this long
-        if (System.getenv("MODE").equals("cluster")) return new JedisCluster(nodes, config);
-        if (System.getenv("MODE").equals("sentinel")) return new JedisSentineled("mymaster", config, nodes, config);
-        return new JedisPooled(new HostAndPort("127.0.0.1", Integer.parseInt(System.getenv("PORTS").split(",")[0])), config);
+        return switch (System.getenv("MODE")) {
+            case "cluster" -> RedisClusterClient.builder().nodes(nodes).clientConfig(config).build();
+            case "sentinel" -> RedisSentinelClient.builder().masterName("mymaster").sentinels(nodes)
+                .clientConfig(config).sentinelClientConfig(config).build();
+            default -> RedisClient.builder().clientConfig(config)
+                .hostAndPort("127.0.0.1", Integer.parseInt(System.getenv("PORTS").split(",")[0])).build();
+        };
     }
 
     static void check(boolean claim, String what) {
