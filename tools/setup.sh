@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 needs() {
     found=$("$1" --version 2>/dev/null | sed -n '1s/.* \([0-9]*\.[0-9.]*\).*/\1/p')
     printf '%s\n' "$2" "$found" | sort --version-sort --check=quiet && return
-    echo "setup: Quorate needs $1 $2 or newer, and this system has ${found:-none}. $3" >&2
+    echo "setup: Quorate needs $1, version $2 or newer, and this system has ${found:-none}. $3" >&2
     exit 1
 }
 
@@ -19,9 +19,10 @@ make_venv() {
     wanted=$(cat .python-version tools/requirements-test.txt)
     [ "$wanted" != "$(cat build-venv/installed 2>/dev/null)" ] || return 0
     rm -rf build-venv
-    needs python3 "$(cat .python-version)" "Only the tests need it."
+    version=$(cat .python-version)
+    needs "python$version" "$version" "Only the tests need it."
     echo "setup: installing tools/requirements-test.txt into build-venv"
-    python3 -m venv build-venv
+    "python$version" -m venv build-venv
     build-venv/bin/pip install -q --disable-pip-version-check -r tools/requirements-test.txt
     echo "$wanted" >build-venv/installed
 }

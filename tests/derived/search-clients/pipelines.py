@@ -34,9 +34,10 @@ def query():
         pipeline.hget("item:2", "n")
         pipeline.tagvals("t")
         pipeline.execute_command("FT.AGGREGATE", "items", *total.build_args())
-        found, error, *others = pipeline.execute(raise_on_error=False)
+        found, error, *others, sums = pipeline.execute(raise_on_error=False)
         assert found == [1, b"item:1"] and "Unknown field" in str(error)
-        assert others == [b"2", [b"a"], [1, [b"s", b"28"]]], others
+        assert others == [b"2", [b"a"]], others
+        assert [row[b"extra_attributes"] for row in sums[b"results"]] == [{b"s": b"28"}], sums
 
 
 {"save": save, "query": query}[sys.argv[1]]()
