@@ -11,7 +11,7 @@ from lib.cluster import DIE_WITH_PARENT, binary
 from lib.redis_client import redis_client
 from lib.report import WATCHDOG, expect, wait_until
 
-NOPERM = "no permissions"
+NOPERM, WRONGPASS = "no permissions", "invalid username-password pair"  # redis-py strips the codes
 ADMIN = {"QUORATE_USER": "admin", "QUORATE_PASSWORD": "long secret"}  # for commands, and questions of this program
 
 
@@ -78,7 +78,7 @@ def rights_hold(directory):
         os.environ.update(ADMIN)
         for n in cluster.nodes:
             refused(client(n).ping, "Authentication required")
-            refused(client(n, "shop", "guess").ping, "WRONGPASS")
+            refused(client(n, "shop", "guess").ping, WRONGPASS)
             expect(client(n, "admin", "long secret").acl_whoami() == "admin", f"node {n.id} does not know its administrator")
             shop = client(n, "shop", "pass")
             expect(shop.set("cart:1", "x") is True, "shop may not do its work")
@@ -110,7 +110,7 @@ def rights_hold(directory):
         listeners = [client(n, "admin", "long secret").pubsub() for n in cluster.nodes]
         done("user", "del", "shop", "--yes", node=cluster.node(2))
         for c in connected:
-            refused(lambda c=c: c.get("cart:2"), "WRONGPASS", "dropped", "losed")
+            refused(lambda c=c: c.get("cart:2"), WRONGPASS, "dropped", "losed")
         for p in listeners:
             p.subscribe("news")  # others are left alone
         code, _, complaint = quorate("user", "del", "admin", "--yes", node=one)
@@ -145,7 +145,7 @@ def cluster_without_users_goes_on_as_it_was_and_gets_some(directory):
         expect(old.get("a") == "1" and plain.set("b", "2"), "who was there before the first user is cut off")
         expect(client(cluster.node(3), "orders", "anything").get("a") == "1", "the keyspace's name is no user any more")
         done("user", "set", "orders", ">now", node=one)
-        refused(client(one, "orders", "anything").ping, "WRONGPASS")
+        refused(client(one, "orders", "anything").ping, WRONGPASS)
         expect(client(one, "orders", "now").get("a") == "1", "its new password lets nobody in")
         refused(client(one, "orders", "now").acl_list, NOPERM)
         names = {u["name"] for u in asked("user", "list", node=one)["users"]}
