@@ -12,14 +12,15 @@ MODULE, VERSION = "github.com/minio/minio-go/v7", "v7.4.1"
 
 # The features that get 501, and the names of the tests that need each.
 NOT_IMPLEMENTED = {
-    "versioning": r".*Version(s|ing)|GetObjectAttributes(ErrorCases)?",
+    "versioning": r".*Version(s|ing)|GetObjectAttributes(ErrorCases)?|ListObjectsChecksums",
     "object lock": r"ListMultipartUpload|RemoveObjects(Iter)?|RemoveMultipleObjectsWithResult|"
                    r"(Get|Set|Remove)BucketTagging",
     "bucket policies": r"Cors|Functional(V2)?",
     "notifications": r"BucketNotification",
+    "annotations": r"ObjectAnnotations",
     "ACLs": r"GetObjectACLContext",
     "SSE-C": r".*SSEC.*|EncryptedCopyObjectV2|EncryptedEmptyObject|DecryptedCopyObject",
-    "extensions of MinIO": r"GetObjectS3Zip|ListObjects",
+    "extensions of MinIO": r"GetObjectS3Zip|ListObjects|ListUnsorted",
 }
 
 
