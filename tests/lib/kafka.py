@@ -75,7 +75,7 @@ def maven(name, wanted):
         return f"<dependency>{fields}</dependency>"
 
     def fill(place):
-        dependencies = "".join(map(dependency, [*wanted, SLF4J]))
+        dependencies = "".join(map(dependency, [SLF4J, *wanted]))  # the first chooses slf4j-api
         (place / "pom.xml").write_text(
             "<project><modelVersion>4.0.0</modelVersion><groupId>tests</groupId><artifactId>jars"
             f"</artifactId><version>1</version><dependencies>{dependencies}</dependencies></project>")
