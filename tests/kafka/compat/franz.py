@@ -13,7 +13,7 @@ from lib.report import WATCHDOG, Skip, expect
 SOURCES = Path(__file__).resolve().parent / "go"
 MODULE = "github.com/twmb/franz-go"
 USES_A_BROKER = re.compile(r"\b(newTestClient|tmpTopic\w*|testClientOpts|adm)\(")
-BROKER_TESTS = 36
+BROKER_TESTS = 37
 # These skip themselves. Any other skip is a failure.
 SKIPS = {
     "TestIssueProduceBrokerTooOldFailsRecords": "Produce version 2 is advertised, as by Kafka"}
