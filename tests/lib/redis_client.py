@@ -1,5 +1,5 @@
-"""redis-py as a test's own client. By default the library resends a command after a lost connection,
-which would hide a fault or apply a write twice."""
+"""redis-py as a test's own client. By default the library resends a command after a lost
+connection, which would hide a fault or apply a write twice."""
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
