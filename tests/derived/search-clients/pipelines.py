@@ -37,6 +37,7 @@ def query():
         found, error, *others, sums = pipeline.execute(raise_on_error=False)
         assert found == [1, b"item:1"] and "Unknown field" in str(error)
         assert others == [b"2", [b"a"]], others
+        assert sums[b"total_results"] == 1, sums
         assert [row[b"extra_attributes"] for row in sums[b"results"]] == [{b"s": b"28"}], sums
 
 

@@ -29,7 +29,7 @@ def run(words: list[str], **env: str) -> str:
 
 def python_programs(place: str, node: Node) -> None:
     install([sys.executable, "-m", "venv", f"{place}/python"])
-    install([f"{place}/python/bin/pip", "install", "-q", "--no-compile", "django==6.1.4", "django-redis==7.0.0"])
+    install([f"{place}/python/bin/pip", "install", "-q", "--no-compile", "redis==8.2.1", "django==6.1.4", "django-redis==7.0.0"])
     expect("ok" in run([f"{place}/python/bin/python", f"{HERE}/caches.py", str(node.redis_port)]), "it said ok")
 
 
