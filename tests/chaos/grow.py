@@ -16,7 +16,8 @@ from lib.cluster import Cluster, free_offset
 from lib.history import History
 from lib.load import Load, judge
 from lib.patience import administer, patient
-from lib.report import WATCHDOG, Skip, aim, expect, run, wait_until
+from lib.report import WATCHDOG, aim, expect, run, wait_until
+from redis.cluster import ClusterNode, RedisCluster
 
 logging.disable(logging.CRITICAL)  # redis-py tells each connection that ends
 KEYSPACE, PARTITIONS = "orders", 32
@@ -62,10 +63,6 @@ class ClusterClient:
     """redis-py's RedisCluster: keys of its own, each written once and remembered."""
 
     def __init__(self, nodes):
-        try:
-            from redis.cluster import ClusterNode, RedisCluster  # pylint: disable=import-outside-toplevel
-        except ImportError as error:
-            raise Skip(f"no redis.cluster in this python: {error}") from error
         self.client = RedisCluster(startup_nodes=[ClusterNode(n.host, n.redis_port) for n in nodes],
                                    username=KEYSPACE, password="-")
         self.written, self.errors, self.stopping = {}, {}, False

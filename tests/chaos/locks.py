@@ -20,7 +20,7 @@ LONG_MS = 3600000  # a lease that does not expire during the test
 # Takes the lock, says so, and writes when it is told to.
 HOLDER = """
 import sys, redis
-r = redis.Redis(port=int(sys.argv[1]))
+r = redis.Redis(port=int(sys.argv[1]), retry=None, socket_timeout=None)
 token = r.execute_command("Q.LOCK", "door", 300)
 print(token, flush=True)
 sys.stdin.readline()

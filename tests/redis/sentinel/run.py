@@ -185,7 +185,8 @@ def discovery_without_a_login(directory):
                 expect(isinstance(refusal, RespError) and refusal.name == "NOAUTH",
                        f"{words}: {refusal}")
             listener.must("HELLO", 2)
-            sentinel = redis.sentinel.Sentinel([(other.host, other.redis_port)])
+            sentinel = redis.sentinel.Sentinel([(other.host, other.redis_port)],
+                                               socket_timeout=WATCHDOG)
             expect(sentinel.master_for("mymaster", password="secret").set("k", 1), "no write")
             listener.must("PSUBSCRIBE", "[-+]sdown")  # as node-redis does
             master.kill9()
