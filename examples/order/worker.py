@@ -85,7 +85,7 @@ def do(r, topic, work):
 
 
 def work_at(host, port, name):
-    with redis.Redis(host, port, decode_responses=True, socket_timeout=15) as r:
+    with redis.Redis(host, port, decode_responses=True, socket_timeout=15, retry=None) as r:
         while True:
             found = r.xreadgroup("workers", name, {STREAM + topic: ">" for topic in WORK}, count=1, block=1000)
             for stream, entries in found:

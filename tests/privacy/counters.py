@@ -50,7 +50,7 @@ def exact_sum(site):
 def manual(site):
     judge("phe.paillier")
     page = Path(ROOT, "docs/how-to/encrypted-counters.md").read_text(encoding="utf-8")
-    code = page.split("```python")[1].split("```")[0].replace("redis.Redis()", "client")
+    code = page.split("```python")[1].split("```")[0].replace("redis.Redis(retry=None)", "client")
     printed = []
     exec(code, {"client": site.library("admin", site.node(1)), "print": printed.append})  # noqa: S102
     equal(printed, [43])
