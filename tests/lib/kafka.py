@@ -12,6 +12,7 @@
 Clients other than kcat are installed on first use, into the cache of lib/etcd.py.
 """
 import contextlib
+import hashlib
 import importlib
 import os
 import shutil
@@ -74,8 +75,9 @@ def maven(name, wanted):
         fields = "".join(f"<{tag}>{text}</{tag}>" for tag, text in parts)
         return f"<dependency>{fields}</dependency>"
 
+    dependencies = "".join(map(dependency, [SLF4J, *wanted]))  # the first chooses slf4j-api
+
     def fill(place):
-        dependencies = "".join(map(dependency, [SLF4J, *wanted]))  # the first chooses slf4j-api
         (place / "pom.xml").write_text(
             "<project><modelVersion>4.0.0</modelVersion><groupId>tests</groupId><artifactId>jars"
             f"</artifactId><version>1</version><dependencies>{dependencies}</dependencies></project>")
@@ -83,7 +85,7 @@ def maven(name, wanted):
                  "dependency:copy-dependencies", "-DincludeScope=runtime",
                  f"-DoutputDirectory={place}"])
 
-    return installed(name, fill)
+    return installed(f"{name}-{hashlib.sha256(dependencies.encode()).hexdigest()[:12]}", fill)
 
 
 def jars(version=KAFKA_VERSION, artifacts=KAFKA_ARTIFACTS):
