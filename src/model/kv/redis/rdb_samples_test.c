@@ -28,7 +28,9 @@ static struct buf read_file(const char *server, const char *suffix, const char *
     (void)snprintf(path, sizeof path, "tests/redis/files/%s%s%s", server, suffix, name);
     FILE *file = fopen(path, "rb");
     CHECK(file != NULL);
-    for (size_t got; (got = fread(block, 1, sizeof block, file));) buf_append(&bytes, block, got);
+    while (!feof(file) && !ferror(file))
+        buf_append(&bytes, block, fread(block, 1, sizeof block, file));
+    CHECK(!ferror(file));
     (void)fclose(file);
     return bytes;
 }

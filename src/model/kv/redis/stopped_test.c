@@ -138,7 +138,8 @@ TEST(stopped, a_commands_own_error_undoes_nothing)
 
     begin(&f, ENTRY_APPLY_VER_2);
     CHECK_EQ(exec(&f, NULL, 0, lines, ARRAY_LEN(lines)).at[0], '*');
-    CHECK_EQ(apply(&f, "EVAL \"redis.call('decr', 'from') redis.call('incr', 's')\" 0").at[0], '-');
+    str reply = apply(&f, "EVAL \"redis.call('decr', 'from') redis.call('incr', 's')\" 0");
+    CHECK(str_take_prefix(&reply, STR("-WRONGTYPE")));
     CHECK_STR(read_now(&f, "MGET from to"), "*2\r\n$2\r\n94\r\n$3\r\n105\r\n");
     fixture_done(&f);
 }
