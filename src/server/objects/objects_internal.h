@@ -206,7 +206,7 @@ void inventory_run(struct coroutine *co, void *context); /* of one node_disk */
 void serve_request(struct objects *o, struct chunk_caller from, const struct chunk_request *r);
 void serve_on_lost(struct objects *o, node_id peer);
 
-/* ---- repair.c, rebuild.c ---- */
+/* ---- repair.c, retire.c, rebuild.c ---- */
 
 enum pass_result {
     PASS_SETTLED,  /* all members have the same fragments */
@@ -214,6 +214,7 @@ enum pass_result {
     PASS_UNFINISHED
 };
 enum pass_result repair_pass(struct coroutine *co, struct member *m);
+enum pass_result retire_pass(struct coroutine *co, struct member *m); /* of a former member */
 
 enum chunk_use {
     CHUNK_IN_USE,

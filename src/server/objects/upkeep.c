@@ -44,25 +44,6 @@ static bool has_left(const struct core *map, const struct chunk_dir *dir)
     return dir->replica < p->next_replica && !core_replica_node(p, dir->replica);
 }
 
-static enum pass_result retire(struct coroutine *co, struct member *m)
-{
-    struct buf ids = {0};
-    struct chunk_id id;
-    enum chunk_status fenced = member_open(co, m) ? CHUNK_FAILED
-                                                  : member_raise_fence(co, m, CHUNK_FENCE_RETIRED);
-    bool ok = (!fenced || fenced == CHUNK_FULL) && list_is_empty(&m->writes);
-
-    while (ok && (ok = !member_list(co, m, NULL, &ids)) && ids.len) {
-        for (; ok && ids.len; buf_consume(&ids, sizeof id)) {
-            mem_copy(&id, buf_bytes(&ids), sizeof id);
-            ok = !member_delete(co, m, &id);
-        }
-    }
-    buf_done(&ids);
-    m->is_retired = ok;
-    return ok ? PASS_SETTLED : PASS_UNFINISHED;
-}
-
 /* ---- Moves ---- */
 
 struct step_report {
@@ -104,7 +85,7 @@ static enum pass_result work_on(struct coroutine *co, struct member *m)
     const struct core *map = objects_map(co);
     struct chunk_group g;
 
-    if (map && has_left(map, &m->dir)) return retire(co, m);
+    if (map && has_left(map, &m->dir)) return retire_pass(co, m);
     if (!m->is_current || !chunk_group_get(co, m->dir.group, &g)) return PASS_UNFINISHED;
     if (g.op.step == CORE_STEP_SWAP || g.op.step == CORE_STEP_UNDO)
         return report_step(co, &g, CORE_PART_DONE, 0);

@@ -14,6 +14,7 @@ from lib.s3 import KIB, MIB, S3Cluster, data, fill, read, refused, same, upload_
 
 SIZES = [100, 65 * KIB, 256 * KIB, 256 * KIB + 1, MIB + 17, 9 * MIB]
 CHUNKS = 5
+HANDED_OVER = "a former member has handed over a missing fragment"
 
 
 def flip_bit(path, offset):
@@ -190,25 +191,39 @@ def footerless_and_drained(directory):
         verify(cluster.s3(attempts=2), box, bodies)
 
 
-def last_copy_on_failed_disk(directory):
+def drain_last_copies(directory, destroy, moves_wait):
+    """Drains a node whose failed disk has the last copies, and then brings that disk back."""
     with S3Cluster(directory, settings=["chunk-groups=16", "moves-per-node=4"]) as cluster:
         cluster.start()
         box, node = cluster.bucket("copies"), cluster.node(3)
-        bodies = fill(cluster.s3(), box, [MIB] * 3)
+        bodies = fill(cluster.s3(), box, [65 * KIB, MIB, 3 * MIB])
         cluster.wait_repaired(9)
-        groups = {path.parent for path in cluster.fragments(node)}
+        waiting = {path.parent for path in cluster.fragments(node) if moves_wait}
         others = set(cluster.fragments()) - set(cluster.fragments(node))
         break_disk(node)
         for path in others:
-            path.write_bytes(b"")
+            destroy(path)
         cluster.add_node().start()
         cluster.drain(node.id)
-        wait_until(lambda: cluster.replicas_on(node) <= len(groups),
+        wait_until(lambda: cluster.replicas_on(node) <= len(waiting),
                    "all other groups have moved", 0.2)
         Path(node.dir, "chunks").unlink()
         Path(node.dir, "chunks.failed").rename(Path(node.dir, "chunks"))
         wait_until(lambda: not cluster.fragments(node), "the node has no fragment", 0.2)
         verify(cluster.s3(attempts=2), box, bodies)
+        cluster.wait_repaired(9)
+        if moves_wait:
+            expect(HANDED_OVER not in node.log(), "a move has ended without the failed disk")
+        else:
+            wait_until(lambda: HANDED_OVER in node.log(), "the node logs a warning")
+
+
+def last_copy_on_failed_disk(directory):
+    drain_last_copies(directory, lambda path: path.write_bytes(b""), moves_wait=True)
+
+
+def last_copy_at_former_member(directory):
+    drain_last_copies(directory, Path.unlink, moves_wait=False)
 
 
 @contextlib.contextmanager
@@ -372,6 +387,7 @@ CASES = [
     ("a move keeps the intact stripes of such an object", damaged_and_drained),
     ("a move keeps a fragment whose chunk has no intact footer", footerless_and_drained),
     ("a move waits for a failed disk with the last intact fragment", last_copy_on_failed_disk),
+    ("a former member hands over the last fragment of a chunk", last_copy_at_former_member),
     ("a node whose chunk disk fails can be drained, and gets no fragments", failed_disks),
     ("a drain under load loses nothing", drained),
     ("a node with an empty disk gets its fragments back", replaced),
