@@ -180,12 +180,8 @@ bool sim_s3_strike_fragment(struct world *w, struct prng *p)
     if (!chosen.path || !read_footer(s, disk_durable(file.host->disk, chosen.path), &f) ||
         !can_do_without_file(w, map, &chosen))
         return false;
-    const struct core_part *group = core_part(map, chosen.group);
-    /* A move finds a chunk by its name in a quorum of the lists. */
-    bool may_lose_name = count_of(find_holders(w, group, &f.id, NULL).staying) ==
-                         count_voters(group);
     if (chance_one_in(p, 4) && !strstr(chosen.path, ".tmp")) {
-        bool keeps_name = chance_one_in(p, 2) || !may_lose_name;
+        bool keeps_name = chance_one_in(p, 2);
         world_say(w, file.host, "%s is %s", chosen.path, keeps_name ? "emptied" : "deleted");
         disk_destroy_file(file.host->disk, chosen.path, keeps_name);
     } else if (!flip_bit(s, &chosen, p)) {
