@@ -1,8 +1,7 @@
 """Cursors, aggregates at the nodes, and documents with a value of the wrong type."""
 
-import sqlite3
-
 from fixture import PASSWORD, Shop, add_user, equal
+from reference import Database
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
 from lib.patience import administer
@@ -27,7 +26,7 @@ def aggregates(cluster):
     ]
     with shop.listener() as listener:
         for number, (values, is_pushed) in enumerate(columns):
-            table, db = f"t{number}", sqlite3.connect(":memory:")
+            table, db = f"t{number}", Database()
             shop.client.must("FT.CREATE", table, "PREFIX", 1, f"{table}:", *INDEX[3:])
             db.execute(f"CREATE TABLE {table} (n NUMERIC)")
             for i, value in enumerate(values):

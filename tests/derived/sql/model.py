@@ -1,7 +1,8 @@
-"""Random data, the same data in ordinary tables of Python's sqlite3, and random statements."""
+"""Random data, the same data in ordinary tables of SQLite, and random statements."""
 import json
 import math
-import sqlite3
+
+from reference import Database
 
 # Values that an index folds, splits, trims or must escape, and values that are not text.
 WORDS = [b"paid", b"PAID", b"open", b" open ", b"a,b", b",", b"", b"5", b"05", b"x\"}|\\*", b"it's",
@@ -54,7 +55,7 @@ class Dataset:
 
     def __init__(self, rng):
         self.rng, self.commands = rng, []
-        self.db = sqlite3.connect(":memory:")
+        self.db = Database()
         for table, columns in TABLES.items():
             self.db.execute(f"CREATE TABLE {table} ({columns})")
         for n, suffix in enumerate([*WORDS, *(b"%d" % n for n in range(10, 40))]):
