@@ -81,7 +81,9 @@ static void put_settings(const struct core_keyspace *row, u64 set, char separato
     buf_done(&printed);
 }
 
-static bool create(struct restore *r, const struct restore_task *t)
+/* An etcd client creates its keyspace on first use, so the name may be taken by now. That is no
+ * failure: t->is_new then stays false. */
+static bool create(struct restore *r, struct restore_task *t)
 {
     struct buf body = {0};
     struct rows rows;
@@ -92,10 +94,12 @@ static bool create(struct restore *r, const struct restore_task *t)
     put_settings(&rows.wanted,
                  SETTING(CORE_REPLICAS) | (differences(&rows) & (SHAPE | REGIONS | EARLY)), '&',
                  &body);
-    bool ok = call_post_plain(r->call, "/v1/keyspaces", buf_str(&body));
-    if (ok) r->cluster.next_id = json_get_u64(&r->call->answer, 0, "id") + 1;
+    r->call->handled_error = "EXISTS";
+    t->is_new = call_post_plain(r->call, "/v1/keyspaces", buf_str(&body));
+    r->call->handled_error = NULL;
+    if (t->is_new) r->cluster.next_id = json_get_u64(&r->call->answer, 0, "id") + 1;
     buf_done(&body);
-    return ok;
+    return t->is_new || call_was_refused_with(r->call, "EXISTS");
 }
 
 static bool set_settings(struct restore *r, const struct restore_task *t,
@@ -229,15 +233,21 @@ bool restore_prepare(struct restore *r, struct restore_task *t)
     const struct json *here = &r->call->answer;
 
     if (!keyspace_get(r->call, t->into.name)) return false;
-    u32 there = keyspace_item(here, 0, t->into.name);
-    if (!there) {
-        t->is_new = t->gets_settings = true;
-        return create(r, t) && restore_inherit(&t->into, &t->source, true);
+    bool existed = keyspace_item(here, 0, t->into.name);
+    if (!existed && !create(r, t)) return false;
+    if (t->is_new) {
+        t->gets_settings = true;
+        return restore_inherit(&t->into, &t->source, true);
     }
+    if (!existed && !keyspace_get(r->call, t->into.name)) return false;
+    u32 there = keyspace_item(here, 0, t->into.name);
+    if (!there)
+        return restore_fail(r, "the name %.*s is in use: run the command again, or use --as NAME",
+                            STR_ARG(t->into.name));
     bool is_implicit = (restore_is_default(t) && r->is_whole) ||
                        str_equal(json_get_str(here, there, "model"), STR("etcd"));
     t->gets_settings = is_implicit && restore_keyspace_is_untouched(here, there);
-    t->into.replaces = backup_flags(r->call)->replace;
+    t->into.replaces = existed && backup_flags(r->call)->replace;
     if (!restore_settings_fit(r, t)) return false;
     if (!t->gets_settings && !report_kept_settings(r, t)) return false;
     if (t->into.replaces && restore_is_default(t)) return spare_default(r, t);

@@ -264,6 +264,11 @@ static bool put_row(struct buf *out, const char *row)
     return true;
 }
 
+bool call_was_refused_with(const struct verb_call *call, const char *error)
+{
+    return call->status && str_equal(json_get_str(&call->answer, 0, "error"), str_of(error));
+}
+
 static bool take_answer(struct verb_call *call, struct http_answer *a)
 {
     str body = buf_str(&a->body);
@@ -283,7 +288,7 @@ static bool take_answer(struct verb_call *call, struct http_answer *a)
         call_fail(call, "FAILED", "%s:%u answers %u: %.*s", call->place.host, call->place.port, a->status,
                STR_ARG(body));
         call->status = 1;
-    } else if (!ok) {
+    } else if (!ok && !(call->handled_error && call_was_refused_with(call, call->handled_error))) {
         str error = json_get_str(&call->answer, 0, "error"),
             reason = json_get_str(&call->answer, 0, "reason");
         call_fail(call, http_error(a), "%.*s: %.*s", STR_ARG(error), STR_ARG(reason));

@@ -39,6 +39,7 @@ struct verb_call {
     int status;
     /* The caller tries again: a request that no node could answer is not told, and sets is_unanswered. */
     bool retries, is_unanswered;
+    const char *handled_error; /* the caller handles a refusal with this error, so it is not printed */
 };
 
 struct verb {
@@ -78,6 +79,7 @@ bool call_post(struct verb_call *call, const char *path, const char *more);
 /* The same without the call's rows and flags. */
 bool call_post_plain(struct verb_call *call, const char *path, str body);
 int call_status(const struct verb_call *call);
+bool call_was_refused_with(const struct verb_call *call, const char *error); /* the last request */
 /* Says what went wrong: with --json as JSON, as a node's own refusals are. Gives 1. */
 int call_fail(const struct verb_call *call, const char *error, const char *format, ...) PRINTF_LIKE(3, 4);
 /* True without a question where nobody can answer one: scripts go on. */

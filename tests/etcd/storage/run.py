@@ -13,8 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from lib.cluster import LONG_ELECTION_TIMEOUT, Node
+from lib.cluster import LONG_ELECTION_TIMEOUT, Node, run_limited
 from lib.etcd import EtcdApiCluster, b64
+from lib.interceptor import Interceptor
 from lib.report import Failed, expect, run_cases, wait_until
 
 JUMP = 2**32
@@ -151,6 +152,29 @@ def snapshot_at_survivor(directory):
         listed = {k["name"]: k for k in target.ask("/v1/keyspaces")["keyspaces"]}
         expect(listed["etcd"]["auth"] == "required", "the restore has dropped auth=required")
         target.quorate("ks", "set", "etcd", "auth=optional")
+        expect_restored(target, wanted, old_revision)
+
+
+def restore_beside_first_client(directory):
+    path = Path(directory, "overtaken.db")
+    with EtcdApiCluster(os.path.join(directory, "before"), 1) as source:
+        source.start()
+        wanted, old_revision = populate(source)
+        source.etcdctl("snapshot", "save", path)
+    with EtcdApiCluster(os.path.join(directory, "overtaken"), 1) as target:
+        target.node(1).start()
+        target.wait_ready()
+        overtaken = []
+
+        def let_client_go_first(request):
+            if (request.command, request.path.partition("?")[0]) == ("POST", "/v1/keyspaces"):
+                wait_until(lambda: target.post("/v3/kv/range", ALL)[0] == 200, "a client reads")
+                overtaken.append(request.path)
+
+        with Interceptor(target.node(1).admin_port, let_client_go_first) as proxy:
+            done = run_limited([target.binary, "restore", str(path), "--node", proxy.address])
+        expect(done.returncode == 0 and "EXISTS" not in done.stderr, done.stderr)
+        expect(overtaken, "the restore did not try to create the keyspace")
         expect_restored(target, wanted, old_revision)
 
 
@@ -419,6 +443,7 @@ if __name__ == "__main__":
             ("an accepted loss of the only log raises the revision once", lost_log),
             ("a crash right after an accepted loss does not lose the raise", lost_log_and_crash),
             ("an accepted loss with durability=memory raises the revision once", lost_memory),
+            ("a client creates the keyspace just before a restore", restore_beside_first_client),
             ("a lone survivor saves a snapshot", snapshot_at_survivor),
             ("encrypted replicas catch up by snapshot and move, with history and leases", replicas),
             ("a follower of a large keyspace catches up from the log on disk", catch_up),
