@@ -161,18 +161,26 @@ static const char *missing_deletions(const struct world *w)
                                     : "an upload cannot be aborted";
 }
 
+/* True: nothing is missing any more. */
+static bool run_while_missing(struct world *w, nanos longest,
+                              const char *(*missing)(const struct world *w))
+{
+    for (nanos end = w->now + longest; !w->stopped && w->now < end && missing(w);)
+        world_run(w, w->now + STEP);
+    return !missing(w);
+}
+
 static void run_phase(struct world *w, enum sim_s3_phase phase,
                       const char *(*missing)(const struct world *w))
 {
-    nanos end = w->now + PHASE_MAX;
-
     w->s3->phase = phase;
     w->s3->keys_done = w->s3->buckets_done = 0;
-    while (!w->stopped && w->now < end && missing(w)) {
-        /* The cluster may have shrunk below the nodes of the code before the bucket was made. */
-        if (w->now > end - PHASE_MAX / 2) w->s3->code = "1+1";
-        world_run(w, w->now + STEP);
-    }
+    if (run_while_missing(w, PHASE_MAX / 2, missing)) return;
+    /* The cluster may have shrunk below the nodes of the code before the bucket was made. */
+    w->s3->code = "1+1";
+    /* A write whose client gave up may have taken effect after the deletion of its object. */
+    if (phase == SIM_S3_DELETING) w->s3->keys_done = w->s3->buckets_done = 0;
+    run_while_missing(w, PHASE_MAX / 2, missing);
     if (!w->stopped && missing(w))
         world_violation(w, "s3: %llu s after healing, %s",
                         (unsigned long long)(PHASE_MAX / NANOS_SEC), missing(w));
