@@ -58,6 +58,8 @@ struct member {
     u32 suspect_count;
     struct chunk_id suspects[MEMBER_SUSPECTS_MAX];
 
+    bool has_reported_kept; /* retire.c: a fragment without a footer */
+
     struct member_health { /* repair.c: what the latest pass has found */
         bool is_known;
         i32 least_spare; /* INT32_MAX: there is no chunk */
@@ -207,6 +209,8 @@ void serve_request(struct objects *o, struct chunk_caller from, const struct chu
 void serve_on_lost(struct objects *o, node_id peer);
 
 /* ---- repair.c, retire.c, rebuild.c ---- */
+
+#define CHUNK_COPY_BYTES ((u32)(256 * KIB)) /* of one piece, when a file is copied as it is */
 
 enum pass_result {
     PASS_SETTLED,  /* all members have the same fragments */

@@ -4,7 +4,6 @@
 #include "server/objects/objects_internal.h"
 
 #define SEARCH_PAGE_ENTRIES 1024
-#define COPY_BYTES          ((u32)(256 * KIB))
 
 static enum chunk_use use_by_blob(const struct bucket_reply *reply, u64 group,
                                   const struct chunk_id *id)
@@ -151,15 +150,15 @@ enum bucket_status rebuild_fragment(struct coroutine *co, struct member *m, u32 
 enum chunk_status copy_fragment(struct coroutine *co, struct member *m, const struct chunk_group *g,
                                 u32 position, const struct chunk_id *id)
 {
-    struct chunk_request request = {.op = CHUNK_READ, .id = *id, .length = COPY_BYTES};
+    struct chunk_request request = {.op = CHUNK_READ, .id = *id, .length = CHUNK_COPY_BYTES};
     struct member_write write = {.member = m, .id = *id};
     struct chunk_calls calls = {0};
     const struct chunk_call *call = &calls.at[position];
     enum chunk_status status = CHUNK_OK;
 
-    for (bool is_last = false; !status && !is_last; request.offset += COPY_BYTES) {
+    for (bool is_last = false; !status && !is_last; request.offset += CHUNK_COPY_BYTES) {
         chunk_call_each(co, &calls, g, BIT(position), &request);
-        is_last = call->data.len < COPY_BYTES;
+        is_last = call->data.len < CHUNK_COPY_BYTES;
         status = call->status ? call->status
                               : member_write(co, &write, buf_str(&call->data), is_last);
         objects_of(co)->counters.rebuilt_bytes += call->data.len;

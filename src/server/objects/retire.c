@@ -3,8 +3,6 @@
  * fragment over to its successor if the group cannot do without that fragment. */
 #include "server/objects/objects_internal.h"
 
-#define PIECE_BYTES ((u32)(256 * KIB))
-
 struct retirement {
     struct coroutine *co;
     struct member *member;
@@ -12,33 +10,40 @@ struct retirement {
     erasure_set silent; /* voters that are not asked again in this pass */
 };
 
-static erasure_set find_holders(struct retirement *r, const struct chunk_id *id)
-{
-    struct chunk_request request = {.op = CHUNK_FOOTER, .id = *id};
-    struct chunk_calls calls = {0};
-    erasure_set asked = chunk_group_reachable(r->co, &r->group) & ~r->silent;
-    erasure_set holders = chunk_call_each(r->co, &calls, &r->group, asked, &request);
+struct replies {
+    erasure_set intact, damaged, missing;
+};
 
+static struct replies ask_voters(struct retirement *r, erasure_set voters, u8 op,
+                                 const struct chunk_id *id)
+{
+    struct chunk_calls calls = {0};
+
+    voters &= chunk_group_reachable(r->co, &r->group) & ~r->silent;
+    chunk_call_each(r->co, &calls, &r->group, voters, &(struct chunk_request){.op = op, .id = *id});
+    struct replies replies = {chunk_calls_with(&calls, CHUNK_OK),
+                              chunk_calls_with(&calls, CHUNK_DAMAGED),
+                              chunk_calls_with(&calls, CHUNK_MISSING)};
     r->silent |= chunk_calls_with(&calls, CHUNK_PENDING);
     chunk_calls_done(&calls);
-    return holders;
+    return replies;
 }
 
 /* True: the voter at this position has made the fragment durable. */
 static bool send_fragment(struct retirement *r, const struct chunk_id *id, u32 position)
 {
-    struct chunk_request read = {.id = *id, .length = PIECE_BYTES};
+    struct chunk_request read = {.id = *id, .length = CHUNK_COPY_BYTES};
     struct chunk_request write = {.op = CHUNK_WRITE, .epoch = r->group.epoch, .id = *id};
     struct chunk_calls calls = {0};
     struct buf piece = {0};
     bool ok = true;
 
-    for (; ok && !write.is_last; read.offset += PIECE_BYTES) {
+    for (; ok && !write.is_last; read.offset += CHUNK_COPY_BYTES) {
         buf_clear(&piece);
         ok = !member_read(r->co, r->member, &read, &piece);
         write.offset = read.offset;
         write.data = buf_str(&piece);
-        write.is_last = piece.len < PIECE_BYTES;
+        write.is_last = piece.len < CHUNK_COPY_BYTES;
         ok = ok && chunk_call_each(r->co, &calls, &r->group, BIT(position), &write);
     }
     if (!ok)
@@ -49,6 +54,16 @@ static bool send_fragment(struct retirement *r, const struct chunk_id *id, u32 p
     return ok;
 }
 
+/* A fragment with damaged cells must not replace a file, whose cells may be better. */
+static bool is_improvement(struct retirement *r, const struct chunk_id *id, u32 position)
+{
+    struct buf footer = {0};
+    bool is_intact = !member_verify(r->co, r->member, id, 0, &footer);
+
+    buf_done(&footer);
+    return is_intact || ask_voters(r, BIT(position), CHUNK_FOOTER, id).missing;
+}
+
 /* Like any writer, the former member waits for the end of a move. */
 static bool hand_over(struct retirement *r, const struct chunk_id *id, u32 position)
 {
@@ -56,7 +71,8 @@ static bool hand_over(struct retirement *r, const struct chunk_id *id, u32 posit
     bool can_send = g->op.kind == CORE_OP_NONE &&
                     BIT(position) & chunk_group_reachable(r->co, g) & ~r->silent;
 
-    if (!can_send || !send_fragment(r, id, position)) return false;
+    if (!can_send || !is_improvement(r, id, position) || !send_fragment(r, id, position))
+        return false;
     chunk_tell(r->co, g, g->voters, &(struct chunk_request){.op = CHUNK_REPAIR});
     env_log(objects_of(r->co)->self->env, LOG_WARN,
             "a former member has handed over a missing fragment: group=%llu bucket=%u",
@@ -64,31 +80,56 @@ static bool hand_over(struct retirement *r, const struct chunk_id *id, u32 posit
     return true;
 }
 
-/* For a chunk with fewer than k holders. Without a footer, the fragment's position is unknown. */
-static bool release_scarce(struct retirement *r, const struct chunk_id *id, erasure_set holders)
+static bool has_enough_intact(struct retirement *r, const struct chunk_id *id)
 {
-    struct buf footer = {0};
-    struct fragment_footer f;
-    enum chunk_status status = member_read_footer(r->co, r->member, id, &footer);
-    bool is_released = status <= CHUNK_DAMAGED;
+    return MUTANT(former_member_deletes_unchecked) ||
+           count_of(ask_voters(r, r->group.voters, CHUNK_VERIFY, id).intact) >= r->group.code.data;
+}
 
-    if (!status && fragment_footer_decode(buf_str(&footer), &f) && !(holders & BIT(f.position))) {
-        enum chunk_use use = chunk_ask_use(r->co, r->group.id, buf_str(&footer), NULL);
-        is_released = use == CHUNK_UNUSED || use == CHUNK_DYING ||
-                      (use != CHUNK_USE_UNKNOWN && hand_over(r, id, f.position));
+/* Without a footer, the fragment's position is unknown, so any voter may be the successor. A move
+ * copies a damaged file as it is. */
+static bool release_without_footer(struct retirement *r, const struct chunk_id *id)
+{
+    struct replies footers = ask_voters(r, r->group.voters, CHUNK_FOOTER, id);
+
+    if ((footers.intact | footers.damaged) == r->group.voters || has_enough_intact(r, id))
+        return true;
+    enum chunk_use use = chunk_search_use(r->co, r->group.id, id);
+    if (use == CHUNK_IN_USE && !r->member->has_reported_kept) {
+        r->member->has_reported_kept = true;
+        env_log(objects_of(r->co)->self->env, LOG_WARN,
+                "a former member keeps a damaged fragment that the group lacks: group=%llu "
+                "bucket=%u",
+                (unsigned long long)r->group.id, id->bucket);
     }
-    buf_done(&footer);
-    return is_released;
+    return use == CHUNK_UNUSED || use == CHUNK_DYING;
+}
+
+/* The move has verified the successor's fragment. Other voters may have damaged cells. */
+static bool release_with_footer(struct retirement *r, const struct fragment_footer *f, str footer)
+{
+    if (ask_voters(r, BIT(f->position), CHUNK_FOOTER, &f->id).intact ||
+        has_enough_intact(r, &f->id))
+        return true;
+    enum chunk_use use = chunk_ask_use(r->co, r->group.id, footer, NULL);
+    return use == CHUNK_UNUSED || use == CHUNK_DYING ||
+           (use != CHUNK_USE_UNKNOWN && hand_over(r, &f->id, f->position));
 }
 
 /* True: the fragment may be deleted. */
 static bool release(struct retirement *r, const struct chunk_id *id)
 {
+    struct buf footer = {0};
+    struct fragment_footer f;
+
     if (coroutine_is_cancelled(r->co)) return false;
     if (!chunk_group_get(r->co, r->member->dir.group, &r->group)) return true; /* no pool has it */
-    erasure_set holders = find_holders(r, id);
-    return count_of(holders) >= r->group.code.data || MUTANT(former_member_deletes_unchecked) ||
-           release_scarce(r, id, holders);
+    bool has_footer = !member_read_footer(r->co, r->member, id, &footer) &&
+                      fragment_footer_decode(buf_str(&footer), &f);
+    bool is_released = has_footer ? release_with_footer(r, &f, buf_str(&footer))
+                                  : release_without_footer(r, id);
+    buf_done(&footer);
+    return is_released;
 }
 
 enum pass_result retire_pass(struct coroutine *co, struct member *m)

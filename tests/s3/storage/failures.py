@@ -15,6 +15,7 @@ from lib.s3 import KIB, MIB, S3Cluster, data, fill, read, refused, same, upload_
 SIZES = [100, 65 * KIB, 256 * KIB, 256 * KIB + 1, MIB + 17, 9 * MIB]
 CHUNKS = 5
 HANDED_OVER = "a former member has handed over a missing fragment"
+KEPT = "a former member keeps a damaged fragment"
 
 
 def flip_bit(path, offset):
@@ -191,39 +192,68 @@ def footerless_and_drained(directory):
         verify(cluster.s3(attempts=2), box, bodies)
 
 
-def drain_last_copies(directory, destroy, moves_wait):
-    """Drains a node whose failed disk has the last copies, and then brings that disk back."""
+def drain_last_copies(cluster, destroy, moves_wait=False, without_footer=()):
+    """Drains node 3, whose failed disk has the last copies, and then brings that disk back."""
+    node = cluster.node(3)
+    waiting = {path.parent for path in cluster.fragments(node) if moves_wait}
+    others = set(cluster.fragments()) - set(cluster.fragments(node))
+    break_disk(node)
+    for path in others:
+        destroy(path)
+    for path in without_footer:
+        flip_bit(Path(node.dir, "chunks.failed", path.parent.name, path.name), -1)
+    cluster.add_node().start()
+    cluster.drain(node.id)
+    wait_until(lambda: cluster.replicas_on(node) <= len(waiting), "all other groups have moved",
+               0.2)
+    Path(node.dir, "chunks").unlink()
+    Path(node.dir, "chunks.failed").rename(Path(node.dir, "chunks"))
+
+
+@contextlib.contextmanager
+def three_objects(directory):
+    """The last object's file has exactly 256 KiB, so a copy of that file ends with an empty
+    piece."""
     with S3Cluster(directory, settings=["chunk-groups=16", "moves-per-node=4"]) as cluster:
         cluster.start()
         box, node = cluster.bucket("copies"), cluster.node(3)
-        bodies = fill(cluster.s3(), box, [65 * KIB, MIB, 3 * MIB])
+        bodies = fill(cluster.s3(), box, [255 * KIB, 3 * MIB], "a")
+        cluster.wait_repaired(6)
+        overhead = min(path.stat().st_size for path in cluster.fragments(node)) - 255 * KIB
+        bodies |= fill(cluster.s3(), box, [256 * KIB - overhead], "b")
         cluster.wait_repaired(9)
-        waiting = {path.parent for path in cluster.fragments(node) if moves_wait}
-        others = set(cluster.fragments()) - set(cluster.fragments(node))
-        break_disk(node)
-        for path in others:
-            destroy(path)
-        cluster.add_node().start()
-        cluster.drain(node.id)
-        wait_until(lambda: cluster.replicas_on(node) <= len(waiting),
-                   "all other groups have moved", 0.2)
-        Path(node.dir, "chunks").unlink()
-        Path(node.dir, "chunks.failed").rename(Path(node.dir, "chunks"))
-        wait_until(lambda: not cluster.fragments(node), "the node has no fragment", 0.2)
-        verify(cluster.s3(attempts=2), box, bodies)
-        cluster.wait_repaired(9)
-        if moves_wait:
-            expect(HANDED_OVER not in node.log(), "a move has ended without the failed disk")
-        else:
-            wait_until(lambda: HANDED_OVER in node.log(), "the node logs a warning")
+        expect(256 * KIB in {path.stat().st_size for path in cluster.fragments(node)},
+               "no file has 256 KiB")
+        yield cluster, box, bodies
 
 
 def last_copy_on_failed_disk(directory):
-    drain_last_copies(directory, lambda path: path.write_bytes(b""), moves_wait=True)
+    with three_objects(directory) as (cluster, box, bodies):
+        drain_last_copies(cluster, lambda path: path.write_bytes(b""), moves_wait=True)
+        wait_until(lambda: not cluster.fragments(cluster.node(3)), "the node has no fragment", 0.2)
+        verify(cluster.s3(attempts=2), box, bodies)
+        cluster.wait_repaired(9)
+        expect(HANDED_OVER not in cluster.node(3).log(), "a move has ended without the failed disk")
 
 
 def last_copy_at_former_member(directory):
-    drain_last_copies(directory, Path.unlink, moves_wait=False)
+    with three_objects(directory) as (cluster, box, bodies):
+        drain_last_copies(cluster, Path.unlink)
+        wait_until(lambda: not cluster.fragments(cluster.node(3)), "the node has no fragment", 0.2)
+        verify(cluster.s3(attempts=2), box, bodies)
+        cluster.wait_repaired(9)
+        wait_until(lambda: HANDED_OVER in cluster.node(3).log(), "the node logs a warning")
+
+
+def last_copy_without_footer(directory):
+    with three_objects(directory) as (cluster, box, bodies):
+        node = cluster.node(3)
+        largest = max(cluster.fragments(node), key=lambda path: path.stat().st_size)
+        drain_last_copies(cluster, Path.unlink, without_footer=[largest])
+        wait_until(lambda: KEPT in node.log(), "the node logs a warning")
+        wait_until(lambda: list(cluster.fragments(node)) == [largest], "one fragment stays", 0.2)
+        cluster.s3().delete_object(Bucket=box, Key=max(bodies, key=lambda key: len(bodies[key])))
+        wait_until(lambda: not cluster.fragments(node), "the node has no fragment", 0.2)
 
 
 @contextlib.contextmanager
@@ -388,6 +418,7 @@ CASES = [
     ("a move keeps a fragment whose chunk has no intact footer", footerless_and_drained),
     ("a move waits for a failed disk with the last intact fragment", last_copy_on_failed_disk),
     ("a former member hands over the last fragment of a chunk", last_copy_at_former_member),
+    ("a former member keeps the last fragment if its footer is damaged", last_copy_without_footer),
     ("a node whose chunk disk fails can be drained, and gets no fragments", failed_disks),
     ("a drain under load loses nothing", drained),
     ("a node with an empty disk gets its fragments back", replaced),
