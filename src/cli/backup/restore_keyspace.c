@@ -228,30 +228,35 @@ static bool spare_default(struct restore *r, struct restore_task *t)
                         "--no-staging to keep no original");
 }
 
-bool restore_prepare(struct restore *r, struct restore_task *t)
+/* The call's answer is the latest look-up of the keyspace. */
+static bool prepare_existing(struct restore *r, struct restore_task *t, bool replaces)
 {
     const struct json *here = &r->call->answer;
-
-    if (!keyspace_get(r->call, t->into.name)) return false;
-    bool existed = keyspace_item(here, 0, t->into.name);
-    if (!existed && !create(r, t)) return false;
-    if (t->is_new) {
-        t->gets_settings = true;
-        return restore_inherit(&t->into, &t->source, true);
-    }
-    if (!existed && !keyspace_get(r->call, t->into.name)) return false;
     u32 there = keyspace_item(here, 0, t->into.name);
+
     if (!there)
         return restore_fail(r, "the name %.*s is in use: run the command again, or use --as NAME",
                             STR_ARG(t->into.name));
     bool is_implicit = (restore_is_default(t) && r->is_whole) ||
                        str_equal(json_get_str(here, there, "model"), STR("etcd"));
     t->gets_settings = is_implicit && restore_keyspace_is_untouched(here, there);
-    t->into.replaces = existed && backup_flags(r->call)->replace;
+    t->into.replaces = replaces;
     if (!restore_settings_fit(r, t)) return false;
     if (!t->gets_settings && !report_kept_settings(r, t)) return false;
-    if (t->into.replaces && restore_is_default(t)) return spare_default(r, t);
-    return t->into.replaces || is_empty(r, t, there);
+    if (replaces && restore_is_default(t)) return spare_default(r, t);
+    return replaces || is_empty(r, t, there);
+}
+
+bool restore_prepare(struct restore *r, struct restore_task *t)
+{
+    if (!keyspace_get(r->call, t->into.name)) return false;
+    if (keyspace_item(&r->call->answer, 0, t->into.name))
+        return prepare_existing(r, t, backup_flags(r->call)->replace);
+    if (!create(r, t)) return false;
+    if (!t->is_new) /* --replace was not meant for a keyspace that a client has just created */
+        return keyspace_get(r->call, t->into.name) && prepare_existing(r, t, false);
+    t->gets_settings = true;
+    return restore_inherit(&t->into, &t->source, true);
 }
 
 /* Takes the description out of *set if the cluster's format level has none. */
