@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 import hung_log
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
+from lib.kafka_wire import Error
 from lib.report import expect, run_cases, wait_until
 from slow_disks import SlowDisks
 
@@ -85,6 +86,20 @@ def slow_disks_move_nothing(folder: str) -> None:
             expect(moves <= 1, f"leadership moved {moves} times with writes of {ms} ms")
 
 
+def long_request_outlasts_one_timeout(folder: str) -> None:
+    """The broker works on 32 groups at a time, so this request needs 40 flushes in turn."""
+    def delete(count: int) -> set[int]:
+        reply = cluster.call("DeleteGroups", 2, groups_names=[f"g{i}" for i in range(count)])
+        return {result.error_code for result in reply.results}
+
+    with SlowDisks(os.path.join(folder, "long"), nodes=1) as cluster:
+        cluster.start()
+        wait_until(lambda: delete(1) == {Error.GROUP_ID_NOT_FOUND}, "the coordinator exists")
+        cluster.delay(cluster.node(1), 200)
+        errors = delete(40 * 32)
+        expect(errors == {Error.GROUP_ID_NOT_FOUND}, f"the errors are {errors}")
+
+
 def parked_saga_is_shown(folder: str) -> None:
     with Cluster(os.path.join(folder, "sagas"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
@@ -111,6 +126,8 @@ if __name__ == "__main__":
         ("the log tails of many partitions share one budget", tails_share_a_budget),
         ("a leader with a slow disk hands over until the disk is well", slow_leader_hands_over),
         ("leadership stays where it is when all disks are slow", slow_disks_move_nothing),
+        ("DeleteGroups reaches each of many groups on a slow disk",
+         long_request_outlasts_one_timeout),
         *hung_log.CASES,
         ("a parked saga shows in metrics and status", parked_saga_is_shown),
     ])

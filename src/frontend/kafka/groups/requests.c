@@ -212,15 +212,17 @@ struct coordinator_profile kafka_group_profile(struct kafka_call *call, i32 sess
 
 /* ---- requests about many groups ---- */
 
+/* Each batch has the time of a whole request. Once a batch has used that up, the rest fail at once. */
 static void continue_batch(struct kafka_call *call)
 {
     struct kafka_group_batch *batch = call->state;
     u64 end = u64_min(batch->count, batch->next + BATCH_GROUPS);
+    nanos now = call->frontend->self->now;
 
+    if (batch->next && now < call->deadline) call->deadline = now + KAFKA_REQUEST_TIME;
     for (u32 steps = 0; steps < BATCH_STEPS && batch->next < end;)
         steps += batch->start(call, batch->next++);
-    if (batch->next < batch->count)
-        kafka_sleep_until(call, call->frontend->self->now + 1, NULL, NULL);
+    if (batch->next < batch->count) kafka_sleep_until(call, now + 1, NULL, NULL);
     kafka_then(call, batch->next < batch->count ? continue_batch : batch->finish);
 }
 
