@@ -238,8 +238,13 @@ class Brokers:
             wait_until(lambda node=node: lists_all(node), f"node {node.id} lists all brokers", 0.05)
 
     def topic_metadata(self, topic, at=None):
-        return self.call("Metadata", 12, at=at, topics=[{"name": topic}],
-                         allow_auto_topic_creation=False).topics[0]
+        """A starting node closes the connection until it knows the topic. Clients ask again."""
+        def attempt():
+            with contextlib.suppress(kafka_wire.Closed):
+                return self.call("Metadata", 12, at=at, topics=[{"name": topic}],
+                                 allow_auto_topic_creation=False).topics
+
+        return wait_until(attempt, f"a node answers Metadata for {topic}", 0.005)[0]
 
     def create_topic(self, name, partitions=1, replicas=-1, configs=None):
         """Returns the topic's id, when every running node knows a leader of each partition."""
