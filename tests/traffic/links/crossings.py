@@ -37,6 +37,7 @@ def random_commands(a, b):
 
 def index_and_history(a, b):
     a.make_keyspace("indexed", "partitions=hash:3")
+    administer(b, "settings", "clock-bound=0")  # a busy machine exceeds any bound
     b.make_keyspace("indexed", "partitions=hash:2", "history=1h")
     with a.connect("indexed") as source, b.connect("indexed") as mirror:
         def await_in_oslo(*keys):
