@@ -115,8 +115,9 @@ def existing_data(hub, edge):
         side.make_keyspace("stock", *EVENTUAL)
     large = os.urandom(15 << 20)
     with relays(hub), hub.connect("stock") as far, edge.connect("stock") as near:
-        far.pipeline([("SET", f"k{n}", n) for n in range(3000)] + [("INCRBY", "n", 5)])
-        near.pipeline([("SET", "old", large), ("INCRBY", "n", 2)])
+        equal(set(far.pipeline([("SET", f"k{n}", n) for n in range(3000)])), {"OK"}, "the replies")
+        equal((far.must("INCRBY", "n", 5), near.must("INCRBY", "n", 2)), (5, 2), "the counters")
+        near.must("SET", "old", large)
         edge.refuses("keep=yes", *link_words(hub, "stock"))
         make_link(hub, edge, "stock", "keep=yes", "forget-after=1h")
         near.must("SET", "new", large)
