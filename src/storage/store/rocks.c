@@ -459,6 +459,7 @@ err rocks_open_database(struct rocks *r)
         r->db = rocksdb_open(r->options, r->dir, &text);
     }
     err e = rocks_err(r, text);
+    if (!e) room_note_manifest(r);
     if (!e) e = rocks_empty_sst_dir(r); /* now that the lock of dir is ours */
     if (!e) e = rocks_sync_parent(r->dir);
     if (!e) e = leave_number_zero(r);

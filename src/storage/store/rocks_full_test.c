@@ -159,7 +159,7 @@ static bool takes_writes(struct kvs *k)
 }
 
 /* RocksDB recovers by itself from a compaction whose manifest found no space, and writes another one. */
-TEST(rocks, after_a_compaction_without_space_no_rows_go_over_others)
+static void write_after_recovery(bool is_first_write)
 {
     struct test_dir dir;
     char before[32], now[32];
@@ -168,6 +168,10 @@ TEST(rocks, after_a_compaction_without_space_no_rows_go_over_others)
     full.from = 0;
     struct kvs *k = open_rocks(&dir);
     for (u32 g = 1; g <= 3; g++) CHECK_OK(write_generation(k, g));
+    if (is_first_write) {
+        k->ops->close(k);
+        k = open_rocks(&dir);
+    }
     read_current(&dir, before);
     full.with = ENOSPC;
     full.on = "MANIFEST";
@@ -194,6 +198,9 @@ TEST(rocks, after_a_compaction_without_space_no_rows_go_over_others)
     test_dir_remove(&dir);
 }
 
+TEST(rocks, after_a_compaction_without_space_no_rows_go_over_others) { write_after_recovery(false); }
+TEST(rocks, a_compaction_without_space_may_precede_the_first_write) { write_after_recovery(true); }
+
 /* In memory, where there is such a place: all of these are syncs. */
 __attribute__((constructor)) static void work_in_memory(void)
 {
@@ -201,6 +208,7 @@ __attribute__((constructor)) static void work_in_memory(void)
 }
 
 TEST_MAIN(RUN(rocks, after_a_compaction_without_space_no_rows_go_over_others),
+          RUN(rocks, a_compaction_without_space_may_precede_the_first_write),
           RUN(rocks, no_space_at_the_kth_write_or_sync_of_the_manifest_loses_nothing),
           RUN(rocks, no_space_at_the_kth_write_or_sync_of_any_file_loses_nothing),
           RUN(rocks, no_space_for_a_while_loses_nothing))

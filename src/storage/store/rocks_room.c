@@ -63,6 +63,11 @@ static bool look_at_manifest(const struct rocks *r, struct room_mark *out)
     return true;
 }
 
+void room_note_manifest(struct rocks *r)
+{
+    if (!look_at_manifest(r, &r->mark)) r->mark.manifest[0] = 0;
+}
+
 err room_before_ingest(struct rocks *r)
 {
     char before[sizeof r->mark.manifest];
@@ -71,7 +76,7 @@ err room_before_ingest(struct rocks *r)
     if (r->stuck) return ERR_START_AGAIN;
     if (!has_proof(r, rocks_free_bytes(r) < FREE_BYTES ? FREE_BYTES : PROOF_BYTES)) return ERR_NO_SPACE;
     memcpy(before, r->mark.manifest, sizeof before);
-    if (!look_at_manifest(r, &r->mark)) r->mark.manifest[0] = 0;
+    room_note_manifest(r);
     /* A compaction failed and there is another manifest: that is how RocksDB recovers from one without space. */
     rocksdb_property_int(r->db, "rocksdb.background-errors", &failures);
     bool recovered = failures != r->compactions_failed && before[0] && strcmp(before, r->mark.manifest);

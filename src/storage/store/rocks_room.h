@@ -5,6 +5,9 @@
 
 bool room_to_open(const struct rocks *r);
 
+/* Call after each open: a compaction may fail, and RocksDB recover, before the first ingest. */
+void room_note_manifest(struct rocks *r);
+
 /* May an ingest begin? Its files are written; what follows is small, and must not fail. ERR_NO_SPACE: nothing was touched, try again
  * later. ERR_START_AGAIN: not before the database was opened anew. */
 MUST_USE err room_before_ingest(struct rocks *r);
