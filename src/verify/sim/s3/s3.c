@@ -180,8 +180,7 @@ static void run_phase(struct world *w, enum sim_s3_phase phase,
     w->s3->code = "1+1";
     /* A write whose client gave up may have taken effect after the deletion of its object. */
     if (phase == SIM_S3_DELETING) w->s3->keys_done = w->s3->buckets_done = 0;
-    run_while_missing(w, PHASE_MAX / 2, missing);
-    if (!w->stopped && missing(w))
+    if (!run_while_missing(w, PHASE_MAX / 2, missing) && !w->stopped)
         world_violation(w, "s3: %llu s after healing, %s",
                         (unsigned long long)(PHASE_MAX / NANOS_SEC), missing(w));
 }
