@@ -227,21 +227,23 @@ def three_objects(directory):
         yield cluster, box, bodies
 
 
+def expect_all_copies_moved(cluster, box, bodies):
+    wait_until(lambda: not cluster.fragments(cluster.node(3)), "the node has no fragment", 0.2)
+    verify(cluster.s3(attempts=2), box, bodies)
+    cluster.wait_repaired(9)
+
+
 def last_copy_on_failed_disk(directory):
     with three_objects(directory) as (cluster, box, bodies):
         drain_last_copies(cluster, lambda path: path.write_bytes(b""), moves_wait=True)
-        wait_until(lambda: not cluster.fragments(cluster.node(3)), "the node has no fragment", 0.2)
-        verify(cluster.s3(attempts=2), box, bodies)
-        cluster.wait_repaired(9)
+        expect_all_copies_moved(cluster, box, bodies)
         expect(HANDED_OVER not in cluster.node(3).log(), "a move has ended without the failed disk")
 
 
 def last_copy_at_former_member(directory):
     with three_objects(directory) as (cluster, box, bodies):
         drain_last_copies(cluster, Path.unlink)
-        wait_until(lambda: not cluster.fragments(cluster.node(3)), "the node has no fragment", 0.2)
-        verify(cluster.s3(attempts=2), box, bodies)
-        cluster.wait_repaired(9)
+        expect_all_copies_moved(cluster, box, bodies)
         wait_until(lambda: HANDED_OVER in cluster.node(3).log(), "the node logs a warning")
 
 
