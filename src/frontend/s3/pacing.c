@@ -8,6 +8,7 @@
 #define WAIT_CONTENDED    (5 * NANOS_MS) /* while others wait for a grant */
 #define FAST_INPUT_BYTES  MIB
 #define OUTPUT_STEP_BYTES (128 * KIB) /* what a stalled reader leaves unsent */
+#define LARGE_STEP_BYTES  MIB         /* the same, while few transfers are parked */
 #define LIST_STEP_ITEMS   64
 #define STACK_BYTES       (32 * KIB) /* that a coroutine has touched */
 
@@ -61,12 +62,12 @@ enum s3_error s3_reserve(struct s3_call *call, size_t bytes)
     return s3_keep_alive(call);
 }
 
-static void park(struct s3_call *call)
+static void park(struct s3_call *call, size_t output_bytes)
 {
     limit_input(call, 0);
     size_t held = call->buffers ? call->buffers->shrink(call->buffers) : call->reserved_bytes;
     buf_shrink(&call->input);
-    held += size_max(call->input.len, call->input_ended ? OUTPUT_STEP_BYTES : S3_INPUT_BYTES);
+    held += size_max(call->input.len, call->input_ended ? output_bytes : S3_INPUT_BYTES);
     if (call->http) held += call->http->stream.in.len;
     transfer_park(&call->transfer, held + STACK_BYTES);
 }
@@ -83,7 +84,7 @@ static void resume(struct s3_call *call)
 void s3_yield(struct s3_call *call)
 {
     if (!transfer_should_yield(&call->transfer)) return;
-    park(call);
+    park(call, OUTPUT_STEP_BYTES);
     resume(call);
 }
 
@@ -107,7 +108,7 @@ enum s3_error s3_await_input(struct s3_call *call, size_t bytes, nanos until)
     if (call->http && !call->input_ended && call->input.len < call->input_max)
         http_conn_resume(call->http);
     if (call->is_slow && call->transfer.granted_bytes) {
-        park(call);
+        park(call, OUTPUT_STEP_BYTES);
         nanos parked_at = coroutine_now(call->co);
         await(call, has_input, input_deadline(call, until));
         if (is_gone(call)) return S3_CLIENT_GONE;
@@ -129,11 +130,11 @@ static bool has_output_room(const struct s3_call *call)
     return !call->http->stream.unsent && call->http->stream.out.len < OUTPUT_STEP_BYTES;
 }
 
-static void await_output_room(struct s3_call *call)
+static void await_output_room(struct s3_call *call, size_t output_bytes)
 {
     env_flush(call->frontend->self->env, &call->http->stream);
     bool parks = !await_briefly(call, has_output_room);
-    if (parks) park(call);
+    if (parks) park(call, output_bytes);
     await(call, has_output_room, NANOS_NEVER);
     if (parks) resume(call); /* a cache's fill continues without its client */
 }
@@ -142,13 +143,18 @@ enum s3_error s3_write_rest(struct s3_call *call, str *rest)
 {
     while (!is_gone(call) && rest->len) {
         if (!has_output_room(call)) {
-            await_output_room(call);
+            await_output_room(call, OUTPUT_STEP_BYTES);
             continue;
         }
-        size_t bytes = size_min(rest->len, OUTPUT_STEP_BYTES - call->http->stream.out.len);
+        size_t buffered = call->http->stream.out.len;
+        bool is_large = transfer_may_hold_more(&call->transfer);
+        size_t step = is_large ? LARGE_STEP_BYTES : OUTPUT_STEP_BYTES;
+        size_t bytes = size_min(rest->len, step - buffered);
         call->frontend->stats.bytes_out += bytes;
         http_conn_write(call->http, str_from(rest->at, bytes));
         *rest = str_from(rest->at + bytes, rest->len - bytes);
+        /* Also after the last step, so that a stalled reader's output counts as parked memory. */
+        if (buffered + bytes > OUTPUT_STEP_BYTES) await_output_room(call, buffered + bytes);
     }
     return is_gone(call) ? S3_CLIENT_GONE : s3_keep_alive(call);
 }

@@ -7,6 +7,7 @@
 
 #define FIRST_WAIT_MAX (10 * NANOS_SEC)
 #define TURN_TIME      NANOS_SEC
+#define AMPLE_DIVISOR  32 /* parked memory is ample below its limit divided by this */
 
 struct waiter {
     struct list link;
@@ -93,6 +94,13 @@ void transfer_end(struct transfer *t)
     count(t, 0, 0);
     owner_release(t->owner);
     t->owner = NULL;
+}
+
+bool transfer_may_hold_more(const struct transfer *t)
+{
+    if (!t->granted_bytes) return false;
+    const struct objects *o = objects_of(t->co);
+    return o->memory.parked < o->memory.limit[MEMORY_PARKED] / AMPLE_DIVISOR;
 }
 
 bool transfer_has_waiters(const struct transfer *t)

@@ -23,5 +23,8 @@ void transfer_park(struct transfer *t, size_t held_bytes);
 MUST_USE bool transfer_resume(struct transfer *t, size_t bytes); /* false: cancelled */
 void transfer_end(struct transfer *t);                           /* in any state */
 
+/* The transfer has a grant, and parked transfers use so little memory that it may park with a larger buffer. */
+bool transfer_may_hold_more(const struct transfer *t);
+
 bool transfer_has_waiters(const struct transfer *t);  /* others wait for a grant */
 bool transfer_should_yield(const struct transfer *t); /* ... and this one has had its turn */

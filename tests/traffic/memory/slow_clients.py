@@ -76,6 +76,22 @@ def parked_transfers(directory):
         expect(all(reply.read() == large for reply in downloads), "a download differs")
 
 
+def many_parked_downloads(directory):
+    """If each kept a large buffer, they would exceed the 32 MiB for parked transfers."""
+    body = data(MIB)
+    flags = [*LONG_REQUEST_TIMEOUT, "--memory", "128MB"]
+    with FourProtocols(directory, 1, flags) as cluster, contextlib.ExitStack() as stack:
+        cluster.start()
+        cluster.make_keyspace("box", "model=bucket", "replicas=1")
+        wait_until(lambda: try_put(cluster, body), "the bucket takes an object")
+        downloads = []
+        for _ in range(60):
+            down = narrow_socket(stack, cluster.s3_port())
+            down.sendall(s3_request(cluster, "GET", "/box/a"))
+            downloads.append(response(down))
+        expect(all(reply.read() == body for reply in downloads), "a download differs")
+
+
 def try_put(cluster, body):
     with contextlib.closing(cluster.s3_connection()) as c:
         return cluster.try_s3(c, "PUT", "/box/a", body).status == 200
@@ -170,6 +186,7 @@ def crowd(protocol, directory):
 
 CASES = [
     ("stalled S3 transfers block no other, and end with the right bytes", parked_transfers),
+    ("only the first few downloads that stop keep a large buffer", many_parked_downloads),
     *(
         (f"{name}: a fast client is served beside 1,000 slow ones", functools.partial(crowd, of))
         for name, of in {"Redis": of_redis, "etcd": of_etcd, "Kafka": of_kafka, "S3": of_s3}.items()
