@@ -7,12 +7,15 @@
 #include "base/mutant.h"
 
 #define SLOW_FOR (60 * NANOS_SEC) /* a clock that falls behind twice within this time; for as long after */
+#define LATE_FOR (60 * NANOS_SEC) /* a late PING gives its sender a grace period for so long */
+
+enum { GRACE_LEASES = 2 };
 
 struct given { /* our promise to a peer */
     bool stands;
     u32 boot;      /* of the life it was made to */
     u32 withdrawn; /* w; grows, and is raised before anything that a promise forbids */
-    nanos until;
+    nanos renewed_at, until;
     nanos asked; /* for so long this life of the peer wants promises; 0: it has not said */
 };
 
@@ -31,6 +34,7 @@ struct pair {
     u32 boot; /* 0: not met */
     bool shared;
     nanos ping_due;
+    nanos late_until;
     struct given given;
     struct received received;
 };
@@ -113,6 +117,14 @@ static void send(struct live *l, const struct pair *p, struct live_message m,
     out->send[out->send_count++] = m;
 }
 
+/* The additional silence that this node tolerates if it last heard the peer at `heard_at`. A late
+ * PING shows that one of the two nodes, or the network, is overloaded. An election would not help. */
+static nanos grace_period(const struct live *l, const struct pair *p, nanos heard_at)
+{
+    if (MUTANT(late_peer_gets_no_grace)) return 0;
+    return heard_at < p->late_until ? GRACE_LEASES * l->options.lease : 0;
+}
+
 /* ---- what we give ---- */
 
 static void withdraw(struct live *l, struct pair *p, struct live_actions *out)
@@ -169,6 +181,8 @@ static void on_ping(struct live *l, struct pair *p, const struct live_message *m
     /* The life on another disk may be at work still: one promise at a time. */
     if (g->stands && g->boot != p->boot) return;
     if (lease) {
+        if (g->stands && now > g->renewed_at + m->lease / 2) p->late_until = now + LATE_FOR;
+        g->renewed_at = now;
         g->until = g->stands ? u64_max(g->until, now + lease) : now + lease;
         g->stands = true;
         g->boot = p->boot;
@@ -274,6 +288,7 @@ static void on_met(struct live *l, const struct live_event *ev, struct live_acti
     if (ev->other_disk && p->given.stands)
         p->given.boot = 0; /* to nobody any more, until its time */
     p->given.asked = 0;
+    p->late_until = 0;
     p->boot = ev->boot;
 }
 
@@ -304,9 +319,10 @@ static void note_absence(struct live *l, nanos now)
     l->ticked_at = now;
 }
 
-static bool is_over(const struct live *l, const struct pair *p, nanos now)
+static nanos withdrawal_time(const struct live *l, const struct pair *p)
 {
-    return p->given.stands && now >= p->given.until && now >= l->spared_until;
+    if (!p->given.stands) return NANOS_NEVER;
+    return u64_max(p->given.until + grace_period(l, p, p->given.until), l->spared_until);
 }
 
 static void on_tick(struct live *l, nanos now, struct live_actions *out)
@@ -314,7 +330,7 @@ static void on_tick(struct live *l, nanos now, struct live_actions *out)
     note_absence(l, now);
     for (u32 i = 0; i < l->count; i++) {
         struct pair *p = &l->pairs[i];
-        if (is_over(l, p, now)) withdraw(l, p, out);
+        if (now >= withdrawal_time(l, p)) withdraw(l, p, out);
         if (p->received.counts && now >= p->received.until) {
             p->received.counts = false;
             l->stats.lost++;
@@ -344,7 +360,7 @@ nanos live_deadline(const struct live *l)
     for (u32 i = 0; i < l->count; i++) {
         const struct pair *p = &l->pairs[i];
         if (p->shared && p->boot) at = u64_min(at, p->ping_due);
-        if (p->given.stands) at = u64_min(at, u64_max(p->given.until, l->spared_until));
+        at = u64_min(at, withdrawal_time(l, p));
         if (p->received.counts) at = u64_min(at, p->received.until);
     }
     return at;
@@ -393,7 +409,8 @@ struct live_support live_received(const struct live *l, node_id peer)
                                  .epoch = epoch_of(p->boot, p->received.withdrawn),
                                  .until = p->received.until,
                                  .asked = p->received.asked,
-                                 .lease = p->received.lease};
+                                 .lease = p->received.lease,
+                                 .grace = grace_period(l, p, p->received.asked)};
 }
 
 node_id live_outrun_by(const struct live *l, nanos now, bool *is_slow)

@@ -112,6 +112,7 @@ struct live_support {
     nanos until; /* by our clock; compare with a reading taken after the last receive */
     nanos asked; /* when the PING was sent that the newest PONG answered */
     nanos lease; /* the longest it has promised in this life: what it is silent for after each APPEND; 0: not known yet */
+    nanos grace; /* check-quorum waits this much longer, because a recent PING was late; no lease depends on it */
 };
 struct live_support live_received(const struct live *l, node_id peer);
 

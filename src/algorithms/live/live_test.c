@@ -160,6 +160,55 @@ TEST(live, goes_on_late_under_the_same_epoch_if_it_has_not_withdrawn)
     live_free(l);
 }
 
+/* After the last PING, which arrived at `at`, the promise ends exactly `silence` later. */
+static void check_withdrawal(struct live *l, nanos at, nanos silence)
+{
+    tick(l, at + silence - 1);
+    CHECK(live_given(l, 2));
+    CHECK(live_deadline(l) <= at + silence);
+    tick(l, at + silence);
+    CHECK_EQ(live_given(l, 2), 0);
+}
+
+/* The second PING arrives at 251 ms, which is more than half a lease after the first. */
+static struct live *live_with_late_peer(void)
+{
+    struct live *l = live_that_met(2, 9, 1000);
+
+    ping(l, 100 * MS);
+    ping(l, 251 * MS);
+    return l;
+}
+
+TEST(live, a_late_ping_gives_a_grace_period_but_no_longer_lease)
+{
+    struct live *l = live_with_late_peer();
+    CHECK_EQ(out.send[0].lease, 300 * MS);
+    pong(l, 260 * MS, 251 * MS, 1);
+    CHECK_EQ(live_received(l, 2).grace, 600 * MS);
+    CHECK(live_received(l, 2).until < 551 * MS);
+    check_withdrawal(l, 251 * MS, 900 * MS);
+    live_free(l);
+}
+
+TEST(live, the_grace_period_ends_after_a_minute_of_punctual_pings)
+{
+    struct live *l = live_with_late_peer();
+    nanos at = 251 * MS;
+    while (at < 61 * NANOS_SEC) ping(l, at += 150 * MS);
+    check_withdrawal(l, at, 300 * MS);
+    live_free(l);
+}
+
+TEST(live, a_restarted_peer_has_no_grace_period)
+{
+    struct live *l = live_with_late_peer();
+    step(l, (struct live_event){.now = 300 * MS, .kind = LIVE_MET, .peer = 2, .boot = 10});
+    receive(l, 500 * MS, (struct live_message){.kind = LIVE_PING, .from_boot = 10, .lease = 300 * MS});
+    check_withdrawal(l, 500 * MS, 300 * MS);
+    live_free(l);
+}
+
 TEST(live, who_was_away_itself_reads_first_what_came_meanwhile)
 {
     struct live *l = live_that_met(2, 9, 1000);
@@ -591,6 +640,9 @@ int main(void)
         RUN(live, tells_when_support_ends_and_when_it_comes_back),
         RUN(live, withdraws_after_its_promise_and_under_a_new_epoch),
         RUN(live, goes_on_late_under_the_same_epoch_if_it_has_not_withdrawn),
+        RUN(live, a_late_ping_gives_a_grace_period_but_no_longer_lease),
+        RUN(live, the_grace_period_ends_after_a_minute_of_punctual_pings),
+        RUN(live, a_restarted_peer_has_no_grace_period),
         RUN(live, who_was_away_itself_reads_first_what_came_meanwhile),
         RUN(live, promises_no_more_than_a_restart_would_wait),
         RUN(live, a_new_life_says_anew_how_long_its_leaders_count_on_an_answer),

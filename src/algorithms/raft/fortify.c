@@ -168,6 +168,11 @@ nanos fortify_heard_at(const struct raft *r, u32 slot)
     return support_of(r, slot).asked;
 }
 
+nanos fortify_grace(const struct raft *r, u32 slot)
+{
+    return MUTANT(check_quorum_ignores_grace) ? 0 : support_of(r, slot).grace;
+}
+
 nanos fortify_silence(const struct raft *r, u32 slot, nanos sent_at)
 {
     if (!r->options.liveness.from || MUTANT(leader_counts_its_own_lease)) return r->options.lease;

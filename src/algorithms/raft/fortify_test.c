@@ -320,6 +320,21 @@ TEST(fortify, a_leader_that_loses_the_support_of_a_quorum_steps_down_as_without_
     fixture_done(&f);
 }
 
+TEST(fortify, a_grace_period_delays_check_quorum_but_not_the_end_of_the_lease)
+{
+    struct fixture f = quiet_leader();
+    nodes.from[2].grace = 600 * MS;
+    f.now += 295 * MS;
+    tell_support(&f, 2);
+    tell_support(&f, 3);
+    CHECK(!raft_lease_holds(f.r, f.now));
+    tick_after(&f, 840 * MS);
+    CHECK(raft_is_leader(f.r));
+    tick_after(&f, 75 * MS);
+    CHECK(!raft_is_leader(f.r));
+    fixture_done(&f);
+}
+
 TEST(fortify, who_leaves_leadership_releases_everybody_until_they_say_so)
 {
     struct fixture f = fixture_new(supported("1/1"));
@@ -441,6 +456,7 @@ int main(void)
           RUN(fortify, a_leader_waits_an_election_timeout_to_be_fortified_again),
           RUN(fortify, a_peer_without_support_gets_heartbeats_and_the_others_none),
         RUN(fortify, a_leader_that_loses_the_support_of_a_quorum_steps_down_as_without_answers),
+        RUN(fortify, a_grace_period_delays_check_quorum_but_not_the_end_of_the_lease),
         RUN(fortify, who_leaves_leadership_releases_everybody_until_they_say_so),
         RUN(fortify, a_node_heard_after_the_latest_step_is_in_reach),
         RUN(fortify, while_members_change_both_halves_must_have_fortified),

@@ -290,6 +290,7 @@ struct raft_support {
     nanos asked; /* when what was answered last was sent */
     nanos since; /* what was sent before and answered proves nothing: our clock stood still */
     nanos lease; /* so long at least it elects nobody else after each APPEND that it answers; 0: not known */
+    nanos grace; /* check-quorum waits this much longer for an answer */
 };
 struct raft_liveness {
     void *context;

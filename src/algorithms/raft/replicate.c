@@ -291,6 +291,7 @@ static bool has_quorum(const struct raft *r)
         const struct progress *p = &l->peers[slot];
         nanos since = u64_max(l->since, p->since);
         heard[slot] = p->impaired && !p->accepts ? since : u64_max(replicate_heard_at(r, slot), since);
+        heard[slot] += fortify_grace(r, slot);
     }
     heard[ms->self] = r->now;
     return r->now < membership_supported(ms, heard) + r->options.election_timeout_max;

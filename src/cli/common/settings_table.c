@@ -153,7 +153,7 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_ELECTION_TIMEOUT] =
         {"election-timeout", KIND_DURATION, BOTH | PASSED_ON, "TIME", "300ms", 50 * NANOS_MS,
          60 * NANOS_SEC, timing,
-         "time without contact from the leader before followers start an election; the lease and the heartbeat scale with this value"},
+         "time without contact from the leader before followers start an election, or three times as long after late heartbeats; the lease and the heartbeat scale with this value"},
     [SET_HEARTBEAT] = {"heartbeat", KIND_DURATION, BOTH | PASSED_ON, "TIME", "60ms", 5 * NANOS_MS,
                        10 * NANOS_SEC, timing, "interval between the heartbeats of an idle leader"},
     [SET_MAX_OFFSET] = {"max-offset", KIND_DURATION, BOTH | PASSED_ON, "TIME", "5s", 10 * NANOS_MS,

@@ -15,7 +15,8 @@ static struct raft_support support_from(void *context, replica_id id)
     node_id node = members_node(p, id);
     if (!node || node == p->options.self) return (struct raft_support){0};
     struct live_support s = p->host.support_from(p->host.context, node);
-    return (struct raft_support){.epoch = s.epoch, .until = s.until, .asked = s.asked, .since = s.since, .lease = s.lease};
+    return (struct raft_support){
+        .epoch = s.epoch, .until = s.until, .asked = s.asked, .since = s.since, .lease = s.lease, .grace = s.grace};
 }
 
 static u64 support_given(void *context, replica_id id)

@@ -100,7 +100,8 @@ static inline struct raft_support support_from(void *context, replica_id id)
     const struct host *h = context;
     if (!h->live) return (struct raft_support){0};
     struct live_support s = live_received(h->live, id);
-    return (struct raft_support){.epoch = s.epoch, .until = s.until, .asked = s.asked, .since = s.since, .lease = s.lease};
+    return (struct raft_support){
+        .epoch = s.epoch, .until = s.until, .asked = s.asked, .since = s.since, .lease = s.lease, .grace = s.grace};
 }
 
 static inline u64 support_given(void *context, replica_id id)
