@@ -39,7 +39,8 @@ class SharedCluster(FourProtocols):
         return child.returncode == 0
 
     def redis(self, keyspace, *words):
-        with self.node(1).client() as c:
+        """Beside all other jobs on two slow cores, the Lua loop alone takes a minute or two."""
+        with self.node(1).client(5 * WATCHDOG) as c:
             c.must("SELECT", keyspace)
             return not isinstance(c.call(*words), RespError)
 
