@@ -18,6 +18,7 @@
 #include "cli/common/store_copy.h"
 #include "cli/start/tls_settings.h"
 #include "cli/common/values.h"
+#include "runtime/env/code_lock.h"
 #include "runtime/env/env_real.h"
 #include "runtime/env/injector.h"
 #include "runtime/reactor/reactors.h"
@@ -405,6 +406,7 @@ static int start(const struct settings *s, int argc, char **argv)
     int status = 1;
 
     heap_begin(&r.memory.heap);
+    code_lock();
     bool ok = env_log_level_parse(settings_text(s, SET_LOG_LEVEL), &options.log_level);
     assert(ok); /* a choice of the table */
     options.handles_hangup = options.has_log_thread = true;
