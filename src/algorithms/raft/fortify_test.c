@@ -335,6 +335,22 @@ TEST(fortify, a_grace_period_delays_check_quorum_but_not_the_end_of_the_lease)
     fixture_done(&f);
 }
 
+TEST(fortify, an_overloaded_leader_hands_over_only_if_its_disk_has_stopped)
+{
+    struct fixture f = quiet_leader();
+    CHECK_OK(propose(&f, 1, 10));
+    for (u32 i = 0; i < 50; i++) {
+        CHECK(!sent(&f, RAFT_TIMEOUT_NOW, 2));
+        support(2, 7, f.now);
+        nodes.from[2].grace = 600 * MS;
+        receive(&f, fortifies(2, &f, 7));
+        tick_after(&f, 60 * MS);
+    }
+    CHECK(sent(&f, RAFT_TIMEOUT_NOW, 2));
+    CHECK(f.out->events & RAFT_DISK_STALLED);
+    fixture_done(&f);
+}
+
 TEST(fortify, who_leaves_leadership_releases_everybody_until_they_say_so)
 {
     struct fixture f = fixture_new(supported("1/1"));
@@ -457,6 +473,7 @@ int main(void)
           RUN(fortify, a_peer_without_support_gets_heartbeats_and_the_others_none),
         RUN(fortify, a_leader_that_loses_the_support_of_a_quorum_steps_down_as_without_answers),
         RUN(fortify, a_grace_period_delays_check_quorum_but_not_the_end_of_the_lease),
+        RUN(fortify, an_overloaded_leader_hands_over_only_if_its_disk_has_stopped),
         RUN(fortify, who_leaves_leadership_releases_everybody_until_they_say_so),
         RUN(fortify, a_node_heard_after_the_latest_step_is_in_reach),
         RUN(fortify, while_members_change_both_halves_must_have_fortified),

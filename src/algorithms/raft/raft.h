@@ -265,6 +265,7 @@ enum raft_out_event {
     RAFT_RECOVERED = BIT(9),        /* it leads by RAFT_RECOVER: raft_config's newest recovery says what was kept */
     RAFT_ABANDONED = BIT(10),       /* the group was recovered to less than this replica has applied: it takes nothing
                                        but a snapshot of more, and is impaired until then */
+    RAFT_DISK_STALLED = BIT(11),    /* the leader has begun a transfer, because its disk has stopped */
 };
 
 struct raft_actions { /* carry these out from top to bottom; good until the next step */

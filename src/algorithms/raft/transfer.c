@@ -94,14 +94,16 @@ static bool others_have_space(const struct raft *r)
     return joint_has(r->membership.quorum, replicate_roomy_others(r));
 }
 
-/* Of slow disks now one is ahead, now another. Leadership would go round, unless the own one has really stopped. */
-static bool has_better_disk(const struct raft *r, replica_id id)
+/* Of slow disks now one is ahead, now another. Leadership would go round, unless the own one has really stopped.
+ * Overloaded processors delay the writes of healthy disks in the same way. */
+static bool has_better_disk(const struct raft *r, u32 slot)
 {
     enum { STOPPED_AFTER_TIMEOUTS = 5 };
     const struct raft_liveness *l = &r->options.liveness;
+    bool is_slow = l->disk_is_slow && l->disk_is_slow(l->context, r->membership.ids[slot]);
+    bool is_overloaded = fortify_grace(r, slot);
 
-    return !l->disk_is_slow || !l->disk_is_slow(l->context, id) ||
-           commit_disk_is_stalled(r, STOPPED_AFTER_TIMEOUTS);
+    return (!is_slow && !is_overloaded) || commit_disk_is_stalled(r, STOPPED_AFTER_TIMEOUTS);
 }
 
 /* A leader whose disk is full can only serve reads, and one whose disk stands still applies
@@ -120,12 +122,13 @@ static void hand_over_if_disk_fails(struct raft *r)
         if (slot == r->membership.self || !membership_is_voter(&r->membership, slot)) continue;
         if (p->full || p->impaired || !replicate_heard_recently(r, slot)) continue;
         if (p->match < most || (full && p->acked_sent <= r->election.full_since)) continue;
-        if (!full && !has_better_disk(r, r->membership.ids[slot])) continue;
+        if (!full && !has_better_disk(r, slot)) continue;
         best = r->membership.ids[slot];
         most = p->match + 1;
     }
     if (!best) return;
     TRACE(r, "own disk %s, that of %u works -> hand over", full ? "is full" : "stands still", best);
+    if (!full) r->out->events |= RAFT_DISK_STALLED;
     transfer_begin(r, best);
 }
 

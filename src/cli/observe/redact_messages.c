@@ -61,6 +61,7 @@ static const char *const whole[] = {
     "file descriptors run short",
     "follows part=",
     "founding the cluster ",
+    "hands leadership over: ",
     "joined as node ",
     "keyspace % cannot run",
     "leads part=",

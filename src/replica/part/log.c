@@ -142,6 +142,7 @@ static void carry_out(struct part *p, const struct raft_actions *a)
     if ((a->events & RAFT_LEADER_CHANGED) && raft_leader(p->raft)) tell(p, raft_is_leader(p->raft) ? "leads" : "follows");
     if (a->events) members_on_events(p, a->events);
     if (a->events & (RAFT_RECOVERED | RAFT_ABANDONED)) memory_on_events(p, a->events);
+    if (a->events & RAFT_DISK_STALLED) tell(p, "hands leadership over: a log write is overdue");
     if (a->events & RAFT_HEALED) tell(p, "replica healed");
 }
 
