@@ -47,7 +47,8 @@ from lib.report import WATCHDOG, Failed, Skip, expect, in_own_directory, run_cas
 
 ROOT = Path(cluster.ROOT)
 RUN_BY_OTHER_SUITES = {"install.md", "secure.md", "migrate.md", "migrate-etcd.md", "kubeadm.md",
-                       "migrate-kafka.md", "outbox.md", "encrypted-counters.md", "secret-sums.md"}
+                       "migrate-kafka.md", "outbox.md", "encrypted-counters.md", "secret-sums.md",
+                       "containers.md"}
 OTHER_SHELLS = {"bash", "shell", "console", "zsh", "shell-session"}
 LINKED_FOLDERS = ("bench", "docs", "examples", "share", "src", "tests", "tools")
 
