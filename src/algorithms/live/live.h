@@ -112,7 +112,8 @@ struct live_support {
     nanos until; /* by our clock; compare with a reading taken after the last receive */
     nanos asked; /* when the PING was sent that the newest PONG answered */
     nanos lease; /* the longest it has promised in this life: what it is silent for after each APPEND; 0: not known yet */
-    nanos grace; /* check-quorum waits this much longer, because a recent PING was late; no lease depends on it */
+    nanos grace; /* a recent PING was late: check-quorum waits this much longer, and a leader with a stalled disk
+                  * hands over later. No lease depends on it */
 };
 struct live_support live_received(const struct live *l, node_id peer);
 

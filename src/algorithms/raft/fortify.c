@@ -21,10 +21,10 @@
 #include "algorithms/raft/refortify.h"
 #include "base/mem.h"
 
-static struct raft_support support_from(const struct raft *r, replica_id id)
+static struct live_support support_from(const struct raft *r, replica_id id)
 {
     const struct raft_liveness *l = &r->options.liveness;
-    return l->from ? l->from(l->context, id) : (struct raft_support){0};
+    return l->from ? l->from(l->context, id) : (struct live_support){0};
 }
 
 static u64 support_given(const struct raft *r, replica_id id)
@@ -134,7 +134,7 @@ void fortify_ask(struct raft *r, u32 slot, struct raft_append *a)
     struct progress *p = &r->leading.peers[slot];
 
     if (p->impaired || r->transfer.target || r->transfer.void_lease_term == own_term(r)) return;
-    struct raft_support s = support_from(r, r->membership.ids[slot]);
+    struct live_support s = support_from(r, r->membership.ids[slot]);
     if (!s.epoch || s.until <= r->now) return;
     a->epoch = p->asked_epoch = s.epoch;
 }
@@ -148,13 +148,13 @@ void fortify_on_reply(struct raft *r, u32 slot, const struct raft_append_reply *
 }
 
 /* Its node's support of ours, if it has fortified this leader under it. */
-static struct raft_support support_of(const struct raft *r, u32 slot)
+static struct live_support support_of(const struct raft *r, u32 slot)
 {
     const struct progress *p = &r->leading.peers[slot];
-    struct raft_support none = {0};
+    struct live_support none = {0};
 
     if (!p->fortified || p->impaired) return none;
-    struct raft_support s = support_from(r, r->membership.ids[slot]);
+    struct live_support s = support_from(r, r->membership.ids[slot]);
     return s.epoch == p->fortified || MUTANT(fortification_of_an_old_epoch_counted) ? s : none;
 }
 
@@ -170,13 +170,13 @@ nanos fortify_heard_at(const struct raft *r, u32 slot)
 
 nanos fortify_grace(const struct raft *r, u32 slot)
 {
-    return MUTANT(check_quorum_ignores_grace) ? 0 : support_of(r, slot).grace;
+    return MUTANT(leader_ignores_grace) ? 0 : support_of(r, slot).grace;
 }
 
 nanos fortify_silence(const struct raft *r, u32 slot, nanos sent_at)
 {
     if (!r->options.liveness.from || MUTANT(leader_counts_its_own_lease)) return r->options.lease;
-    struct raft_support s = support_from(r, r->membership.ids[slot]);
+    struct live_support s = support_from(r, r->membership.ids[slot]);
     return sent_at < s.since ? 0 : s.lease;
 }
 
@@ -269,7 +269,7 @@ void fortify_finish_step(struct raft *r)
 
     if (LIKELY(!f->release_count) || r->now < f->release_due) return;
     for (u32 i = 0; i < f->release_count; i++) {
-        struct raft_support s = support_from(r, f->releases[i].to);
+        struct live_support s = support_from(r, f->releases[i].to);
         if (s.epoch != f->releases[i].epoch) { /* its node has withdrawn since, or started again */
             drop_release(f, i--);
             continue;
@@ -297,7 +297,7 @@ static void ask_again(struct raft *r, replica_id id)
 {
     u32 slot = membership_slot(&r->membership, id);
     if (r->election.role != RAFT_LEADER || slot == NO_SLOT || slot == r->membership.self) return;
-    struct raft_support s = support_from(r, id);
+    struct live_support s = support_from(r, id);
     if (!s.epoch || s.until <= r->now || s.epoch == r->leading.peers[slot].fortified) return;
     const struct progress *p = &r->leading.peers[slot];
     /* The latest reply of a fortifying peer may be hours old. */

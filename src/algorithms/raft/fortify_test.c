@@ -5,11 +5,11 @@
 #include "algorithms/raft/refortify.h"
 
 static struct {
-    struct raft_support from[6];
+    struct live_support from[6];
     u64 given[6];
 } nodes; /* by replica */
 
-static struct raft_support from(void *context, replica_id id)
+static struct live_support from(void *context, replica_id id)
 {
     (void)context;
     return nodes.from[id];
@@ -31,7 +31,7 @@ static struct fixture_setup supported(const char *log)
 
 static void support(replica_id id, u64 epoch, nanos asked)
 {
-    nodes.from[id] = (struct raft_support){
+    nodes.from[id] = (struct live_support){
         .epoch = epoch, .until = asked + 290 * MS, .asked = asked};
 }
 
@@ -252,7 +252,7 @@ TEST(fortify, a_fortification_of_an_epoch_that_was_withdrawn_counts_for_nothing)
     struct fixture f = quiet_leader();
     f.now += NANOS_SEC;
     support(2, 9, f.now); /* withdrawn, and given anew: node 2 may have voted in between */
-    nodes.from[3] = (struct raft_support){0};
+    nodes.from[3] = (struct live_support){0};
     CHECK(!raft_lease_holds(f.r, f.now));
     tell_support(&f, 2);
     CHECK(sent(&f, RAFT_APPEND, 2)->append.epoch); /* asked again, at once */

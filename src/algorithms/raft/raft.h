@@ -18,6 +18,7 @@
  * Entry payloads are shared buffers: the core holds a reference while the entry is in its tail. */
 #pragma once
 
+#include "algorithms/live/live.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/prng.h"
@@ -285,17 +286,9 @@ struct raft_actions { /* carry these out from top to bottom; good until the next
 
 /* Support between nodes as the host knows it now; with none of it (NULL) every group lives by its own
  * heartbeats. Same answers, same actions. */
-struct raft_support {
-    u64 epoch;   /* 0: none */
-    nanos until; /* by our clock */
-    nanos asked; /* when what was answered last was sent */
-    nanos since; /* what was sent before and answered proves nothing: our clock stood still */
-    nanos lease; /* so long at least it elects nobody else after each APPEND that it answers; 0: not known */
-    nanos grace; /* check-quorum waits this much longer for an answer */
-};
 struct raft_liveness {
     void *context;
-    struct raft_support (*from)(void *context, replica_id id); /* by its node, of ours */
+    struct live_support (*from)(void *context, replica_id id); /* by its node, of ours */
     u64 (*given)(void *context, replica_id id); /* the epoch in which our node supports its; 0: it does not */
     bool (*disk_is_slow)(void *context, replica_id id); /* of its node, lately. NULL: no disk is */
     /* Has its node room for these bytes of entries? If not, a later step asks again. NULL: always. */

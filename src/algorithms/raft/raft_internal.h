@@ -258,7 +258,7 @@ void fortify_ask(struct raft *r, u32 slot, struct raft_append *a);
 void fortify_on_reply(struct raft *r, u32 slot, const struct raft_append_reply *a);
 nanos fortify_until(const struct raft *r, u32 slot);    /* it elects nobody else before; 0: not known */
 nanos fortify_heard_at(const struct raft *r, u32 slot); /* by its node; 0: not so */
-nanos fortify_grace(const struct raft *r, u32 slot);    /* see raft_support */
+nanos fortify_grace(const struct raft *r, u32 slot);    /* see live_support */
 nanos fortify_silence(const struct raft *r, u32 slot, nanos sent_at); /* promised by the answer to that; 0: not known */
 bool fortify_is_settled(const struct raft *r, u32 slot); /* needs no heartbeat */
 bool fortify_is_quiet(const struct raft *r);

@@ -164,10 +164,10 @@ TEST(lease, counts_from_when_the_answered_message_was_sent) /* §6.4.1 */
     fixture_done(&f);
 }
 
-static struct raft_support promises(void *context, replica_id id)
+static struct live_support promises(void *context, replica_id id)
 {
     nanos lease = *(const nanos *)context;
-    return (struct raft_support){.lease = id == 2 ? lease : 0}; /* 3 has not said */
+    return (struct live_support){.lease = id == 2 ? lease : 0}; /* 3 has not said */
 }
 
 static u64 none_given(void *context, replica_id id)
@@ -193,10 +193,10 @@ TEST(lease, is_no_longer_than_what_the_follower_has_promised)
     fixture_done(&f);
 }
 
-static struct raft_support stopped(void *context, replica_id id)
+static struct live_support stopped(void *context, replica_id id)
 {
     (void)id;
-    return (struct raft_support){.lease = 300 * MS, .since = *(const nanos *)context};
+    return (struct live_support){.lease = 300 * MS, .since = *(const nanos *)context};
 }
 
 TEST(lease, counts_nothing_from_before_the_clock_stood_still)

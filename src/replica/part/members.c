@@ -9,14 +9,12 @@
 
 #include <stdio.h>
 
-static struct raft_support support_from(void *context, replica_id id)
+static struct live_support support_from(void *context, replica_id id)
 {
     const struct part *p = context;
     node_id node = members_node(p, id);
-    if (!node || node == p->options.self) return (struct raft_support){0};
-    struct live_support s = p->host.support_from(p->host.context, node);
-    return (struct raft_support){
-        .epoch = s.epoch, .until = s.until, .asked = s.asked, .since = s.since, .lease = s.lease, .grace = s.grace};
+    if (!node || node == p->options.self) return (struct live_support){0};
+    return p->host.support_from(p->host.context, node);
 }
 
 static u64 support_given(void *context, replica_id id)

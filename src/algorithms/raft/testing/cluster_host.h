@@ -95,13 +95,10 @@ struct host {
     u32 quarters;      /* its times are so many quarters of what was drawn for the seed */
 };
 
-static inline struct raft_support support_from(void *context, replica_id id)
+static inline struct live_support support_from(void *context, replica_id id)
 {
     const struct host *h = context;
-    if (!h->live) return (struct raft_support){0};
-    struct live_support s = live_received(h->live, id);
-    return (struct raft_support){
-        .epoch = s.epoch, .until = s.until, .asked = s.asked, .since = s.since, .lease = s.lease, .grace = s.grace};
+    return h->live ? live_received(h->live, id) : (struct live_support){0};
 }
 
 static inline u64 support_given(void *context, replica_id id)
