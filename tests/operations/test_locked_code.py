@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from lib.cluster import Cluster
+from lib.report import wait_until
 
 MIB = 2**20
 
@@ -21,5 +22,7 @@ def test_a_node_locks_all_of_its_code_or_none(tmp_path, prefix, is_locked):
     with Cluster(str(tmp_path), 1) as cluster:
         cluster.node(1).prefix = prefix
         mappings = Path(f"/proc/{cluster.start().pid}/smaps").read_text()
+        if not is_locked:
+            wait_until(lambda: "the code is not locked" in cluster.node(1).log(), "the node says so")
     flags = re.findall(r"^\S+ r-xp \S+ \S+ \S+ +/.*?^VmFlags:(.*?)$", mappings, re.M | re.S)
     assert {"lo" in each.split() for each in flags} == {is_locked}

@@ -108,6 +108,7 @@ static const char *const whole[] = {
     "the clock of another machine ",
     "the cluster has a new secret generation=",
     "the cluster is not founded yet",
+    "the code is not locked in memory, ",
     "the directory is an older copy ",
     "the directory's file ",
     "the event loop stalled ",

@@ -406,7 +406,7 @@ static int start(const struct settings *s, int argc, char **argv)
     int status = 1;
 
     heap_begin(&r.memory.heap);
-    code_lock();
+    bool is_code_locked = code_lock();
     bool ok = env_log_level_parse(settings_text(s, SET_LOG_LEVEL), &options.log_level);
     assert(ok); /* a choice of the table */
     options.handles_hangup = options.has_log_thread = true;
@@ -453,6 +453,8 @@ static int start(const struct settings *s, int argc, char **argv)
     } else {
         print_banner(&r, &config, dir, options.buffered, options.tls.admins == ENV_TLS_ON);
         warn_of_mount(r.env, dir);
+        if (!is_code_locked)
+            env_log(r.env, LOG_INFO, "the code is not locked in memory, so memory pressure can stall the node; allow that with ulimit -l 65536");
         notify_started(&config);
         status = run(&r);
         reactors_stop(r.reactors);

@@ -22,7 +22,9 @@ static int visit(struct dl_phdr_info *file, size_t size, void *context)
     return 0;
 }
 
-void code_lock(void)
+bool code_lock(void)
 {
-    if (dl_iterate_phdr(visit, &(bool){true})) dl_iterate_phdr(visit, &(bool){false});
+    if (!dl_iterate_phdr(visit, &(bool){true})) return true;
+    dl_iterate_phdr(visit, &(bool){false});
+    return false;
 }

@@ -3,5 +3,6 @@
 #pragma once
 
 /* A page is locked at its first use, so resident memory does not grow. If RLIMIT_MEMLOCK is too low
- * for all code, nothing is locked, which leaves the limit to the encryption keys. */
-void code_lock(void);
+ * for all code, nothing is locked, which leaves the limit to the encryption keys; the result is
+ * then false. */
+bool code_lock(void);
