@@ -96,24 +96,7 @@ else()
     target_compile_options(llhttp PRIVATE -w)
 endif()
 
-# Debian's Lua, in the program itself. Where it calls these functions of C it calls ours
-# (src/model/script/limits.h): they count what they do, and answer the same on every machine.
-if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
-    include(tools/lua.cmake)
-    set(LUA_STATIC $<TARGET_FILE:lua_source>)
-else()
-    find_library(LUA_STATIC liblua5.1.a REQUIRED)
-endif()
-set(lua_own ${CMAKE_BINARY_DIR}/liblua_own.a)
-foreach(name memcpy memcmp pow strcoll strtod strtoul)
-    list(APPEND lua_renamed --redefine-sym ${name}=script_lua_${name})
-endforeach()
-add_custom_command(OUTPUT ${lua_own} DEPENDS ${LUA_STATIC}
-                   COMMAND ${CMAKE_OBJCOPY} ${lua_renamed} ${LUA_STATIC} ${lua_own})
-add_custom_target(lua_own DEPENDS ${lua_own})
-add_library(lua INTERFACE)
-add_dependencies(lua lua_own)
-target_link_libraries(lua INTERFACE ${lua_own} m ${CMAKE_DL_LIBS})
+include(tools/lua.cmake)
 
 # The messages of the etcd API, as <etcd/NAME.pb-c.h>. Our warnings do not apply to generated code.
 find_program(PROTOC_C protoc-c REQUIRED)
