@@ -1,8 +1,9 @@
 #!/bin/sh
 # tools/setup.sh LIST...: make sure that what each tools/packages-LIST.txt
 # names is installed. As root it installs what is missing, by apt, and no service that comes along is
-# started, now or at boot; as an ordinary user it names the packages and the command. Does nothing,
-# quickly, when all is there; a command of a package's name that came from elsewhere will do.
+# started, now or at boot. To a user with sudo at a terminal it offers the same; to any other user it
+# names the packages and the command. Does nothing, quickly, when all is there; a command of a package's
+# name that came from elsewhere will do.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -54,37 +55,21 @@ for package in $packages; do
 done
 [ -n "$missing" ] || finish
 
-if [ "$(id -u)" -ne 0 ]; then
-    echo "setup: these packages are missing:$missing" >&2
-    echo "setup: install them with" >&2
-    echo "    sudo apt-get update && sudo apt-get install -y --no-install-recommends$missing" >&2
-    exit 1
-fi
-
-# Debian asks policy-rc.d before it starts a service; 101 says no. What was there before comes back.
-policy=/usr/sbin/policy-rc.d
-saved=""
-restore() {
-    if [ -n "$saved" ]; then mv -f "$saved" "$policy"; else rm -f "$policy"; fi
+is_sudo_accepted() {
+    [ -t 0 ] && [ -t 2 ] && command -v sudo >/dev/null || return 1
+    printf 'setup: install them now, with sudo and apt-get? [y/N] ' >&2
+    read -r answer || return 1
+    case $answer in [yY] | [yY][eE][sS]) ;; *) return 1 ;; esac
 }
-if [ -e "$policy" ] || [ -L "$policy" ]; then
-    saved="$policy.quorate-saved"
-    mv -f "$policy" "$saved"
-fi
-trap restore EXIT
-trap 'exit 130' INT TERM
-printf '#!/bin/sh\nexit 101\n' >"$policy"
-chmod 755 "$policy"
 
-echo "setup: installing$missing"
-export DEBIAN_FRONTEND=noninteractive
-apt-get update -q
-apt-get install -y -q --no-install-recommends $missing
-
-# Packages are enabled at boot as they are set up, whatever policy-rc.d says.
-if command -v systemctl >/dev/null; then
-    for unit in $(dpkg -L $missing | sed -n 's|.*/lib/systemd/system/\([^@/]*\.service\)$|\1|p' | sort -u); do
-        systemctl --quiet disable "$unit"
-    done
+if [ "$(id -u)" -eq 0 ]; then
+    tools/install-packages.sh $missing
+    finish
 fi
-finish
+
+# Only apt runs as root: build-venv must belong to the user, and root's PATH may lack the toolchain.
+echo "setup: these packages are missing:$missing" >&2
+if is_sudo_accepted && sudo "$PWD/tools/install-packages.sh" $missing; then finish; fi
+echo "setup: install them with" >&2
+echo "    sudo apt-get update && sudo apt-get install -y --no-install-recommends$missing" >&2
+exit 1
