@@ -128,7 +128,7 @@ static bool is_refused_by_a_move(const struct world *w, const struct history_ent
 }
 
 /* A write whose leader was lost is asked for again until its outcome is known; but a merge may take its partition away
- * meanwhile (docs/reference/limitations.md). */
+ * meanwhile (docs/design/cluster.md, "Limits"). */
 static bool is_left_open_by_a_merge(const struct world *w, const struct history_entry *e)
 {
     bool merged = false;
