@@ -1,5 +1,5 @@
 /* The series that etcd's usual alerts and dashboard read, under etcd's names. metrics.c has those
- * that also exist under Quorate's names. docs/reference/etcd.md says what each one measures here. */
+ * that also exist under Quorate's names. docs/design/mvcc.md says what each one measures here. */
 #include "frontend/etcd/frontend.h"
 
 #include "model/mvcc/machine.h"

@@ -17,7 +17,7 @@ KEYS = ("partition_index", "index", "producer_id", "group_id", "member_id", "nam
 
 FENCED = {Error.ILLEGAL_GENERATION, Error.UNKNOWN_MEMBER_ID, Error.REBALANCE_IN_PROGRESS,
           Error.GROUP_ID_NOT_FOUND}
-# The differences that docs/reference/kafka*.md list: the API and field, Quorate's value, and
+# The differences that docs/design/kafka*.md list: the API and field, Quorate's value, and
 # the error codes or group states of Kafka's response with which it occurs.
 DOCUMENTED = [
     (r"Produce.*log_append_time_ms", -1, {Error.NONE}),
