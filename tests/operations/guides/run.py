@@ -23,6 +23,8 @@ The examples see what a reader sees beside `make run`:
   repository. It belongs to the page, as does every path that starts with /tmp/.
 * Ports 6379, 7379, 8379 and 9379, the six after each, and those of `quorate demo --port-offset 100`
   are replaced by free ones, in commands and in expected output.
+* The demo of a page in WITH_ALL_PROTOCOLS also serves etcd, Kafka and S3 clients, and ports 2379
+  and 9092 and the six after each are replaced too.
 * `quorate` and `redis-cli` go to node 1 unless --node or -p says otherwise. `redis-cli` prints as
   at a terminal, and takes several commands from a pipe or a here-document.
 * Requests time out after 60 s, so a slow machine fails nothing. An example that mentions NOQUORUM
@@ -48,13 +50,19 @@ from lib.report import WATCHDOG, Failed, Skip, expect, in_own_directory, run_cas
 ROOT = Path(cluster.ROOT)
 RUN_BY_OTHER_SUITES = {"install.md", "secure.md", "migrate.md", "migrate-etcd.md", "kubeadm.md",
                        "migrate-kafka.md", "outbox.md", "encrypted-counters.md", "secret-sums.md",
+                       "migrate-s3.md",
                        "containers.md"}
+WITH_ALL_PROTOCOLS = {"back-up.md", "scale.md", "size.md"}
 OTHER_SHELLS = {"bash", "shell", "console", "zsh", "shell-session"}
 LINKED_FOLDERS = ("bench", "docs", "examples", "share", "src", "tests", "tools")
 
 SECOND_CLUSTER = 100  # its --port-offset
+ETCD_PORT, KAFKA_PORT = cluster.EXTRA_PORT + 10, cluster.EXTRA_PORT + 20  # before the offset
+MOVED_PORTS = {str(printed + node): str(moved + node)
+               for printed, moved in ((2379, ETCD_PORT), (9092, KAFKA_PORT)) for node in range(7)}
 PORTS = [base + shift
-         for base in (cluster.REDIS_PORT, cluster.PEER_PORT, cluster.ADMIN_PORT, cluster.EXTRA_PORT)
+         for base in (cluster.REDIS_PORT, cluster.PEER_PORT, cluster.ADMIN_PORT, cluster.EXTRA_PORT,
+                      ETCD_PORT, KAFKA_PORT)
          for shift in (*range(-1, 7), *range(SECOND_CLUSTER, SECOND_CLUSTER + 3))]  # -1: 8378 + ID
 PORT = re.compile(r"\b(" + "|".join(map(str, PORTS)) + r")\b")
 NODE_SETTINGS = {"QUORATE_MEMORY": "128MB", "QUORATE_REQUEST_TIMEOUT": "60s"}
@@ -133,7 +141,7 @@ class Shell:
 
     def __init__(self, directory):
         self.directory = directory
-        self.offset = cluster.free_offset(SECOND_CLUSTER + 3, SECOND_CLUSTER + 3)
+        self.offset = cluster.free_offset(SECOND_CLUSTER + 3, max(PORTS) + 1 - cluster.EXTRA_PORT)
         self.furnish()
         path = f"{directory}/build{os.pathsep}{os.environ['PATH']}"
         self.process = subprocess.Popen(
@@ -198,6 +206,23 @@ class Shell:
         self.process.wait()
 
 
+class AllProtocolsShell(Shell):
+    def start_demo(self):
+        if not shutil.which("etcdctl") or not shutil.which("kcat"):
+            raise Skip("etcdctl and kcat are needed")
+        # The demo adds its --port-offset to these ports, so `run` must not add it as well.
+        self.process.stdin.write(f"""
+            export QUORATE_ETCD_PORT={ETCD_PORT} QUORATE_KAFKA_PORT={KAFKA_PORT}
+            export QUORATE_S3_PORT={cluster.EXTRA_PORT}
+            export ETCDCTL_COMMAND_TIMEOUT={WATCHDOG}s ETCDCTL_DIAL_TIMEOUT={WATCHDOG}s
+            kcat() {{ command kcat -m {WATCHDOG} "$@"; }}
+        """)
+        super().start_demo()
+
+    def localize(self, text):
+        return super().localize(re.sub(r"(?<=:)\d+", lambda n: MOVED_PORTS.get(n[0], n[0]), text))
+
+
 def run_page(page, directory, make_shell=Shell):
     examples = parse((ROOT / page).read_text(encoding="utf-8"), page)
     expect(examples, f"{page} has no shell example")
@@ -231,8 +256,12 @@ def pages():
             *(page for page in guides if page.name not in RUN_BY_OTHER_SUITES)]
 
 
+def case_of(page):
+    shell = AllProtocolsShell if page.name in WITH_ALL_PROTOCOLS else Shell
+    return str(page), in_own_directory(partial(run_page, page, make_shell=shell))
+
+
 if __name__ == "__main__":
     run_cases("guides", [("a shell example that would not run is refused",
                           blocks_that_would_not_run_are_refused),
-                         *((str(page), in_own_directory(partial(run_page, page)))
-                           for page in pages())])
+                         *map(case_of, pages())])
