@@ -60,7 +60,8 @@ def fill_source(source):
 def check_copy(s3, bodies):
     verify(s3, BUCKET, bodies)
     head = s3.head_object(Bucket=BUCKET, Key="cat")
-    head["Metadata"] = {"by": head["Metadata"].get("by")}  # rclone adds the source's times
+    same(sorted(head["Metadata"]), ["btime", "by", "mtime"])  # rclone adds the source's times
+    head["Metadata"] = {"by": head["Metadata"]["by"]}
     same({name: head.get(name) for name in HEADERS}, HEADERS)
     same(s3.get_object_tagging(Bucket=BUCKET, Key="cat")["TagSet"], [])
 
