@@ -1,5 +1,6 @@
 /* `quorate check --online`: are the clients of this running cluster seeing what they were promised? */
 #include "base/mem.h"
+#include "cli/client/profile.h"
 #include "verify/check/check.h"
 #include "cli/admin/watch.h"
 #include "cli/client/who.h"
@@ -10,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOOK_EVERY_MS = 200, USUAL_RATE = 16, RATE_MAX = 1000000, SECONDS_MAX = 1000000, ADMIN_PORT = 8379 };
+enum { LOOK_EVERY_MS = 200, USUAL_RATE = 16, RATE_MAX = 1000000, SECONDS_MAX = 1000000 };
 
 #define SILENCE_TOLD (5 * NANOS_SEC)
 
@@ -63,7 +64,7 @@ static int take_options(struct online_options *o, int argc, char **argv)
             return 2;
         }
     }
-    if (w->seed_count == 0) w->seeds[w->seed_count++] = (struct http_place){.host = "127.0.0.1", .port = ADMIN_PORT};
+    if (w->seed_count == 0) w->seeds[w->seed_count++] = profile_node();
     return 0;
 }
 

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/client/backoff.h"
+#include "cli/client/profile.h"
 #include "verify/bench/load.h"
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
@@ -122,6 +123,7 @@ static bool start_nodes(struct protocols *p)
         call_fail(p->call, "FAILED", "cannot start nodes: %s", strerror(errno));
         return false;
     }
+    profile_unload(); /* it describes another cluster */
     p->call->place = (struct http_place){.host = "127.0.0.1", .port = (u16)(ADMIN_PORT + offset)};
     return true;
 }

@@ -87,9 +87,9 @@ static const struct verb verbs[] = {
     {"show", "", "show which nodes have the newest secret", 0, 0, 0, show_run, NULL},
     {"token", "DIR [for=TIME]",
      "print a join token, given a member's data directory; for= sets its lifetime (" TOKEN_TIME ")",
-     1, 1, VERB_ROWS | VERB_TELLS, token_run, NULL},
-    {"new", "", "print a secret for a new cluster; give it to every founding node", 0, 0, 0,
-     new_run, NULL},
+     1, 1, VERB_ROWS | VERB_TELLS | VERB_OFFLINE, token_run, NULL},
+    {"new", "", "print a secret for a new cluster; give it to every founding node", 0, 0,
+     VERB_OFFLINE, new_run, NULL},
     {"renew", "", "replace the secret; the nodes distribute the new secret to each other", 0, 0, 0,
      renew_run, NULL},
 };

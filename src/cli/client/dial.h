@@ -65,6 +65,7 @@ bool line_has_unsent(const struct line *l);
 
 /* Takes --tls* out of a command's arguments, for all connections of this process; returns how many are left. -1: said why. */
 int dial_take_flags(int argc, char **argv);
+bool dial_tls_is_off(void); /* by --tls off, or by an address such as http://HOST:PORT */
 
 /* A plain socket, non-blocking, to a name or address; -1: problem says why. */
 int dial_to(const char *host, u16 port, u32 timeout_ms, char *problem, size_t size);

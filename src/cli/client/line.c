@@ -1,6 +1,7 @@
 /* See dial.h: a socket, and a session of TLS over it where that is wanted. */
 #include "base/assert.h"
 #include "cli/client/dial.h"
+#include "cli/client/profile.h"
 #include "runtime/env/env_real.h"
 #include "security/tls/tls.h"
 
@@ -121,22 +122,27 @@ int dial_take_flags(int argc, char **argv)
     return left;
 }
 
-static const char *variable(const char *name)
+static const char *variable(const char *name, const char *otherwise)
 {
     const char *value = getenv(name);
-    return value && *value ? value : NULL;
+    return value && *value ? value : otherwise;
+}
+
+bool dial_tls_is_off(void)
+{
+    bool is_on;
+
+    return read_tls_mode(variable("QUORATE_TLS", ""), &is_on) && !is_on;
 }
 
 bool place_wants_tls(const struct http_place *to, struct tls_options *out)
 {
-    const char *mode = variable("QUORATE_TLS");
-    bool is_on;
-
-    *out = (struct tls_options){.cert = variable("QUORATE_TLS_CERT"),
-                                .key = variable("QUORATE_TLS_KEY"),
-                                .ca = variable("QUORATE_TLS_CA")};
+    *out = (struct tls_options){
+        .cert = variable("QUORATE_TLS_CERT", profile_value(PROFILE_TLS_CERT)),
+        .key = variable("QUORATE_TLS_KEY", profile_value(PROFILE_TLS_KEY)),
+        .ca = variable("QUORATE_TLS_CA", profile_value(PROFILE_TLS_CA))};
     if (to->tls != PLACE_TLS_AS_SET) return to->tls != PLACE_TLS_NEVER;
-    if (mode) return !read_tls_mode(mode, &is_on) || is_on;
+    if (variable("QUORATE_TLS", NULL)) return !dial_tls_is_off();
     return out->ca || out->cert;
 }
 

@@ -1,5 +1,6 @@
 #include "cli/client/who.h"
 
+#include "cli/client/profile.h"
 #include "security/auth/basic.h"
 
 #include <errno.h>
@@ -125,6 +126,18 @@ void who_become(const char *user, const char *password)
     who_here.has_password = true;
 }
 
+bool who_is_given(void)
+{
+    static const char *const variables[] = {"QUORATE_USER", "QUORATE_PASSWORD", "QUORATE_TOKEN",
+                                            "QUORATE_TLS_CERT"};
+
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        const char *value = getenv(variables[i]);
+        if (value && *value) return true;
+    }
+    return who_here.user[0] || who_here.has_password;
+}
+
 static const char *name_now(void)
 {
     return who_here.user[0] ? who_here.user : getenv("QUORATE_USER");
@@ -145,12 +158,15 @@ void who_ask(void)
 
 const char *who_name(void)
 {
-    const char *name = name_now();
+    const char *name = who_is_given() ? name_now() : profile_value(PROFILE_USER);
     return name && name[0] ? name : "default";
 }
 
 const char *who_password(void)
 {
+    const char *of_profile = profile_value(PROFILE_PASSWORD);
+
+    if (of_profile) return of_profile;
     return who_here.has_password ? who_here.password : getenv("QUORATE_PASSWORD");
 }
 

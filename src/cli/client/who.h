@@ -1,5 +1,6 @@
 /* Who a command is to the nodes it asks: --user NAME with --password-file FILE, NAME:PASSWORD@ before an address, or the
- * variables QUORATE_USER and QUORATE_PASSWORD; or a token of somebody else, in QUORATE_TOKEN. */
+ * variables QUORATE_USER and QUORATE_PASSWORD; or a token of somebody else, in QUORATE_TOKEN; or else the login
+ * of the profile. */
 #pragma once
 
 #include "base/buf.h"
@@ -10,6 +11,8 @@ int who_take(char **args, int count);
 const char *who_take_from(const char *address, char *room, size_t size);
 /* From now on the command is this user, whatever was named. */
 void who_become(const char *user, const char *password);
+/* Do flags or variables give a login, which replaces that of the profile? */
+bool who_is_given(void);
 /* The password, at a terminal, where a user was named without one. */
 void who_ask(void);
 /* A line without its end; what is typed at a terminal is not shown. */

@@ -2,6 +2,7 @@
  * node tells. */
 #include "cli/common/complete.h"
 
+#include "cli/client/profile.h"
 #include "cli/common/commands.h"
 #include "cli/common/settings.h"
 #include "cli/common/ask.h"
@@ -10,8 +11,6 @@
 
 #include <stdio.h>
 #include <string.h>
-
-enum { ADMIN_PORT = 8379 };
 
 /* ---- names of things in the cluster ---- */
 
@@ -74,7 +73,7 @@ static const struct verb *find_verb(const struct noun *noun, const char *name)
 
 static void complete_noun(const struct noun *noun, int count, char **words, bool explained)
 {
-    struct http_place place = {.host = "127.0.0.1", .port = ADMIN_PORT};
+    struct http_place place = {0};
     const struct verb *verb = NULL;
     int plain = 0; /* words that are no flags, beside the verb */
 
@@ -93,6 +92,7 @@ static void complete_noun(const struct noun *noun, int count, char **words, bool
     if (is_flag || (!verb && !plain)) noun_print_candidates(noun, explained);
     if (!verb) verb = find_verb(noun, NULL);
     if (is_flag || plain || !verb || (verb->name && strcmp(verb->name, "create") == 0)) return;
+    if (!place.port) place = profile_node();
     print_things(noun, verb->args, &place, explained);
 }
 

@@ -1,6 +1,7 @@
 #include "cli/common/verbs.h"
 
 #include "base/assert.h"
+#include "cli/client/profile.h"
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/complete.h"
@@ -23,6 +24,22 @@ static void print_verb(const struct noun *noun, const struct verb *v, const char
            v->args[0] ? " " : "", v->args);
 }
 
+static bool asks_node(const struct noun *noun)
+{
+    for (u32 i = 0; i < noun->verb_count; i++)
+        if (!(noun->verbs[i].traits & VERB_OFFLINE)) return true;
+    return false;
+}
+
+static void print_all_flags(const struct noun *noun)
+{
+    printf("    --node HOST:PORT   the admin address of any node (default: 127.0.0.1:%d)\n", ADMIN_PORT);
+    printf("    --user NAME        log in as this user, with --password-file FILE; or set QUORATE_USER and QUORATE_PASSWORD\n");
+    flags_print_help(noun);
+    printf("    --tls-ca FILE      connect with TLS, and verify the node with these CA certificates\n");
+    printf("    --tls-cert FILE    log in with this client certificate; needs --tls-key FILE\n");
+}
+
 static void print_help(const struct noun *noun)
 {
     for (u32 i = 0; i < noun->verb_count; i++)
@@ -31,11 +48,11 @@ static void print_help(const struct noun *noun)
     for (u32 i = 0; i < noun->verb_count; i++)
         if (noun->verbs[i].name)
             printf("  %-10s %s\n", noun->verbs[i].name, noun->verbs[i].summary);
-    printf("\n    --node HOST:PORT   the admin address of any node (default: 127.0.0.1:%d)\n", ADMIN_PORT);
-    printf("    --user NAME        log in as this user, with --password-file FILE; or set QUORATE_USER and QUORATE_PASSWORD\n");
-    flags_print_help(noun);
-    printf("    --tls-ca FILE      connect with TLS, and verify the node with these CA certificates\n");
-    printf("    --tls-cert FILE    log in with this client certificate; needs --tls-key FILE\n");
+    printf("\n");
+    if (asks_node(noun))
+        print_all_flags(noun);
+    else
+        flags_print_help(noun);
     printf("\nExamples:\n%s", noun->examples);
 }
 
@@ -196,7 +213,7 @@ const char *verb_row(const struct verb_call *call, const char *name, const char 
 
 int noun_main(const struct noun *noun, int argc, char **argv)
 {
-    struct verb_call call = {.noun = noun, .place = {.host = "127.0.0.1", .port = ADMIN_PORT}};
+    struct verb_call call = {.noun = noun};
     int used = 1;
 
     for (int i = 2; i < argc && takes_command(noun, argv[1]); i++) {
@@ -225,6 +242,7 @@ int noun_main(const struct noun *noun, int argc, char **argv)
     }
     if (call.verb->flags && call.verb->flags->size) call.flags = mem_zalloc(call.verb->flags->size);
     int status = take_args(&call, argv + used, argc - used);
+    if (!status && !call.named && !(call.verb->traits & VERB_OFFLINE)) call.place = profile_node();
     if (!status) status = call.verb->run(&call);
     mem_free(call.flags);
     json_done(&call.answer);

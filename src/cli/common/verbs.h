@@ -18,6 +18,7 @@ enum verb_trait {
     VERB_DOTS = BIT(4), /* the names of its rows may have dots, as Kafka's settings do */
     VERB_ONCE = BIT(5), /* no row may be repeated */
     VERB_COMMAND = BIT(6), /* a command may follow -- */
+    VERB_OFFLINE = BIT(7), /* asks no node, so it looks for none */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */

@@ -1,5 +1,6 @@
 #include "cli/import/etcd_cmd.h"
 
+#include "cli/client/profile.h"
 #include "cli/client/who.h"
 #include "cli/common/progress.h"
 #include "cli/import/etcd_sync.h"
@@ -286,10 +287,10 @@ static bool run(struct etcd_import *m)
 
 int etcd_import_main(int argc, char **argv)
 {
-    struct etcd_import m = {.keyspace = "etcd",
-                            .target = {.host = "127.0.0.1", .port = ADMIN_PORT}};
+    struct etcd_import m = {.keyspace = "etcd"};
 
     if (!take_arguments(&m, argc, argv)) return 2;
+    if (!m.node) m.target = profile_node();
     who_ask();
     place_sets_others(&m.target);
     progress_hold_signals();

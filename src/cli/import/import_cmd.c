@@ -1,7 +1,9 @@
 /* `quorate import`: its command line, and what it says: import.h. */
 #include "cli/import/import.h"
 
+#include "cli/client/admin.h"
 #include "cli/client/dial.h"
+#include "cli/client/profile.h"
 #include "cli/client/redis.h"
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
@@ -54,7 +56,8 @@ static void print_help(void)
         "writes are\n"
         "replicated until you switch. If the import is interrupted, run the same command to "
         "resume.\n\n"
-        "    --to HOST:PORT[,...]    Redis addresses of the target nodes\n"
+        "    --to HOST:PORT[,...]    Redis addresses of the target nodes (default: those of the "
+        "profile)\n"
         "    --user NAME             user on the target, with --password-file FILE; or set "
         "QUORATE_USER and QUORATE_PASSWORD\n"
         "    --tls-ca FILE           connect to the target with TLS; log in with --tls-cert and "
@@ -95,6 +98,26 @@ static int refuse(const char *format, ...)
     va_end(args);
     fprintf(stderr, "; see quorate import --help\n");
     return 2;
+}
+
+/* The nodes are in the order of their ids, so a repeated command finds its state directory. */
+static int find_target(struct import_options *o)
+{
+    const struct http_place node = profile_node();
+    struct http_request q = cli_admin_request(&node, "/v1/addresses", NULL, 5000);
+    struct http_answer a;
+    struct json j = {0};
+
+    who_ask();
+    if (!cli_admin_ask(&q, &j, &a)) {
+        fprintf(stderr, "quorate import: %s\n", a.problem);
+        return 1;
+    }
+    for (u32 all = json_get(&j, 0, "nodes"), n = 0; (n = json_each(&j, all, n));)
+        if (o->to_count < LOADER_PLACES_MAX)
+            o->to_count += cli_admin_place(&j, n, "redis", &o->to[o->to_count]);
+    json_done(&j);
+    return o->to_count ? 0 : refuse("--to HOST:PORT is missing");
 }
 
 static bool read_to(const char *text, struct import_options *o)
@@ -210,7 +233,8 @@ static int take_args(struct import_options *o, int argc, char **argv, const char
         }
     }
     if (!*source) return refuse("the source is missing: give redis://HOST:PORT or a file");
-    return o->to_count ? 0 : refuse("--to HOST:PORT is missing");
+    if (o->to_count) return 0;
+    return profile_is_loaded() ? find_target(o) : refuse("--to HOST:PORT is missing");
 }
 
 /* The same for the same command, and for no other one. */

@@ -1,4 +1,5 @@
 /* `quorate proxy`: its command line, and frontend/proxy on the real env. */
+#include "cli/client/profile.h"
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/notify.h"
@@ -8,7 +9,7 @@
 #include <stdio.h>
 #include <sys/resource.h>
 
-enum { ADMIN_PORT = 8379, CLIENTS_DEFAULT = 10000, CLIENTS_LIMIT = 1000000, OTHER_FILES = 384 };
+enum { CLIENTS_DEFAULT = 10000, CLIENTS_LIMIT = 1000000, OTHER_FILES = 384 };
 
 static const char usage[] =
     "Usage: quorate proxy [--http ROUTE]... [--resp ROUTE]... [--tcp ROUTE]... [--dns ADDRESS] "
@@ -188,8 +189,7 @@ static int read_command_line(struct command_line *c, int argc, char **argv)
     if (status) return status;
     if (!tls->files.cert != !tls->files.key) return refuse("", "", "--cert and --key go together");
     if (tls->files.cert) tls->clients = ENV_TLS_ON;
-    if (!c->seed_count)
-        c->seeds[c->seed_count++] = (struct http_place){.host = "127.0.0.1", .port = ADMIN_PORT};
+    if (!c->seed_count) c->seeds[c->seed_count++] = profile_node();
     cluster_access_from(c->seeds, c->seed_count, &c->authorization, &c->config.access, tls);
     return take_routes(c);
 }
