@@ -1,7 +1,9 @@
 /* `quorate cert`: certificates for a cluster, by an authority of its own in a directory; what files of them say; and nodes read theirs
  * again. docs/how-to/secure.md. */
 #include "cli/client/backoff.h"
+#include "cli/common/certs.h"
 #include "cli/common/commands.h"
+#include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
@@ -9,9 +11,7 @@
 #include "security/tls/issue.h"
 #include "security/tls/roles.h"
 
-#include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,8 +21,6 @@
 
 enum {
     DAY = 24 * 3600,
-    DAYS = 365,
-    AUTHORITY_DAYS = 3650,
     DAYS_MAX = 36500,
     FILE_BYTES_MAX = 1 << 20,
     LOAD_LOOKS = 50,
@@ -52,13 +50,9 @@ static int refuse(const char *format, ...)
 /* Keys are their owner's alone. What is there stays as it is. */
 static bool write_new(const char *path, const struct buf *text, mode_t mode)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    bool good = fd >= 0 && write(fd, buf_bytes(text), text->len) == (ssize_t)text->len &&
-                fsync(fd) == 0;
+    bool good = create_file(path, buf_str(text), mode);
     int why = errno;
 
-    if (fd >= 0) close(fd);
-    if (fd >= 0 && !good) unlink(path);
     if (!good)
         refuse("%s: %s%s", path, strerrordesc_np(why),
                why == EEXIST ? "; existing files are not overwritten" : "");
@@ -83,15 +77,6 @@ static bool write_pair(const char *dir, const char *name, const struct pem *p)
 
 /* ---- the authority ---- */
 
-static bool is_name(const char *text)
-{
-    size_t len = strlen(text);
-
-    for (size_t i = 0; i < len; i++)
-        if (!isalnum((u8)text[i]) && (i == 0 || !strchr(".-_", text[i]))) return false;
-    return len > 0 && len <= 64;
-}
-
 static void print_date(const char *lead, u64 seconds)
 {
     time_t at = (time_t)seconds;
@@ -104,69 +89,39 @@ static void print_date(const char *lead, u64 seconds)
 
 static u64 now_seconds(void) { return env_real_wall_us() / 1000000; }
 
-static bool make_authority(const struct making *m, const char *cluster, struct pem *out)
+static bool make_authority(const struct making *m, struct certs_ca *out)
 {
-    char name[128], problem[256];
-    struct issue what = {
-        .name = name, .now = now_seconds(), .ends = now_seconds() + (u64)AUTHORITY_DAYS * DAY};
+    struct problem problem = {0};
 
-    snprintf(name, sizeof name, "%s", cluster);
-    if (mkdir(m->dir, 0700) && errno != EEXIST) {
-        refuse("%s: %s", m->dir, strerrordesc_np(errno));
-        return false;
-    }
-    if (issue_authority(&what, out, problem, sizeof problem)) {
-        refuse("%s", problem);
-        return false;
-    }
-    if (!write_pair(m->dir, "ca", out)) return false;
+    if (mkdir(m->dir, 0700) && errno != EEXIST)
+        return !refuse("%s: %s", m->dir, strerrordesc_np(errno));
+    if (!certs_new_ca(m->cluster ? m->cluster : "quorate", out, &problem))
+        return !refuse("%s", problem.text);
+    if (!write_pair(m->dir, "ca", &out->pem)) return false;
     printf("%s/ca.crt  CA certificate of cluster %s: all nodes and clients need this file\n"
            "%s/ca.key  signs certificates: keep it off the nodes\n",
-           m->dir, cluster, m->dir);
+           m->dir, out->cluster, m->dir);
     return true;
 }
 
-/* The authority's name is that of its cluster. */
-static bool take_cluster(const struct making *m, const struct pem *authority, char *out,
-                         size_t size)
+static bool read_authority(const struct making *m, struct certs_ca *out)
 {
-    struct certificate_facts f;
-    str text = buf_str(&authority->cert);
-    bool good = certificate_look(&text, &f) && f.is_authority && strncmp(f.names, "CN:", 3) == 0;
+    struct problem problem = {0};
 
-    if (good) snprintf(out, size, "%.*s", (int)strcspn(f.names + 3, "\n"), f.names + 3);
-    certificate_facts_done(&f);
-    if (!good || !is_name(out)) {
-        refuse("%s/ca.crt was not made by quorate cert create", m->dir);
-        return false;
-    }
-    if (!m->cluster || strcmp(m->cluster, out) == 0) return true;
-    refuse("%s/ca.crt is the CA of cluster %s; use another dir= for another cluster", m->dir, out);
-    return false;
+    if (!certs_read_ca(m->dir, out, &problem)) return !refuse("%s", problem.text);
+    if (!m->cluster || strcmp(m->cluster, out->cluster) == 0) return true;
+    return !refuse("%s/ca.crt is the CA of cluster %s; use another dir= for another cluster",
+                   m->dir, out->cluster);
 }
 
-static bool read_authority(const struct making *m, struct pem *out, char *cluster, size_t size)
+static bool find_authority(const struct making *m, struct certs_ca *out)
 {
     char cert[512], key[512];
 
     snprintf(cert, sizeof cert, "%s/ca.crt", m->dir);
     snprintf(key, sizeof key, "%s/ca.key", m->dir);
-    if (read_file(cert, FILE_BYTES_MAX, &out->cert) && read_file(key, FILE_BYTES_MAX, &out->key))
-        return take_cluster(m, out, cluster, size);
-    refuse("%s and %s cannot both be read: %s", cert, key, strerrordesc_np(errno));
-    return false;
-}
-
-static bool find_authority(const struct making *m, struct pem *out, char *cluster, size_t size)
-{
-    char cert[512], key[512];
-
-    snprintf(cert, sizeof cert, "%s/ca.crt", m->dir);
-    snprintf(key, sizeof key, "%s/ca.key", m->dir);
-    if (access(cert, F_OK) == 0 || access(key, F_OK) == 0)
-        return read_authority(m, out, cluster, size);
-    snprintf(cluster, size, "%s", m->cluster ? m->cluster : "quorate");
-    return make_authority(m, cluster, out);
+    bool exists = access(cert, F_OK) == 0 || access(key, F_OK) == 0;
+    return exists ? read_authority(m, out) : make_authority(m, out);
 }
 
 /* ---- create ---- */
@@ -177,7 +132,7 @@ static bool take_rows(const struct verb_call *call, struct making *m)
         const char *row = call->rows[i], *value = strchr(row, '=') + 1;
         if (strncmp(row, "dir=", 4) == 0 && *value) {
             m->dir = value;
-        } else if (strncmp(row, "cluster=", 8) == 0 && is_name(value)) {
+        } else if (strncmp(row, "cluster=", 8) == 0 && certs_is_name(value)) {
             m->cluster = value;
         } else if (strncmp(row, "days=", 5) != 0 || !value_number(value, 1, DAYS_MAX, &m->days)) {
             refuse("%s is not valid; expected dir=DIR, cluster=NAME (letters, digits, . - _) or "
@@ -189,64 +144,31 @@ static bool take_rows(const struct verb_call *call, struct making *m)
     return true;
 }
 
-/* A number is that of the one node that may use it; any other word only a label. */
-static void node_uri(const char *cluster, const char *name, char *out, size_t size)
+static bool make(const struct verb_call *call, const struct making *m, const struct certs_ca *ca)
 {
-    u64 number;
-
-    if (value_number(name, 1, UINT32_MAX, &number))
-        snprintf(out, size, "quorate://%s/node/%lu", cluster, number);
-    else
-        snprintf(out, size, "quorate://%s/node", cluster);
-}
-
-static void add_host(struct issue *what, const char *host)
-{
-    for (u32 i = 0; i < what->host_count; i++)
-        if (strcmp(what->hosts[i], host) == 0) return;
-    what->hosts[what->host_count++] = host;
-}
-
-static bool make(const struct verb_call *call, const struct making *m, const struct pem *authority,
-                 const char *cluster)
-{
-    const char *kind = call->words[0], *name = call->words[1];
-    bool is_node = strcmp(kind, "node") == 0;
-    char uri[256], common[128], problem[256];
-    struct issue what = {.name = is_node ? common : name,
-                         .uri = uri,
-                         .serves = is_node,
-                         .now = now_seconds(),
-                         .ends = now_seconds() + m->days * DAY};
+    const struct certs_subject subject = {.is_node = strcmp(call->words[0], "node") == 0,
+                                          .name = call->words[1],
+                                          .hosts = call->words + 2,
+                                          .host_count = call->word_count - 2,
+                                          .days = m->days};
+    struct problem problem = {0};
     struct pem made = {0};
+    char file[128];
 
-    snprintf(common, sizeof common, "node-%s", name);
-    snprintf(uri, sizeof uri, "quorate://%s/user/%s", cluster, name);
-    if (is_node) node_uri(cluster, name, uri, sizeof uri);
-    for (u32 i = 2; i < call->word_count; i++) add_host(&what, call->words[i]);
-    if (is_node) { /* its own machine finds it here */
-        add_host(&what, "localhost");
-        add_host(&what, "127.0.0.1");
-        add_host(&what, "::1");
-    }
-    if (issue_certificate(&what, authority, &made, problem, sizeof problem)) {
-        refuse("%s", problem);
-        return false;
-    }
-    const char *file = is_node ? common : name;
+    if (!certs_issue(ca, &subject, &made, &problem)) return !refuse("%s", problem.text);
+    snprintf(file, sizeof file, "%s%s", subject.is_node ? "node-" : "", subject.name);
     bool good = write_pair(m->dir, file, &made);
     pem_done(&made);
     if (good)
-        printf("%s/%s.crt  %s, for %lu days; its key is in %s.key\n", m->dir, file, uri, m->days,
-               file);
+        printf("%s/%s.crt  %s, for %lu days; its key is in %s.key\n", m->dir, file,
+               certs_uri(ca, &subject).text, m->days, file);
     return good;
 }
 
 static int create(struct verb_call *call)
 {
-    struct making m = {.dir = "certs", .days = DAYS};
-    struct pem authority = {0};
-    char cluster[128];
+    struct making m = {.dir = "certs", .days = CERTS_DAYS};
+    struct certs_ca authority = {0};
     bool is_node = strcmp(call->words[0], "node") == 0;
 
     if (!take_rows(call, &m)) return 2;
@@ -254,14 +176,13 @@ static int create(struct verb_call *call)
         refuse("name the certificate's owner: node NAME HOST..., or user NAME");
         return 2;
     }
-    if (!is_name(call->words[1]) || (!is_node && strcmp(call->words[1], "ca") == 0)) {
+    if (!certs_is_name(call->words[1]) || (!is_node && strcmp(call->words[1], "ca") == 0)) {
         refuse("%s: a name may contain letters, digits and . - _, at most 64 characters",
                call->words[1]);
         return 2;
     }
-    bool good = find_authority(&m, &authority, cluster, sizeof cluster) &&
-                make(call, &m, &authority, cluster);
-    pem_done(&authority);
+    bool good = find_authority(&m, &authority) && make(call, &m, &authority);
+    pem_done(&authority.pem);
     return good ? 0 : 1;
 }
 
@@ -301,10 +222,11 @@ static bool write_over(const char *path, const struct buf *text)
 static bool renew_one(const char *cert, struct making *m)
 {
     struct buf old = {0};
-    struct pem authority = {0}, made = {0};
+    struct certs_ca authority = {0};
+    struct pem made = {0};
     struct certificate_facts f = {0};
     struct issue what = {.now = now_seconds(), .ends = now_seconds() + m->days * DAY};
-    char key[512], dir[512], cluster[128], problem[256] = "";
+    char key[512], dir[512], problem[256] = "";
     const char *slash = strrchr(cert, '/');
     size_t stem = strlen(cert) > 4 ? strlen(cert) - 4 : 0;
     str text;
@@ -321,8 +243,8 @@ static bool renew_one(const char *cert, struct making *m)
     bool good = certificate_look(&text, &f) && !f.is_authority;
     if (!good) refuse("%s is not a node or user certificate", cert);
     if (good) take_names(f.names, &what);
-    good = good && read_authority(m, &authority, cluster, sizeof cluster);
-    if (good && issue_certificate(&what, &authority, &made, problem, sizeof problem)) {
+    good = good && read_authority(m, &authority);
+    if (good && issue_certificate(&what, &authority.pem, &made, problem, sizeof problem)) {
         refuse("%s", problem);
         good = false;
     }
@@ -330,7 +252,7 @@ static bool renew_one(const char *cert, struct making *m)
     if (good) printf("%s  renewed for %lu days, with a new key\n", cert, m->days);
     if (m->dir == dir) m->dir = NULL;
     certificate_facts_done(&f);
-    pem_done(&authority);
+    pem_done(&authority.pem);
     pem_done(&made);
     buf_done(&old);
     return good;
@@ -338,7 +260,7 @@ static bool renew_one(const char *cert, struct making *m)
 
 static int renew(struct verb_call *call)
 {
-    struct making m = {.days = DAYS};
+    struct making m = {.days = CERTS_DAYS};
 
     if (!take_rows(call, &m)) return 2;
     for (u32 i = 0; i < call->word_count; i++)
@@ -425,14 +347,15 @@ static int show(struct verb_call *call)
 static const struct verb verbs[] = {
     {"create", "node NAME HOST... | user NAME  [dir=DIR] [cluster=NAME] [days=N]",
      "create a certificate and key, and a CA if none exists (default: in certs/, for 365 days)", 2,
-     ISSUE_HOSTS_MAX - 1 /* three are added */, VERB_ROWS, create, NULL},
+     2 + CERTS_HOSTS_MAX, VERB_ROWS | VERB_OFFLINE, create, NULL},
     {"renew", "FILE.crt...  [dir=DIR] [cluster=NAME] [days=N]",
      "reissue certificates in place, with the same names and a new key", 1, VERB_WORDS_MAX,
-     VERB_ROWS, renew, NULL},
+     VERB_ROWS | VERB_OFFLINE, renew, NULL},
     {"reload", "",
      "make a running node reload its certificates, like SIGHUP; connections stay open", 0, 0, 0,
      reload, NULL},
-    {"show", "FILE...", "print the details of certificates", 1, VERB_WORDS_MAX, 0, show, NULL},
+    {"show", "FILE...", "print the details of certificates", 1, VERB_WORDS_MAX, VERB_OFFLINE, show,
+     NULL},
 };
 const struct noun cert_noun = {
     "cert",

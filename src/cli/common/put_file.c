@@ -1,13 +1,25 @@
 #include "cli/common/put_file.h"
 
-#include "base/str.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
 enum { PATH_BYTES = 4096 };
+
+bool create_file(const char *path, str text, mode_t mode)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+
+    if (fd < 0) return false;
+    errno = ENOSPC; /* of a short write */
+    bool ok = write(fd, text.at, text.len) == (ssize_t)text.len && fsync(fd) == 0;
+    int why = errno;
+    close(fd);
+    if (!ok) unlink(path);
+    errno = why;
+    return ok;
+}
 
 bool put_file(const char *written, const char *path)
 {

@@ -1,7 +1,13 @@
-/* A file that was written and synced under another name takes its place. */
+/* Files that a command writes. */
 #pragma once
 
-#include "base/types.h"
+#include "base/str.h"
 
-/* Durably: also after a power cut. False: errno says why. */
+#include <sys/types.h>
+
+/* A new file, whole and synced, or none. False: errno says why; EEXIST: the old file is unchanged. */
+bool create_file(const char *path, str text, mode_t mode);
+
+/* A file that was written and synced under another name takes its place.
+ * Durably: also after a power cut. False: errno says why. */
 bool put_file(const char *written, const char *path);
