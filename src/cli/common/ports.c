@@ -12,25 +12,26 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-bool port_is_free(const char *host, u16 port)
+int port_bind_error(const char *host, u16 port)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *found;
     char service[8];
     int on = 1;
 
     snprintf(service, sizeof service, "%u", port);
-    if (getaddrinfo(host, service, &hints, &found)) return true;
+    if (getaddrinfo(host, service, &hints, &found)) return 0;
     int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool in_use = false;
+    int error = 0;
     if (fd >= 0) {
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on); /* as the real listener does */
-        in_use = (bind(fd, found->ai_addr, found->ai_addrlen) || listen(fd, 1)) &&
-                 errno == EADDRINUSE;
+        if (bind(fd, found->ai_addr, found->ai_addrlen) || listen(fd, 1)) error = errno;
         close(fd);
     }
     freeaddrinfo(found);
-    return !in_use;
+    return error;
 }
+
+bool port_is_free(const char *host, u16 port) { return port_bind_error(host, port) != EADDRINUSE; }
 
 /* The inode of the socket listening on port, from a table like /proc/net/tcp:
  *   sl  local_address rem_address  st tx_queue:rx_queue tr:tm->when retrnsmt uid timeout inode */

@@ -5,6 +5,7 @@
 #include "cli/common/settings.h"
 #include "cli/common/table.h"
 #include "cli/common/verbs.h"
+#include "cli/start/service.h"
 #include "wire/json/json.h"
 
 #include <stdio.h>
@@ -36,27 +37,63 @@ void settings_put_json(const struct settings *s, enum setting_use command, struc
     buf_append_u8(out, ']');
 }
 
-/* As `quorate start --config FILE` would read it, this environment included. */
+/* A directory of another owner stays unreadable until systemd hands it over, so root checks it. */
+static bool become_service(const struct settings *s, bool *is_dir_provided, char *problem,
+                           size_t size)
+{
+    bool is_provided = !strcmp(node_dir(s), SERVICE_DIR) && service_provides_dir();
+
+    *is_dir_provided = is_provided && access(SERVICE_DIR "/identity", F_OK);
+    if (is_provided != *is_dir_provided || service_take_user()) return true;
+    snprintf(problem, size, "cannot become the user " SERVICE_USER ": %m");
+    return false;
+}
+
+/* A file for another machine is checked too, so only an installed node must suit this machine. */
+static bool check_settings(const struct settings *s, bool is_service, char *problem, size_t size)
+{
+    struct node_config config;
+    bool is_dir_provided = false;
+
+    if ((is_service && !become_service(s, &is_dir_provided, problem, size)) ||
+        !node_config_from(s, &config, problem, size) ||
+        !trusted_proxies_from(s, &(struct ip_networks){0}, problem, size) ||
+        !config_files_check(s, is_dir_provided, problem, size))
+        return false;
+    if (s->doubt[0]) {
+        snprintf(problem, size, "%s", s->doubt);
+        return false;
+    }
+    if (config_machine_check(s, &config, is_dir_provided, problem, size)) return true;
+    if (is_service || access(node_dir(s), F_OK) == 0) return false;
+    fprintf(stderr, "quorate config check: warning: the node cannot start on this machine: %s\n",
+            problem);
+    return true;
+}
+
+/* As `quorate start --config FILE` would read it: with this user and environment, or with the service's. */
 static int check_run(struct verb_call *call)
 {
     const char *path = strcmp(call->words[0], "-") ? call->words[0] : "/dev/stdin";
     char *argv[] = {(char[]){"start"}, (char[]){"--config"}, (char *)(uintptr_t)path};
-    struct node_config config;
+    bool is_service = service_reads(path);
     struct settings s;
     char problem[1024];
 
+    if (is_service) service_take_environment();
     bool good = settings_read(&s, FOR_START, ARRAY_LEN(argv), argv, problem, sizeof problem) ==
                     SETTINGS_READ &&
-                node_config_from(&s, &config, problem, sizeof problem) &&
-                trusted_proxies_from(&s, &(struct ip_networks){0}, problem, sizeof problem) &&
-                config_files_check(&s, problem, sizeof problem);
-    if (good && s.doubt[0]) {
-        snprintf(problem, sizeof problem, "%s", s.doubt);
+                check_settings(&s, is_service, problem, sizeof problem);
+    if (good && is_service && access(path, R_OK)) {
+        snprintf(problem, sizeof problem, "%s cannot be read: %m", path);
         good = false;
     }
     settings_print_misspelt(environ, stderr);
     settings_done(&s);
-    if (!good) return call_fail(call, "INVALID", "%s", problem);
+    if (!good)
+        return call_fail(call, "INVALID", "%s%s", problem,
+                         is_service ? " (checked as the service, whose user is " SERVICE_USER ")"
+                                    : "");
     if (call->json)
         printf("{\"good\":true}\n");
     else
@@ -117,12 +154,12 @@ static int example_run(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"check", "FILE",
-     "validate a configuration file and the files that it names, without contacting a node", 1, 1,
-     VERB_MINUS, check_run, NULL},
+     "check that a node can start from a configuration file; changes nothing, and asks no node", 1,
+     1, VERB_MINUS | VERB_OFFLINE, check_run, NULL},
     {"show", "", "show the settings of a running node and the source of each value", 0, 0, 0,
      show_run, NULL},
-    {"example", "", "print an example file that explains every setting", 0, 0, 0, example_run,
-     NULL},
+    {"example", "", "print an example file that explains every setting", 0, 0, VERB_OFFLINE,
+     example_run, NULL},
 };
 
 const struct noun config_noun = {"config", "Check or show the settings of one node.", verbs,

@@ -1,12 +1,18 @@
 #include "cli/start/config_files.h"
 
 #include "cli/common/master_key.h"
+#include "cli/common/ports.h"
+#include "cli/common/read_file.h"
 #include "cli/start/audit_file.h"
+#include "cli/start/listener_settings.h"
+#include "cli/start/node_settings.h"
 #include "cli/start/tls_settings.h"
+#include "cli/start/trial_start.h"
 
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -47,16 +53,16 @@ static bool can_append(const char *path)
     return access(dirname(parent), W_OK | X_OK) == 0;
 }
 
-static bool check_log(const struct settings *s, enum setting_id id, char *problem, size_t size)
+static bool check_log(const struct settings *s, enum setting_id id, bool is_dir_new, char *problem,
+                      size_t size)
 {
     const char *path = settings_text(s, id);
 
-    if (!path || can_append(path)) return true;
+    if (!path || (is_dir_new && node_dir_holds(s, path)) || can_append(path)) return true;
     snprintf(problem, size, "--%s %s cannot be written: %m", settings_table[id].name, path);
     return false;
 }
 
-/* Its permissions are not checked: a service manager may create it for the node's user. */
 static bool check_dir(const struct settings *s, char *problem, size_t size)
 {
     const char *path = settings_text(s, SET_DIR);
@@ -67,10 +73,65 @@ static bool check_dir(const struct settings *s, char *problem, size_t size)
     return false;
 }
 
-bool config_files_check(const struct settings *s, char *problem, size_t size)
+bool config_files_check(const struct settings *s, bool is_dir_provided, char *problem, size_t size)
 {
+    bool is_dir_new = is_dir_provided || access(node_dir(s), F_OK);
+
     return check_tls(s, problem, size) && check_master_key(s, problem, size) &&
-           check_log(s, SET_LOG_FILE, problem, size) &&
-           check_log(s, SET_AUDIT_FILE, problem, size) && audit_data_check(s, problem, size) &&
-           check_dir(s, problem, size);
+           check_log(s, SET_LOG_FILE, is_dir_new, problem, size) &&
+           check_log(s, SET_AUDIT_FILE, is_dir_new, problem, size) &&
+           audit_data_check(s, problem, size) && check_dir(s, problem, size);
+}
+
+/* ---- This machine ---- */
+
+static bool check_creatable(const char *dir, char *problem, size_t size)
+{
+    char path[PATH_MAX], *parent = path;
+
+    snprintf(path, sizeof path, "%s", dir);
+    while (access(parent, F_OK) && errno == ENOENT && strcmp(parent, ".") != 0)
+        parent = dirname(parent);
+    if (access(parent, W_OK | X_OK) == 0) return true;
+    snprintf(problem, size, "--dir %s cannot be created: %m", dir);
+    return false;
+}
+
+/* Taking the lock could make a starting node fail, so only its process id is read. */
+static bool is_running(const char *dir)
+{
+    char path[PATH_MAX];
+    struct buf text = {0};
+    i64 pid = 0;
+
+    snprintf(path, sizeof path, "%s/lock", dir);
+    bool has_pid = read_file(path, 32, &text) && str_to_i64(without_blanks(buf_str(&text)), &pid);
+    buf_done(&text);
+    return has_pid && pid > 0 && (kill((pid_t)pid, 0) == 0 || errno == EPERM);
+}
+
+static bool check_ports(const struct settings *s, const struct node_config *config, char *problem,
+                        size_t size)
+{
+    struct node_port ports[NODE_PORTS_MAX];
+    bool may_be_own = is_running(node_dir(s));
+
+    for (u32 i = 0, count = node_ports(config, ports); i < count; i++) {
+        const struct node_port *p = &ports[i];
+        errno = port_bind_error(p->host, p->port);
+        if (errno != EADDRNOTAVAIL && (errno != EADDRINUSE || may_be_own)) continue;
+        snprintf(problem, size, "cannot listen on %s, port %u (%s): %m", p->host, p->port, p->flag);
+        return false;
+    }
+    return true;
+}
+
+bool config_machine_check(const struct settings *s, const struct node_config *config,
+                          bool is_dir_provided, char *problem, size_t size)
+{
+    bool is_missing = access(node_dir(s), F_OK);
+
+    return (is_dir_provided || !is_missing || check_creatable(node_dir(s), problem, size)) &&
+           trial_start(s, config, is_dir_provided || is_missing, problem, size) &&
+           check_ports(s, config, problem, size);
 }

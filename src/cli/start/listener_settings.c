@@ -143,3 +143,22 @@ bool s3_settings_from(const struct settings *s, struct node_config *c, char *pro
     if (why) snprintf(problem, size, "%s", why);
     return !why;
 }
+
+u32 node_ports(const struct node_config *c, struct node_port out[NODE_PORTS_MAX])
+{
+    u32 count = 0;
+
+    out[count++] = (struct node_port){c->host, "--redis-port", c->redis_port};
+    out[count++] = (struct node_port){c->host, "--peer-port", c->peer_port};
+    out[count++] = (struct node_port){c->host, "--admin-port", c->admin_port};
+    for (u32 i = 0; i < c->etcd_count; i++)
+        out[count++] = (struct node_port){c->etcd[i].host, "--etcd", c->etcd[i].port};
+    if (c->kafka_port) out[count++] = (struct node_port){c->kafka_host, "--kafka", c->kafka_port};
+    for (u32 i = 0; i < c->kafka_named_count; i++)
+        out[count++] = (struct node_port){c->kafka_named[i].host, "--kafka-listener",
+                                          c->kafka_named[i].port};
+    if (c->s3_port) out[count++] = (struct node_port){c->s3_host, "--s3", c->s3_port};
+    if (c->sentinel_port)
+        out[count++] = (struct node_port){c->host, "--sentinel-port", c->sentinel_port};
+    return count;
+}

@@ -409,3 +409,17 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
            s3_settings_from(s, c, problem, size) &&
            log_holds_values(c, problem, size);
 }
+
+const char *node_dir(const struct settings *s)
+{
+    return settings_text(s, SET_DIR) ? settings_text(s, SET_DIR) : "quorate-data";
+}
+
+bool node_dir_holds(const struct settings *s, const char *path)
+{
+    const char *dir = node_dir(s), *slash = path ? strrchr(path, '/') : NULL;
+    size_t len = strlen(dir);
+
+    while (len > 1 && dir[len - 1] == '/') len--;
+    return slash && str_equal(str_from(path, (size_t)(slash - path)), str_from(dir, len));
+}

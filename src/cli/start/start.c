@@ -3,6 +3,7 @@
 #include "cli/common/commands.h"
 
 #include "base/assert.h"
+#include "cli/start/listener_settings.h"
 #include "cli/start/memory_watch.h"
 #include "cli/start/again.h"
 #include "cli/start/audit_file.h"
@@ -155,25 +156,17 @@ static err open_kvs(void *context, const struct keys *keys, struct kvs **out, ch
     return kvs_rocks_open(place->path, &options, out, problem, problem_size);
 }
 
-static void explain_port(const char *host, u16 port, const char *flag)
-{
-    char holder[128];
-
-    if (!port || port_is_free(host, port)) return;
-    port_holder(port, holder, sizeof holder);
-    fprintf(stderr, REMEDY_PORT_IN_USE, port, holder, flag);
-}
-
 /* node_new says that an address is in use; say here which, whose, and what to do. */
 static void explain_ports(const struct node_config *c)
 {
-    explain_port(c->host, c->redis_port, "--redis-port");
-    explain_port(c->host, c->peer_port, "--peer-port");
-    explain_port(c->host, c->admin_port, "--admin-port");
-    for (u32 i = 0; i < c->etcd_count; i++) explain_port(c->etcd[i].host, c->etcd[i].port, "--etcd");
-    explain_port(c->kafka_host, c->kafka_port, "--kafka");
-    for (u32 i = 0; i < c->kafka_named_count; i++) explain_port(c->kafka_named[i].host, c->kafka_named[i].port, "--kafka-listener");
-    explain_port(c->s3_host, c->s3_port, "--s3");
+    struct node_port ports[NODE_PORTS_MAX];
+    char holder[128];
+
+    for (u32 i = 0, count = node_ports(c, ports); i < count; i++) {
+        if (port_is_free(ports[i].host, ports[i].port)) continue;
+        port_holder(ports[i].port, holder, sizeof holder);
+        fprintf(stderr, REMEDY_PORT_IN_USE, ports[i].port, holder, ports[i].flag);
+    }
 }
 
 static void warn_of_mount(struct env *env, const char *dir)
@@ -396,7 +389,7 @@ static err open_node(struct running *r, const struct settings *s, const struct e
 
 static int start(const struct settings *s, int argc, char **argv)
 {
-    const char *dir = settings_text(s, SET_DIR) ? settings_text(s, SET_DIR) : "quorate-data";
+    const char *dir = node_dir(s);
     struct env_real_options options = {
         .dir = dir, .disk = settings_text(s, SET_IO), .buffered = !settings_switch(s, SET_DIRECT)};
     struct node_config config;
@@ -412,6 +405,8 @@ static int start(const struct settings *s, int argc, char **argv)
     options.handles_hangup = options.has_log_thread = true;
     options.log_json = strcmp(settings_text(s, SET_LOG_FORMAT), "json") == 0;
     options.log_path = settings_text(s, SET_LOG_FILE);
+    if (node_dir_holds(s, options.log_path) || node_dir_holds(s, settings_text(s, SET_AUDIT_FILE)))
+        (void)env_real_make_dir(dir); /* the open of the file reports a failure */
     if (options.log_path && (options.log_fd = open(options.log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640)) < 0) {
         fprintf(stderr, "quorate start: --log-file %s cannot be written: %s\n", options.log_path, strerror(errno));
         return 2;

@@ -58,6 +58,9 @@ struct env_real_options { /* zero is a working default, except dir */
  * exec. Call it before the first thread is created. The signal waits for an env that handles it. */
 void env_real_hold_hangup(void);
 
+/* Makes `dir` and its missing parents; the name of each is durable on return. */
+err env_real_make_dir(const char *dir);
+
 /* Loads the certificates as a reload would, and drops them. False: `problem` says why not. */
 bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t size);
 

@@ -30,8 +30,7 @@ static err failed(struct env *env, const char *call, const char *path)
 
 /* --- the directory --- */
 
-/* Make `dir` and its missing parents; the name of each is durable on return. */
-static err dir_make_durable(const char *dir)
+err env_real_make_dir(const char *dir)
 {
     char path[PATH_BYTES_MAX], parent[PATH_BYTES_MAX];
     size_t len = strlen(dir);
@@ -92,7 +91,7 @@ err files_init(struct real_env *r, const struct env_real_options *options, char 
 
     errno = 0;
     r->files = (struct files){.dir_fd = -1, .buffered = options->buffered};
-    if (!options->read_only) e = dir_make_durable(options->dir);
+    if (!options->read_only) e = env_real_make_dir(options->dir);
     if (e) goto refuse;
     r->files.dir_fd = open(options->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (r->files.dir_fd < 0) {

@@ -1,14 +1,19 @@
 #!/usr/bin/env python3
 """Settings that cannot work are refused at once and by name, and SIGHUP never ends a node."""
 import os
+import shutil
 import signal
+import socket
+import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-from lib.cluster import Cluster
-from lib.report import expect, run_cases, wait_until
-from lib.single import FLAGS, command, single_node
+from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, Cluster, binary, free_offset, run_limited
+from lib.report import WATCHDOG, expect, run_cases, wait_until
+from lib.single import FLAGS, PASSWORD, command, require_login, single_node
 from lib.tls import Authority
 
 
@@ -38,6 +43,106 @@ def check_opens_the_files(directory):
         expect(status == 1 and named in said, f"{changes}: {status} {said}")
     status, said = check({}, "---\nmemory: 1GB\n")
     expect(status == 1 and "line 7: only the first" in said, said)
+
+
+def check_agrees_with_start(directory):
+    """A state is a change of the files and of the settings of a node that has run once."""
+    place = Path(tempfile.mkdtemp(dir=directory))
+    home, port = place / "node", ADMIN_PORT + free_offset(1)
+    good = {"dir": home / "data", "master-key-file": home / "key", "chunk-dir": home / "chunks",
+            "audit-file": home / "data/audit.log", "log-file": home / "data/log", "memory": "128MB",
+            "admin-port": port, "peer-port": port - 1000, "redis-port": port - 2000}
+
+    def compare(changes, starts):
+        config = place / "quorate.yaml"
+        config.write_text("".join(f"{name}: {value}\n"
+                                  for name, value in (good | changes).items() if value))
+        before = {path: path.stat().st_mtime_ns for path in home.rglob("*")}
+        status, said = command("config", "check", config)
+        expect(before == {path: path.stat().st_mtime_ns for path in home.rglob("*")},
+               f"{changes}: the check has written")
+        with subprocess.Popen([*DIE_WITH_PARENT, binary(), "start", "--config", config], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as node:
+            has_started = bool(node.stdout.readline())
+            running = command("config", "check", config) if has_started else (0, "")
+            node.terminate()
+            refusal = node.communicate(timeout=WATCHDOG)[1]
+        expect(has_started == starts == (status == 0) and running[0] == 0,
+               f"{changes}: check: {said}, beside the node: {running}, start: {refusal}")
+
+    (home / "chunks").mkdir(parents=True)
+    (home / "key").write_text("ab" * 32)
+    (home / "other-key").write_text("cd" * 32)
+    (home / "both-keys").write_text("cd" * 32 + "\n" + "ab" * 32)
+    compare({}, True)
+    shutil.copytree(home, place / "saved")
+    for script, changes, starts in (
+            ("", {}, True),
+            ("", {"master-key-file": home / "both-keys"}, True),
+            ("", {"master-key-file": None, "master-key-command": f"cat {home}/key"}, True),
+            ("rm data/boot data/guard", {}, True),
+            ("", {"master-key-file": None}, False),
+            ("", {"master-key-file": home / "other-key"}, False),
+            ("", {"cluster-id": "ab" * 16}, False),
+            ("", {"node": 2, "peers": f"2=127.0.0.1:{port - 1000}"}, False),
+            ("", {"chunk-dir": None}, False),
+            ("", {"chunk-dir": f"{home}/chunks,{home}/absent"}, False),
+            ("", {"host": "192.0.2.1"}, False),
+            ("rm -r chunks/*", {}, False),
+            ("rm -r data/*", {}, False),
+            *((f"rm data/{name}", {}, False) for name in ("identity", "keys")),
+            *((f"echo damaged > data/{name}", {}, False)
+              for name in ("identity", "keys", "guard", "secret", "members", "fenced"))):
+        subprocess.run(["sh", "-ec", f"rm -r node; cp -r saved node; cd node; {script}"], cwd=place,
+                       check=True, timeout=WATCHDOG)
+        compare(changes | {"# state": repr(script)}, starts)
+    with socket.create_server(("127.0.0.1", port)):
+        subprocess.run(["sh", "-ec", "rm -r node; cp -r saved node"], cwd=place, check=True)
+        compare({}, False)
+    status, said = command("config", "check", "-", stdin=f"dir: {place}/new\nhost: 192.0.2.1\n")
+    expect(status == 0 and "warning" in said, f"the file of another machine: {said}")
+
+
+def profile_gives_defaults(directory):
+    authority = Authority(tempfile.mkdtemp(dir=directory))
+    profile = Path(authority.dir, "profile.yaml")
+    with single_node(directory, *authority.node_flags("1"), tls=authority.context()) as node:
+        require_login(node)
+        with socket.create_server(("127.0.0.1", 0)) as closed:
+            dead = closed.getsockname()[1]
+        lines = (f"nodes: 127.0.0.1:{dead}, 127.0.0.1:{node.admin_port}\nuser: admin\n"
+                 f"tls-ca: {os.path.basename(authority.ca)}\npassword: {PASSWORD}\n")
+
+        def run(text, *words, encoding="utf-8"):
+            profile.write_bytes(text.encode(encoding))
+            done = run_limited([binary(), *words], input="",
+                               env=os.environ | {"QUORATE_PROFILE": str(profile)})
+            return done.returncode, done.stdout + done.stderr
+
+        dump = os.path.join(authority.dir, "dump.rdb")
+        for words in (["status"], ["feed", "default", "until=now"], ["export", dump],
+                      ["import", dump, "--dir", dump + ".state"], ["sql", "SELECT 1"],
+                      ["check", "--online", "--seconds", "1"]):
+            expect((said := run(lines, *words))[0] == 0, f"{words}: {said}")
+        for encoding in "utf-8-sig", "utf-16":
+            said = run(lines.replace("\n", "\r\n"), "user", "list", encoding=encoding)
+            expect(said[0] == 0, f"{encoding}: {said}")
+        expect(run(lines, "user", "list", "--user", "admin")[0] == 1, "--user got the password")
+        for text, named in (("", "name: value"), ("user: a\n", "go together"),
+                            ("nodes: a\n", "10.0.0.1:8379"), (lines * 2, "line 5"),
+                            (lines + f"{PASSWORD}: 1\n", "line 5")):
+            status, said = run(text, "status")
+            expect(status == 2 and named in said and PASSWORD not in said, f"{text}: {said}")
+        expect(run("", "help")[0] == 0, "a wrong profile hides the help")
+
+        with socket.create_server(("127.0.0.1", 0)) as plain, ThreadPoolExecutor() as pool:
+            plain.settimeout(WATCHDOG)
+            pool.submit(run, lines, "node", "list", "--node",
+                        f"http://127.0.0.1:{plain.getsockname()[1]}")
+            with plain.accept()[0] as connection:
+                sent = connection.recv(4096)
+            plain.close()
+        expect(sent.startswith(b"GET") and b"uthorization" not in sent, f"without TLS: {sent}")
 
 
 def labels_are_text(directory):
@@ -107,6 +212,8 @@ def sighup_ends_no_node(directory):
 
 
 CASES = [
+    ("config check agrees with start in each state of a directory", check_agrees_with_start),
+    ("a profile gives commands the defaults of their node, TLS and login", profile_gives_defaults),
     ("config check opens the files that the settings name", check_opens_the_files),
     ("a rack's label is any text", labels_are_text),
     ("a node with another --value-max cannot join", another_value_max_cannot_join),

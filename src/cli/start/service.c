@@ -1,0 +1,81 @@
+#include "cli/start/service.h"
+
+#include "cli/common/read_file.h"
+
+#include <grp.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PREFIX "QUORATE_"
+
+bool service_has_systemd(void) { return access("/run/systemd/system", F_OK) == 0; }
+
+bool service_reads(const char *config)
+{
+    char given[PATH_MAX], own[PATH_MAX];
+
+    return geteuid() == 0 && service_has_systemd() && getpwnam(SERVICE_USER) &&
+           realpath(config, given) && realpath(SERVICE_CONFIG, own) && strcmp(given, own) == 0;
+}
+
+static void drop_own_variables(void)
+{
+    for (char **each = environ; *each;) {
+        char *name = strndup(*each, strcspn(*each, "="));
+        bool drops = name && strchr(*each, '=') && str_begins(str_of(name), STR(PREFIX)) &&
+                     unsetenv(name) == 0;
+        each = drops ? environ : each + 1;
+        free(name);
+    }
+}
+
+/* NAME=VALUE, and the value may be in quotes. */
+static void take_line(str line)
+{
+    const u8 *equals = memchr(line.at, '=', line.len);
+    struct buf text = {0};
+
+    if (!equals || !str_begins(line, STR(PREFIX))) return;
+    size_t at = (size_t)(equals - line.at);
+    str name = without_blanks(str_from(line.at, at));
+    str value = without_blanks(str_from(equals + 1, line.len - at - 1));
+    if (value.len >= 2 && strchr("\"'", value.at[0]) && value.at[value.len - 1] == value.at[0])
+        value = str_from(value.at + 1, value.len - 2);
+    buf_printf(&text, "%.*s%c%.*s%c", STR_ARG(name), 0, STR_ARG(value), 0);
+    const char *both = (const char *)buf_bytes(&text);
+    setenv(both, both + strlen(both) + 1, 1);
+    buf_done(&text);
+}
+
+void service_take_environment(void)
+{
+    FILE *f = fopen(SERVICE_ENVIRONMENT, "re");
+    char *line = NULL;
+
+    drop_own_variables();
+    if (!f) return;
+    for (size_t size = 0; getline(&line, &size, f) > 0;) take_line(without_blanks(str_of(line)));
+    free(line);
+    (void)fclose(f);
+}
+
+bool service_take_user(void)
+{
+    const struct passwd *user = getpwnam(SERVICE_USER);
+
+    return user && !initgroups(SERVICE_USER, user->pw_gid) && !setgid(user->pw_gid) &&
+           !setuid(user->pw_uid);
+}
+
+bool service_provides_dir(void)
+{
+    const struct passwd *user = getpwnam(SERVICE_USER);
+    struct stat st;
+
+    return user && (stat(SERVICE_DIR, &st) || st.st_uid != user->pw_uid);
+}
