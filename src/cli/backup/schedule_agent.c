@@ -264,7 +264,8 @@ static u64 poll_schedule(struct backup_agent *a)
     return is_holder && !a->has_lease ? 2 * pause_ms : pause_ms; /* other agents poll first */
 }
 
-/* Wrong flags, keys and logins end the agent at its start. An unreachable cluster does not. */
+/* Wrong flags, keys and logins end the agent at its start. An unreachable cluster does not, and
+ * neither does a new cluster that has no users yet. */
 static int check_start(struct verb_call *call)
 {
     const struct backup_flags *f = backup_flags(call);
@@ -277,7 +278,8 @@ static int check_start(struct verb_call *call)
     if (!backup_keys_open(&keys, call)) return 2;
     backup_keys_done(&keys);
     call->retries = true;
-    bool is_refused = !call_get_here(call, "/v1/backup") && !call->is_unanswered;
+    bool is_refused = !call_get_here(call, "/v1/backup") && !call->is_unanswered &&
+                      !call_was_refused_with(call, "DENIED");
     call->retries = false;
     return is_refused;
 }
