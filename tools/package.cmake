@@ -17,12 +17,12 @@ install(FILES share/examples/one.yaml DESTINATION /etc/quorate RENAME quorate.ya
 
 file(STRINGS src/cli/common/commands.h version REGEX "define QUORATE_VERSION")
 string(REGEX REPLACE ".*\"(.*)\".*" "\\1" version "${version}")
-# Between releases each commit's package is newer than the one before.
+# Each commit's package is newer than the one before, and older than the coming release.
 if(NOT quorate_commit STREQUAL "v${version}" AND quorate_commit_time)
     set(ENV{SOURCE_DATE_EPOCH} ${quorate_commit_time})
     string(TIMESTAMP day "%Y%m%d%H%M%S" UTC)
     unset(ENV{SOURCE_DATE_EPOCH})
-    string(REPLACE "-" "." version "${version}+${day}.${quorate_commit}")
+    string(REPLACE "-" "." version "${version}~${day}.${quorate_commit}")
 endif()
 
 set(CPACK_GENERATOR DEB)

@@ -4,7 +4,7 @@
 
 #include "base/types.h"
 
-#define QUORATE_VERSION "0.1.0" /* CMake reads it here, for packages */
+#define QUORATE_VERSION "0.4.0" /* CMake reads it here, for packages */
 /* Of the help, the manual page and the package. tests/operations/cli compares the copies in share/ with it. */
 #define QUORATE_SUMMARY "distributed database that speaks the Redis, etcd, Kafka and S3 protocols"
 
@@ -29,6 +29,7 @@ struct command {
     const char *name, *summary;
     int (*run)(int argc, char **argv); /* NULL: noun_main runs the noun */
     const struct noun *noun;           /* NULL: it has no verbs */
+    const char *task;                  /* the heading in the help; rows of one task are adjacent */
 };
 int command_run(const struct command *c, int argc, char **argv);
 extern const struct noun audit_noun, cert_noun, secret_noun, config_noun, price_noun, why_unavailable_noun, explain_noun;

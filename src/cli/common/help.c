@@ -8,10 +8,14 @@
 static void print_all(void)
 {
     printf("quorate: a " QUORATE_SUMMARY ".\n\n"
-           "Usage: quorate COMMAND [FLAGS]\n\n");
-    for (const struct command *c = commands_table; c->name; c++)
+           "Usage: quorate COMMAND [FLAGS]\n");
+    for (const struct command *c = commands_table; c->name; c++) {
+        if (c == commands_table || c->task != c[-1].task) printf("\n%s:\n", c->task);
         printf("  %-15s %s\n", c->name, c->summary);
+    }
     printf("\n"
+           "With QUORATE_PROFILE=FILE, commands take their node, TLS settings and login from that "
+           "profile.\n"
            "Each command has --help. Paths that begin with docs/ are pages of the manual. Packages "
            "install\n"
            "the manual under share/doc/quorate, for example /usr/share/doc/quorate.\n\n"

@@ -83,6 +83,7 @@ static void put_program(FILE *to)
           "prints the same text.\n",
           to);
     for (const struct command *c = commands_table; c->name; c++) {
+        if (c == commands_table || c->task != c[-1].task) fprintf(to, ".SS %s\n", c->task);
         fputs(".TP\n\\fB", to);
         put_text(to, c->name);
         fputs("\\fR\n", to);

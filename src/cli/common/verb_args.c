@@ -26,6 +26,8 @@ static const struct placeholder {
     {"ks", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
     {"topic", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
     {"schedule", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
+    {"init", "DIR", KIND_TEXT, 0, 400},
+    {"install", "BUNDLE", KIND_TEXT, 0, 1000},
     {"cert", "DIR", KIND_TEXT, 0, 400},
     {"cert", "FILE.crt", KIND_TEXT, 0, 400},
     {"backup", "DIR", KIND_TEXT, 0, BACKUP_DIR_MAX},

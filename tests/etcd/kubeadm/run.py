@@ -11,7 +11,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "operations/manual"))
 from hosts import BIN
 from lib.etcd import conda, program
-from lib.namespaces import in_namespaces
 from lib.report import expect, run_cases, wait_until
 from operations.manual import run as manual
 from pages import sections, text_of
@@ -99,5 +98,5 @@ def guide(directory):
 
 if __name__ == "__main__":
     programs()
-    manual.OBSTACLE = "only root can be the user quorate" if os.geteuid() else in_namespaces("net")
+    manual.obstacle()
     run_cases("etcd-kubeadm", [("the commands of docs/how-to/kubeadm.md work", guide)])

@@ -29,6 +29,7 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
     **dict.fromkeys(["SERIES", "QUERY", "EPSILON", "FIELD:LOW:HIGH", "FIELD:NAMES"], TEXT),
     "ANOMALIES": ("none", ["", LONG]),
     **dict.fromkeys(["SUBJECT", "HOLD", "SCHEDULE", "NAMES"], TEXT),
+    **dict.fromkeys(["BUNDLE", "CLIENT", "REPOSITORY"], TEXT),
     **dict.fromkeys(["KEY", "INPUT"], ANY),
     **dict.fromkeys(["KEYSPACE", ("ks", "NAME"), ("topic", "NAME")], ("a", ["", "x" * 250])),
     "STATEMENT": ("SELECT 1", ["", "x" * 100_001]),
@@ -51,6 +52,11 @@ CONFLICTS: dict[tuple[str, ...], list[tuple[list[str], str]]] = {
                  (["-f", "a", "--interval", "1s"], "--watch"),
                  (["-f", "a", "--wait", "--timeout", "soon"], "--timeout"),
                  (["-f", "a", "--watch", "--accept-loss", "a"], "--accept-loss")],
+    ("init",): [(["a", "b"], "1, 3, 5 or 7"), (["a", "b", "A"], "twice"),
+                *(([host], host) for host in ("a:7379", "../a", "a,b", "10.0.0.256", "0.0.0.0")),
+                (["a", "memory=much"], "much"), (["a", "backups=relative"], "backups="),
+                (["a", "cluster=a b"], "cluster=")],
+    ("clients",): [(["mysql"], "mysql")],
     ("ks", "set"): [(["a", "topic=a", "replicas=1"], "topic=")],
 }
 

@@ -123,6 +123,7 @@ def looking(q: Shell) -> None:
     q("looker", "bundle", f"{q.tag}.tar.gz", says="4 of 4 nodes")
     q("looker", "limits", "gateway", says="gateway")
     q("looker", "config", "show", says="tls-cert")
+    q("looker", "clients", "redis", says="--tls --cacert")
     q("looker", "explain", "default", says="default")
     q("looker", "why-unavailable", "default", says="default")
     q("looker", "price", "default", says="LEVEL")
@@ -454,6 +455,9 @@ def without_a_node(q: Shell) -> None:
     q(None, "cert", "create", "user", "ann", f"dir={certs}", says="ann.crt")
     q(None, "cert", "renew", f"{certs}/ann.crt", says="new key")
     q(None, "cert", "show", f"{certs}/ann.crt", says="user/ann")
+    q(None, "init", "db1", f"dir={q.tag}-cluster", says="profile.yaml")
+    q(None, "init", "add", "db2", f"dir={q.tag}-cluster", says="db2")
+    q(None, "install", "absent", says="quorate install: ", status=1)  # operations/manual installs
     q(None, "config", "example", says="tls-cert")
     q(None, "config", "check", f"{ROOT}/share/examples/one.yaml")
     q(None, "secret", "new", says="\n")

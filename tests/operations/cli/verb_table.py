@@ -22,7 +22,8 @@ def help_of(command: str) -> str:
 def verbs() -> list[Verb]:
     found = []
     for command in run_limited([binary(), "help", "--names"]).stdout.split():
-        if "the admin address of any node (default" not in help_of(command):
+        asks_node = "the admin address of any node (default" in help_of(command)
+        if not asks_node and command not in ("init", "install"):
             found.append(Verb((command,), "", False))
             continue
         usages = help_of(command).partition("\n\n")[0]

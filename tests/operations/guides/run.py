@@ -51,7 +51,7 @@ ROOT = Path(cluster.ROOT)
 RUN_BY_OTHER_SUITES = {"install.md", "secure.md", "migrate.md", "migrate-etcd.md", "kubeadm.md",
                        "migrate-kafka.md", "outbox.md", "encrypted-counters.md", "secret-sums.md",
                        "migrate-s3.md",
-                       "containers.md"}
+                       "containers.md", "set-up-by-hand.md"}
 WITH_ALL_PROTOCOLS = {"back-up.md", "scale.md", "size.md"}
 OTHER_SHELLS = {"bash", "shell", "console", "zsh", "shell-session"}
 LINKED_FOLDERS = ("bench", "docs", "examples", "share", "src", "tests", "tools")

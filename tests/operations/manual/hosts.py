@@ -1,5 +1,5 @@
-"""Hosts with the package installed. Each has a network namespace, its own /etc/quorate,
-/var/lib/quorate and home directory, and a terminal at which a person answers the prompts. All
+"""Hosts with the package installed. Each has a network namespace, its own directories of
+the services and home directory, and a terminal at which a person answers the prompts. All
 mounts are in the script's own namespace. Scripts replace systemctl, scp, editor and docker."""
 import contextlib
 import os
@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 
 from lib.cluster import ROOT, binary
 from lib.namespaces import Network, mount_tmpfs, must
@@ -18,26 +19,33 @@ from lib.report import WATCHDOG, expect, wait_until
 PASSWORD = "correct-horse"
 PROMPT = re.compile(r"(password|once more)[^\n]*: $", re.I)
 UID = 64379
+USERS = {"quorate": UID, "quorate-backup": UID + 1}
+MOUNTS = {"etc": "/etc/quorate", "data": "/var/lib/quorate", "default": "/etc/default",
+          "agent-etc": "/etc/quorate-backup", "agent": "/var/lib/quorate-backup",
+          "backups": "/var/backups"}
 BIN = "/run/bin"
 # Small nodes, and requests that outlast a busy machine.
 TUNING = "QUORATE_MEMORY=256MB QUORATE_REQUEST_TIMEOUT=60s"
 
 STAND_INS = {
-    # The unit's command, as its user and without the caller's variables.
+    # The unit's command, with its user, its directory and its variables.
     "systemctl": f"""
-if [ "$*" = "restart quorate" ]; then
-    pid=$(cat "$HOSTS/$HOST/pid")
-    kill "$pid"
-    while grep -qs '^State:.[^Z]' /proc/"$pid"/task/*/status; do sleep 0.05; done
-else
-    [ "$*" = "enable --now quorate" ]
-fi
-unit() {{ sed -n "s/^$1=//p" {ROOT}/share/systemd/quorate.service; }}
-cd "$(unit WorkingDirectory)"
-setsid env -i PATH="$PATH" {TUNING} setpriv --reuid "$(unit User)" --regid "$(unit Group)" \\
-    --clear-groups $(unit ExecStart) </dev/null >>"$HOSTS/node$HOST.log" 2>&1 &
-echo $! >"$HOSTS/$HOST/pid"
-until ss -Hltn | grep -q :8379; do kill -0 $!; sleep 0.05; done
+unit=${{!#}}; pid_file=$HOSTS/$HOST/$unit.pid; instance=${{unit#*@}}
+get() {{ sed -n "s/%i/$instance/; s/^$1=-\\?//p" {ROOT}/share/systemd/${{unit/@*/@}}.service; }}
+is_running() {{ grep -qs '^State:.[^Z]' /proc/"$(cat "$pid_file" 2>&-)"/task/*/status; }}
+case $1 in
+restart | stop) kill "$(cat "$pid_file")"; while is_running; do sleep 0.05; done ;;
+*) [ "$1 $2" = "enable --now" ] ;;
+esac
+if [ "$1" = stop ] || is_running; then exit; fi
+chown "$(get User):$(get Group)" "/var/lib/$(get StateDirectory)"
+cd "$(get WorkingDirectory)"
+setsid env -i PATH="$PATH" {TUNING} bash -ac "if [ -e $(get EnvironmentFile) ]; then
+    . $(get EnvironmentFile); fi; exec setpriv --reuid $(get User) --regid $(get Group) \\
+    --clear-groups $(get ExecStart)" </dev/null >>"$HOSTS/node$HOST.log" 2>&1 &
+echo $! >"$pid_file"
+until grep -qs ^quorate /proc/$!/comm; do kill -0 $!; sleep 0.05; done
+until [ "$unit" != quorate ] || ss -Hltn | grep -q :8379; do kill -0 $!; sleep 0.05; done
 """,
     "scp": """
 target=${!#}; address=${target%%:*}; path=${target#*:}
@@ -62,7 +70,7 @@ mount --bind "$HOSTS/$n/data" "$volume"
 setsid ip netns exec "node$n" env -i PATH="$PATH" {TUNING} $(image ENV) \\
     setpriv --reuid "$(image USER)" --regid "$(image USER)" --clear-groups \\
     $(image ENTRYPOINT) "${{@:2}}" </dev/null >>"$HOSTS/node$n.log" 2>&1 &
-echo $! >"$HOSTS/$n/pid"
+echo $! >"$HOSTS/$n/quorate.pid"
 until ip netns exec "node$n" ss -Hltn | grep -q :8379; do kill -0 $!; sleep 0.05; done
 """,
 }
@@ -82,15 +90,16 @@ def install_package(directory: str) -> None:
             os.mkdir(f"{layers}/{part}{i}")
         must("mount", "-t", "overlay", "overlay", path, "-o",
              f"lowerdir={path},upperdir={layers}/upper{i},workdir={layers}/work{i}")
-        os.makedirs(f"{path}/quorate", exist_ok=True)
     must("umount", "--lazy", layers)
+    for path in (*MOUNTS.values(), "/run/systemd/system"):
+        os.makedirs(path, exist_ok=True)
     shutil.copytree(f"{ROOT}/share/examples", "/usr/share/doc/quorate/examples", dirs_exist_ok=True)
-    for path, line in (("/etc/passwd", f"quorate:x:{UID}:{UID}::/:/bin/false\n"),
-                       ("/etc/group", f"quorate:x:{UID}:\n")):
+    for path, line in (("/etc/passwd", "{0}:x:{1}:{1}::/:/bin/false\n"),
+                       ("/etc/group", "{0}:x:{1}:\n")):
         with open(path, encoding="utf-8") as f:
-            others = [row for row in f if not row.startswith("quorate:")]
+            others = [row for row in f if row.partition(":")[0] not in USERS]
         with open(path, "w", encoding="utf-8") as f:
-            f.writelines([*others, line])
+            f.writelines([*others, *(line.format(*user) for user in USERS.items())])
     with open("/etc/hosts", "w", encoding="utf-8") as f:
         f.writelines(["127.0.0.1 localhost\n", *(f"10.0.0.{n} n{n}\n" for n in (1, 2, 3))])
     os.mkdir(BIN)
@@ -107,16 +116,18 @@ class Host:
         self.dir = os.path.join(directory, str(number))
         self.home = os.path.join(self.dir, "home")
         self.servers: list[subprocess.Popen[bytes]] = []
-        for part in ("etc", "data", "home"):
+        for part in (*MOUNTS, "home"):
             os.makedirs(os.path.join(self.dir, part))
         os.chown(os.path.join(self.dir, "data"), UID, UID)
 
     def shell(self, command: str) -> list[str]:
         """Variables that a command exports stay for the next."""
+        mounts = "; ".join(f"mount --bind {self.dir}/{part} {at}" for part, at in MOUNTS.items())
         return [*self.network.prefix(self.number), "env", "-i", "TERM=dumb",
+                "AWS_EC2_METADATA_DISABLED=true",
                 f"PATH={BIN}:{os.environ['PATH']}", f"HOSTS={self.hosts}", f"HOST={self.number}",
                 f"ADDRESS={self.address}", "bash", "-ec", f"""
-            mount --bind {self.dir}/etc /etc/quorate; mount --bind {self.dir}/data /var/lib/quorate
+            {mounts}
             if [ -e {self.dir}/exported ]; then . {self.dir}/exported; fi
             cd {self.home}
             {command}
@@ -157,6 +168,10 @@ class Host:
                f"on {self.address}: {command}: {ended} {said[-1500:]}")
         return said
 
+    def run_unattended(self, command: str) -> None:
+        """Without a terminal, so also from a thread."""
+        must(*self.shell(command))
+
     def start(self, command: str, port: int) -> None:
         """A server that runs until the host is stopped."""
         with open(os.path.join(self.hosts, f"node{self.number}.log"), "ab") as log:
@@ -165,14 +180,15 @@ class Host:
         wait_until(lambda: port in self.ports(), f"{command} listens")
 
     def ports(self) -> set[int]:
-        """The TCP ports at which it listens."""
+        """The TCP ports at which other hosts can reach it."""
         rows = self.network.inside(self.number, "ss", "-Hltn").splitlines()
-        return {int(row.split()[3].rpartition(":")[2]) for row in rows}
+        return {int(row.split()[3].rpartition(":")[2]) for row in rows
+                if not row.split()[3].startswith("127.")}
 
     def stop(self) -> None:
         for server in self.servers:
             server.kill()
             server.wait()
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            with open(os.path.join(self.dir, "pid"), encoding="ascii") as f:
-                os.kill(int(f.read()), signal.SIGKILL)
+        for path in Path(self.dir).glob("*.pid"):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(path.read_text()), signal.SIGKILL)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from lib.cluster import ROOT
 from lib.report import expect
 
-PAGES = ("install.md", "secure.md", "migrate.md")
+PAGES = ("install.md", "set-up-by-hand.md", "secure.md", "migrate.md", "containers.md")
 SOURCE, WORKSTATION = 8, 9
 PLACES = {
     "each node": (1, 2, 3),

@@ -1,118 +1,32 @@
 #!/usr/bin/env python3
-"""install.md, secure.md and migrate.md of docs/how-to, word for word, on hosts of their own.
+"""The pages on set-up, security, migration and containers, word for word, on hosts of their own.
 Between the steps, a host without credentials tries all ports. Then the tools run on the cluster."""
-import contextlib
-import functools
 import json
 import os
-import re
-import shutil
 import sys
-from collections.abc import Callable, Iterator, Sequence
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-from hosts import PASSWORD, Host, ManualNetwork, install_package
-from lib.cluster import ADMIN_PORT, REDIS_PORT, ROOT
-from lib.namespaces import in_namespaces
-from lib.report import Skip, expect, run_cases, wait_until
-from pages import PAGES, SOURCE, WORKSTATION, sections, text_of
-from stranger import Stranger, admin_port, ask
+import bundles
+from hosts import PASSWORD, Host
+from lib.cluster import REDIS_PORT
+from lib.report import expect, run_cases, wait_until
+from pages import SOURCE, sections
+from sites import NODE, new_site, obstacle, wait_ready
 
-NODES = (1, 2, 3, 4)
 SETTINGS = "1. Create the cluster secret and the settings"
 CERTIFICATES = "2. Install TLS certificates"
 START = ["3. Start the nodes", "4. Create users"]
 RESTART = "Restart the nodes one by one"
 AT_REST = ["Enable the audit log", "Enable encryption"]
-USERS = ["Give a user limited rights", "Find out why a command is refused",
-         "Revoke a user's access", "Upgrade", "End anonymous access after an upgrade"]
-NEW_MASTER_KEY = ["Add the new key", RESTART, "Remove the old key", RESTART]
-CHECKS = ["Verify the audit log", "Check encryption and rotate the data keys"]
-GROW = ["Add a node to a secured cluster", "Renew the secret"]
-RENEW = "Renew a certificate"
+JOIN = "Join with a token"
 OPTIONAL_TLS, REQUIRED_TLS = "Accept both kinds of connection", "Require TLS"
 IMPORT_USERS, COPY, SWITCH = "1. Create the users", "2. Copy the data", "3. Switch"
 SENTINEL = "If Sentinel monitors the source"
 FILES = ["Dump files", "Append-only files"]
-EXPORT, CONTAINERS = "Export to Redis", "Containers"
-KAFKA_LISTENER, KAFKA_CLIENT = "Enable the Kafka listener", "Connect a Kafka client"
-FOLLOWED = {SETTINGS, CERTIFICATES, *START, *GROW, RENEW, *AT_REST, *USERS, *NEW_MASTER_KEY,
-            *CHECKS, OPTIONAL_TLS, REQUIRED_TLS, IMPORT_USERS, COPY, SWITCH, SENTINEL, *FILES,
-            EXPORT, CONTAINERS, KAFKA_LISTENER, KAFKA_CLIENT}
-NODE = "--node 10.0.0.2:8379"
-OBSTACLE: str | None = None
-
-
-@functools.cache
-def network(directory: str) -> ManualNetwork:
-    if OBSTACLE:
-        raise Skip(OBSTACLE)
-    made = ManualNetwork([*NODES, SOURCE, WORKSTATION])
-    install_package(directory)
-    return made
-
-
-def wait_ready(host: Host, tls: bool) -> None:
-    def is_ready() -> bool:
-        with contextlib.suppress(OSError), contextlib.closing(admin_port(host.address, tls)) as c:
-            return ask(c, "GET", "/readyz", {})[0] == 200
-        return False
-    wait_until(is_ready, f"{host.address} is ready", every=0.1)
-
-
-class Site:
-    """The hosts of one case."""
-
-    def __init__(self, directory: str, name: str, tls: bool) -> None:
-        place = os.path.join(directory, name)
-        self.hosts = {n: Host(network(directory), place, n) for n in (*NODES, SOURCE, WORKSTATION)}
-        self.nodes, self.desk = [self.hosts[n] for n in NODES], self.hosts[WORKSTATION]
-        self.tls = tls
-        self.stranger = Stranger(place, tls)
-
-    def follow(self, *headings: str, watched: bool = True, pages: Sequence[str] = PAGES,
-               until: Callable[[], bool] | None = None) -> None:
-        """Run all steps under these headings. If `watched`, the host without credentials comes
-        after each step. `until` ends a command that runs until Ctrl-C."""
-        for heading in headings:
-            for step in (s for s in sections(pages)[heading] if s.tls in (None, self.tls)):
-                said = self.hosts[step.host].run(step.command, step.status,
-                                                 until if step.is_endless else None)
-                expect(not step.command.startswith("quorate status") or
-                       not any(s in said for s in ("no leader", "not answer", "refuse")), said)
-                if step.command.startswith("systemctl enable") and step.host >= 3:
-                    for node in self.nodes[:step.host]:
-                        wait_ready(node, self.tls)
-                if watched:
-                    self.stranger.gets_nothing(self.nodes)
-
-    def expect_members(self, count: int) -> None:
-        listed = self.desk.run(f"quorate node list {NODE} --user admin")
-        expect(listed.count(f":{ADMIN_PORT}") == count, f"the members: {listed}")
-
-    def redis(self, words: str) -> str:
-        tls = "--tls --cacert certs/ca.crt" if self.tls else ""
-        return self.desk.run(f"redis-cli -h 10.0.0.2 {tls} --user admin --pass {PASSWORD} "
-                             f"--no-auth-warning --raw {words}").strip()
-
-    def master_keys(self) -> set[str]:
-        said = self.desk.run(f"QUORATE_PASSWORD={PASSWORD} quorate encryption --json {NODE} "
-                             "--user admin")
-        nodes = json.loads(said)["nodes"]
-        expect(all(node["encrypted"] for node in nodes), f"a node is not encrypted: {nodes}")
-        return {node["master-key"] for node in nodes}
-
-
-@contextlib.contextmanager
-def new_site(directory: str, name: str, tls: bool) -> Iterator[Site]:
-    site = Site(directory, name, tls)
-    try:
-        yield site
-    finally:
-        for host in site.hosts.values():
-            host.stop()
-        wait_until(lambda: not any(host.ports() for host in site.hosts.values()),
-                   "the servers have ended")
+EXPORT, CONTAINERS = "Export to Redis", "Docker"
+FOLLOWED = {*bundles.FOLLOWED, SETTINGS, CERTIFICATES, *START, JOIN, *AT_REST, RESTART,
+            OPTIONAL_TLS, REQUIRED_TLS, IMPORT_USERS, COPY, SWITCH, SENTINEL, *FILES,
+            EXPORT, CONTAINERS}
 
 
 def tools_work(desk: Host, name: str, login: str) -> None:
@@ -150,10 +64,9 @@ def page_works(desk: Host, keyspace: str, login: str, form: str) -> None:
 
 def with_tls(directory: str) -> None:
     with new_site(directory, "tls", True) as site:
-        site.follow(SETTINGS, CERTIFICATES, *AT_REST, *START, RENEW)
-        site.follow(*USERS, *CHECKS, watched=False)
+        site.follow(SETTINGS, CERTIFICATES, *AT_REST, *START)
         expect(len(site.master_keys()) == 3, "each node has its own master key")
-        site.follow(*GROW, watched=False)
+        site.follow(JOIN, watched=False)
         site.stranger.gets_nothing(site.nodes)
         site.expect_members(4)
         expect(site.stranger.visits > 10, f"the stranger came {site.stranger.visits} times")
@@ -166,7 +79,7 @@ def with_tls(directory: str) -> None:
 
 def without_tls(directory: str) -> None:
     with new_site(directory, "plain", False) as site:
-        site.follow(SETTINGS, *START, *GROW)
+        site.follow(SETTINGS, *START, JOIN)
         site.follow(RESTART, watched=False)
         site.expect_members(4)
         expect(site.stranger.visits > 10, f"the stranger came {site.stranger.visits} times")
@@ -182,28 +95,13 @@ def secured_while_running(directory: str) -> None:
         for tls in (False, True):
             site.tls = tls
             expect(site.redis("GET greeting") == "hello", f"a client with TLS={tls} is served")
-        old_keys = site.master_keys()
-        site.follow(REQUIRED_TLS, *NEW_MASTER_KEY, *CHECKS, watched=False)
+        site.follow(REQUIRED_TLS, RESTART, watched=False)
         site.stranger.tls = True
         site.stranger.gets_nothing(site.nodes)
-        expect(not old_keys & site.master_keys(), "a node still has its old master key")
+        expect(len(site.master_keys()) == 3, "each node has its own master key")
         expect(site.redis("GET greeting") == "hello", "the key has survived")
         plain = site.desk.run("redis-cli -h 10.0.0.2 --raw PING || true")
         expect("TLS" in plain, f"a plain client is told to use TLS: {plain}")
-
-
-def kafka(directory: str) -> None:
-    """With TLS the listener is on from the first start. Without, it is added later."""
-    if not shutil.which("kcat"):
-        raise Skip("there is no kcat")
-    with new_site(directory, "kafka-tls", True) as site:
-        site.follow(SETTINGS, CERTIFICATES, KAFKA_LISTENER, START[0], watched=False)
-        site.stranger.gets_nothing(site.nodes)
-        site.follow(START[1], KAFKA_CLIENT, watched=False)
-        site.stranger.gets_nothing(site.nodes)
-    with new_site(directory, "kafka-plain", False) as site:
-        site.follow(SETTINGS, *START, KAFKA_LISTENER, RESTART, KAFKA_CLIENT, watched=False)
-        site.stranger.gets_nothing(site.nodes)
 
 
 def migration(directory: str) -> None:
@@ -254,23 +152,19 @@ def containers(directory: str) -> None:
 
 def every_step_is_followed(_: str) -> None:
     expect(set(sections()) == FOLLOWED, f"only one side has {set(sections()) ^ FOLLOWED}")
-    shown = re.findall(r"```yaml\n(.*?)```", text_of("install.md"), re.S)
-    with open(os.path.join(ROOT, "share/examples/member.yaml"), encoding="utf-8") as f:
-        settings = "".join(line for line in f if not line.startswith("#"))
-    expect(shown == [settings], f"the page shows other settings than member.yaml: {shown}")
 
 
 CASES = [
-    ("every step of the three pages belongs to a case", every_step_is_followed),
+    ("every step of the pages belongs to a case", every_step_is_followed),
+    *bundles.CASES,
     ("the manual with TLS: closed after every step, and the tools work", with_tls),
     ("the manual without TLS: closed after every step, and the tools work", without_tls),
-    ("a running cluster gets TLS, an audit log, encryption and a new master key",
-     secured_while_running),
-    ("Kafka clients log in, write and read, and a stranger gets nothing", kafka),
+    ("a running cluster gets TLS, an audit log and encryption", secured_while_running),
     ("the migration from Redis, its files and a Sentinel's master, and the export", migration),
     ("the commands for containers form a cluster", containers),
 ]
 
 if __name__ == "__main__":
-    OBSTACLE = "only root can be the user quorate" if os.geteuid() else in_namespaces("net")
+    bundles.install_clients()  # while the package registry is in reach
+    obstacle()
     run_cases("manual", CASES)

@@ -20,7 +20,13 @@ COMMANDS = ["GET greeting", "SET greeting stranger", "KEYS *", "INFO", "CONFIG G
             "ACL SETUSER stranger on >password +@all ~*", "ACL LIST", "CLUSTER NODES", "FLUSHALL"]
 GUESSES = [None, ("default", "guess"), ("admin", "")]
 REFUSAL = "^DENIED|^NOAUTH|TLS"
-KAFKA_PORT = 9092
+KAFKA_PORT, ETCD_PORT, S3_PORT = 9092, 2379, 9379
+HTTP_REQUESTS = {
+    ETCD_PORT: [("POST", f"/v3/{call}", '{"key": "YQ=="}') for call in ("kv/range", "kv/put")]
+    + [("POST", f"/v3/{call}", "{}") for call in ("auth/user/list", "cluster/member/list")],
+    S3_PORT: [(method, path, "") for method in ("GET", "PUT")
+              for path in ("/photos", "/photos/a")] + [("GET", "/", "")],
+}
 PUBLIC = {"/", "/healthz", "/readyz"}
 
 
@@ -99,6 +105,16 @@ class Stranger:
                 status, body = ask(connection, method, path, headers)
                 expect(status in (401, 403), f"{address}: {method} {path}: {status} {body!r:.200}")
 
+    def try_http(self, address: str, port: int) -> None:
+        for method, path, body in HTTP_REQUESTS[port]:
+            with contextlib.closing(http.client.HTTPSConnection(
+                    address, port, timeout=WATCHDOG, context=any_server())) as connection:
+                connection.request(method, path, body)
+                answer = connection.getresponse()
+                said = answer.read()
+            expect(answer.status in (401, 403) or b"user name is empty" in said,
+                   f"{address}:{port}: {method} {path}: {answer.status} {said!r:.200}")
+
     def try_joining(self, address: str) -> None:
         shutil.rmtree(self.dir, ignore_errors=True)
         path = f"{self.dir}.log"
@@ -125,9 +141,11 @@ class Stranger:
             return
         self.move()
         for address, ports in listening.items():
-            expect(ports <= {REDIS_PORT, PEER_PORT, ADMIN_PORT, KAFKA_PORT},
+            expect(ports <= {REDIS_PORT, PEER_PORT, ADMIN_PORT, KAFKA_PORT, ETCD_PORT, S3_PORT},
                    f"{address} listens at {ports}")
             self.try_admin(address)
+            for port in ports & HTTP_REQUESTS.keys():
+                self.try_http(address, port)
             for tls in {False, self.tls}:
                 self.try_redis(address, tls)
                 if KAFKA_PORT in ports:

@@ -1,0 +1,68 @@
+#include "cli/setup/first_settings.h"
+
+#include "cli/client/admin.h"
+#include "cli/client/backoff.h"
+#include "cli/common/put_file.h"
+#include "cli/common/read_file.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#define BEGUN_FILE "/etc/quorate/first-settings.begun"
+
+enum { REQUEST_MS = 15000, PATIENCE_S = 120 };
+
+enum outcome { ACCEPTED, NEEDS_LOGIN, FAILED };
+
+static enum outcome ask(const struct http_place *node, const char *path, const char *form,
+                        struct json *out, struct problem *problem)
+{
+    struct backoff retry = {
+        .pause_ms = 50, .pause_ms_max = 1000, .timeout = PATIENCE_S * NANOS_SEC};
+    struct http_answer a;
+
+    do {
+        struct http_request q = cli_admin_request(node, path, form, REQUEST_MS);
+        cli_admin_ask_leader(&q, &a);
+        if (cli_admin_decode(&q, out, &a)) return ACCEPTED;
+        if (a.status == 401) return NEEDS_LOGIN;
+    } while (!a.refused && a.status != 400 && backoff_wait(&retry));
+    (void)problem_set(problem, "%s: %s", path, a.problem);
+    return FAILED;
+}
+
+static enum outcome send_lines(const struct http_place *node, char *text, struct problem *problem)
+{
+    enum outcome outcome = ACCEPTED;
+    struct json answer = {0};
+
+    for (char *form; outcome == ACCEPTED && (form = strsep(&text, "\r\n"));) {
+        const char *path = strsep(&form, " ");
+        if (form) outcome = ask(node, path, form, &answer, problem);
+    }
+    json_done(&answer);
+    return outcome;
+}
+
+/* NEEDS_LOGIN means that the last request has taken effect, perhaps from another host. */
+bool first_settings_send(const struct http_place *node, const char *file, struct problem *problem)
+{
+    struct json users = {0};
+    struct buf text = {0};
+    enum outcome outcome = ask(node, "/v1/users", NULL, &users, problem);
+    bool is_due = outcome == ACCEPTED &&
+                  (json_get_true(&users, 0, "open") || access(BEGUN_FILE, F_OK) == 0);
+
+    json_done(&users);
+    if (is_due) {
+        bool may_begin = (read_file(file, 64 * KIB, &text) ||
+                          problem_set(problem, "%s: %m", file)) &&
+                         (create_file(BEGUN_FILE, STR(""), 0600) || errno == EEXIST ||
+                          problem_set(problem, BEGUN_FILE ": %m"));
+        buf_append_u8(&text, 0);
+        outcome = may_begin ? send_lines(node, (char *)buf_bytes(&text), problem) : FAILED;
+    }
+    buf_done(&text);
+    if (outcome != FAILED) unlink(BEGUN_FILE);
+    return outcome != FAILED;
+}

@@ -1,0 +1,13 @@
+/* Puts the files of a bundle into their places on this host. */
+#pragma once
+
+#include "base/problem.h"
+
+bool host_files_have_agent(const char *bundle);
+
+/* Changes nothing. False: the bundle is incomplete, or the host has another node. */
+bool host_files_check(const char *bundle, struct problem *problem);
+
+/* The services' users must exist. A repeated call keeps the files that are there, but takes a
+ * renewed certificate. */
+bool host_files_install(const char *bundle, struct problem *problem);

@@ -1,0 +1,180 @@
+"""A cluster from `quorate init`: install.md and secure.md, and installations that go wrong."""
+import concurrent.futures
+import json
+import os
+import re
+import shutil
+import signal
+from pathlib import Path
+
+from hosts import BIN, PASSWORD, Host
+from lib.cluster import ROOT
+from lib.etcd import conda
+from lib.report import expect, wait_until
+from pages import sections
+from sites import Site, new_site, wait_ready
+
+SET_UP, KEYS, CLIENTS = "Set up three nodes", "Keep the keys elsewhere", "Connect clients"
+ADD, CHECK = "Add a node", "Change a node's settings"
+ADMINISTRATION = ["Give a user limited rights", "Find out why a command is refused",
+                  "Revoke a user's access", "End anonymous access after an upgrade", "Upgrade",
+                  "Renew the secret", "Verify the audit log"]
+ROTATE = "Check encryption and rotate the data keys"
+NEW_KEY, OLD_KEY = "Add a new master key", "Remove the old master key"
+RENEW, LOST_PASSWORD = "Renew a certificate", "Replace a lost administrator password"
+FOLLOWED = {SET_UP, KEYS, CLIENTS, ADD, CHECK, *ADMINISTRATION, ROTATE, NEW_KEY, OLD_KEY, RENEW,
+            LOST_PASSWORD}
+CONFIG = "/etc/quorate/quorate.yaml"
+
+
+def install_clients() -> Path:
+    return conda("awscli", "awscli=2") / "aws"
+
+
+def unpack_package(site: Site) -> None:
+    """The data directory is a new disk, which belongs to root."""
+    if not os.path.lexists(f"{BIN}/aws"):
+        os.symlink(install_clients(), f"{BIN}/aws")
+    for node in site.nodes:
+        shutil.copy(f"{ROOT}/share/examples/one.yaml", f"{node.dir}/etc/quorate.yaml")
+        os.chown(f"{node.dir}/data", 0, 0)
+
+
+def wait_for_status(desk: Host, *parts: str) -> None:
+    said = ""
+
+    def has_all() -> bool:
+        nonlocal said
+        said = desk.run("quorate status")
+        return all(re.search(part, said) for part in ("no warnings", *parts))
+    wait_until(has_all, lambda: f"status has no warning, and says {parts}: {said}", every=0.5)
+
+
+def expect_greetings(desk: Host) -> None:
+    for command in ('eval "$(quorate clients redis)" && redis-cli GET greeting',
+                    'eval "$(quorate clients etcd)" && etcdctl --command-timeout 60s get greeting',
+                    "quorate clients kafka > kcat.conf && kcat -F kcat.conf -C -c 1 -t greetings",
+                    'eval "$(quorate clients s3)" && aws s3 cp s3://photos/greeting -'):
+        said = desk.run(command)
+        expect("hello" in said, f"{command}: {said}")
+
+
+def five_commands(directory: str) -> None:
+    commands = [step for step in sections()[SET_UP] if "scp" not in step.command]
+    expect(len(commands) == 5, f"the page has {len(commands)} commands")
+    with new_site(directory, "five", True) as site:
+        unpack_package(site)
+        desk = site.desk
+        site.follow(SET_UP, watched=False)
+        wait_for_status(desk, "last complete backup .* ago, last rehearsal .* ago")
+        site.follow(CLIENTS, KEYS, CHECK, watched=False)
+        desk.run("echo hello | aws s3 cp - s3://photos/greeting")
+        site.stranger.gets_nothing(site.nodes)
+        site.nodes[0].run("quorate status --node localhost:8379 --tls-ca /etc/quorate/ca.crt", 1)
+        expect(len(master_keys(desk)) == 1, "the nodes share a master key")
+        expect("keep" in desk.run("quorate settings | grep drop"), "a drop can be undone")
+        wait_for_status(desk)
+
+        backup = next(Path(site.nodes[0].dir, "backups/quorate").iterdir())
+        desk.run(f"quorate backup verify {backup} --rehearse --keys cluster/backup.keys "
+                 "--master-key-file cluster/backup.key")
+        os.kill(int(Path(site.nodes[0].dir, "quorate.pid").read_text()), signal.SIGKILL)
+        wait_until(lambda: not site.nodes[0].ports(), "the first node of the profile has ended")
+        expect_greetings(desk)
+
+
+def master_keys(desk: Host) -> set[str]:
+    nodes = json.loads(desk.run("quorate encryption --json"))["nodes"]
+    expect(all(node["encrypted"] for node in nodes), f"a node is not encrypted: {nodes}")
+    return {node["master-key"] for node in nodes}
+
+
+def later_tasks(directory: str) -> None:
+    with new_site(directory, "tasks", True) as site:
+        unpack_package(site)
+        desk, first = site.desk, site.nodes[0]
+        site.follow(SET_UP, CLIENTS, watched=False)
+        old_keys, old_certificate = master_keys(desk), first.run("cat /etc/quorate/node.crt")
+        site.follow(NEW_KEY, ROTATE, watched=False)
+        wait_until(lambda: not old_keys & master_keys(desk), "each node has a new master key")
+        site.follow(OLD_KEY, RENEW, ADD, *ADMINISTRATION, watched=False)
+        expect(first.run("cat /etc/quorate/node.crt") != old_certificate, "the certificate is old")
+        first.run("quorate install bundle && cmp renewed/node.key /etc/quorate/node.key")
+        expect(desk.run("quorate node list").count(":8379") == 4, "the fourth node is a member")
+        site.stranger.gets_nothing(site.nodes)
+
+        said = desk.run("quorate clients kafka --user shop > shop.conf && kcat -F shop.conf -G shop"
+                        " -X auto.offset.reset=earliest -c 1 -q greetings")
+        expect("hello" in said, f"a limited user reads with the printed settings: {said}")
+        said = desk.run("quorate clients s3 --user shop")
+        expect("AWS_SECRET" not in said, f"another user gets the profile's key: {said}")
+
+        site.follow(LOST_PASSWORD, watched=False)
+        desk.run("quorate user list", 1)
+        desk.run(f"sed -i 's/^password: .*/password: {PASSWORD}/' cluster/profile.yaml")
+        desk.run("quorate user set default on")
+        first.run("quorate install bundle")
+        users = desk.run("quorate user list")
+        expect(re.search(r"^default +on", users, re.M), f"install has changed the users: {users}")
+
+
+def wrong_installations(directory: str) -> None:
+    with new_site(directory, "wrong", True) as site:
+        unpack_package(site)
+        desk, (first, second, third, fourth) = site.desk, site.nodes
+        desk.run("quorate init n1 n2 n3 && quorate init n1 n2 n3 dir=other")
+        before = desk.run("find cluster -type f | sort | xargs cat | md5sum")
+        for command in "quorate init n1", "quorate init add n3":
+            expect("not overwritten" in desk.run(command, 1), command)
+        expect(desk.run("find cluster -type f | sort | xargs cat | md5sum") == before, "a change")
+        expect(not desk.run("find cluster -type f -perm /077 ! -name '*.crt' ! -name quorate.yaml "
+                            "! -name directory"), "others can read a secret")
+
+        def install(host: Host, bundle: str, status: int = 0) -> str:
+            return host.run(f"quorate install {desk.home}/{bundle}", status)
+
+        fourth.run("systemctl enable --now quorate")
+        expect("data of another node" in install(fourth, "cluster/n3", 1), "a single node")
+        third.run("echo mine > /etc/quorate/master.key")
+        expect("master.key exists" in install(third, "cluster/n3", 1), "a foreign key")
+        expect(sorted(os.listdir(f"{third.dir}/etc")) == ["master.key", "quorate.yaml"], "files")
+        third.run("rm /etc/quorate/master.key")
+        expect("n2:7379, n3:7379" in install(first, "cluster/n1"), "the absent hosts are named")
+        for bundle in "cluster/n2", "other/n1":
+            expect("data of another node" in install(first, bundle, 1), bundle)
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(lambda n: site.hosts[n].run_unattended(
+                f"quorate install {desk.home}/cluster/n{n}"), (1, 2, 3)))
+        desk.run("export QUORATE_PROFILE=$PWD/cluster/profile.yaml")
+        wait_for_status(desk, "last complete backup .* ago")
+        site.stranger.gets_nothing(site.nodes[:3])
+        check_is_that_of_the_service(second)
+
+
+def check_is_that_of_the_service(node: Host) -> None:
+    check = f"QUORATE_TLS_CA=/absent quorate config check {CONFIG}"
+    node.run(check)
+    for fault, cure, named in (
+            ("chown root /etc/quorate/master.key", "chown quorate /etc/quorate/master.key",
+             "master.key"),
+            ("echo 'QUORATE_NODE=\"3\"' > /etc/default/quorate", "rm /etc/default/quorate",
+             "node 2"),
+            (f"mkdir /var/backups/objects; echo 'chunk-dir: /var/backups/objects' >> {CONFIG}",
+             "chown quorate /var/backups/objects", "--chunk-dir")):
+        node.run(f"systemctl stop quorate; {fault}")
+        said = node.run(check, 1)
+        expect(named in said, f"{fault}: {said}")
+        node.run("systemctl enable --now quorate", 1)
+        node.run(f"{cure}; {check} && systemctl enable --now quorate")
+        wait_ready(node, True)
+
+
+CASES = [
+    ("five commands give a secured cluster with backups, whose clients outlive a kill -9",
+     five_commands),
+    ("a cluster from init grows, renews its credentials and gets a lost password back",
+     later_tasks),
+    ("init and install overwrite nothing, run at once, and check as the service does",
+     wrong_installations),
+]
