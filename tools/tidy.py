@@ -4,7 +4,7 @@
 Fails on: the findings of tools/layers.py, headers that do not compile alone, banned calls,
 mutable globals, one global name in two folders, leftover markers, dead links
 (tools/links.py), stale rows of the pattern catalogue (tools/patterns.py), features without a
-quick test (tools/tiers.py), and the findings of the linters (tools/lint.py).
+quick test (tools/tiers.py), a manual that is too long (tools/words.py), and the findings of the linters (tools/lint.py).
 Prints the ten longest files and functions, how many lines pass 100 columns, and the largest circles of
 files that call each other: thermometers, no gates.
 
@@ -25,6 +25,7 @@ import lint
 import lint_cache
 import patterns
 import tiers
+from words import check as check_words
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 COLUMNS = 100
@@ -189,7 +190,7 @@ def check_modes(report):
 
 
 def check_documents(report):
-    report.problems += links.check() + patterns.check() + tiers.check()
+    report.problems += links.check() + patterns.check() + tiers.check() + check_words()
 
 
 def check_headers(report, files):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Count the words of the users' manual, which has at most LIMIT.
+"""Count the words of the users' manual; `make tidy` fails above LIMIT.
 
 The manual is the tutorials, the guides and the reference. Examples count. Generated tables do not,
 and neither does the contributors' part: design, formats, background and the pattern guide.
@@ -30,7 +30,7 @@ def count_pages(root: Path) -> dict[str, int]:
 
 def check(root: Path = lint.ROOT) -> list[str]:
     total = sum(count_pages(root).values())
-    return [f"docs: the manual has {total} words, and at most {LIMIT} are allowed"] * (total > LIMIT)
+    return [f"docs: the manual has {total} words, and the limit is {LIMIT}"] * (total > LIMIT)
 
 
 if __name__ == "__main__":

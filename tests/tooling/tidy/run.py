@@ -16,6 +16,7 @@ import layers  # noqa: E402
 import links  # noqa: E402
 import patterns  # noqa: E402
 import tiers  # noqa: E402
+import words  # noqa: E402
 
 LINT_TOOLS = ("tools/lint.py", "tools/lint_cache.py", "tests/lib/cache.py")
 ATOI = "#include <stdlib.h>\n\nstatic inline int parse(const char *text) { return atoi(text); }\n"
@@ -247,6 +248,19 @@ def check_catalogue(suite):
             expect_finding(found, patterns.INDEX, text)
 
 
+def check_words(suite):
+    root = Path(tempfile.mkdtemp(dir=suite.dir))
+    docs = root / "docs"
+    (docs / "design").mkdir(parents=True)
+    with suite.case("a manual that is too long fails, but generated tables and designs are free"):
+        (docs / "design/a.md").write_text("word")
+        full = "word | " * words.LIMIT + "<!-- begin a: make docs writes this -->\na\n<!-- end -->"
+        (docs / "a.md").write_text(full)
+        expect(not words.check(root), words.check(root))
+        (docs / "b.md").write_text("word")
+        expect_finding(words.check(root), "docs", "70001 words")
+
+
 def check_tiers(suite):
     root = Path(tempfile.mkdtemp(dir=suite.dir))
     files = {"README.md": "## Features\n\n| area | feature |\n|---|---|\n| Keys | . |\n\n## End\n",
@@ -281,6 +295,7 @@ def body(suite):
             problems = [line for line in done.stdout.splitlines() if not line.startswith(" ")]
             expect(done.returncode == 0, "\n".join(problems) + done.stderr)
     check_tiers(suite)
+    check_words(suite)
     check_layers(suite)
     check_links(suite)
     check_catalogue(suite)
