@@ -2,7 +2,7 @@
  * --online`. A request that writes or reads a sampled key gets a number and two events: what it
  * asks, when it is sent to its partition, and what it was answered. Both carry this node's
  * monotonic clock, taken so that the interval surely contains the moment of the effect. The events'
- * fields: docs/how-to/monitor.md.
+ * fields: docs/design/observability.md.
  *
  * A key is sampled by its hash, so that all nodes and doors sample the same ones. */
 #pragma once

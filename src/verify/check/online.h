@@ -1,5 +1,5 @@
 /* Checking live traffic: operations of sampled keys arrive as they begin and end, at nodes that each tell of their own
- * (docs/how-to/monitor.md). Nothing is known of what was before; keys are forgotten and met again; values repeat. So what is
+ * (docs/design/observability.md). Nothing is known of what was before; keys are forgotten and met again; values repeat. So what is
  * checked is a window of one key at a time:
  *
  * A window begins at an anchor: an operation that tells the value when it took effect. What was over before is
