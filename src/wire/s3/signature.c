@@ -181,6 +181,25 @@ void s3_authorization_append(const struct s3_request *r, const struct s3_key *ke
     buf_done(&names);
 }
 
+void s3_presigned_target_append(const struct s3_request *r, str secret, struct buf *out)
+{
+    struct s3_credential c = {S3_V4_URL, .time = s3_field(r->query, "X-Amz-Date"),
+                              .scope = s3_field(r->query, "X-Amz-Credential"),
+                              .signed_headers = s3_field(r->query, "X-Amz-SignedHeaders")};
+    struct s3_digest digest;
+    struct s3_signer signer;
+
+    c.key_id = s3_take_until(&c.scope, '/');
+    signer_init(&signer, &c, secret);
+    hash_request(r, &c, &digest);
+    sign(&signer, REQUEST, &digest);
+    percent_append(out, r->path, PERCENT_PATH);
+    buf_append_u8(out, '?');
+    put_query(r, out);
+    buf_append_text(out, "&X-Amz-Signature=");
+    hex_append(out, signer.previous, sizeof signer.previous);
+}
+
 enum s3_error s3_signature_verify(const struct s3_request *r, const struct s3_credential *c,
                                   str secret, struct s3_signer *out)
 {

@@ -60,6 +60,10 @@ struct s3_key {
 void s3_authorization_append(const struct s3_request *request, const struct s3_key *key,
                              struct buf *out);
 
+/* Appends the path and the query of a presigned URL. The request's query must have all parameters of
+ * version 4 but the signature. */
+void s3_presigned_target_append(const struct s3_request *request, str secret, struct buf *out);
+
 /* For body.c. `signature` is in hex, and the digest is a SHA-256. */
 bool s3_signer_verify_chunk(struct s3_signer *s, const struct s3_digest *chunk, str signature);
 bool s3_signer_verify_trailer(struct s3_signer *s, const struct s3_digest *trailer, str signature);
