@@ -31,6 +31,8 @@
 struct admin_client;
 struct admin_rows;
 
+enum admin_upload { ADMIN_NO_UPLOAD, ADMIN_UPLOAD_BATCH, ADMIN_UPLOAD_RELAYED, ADMIN_UPLOAD_KINDS };
+
 /* An answer that comes later; nothing more is parsed until then. wait.c */
 struct admin_wait {
     void (*look)(struct admin_client *c); /* at the end of each turn: has it come by now? NULL: who answers comes by itself */
@@ -49,6 +51,8 @@ struct admin_client {
         struct access_login access;
         enum auth_reason reason;
         const char *why; /* the token is not believed */
+        bool is_by_session;
+        bool is_required; /* PAGE_POST_NEEDS_LOGIN */
         bool is_awaited; /* the request waits for it; nothing more is parsed until then */
     } login;
     struct { /* audit_post.c: of the POST that is being answered; all owned */
@@ -62,7 +66,7 @@ struct admin_client {
     } trace;
     u32 body_bytes;
     char body[ADMIN_BODY_BYTES_MAX];
-    bool is_upload;      /* the route takes data, which goes to `upload` instead of `body` */
+    enum admin_upload upload_kind; /* the route takes data, which goes to `upload` instead of `body` */
     struct buf upload;
     size_t upload_bytes; /* reserved for it in admin_door.upload_bytes */
     struct admin_wait *wait; /* for the answer to this request; NULL: for none */
@@ -78,11 +82,12 @@ struct admin_door {
     bool listening;
     struct http_server http;
     struct wishes wishes; /* ask.c */
-    size_t upload_bytes; /* reserved by all clients */
+    size_t upload_bytes[ADMIN_UPLOAD_KINDS]; /* reserved by all clients */
     u32 waiting;     /* clients that have a `wait` */
     struct list questions; /* to other nodes, under way: page_peers.c */
     u64 questions_asked;
     struct list bucket_jobs; /* buckets.c */
+    struct list sessions;    /* page_session.c */
     struct chaos_lease chaos; /* chaos.c */
     struct page_survey *survey; /* page_survey.c; NULL: nobody has asked yet */
     struct verdict *verdict;    /* verdict.c; likewise */
@@ -187,7 +192,7 @@ void admin_redirect(struct admin_request *r, const struct core_node *node, const
 /* False: the client's `wait` answers later. */
 bool admin_answer(struct admin_request *r);
 bool admin_is_allowed(struct admin_request *r); /* false: r->reply is the refusal */
-bool admin_takes_upload(str path);
+enum admin_upload admin_upload_of(str path); /* what the body of a POST is, if not parameters */
 bool admin_is_yes(struct admin_request *r, const char *name); /* a parameter: 1, yes or true */
 /* A parameter from 0 to `max`, or `usual` if it is absent. False: the request is refused. */
 bool admin_take_number(struct admin_request *r, const char *name, u64 max, u64 usual, u64 *out);

@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 #include "frontend/admin/buckets.h"
+#include "frontend/admin/page_relay.h"
+#include "frontend/admin/page_session.h"
 #include "frontend/admin/verdict.h"
 #include "server/self/limits.h"
 
@@ -22,6 +24,7 @@ void *admin_door_new(struct node *n, u32 kind)
     admin_http_init(d, kind);
     list_init(&d->questions);
     list_init(&d->bucket_jobs);
+    list_init(&d->sessions);
     wishes_init(&d->wishes, d->self);
     d->listener = (struct listener){.kind = kind, .owner = d, .is_for_admins = true, .refusal = http_server_busy, .wants_tls = wants_tls};
     return d;
@@ -48,6 +51,7 @@ void admin_door_free(void *door)
     http_server_done(&d->http);
     admin_buckets_done(d);
     page_survey_free(d);
+    page_sessions_free(d);
     verdict_free(d);
     if (d->listening) d->env->ops->unlisten(d->env, &d->listener);
     mem_free(d);
@@ -58,7 +62,7 @@ void admin_door_on_event(void *door, const struct env_event *ev)
     struct admin_door *d = door;
 
     if (ev->kind != ENV_ACCEPTED && ev->stream->owner == d) /* one that this door dialled */
-        page_redis_on_event(d, ev);
+        page_relay_on_event(d, ev);
     else
         http_server_on_event(&d->http, ev);
 }

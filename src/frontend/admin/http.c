@@ -3,6 +3,7 @@
 #include "frontend/admin/page.h"
 
 #include "base/mem.h"
+#include "frontend/admin/page_relay.h"
 #include "server/node/backup_restore.h"
 
 static struct admin_client *client_of(struct http_conn *http)
@@ -30,7 +31,7 @@ static str path_of(const struct admin_client *c)
 
 static void release_upload(struct admin_client *c)
 {
-    c->door->upload_bytes -= c->upload_bytes;
+    c->door->upload_bytes[c->upload_kind] -= c->upload_bytes;
     c->upload_bytes = 0;
     buf_done(&c->upload);
 }
@@ -42,16 +43,18 @@ static void write_reply(struct admin_client *c, const struct admin_reply *r)
     const struct http_field no_store = {STR("Cache-Control"), STR("no-store")};
     struct http_field fields[4];
     u32 count = 0;
+    /* A challenge would open the browser's own login dialog above the page's form. */
+    bool challenges = r->wants_login && !admin_header(c, "x-quorate").len;
 
     admin_audit_end(c, r->status);
     admin_trace_end(c, r->status);
     release_upload(c);
     if (r->location[0]) fields[count++] = (struct http_field){STR("Location"), str_of(r->location)};
     if (r->allow) fields[count++] = (struct http_field){STR("Allow"), str_of(r->allow)};
-    if (r->wants_login)
+    if (challenges)
         fields[count++] = (struct http_field){STR("WWW-Authenticate"),
                                               STR("Basic realm=\"quorate\", charset=\"UTF-8\"")};
-    if (r->wants_login && c->door->self->config.jwt)
+    if (challenges && c->door->self->config.jwt)
         fields[count++] = (struct http_field){STR("WWW-Authenticate"), STR("Bearer")};
 
     struct http_response response = {.status = r->status,
@@ -124,6 +127,7 @@ static void answer_request(struct admin_client *c)
 
 static size_t upload_bytes_max(const struct admin_client *c)
 {
+    if (c->upload_kind == ADMIN_UPLOAD_RELAYED) return PAGE_RELAY_REQUEST_BYTES_MAX;
     return restore_batch_bytes_max(c->door->self->config.value_bytes_max);
 }
 
@@ -145,18 +149,20 @@ static bool refuses_upload(struct admin_client *c)
 }
 
 /* The node reads an upload only from a user with the route's right, so no other reserves memory.
- * All clients together have the room of two uploads of the largest size. */
+ * All clients together have the room of two batches of the largest size, and of four relayed requests. */
 static void begin_upload(struct admin_client *c)
 {
     u64 length = http_conn_head(&c->http)->length;
     size_t bytes = length ? length : upload_bytes_max(c); /* a chunked body announces no length */
+    size_t *reserved = &c->door->upload_bytes[c->upload_kind];
+    size_t room = (c->upload_kind == ADMIN_UPLOAD_RELAYED ? 4 : 2) * upload_bytes_max(c);
 
     if (refuses_upload(c)) return;
-    if (c->door->upload_bytes + bytes > 2 * upload_bytes_max(c)) {
+    if (*reserved + bytes > room) {
         http_conn_reject(&c->http, 503);
     } else {
         c->upload_bytes = bytes;
-        c->door->upload_bytes += bytes;
+        *reserved += bytes;
         http_conn_set_timeout(&c->http, ADMIN_IDLE_TIME);
         http_conn_resume(&c->http);
     }
@@ -165,7 +171,7 @@ static void begin_upload(struct admin_client *c)
 void admin_http_known(struct admin_client *c)
 {
     if (!http_conn_is_open(&c->http)) return;
-    if (c->is_upload)
+    if (c->upload_kind)
         begin_upload(c);
     else
         answer_request(c);
@@ -190,18 +196,20 @@ static void on_head(struct http_conn *http, const struct http_head *head)
 {
     struct admin_client *c = client_of(http);
     bool is_post = has_method(c, "POST");
+    enum page_post post = is_post ? page_may_post(c) : PAGE_POST_ALLOWED;
 
-    c->is_upload = is_post && admin_takes_upload(path_of(c));
+    c->upload_kind = is_post ? admin_upload_of(path_of(c)) : ADMIN_NO_UPLOAD;
+    c->login.is_required = post == PAGE_POST_NEEDS_LOGIN;
     c->body_bytes = 0;
-    size_t body_bytes_max = c->is_upload ? upload_bytes_max(c) : is_post ? sizeof c->body : 0;
+    size_t body_bytes_max = c->upload_kind ? upload_bytes_max(c) : is_post ? sizeof c->body : 0;
     http_conn_limit_body(http, body_bytes_max);
     if (!copy_credentials(c, head->fields))
         http_conn_reject(http, 431);
     else if (head->length > body_bytes_max)
         http_conn_reject(http, 413);
-    else if (is_post && !page_may_post(c))
+    else if (post == PAGE_POST_REFUSED)
         http_conn_reject(http, 403);
-    else if (c->is_upload) {
+    else if (c->upload_kind) {
         http_conn_pause(http);
         if (admin_login(c)) begin_upload(c);
     }
@@ -211,7 +219,7 @@ static void on_body(struct http_conn *http, str piece)
 {
     struct admin_client *c = client_of(http);
 
-    if (c->is_upload) {
+    if (c->upload_kind) {
         buf_append_str(&c->upload, piece);
         return;
     }
@@ -224,7 +232,7 @@ static void on_end(struct http_conn *http)
 {
     struct admin_client *c = client_of(http);
 
-    if (c->is_upload || admin_login(c)) answer_request(c);
+    if (c->upload_kind || admin_login(c)) answer_request(c);
 }
 
 /* ---- connections ---- */

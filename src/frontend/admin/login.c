@@ -4,6 +4,8 @@
 
 #include "server/access/authorize.h"
 #include "base/mem.h"
+#include "frontend/admin/page_session.h"
+#include "security/auth/basic.h"
 #include "server/access/access.h"
 #include "server/node/http_login.h"
 #include "server/self/guard.h"
@@ -36,6 +38,14 @@ static void on_login(struct access_login *l)
 /* False: the answer comes later. */
 static bool take_credentials(struct admin_client *c)
 {
+    str key = str_from(c->credentials, c->credentials_bytes);
+
+    c->login.is_by_session = auth_scheme_is(&key, "session");
+    if (c->login.is_by_session) {
+        c->login.reason = page_session_login(c, key);
+        if (c->login.reason == AUTH_PASSWORD_WRONG) c->login.why = "the session has ended";
+        return true;
+    }
     c->login.access.done = on_login;
     bool is_known = node_http_login(c->door->node, str_from(c->credentials, c->credentials_bytes),
                                     &c->login.access, &c->principal);
@@ -60,6 +70,7 @@ bool admin_login(struct admin_client *c)
     meet(c);
     c->login.reason = AUTH_OK;
     c->login.why = NULL;
+    c->login.is_by_session = false;
     principal_forget(&c->principal); /* a connection may carry the requests of many */
     bool is_open = access_is_open(access_of(c)), is_known = true;
     if (!is_open && c->credentials_bytes)
@@ -164,7 +175,7 @@ static bool is_logged_in(struct admin_request *r)
     return u && auth_may_come(u, &place, &v);
 }
 
-bool admin_may(struct admin_request *r, enum admin_right right, u32 also)
+static bool has_right(struct admin_request *r, enum admin_right right, u32 also)
 {
     struct admin_client *c = r->client;
     struct access *a = access_of(c);
@@ -183,6 +194,15 @@ bool admin_may(struct admin_request *r, enum admin_right right, u32 also)
     struct auth_request q = request_of(is_look ? ADMIN_RIGHT_READ : right, r->keyspace);
     if (access_may(a, &c->principal, &q, &v)) return true;
     refuse(r, v.reason, q.command);
+    return false;
+}
+
+bool admin_may(struct admin_request *r, enum admin_right right, u32 also)
+{
+    if (!has_right(r, right, also)) return false;
+    if (!r->client->login.is_required || r->client->principal.is_verified) return true;
+    admin_refuse(r->reply, 403, "NOPERM",
+                 "a page under this host name needs a user with a password or token");
     return false;
 }
 

@@ -7,7 +7,8 @@
 void page_get(struct admin_request *r);
 
 /* page_guard.c: a browser sends a POST for any page that is open in it. Only this node's own may, and other programs. */
-bool page_may_post(const struct admin_client *c);
+enum page_post { PAGE_POST_REFUSED, PAGE_POST_ALLOWED, PAGE_POST_NEEDS_LOGIN };
+enum page_post page_may_post(const struct admin_client *c);
 
 /* page_peers.c: what another node's admin door says to a GET; only paths that routes.c marks `told`. */
 struct page_question { /* zero is none */
@@ -53,7 +54,3 @@ void page_survey_free(struct admin_door *d);
 
 /* page_prices.c: GET /v1/prices/KEYSPACE: /v1/price of all nodes, put together. */
 void page_get_prices(struct admin_request *r);
-
-/* page_redis.c: POST /v1/redis: requests of Redis clients, for who has a browser alone. */
-void page_post_redis(struct admin_request *r);
-void page_redis_on_event(struct admin_door *d, const struct env_event *ev);

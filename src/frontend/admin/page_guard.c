@@ -1,10 +1,12 @@
 /* Who may command. Programs may; a browser says by Origin which page it asks for, and any page that somebody looks at could ask
  * (cross-site request forgery). Of pages only this node's own may, which shows in three ways:
  *
- *   Origin     is the address that the request went to
- *   Host       names this cluster: an address, or a name that a node has in the map. Else a stranger's name could lead here for
- *              a moment (DNS rebinding), and its page would count as this node's
- *   X-Quorate  is a header that a browser sends to no other server without asking it first */
+ *   X-Quorate  is a header that a browser sends to no other server without asking it first
+ *   Origin     is the address that the request went to. A reverse proxy may have replaced Host, so X-Forwarded-Host
+ *              or the browser's own Sec-Fetch-Site can say so too
+ *   Origin     names this cluster: an address, or a name that a node has in the map. Else a stranger's name could lead here for
+ *              a moment (DNS rebinding), and its page would count as this node's. Such a page knows no password, so
+ *              under any other name, like a proxy's, the request must have valid credentials in Authorization */
 #include "frontend/admin/page.h"
 
 static str host_of(str place)
@@ -48,18 +50,33 @@ static bool is_ours(const struct admin_client *c, str host)
     return false;
 }
 
-bool page_may_post(const struct admin_client *c)
+/* The origin without its scheme. Empty: it is not that of a web page. */
+static str place_of(str origin)
 {
-    static const char *const schemes[] = {"http://", "https://"};
-    str origin = admin_header(c, "origin"), host = admin_header(c, "host");
+    size_t skipped = str_begins(origin, STR("https://"))  ? strlen("https://")
+                     : str_begins(origin, STR("http://")) ? strlen("http://")
+                                                          : origin.len;
 
-    if (!origin.at) return true;
-    if (!admin_header(c, "x-quorate").len || !is_ours(c, host_of(host))) return false;
-    for (u32 i = 0; i < ARRAY_LEN(schemes); i++) {
-        size_t len = strlen(schemes[i]);
-        if (origin.len == len + host.len && mem_equal(origin.at, schemes[i], len) &&
-            mem_equal(origin.at + len, host.at, host.len))
-            return true;
-    }
-    return false;
+    return str_from(origin.at + skipped, origin.len - skipped);
+}
+
+static bool is_same_origin(const struct admin_client *c, str place)
+{
+    str site = admin_header(c, "sec-fetch-site");
+
+    if (site.at) return str_equal(site, STR("same-origin"));
+    return str_equal(place, admin_header(c, "host")) ||
+           str_equal(place, admin_header(c, "x-forwarded-host"));
+}
+
+enum page_post page_may_post(const struct admin_client *c)
+{
+    str origin = admin_header(c, "origin");
+
+    if (!origin.at) return PAGE_POST_ALLOWED;
+    str place = place_of(origin);
+    if (!admin_header(c, "x-quorate").len || !place.len || !is_same_origin(c, place))
+        return PAGE_POST_REFUSED;
+    if (is_ours(c, host_of(place))) return PAGE_POST_ALLOWED;
+    return admin_header(c, "authorization").len ? PAGE_POST_NEEDS_LOGIN : PAGE_POST_REFUSED;
 }

@@ -11,6 +11,8 @@
 #include "frontend/admin/events_json.h"
 #include "frontend/admin/hot_keys.h"
 #include "frontend/admin/logs_json.h"
+#include "frontend/admin/page_relay.h"
+#include "frontend/admin/page_session.h"
 #include "frontend/admin/residency.h"
 #include "frontend/admin/restore.h"
 #include "frontend/admin/schedules.h"
@@ -134,7 +136,7 @@ static const struct route {
     admin_make_fn make; /* POST: the command */
     const char *what;
     void (*post)(struct admin_request *r); /* POST: what is no command of the core */
-    bool has_upload;                       /* the body of a POST is data, not parameters */
+    enum admin_upload upload;              /* the body of a POST is data, not parameters */
     bool has_dry_run;                      /* `post` honours dry-run=1, as all commands do */
     bool told;                             /* to other nodes as well: page_peers.c */
 } routes[] = {
@@ -207,14 +209,18 @@ static const struct route {
      .right = ADMIN_RIGHT_BACKUP,
      .is_of_keyspace = true,
      .post = admin_post_bucket_read,
-     .has_upload = true,
+     .upload = ADMIN_UPLOAD_BATCH,
      .what = "return a piece of a blob, encrypted, for quorate backup"},
     {.path = "/v1/buckets/*/restore",
      .has_data = true,
      .is_of_keyspace = true,
      .post = admin_post_bucket_restore,
-     .has_upload = true,
+     .upload = ADMIN_UPLOAD_BATCH,
      .what = "store a piece of a blob from quorate restore"},
+    {.path = "/v1/buckets/*/share",
+     .right = ADMIN_RIGHT_READ, /* the rest is judged at the S3 port */
+     .post = page_post_share,
+     .what = "presign a download as the client's user: object=NAME host=HOST:PORT seconds=N"},
     {.path = "/v1/certificates",
      .also = FOR_WRITE,
      .get = admin_get_certificates,
@@ -245,6 +251,11 @@ static const struct route {
      .get = admin_get_encryption,
      .post = admin_post_encryption,
      .what = "this node's disk encryption keys; POST creates a new key and re-encrypts older files"},
+    {.path = "/v1/etcd",
+     .right = ADMIN_RIGHT_READ, /* the rest is judged at the etcd port */
+     .post = page_post_etcd,
+     .upload = ADMIN_UPLOAD_RELAYED,
+     .what = "send the body, an HTTP request, to the etcd port of keyspace=NAME as the client's user"},
     {.path = "/v1/events",
      .get = admin_get_events,
      .post = admin_post_events,
@@ -289,6 +300,11 @@ static const struct route {
     {.path = "/v1/hot-keys",
      .get = admin_get_hot_keys,
      .what = "the keys that this node's clients use most, or with all=1 those of all nodes; a key is named only to a user who may read it"},
+    {.path = "/v1/kafka",
+     .right = ADMIN_RIGHT_READ, /* the rest is judged at the Kafka port */
+     .post = page_post_kafka,
+     .upload = ADMIN_UPLOAD_RELAYED,
+     .what = "send the body, Kafka requests, to the Kafka port as the client's user"},
     {.path = "/v1/kafka/settings",
      .also = FOR_WRITE | FOR_BACKUP,
      .get = admin_get_kafka_settings,
@@ -365,14 +381,14 @@ static const struct route {
      .is_of_keyspace = true,
      .get = admin_get_restore,
      .post = admin_post_restore,
-     .has_upload = true,
+     .upload = ADMIN_UPLOAD_BATCH,
      .what = "the keyspace's model and limits; POST applies a batch of requests from quorate restore"},
     {.path = "/v1/keyspaces/*/subject-keys",
      .right = ADMIN_RIGHT_BACKUP,
      .is_of_keyspace = true,
      .get = admin_get_restore,
      .post = admin_post_subject_keys,
-     .has_upload = true,
+     .upload = ADMIN_UPLOAD_BATCH,
      .what = "as restore; POST applies a batch of requests that read and create the subjects' keys for quorate backup"},
     {.path = "/v1/limits",
      .told = true,
@@ -420,6 +436,11 @@ static const struct route {
      .post = page_post_redis,
      .what =
          "run Redis requests and return the raw replies: keyspace=NAME requests=BYTES (RESP)"},
+    {.path = "/v1/s3",
+     .right = ADMIN_RIGHT_READ, /* the rest is judged at the S3 port */
+     .post = page_post_s3,
+     .upload = ADMIN_UPLOAD_RELAYED,
+     .what = "send the body, an unsigned HTTP request, to the S3 port as the client's user"},
     {.path = "/v1/sample",
      .has_data = true,
      .right = ADMIN_RIGHT_BACKUP,
@@ -450,6 +471,14 @@ static const struct route {
      .right = ADMIN_RIGHT_USERS,
      .make = admin_make_role_drop,
      .what = "delete the role; its users lose the permissions that it granted"},
+    {.path = "/v1/session",
+     .right = ADMIN_RIGHT_LOGIN,
+     .post = page_post_session,
+     .what = "start a session on this node, and return the KEY for Authorization: Session KEY"},
+    {.path = "/v1/session/end",
+     .right = ADMIN_RIGHT_LOGIN,
+     .post = page_post_session_end,
+     .what = "end the session key=KEY"},
     {.path = "/v1/settings",
      .also = FOR_WRITE,
      .get = admin_get_settings,
@@ -641,11 +670,11 @@ static const struct route *find_route(struct admin_request *r)
     return NULL;
 }
 
-bool admin_takes_upload(str path)
+enum admin_upload admin_upload_of(str path)
 {
     const struct route *route = find_route(&(struct admin_request){.path = path});
 
-    return route && route->has_upload;
+    return route ? route->upload : ADMIN_NO_UPLOAD;
 }
 
 bool admin_refuses_dry_run(str path)
@@ -695,7 +724,7 @@ bool admin_answer(struct admin_request *r)
 
     if (!is_allowed(r, route)) return true;
     admin_audit_begin(r);
-    if (route && route->has_data && (r->is_post || !route->has_upload))
+    if (route && route->has_data && (r->is_post || !route->upload))
         admin_audit_data(r, route->path, route->is_of_keyspace);
     if (route && route->right != ADMIN_RIGHT_NONE) admin_trace_begin(r, route->path);
     if (redirect_to_leader(r)) return true;

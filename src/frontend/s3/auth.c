@@ -102,6 +102,10 @@ enum s3_error s3_authenticate(struct s3_call *call, const struct s3_credential *
     struct access *access = access_of(call);
 
     call->is_signed = credential->signing != S3_UNSIGNED;
+    if (call->principal.delegation) { /* from the admin port */
+        call->is_signed = access_assume_certificate(access, &call->principal);
+        return call->is_signed ? S3_OK : S3_ACCESS_DENIED;
+    }
     if (access_is_open(access)) return S3_OK;
     call->has_signer = credential->signing == S3_V4_HEADER || credential->signing == S3_V4_URL;
     if (call->is_signed && session_token.len)

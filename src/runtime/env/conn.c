@@ -322,6 +322,7 @@ void conn_free_if_over(struct conn *c)
     if (c->stands_for) {
         str_free(&c->stands_for->user);
         str_free(&c->stands_for->units);
+        str_free(&c->stands_for->delegation);
     }
     mem_free(c->stands_for);
     buf_done(&c->in_flight);

@@ -113,6 +113,7 @@ struct env_proof { /* what the other side's certificate says, of an authority th
     str units;    /* of a client: its organisational units, a line each */
     bool is_node; /* of this cluster */
     u32 node;     /* ... and only this one; 0: any */
+    str delegation; /* of dial_within: a login that this node has verified already */
 };
 
 #define ENV_EXPIRIES_MAX 48
@@ -229,8 +230,9 @@ struct env_ops {
     void (*refuse)(struct env *env, void *pending, const char *text); /* text: the last it hears, if it can be sent at once; or NULL */
     void (*dial)(struct env *env, const char *host, u16 port, struct stream *s); /* ends in CONNECTED or CLOSED */
     /* Dial this very node's listener at `port` for who is at the other end of `whose`: that one's address and certificate are what its
-     * door sees, and no network is between. Ends as dial does. NULL: there is none (the simulator). */
-    void (*dial_within)(struct env *env, u16 port, struct stream *whose, struct stream *s);
+     * door sees, and no network is between. `delegation` is copied into the listener's env_proof, and may be NULL.
+     * Ends as dial does. NULL: there is none (the simulator). */
+    void (*dial_within)(struct env *env, u16 port, struct stream *whose, const char *delegation, struct stream *s);
     /* As dial. A PROXY protocol header comes first, and names the peer of `client`. */
     void (*dial_for)(struct env *env, const char *host, u16 port, struct stream *client, struct stream *s);
     /* Half-closes a connected stream: the peer gets `out`, and then the end. Reading goes on. */

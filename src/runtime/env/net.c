@@ -390,7 +390,7 @@ static struct listening *listening_at(struct real_env *r, u16 port)
     return NULL;
 }
 
-static void stand_in(struct conn *c, struct stream *whose)
+static void stand_in(struct conn *c, struct stream *whose, const char *delegation)
 {
     struct env *env = &c->env->env;
 
@@ -399,9 +399,11 @@ static void stand_in(struct conn *c, struct stream *whose)
     struct env_proof proof = secure_peer_proof(env, whose);
     c->stands_for->user = str_copy(proof.user);
     c->stands_for->units = str_copy(proof.units);
+    if (delegation) c->stands_for->delegation = str_copy(str_of(delegation));
 }
 
-void tcp_dial_within(struct env *env, u16 port, struct stream *whose, struct stream *s)
+void tcp_dial_within(struct env *env, u16 port, struct stream *whose, const char *delegation,
+                     struct stream *s)
 {
     struct real_env *r = real_of(env);
     struct listening *l = listening_at(r, port);
@@ -421,7 +423,7 @@ void tcp_dial_within(struct env *env, u16 port, struct stream *whose, struct str
         conn_close(c, status < 0 ? err_from_uv(status) : ERR_REFUSED);
         return;
     }
-    stand_in(other, whose);
+    stand_in(other, whose, delegation);
     conn_post(c, ENV_CONNECTED);
     conn_open(c);
 }

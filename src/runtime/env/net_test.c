@@ -464,7 +464,7 @@ TEST(net, what_a_node_asks_itself_comes_from_who_wants_it)
     fixture_run(&t.fx, connected);
     t.fx.on_event = on_asked;
     asking = asked = (struct stream){0};
-    t.fx.env->ops->dial_within(t.fx.env, t.listener.port, &t.server, &asking);
+    t.fx.env->ops->dial_within(t.fx.env, t.listener.port, &t.server, NULL, &asking);
     buf_append_text(&asking.out, "hello");
     env_flush(t.fx.env, &asking);
     fixture_run(&t.fx, is_answered);
@@ -482,7 +482,7 @@ TEST(net, and_ends_where_nobody_listens)
     fixture_run(&t.fx, connected);
     t.fx.env->ops->unlisten(t.fx.env, &t.listener);
     asking = (struct stream){0};
-    t.fx.env->ops->dial_within(t.fx.env, t.listener.port, &t.server, &asking);
+    t.fx.env->ops->dial_within(t.fx.env, t.listener.port, &t.server, NULL, &asking);
     fixture_run(&t.fx, one_closed);
     assert_null(asking.impl);
 }

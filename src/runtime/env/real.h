@@ -41,6 +41,7 @@ enum side {
 struct stand_in {
     char name[64];
     str user, units; /* of that one's certificate; owned */
+    str delegation;  /* owned */
 };
 
 struct conn {
@@ -210,7 +211,8 @@ void tcp_unlisten(struct env *env, struct listener *l);
 void tcp_accept(struct env *env, void *pending, struct stream *s);
 void tcp_refuse(struct env *env, void *pending, const char *text);
 void tcp_dial(struct env *env, const char *host, u16 port, struct stream *s);
-void tcp_dial_within(struct env *env, u16 port, struct stream *whose, struct stream *s);
+void tcp_dial_within(struct env *env, u16 port, struct stream *whose, const char *delegation,
+                     struct stream *s);
 bool tcp_next_event(struct real_env *r, struct env_event *out);
 void tcp_close_all(struct real_env *r);
 void tcp_dial_next(struct conn *c); /* the first of c->addresses */

@@ -532,7 +532,9 @@ struct env_proof secure_peer_proof(struct env *env, struct stream *s)
 
     (void)env;
     if (c && c->stands_for)
-        return (struct env_proof){.user = c->stands_for->user, .units = c->stands_for->units};
+        return (struct env_proof){.user = c->stands_for->user,
+                                  .units = c->stands_for->units,
+                                  .delegation = c->stands_for->delegation};
     if (!c || !c->secure || secure_is_shaking(c)) return (struct env_proof){0};
     const char *names = tls_names(c->secure->tls);
     struct role_of r = role_in(names);

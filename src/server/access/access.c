@@ -35,6 +35,10 @@ void principal_show(struct principal *p, struct env_proof certificate)
 {
     str name = certificate.user, units = certificate.units;
 
+    if (certificate.delegation.len && !p->delegation) {
+        p->delegation = mem_zalloc(certificate.delegation.len + 1);
+        mem_copy(p->delegation, certificate.delegation.at, certificate.delegation.len);
+    }
     if (!name.len || p->certificate) return;
     p->certificate = mem_zalloc(name.len + 1 + units.len + 1);
     mem_copy(p->certificate, name.at, name.len);
@@ -55,7 +59,8 @@ void principal_done(struct principal *p)
 {
     principal_forget(p);
     mem_free(p->certificate);
-    p->certificate = NULL;
+    mem_free(p->delegation);
+    p->certificate = p->delegation = NULL;
 }
 
 str principal_name(const struct principal *p)

@@ -26,6 +26,7 @@ struct principal {
     str name;                   /* owned; empty: it is `default` */
     struct user_here *user;     /* held; NULL: not looked for yet */
     char *certificate;          /* owned: its name, a NUL, and its units; NULL: it has none */
+    char *delegation;           /* owned; from the admin port (delegation.h), or NULL */
     struct bearer *bearer;      /* owned; NULL: the login was not by a token (bearer.h) */
     const char *anonymous_user; /* the listener's, in place of `default`; NULL: it has none */
     u16 port;

@@ -2,6 +2,7 @@
 #include "server/access/authorize.h"
 
 #include "server/access/access_internal.h"
+#include "server/access/delegation.h"
 
 enum access_scope access_scope(struct access *a, struct principal *p)
 {
@@ -57,6 +58,7 @@ str access_denied_name(const struct auth_request *r, const struct auth_verdict *
 
 bool access_assume_certificate(struct access *a, struct principal *p)
 {
+    if (p->delegation) return delegation_assume(a, p, p->delegation) == AUTH_OK;
     if (!p->certificate) return false;
     str name = access_user_of_certificate(a, str_of(p->certificate));
     return name.len && access_assume(a, p, name) == AUTH_OK;

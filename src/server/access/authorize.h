@@ -33,8 +33,9 @@ bool access_may_see(struct access *a, struct principal *p, str keyspace, str key
 /* The key, channel, keyspace or operation that was refused. Borrowed from `r`. */
 str access_denied_name(const struct auth_request *r, const struct auth_verdict *v);
 
-/* Logs the client in as the user that its certificate names. False: there is no such user, or that
- * user may not connect now; the principal is unchanged. */
+/* Logs the client in as the user that its certificate names, or that the admin port has delegated to
+ * the connection (delegation.h). False: there is no such user, or that user may not connect now;
+ * the principal is unchanged. */
 bool access_assume_certificate(struct access *a, struct principal *p);
 /* Logs the client in as the user that a verified token of another issuer names. Neither this nor a
  * certificate's name selects an automatic user: `default` or a keyspace's, without a password. */

@@ -18,10 +18,11 @@ enum access_session_result access_session_issue(struct access *a, const struct p
 {
     const struct secret *secret = &a->self->secrets.agreed;
     const struct secret_name secret_name = secret_name_of(secret);
-    struct auth_session s = {.expires_us = expires_us, .user = p->name, .roles = p->bearer->roles};
+    struct auth_session s = {.expires_us = expires_us, .user = p->name};
 
     if (!secret->generation) return ACCESS_SESSION_NO_SECRET;
-    if (!p->bearer->has_role_claim)
+    if (p->bearer) s.roles = p->bearer->roles;
+    if (!p->bearer || !p->bearer->has_role_claim)
         s.user_made = p->user->made;
     else if (role.len && !has_role(s.roles, role))
         return ACCESS_SESSION_INVALID;

@@ -1,4 +1,4 @@
-/* Temporary S3 credentials (security/auth/session.h) for a client that has logged in by a token. Every
+/* Temporary S3 credentials (security/auth/session.h) for a client that has logged in. Every
  * node accepts them until they expire or a rotation of the cluster secret completes. */
 #pragma once
 

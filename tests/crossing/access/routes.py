@@ -12,8 +12,9 @@ from lib.patience import administer
 from lib.report import WATCHDOG, expect, wait_until
 
 PUBLIC = {"/", "/healthz", "/readyz"}
-FOR_ANY_USER = {"/v1/addresses"}
-POSTED_BY_READERS = {"/v1/redis"}  # the Redis port checks what it carries: matrix.py
+FOR_ANY_USER = {"/v1/addresses", "/v1/session", "/v1/session/end"}
+# The other ports check what these carry: matrix.py and operations/web/test_relays.py.
+POSTED_BY_READERS = {"/v1/redis", "/v1/etcd", "/v1/kafka", "/v1/s3", "/v1/buckets/*/share"}
 
 
 def request(node: Node, method: str, path: str, user: str | None,

@@ -256,9 +256,11 @@ static inline void fake_accept(struct env *env, void *pending, struct stream *s)
     (void)env, ((struct far_end *)pending)->stream = s;
 }
 
-static inline void fake_dial_within(struct env *env, u16 port, struct stream *whose, struct stream *s)
+static inline void fake_dial_within(struct env *env, u16 port, struct stream *whose,
+                                    const char *delegation, struct stream *s)
 {
     struct fixture *f = CONTAINER_OF(env, struct fixture, env);
+    (void)delegation;
     assert(whose && port == f->self.config.redis_port);
     f->ends[f->end_count++].stream = s;
 }

@@ -99,7 +99,8 @@ bool kafka_login_may_stay(struct kafka_conn *c)
     if (id->principal.bearer) return u && auth_user_rules(u)->on && auth_may_come(u, &place, &v);
     return u && access_has_credentials(access, auth_user_name(u), buf_str(&id->credentials)) &&
            auth_may_come(u, &place, &v) &&
-           (id->mechanism != KAFKA_NO_SASL || is_named_by_certificate(u, &id->principal));
+           (id->mechanism != KAFKA_NO_SASL || id->principal.delegation ||
+            is_named_by_certificate(u, &id->principal));
 }
 
 /* ---- requests ---- */

@@ -1,0 +1,188 @@
+"""The routes behind the views of content: relayed requests, shared links and sessions."""
+import base64
+import contextlib
+import http.client
+import json
+import struct
+import urllib.parse
+
+import pytest
+from content import HTML, PASSWORD, SVG, ContentCluster, secured_content
+from lib.etcd import b64
+from lib.identity import ROLE_CLAIM, sasl, token
+from lib.patience import administer
+from lib.protocols import exchange
+from lib.report import WATCHDOG, wait_until
+
+
+def basic(user, password=PASSWORD):
+    return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
+
+
+def post(cluster, login, path, body=b"", **headers):
+    headers = {name.replace("_", "-"): value for name, value in headers.items()}
+    connection = http.client.HTTPSConnection("127.0.0.1", cluster.node(1).admin_port,
+                                             timeout=WATCHDOG, context=cluster.tls)
+    with contextlib.closing(connection):
+        return exchange(connection, "POST", path, body,
+                        headers | ({"Authorization": login} if login else {}))
+
+
+def http_request(line, body=""):
+    return (f"{line} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n"
+            f"Content-Length: {len(body)}\r\n\r\n{body}").encode()
+
+
+def offset_commit():
+    """Version 2, of offset 7 in partition 0."""
+    def string(text):
+        return struct.pack(">h", len(text)) + text
+    request = (struct.pack(">hhi", 8, 2, 1) + string(b"") + string(b"billing")
+               + struct.pack(">ihqi", -1, 0, -1, 1) + string(b"orders")
+               + struct.pack(">iiqh", 1, 0, 7, 0))
+    return struct.pack(">i", len(request)) + request
+
+
+RELAYS = {  # by protocol: the route, a request, and whether the reply is a success
+    "redis": ("/v1/redis", "same-user=1&requests=Q.TOPIC+READ+orders+0+0%0D%0A",
+              lambda reply: SVG.encode() in reply),
+    "s3": ("/v1/s3", http_request("GET /photos/private"),
+           lambda reply: b"not for everybody" in reply),
+    "etcd": ("/v1/etcd?keyspace=etcd",
+             http_request("POST /v3/kv/range", json.dumps({"key": b64("/app/page")})),
+             lambda reply: b64(SVG).encode() in reply),
+    "kafka": ("/v1/kafka", offset_commit(), lambda reply: reply.endswith(b"\0\0")),
+}
+
+
+def served(cluster, login):
+    return {protocol for protocol, (path, body, is_success) in RELAYS.items()
+            if is_success(post(cluster, login, path, body).body)}
+
+
+def session(cluster, login):
+    return "Session " + json.loads(post(cluster, login, "/v1/session").body)["key"]
+
+
+def shared(cluster, login, name, seconds=60):
+    form = {"object": name, "host": f"127.0.0.1:{cluster.s3_port()}", "seconds": seconds}
+    reply = post(cluster, login, "/v1/buckets/photos/share", urllib.parse.urlencode(form))
+    assert reply.status == 200, reply.body
+    return json.loads(reply.body)["target"]
+
+
+def fetch(cluster, target, method="GET"):
+    with contextlib.closing(cluster.s3_connection()) as connection:
+        return exchange(connection, method, target, None, {})
+
+
+@pytest.mark.quick
+def test_a_relayed_request_has_the_rights_and_audit_lines_of_its_user(tmp_path):
+    with secured_content(tmp_path) as cluster:
+        for user, wanted in (("admin", set(RELAYS)), ("partial", {"redis", "etcd"}),
+                             ("viewer", set())):
+            assert served(cluster, basic(user)) == wanted
+            assert served(cluster, session(cluster, basic(user))) == wanted
+        assert not served(cluster, None)
+        for data in {"key": "private"}, {"key": "/app/page"}, {"topic": "orders"}:
+            assert cluster.audited(event="data", user="admin", **data)
+        assert not cluster.audited(event="data", user="viewer")
+        assert len(cluster.audited(event="refused", user="viewer")) == 2 * len(RELAYS)
+
+        reply = post(cluster, basic("admin"), "/v1/s3", http_request("GET /photos/web/page.html"))
+        assert reply.body.endswith(HTML.encode())
+        assert reply.headers["Content-Type"] == "application/octet-stream"
+        assert reply.headers["Content-Disposition"] == "attachment"
+        assert reply.headers["X-Content-Type-Options"] == "nosniff"
+        assert "sandbox" in reply.headers["Content-Security-Policy"]
+
+
+def test_a_relay_has_byte_limits_and_needs_a_listener(tmp_path):
+    with ContentCluster(tmp_path, 1) as cluster:
+        cluster.fill()
+        cluster.must_s3("PUT", "/photos/large", bytes(5 << 20))
+        assert served(cluster, None) == set(RELAYS)
+        assert fetch(cluster, shared(cluster, None, "private")).status == 200
+        assert post(cluster, None, "/v1/s3", http_request("GET /photos/large")).status == 413
+        assert post(cluster, None, "/v1/s3", Content_Length=str((6 << 20) + 1)).status == 413
+        assert post(cluster, None, "/v1/etcd?keyspace=other", b"x").status == 404
+        assert post(cluster, None, "/v1/kafka").status == 400
+        assert post(cluster, None, "/v1/kafka", b"\0\0\0\x09cut").status == 504
+
+
+def test_a_client_without_a_login_does_not_become_a_listeners_anonymous_user(tmp_path):
+    flags = [word for p in ("s3", "etcd", "kafka") for word in (f"--{p}-anonymous-user", "guest")]
+    with ContentCluster(tmp_path, 1) as cluster:
+        cluster.fill()
+        cluster.secure()
+        administer(cluster, "user", "set", "guest", "on", "nopass", "role=writer")
+        administer(cluster, "user", "set", "default", "reset", "on", "nopass", "role=operator")
+        cluster.flags += flags
+        cluster.node(1).kill9()
+        cluster.start()
+        wait_until(lambda: fetch(cluster, "/photos/private").status == 200, "a guest is served")
+        for login in None, basic("default", "any"), basic("viewer"):
+            assert not served(cluster, login)
+
+
+def test_a_token_with_roles_is_relayed_and_shares_no_longer_than_it_lasts(tmp_path):
+    (tmp_path / "key").write_text(sasl.TOKEN_SECRET, encoding="ascii")
+    flags = ["--jwt-key-file", f"{tmp_path}/key", *ROLE_CLAIM]
+    with secured_content(tmp_path, flags=flags) as cluster:
+        administer(cluster, "role", "set", "watch", "+admin.read")
+        administer(cluster, "role", "set", "data", "+@read", "+select", "+q.topic", "~*",
+                   "keyspace=*")
+        for roles, wanted in (["watch"], set()), (["watch", "data"], set(RELAYS)):
+            login = f"Bearer {token('ann', 600, access={'roles': roles})}"
+            assert served(cluster, login) == served(cluster, session(cluster, login)) == wanted
+            target = shared(cluster, login, "private", 86400)
+            assert int(urllib.parse.parse_qs(target)["X-Amz-Expires"][0]) <= 600
+            assert fetch(cluster, target).status == (200 if wanted else 403)
+
+
+def test_a_link_serves_one_object_while_its_user_may_read_it(tmp_path):
+    with secured_content(tmp_path) as cluster:
+        target = shared(cluster, basic("partial"), "web/page.html")
+        assert fetch(cluster, target).body == HTML.encode()
+        assert cluster.audited(event="data", user="partial", key="web/page.html")
+        for forged in (target.replace("page.html", "a.svg"), target.replace("attachment", "inline"),
+                       shared(cluster, basic("partial"), "private")):
+            assert fetch(cluster, forged).status == 403
+        administer(cluster, "user", "set", "partial", "off")
+        assert fetch(cluster, target).status == 403
+
+
+def test_a_session_ends_by_logout_by_a_new_password_and_by_newer_sessions(tmp_path):
+    with secured_content(tmp_path) as cluster:
+        def works(login):
+            return post(cluster, login, "/v1/session/end").status == 200
+
+        first, second, others = (session(cluster, basic(u)) for u in ("viewer", "viewer", "admin"))
+        assert post(cluster, first, "/v1/session").status == 400
+        post(cluster, first, "/v1/session/end", f"key={first.split()[1]}")
+        assert not works(first) and works(second)
+        assert first.split()[1] not in str(cluster.audited())
+        last = [session(cluster, basic("viewer")) for _ in range(32)][-1]
+        assert not works(second) and works(last) and works(others)
+        administer(cluster, "user", "set", "viewer", "resetpass", ">another-password")
+        assert not works(last)
+
+
+def test_under_a_foreign_name_a_page_needs_a_password(tmp_path):
+    def status(login, **headers):
+        usual = {"Host": "db.example", "Origin": "https://db.example", "X_Quorate": "page"}
+        return post(cluster, login, "/v1/redis", "requests=PING%0D%0A", **usual | headers).status
+
+    with ContentCluster(tmp_path, 1) as cluster:
+        cluster.start()
+        assert status(None) == status(basic("default")) == 403
+        cluster.add_admin()
+        assert status(None) == status(basic("default")) == 403
+        admin = basic("admin")
+        assert status(admin) == 200
+        assert status(admin, Host="10.0.0.1:8379", X_Forwarded_Host="db.example") == 200
+        assert status(admin, Host="10.0.0.1:8379", Sec_Fetch_Site="same-origin") == 200
+        assert status(admin, Host="10.0.0.1:8379") == 403
+        assert status(admin, Sec_Fetch_Site="same-site") == 403
+        assert status(admin, Origin="https://other.example") == 403
+        assert status(admin, X_Quorate="") == 403
