@@ -6,24 +6,56 @@ export class Refused extends Error {
   }
 }
 
-/** The node keeps no session. The credentials are only here, and are sent with each request. */
+/** A reverse proxy may serve the page under a path, which is then ahead of each route. */
+export const BASE = location.pathname.replace(/\/$/, "");
+
+/** The password is only here, and is sent with each request. For a reload, the tab stores the key of a session instead. */
 let authorization = "";
-let asUser = ""; // the same, for the Redis port
 let inFlight = new AbortController();
 
+const SESSION = `session ${BASE}`;
+interface Session {
+  user: string;
+  key: string;
+}
+
+function storedSession(): Session | null {
+  return JSON.parse(sessionStorage.getItem(SESSION) ?? "null") as Session | null;
+}
+
+/** The user who was logged in before the reload. Empty: nobody was. */
+export function resume(): string {
+  const session = storedSession();
+  if (session) authorization = `Session ${session.key}`;
+  return session?.user ?? "";
+}
+
 /** Forgets the credentials, and cancels all requests until the next login. Preact ends an unmounted page's polls only after a paint. */
-export function logOut(): void {
+export function forget(): void {
   authorization = "";
-  asUser = "";
+  sessionStorage.removeItem(SESSION);
   inFlight.abort();
 }
 
-export function logIn(user: string, password: string): void {
+/** Also ends the session at the node, so that a copy of its key is worthless. */
+export function logOut(): void {
+  const session = storedSession();
+  if (session) void send("/v1/session/end", { method: "POST", body: `key=${session.key}`, keepalive: true }).catch(() => undefined);
+  forget();
+}
+
+/** False: the node has refused the password. */
+export async function logIn(user: string, password: string): Promise<boolean> {
   const text = new TextEncoder().encode(`${user}:${password}`);
   logOut();
   inFlight = new AbortController();
-  asUser = `&user=${encodeURIComponent(user)}&password=${encodeURIComponent(password)}`;
   authorization = `Basic ${btoa(String.fromCharCode(...text))}`;
+  try {
+    sessionStorage.setItem(SESSION, await (await ask("/v1/session", { method: "POST" }, 5000)).text());
+  } catch {
+    // Unless the password was wrong, only a reload will need a new login.
+  }
+  return authorization !== "";
 }
 
 export function isDenied(e: unknown): boolean {
@@ -34,16 +66,20 @@ export function reasonOf(e: unknown): string {
   return e instanceof DOMException || e instanceof TypeError ? "This node does not answer." : (e as Error).message;
 }
 
+/** A proxy may need its cookies. With X-Quorate, the node sends no challenge that would open the browser's login dialog. */
+function send(path: string, init: RequestInit): Promise<Response> {
+  const headers = { "X-Quorate": "page", ...(authorization && { Authorization: authorization }) };
+  return fetch(BASE + path, { ...init, headers, credentials: "same-origin", cache: "no-store" });
+}
+
 async function ask(path: string, init: RequestInit, patience: number): Promise<Response> {
-  const headers: Record<string, string> = { "X-Quorate": "page" };
-  if (authorization) headers["Authorization"] = authorization;
-  const signal = AbortSignal.any([inFlight.signal, AbortSignal.timeout(patience)]);
-  const r = await fetch(path, { ...init, headers, credentials: "omit", cache: "no-store", signal });
+  const scheme = authorization.split(" ")[0];
+  const r = await send(path, { ...init, signal: AbortSignal.any([inFlight.signal, AbortSignal.timeout(patience)]) });
   if (r.ok) return r;
   const text = await r.text();
-  if (r.status === 401) window.dispatchEvent(new CustomEvent("unauthorized", { detail: headers["Authorization"] !== undefined }));
+  if (r.status === 401) window.dispatchEvent(new CustomEvent("unauthorized", { detail: scheme }));
   if (r.status === 403 && !text.startsWith("{"))
-    throw new Refused(403, "FORBIDDEN", `The node refuses commands from a page at ${location.host}. Open the page by the node's IP address or its advertised name.`);
+    throw new Refused(403, "FORBIDDEN", `The node refuses commands from a page at ${location.host}. Log in, or open the page by the node's IP address or its advertised name. A proxy must pass on Host or set X-Forwarded-Host.`);
   try {
     const told = JSON.parse(text) as { error: string; reason: string };
     throw new Refused(r.status, told.error, told.reason);
@@ -54,6 +90,19 @@ async function ask(path: string, init: RequestInit, patience: number): Promise<R
 
 export async function get<T>(path: string): Promise<T> {
   return (await (await ask(path, {}, 5000)).json()) as T;
+}
+
+export async function getText(path: string): Promise<string> {
+  return (await ask(path, {}, 5000)).text();
+}
+
+export async function post<T>(path: string, form: Record<string, string>): Promise<T> {
+  return (await (await ask(path, { method: "POST", body: new URLSearchParams(form) }, 12_000)).json()) as T;
+}
+
+/** Sends bytes to the node's etcd, Kafka or S3 port as the present user, and returns what comes back. */
+export async function relay(path: string, requests: BlobPart[]): Promise<Uint8Array<ArrayBuffer>> {
+  return new Uint8Array(await (await ask(path, { method: "POST", body: new Blob(requests) }, 100_000)).arrayBuffer());
 }
 
 /** Like `get`, but an integer that a double would round is kept as text. */
@@ -78,12 +127,12 @@ function encoded(data: Uint8Array): string {
   return out;
 }
 
-export const REQUEST_BYTES_MAX = 7600; // of what the node takes, less keyspace and user
+export const REQUEST_BYTES_MAX = 48_000; // of what the node takes, less the keyspace
 
 export async function redis(keyspace: string, requests: Uint8Array): Promise<Uint8Array> {
   const text = encoded(requests);
-  if (text.length > REQUEST_BYTES_MAX) throw new Refused(413, "TOOBIG", "This page sends at most 8 KB at once. Use redis-cli for more.");
-  const body = `keyspace=${encodeURIComponent(keyspace)}${asUser}&requests=${text}`;
+  if (text.length > REQUEST_BYTES_MAX) throw new Refused(413, "TOOBIG", "This page sends at most 48 KB at once. Use redis-cli for more.");
+  const body = `keyspace=${encodeURIComponent(keyspace)}&same-user=1&requests=${text}`;
   const r = await ask("/v1/redis", { method: "POST", body }, 12_000);
   return new Uint8Array(await r.arrayBuffer());
 }

@@ -2,7 +2,8 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { plural, us } from "./format";
-import { Choice, Level } from "./levels";
+import { Level } from "./levels";
+import { Select } from "./parts";
 import { call, quoted, RedisError, split, Status, text, type Reply } from "./resp";
 
 interface Said {
@@ -128,7 +129,7 @@ export function Console({ names, keyspace, onKeyspace }: { names: string[]; keys
   return (
     <div class="console">
       <form class="tools" onSubmit={(e) => e.preventDefault()}>
-        <Choice names={names} value={keyspace} onChange={onKeyspace} />
+        <Select label="Keyspace" names={names} value={keyspace} onChange={onKeyspace} />
         <Level value={level} onChange={setLevel} />
       </form>
       <div class="said" role="log" aria-label="Replies" tabIndex={0}>

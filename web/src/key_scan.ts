@@ -90,7 +90,7 @@ export async function scan(source: Source, glob: Binary, type: string, from: str
 }
 
 /** The first name after all names with this prefix. Empty: there is none. */
-function after(prefix: Binary): Binary {
+export function after(prefix: Binary): Binary {
   const stem = prefix.replace(/\xff+$/, "");
   return stem && stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1);
 }

@@ -5,6 +5,7 @@ import { reasonOf } from "./api";
 import { bytes, ms, plural } from "./format";
 import { at, describe, items, JSON_TYPE, PAGE, type Key, type Source } from "./key_scan";
 import { call, calls, quoted, RedisError, shown, shownKey, text, type Argument, type Reply } from "./resp";
+import { Text } from "./value";
 
 interface Piece {
   rows: Uint8Array[][];
@@ -57,42 +58,6 @@ async function piece(keyspace: string, level: string, key: Key, from: string): P
       return { rows: value instanceof Uint8Array ? [[value]] : [], next: value instanceof Uint8Array && value.length === 65536 ? String(start + 65536) : "" };
     }
   }
-}
-
-function hex(b: Uint8Array): string {
-  const lines = [];
-  for (let i = 0; i < b.length; i += 16) {
-    const row = [...b.subarray(i, i + 16)];
-    const digits = row.map((x) => x.toString(16).padStart(2, "0")).join(" ").padEnd(48);
-    lines.push(`${i.toString(16).padStart(6, "0")}  ${digits} ${row.map((x) => (x >= 32 && x < 127 ? String.fromCharCode(x) : "·")).join("")}`);
-  }
-  return lines.join("\n");
-}
-
-function asJson(t: string): string | null {
-  if (!/^\s*[[{]/.test(t)) return null;
-  try {
-    return JSON.stringify(JSON.parse(t), null, 2);
-  } catch {
-    return null;
-  }
-}
-
-function Text({ value }: { value: Uint8Array }): JSX.Element {
-  const plain = shown(value);
-  const json = asJson(plain);
-  const [how, set] = useState("");
-  const chosen = how || (json ? "JSON" : "text");
-  return (
-    <>
-      <div class="ways" role="group" aria-label="Show as">
-        {["text", ...(json ? ["JSON"] : []), "hex"].map((w) => (
-          <button key={w} aria-pressed={chosen === w} onClick={() => set(w)}>{w}</button>
-        ))}
-      </div>
-      <pre class="value" tabIndex={0}>{chosen === "hex" ? hex(value) : chosen === "JSON" && json ? json : plain || "(empty)"}</pre>
-    </>
-  );
 }
 
 function Value({ keyspace, level, item }: { keyspace: string; level: string; item: Key }): JSX.Element {

@@ -6,14 +6,14 @@ import { ms } from "./format";
 import { describe, globOf, JSON_TYPE, type Key, PAGE, scan, type Source, toBinary } from "./key_scan";
 import { type BrowserProps, KeyTree } from "./key_tree";
 import { KeyValue } from "./key_value";
-import { Choice, Level } from "./levels";
-import { Switch } from "./parts";
+import { Level } from "./levels";
+import { Select, Switch } from "./parts";
+import { useSettled } from "./poll";
 import { bytesOf, quoted, shownKey, split } from "./resp";
 import { setParams } from "./route";
 import type { Keyspace } from "./survey";
 
 const TYPES = ["", "string", "hash", "list", "set", "zset", "stream", JSON_TYPE];
-const TYPING_MS = 250;
 
 function KeyList({ source, glob, type, chosen, onChoose, onProblem }: BrowserProps): JSX.Element {
   const [keys, setKeys] = useState<(Key & { id: string })[]>([]);
@@ -65,16 +65,6 @@ function KeyList({ source, glob, type, chosen, onChoose, onProblem }: BrowserPro
   );
 }
 
-/** The text, once it has not changed for a moment. */
-function useSettled(text: string): string {
-  const [settled, set] = useState(text);
-  useEffect(() => {
-    const timer = setTimeout(() => set(text), TYPING_MS);
-    return () => clearTimeout(timer);
-  }, [text]);
-  return settled;
-}
-
 export function Keys({ names, name, keyspace, params }: { names: string[]; name: string; keyspace?: Keyspace; params: URLSearchParams }): JSX.Element {
   const [pattern = "", type = "", level = ""] = ["pattern", "type", "level"].map((p) => params.get(p) ?? "");
   const source: Source = { keyspace: name, level, isEtcd: Boolean(keyspace?.etcd), isOrdered: keyspace?.partitions === "range" };
@@ -89,7 +79,7 @@ export function Keys({ names, name, keyspace, params }: { names: string[]; name:
   return (
     <div class="keys">
       <form class="tools" onSubmit={(e) => e.preventDefault()}>
-        <Choice names={names} value={name} onChange={(to) => setParams({ keyspace: to, key: null })} />
+        <Select label="Keyspace" names={names} value={name} onChange={(to) => setParams({ keyspace: to, key: null })} />
         <label class="grow">Key pattern<input type="search" value={pattern} placeholder="all, or user:*" onInput={(e) => setParams({ pattern: e.currentTarget.value })} spellcheck={false} autocomplete="off" /></label>
         <label>Type<select value={type} onChange={(e) => setParams({ type: e.currentTarget.value })}>{TYPES.map((t) => <option key={t} value={t}>{t || "any"}</option>)}</select></label>
         <Level value={level} onChange={(to) => setParams({ level: to })} />

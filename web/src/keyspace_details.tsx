@@ -7,7 +7,7 @@ import { health, rowsOf } from "./keyspaces";
 import { Filter, Loaded, passes, Settings } from "./parts";
 import { usePolled } from "./poll";
 import { href } from "./route";
-import type { GroupState, Survey } from "./survey";
+import { type GroupState, type Keyspace, servesRedis, type Survey } from "./survey";
 
 const PAGE = 100;
 
@@ -102,6 +102,13 @@ function KeyspaceSettings({ name }: { name: string }): JSX.Element {
   );
 }
 
+/** A link to the view of the keyspace's own protocol, unless that is Redis's. */
+export function OwnView({ keyspace: k }: { keyspace: Keyspace }): JSX.Element | null {
+  if (k.topic) return <a href={href(["topics"], { topic: k.topic.name })}>Browse its records</a>;
+  if (k.model === "bucket") return <a href={href(["buckets"], { bucket: k.name })}>Browse its objects</a>;
+  return k.model === "etcd" ? <a href={href(["etcd"], { keyspace: k.name })}>Browse its revisions and leases</a> : null;
+}
+
 export function KeyspaceDetails({ survey, name }: { survey: Survey; name: string }): JSX.Element {
   const row = rowsOf(survey).find((r) => r.name === name);
   const k = row && survey.keyspaces[row.place];
@@ -110,9 +117,10 @@ export function KeyspaceDetails({ survey, name }: { survey: Survey; name: string
     <div class="view">
       <h1>Keyspace {name} <span class={`state ${health(row).tone}`}>{health(row).words}</span></h1>
       <p>Engine: <b>{k.engine}</b>. {ENGINES[k.engine]}</p>
-      {(k.model === "redis" || k.model === "etcd") && (
-        <p class="links"><a href={href(["keys"], { keyspace: name })}>Browse its keys</a><a href={href(["console"], { keyspace: name })}>Run commands</a></p>
-      )}
+      <p class="links">
+        {servesRedis(k) && <><a href={href(["keys"], { keyspace: name })}>Browse its keys</a><a href={href(["console"], { keyspace: name })}>Run commands</a></>}
+        <OwnView keyspace={k} />
+      </p>
       <KeyspaceSettings name={name} />
       <Partitions survey={survey} groups={survey.groups.filter((g) => g[1] === row.place)} />
     </div>

@@ -22,14 +22,3 @@ export function Level({ value, onChange }: { value: string; onChange: (level: st
     </label>
   );
 }
-
-export function Choice({ names, value, onChange }: { names: string[]; value: string; onChange: (name: string) => void }): JSX.Element {
-  return (
-    <label>
-      Keyspace
-      <select value={value} onChange={(e) => onChange(e.currentTarget.value)}>
-        {(names.includes(value) ? names : [value, ...names]).map((n) => <option key={n}>{n}</option>)}
-      </select>
-    </label>
-  );
-}

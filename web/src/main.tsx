@@ -1,28 +1,33 @@
 import { render, type JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { Buckets } from "./buckets";
 import { Console } from "./console";
+import { Etcd } from "./etcd";
 import { Events } from "./events";
 import { capitalized, ms } from "./format";
 import { Fault, Health, Moves, verdict } from "./health";
 import { History } from "./history";
 import { HotKeys } from "./hot_keys";
 import { Keys } from "./keys";
-import { KeyspaceDetails, KeyspaceList } from "./keyspace_details";
+import { KeyspaceDetails, KeyspaceList, OwnView } from "./keyspace_details";
 import { Keyspaces } from "./keyspaces";
 import { NodeDetails, NodeList } from "./node_details";
 import { Nodes } from "./nodes";
 import { Denied } from "./parts";
+import { Resources } from "./resources";
 import { href, setParams, useRoute, type Route } from "./route";
+import { Safety } from "./safety";
 import { REGISTRY, Services } from "./services";
 import { type Account, Session } from "./session";
-import { useSurvey, type Live, type Survey } from "./survey";
+import { servesRedis, useSurvey, type Live, type Survey } from "./survey";
+import { TopicBrowser } from "./topic_browser";
 import { Topics } from "./topics";
 import { Users } from "./users";
 
-const VIEWS = ["", "nodes", "keyspaces", "history", "events", "users", "keys", "console"];
+const VIEWS = ["", "nodes", "keyspaces", "keys", "topics", "buckets", "etcd", "console", "safety", "resources", "history", "events", "users"];
 
 function titleOf(view: string): string {
-  return capitalized(view || "cluster");
+  return view === "etcd" ? view : capitalized(view || "cluster");
 }
 
 /** Light or dark as the system has it, until somebody chooses. */
@@ -62,7 +67,7 @@ function Lost({ live }: { live: Live }): JSX.Element | null {
 }
 
 function redisKeyspaces(survey: Survey): string[] {
-  return survey.keyspaces.filter((k) => k.name !== "core" && k.model !== "topic" && k.model !== "coordinator").map((k) => k.name);
+  return survey.keyspaces.filter(servesRedis).map((k) => k.name);
 }
 
 function Overview({ live, survey, theme }: { live: Live; survey: Survey; theme: string }): JSX.Element {
@@ -87,13 +92,21 @@ function View({ route, live, theme }: { route: Route; live: Live; theme: string 
   if (live.denied) return <Denied reason={live.problem} />;
   if (!survey) return live.problem ? null : <p class="quiet" role="status">Loading the cluster state…</p>;
   const keyspace = params.get("keyspace") ?? "default";
+  const chosen = survey.keyspaces.find((k) => k.name === keyspace) ?? survey.keyspaces.find((k) => k.topic?.name === keyspace);
+  if ((view === "keys" || view === "console") && chosen && !servesRedis(chosen))
+    return <p class="notice">“{keyspace}” has no Redis keys. <OwnView keyspace={chosen} /></p>;
   switch (view) {
     case "": return <Overview live={live} survey={survey} theme={theme} />;
     case "nodes": return name ? <NodeDetails key={name} survey={survey} name={name} /> : <NodeList survey={survey} />;
     case "keyspaces": return name ? <KeyspaceDetails key={name} survey={survey} name={name} /> : <KeyspaceList survey={survey} params={params} />;
     case "history": return <History survey={survey} params={params} theme={theme} />;
     case "events": return <Events survey={survey} params={params} />;
-    case "keys": return <Keys names={redisKeyspaces(survey)} name={keyspace} keyspace={survey.keyspaces.find((k) => k.name === keyspace)} params={params} />;
+    case "keys": return <Keys names={redisKeyspaces(survey)} name={keyspace} keyspace={chosen} params={params} />;
+    case "topics": return <TopicBrowser survey={survey} params={params} />;
+    case "buckets": return <Buckets survey={survey} params={params} />;
+    case "etcd": return <Etcd survey={survey} params={params} />;
+    case "safety": return <Safety survey={survey} params={params} isOutdated={Boolean(live.problem)} />;
+    case "resources": return <Resources survey={survey} params={params} />;
     case "console": return <Console names={redisKeyspaces(survey)} keyspace={keyspace} onKeyspace={(to) => setParams({ keyspace: to })} />;
     default: return <p class="notice">This page has no view “{view}”. <a href="#/">Show the cluster</a></p>;
   }

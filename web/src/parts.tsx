@@ -1,7 +1,7 @@
 /** Pieces that several views share. */
 import type { ComponentChildren, JSX } from "preact";
 import { bytes, capitalized } from "./format";
-import type { Polled } from "./poll";
+import type { Action, Paged, Polled } from "./poll";
 import { hrefWith, setParams, type Params } from "./route";
 import { askForLogin } from "./session";
 import type { Node, Survey } from "./survey";
@@ -20,6 +20,31 @@ export function Loaded<T>({ polled, what, children }: { polled: Polled<T>; what:
       {value ? children(value) : !problem && <p class="quiet" role="status">Loading {what}…</p>}
     </>
   );
+}
+
+export function More({ paged, children }: { paged: Paged<unknown>; children: string }): JSX.Element | null {
+  return paged.more ? <button class="more" onClick={paged.more}>{children}</button> : null;
+}
+
+export function Outcome({ action }: { action: Action }): JSX.Element | null {
+  if (action.problem) return <p class="problem" role="alert">{action.problem}</p>;
+  return action.said ? <p role="status">{action.said}</p> : null;
+}
+
+/** The value is offered even if it is none of the names, because it may come from a URL. */
+export function Select({ label, names, value, onChange }: { label: string; names: string[]; value: string; onChange: (name: string) => void }): JSX.Element {
+  return (
+    <label>
+      {label}
+      <select value={value} onChange={(e) => onChange(e.currentTarget.value)}>
+        {(names.includes(value) ? names : [value, ...names]).map((n) => <option key={n} value={n}>{n}</option>)}
+      </select>
+    </label>
+  );
+}
+
+export function Input({ label, value, onInput, hint, size = "grow" }: { label: string; value: string; onInput: (text: string) => void; hint?: string; size?: "grow" | "medium" }): JSX.Element {
+  return <label class={size}>{label}<input value={value} placeholder={hint} onInput={(e) => onInput(e.currentTarget.value)} spellcheck={false} autocomplete="off" /></label>;
 }
 
 /** Why a relayed request for a document of format level 3 failed. */

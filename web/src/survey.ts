@@ -85,6 +85,8 @@ export interface Margins {
   name: string;
   "stop-nodes": number;
   "loss-nodes": number;
+  "stop-racks"?: number; // absent without racks
+  "loss-racks"?: number;
   missing: number;
   essential: number[];
   groups: number;
@@ -121,6 +123,10 @@ export interface Survey {
   moves: Move[];
   rebalancing?: string;
   chaos?: { fault: string; nodes: number[]; "ms-left": number };
+}
+
+export function servesRedis(k: Keyspace): boolean {
+  return ["redis", "etcd", "ledger-copy"].includes(k.model);
 }
 
 export interface Rates {

@@ -6,12 +6,13 @@ import { inWords, useOutcomes } from "./cut";
 import { bytes, count, list, plural } from "./format";
 import { health, rowsOf } from "./keyspaces";
 import { usePolled } from "./poll";
+import { href } from "./route";
 import type { Live, Survey } from "./survey";
 
 const SHOWN = 20;
 
 /** Offsets, sizes and lags are absent while a partition's leader does not answer. */
-interface Partition {
+export interface Partition {
   partition: number;
   "leader-node": number;
   start?: number;
@@ -19,12 +20,12 @@ interface Partition {
   bytes?: number;
   "held-by"?: string;
 }
-interface Consumer {
+export interface Consumer {
   group: string;
   state: string;
   members: number;
   lag?: number;
-  offsets: { partition: number; lag?: number }[];
+  offsets: { partition: number; offset?: number; lag?: number }[];
 }
 interface Transaction {
   id: string;
@@ -40,7 +41,7 @@ interface Queue {
   delayed: number;
   dead: number;
 }
-interface Report {
+export interface Report {
   queues: Queue[];
   transactions: Transaction[];
   partitions: Partition[];
@@ -48,7 +49,7 @@ interface Report {
   "consumers-complete": boolean;
 }
 
-function exact(n: number | undefined): string {
+export function exact(n: number | undefined): string {
   return n?.toLocaleString("en") ?? "unknown";
 }
 
@@ -57,7 +58,7 @@ function mostBehind(c: Consumer): string {
   return worst.lag ? `partition ${worst.partition}, by ${exact(worst.lag)}` : "–";
 }
 
-function Consumers({ report }: { report: Report }): JSX.Element {
+export function Consumers({ report }: { report: Report }): JSX.Element {
   const groups = [...report.consumers].sort((a, b) => (b.lag ?? Number.MAX_VALUE) - (a.lag ?? Number.MAX_VALUE));
   return (
     <div>
@@ -148,7 +149,7 @@ function Chosen({ name }: { name: string }): JSX.Element {
   const { value: report, problem } = usePolled(name, () => get<Report>(`/v1/topics/${encodeURIComponent(name)}`));
   return (
     <section class="chosen topic" aria-label={`Topic ${name}`}>
-      <h2>{name}</h2>
+      <h2>{name}<a class="aside" href={href(["topics"], { topic: name })}>Browse its records</a></h2>
       {problem && <p class="problem">{problem}</p>}
       {report && <><Consumers report={report} /><Queues queues={report.queues} /><Transactions transactions={report.transactions} /><Partitions partitions={report.partitions} /></>}
     </section>

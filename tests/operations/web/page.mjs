@@ -18,6 +18,7 @@ page.on("request", (r) => {
   if (to.protocol !== "data:" && to.origin !== origin) problems.push(`it asks elsewhere: ${r.url()}`);
 });
 page.on("pageerror", (e) => problems.push(`an error in the page: ${e.message}`));
+page.on("dialog", (d) => problems.push(`stored content has run: ${d.message()}`) && d.dismiss());
 page.on("console", (m) => {
   if (/Content Security Policy/.test(m.text())) problems.push(m.text());
 });

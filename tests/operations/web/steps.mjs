@@ -1,5 +1,6 @@
 // What somebody does on the page, in headless Chromium: node steps.mjs STEP ORIGIN [ARGUMENT...]. Says `ok`, or throws.
 import assert from "node:assert/strict";
+import { content } from "./content.mjs";
 import { becomes, browser, counts, fits, origin, page, problems, reads, shoot } from "./page.mjs";
 import { views } from "./views.mjs";
 
@@ -16,6 +17,7 @@ async function run(command) {
 
 const steps = {
   ...views,
+  ...content,
 
   async login() {
     await page.goto(origin);

@@ -1,38 +1,9 @@
 // The steps of views.py. All users have the same password.
 import assert from "node:assert/strict";
-import { becomes, context, counts, fits, origin, page, reads, shoot } from "./page.mjs";
+import { becomes, context, counts, origin, page, reads, shoot } from "./page.mjs";
+import { link, logIn, logOut, look, main, open, region, visit } from "./user.mjs";
 
-const main = page.locator("main");
-const region = (name) => page.getByRole("region", { name, exact: true });
-const link = (name) => page.getByRole("link", { name, exact: true });
 const item = (text) => page.getByRole("treeitem").filter({ has: page.getByText(text, { exact: true }) });
-
-/** By keyboard alone: the form has the focus. */
-async function logIn(user, password, tab = page) {
-  await tab.getByRole("heading", { name: "Log in to Quorate" }).waitFor();
-  await tab.keyboard.type(user);
-  await tab.keyboard.press("Tab");
-  await tab.keyboard.type(password);
-  await tab.keyboard.press("Enter");
-  await tab.getByRole("button", { name: "Log out" }).waitFor();
-}
-
-const visit = (path) => page.goto(`${origin}/#/${path}`);
-
-async function open(path, user, password) {
-  await visit(path);
-  await logIn(user, password);
-}
-
-async function logOut() {
-  await page.getByRole("button", { name: "Log out" }).click();
-  await page.getByText("You have logged out.").waitFor();
-}
-
-async function look(name) {
-  await shoot(name);
-  await fits(name);
-}
 
 function recordRequests() {
   const requests = [];
@@ -155,7 +126,7 @@ export const views = {
 
     // This name does not fit into a request of the page.
     await visit("keys?keyspace=long");
-    await reads(region("Keys"), /l{9000}\s+\?\s+unknown\s+short\s+string/);
+    await reads(region("Keys"), /l{50000}\s+\?\s+unknown\s+short\s+string/);
   },
 
   async restricted(password) {

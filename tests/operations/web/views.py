@@ -78,7 +78,7 @@ def tree(browser, cluster):
                                       for w in (f"bulk:{n % 2}:{n}", "v")))
     cluster.make_keyspace("long")
     with connect(cluster.node(1), "long") as client:
-        client.must("MSET", "l" * 9000, "v", "short", "v")
+        client.must("MSET", "l" * 50_000, "v", "short", "v")
     browser.does("tree", page_of(cluster.node(1)), PASSWORD)
 
 
