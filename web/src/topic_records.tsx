@@ -40,13 +40,14 @@ function trimmed(records: TopicRecord[]): TopicRecord[] {
 /** Only a partition whose end is ahead of the reader is read, so following a quiet topic adds nothing to the audit log. */
 function useRecords({ topic, partitions, asOf, start, follows }: Props): Polled<TopicRecord[]> & { behind: number; more?: () => void } {
   const [state, set] = useState<Polled<TopicRecord[]>>({});
-  const reader = useRef({ positions: new Map<number, number>(), isBusy: false, isMounted: true }).current;
+  const reader = useRef({ positions: new Map<number, number>(), hasBegun: false, isBusy: false, isMounted: true }).current;
   const count = Math.ceil(STEP_RECORDS / partitions.length);
   const positionIn = ({ partition, start: first = 0, end = 0 }: Partition): number =>
     Math.max(first, reader.positions.get(partition) ?? Math.min(end, start === "latest" ? end - count : start === "oldest" ? 0 : start));
   const step = async (): Promise<void> => {
     if (reader.isBusy) return;
     reader.isBusy = true;
+    reader.hasBegun = true;
     const fresh: TopicRecord[] = [];
     let failure: Polled<TopicRecord[]> = {};
     for (const p of partitions) {
@@ -66,7 +67,7 @@ function useRecords({ topic, partitions, asOf, start, follows }: Props): Polled<
   };
   const behind = partitions.reduce((sum, p) => sum + Math.max(0, (p.end ?? 0) - positionIn(p)), 0);
   useEffect(() => {
-    if (!state.value || (follows && behind && !state.denied)) void step();
+    if (!reader.hasBegun || (follows && behind && !state.denied)) void step();
   }, [asOf]);
   useEffect(() => () => {
     reader.isMounted = false;
