@@ -75,7 +75,7 @@ export const content = {
     await button("web/").waitFor();
     await counts(rows("Objects"), 1, "what the user may list");
     await upload(files[1]);
-    await page.getByText(/^No permission: .*denied/i).first().waitFor();
+    await reads(page.locator(".problem"), /^No permission/);
     await switchTo("viewer", password, "buckets");
     await reads(region("Objects"), /No permission/);
     await look("buckets-no-permission");
@@ -121,6 +121,7 @@ export const content = {
     await look("produce");
 
     await link("Consumer groups").click();
+    await choose("Group", "billing");
     await button("Reset offsets").click();
     await reads(page.getByRole("table", { name: "Consumer groups" }), /billing.*\s153\s/);
     await choose("Partition", "1");
@@ -129,6 +130,9 @@ export const content = {
     await button("Reset offsets").click();
     await reads(region("Reset offsets"), /1\s+42\s+42[^]*Reset the offsets of 1 partition/);
     await look("groups");
+    await choose("Group", "busy");
+    await button("Reset offsets").click();
+    await reads(page.getByRole("alert"), /The group has members/);
 
     await switchTo("partial", password, "topics?partition=0");
     await counts(rows("Records"), 2, "records for a reader");
@@ -226,10 +230,11 @@ export const content = {
     assert.deepEqual([await statusFor(key), await stored()], [401, ""]);
 
     await logIn("viewer", password, tab);
+    await tab.reload();
+    await button("Log out", tab).waitFor();
     const changed = await context.request.post(`${origin}/v1/users/viewer`, { form: { word: "resetpass" }, headers: { Authorization: `Basic ${btoa(`admin:${password}`)}` } });
     assert.equal(changed.status(), 200);
-    await tab.reload();
-    await button("Log in", tab).waitFor();
+    await tab.getByText("Your session has ended.").waitFor();
     assert.deepEqual([strays, await stored()], [[], ""]);
     proxy.closeAllConnections();
   },

@@ -35,7 +35,7 @@ const steps = {
     await counts(page.getByRole("rowheader", { name: /^node \d/ }), 3, "nodes");
     await counts(page.getByText("no impact", { exact: true }), 3, "any node may go");
     await page.getByRole("link", { name: "Quorate" }).focus();
-    for (const key of [...Array(7).fill("Tab"), "Enter"]) await page.keyboard.press(key);
+    for (const key of [...Array(4).fill("Tab"), "Enter"]) await page.keyboard.press(key);
     await page.getByLabel("Key pattern").waitFor();
     await page.goBack();
     await page.getByLabel("Cut off node 1").check();
@@ -215,6 +215,7 @@ const steps = {
       await counts(hot.getByRole("row"), 3, "two hot keys and the header");
       await counts(hot.getByText("no right to read"), unnamed, `keys that ${user} may not read`);
       assert.doesNotMatch(await page.locator("main").innerText(), /hidden|theirs|more-/);
+      await page.getByRole("button", { name: "Log out" }).click();
     }
   },
 

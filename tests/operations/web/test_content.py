@@ -30,10 +30,16 @@ def test_objects_are_listed_uploaded_downloaded_and_shared(browser, tmp_path):
 
 def test_records_are_read_followed_and_produced_and_offsets_reset(browser, tmp_path):
     with secured_content(tmp_path, 3) as cluster:
+        cluster.commit("busy", "orders", {1: 5})
+        joined = cluster.call("JoinGroup", 2, at=cluster.coordinator("busy"), group_id="busy",
+                              session_timeout_ms=600_000, rebalance_timeout_ms=600_000,
+                              protocol_type="consumer", protocols=[{"name": "range"}])
+        assert not joined.error_code
         coordinator = cluster.coordinator("billing")
         other = next(node for node in cluster.nodes if node is not coordinator)
         browser.does("records", cluster.page(other.id), PASSWORD, HTML, SVG)
         assert cluster.committed_offsets("billing", "orders") == {0: 0, 1: 42, 2: 0}
+        assert cluster.committed_offsets("busy", "orders") == {1: 5}
 
 
 def test_etcd_keys_are_shown_with_revisions_and_leases(browser, tmp_path):

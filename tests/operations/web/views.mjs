@@ -85,7 +85,6 @@ export const views = {
     await item(String.raw`\xff\xfe:`).click();
     await item(String.raw`\x00`).click();
     await page.reload(); // the URL names the binary key
-    await logIn("admin", password);
     await shows(String.raw`\xff\xfe:\x00`, String.raw`of \xff\xfe:\x00`);
     await item("(empty name)").click();
     await shows("(empty name)", "of");
