@@ -1,3 +1,4 @@
+{{- include "quorate.prepare" . }}
 # For clients: any ready node serves any key.
 apiVersion: v1
 kind: Service
@@ -7,13 +8,12 @@ metadata:
 spec:
   selector: {{ include "quorate.labels" . }}
   ports:
-    - {name: redis, port: 6379}
     - {name: admin, port: 8379}
+    {{- range $name, $port := include "quorate.clientPorts" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}}
+    {{- end }}
     {{- if .Values.kafka.enabled }}
     - {name: kafka, port: 9092}
-    {{- end }}
-    {{- if .Values.s3.enabled }}
-    - {name: s3, port: 9000}
     {{- end }}
 ---
 # Stable DNS names for the nodes, which must find each other before they are ready.
@@ -27,14 +27,13 @@ spec:
   publishNotReadyAddresses: true
   selector: {{ include "quorate.labels" . }}
   ports:
-    - {name: redis, port: 6379}
     - {name: peers, port: 7379}
     - {name: admin, port: 8379}
+    {{- range $name, $port := include "quorate.clientPorts" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}}
+    {{- end }}
     {{- if .Values.kafka.enabled }}
     - {name: kafka, port: 9092}
-    {{- end }}
-    {{- if .Values.s3.enabled }}
-    - {name: s3, port: 9000}
     {{- end }}
 ---
 # Evict one node at a time, so that the other nodes keep a majority.
