@@ -117,6 +117,7 @@ backup:
   keysSize: 1Gi
 
 # These apply to all pods. On a volume whose driver ignores fsGroup, another user cannot read the existing data.
+# The value "" leaves a field out, for a platform that assigns the ids.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000

@@ -28,6 +28,7 @@ def in_cluster(case):
 CASES = [
     ("the image suits the chart", values.image),
     ("values that cannot work are refused", values.wrong_values),
+    ("an empty value overrides a default", values.defaults_turned_off),
     ("without access to Kubernetes, growth changes only the size", values.without_lookup),
     ("the guide's release serves four protocols, inside and outside",
      in_cluster(guide.installation)),

@@ -44,6 +44,13 @@ def without_lookup(directory):
     expect(render(3).replace("replicas: 3", "replicas: 5") == render(5), "more has changed")
 
 
+def defaults_turned_off(directory):
+    done = helm(directory, "template", "db", CHART, "--set", "admin.secret=a",
+                "--set", "safeRestart.timeoutSeconds=0,podSecurityContext.runAsUser=")
+    expect("fsGroup: 1000" in done.stdout, done.stderr)
+    expect(not re.search("preStop|runAsUser", done.stdout), "a default has come back")
+
+
 def image(directory):
     text = Path(ROOT, "share/container/Containerfile").read_text(encoding="utf-8")
     exposed = set(re.search("^EXPOSE (.*)", text, re.M)[1].split())

@@ -41,7 +41,12 @@ upgrade would see the ConfigMap of the previous revision.
 {{/* What the spec of every pod has. */}}
 {{- define "quorate.pod" -}}
 enableServiceLinks: false # a service named quorate-redis would set QUORATE_REDIS_PORT
-securityContext: {{ toJson .Values.podSecurityContext }}
+securityContext:
+  {{- range $name, $value := .Values.podSecurityContext }}
+  {{- if ne (toString $value) "" }}
+  {{ $name }}: {{ toJson $value }}
+  {{- end }}
+  {{- end }}
 {{- range $name, $value := pick .Values "imagePullSecrets" "tolerations" "nodeSelector" "priorityClassName" }}
 {{- with $value }}
 {{ $name }}: {{ toJson . }}
