@@ -123,7 +123,8 @@ def looking(q: Shell) -> None:
     q("looker", "bundle", f"{q.tag}.tar.gz", says="4 of 4 nodes")
     q("looker", "limits", "gateway", says="gateway")
     q("looker", "config", "show", says="tls-cert")
-    q("looker", "clients", "redis", says="--tls --cacert")
+    q.done.add(("clients",))  # no user is refused
+    q("powerless", "clients", "redis", says="--tls --cacert")
     q("looker", "explain", "default", says="default")
     q("looker", "why-unavailable", "default", says="default")
     q("looker", "price", "default", says="LEVEL")

@@ -23,8 +23,7 @@ The examples see what a reader sees beside `make run`:
   repository. It belongs to the page, as does every path that starts with /tmp/.
 * Ports 6379, 7379, 8379 and 9379, the six after each, and those of `quorate demo --port-offset 100`
   are replaced by free ones, in commands and in expected output.
-* The demo of a page in WITH_ALL_PROTOCOLS also serves etcd, Kafka and S3 clients, and ports 2379
-  and 9092 and the six after each are replaced too.
+* The demo serves all four protocols. Ports 2379 and 9092 and the six after each are replaced too.
 * `quorate` and `redis-cli` go to node 1 unless --node or -p says otherwise. `redis-cli` prints as
   at a terminal, and takes several commands from a pipe or a here-document.
 * Requests time out after 60 s, so a slow machine fails nothing. An example that mentions NOQUORUM
@@ -50,9 +49,7 @@ from lib.report import WATCHDOG, Failed, Skip, expect, in_own_directory, run_cas
 ROOT = Path(cluster.ROOT)
 RUN_BY_OTHER_SUITES = {"install.md", "secure.md", "migrate.md", "migrate-etcd.md", "kubeadm.md",
                        "migrate-kafka.md", "outbox.md", "encrypted-counters.md", "secret-sums.md",
-                       "migrate-s3.md",
-                       "containers.md", "set-up-by-hand.md"}
-WITH_ALL_PROTOCOLS = {"back-up.md", "scale.md", "size.md"}
+                       "migrate-s3.md", "containers.md", "set-up-by-hand.md"}
 OTHER_SHELLS = {"bash", "shell", "console", "zsh", "shell-session"}
 LINKED_FOLDERS = ("bench", "docs", "examples", "share", "src", "tests", "tools")
 
@@ -257,8 +254,7 @@ def pages():
 
 
 def case_of(page):
-    shell = AllProtocolsShell if page.name in WITH_ALL_PROTOCOLS else Shell
-    return str(page), in_own_directory(partial(run_page, page, make_shell=shell))
+    return str(page), in_own_directory(partial(run_page, page, make_shell=AllProtocolsShell))
 
 
 if __name__ == "__main__":
