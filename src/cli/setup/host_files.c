@@ -1,5 +1,6 @@
 #include "cli/setup/host_files.h"
 
+#include "cli/common/ports.h"
 #include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
 #include "cli/common/settings.h"
@@ -105,7 +106,19 @@ static enum host_state host_state(const char *bundle)
     return is_older ? HOST_HAS_OLDER_CERTIFICATE : HOST_INSTALLED;
 }
 
-static bool check_unused(const char *config, struct problem *problem)
+/* A second host with a member's bundle would pass for that member on a new disk, and displace it. */
+static bool check_address(const struct settings *s, struct problem *problem)
+{
+    const char *host = settings_text(s, SET_ANNOUNCE);
+
+    return !host || port_bind_error(host, 0) != EADDRNOTAVAIL ||
+           problem_set(problem,
+                       "the bundle is for %s, which is not an address of this host, so nothing was "
+                       "installed; add --behind-nat if that address leads here",
+                       host);
+}
+
+static bool check_unused(const char *config, bool checks_address, struct problem *problem)
 {
     struct settings s = {0};
     bool ok = !exists(config) ||
@@ -114,11 +127,12 @@ static bool check_unused(const char *config, struct problem *problem)
     if (ok && exists(path_in(node_dir(&s), "identity").text))
         ok = problem_set(problem, "%s has the data of another node, so nothing was installed",
                          node_dir(&s));
+    ok = ok && (!checks_address || check_address(&s, problem));
     settings_done(&s);
     return ok;
 }
 
-bool host_files_check(const char *bundle, struct problem *problem)
+bool host_files_check(const char *bundle, bool is_behind_nat, struct problem *problem)
 {
     bool is_new = host_state(bundle) == HOST_OTHER;
 
@@ -127,8 +141,8 @@ bool host_files_check(const char *bundle, struct problem *problem)
             return problem_set(problem, "%s/%s: %m; give a directory that quorate init has written",
                                bundle, f->name);
     if (!is_new) return true;
-    if (!check_unused(SERVICE_CONFIG, problem) ||
-        !check_unused(path_in(bundle, "quorate.yaml").text, problem))
+    if (!check_unused(SERVICE_CONFIG, false, problem) ||
+        !check_unused(path_in(bundle, "quorate.yaml").text, !is_behind_nat, problem))
         return false;
     for (const struct host_file *f = files; f < files + ARRAY_LEN(files); f++)
         if (is_wanted(bundle, f) && strcmp(f->path, SERVICE_CONFIG) != 0 && exists(f->path) &&

@@ -5,8 +5,8 @@
 
 bool host_files_have_agent(const char *bundle);
 
-/* Changes nothing. False: the bundle is incomplete, or the host has another node. */
-bool host_files_check(const char *bundle, struct problem *problem);
+/* Changes nothing. False: the bundle is incomplete or another host's, or the host has another node. */
+bool host_files_check(const char *bundle, bool is_behind_nat, struct problem *problem);
 
 /* The services' users must exist. A repeated call keeps the files that are there, but takes a
  * renewed certificate. */

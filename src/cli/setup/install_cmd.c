@@ -23,6 +23,14 @@
 
 enum { CONNECT_MS = 2000, READY_S = 120 };
 
+struct install_flags {
+    bool is_behind_nat;
+};
+
+static const struct flag_table install_flags = FLAG_TABLE(
+    struct install_flags, FLAG_SWITCH("--behind-nat", struct install_flags, is_behind_nat,
+                                      "accept a bundle whose address is not one of this host's"));
+
 /* The program's output goes to standard error, which keeps --json clean. */
 static bool run_program(const char **argv, struct problem *problem)
 {
@@ -122,7 +130,8 @@ static bool wait_until_ready(const struct http_place *node, struct problem *prob
                        READY_S);
 }
 
-static bool install(const char *bundle, struct buf *absent, struct problem *problem)
+static bool install(const char *bundle, bool is_behind_nat, struct buf *absent,
+                    struct problem *problem)
 {
     struct http_place node = {.host = "localhost"};
     struct node_config config;
@@ -130,7 +139,7 @@ static bool install(const char *bundle, struct buf *absent, struct problem *prob
 
     if (geteuid()) return problem_set(problem, "only root can install a node");
     service_take_environment();
-    if (!host_files_check(bundle, problem) || !add_user(SERVICE_USER, problem) ||
+    if (!host_files_check(bundle, is_behind_nat, problem) || !add_user(SERVICE_USER, problem) ||
         (host_files_have_agent(bundle) && !add_user("quorate-backup", problem)) ||
         !host_files_install(bundle, problem) || !check_config(problem) ||
         !read_config(&config, problem))
@@ -140,6 +149,7 @@ static bool install(const char *bundle, struct buf *absent, struct problem *prob
     if (!start_services(bundle, &node, problem)) return false;
     list_absent(&config, absent);
     if (absent->len) return true;
+    (void)fprintf(stderr, "waiting until the node is ready\n");
     setenv("QUORATE_TLS_CA", "/etc/quorate/ca.crt", 1);
     (void)snprintf(first_settings, sizeof first_settings, "%s/first-settings", bundle);
     return wait_until_ready(&node, problem) &&
@@ -150,7 +160,8 @@ static int install_run(struct verb_call *call)
 {
     struct problem problem = {0};
     struct buf absent = {0};
-    bool ok = install(call->words[0], &absent, &problem);
+    const struct install_flags *flags = call->flags;
+    bool ok = install(call->words[0], flags->is_behind_nat, &absent, &problem);
 
     if (ok && call->json)
         printf("{\"ready\":%s}\n", absent.len ? "false" : "true");
@@ -167,7 +178,7 @@ static int install_run(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {NULL, "BUNDLE", "", 1, 1, VERB_TELLS | VERB_OFFLINE, install_run, NULL},
+    {NULL, "BUNDLE", "", 1, 1, VERB_TELLS | VERB_OFFLINE, install_run, &install_flags},
 };
 
 const struct noun install_noun = {

@@ -135,8 +135,9 @@ def wrong_installations(directory: str) -> None:
 
         fourth.run("systemctl enable --now quorate")
         expect("data of another node" in install(fourth, "cluster/n3", 1), "a single node")
+        expect("not an address of this host" in install(third, "cluster/n2", 1), "another host's")
         third.run("echo mine > /etc/quorate/master.key")
-        expect("master.key exists" in install(third, "cluster/n3", 1), "a foreign key")
+        expect("master.key exists" in install(third, "cluster/n2 --behind-nat", 1), "a foreign key")
         expect(sorted(os.listdir(f"{third.dir}/etc")) == ["master.key", "quorate.yaml"], "files")
         third.run("rm /etc/quorate/master.key")
         expect("n2:7379, n3:7379" in install(first, "cluster/n1"), "the absent hosts are named")
