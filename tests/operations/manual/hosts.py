@@ -67,6 +67,7 @@ while [ "$1" != quorate ]; do
     shift 2
 done
 mount --bind "$HOSTS/$n/data" "$volume"
+chown "$(image USER)" "$volume"
 setsid ip netns exec "node$n" env -i PATH="$PATH" {TUNING} $(image ENV) \\
     setpriv --reuid "$(image USER)" --regid "$(image USER)" --clear-groups \\
     $(image ENTRYPOINT) "${{@:2}}" </dev/null >>"$HOSTS/node$n.log" 2>&1 &

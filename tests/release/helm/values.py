@@ -53,6 +53,7 @@ def defaults_turned_off(directory):
 
 def image(directory):
     text = Path(ROOT, "share/container/Containerfile").read_text(encoding="utf-8")
+    expect(re.search(r"^USER [1-9]\d*$", text, re.M), "runAsNonRoot needs a numeric user")
     exposed = set(re.search("^EXPOSE (.*)", text, re.M)[1].split())
     done = helm(directory, "template", "db", CHART, "--set", "etcd.enabled=true,s3.enabled=true",
                 "--set", "kafka.enabled=true,external.enabled=true,external.type=NodePort")
