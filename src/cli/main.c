@@ -95,10 +95,11 @@ const struct command commands_table[] = {
     {0},
 };
 
-/* A profile that is missing or wrong stops only the commands that could use it. */
+/* A profile that is missing or wrong stops only the commands that could use it. An agent takes none,
+ * because its clients act as its user without a login. */
 static int run(const struct command *c, int argc, char **argv)
 {
-    bool is_client = c->run != start_main && c->run != demo_main && c->noun != &init_noun && c->noun != &install_noun;
+    bool is_client = c->run != start_main && c->run != demo_main && c->run != agent_main && c->noun != &init_noun && c->noun != &install_noun;
 
     if (is_client && !profile_load() && c->run != help_main) return 2;
     int status = command_run(c, argc, argv);

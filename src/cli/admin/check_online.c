@@ -55,6 +55,7 @@ static int take_options(struct online_options *o, int argc, char **argv)
             char room[256];
             if (!place_parse(who_take_from(value, room, sizeof room), place)) return refuse("--node must be an admin address, HOST:PORT");
             place_sets_others(place);
+            profile_check_target(place);
         } else if (strcmp(name, "--seconds") == 0) {
             if (!value_number(value, 1, SECONDS_MAX, &o->seconds)) return refuse("--seconds must be a number from 1");
         } else if (strcmp(name, "--sample") == 0) {

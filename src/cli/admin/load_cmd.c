@@ -1,5 +1,6 @@
 /* `quorate bench load`: its flags, and what it measured in words or as JSON. The rest of `quorate bench` is bench/bench.c. */
 #include "base/mem.h"
+#include "cli/client/profile.h"
 #include "verify/bench/bench.h"
 #include "verify/bench/load.h"
 #include "verify/bench/load_template.h"
@@ -211,6 +212,7 @@ static int take_place(struct load_command *c, const char *text)
 
     if (i == LOAD_PLACES_MAX) return refuse("give at most 16 addresses", "");
     if (!place_parse(text, &place)) return refuse("expected HOST:PORT, got: ", text);
+    profile_check_target(&place);
     const struct tls_options *tls = place_wants_tls(&place, &c->tls) ? &c->tls : NULL;
     if (i && tls != c->o.tls) return refuse("either all addresses use TLS or none: ", text);
     c->o.tls = tls;

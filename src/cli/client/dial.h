@@ -28,6 +28,7 @@ struct http_place { /* where a server is */
     char host[NODE_HOST_MAX];
     u16 port;
     enum place_tls tls;
+    bool is_foreign; /* not a node of the command's cluster, so the profile does not apply */
 };
 bool place_split(str text, char host[NODE_HOST_MAX], u16 *port); /* HOST:PORT or [::1]:PORT */
 /* [SCHEME://]HOST:PORT. */
@@ -65,7 +66,6 @@ bool line_has_unsent(const struct line *l);
 
 /* Takes --tls* out of a command's arguments, for all connections of this process; returns how many are left. -1: said why. */
 int dial_take_flags(int argc, char **argv);
-bool dial_tls_is_off(void); /* by --tls off, or by an address such as http://HOST:PORT */
 
 /* A plain socket, non-blocking, to a name or address; -1: problem says why. */
 int dial_to(const char *host, u16 port, u32 timeout_ms, char *problem, size_t size);

@@ -52,6 +52,7 @@ bool place_parse(const char *text, struct http_place *out)
                    {"https://", PLACE_TLS_ALWAYS}};
 
     out->tls = PLACE_TLS_AS_SET;
+    out->is_foreign = false;
     for (size_t i = 0; i < ARRAY_LEN(schemes); i++) {
         size_t len = strlen(schemes[i].scheme);
         if (strncmp(text, schemes[i].scheme, len) != 0) continue;
@@ -128,21 +129,21 @@ static const char *variable(const char *name, const char *otherwise)
     return value && *value ? value : otherwise;
 }
 
-bool dial_tls_is_off(void)
+static const char *tls_file(const struct http_place *to, const char *name, enum profile_field field)
 {
-    bool is_on;
-
-    return read_tls_mode(variable("QUORATE_TLS", ""), &is_on) && !is_on;
+    return variable(name, to->is_foreign ? NULL : profile_value(field));
 }
 
 bool place_wants_tls(const struct http_place *to, struct tls_options *out)
 {
-    *out = (struct tls_options){
-        .cert = variable("QUORATE_TLS_CERT", profile_value(PROFILE_TLS_CERT)),
-        .key = variable("QUORATE_TLS_KEY", profile_value(PROFILE_TLS_KEY)),
-        .ca = variable("QUORATE_TLS_CA", profile_value(PROFILE_TLS_CA))};
+    const char *mode = variable("QUORATE_TLS", NULL);
+    bool is_on;
+
+    *out = (struct tls_options){.cert = tls_file(to, "QUORATE_TLS_CERT", PROFILE_TLS_CERT),
+                                .key = tls_file(to, "QUORATE_TLS_KEY", PROFILE_TLS_KEY),
+                                .ca = tls_file(to, "QUORATE_TLS_CA", PROFILE_TLS_CA)};
     if (to->tls != PLACE_TLS_AS_SET) return to->tls != PLACE_TLS_NEVER;
-    if (variable("QUORATE_TLS", NULL)) return !dial_tls_is_off();
+    if (mode) return !read_tls_mode(mode, &is_on) || is_on;
     return out->ca || out->cert;
 }
 

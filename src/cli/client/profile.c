@@ -1,9 +1,11 @@
 #include "cli/client/profile.h"
 
 #include "cli/client/who.h"
+#include "security/tls/tls.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { ADMIN_PORT = 8379, CONNECT_MS = 1000 };
@@ -27,10 +29,26 @@ bool profile_is_loaded(void) { return loaded.node_count; }
 
 const char *profile_value(enum profile_field field)
 {
-    bool is_login = field > PROFILE_TLS_CA;
-    bool is_exposed = dial_tls_is_off() && loaded.values[PROFILE_TLS_CA];
+    return field > PROFILE_TLS_CA && who_is_given() ? NULL : loaded.values[field];
+}
 
-    return is_login && (who_is_given() || is_exposed) ? NULL : loaded.values[field];
+static bool lists(const struct http_place *target)
+{
+    for (const struct http_place *n = loaded.nodes; n < loaded.nodes + loaded.node_count; n++)
+        if (!strcmp(n->host, target->host) && n->port == target->port) return true;
+    return false;
+}
+
+void profile_check_target(const struct http_place *target)
+{
+    const char *ca = loaded.values[PROFILE_TLS_CA];
+    bool needs_tls = ca || loaded.values[PROFILE_TLS_CERT] ||
+                     loaded.nodes[0].tls == PLACE_TLS_ALWAYS;
+    struct tls_options tls;
+    bool has_tls = place_wants_tls(target, &tls);
+    bool is_verified = has_tls && ca && tls.ca == ca;
+
+    if (!is_verified && !(lists(target) && (has_tls || !needs_tls))) profile_unload();
 }
 
 struct http_place profile_node(void)
@@ -48,5 +66,6 @@ struct http_place profile_node(void)
         break;
     }
     place_sets_others(&chosen);
+    profile_check_target(&chosen);
     return chosen;
 }

@@ -93,6 +93,7 @@ static void complete_noun(const struct noun *noun, int count, char **words, bool
     if (!verb) verb = find_verb(noun, NULL);
     if (is_flag || plain || !verb || (verb->name && strcmp(verb->name, "create") == 0)) return;
     if (!place.port) place = profile_node();
+    profile_check_target(&place);
     print_things(noun, verb->args, &place, explained);
 }
 

@@ -127,6 +127,7 @@ static int take_node(struct verb_call *call, char **args, int count)
     text = who_take_from(text, room, sizeof room);
     if (!place_parse(text, &call->place)) return -1;
     place_sets_others(&call->place);
+    profile_check_target(&call->place);
     call->named = true;
     return args[0][6] == '=' ? 1 : 2;
 }

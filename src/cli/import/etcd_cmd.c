@@ -291,6 +291,7 @@ int etcd_import_main(int argc, char **argv)
 
     if (!take_arguments(&m, argc, argv)) return 2;
     if (!m.node) m.target = profile_node();
+    profile_check_target(&m.target);
     who_ask();
     place_sets_others(&m.target);
     progress_hold_signals();

@@ -129,7 +129,7 @@ static bool read_to(const char *text, struct import_options *o)
         size_t len = strcspn(text, ",");
         snprintf(one, sizeof one, "%.*s", (int)len, text);
         if (!place_parse(one, &o->to[o->to_count])) return false;
-        o->to_count++;
+        profile_check_target(&o->to[o->to_count++]);
         text += len + (text[len] == ',');
     }
     return o->to_count && !*text;

@@ -74,6 +74,7 @@ bool import_read_url(const char *text, struct import_source *out, char *problem,
                                                             : ":6379");
     if (!value_host_port(place, out->place.host, &out->place.port)) return false;
     out->place.tls = is_tls ? PLACE_TLS_ALWAYS : PLACE_TLS_NEVER;
+    out->place.is_foreign = true;
     if (slash && slash[1]) {
         if (!value_number(slash + 1, 0, INT32_MAX, &db)) return false;
         out->db = (int)db;

@@ -30,7 +30,7 @@ static void choose_tls_files(struct party *p, const char *file, const struct par
 {
     const char **files[PARTY_TLS_FILES] = {&p->tls.ca, &p->tls.cert, &p->tls.key};
 
-    (void)place_wants_tls(line->places, &p->tls);
+    (void)place_wants_tls(&(struct http_place){.is_foreign = true}, &p->tls);
     for (u32 i = 0; i < PARTY_TLS_FILES; i++)
         if (line->options[i]) *files[i] = p->tls_files[i] = path_beside(file, line->options[i]);
 }

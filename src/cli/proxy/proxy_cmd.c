@@ -190,6 +190,7 @@ static int read_command_line(struct command_line *c, int argc, char **argv)
     if (!tls->files.cert != !tls->files.key) return refuse("", "", "--cert and --key go together");
     if (tls->files.cert) tls->clients = ENV_TLS_ON;
     if (!c->seed_count) c->seeds[c->seed_count++] = profile_node();
+    for (u32 i = 0; i < c->seed_count; i++) profile_check_target(&c->seeds[i]);
     cluster_access_from(c->seeds, c->seed_count, &c->authorization, &c->config.access, tls);
     return take_routes(c);
 }

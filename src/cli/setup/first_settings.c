@@ -25,7 +25,7 @@ static enum outcome ask(const struct http_place *node, const char *path, const c
         struct http_request q = cli_admin_request(node, path, form, REQUEST_MS);
         cli_admin_ask_leader(&q, &a);
         if (cli_admin_decode(&q, out, &a)) return ACCEPTED;
-        if (a.status == 401) return NEEDS_LOGIN;
+        if (a.status == 401 && !strcmp(q.place.host, node->host)) return NEEDS_LOGIN;
     } while (!a.refused && a.status != 400 && backoff_wait(&retry));
     (void)problem_set(problem, "%s: %s", path, a.problem);
     return FAILED;
@@ -44,7 +44,7 @@ static enum outcome send_lines(const struct http_place *node, char *text, struct
     return outcome;
 }
 
-/* NEEDS_LOGIN means that the last request has taken effect, perhaps from another host. */
+/* NEEDS_LOGIN from the local node means that the last request has taken effect, perhaps from another host. */
 bool first_settings_send(const struct http_place *node, const char *file, struct problem *problem)
 {
     struct json users = {0};

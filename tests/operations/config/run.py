@@ -4,10 +4,10 @@ import os
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
@@ -135,14 +135,37 @@ def profile_gives_defaults(directory):
             expect(status == 2 and named in said and PASSWORD not in said, f"{text}: {said}")
         expect(run("", "help")[0] == 0, "a wrong profile hides the help")
 
-        with socket.create_server(("127.0.0.1", 0)) as plain, ThreadPoolExecutor() as pool:
-            plain.settimeout(WATCHDOG)
-            pool.submit(run, lines, "node", "list", "--node",
-                        f"http://127.0.0.1:{plain.getsockname()[1]}")
-            with plain.accept()[0] as connection:
-                sent = connection.recv(4096)
-            plain.close()
-        expect(sent.startswith(b"GET") and b"uthorization" not in sent, f"without TLS: {sent}")
+        other = Authority(tempfile.mkdtemp(dir=directory))
+        https = f"nodes: https://127.0.0.1:{node.admin_port}\nuser: admin\npassword: {PASSWORD}\n"
+        for text, words, tls in (
+                (lines, "node list --node http://{}", None),
+                (https, "node list --node http://{}", None),
+                (lines, f"import {dump} --dir {dump}.other --to redis://{{}}", None),
+                (lines, "check --online --seconds 1 --node http://{}", None),
+                (lines, f"node list --tls-ca {other.ca} --node {{}}", other.node("1"))):
+            profile.write_text(text)
+            sent = first_bytes(words, profile, tls)
+            expect(sent and b"uthorization" not in sent and PASSWORD.encode() not in sent,
+                   f"{words}: another server gets {sent}")
+
+
+def first_bytes(words, profile, certificate):
+    """What the command sends to a server of this test."""
+    with socket.create_server(("127.0.0.1", 0)) as server, subprocess.Popen(
+            [binary(), *words.format(f"127.0.0.1:{server.getsockname()[1]}").split()],
+            env=os.environ | {"QUORATE_PROFILE": str(profile)},
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as client:
+        try:
+            server.settimeout(WATCHDOG)
+            connection = server.accept()[0]
+            if certificate:
+                context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+                context.load_cert_chain(*certificate)
+                connection = context.wrap_socket(connection, server_side=True)
+            with connection:
+                return connection.recv(4096)
+        finally:
+            client.kill()
 
 
 def labels_are_text(directory):
