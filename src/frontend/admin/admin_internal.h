@@ -31,7 +31,7 @@
 struct admin_client;
 struct admin_rows;
 
-enum admin_upload { ADMIN_NO_UPLOAD, ADMIN_UPLOAD_BATCH, ADMIN_UPLOAD_RELAYED, ADMIN_UPLOAD_KINDS };
+enum admin_upload { ADMIN_NO_UPLOAD, ADMIN_UPLOAD_BATCH, ADMIN_UPLOAD_RELAYED };
 
 /* An answer that comes later; nothing more is parsed until then. wait.c */
 struct admin_wait {
@@ -68,7 +68,7 @@ struct admin_client {
     char body[ADMIN_BODY_BYTES_MAX];
     enum admin_upload upload_kind; /* the route takes data, which goes to `upload` instead of `body` */
     struct buf upload;
-    size_t upload_bytes; /* reserved for it in admin_door.upload_bytes */
+    size_t upload_bytes; /* reserved for it */
     struct admin_wait *wait; /* for the answer to this request; NULL: for none */
     struct admin_rows *rows; /* the answer is a stream of rows; the same */
 };
@@ -82,7 +82,7 @@ struct admin_door {
     bool listening;
     struct http_server http;
     struct wishes wishes; /* ask.c */
-    size_t upload_bytes[ADMIN_UPLOAD_KINDS]; /* reserved by all clients */
+    size_t upload_bytes; /* reserved by all clients for batches */
     u32 waiting;     /* clients that have a `wait` */
     struct list questions; /* to other nodes, under way: page_peers.c */
     u64 questions_asked;

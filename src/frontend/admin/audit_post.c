@@ -9,7 +9,8 @@
 
 static bool is_secret(str name)
 {
-    static const char *const names[] = {"password", "secret", "token", "rules", "key", "requests"};
+    static const char *const names[] = {"password", "secret",   "token", "rules",
+                                        "key",      "requests", "object"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (str_equal(name, str_of(names[i]))) return true;

@@ -31,7 +31,7 @@ static str path_of(const struct admin_client *c)
 
 static void release_upload(struct admin_client *c)
 {
-    c->door->upload_bytes[c->upload_kind] -= c->upload_bytes;
+    if (c->upload_kind == ADMIN_UPLOAD_BATCH) c->door->upload_bytes -= c->upload_bytes;
     c->upload_bytes = 0;
     buf_done(&c->upload);
 }
@@ -149,20 +149,21 @@ static bool refuses_upload(struct admin_client *c)
 }
 
 /* The node reads an upload only from a user with the route's right, so no other reserves memory.
- * All clients together have the room of two batches of the largest size, and of four relayed requests. */
+ * All clients together have the room of two batches of the largest size. */
 static void begin_upload(struct admin_client *c)
 {
     u64 length = http_conn_head(&c->http)->length;
     size_t bytes = length ? length : upload_bytes_max(c); /* a chunked body announces no length */
-    size_t *reserved = &c->door->upload_bytes[c->upload_kind];
-    size_t room = (c->upload_kind == ADMIN_UPLOAD_RELAYED ? 4 : 2) * upload_bytes_max(c);
+    bool is_batch = c->upload_kind == ADMIN_UPLOAD_BATCH;
 
     if (refuses_upload(c)) return;
-    if (*reserved + bytes > room) {
+    if (!is_batch) bytes = size_max(bytes, PAGE_RELAY_SMALL_BYTES);
+    if (is_batch ? c->door->upload_bytes + bytes > 2 * upload_bytes_max(c)
+                 : !page_relay_has_room(c, bytes)) {
         http_conn_reject(&c->http, 503);
     } else {
         c->upload_bytes = bytes;
-        *reserved += bytes;
+        if (is_batch) c->door->upload_bytes += bytes;
         http_conn_set_timeout(&c->http, ADMIN_IDLE_TIME);
         http_conn_resume(&c->http);
     }

@@ -36,10 +36,16 @@ static const struct page_protocol redis = {
     .answer = answer};
 
 /* The same user as here, judged by the rules for commands and keys. */
-static void log_in(struct page_relay_request *r, struct admin_params *params)
+static void log_in(struct page_relay_request *r, struct admin_request *q)
 {
-    str user = admin_param(params, "user"), password = admin_param(params, "password");
+    const struct principal *p = &q->client->principal;
+    str user = admin_param(q->params, "user"), password = admin_param(q->params, "password");
 
+    if (!user.len && r->delegates && !p->is_verified &&
+        !access_is_open(node_access(q->door->node))) {
+        user = principal_name(p); /* has no password, and so no delegation */
+        password = STR("none");
+    }
     if (!user.len) return;
     buf_printf(&r->requests, "*3\r\n$4\r\nAUTH\r\n$%zu\r\n", user.len);
     buf_append_str(&r->requests, user);
@@ -69,7 +75,7 @@ void page_post_redis(struct admin_request *q)
     }
     struct page_relay_request r = {&redis, q->door->self->config.redis_port,
                                    .delegates = admin_is_yes(q, "same-user"), .greetings = 1};
-    log_in(&r, q->params);
+    log_in(&r, q);
     if (k->id == CORE_KEYSPACE_DEFAULT) /* SELECT 0 would stay in the user's home keyspace */
         buf_append_text(&r.requests, "SELECT default\r\n");
     else

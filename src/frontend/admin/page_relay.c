@@ -4,7 +4,11 @@
 #include "base/mem.h"
 #include "server/access/delegation.h"
 
-enum { REPLIES_BYTES_MAX = 4 * MIB };
+enum {
+    REPLIES_BYTES_MAX = 4 * MIB,
+    USER_BYTES_MAX = 4 * PAGE_RELAY_REQUEST_BYTES_MAX,
+    ALL_BYTES_MAX = 2 * USER_BYTES_MAX
+};
 
 struct relay {
     struct stream stream; /* owner: the frontend */
@@ -14,6 +18,25 @@ struct relay {
     nanos until;
     bool is_connected, is_closing;
 };
+
+/* A user who holds nothing always gets one request, so other users cannot lock that user out. */
+bool page_relay_has_room(const struct admin_client *c, size_t bytes)
+{
+    size_t own = 0, all = 0;
+
+    LIST_EACH(at, &c->door->http.conns)
+    {
+        const struct admin_client *other = CONTAINER_OF(at, struct admin_client, http.link);
+        if (other == c) continue;
+        const struct stream *s = &other->http.stream;
+        /* A reply keeps its whole buffer until its last byte is sent. */
+        size_t held = s->out.len + (s->unsent ? REPLIES_BYTES_MAX : 0) +
+                      (other->upload_kind == ADMIN_UPLOAD_RELAYED ? other->upload_bytes : 0);
+        all += held;
+        if (str_equal(other->principal.name, c->principal.name)) own += held;
+    }
+    return !own || (own + bytes <= USER_BYTES_MAX && all + bytes <= ALL_BYTES_MAX);
+}
 
 static void answer(struct relay *r, struct admin_reply *reply)
 {
@@ -60,10 +83,15 @@ static void answer_whole(struct relay *r)
         .policy_count = 4};
     str replies = buf_str(&r->stream.in);
 
-    if (r->request.protocol->answer)
+    if (replies.len > PAGE_RELAY_SMALL_BYTES && !page_relay_has_room(r->client, replies.len)) {
+        reply = (struct admin_reply){0};
+        admin_refuse(&reply, 503, "UNKNOWN",
+                     "the requests were executed, but this user has too many unread replies");
+    } else if (r->request.protocol->answer) {
         r->request.protocol->answer(replies, r->request.greetings, &reply);
-    else
+    } else {
         buf_append_str(&reply.body, replies);
+    }
     answer(r, &reply);
 }
 

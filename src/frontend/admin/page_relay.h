@@ -6,6 +6,8 @@
 #include "frontend/admin/admin_internal.h"
 
 #define PAGE_RELAY_REQUEST_BYTES_MAX (6 * MIB) /* holds the smallest part of a multipart upload */
+/* A smaller request counts as this much, which limits their number. A smaller reply is always kept. */
+#define PAGE_RELAY_SMALL_BYTES (1 * MIB)
 
 struct page_protocol {
     const char *port_name;
@@ -24,6 +26,8 @@ struct page_relay_request {
     struct buf requests; /* the relay takes it */
 };
 
+/* May the client hold this many bytes, beside the requests and unread replies of its user and of all? */
+bool page_relay_has_room(const struct admin_client *c, size_t bytes);
 void page_relay(struct admin_request *q, struct page_relay_request request);
 void page_relay_on_event(struct admin_door *d, const struct env_event *ev);
 

@@ -73,7 +73,11 @@ enum auth_reason page_session_login(struct admin_client *c, str key)
     struct access *access = node_access(c->door->node);
     struct page_session *s = find(c->door, key);
 
-    if (s) return delegation_assume(access, &c->principal, s->delegation);
+    if (s) {
+        enum auth_reason reason = delegation_assume(access, &c->principal, s->delegation);
+        if (reason == AUTH_PASSWORD_WRONG && !access_is_awaited(access)) end(s);
+        return reason;
+    }
     access_refused(access, &c->principal, NULL,
                    &(struct auth_verdict){.reason = AUTH_PASSWORD_WRONG});
     return AUTH_PASSWORD_WRONG;

@@ -208,6 +208,7 @@ static bool has_enough_proof(const struct access *a, const struct principal *p,
 static struct user_here *resolve(struct access *a, struct principal *p)
 {
     access_look(a);
+    if (UNLIKELY(p->delegation && !p->name.len)) return NULL; /* its own user, or nobody */
     if (UNLIKELY(p->bearer != NULL)) bearer_update(a, p);
     if (LIKELY(p->user && !p->user->is_old)) return user_of(p);
     struct user_here *u = access_find(a, principal_name(p));

@@ -3,6 +3,8 @@ import base64
 import contextlib
 import http.client
 import json
+import os
+import socket
 import struct
 import urllib.parse
 
@@ -76,6 +78,24 @@ def fetch(cluster, target, method="GET"):
         return exchange(connection, method, target, None, {})
 
 
+def begin(cluster, login, path, length):
+    """A connection on which the node has judged the head of a POST, and that verdict's status."""
+    connection = cluster.tls.wrap_socket(
+        socket.create_connection(("127.0.0.1", cluster.node(1).admin_port), WATCHDOG),
+        server_hostname="127.0.0.1")
+    connection.sendall(f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: {login}\r\n"
+                       f"Content-Length: {length}\r\nExpect: 100-continue\r\n\r\n".encode())
+    return connection, int(connection.recv(len("HTTP/1.1 100 Continue\r\n\r\n")).split()[1])
+
+
+def finish(connection, body):
+    """The reply, with its body unread."""
+    connection.sendall(body)
+    reply = http.client.HTTPResponse(connection)
+    reply.begin()
+    return reply
+
+
 @pytest.mark.quick
 def test_a_relayed_request_has_the_rights_and_audit_lines_of_its_user(tmp_path):
     with secured_content(tmp_path) as cluster:
@@ -111,7 +131,7 @@ def test_a_relay_has_byte_limits_and_needs_a_listener(tmp_path):
 
 
 def test_a_client_without_a_login_does_not_become_a_listeners_anonymous_user(tmp_path):
-    flags = [word for p in ("s3", "etcd", "kafka") for word in (f"--{p}-anonymous-user", "guest")]
+    flags = [word for p in RELAYS for word in (f"--{p}-anonymous-user", "guest")]
     with ContentCluster(tmp_path, 1) as cluster:
         cluster.fill()
         cluster.secure()
@@ -123,6 +143,43 @@ def test_a_client_without_a_login_does_not_become_a_listeners_anonymous_user(tmp
         wait_until(lambda: fetch(cluster, "/photos/private").status == 200, "a guest is served")
         for login in None, basic("default", "any"), basic("viewer"):
             assert not served(cluster, login)
+
+        administer(cluster, "user", "set", "open", "on", "nopass", "role=operator", "+@read", "~*")
+        administer(cluster, "user", "set", "homed", "on", f">{PASSWORD}", "role=operator",
+                   "home=photos")
+        form = "same-user=1&requests=GET+a%0D%0ASET+a+b%0D%0A"
+        assert post(cluster, basic("open"), "/v1/redis", form).body.startswith(b"$-1\r\n-NOPERM")
+        assert b"+OK" not in post(cluster, basic("homed"), "/v1/redis", form).body
+        for protocol in "etcd", "kafka", "s3":
+            path, body, is_success = RELAYS[protocol]
+            administer(cluster, "user", "set", "viewer", "on")
+            connection, _ = begin(cluster, basic("viewer"), path, len(body))
+            administer(cluster, "user", "set", "viewer", "off")
+            with connection:
+                assert not is_success(finish(connection, body).read())
+
+
+def test_stalled_uploads_and_unread_replies_cost_only_their_user(tmp_path):
+    with ContentCluster(tmp_path, 1) as cluster, contextlib.ExitStack() as held:
+        cluster.fill()
+        cluster.must_s3("PUT", "/photos/web/large", os.urandom(4_000_000))
+        cluster.secure()
+
+        def hold(user, length):
+            connection, status = begin(cluster, basic(user), "/v1/s3", length)
+            return held.enter_context(connection), status
+
+        assert [hold("viewer", 6 << 20)[1] for _ in range(5)] == [100] * 4 + [503]
+        assert served(cluster, basic("admin")) == set(RELAYS)
+        body = http_request("GET /photos/web/large")
+        replies = []
+        while (reader := hold("partial", len(body)))[1] == 100 and len(replies) < 12:
+            replies.append(finish(reader[0], body))
+        assert 0 < sum(reply.status == 200 for reply in replies) < 12
+        assert served(cluster, basic("admin")) == set(RELAYS)
+        for reply in replies:
+            reply.read()
+        wait_until(lambda: post(cluster, basic("partial"), "/v1/s3", body).status == 200, "room")
 
 
 def test_a_token_with_roles_is_relayed_and_shares_no_longer_than_it_lasts(tmp_path):
@@ -145,6 +202,7 @@ def test_a_link_serves_one_object_while_its_user_may_read_it(tmp_path):
         target = shared(cluster, basic("partial"), "web/page.html")
         assert fetch(cluster, target).body == HTML.encode()
         assert cluster.audited(event="data", user="partial", key="web/page.html")
+        assert "page.html" not in str(cluster.audited(event="admin"))
         for forged in (target.replace("page.html", "a.svg"), target.replace("attachment", "inline"),
                        shared(cluster, basic("partial"), "private")):
             assert fetch(cluster, forged).status == 403
@@ -166,6 +224,10 @@ def test_a_session_ends_by_logout_by_a_new_password_and_by_newer_sessions(tmp_pa
         assert not works(second) and works(last) and works(others)
         administer(cluster, "user", "set", "viewer", "resetpass", ">another-password")
         assert not works(last)
+        stopped = session(cluster, basic("partial"))
+        for state in "off", "on":
+            administer(cluster, "user", "set", "partial", state)
+            assert not works(stopped)
 
 
 def test_under_a_foreign_name_a_page_needs_a_password(tmp_path):
