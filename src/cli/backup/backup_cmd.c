@@ -26,6 +26,7 @@ struct backup {
     u32 format; /* of the manifest: 1 where all values are strings */
     u64 bytes;  /* of its files */
     u64 base_bytes, missing;
+    u64 keys_epoch;     /* of the keys file that this backup has written; 0: it is not encrypted */
     bool wants_new_cut; /* the problem is a node's, and may pass */
     char problem[BACKUP_PROBLEM_MAX];
 };
@@ -171,6 +172,7 @@ static bool write_all(struct backup *b, struct verb_call *call)
     ok = ok && take_groups(b, &progress, &manifest);
     buf_append_u8(&manifest, ']');
     if (b->blobs.bytes) buf_printf(&manifest, ",\"blob-bytes\":%lu", b->blobs.bytes);
+    if (b->keys_epoch) buf_printf(&manifest, ",\"keys-epoch\":%lu", b->keys_epoch);
     progress_end(&progress);
     if (ok && c->keys && has_subjects(c)) ok = write_subject_keys(b, call, &manifest);
     buf_printf(&manifest, ",\"format\":%u}", b->format);
@@ -198,6 +200,7 @@ static bool keep_keys(struct backup *b, struct verb_call *call, struct backup_ke
     call->is_unanswered = false;
     bool ok = backup_keys_take(keys, call, &b->cut.keyspaces) &&
               backup_keys_write(keys, call, backup_flags(call)->keys_file, &b->cut, &(u64){0});
+    b->keys_epoch = ok ? json_get_u64(&call->answer, 0, "epoch") : 0;
     if (ok ? has_all_keys(&call->answer, keys) : !call->is_unanswered) return ok;
     return fail_for_now(b, "the cluster did not confirm the keys of the backup");
 }
@@ -266,6 +269,9 @@ static bool keys_are_kept(struct verb_call *call)
 {
     bool encrypts = backup_flags(call)->master_key_file || backup_flags(call)->master_key_command;
 
+    if (backup_flags(call)->copy_keys && !(encrypts && call->verb->name))
+        return !call_fail(call, "USAGE",
+                          "--copy-keys is for an agent with a master key and --keys");
     if (encrypts == (backup_flags(call)->keys_file != NULL)) return true;
     return !call_fail(
         call, "USAGE",

@@ -482,6 +482,8 @@ bool backup_keys_find(struct backup_keys *k, struct verb_call *call, const char 
     bool ok = parse_file(call, file, &j);
     if (ok && !open_all(k, &j, "backup-keys", "key"))
         ok = !call_fail(call, "CORRUPT", "the keys of subjects in %s are damaged", file);
+    k->file_epoch = ok ? json_get_u64(&j, 0, "epoch") : 0;
+    k->file_timeline = ok ? json_get_u64(&j, 0, "timeline") : 0;
     json_done(&j);
     return ok;
 }

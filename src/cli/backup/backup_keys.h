@@ -24,6 +24,7 @@ struct backup_keys {
     u32 count, cap;
     struct subject_key *subjects; /* of a keys file: subject_keys.h */
     u32 subject_count, subject_cap;
+    u64 file_epoch, file_timeline; /* of the map from which a keys file was written; 0: unknown */
 };
 
 /* The master key that the command line names, if it does. False: said. */

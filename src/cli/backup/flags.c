@@ -41,6 +41,9 @@ const struct flag_table backup_take_flags = FLAG_TABLE(
                 "leave these out, so that they need no quorum"),
     FLAG_SWITCH("--skip-damaged", struct backup_flags, skip_damaged,
                 "leave out and name the data that no replica can read, and then exit with 3"),
+    FLAG_SWITCH(
+        "--copy-keys", struct backup_flags, copy_keys,
+        "agent: keep the current file of --keys in the repository, as SCHEDULE-CLUSTER.keys"),
     DATACENTRE);
 const struct flag_table backup_check_flags = FLAG_TABLE(
     struct backup_flags, KEYS, ENDPOINT,

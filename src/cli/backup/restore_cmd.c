@@ -37,6 +37,17 @@ static void print_result(const struct restore *r, u64 stamp)
     if (r->counts.shredded) printf("skipped %lu rows of erased subjects\n", r->counts.shredded);
 }
 
+/* An erasure removes a key only from a newer file, so an older file has never had the key. */
+static bool has_outdated_keys(const struct restore *r)
+{
+    const struct backup_keys *k = &r->secrets;
+    u64 timeline = json_get_u64(&r->manifest, r->root, "timeline");
+
+    if (!k->file_epoch || k->file_timeline > timeline) return false;
+    return k->file_timeline < timeline ||
+           k->file_epoch < json_get_u64(&r->manifest, r->root, "keys-epoch");
+}
+
 static int restore_snapshot(struct restore *r)
 {
     struct verb_call *call = r->call;
@@ -109,6 +120,11 @@ static int restore_run(struct verb_call *call)
     u64 stamp = ok ? json_get_u64(&r.manifest, r.root, "stamp") : 0;
     ok = ok && restore_parts(&r);
     ok = restore_users_end(&r.users) && ok && !r.is_unfenced;
+    if (ok && r.erased && has_outdated_keys(&r))
+        ok = restore_fail(&r,
+                          "%s is older than the backup, and lacks the keys of %u keyspaces; the "
+                          "others are restored. Restore the rest with a newer keys file",
+                          backup_flags(call)->keys_file, r.erased);
     json_done(&r.manifest);
     backup_keys_done(&r.secrets);
     if (ok) print_result(&r, stamp);

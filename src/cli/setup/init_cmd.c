@@ -165,7 +165,7 @@ static void put_agent_environment(const struct founding *f, struct buf *out)
 
     buf_append_text(out, "QUORATE_PROFILE=" BUNDLE_BACKUP_HOME "/profile.yaml\n"
                          "AGENT_FLAGS=\"--master-key-file " BUNDLE_BACKUP_HOME
-                         "/backup.key --keys backup.keys\"\n");
+                         "/backup.key --keys backup.keys --copy-keys\"\n");
     for (size_t i = 0; i < ARRAY_LEN(copied) && is_in_s3(f->backups); i++) {
         const char *value = getenv(copied[i]);
         if (!value) continue;
@@ -264,9 +264,6 @@ static void print_advice(const struct founding *f)
            realpath(f->dir, whole) ? whole : f->dir, f->dir, first, f->backups);
     if (!is_in_s3(f->backups))
         printf("Mount another machine's storage there, or the backups are lost with that host.\n");
-    printf("A restore also needs /var/lib/quorate-backup/backup.keys of %s. That file changes\n"
-           "with each new keyspace, topic and bucket, so copy it to the safe place regularly.\n",
-           first);
 }
 
 static void generate_credentials(struct founding *f)

@@ -14,7 +14,7 @@ from lib.report import expect, wait_until
 from pages import sections
 from sites import Site, new_site, wait_ready
 
-SET_UP, KEYS, CLIENTS = "Set up three nodes", "Keep the keys elsewhere", "Connect clients"
+SET_UP, CLIENTS = "Set up three nodes", "Connect clients"
 ADD, CHECK = "Add a node", "Change a node's settings"
 ADMINISTRATION = ["Give a user limited rights", "Find out why a command is refused",
                   "Revoke a user's access", "End anonymous access after an upgrade", "Upgrade",
@@ -22,7 +22,7 @@ ADMINISTRATION = ["Give a user limited rights", "Find out why a command is refus
 ROTATE = "Check encryption and rotate the data keys"
 NEW_KEY, OLD_KEY = "Add a new master key", "Remove the old master key"
 RENEW, LOST_PASSWORD = "Renew a certificate", "Replace a lost administrator password"
-FOLLOWED = {SET_UP, KEYS, CLIENTS, ADD, CHECK, *ADMINISTRATION, ROTATE, NEW_KEY, OLD_KEY, RENEW,
+FOLLOWED = {SET_UP, CLIENTS, ADD, CHECK, *ADMINISTRATION, ROTATE, NEW_KEY, OLD_KEY, RENEW,
             LOST_PASSWORD}
 CONFIG = "/etc/quorate/quorate.yaml"
 
@@ -67,7 +67,7 @@ def five_commands(directory: str) -> None:
         desk = site.desk
         site.follow(SET_UP, watched=False)
         wait_for_status(desk, "last complete backup .* ago, last rehearsal .* ago")
-        site.follow(CLIENTS, KEYS, CHECK, watched=False)
+        site.follow(CLIENTS, CHECK, watched=False)
         desk.run("echo hello | aws s3 cp - s3://photos/greeting")
         site.stranger.gets_nothing(site.nodes)
         site.nodes[0].run("quorate status --node localhost:8379 --tls-ca /etc/quorate/ca.crt", 1)
@@ -75,12 +75,32 @@ def five_commands(directory: str) -> None:
         expect("keep" in desk.run("quorate settings | grep drop"), "a drop can be undone")
         wait_for_status(desk)
 
-        backup = next(Path(site.nodes[0].dir, "backups/quorate").iterdir())
-        desk.run(f"quorate backup verify {backup} --rehearse --keys cluster/backup.keys "
-                 "--master-key-file cluster/backup.key")
         os.kill(int(Path(site.nodes[0].dir, "quorate.pid").read_text()), signal.SIGKILL)
         wait_until(lambda: not site.nodes[0].ports(), "the first node of the profile has ended")
         expect_greetings(desk)
+
+
+def all_hosts_are_lost(directory: str) -> None:
+    with new_site(directory, "lost", True) as site:
+        unpack_package(site)
+        desk, repository = site.desk, Path(site.nodes[0].dir, "backups/quorate")
+        site.follow(SET_UP, watched=False)
+        wait_for_status(desk, "last complete backup .* ago")
+        desk.run(f"cp {repository}/hourly-*.keys outdated.keys")
+        site.follow(CLIENTS, watched=False)
+        desk.run("echo hello | aws s3 cp - s3://photos/greeting")
+        before = set(repository.glob("*/manifest.json"))
+        desk.run("quorate schedule set hourly to=/var/backups/quorate every=2s keep=1d")
+        wait_until(lambda: len(set(repository.glob("*/manifest.json")) - before) > 2, "backups")
+        backup = sorted(repository.glob("*/manifest.json"))[-2].parent
+    with new_site(directory, "rebuilt", True) as site:
+        unpack_package(site)
+        site.follow(SET_UP, watched=False)
+        restore = f"quorate restore {backup} --master-key-file {desk.home}/cluster/backup.key"
+        said = site.desk.run(f"{restore} --keys {desk.home}/outdated.keys", 1)
+        expect("older than the backup" in said, f"with an outdated keys file: {said}")
+        site.desk.run(f"{restore} --keys {repository}/hourly-*.keys etcd photos topic:greetings")
+        expect_greetings(site.desk)
 
 
 def master_keys(desk: Host) -> set[str]:
@@ -176,6 +196,8 @@ CASES = [
      five_commands),
     ("a cluster from init grows, renews its credentials and gets a lost password back",
      later_tasks),
+    ("a new cluster restores the scheduled backup with the files that init says to keep",
+     all_hosts_are_lost),
     ("init and install overwrite nothing, run at once, and check as the service does",
      wrong_installations),
 ]
