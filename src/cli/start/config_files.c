@@ -6,10 +6,12 @@
 #include "cli/start/audit_file.h"
 #include "cli/start/listener_settings.h"
 #include "cli/start/node_settings.h"
+#include "cli/start/service.h"
 #include "cli/start/tls_settings.h"
 #include "cli/start/trial_start.h"
 
 #include <errno.h>
+#include <fts.h>
 #include <libgen.h>
 #include <limits.h>
 #include <signal.h>
@@ -97,6 +99,24 @@ static bool check_creatable(const char *dir, char *problem, size_t size)
     return false;
 }
 
+/* A node that root has once started by hand leaves files that its own user cannot write. */
+static bool check_owners(const char *dir, char *problem, size_t size)
+{
+    char wal[PATH_MAX], store[PATH_MAX];
+    const FTSENT *e = NULL;
+
+    snprintf(wal, sizeof wal, "%s/wal", dir);
+    snprintf(store, sizeof store, "%s/store", dir);
+    FTS *walk = fts_open((char *[]){wal, store, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR,
+                         NULL);
+    while (walk && (e = fts_read(walk)))
+        if (access(e->fts_path, R_OK | W_OK) && errno == EACCES) break;
+    if (e) snprintf(problem, size, "%s cannot be written: %m", e->fts_path);
+    bool ok = !e;
+    if (walk) fts_close(walk);
+    return ok;
+}
+
 /* Taking the lock could make a starting node fail, so only its process id is read. */
 static bool is_running(const char *dir)
 {
@@ -114,12 +134,14 @@ static bool check_ports(const struct settings *s, const struct node_config *conf
                         size_t size)
 {
     struct node_port ports[NODE_PORTS_MAX];
-    bool may_be_own = is_running(node_dir(s));
+    bool may_be_own = is_running(node_dir(s)), may_get_capability = service_is_customised();
 
     for (u32 i = 0, count = node_ports(config, ports); i < count; i++) {
         const struct node_port *p = &ports[i];
         errno = port_bind_error(p->host, p->port);
-        if (errno != EADDRNOTAVAIL && (errno != EADDRINUSE || may_be_own)) continue;
+        bool fails = errno == EADDRNOTAVAIL || (errno == EADDRINUSE && !may_be_own) ||
+                     (errno == EACCES && !may_get_capability);
+        if (!fails) continue;
         snprintf(problem, size, "cannot listen on %s, port %u (%s): %m", p->host, p->port, p->flag);
         return false;
     }
@@ -133,5 +155,6 @@ bool config_machine_check(const struct settings *s, const struct node_config *co
 
     return (is_dir_provided || !is_missing || check_creatable(node_dir(s), problem, size)) &&
            trial_start(s, config, is_dir_provided || is_missing, problem, size) &&
+           (is_dir_provided || check_owners(node_dir(s), problem, size)) &&
            check_ports(s, config, problem, size);
 }

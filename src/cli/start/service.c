@@ -79,3 +79,35 @@ bool service_provides_dir(void)
 
     return user && (stat(SERVICE_DIR, &st) || st.st_uid != user->pw_uid);
 }
+
+bool service_is_customised(void)
+{
+    return !access("/etc/systemd/system/quorate.service", F_OK) ||
+           !access("/etc/systemd/system/quorate.service.d", F_OK);
+}
+
+/* By ProtectHome and PrivateTmp. NULL: the path is visible. */
+static const char *hidden_parent(str path)
+{
+    static const char *const hidden[] = {"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"};
+
+    for (size_t i = 0; i < ARRAY_LEN(hidden); i++)
+        if (str_begins(path, str_of(hidden[i]))) return hidden[i];
+    return NULL;
+}
+
+bool service_sees_paths(const struct settings *s, char *problem, size_t size)
+{
+    for (enum setting_id id = 0; id < SETTING_COUNT && !service_is_customised(); id++) {
+        const struct setting *row = &settings_table[id];
+        bool is_path = row->value && (!strcmp(row->value, "FILE") || !strcmp(row->value, "DIR"));
+        for (const char *at = is_path ? settings_text(s, id) : NULL; at; at = strchr(at, ',')) {
+            const char *parent = hidden_parent(str_of(at += *at == ','));
+            if (!parent) continue;
+            (void)snprintf(problem, size, "--%s %s: the systemd unit hides %s", row->name,
+                           settings_text(s, id), parent);
+            return false;
+        }
+    }
+    return true;
+}

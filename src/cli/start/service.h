@@ -1,7 +1,7 @@
 /* The node as share/systemd/quorate.service runs it. */
 #pragma once
 
-#include "base/types.h"
+#include "cli/common/settings.h"
 
 #define SERVICE_USER        "quorate"
 #define SERVICE_CONFIG      "/etc/quorate/quorate.yaml"
@@ -21,3 +21,9 @@ bool service_take_user(void);
 
 /* Does systemd create SERVICE_DIR, or give it to the service's user, before the next start? */
 bool service_provides_dir(void);
+
+/* Has the operator replaced the unit, or added to it? Its restrictions are then unknown. */
+bool service_is_customised(void);
+
+/* False: a setting names a path that the unit hides, and `problem` says which. */
+bool service_sees_paths(const struct settings *s, char *problem, size_t size);
