@@ -209,7 +209,12 @@ bool admin_may(struct admin_request *r, enum admin_right right, u32 also)
 bool admin_is_served(struct admin_request *r)
 {
     if (access_admits(access_of(r->client), &r->client->principal)) return true;
-    admin_refuse(r->reply, 403, "DENIED", "%s", GUARD_TEXT);
+    if (r->door->self->config.seed_count && access_is_awaited(access_of(r->client)))
+        admin_refuse(r->reply, 503, "LOADING",
+                     "this node has joined, but has not received the cluster map; check that the "
+                     "other nodes can reach its peer port");
+    else
+        admin_refuse(r->reply, 403, "DENIED", "%s", GUARD_TEXT);
     return false;
 }
 
