@@ -98,8 +98,8 @@ static bool load_users(struct restore *r)
         (void)fprintf(
             stderr,
             "the users and roles of the backup are not restored, so this cluster's rules apply "
-            "to the restored keys; to add the missing users: quorate restore %s --only users\n",
-            r->dir);
+            "to the restored keys; to add the missing users: quorate restore %s --only users%s\n",
+            r->dir, r->secrets.cipher ? ", with the same keys" : "");
         return true;
     }
     bool ok = backup_reader_open(&reader, r->dir, json_get_str(j, file, "file"), &r->secrets);

@@ -6,11 +6,12 @@
 #include "cli/common/read_file.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define BEGUN_FILE "/etc/quorate/first-settings.begun"
 
-enum { REQUEST_MS = 15000, PATIENCE_S = 120 };
+enum { REQUEST_MS = 15000, PATIENCE_S = 120, BACKUP_S = 90 };
 
 enum outcome { ACCEPTED, NEEDS_LOGIN, FAILED };
 
@@ -31,6 +32,27 @@ static enum outcome ask(const struct http_place *node, const char *path, const c
     return FAILED;
 }
 
+/* `quorate status` warns until the first backup is rehearsed. A failed one does not stop the set-up. */
+static enum outcome wait_for_backup(const struct http_place *node, struct json *j,
+                                    struct problem *problem)
+{
+    struct backoff wait = {.pause_ms = 200, .timeout = BACKUP_S * NANOS_SEC};
+    str state;
+
+    do {
+        enum outcome outcome = ask(node, "/v1/cluster", NULL, j, problem);
+        if (outcome != ACCEPTED) return outcome;
+        u32 all = json_get(j, 0, "schedules");
+        state = all ? json_get_str(j, json_each(j, all, 0), "problem") : STR("no schedule");
+        if (!state.len) return ACCEPTED;
+    } while (!memmem(state.at, state.len, "failed", strlen("failed")) && backoff_wait(&wait));
+    (void)fprintf(stderr,
+                  "quorate install: warning: %.*s; see `journalctl -u 'quorate-backup@*'` on the "
+                  "first host\n",
+                  STR_ARG(state));
+    return ACCEPTED;
+}
+
 static enum outcome send_lines(const struct http_place *node, char *text, struct problem *problem)
 {
     enum outcome outcome = ACCEPTED;
@@ -39,6 +61,7 @@ static enum outcome send_lines(const struct http_place *node, char *text, struct
     for (char *form; outcome == ACCEPTED && (form = strsep(&text, "\r\n"));) {
         const char *path = strsep(&form, " ");
         if (form) outcome = ask(node, path, form, &answer, problem);
+        if (!strcmp(path, FIRST_SETTINGS_WAIT)) outcome = wait_for_backup(node, &answer, problem);
     }
     json_done(&answer);
     return outcome;

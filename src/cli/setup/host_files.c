@@ -30,16 +30,18 @@ enum { FILE_BYTES_MAX = 1 << 20 };
 static const struct host_file {
     const char *name, *path, *owner;
     mode_t mode;
+    bool is_optional;
 } files[] = {
-    {"backup/profile.yaml", BUNDLE_BACKUP_HOME "/profile.yaml", BACKUP_USER, 0600},
-    {"backup/backup.key", BUNDLE_BACKUP_HOME "/backup.key", BACKUP_USER, 0600},
-    {"backup/environment", "/etc/default/quorate-backup-" BUNDLE_SCHEDULE, "root", 0600},
-    {"secret", "/etc/quorate/secret", SERVICE_USER, 0600},
-    {"master.key", "/etc/quorate/master.key", SERVICE_USER, 0600},
-    {"ca.crt", CA_CERT, "root", 0644},
-    {"quorate.yaml", SERVICE_CONFIG, "root", 0644},
-    {"node.key", NODE_KEY, SERVICE_USER, 0600},
-    {"node.crt", NODE_CERT, "root", 0644},
+    {"backup/profile.yaml", BUNDLE_BACKUP_HOME "/profile.yaml", BACKUP_USER, 0600, false},
+    {"backup/backup.key", BUNDLE_BACKUP_HOME "/backup.key", BACKUP_USER, 0600, false},
+    {"backup/environment", "/etc/default/quorate-backup-" BUNDLE_SCHEDULE, "root", 0600, false},
+    {"backup/s3-ca.crt", BUNDLE_BACKUP_HOME "/s3-ca.crt", "root", 0644, true},
+    {"secret", "/etc/quorate/secret", SERVICE_USER, 0600, false},
+    {"master.key", "/etc/quorate/master.key", SERVICE_USER, 0600, false},
+    {"ca.crt", CA_CERT, "root", 0644, false},
+    {"quorate.yaml", SERVICE_CONFIG, "root", 0644, false},
+    {"node.key", NODE_KEY, SERVICE_USER, 0600, false},
+    {"node.crt", NODE_CERT, "root", 0644, false},
 };
 
 struct path {
@@ -60,6 +62,7 @@ bool host_files_have_agent(const char *bundle) { return exists(path_in(bundle, "
 
 static bool is_wanted(const char *bundle, const struct host_file *f)
 {
+    if (f->is_optional) return exists(path_in(bundle, f->name).text);
     return !strchr(f->name, '/') || host_files_have_agent(bundle);
 }
 
@@ -125,7 +128,9 @@ static bool check_unused(const char *config, bool checks_address, struct problem
               settings_read_file(&s, config, problem->text, sizeof problem->text);
 
     if (ok && exists(path_in(node_dir(&s), "identity").text))
-        ok = problem_set(problem, "%s has the data of another node, so nothing was installed",
+        ok = problem_set(problem,
+                         "%s has the data of another node, so nothing was installed; see \"Reuse a "
+                         "host\" in docs/how-to/install.md",
                          node_dir(&s));
     ok = ok && (!checks_address || check_address(&s, problem));
     settings_done(&s);

@@ -5,6 +5,7 @@
 #include "cli/common/settings.h"
 #include "cli/common/values.h"
 #include "cli/setup/bundle.h"
+#include "cli/setup/first_settings.h"
 #include "cli/setup/setup.h"
 #include "security/auth/access_key.h"
 #include "security/auth/auth.h"
@@ -30,6 +31,7 @@ struct random_hex {
 struct founding {
     struct bundle_cluster cluster;
     const char *dir, *backups;
+    struct buf s3_ca; /* of the repository's server; empty: the system's */
     struct random_hex password, s3_key_id, s3_secret, backup_password, backup_key;
 };
 
@@ -92,6 +94,14 @@ static bool check_backups(const char *to, struct problem *problem)
                                 "AWS_SECRET_ACCESS_KEY in the environment");
 }
 
+static bool read_s3_ca(struct founding *f, struct problem *problem)
+{
+    const char *path = is_in_s3(f->backups) ? getenv("AWS_CA_BUNDLE") : NULL;
+
+    return !path || !*path || read_file(path, MIB, &f->s3_ca) ||
+           problem_set(problem, "AWS_CA_BUNDLE=%s: %m", path);
+}
+
 static bool take_founders(const struct verb_call *call, struct bundle_cluster *c,
                           struct problem *problem)
 {
@@ -145,7 +155,7 @@ static void put_first_settings(const struct founding *f, struct buf *out)
     buf_append_u8(out, '\n');
     put_user("backup", f->backup_password.text, out);
     put_word("+admin.backup", out);
-    buf_append_text(out, "\n/v1/users/default word=off\n");
+    buf_append_text(out, "\n" FIRST_SETTINGS_WAIT "\n/v1/users/default word=off\n");
 }
 
 static void put_profile(const struct bundle_cluster *c, const char *ca, const char *user,
@@ -166,6 +176,7 @@ static void put_agent_environment(const struct founding *f, struct buf *out)
     buf_append_text(out, "QUORATE_PROFILE=" BUNDLE_BACKUP_HOME "/profile.yaml\n"
                          "AGENT_FLAGS=\"--master-key-file " BUNDLE_BACKUP_HOME
                          "/backup.key --keys backup.keys --copy-keys\"\n");
+    if (f->s3_ca.len) buf_append_text(out, "AWS_CA_BUNDLE=" BUNDLE_BACKUP_HOME "/s3-ca.crt\n");
     for (size_t i = 0; i < ARRAY_LEN(copied) && is_in_s3(f->backups); i++) {
         const char *value = getenv(copied[i]);
         if (!value) continue;
@@ -196,6 +207,7 @@ static bool write_agent(const struct founding *f, const char *bundle, struct pro
               bundle_put(dir, "profile.yaml", buf_str(&profile), true, problem) &&
               bundle_put(dir, "environment", buf_str(&environment), true, problem) &&
               put_key(dir, "backup.key", &f->backup_key, problem) &&
+              (!f->s3_ca.len || bundle_put(dir, "s3-ca.crt", buf_str(&f->s3_ca), false, problem)) &&
               (is_in_s3(f->backups) ||
                bundle_put(dir, "directory", str_of(f->backups), false, problem));
     buf_done(&profile);
@@ -302,12 +314,14 @@ static int init_run(struct verb_call *call)
         return refuse(call, &problem);
     if (sodium_init() < 0) return call_fail(call, "FAILED", "there is no source of randomness");
     generate_credentials(&f);
-    bool ok = certs_new_ca(name, &f.cluster.ca, &problem) && write_cluster(&f, &problem);
+    bool ok = read_s3_ca(&f, &problem) && certs_new_ca(name, &f.cluster.ca, &problem) &&
+              write_cluster(&f, &problem);
     if (ok && !call->json)
         printf("Copy each bundle to its host, and run `quorate install BUNDLE` there as root:\n");
     if (ok) print_bundles(call, f.dir);
     if (ok && !call->json) print_advice(&f);
     cluster_done(&f.cluster);
+    buf_done(&f.s3_ca);
     return ok ? 0 : call_fail(call, "FAILED", "%s", problem.text);
 }
 
@@ -331,20 +345,40 @@ static bool read_cluster(const char *dir, struct profile *profile, struct bundle
     return certs_read_ca(dir, &c->ca, problem);
 }
 
+/* That of the first host, if its bundle is still there. */
+static const char *usual_memory(const char *dir, const char *host, struct settings *s)
+{
+    char path[PATH_MAX], ignored[256];
+
+    (void)snprintf(path, sizeof path, "%s/%s/quorate.yaml", dir, host);
+    bool is_known = settings_read_file(s, path, ignored, sizeof ignored) &&
+                    settings_is_set(s, SET_MEMORY);
+    return is_known ? settings_text(s, SET_MEMORY) : DEFAULT_MEMORY;
+}
+
 static int add_run(struct verb_call *call)
 {
     static_assert((int)PROFILE_NODES_MAX <= (int)BUNDLE_HOSTS_MAX);
-    struct bundle_cluster c = {.memory = verb_row(call, "memory=", DEFAULT_MEMORY)};
+    struct bundle_cluster c = {.memory = verb_row(call, "memory=", NULL)};
+    struct settings first = {0};
     const char *dir = verb_row(call, "dir=", DEFAULT_DIR), *host = call->words[0];
     struct profile profile;
     struct problem problem = {0};
     char bundle[PATH_MAX];
 
-    if (!check_host(host, &problem) || !check_memory(c.memory, &problem))
+    if (!check_host(host, &problem) || (c.memory && !check_memory(c.memory, &problem)))
         return refuse(call, &problem);
-    bool ok = read_cluster(dir, &profile, &c, &problem) &&
-              bundle_make_dir(dir, host, bundle, sizeof bundle, &problem) &&
-              bundle_write_node(&c, bundle, host, 0, &problem);
+    bool ok = read_cluster(dir, &profile, &c, &problem);
+    if (ok && !c.memory) c.memory = usual_memory(dir, c.hosts[0], &first);
+    (void)snprintf(bundle, sizeof bundle, "%s/%s", dir, host);
+    if (ok && access(bundle, F_OK) == 0)
+        ok = problem_set(&problem,
+                         "%s exists, and is not overwritten; to replace that host's node, "
+                         "remove the node, and then move the old bundle away",
+                         bundle);
+    ok = ok && bundle_make_dir(dir, host, bundle, sizeof bundle, &problem) &&
+         bundle_write_node(&c, bundle, host, 0, &problem);
+    settings_done(&first);
     if (ok && !call->json)
         printf("Copy the bundle to its host, and run `quorate install BUNDLE` there as root:\n");
     if (ok) print_bundles(call, dir);

@@ -10,6 +10,7 @@
 #include "cli/start/service.h"
 #include "server/self/address.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <pwd.h>
 #include <spawn.h>
@@ -31,7 +32,7 @@ static const struct flag_table install_flags = FLAG_TABLE(
     struct install_flags, FLAG_SWITCH("--behind-nat", struct install_flags, is_behind_nat,
                                       "accept a bundle whose address is not one of this host's"));
 
-/* The program's output goes to standard error, which keeps --json clean. */
+/* Only the program's errors are shown. */
 static bool run_program(const char **argv, struct problem *problem)
 {
     posix_spawn_file_actions_t actions;
@@ -40,7 +41,7 @@ static bool run_program(const char **argv, struct problem *problem)
 
     (void)fflush(NULL);
     posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
+    posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
     int error = posix_spawnp(&child, argv[0], &actions, NULL, (char **)(uintptr_t)argv, environ);
     posix_spawn_file_actions_destroy(&actions);
     if (error) return problem_set(problem, "cannot run %s: %s", argv[0], strerror(error));
@@ -124,10 +125,11 @@ static bool wait_until_ready(const struct http_place *node, struct problem *prob
         http_answer_done(&a);
         if (is_ready) return true;
     } while (backoff_wait(&wait));
-    return problem_set(problem,
-                       "the node is not ready after %d s; `journalctl -u quorate` says why. Repeat "
-                       "the command to wait longer",
-                       READY_S);
+    return problem_set(
+        problem,
+        "the node is not ready after %d s. Check that the other nodes can reach port "
+        "7379 of this host, and read `journalctl -u quorate`; then repeat the command",
+        READY_S);
 }
 
 static bool install(const char *bundle, bool is_behind_nat, struct buf *absent,

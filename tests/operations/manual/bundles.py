@@ -15,6 +15,7 @@ from pages import sections
 from sites import Site, new_site, wait_ready
 
 SET_UP, CLIENTS = "Set up three nodes", "Connect clients"
+RESTORE = "Restore after the loss of all hosts"
 ADD, CHECK = "Add a node", "Change a node's settings"
 ADMINISTRATION = ["Give a user limited rights", "Find out why a command is refused",
                   "Revoke a user's access", "End anonymous access after an upgrade", "Upgrade",
@@ -23,7 +24,7 @@ ROTATE = "Check encryption and rotate the data keys"
 NEW_KEY, OLD_KEY = "Add a new master key", "Remove the old master key"
 RENEW, LOST_PASSWORD = "Renew a certificate", "Replace a lost administrator password"
 FOLLOWED = {SET_UP, CLIENTS, ADD, CHECK, *ADMINISTRATION, ROTATE, NEW_KEY, OLD_KEY, RENEW,
-            LOST_PASSWORD}
+            LOST_PASSWORD, RESTORE}
 CONFIG = "/etc/quorate/quorate.yaml"
 
 
@@ -66,7 +67,8 @@ def five_commands(directory: str) -> None:
         unpack_package(site)
         desk = site.desk
         site.follow(SET_UP, watched=False)
-        wait_for_status(desk, "last complete backup .* ago, last rehearsal .* ago")
+        said = desk.run("quorate status")
+        expect(re.search("(?s)last rehearsal .* ago.*no warnings", said), said)
         site.follow(CLIENTS, CHECK, watched=False)
         desk.run("echo hello | aws s3 cp - s3://photos/greeting")
         site.stranger.gets_nothing(site.nodes)
@@ -85,28 +87,52 @@ def all_hosts_are_lost(directory: str) -> None:
         unpack_package(site)
         desk, repository = site.desk, Path(site.nodes[0].dir, "backups/quorate")
         site.follow(SET_UP, watched=False)
-        wait_for_status(desk, "last complete backup .* ago")
         desk.run(f"cp {repository}/hourly-*.keys outdated.keys")
         site.follow(CLIENTS, watched=False)
         desk.run("echo hello | aws s3 cp - s3://photos/greeting")
+        desk.run("quorate user set ann on '>secret' role=reader")
         before = set(repository.glob("*/manifest.json"))
         desk.run("quorate schedule set hourly to=/var/backups/quorate every=2s keep=1d")
         wait_until(lambda: len(set(repository.glob("*/manifest.json")) - before) > 2, "backups")
-        backup = sorted(repository.glob("*/manifest.json"))[-2].parent
     with new_site(directory, "rebuilt", True) as site:
         unpack_package(site)
-        site.follow(SET_UP, watched=False)
-        restore = f"quorate restore {backup} --master-key-file {desk.home}/cluster/backup.key"
-        said = site.desk.run(f"{restore} --keys {desk.home}/outdated.keys", 1)
+        site.desk.run(f"cp -r {desk.home}/cluster old; cp -r {repository} backups")
+        site.follow(SET_UP, RESTORE, watched=False)
+        site.desk.run("QUORATE_PASSWORD=secret quorate clients redis --user ann")
+        site.desk.run('eval "$(quorate clients redis)" && redis-cli DEL greeting')
+        said = site.desk.run("quorate restore $BACKUP default photos --master-key-file "
+                             f"old/backup.key --keys {desk.home}/outdated.keys", 1)
         expect("older than the backup" in said, f"with an outdated keys file: {said}")
-        site.desk.run(f"{restore} --keys {repository}/hourly-*.keys etcd photos topic:greetings")
         expect_greetings(site.desk)
+        backs_up_to_s3(site)
+
+
+def backs_up_to_s3(site: Site) -> None:
+    """A cluster of one node writes to a bucket of this cluster, whose CA is private."""
+    site.desk.run("aws s3 mb s3://vault && quorate init 10.0.0.4 dir=small backups=s3://vault/a")
+    site.nodes[3].run(f"quorate install {site.desk.home}/small/10.0.0.4")
+    wait_until(lambda: ".keys" in site.desk.run("aws s3 ls s3://vault/a/ || true"),
+               "the bucket has a backup's keys", every=1)
 
 
 def master_keys(desk: Host) -> set[str]:
     nodes = json.loads(desk.run("quorate encryption --json"))["nodes"]
     expect(all(node["encrypted"] for node in nodes), f"a node is not encrypted: {nodes}")
     return {node["master-key"] for node in nodes}
+
+
+def joins_behind_a_firewall(site: Site) -> None:
+    """Until the others can reach the new node, that node has no map. Backups must go on."""
+    desk, fourth = site.desk, site.nodes[3]
+    *preparation, install = sections()[ADD]
+    for step in preparation:
+        desk.run(step.command)
+    fourth.run("ip rule add sport 7379 blackhole")
+    fourth.run(install.command, until=lambda: "10.0.0.4" in desk.run("quorate node list"))
+    wait_until(lambda: "LOADING" in desk.run("curl -sk https://10.0.0.4:8379/v1/cluster || true"),
+               "the node says what it lacks", every=0.2)
+    desk.run("quorate backup beside-firewall")
+    fourth.run(f"ip rule del sport 7379 blackhole && {install.command}")
 
 
 def later_tasks(directory: str) -> None:
@@ -117,7 +143,9 @@ def later_tasks(directory: str) -> None:
         old_keys, old_certificate = master_keys(desk), first.run("cat /etc/quorate/node.crt")
         site.follow(NEW_KEY, ROTATE, watched=False)
         wait_until(lambda: not old_keys & master_keys(desk), "each node has a new master key")
-        site.follow(OLD_KEY, RENEW, ADD, *ADMINISTRATION, watched=False)
+        site.follow(OLD_KEY, RENEW, watched=False)
+        joins_behind_a_firewall(site)
+        site.follow(*ADMINISTRATION, watched=False)
         expect(first.run("cat /etc/quorate/node.crt") != old_certificate, "the certificate is old")
         first.run("quorate install bundle && cmp renewed/node.key /etc/quorate/node.key")
         expect(desk.run("quorate node list").count(":8379") == 4, "the fourth node is a member")
@@ -176,11 +204,17 @@ def wrong_installations(directory: str) -> None:
 def check_is_that_of_the_service(node: Host) -> None:
     check = f"QUORATE_TLS_CA=/absent quorate config check {CONFIG}"
     node.run(check)
+    node.run("echo QUORATE_LOG_FILE=/tmp/log > /etc/default/quorate")
+    expect("hides /tmp/" in node.run(check, 1), "PrivateTmp is not considered")
+    node.run("rm /etc/default/quorate")
     for fault, cure, named in (
             ("chown root /etc/quorate/master.key", "chown quorate /etc/quorate/master.key",
              "master.key"),
             ("echo 'QUORATE_NODE=\"3\"' > /etc/default/quorate", "rm /etc/default/quorate",
              "node 2"),
+            ("chown -R root /var/lib/quorate/wal", "chown -R quorate /var/lib/quorate", "/wal"),
+            ("echo QUORATE_S3=0.0.0.0:443 > /etc/default/quorate", "rm /etc/default/quorate",
+             "443"),
             (f"mkdir /var/backups/objects; echo 'chunk-dir: /var/backups/objects' >> {CONFIG}",
              "chown quorate /var/backups/objects", "--chunk-dir")):
         node.run(f"systemctl stop quorate; {fault}")

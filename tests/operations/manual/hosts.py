@@ -40,12 +40,15 @@ esac
 if [ "$1" = stop ] || is_running; then exit; fi
 chown "$(get User):$(get Group)" "/var/lib/$(get StateDirectory)"
 cd "$(get WorkingDirectory)"
+banners() {{ grep -acs '^quorate [0-9]' "$HOSTS/node$HOST.log" || true; }}
+before=$(banners)
 setsid env -i PATH="$PATH" {TUNING} bash -ac "if [ -e $(get EnvironmentFile) ]; then
     . $(get EnvironmentFile); fi; exec setpriv --reuid $(get User) --regid $(get Group) \\
     --clear-groups $(get ExecStart)" </dev/null >>"$HOSTS/node$HOST.log" 2>&1 &
 echo $! >"$pid_file"
 until grep -qs ^quorate /proc/$!/comm; do kill -0 $!; sleep 0.05; done
-until [ "$unit" != quorate ] || ss -Hltn | grep -q :8379; do kill -0 $!; sleep 0.05; done
+has_started() {{ [ "$(banners)" -gt "${{before:-0}}" ] && ss -Hltn | grep -q :8379; }}
+until [ "$unit" != quorate ] || has_started; do kill -0 $!; sleep 0.05; done
 """,
     "scp": """
 target=${!#}; address=${target%%:*}; path=${target#*:}

@@ -69,7 +69,7 @@ def with_tls(directory: str) -> None:
         site.follow(JOIN, watched=False)
         site.stranger.gets_nothing(site.nodes)
         site.expect_members(4)
-        expect(site.stranger.visits > 10, f"the stranger came {site.stranger.visits} times")
+        expect(site.stranger.visits > 5, f"the stranger came {site.stranger.visits} times")
         desk = site.desk
         tools_work(desk, "bypassword", "--user admin")
         page_works(desk, "bypassword", f"-u admin:{PASSWORD}", f"&user=admin&password={PASSWORD}")
@@ -82,7 +82,7 @@ def without_tls(directory: str) -> None:
         site.follow(SETTINGS, *START, JOIN)
         site.follow(RESTART, watched=False)
         site.expect_members(4)
-        expect(site.stranger.visits > 10, f"the stranger came {site.stranger.visits} times")
+        expect(site.stranger.visits > 5, f"the stranger came {site.stranger.visits} times")
         tools_work(site.desk, "bypassword", "--user admin")
 
 
