@@ -443,6 +443,7 @@ void inbound_on_event(struct peers *p, struct inbound *in, const struct env_even
     } else if (ev->kind == ENV_CLOSED) {
         struct peer *q = in->channel == 0 ? in->peer : NULL;
         if (q && q->reply_path == in) q->reply_path = NULL;
+        if (q) links_close_outdated(p, q);
         inbound_free(p, in);
         if (q) p->handlers.on_lost(p->handlers.context, q->id, false);
     }

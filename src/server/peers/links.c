@@ -83,6 +83,13 @@ void link_close(struct peers *p, struct link *l)
     if (loses_way) p->handlers.on_lost(p->handlers.context, l->peer->id, false);
 }
 
+void links_close_outdated(struct peers *p, struct peer *q)
+{
+    for (struct link *l = q->links; l < q->links + CHANNELS; l++)
+        if (l->state == LINK_UP && !mem_equal(l->said.hello.incarnation, q->hello.incarnation, 16))
+            link_close(p, l);
+}
+
 static void on_closed(struct peers *p, struct link *l)
 {
     bool loses_way = leave_state(l, LINK_DOWN);

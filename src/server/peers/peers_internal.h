@@ -189,6 +189,9 @@ bool degraded_on_frame(struct peers *p, struct peer *from, str body);
 
 void link_init(struct link *l, struct peer *q, u8 channel);
 void link_close(struct peers *p, struct link *l);
+/* Closes the links that lead to another disk than that of the peer's latest HELLO. If a second
+ * process has used the peer's id and is gone, only a new HELLO makes the real node known again. */
+void links_close_outdated(struct peers *p, struct peer *q);
 void link_on_event(struct peers *p, struct link *l, const struct env_event *ev);
 /* All links, one after the other: i < links_count. */
 u32 links_count(const struct peers *p);
