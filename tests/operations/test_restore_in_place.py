@@ -17,7 +17,7 @@ from lib.etcd import b64
 from lib.interceptor import Interceptor
 from lib.report import WATCHDOG, Failed, wait_until
 from lib.resp import RespError, encode
-from lib.single import request
+from lib.single import request, single_node
 from test_undo import Site
 
 LIBRARY = "#!lua name=lib\nredis.register_function('version', function() return {} end)"
@@ -443,3 +443,15 @@ def test_a_consumer_of_a_replaced_topic_finds_where_the_logs_diverge(site):
     site.quorate("ks", "undrop", "topic:events", "--replace", "--accept-risk")
     wait_until(lambda: epoch() > seen, "the original continues above the epoch of its copy")
     site.produce("events", 0, ["back"])
+
+
+def test_a_batch_for_an_id_that_a_node_has_not_seen_is_retried_and_not_refused(tmp_path):
+    """Such a node may have restarted with an older map."""
+    with single_node(tmp_path) as node:
+        def status(name, keyspace_id):
+            return request(node, "POST", f"/v1/keyspaces/{name}/restore?id={keyspace_id}", b"")[0]
+
+        node.cluster.make_keyspace("orders")
+        known = json.loads(request(node, "GET", "/v1/keyspaces/orders/restore")[1])["id"]
+        assert status("orders", known + 1) == status("absent", known + 1) == 503
+        assert status("default", known) == status("absent", known) == 404

@@ -211,6 +211,19 @@ static void drop(struct admin_client *c)
     restore_free(a);
 }
 
+/* A node that has restarted may have a map from before the keyspace was created. */
+static bool is_map_too_old(struct admin_request *r)
+{
+    const struct core *map = map_newest(node_map(r->door->node));
+    i64 id;
+
+    if (!map || !core_cluster(map) || !str_to_i64(admin_param(r->params, "id"), &id) ||
+        id < core_cluster(map)->next_keyspace)
+        return false;
+    admin_refuse(r->reply, 503, "NOTREADY", "this node does not know the keyspace yet");
+    return true;
+}
+
 /* A keyspace of the same name lacks the earlier batches. An etcd client creates one at once. */
 static bool was_replaced(struct admin_request *r, const struct core_keyspace *k)
 {
@@ -240,7 +253,7 @@ static bool has_other_guard(struct admin_request *r, const struct core_keyspace 
 
 static void post_batch(struct admin_request *r, bool is_of_subject_keys)
 {
-    const struct core_keyspace *k = find_keyspace(r);
+    const struct core_keyspace *k = is_map_too_old(r) ? NULL : find_keyspace(r);
     struct admin_door *d = r->door;
     str dry_run = admin_param(r->params, "check");
 
