@@ -4,6 +4,8 @@
 #include "cli/sim/recovery.h"
 
 #include "cli/sim/programs.h"
+#include "model/core/definitions.h"
+#include "verify/sim/churn.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/workload/table.h"
@@ -37,14 +39,27 @@ static bool take_backup(struct recovery *r, u64 *least, u64 *most)
     return false;
 }
 
+/* A failed restore may have left the origin, which forbids the drop. */
+static bool await_drop_of_cache(struct recovery *r)
+{
+    struct tool *t = recovery_enter(r, CACHE, "the drop of the cache");
+
+    while (!reserved_keyspace_id(world_of(r), (enum reserved_keyspace)(RECOVERY_ORDERS + CACHE))) {
+        const struct core *map = churn_map(world_of(r));
+        if (map && core_origin_of(map, t->keyspace)) (void)tool_ask(t, "Q.ORIGIN DROP FORCE");
+        if (!tool_back_off(t)) return false;
+    }
+    return true;
+}
+
 /* After a failed restore the keyspaces are incomplete, and are dropped again. */
 static bool replace_keyspaces(struct recovery *r)
 {
-    for (u32 restored = 0; restored < RECOVERY_KEYSPACE_COUNT;) {
+    for (u32 restored = 0, attempts = 0; restored < RECOVERY_KEYSPACE_COUNT; attempts++) {
         if (r->admin->program.is_cancelled) return false;
         for (u32 i = 0; i < RECOVERY_KEYSPACE_COUNT; i++)
             reserved_keyspace_replace(world_of(r), r->ids[i]);
-        if (!await_keyspaces(r)) return false;
+        if ((attempts && !await_drop_of_cache(r)) || !await_keyspaces(r)) return false;
         r->awaited = "a restore";
         for (restored = 0; restored < RECOVERY_KEYSPACE_COUNT; restored++)
             if (!memory_backup_restore(&r->backup, r->admin, restored, r->ids[restored])) break;
