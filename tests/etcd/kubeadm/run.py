@@ -71,7 +71,7 @@ def follow_guide(site):
     first.start(command_of(first, "etcd"), 2379)
     first.run(f"{ETCDCTL} --endpoints https://127.0.0.1:2379 put /before imported")
     site.follow(manual.SETTINGS, *sections(["kubeadm.md"]), watched=False,
-                pages=["install.md", "kubeadm.md"])
+                pages=["set-up-by-hand.md", "kubeadm.md"])
     first.servers[0].kill()
     anonymous = ETCDCTL.partition(" --cert ")[0]
     refusal = first.run(f"{anonymous} --endpoints https://10.0.0.1:2479 get /before", status=1)
