@@ -75,6 +75,8 @@ void page_post_redis(struct admin_request *q)
     }
     struct page_relay_request r = {&redis, q->door->self->config.redis_port,
                                    .delegates = admin_is_yes(q, "same-user"), .greetings = 1};
+    /* Behind a failed AUTH, the requests would run as the listener's anonymous user. */
+    if (r.delegates && q->door->self->config.anonymous_users.redis && !page_has_user(q)) return;
     log_in(&r, q);
     if (k->id == CORE_KEYSPACE_DEFAULT) /* SELECT 0 would stay in the user's home keyspace */
         buf_append_text(&r.requests, "SELECT default\r\n");

@@ -6,7 +6,8 @@
 
 enum {
     REPLIES_BYTES_MAX = 4 * MIB,
-    USER_BYTES_MAX = 4 * PAGE_RELAY_REQUEST_BYTES_MAX,
+    USER_BYTES_MIN = 8 * MIB,
+    USER_BYTES_MAX = 6 * PAGE_RELAY_REQUEST_BYTES_MAX,
     ALL_BYTES_MAX = 2 * USER_BYTES_MAX
 };
 
@@ -19,7 +20,16 @@ struct relay {
     bool is_connected, is_closing;
 };
 
-/* A user who holds nothing always gets one request, so other users cannot lock that user out. */
+static void look(struct admin_client *c);
+
+static size_t received_bytes(const struct admin_client *c)
+{
+    return c->wait && c->wait->look == look
+               ? CONTAINER_OF(c->wait, struct relay, wait)->stream.in.len
+               : 0;
+}
+
+/* Each user has USER_BYTES_MIN, whatever the others hold. */
 bool page_relay_has_room(const struct admin_client *c, size_t bytes)
 {
     size_t own = 0, all = 0;
@@ -30,12 +40,13 @@ bool page_relay_has_room(const struct admin_client *c, size_t bytes)
         if (other == c) continue;
         const struct stream *s = &other->http.stream;
         /* A reply keeps its whole buffer until its last byte is sent. */
-        size_t held = s->out.len + (s->unsent ? REPLIES_BYTES_MAX : 0) +
+        size_t held = received_bytes(other) + s->out.len + (s->unsent ? REPLIES_BYTES_MAX : 0) +
                       (other->upload_kind == ADMIN_UPLOAD_RELAYED ? other->upload_bytes : 0);
         all += held;
         if (str_equal(other->principal.name, c->principal.name)) own += held;
     }
-    return !own || (own + bytes <= USER_BYTES_MAX && all + bytes <= ALL_BYTES_MAX);
+    return own + bytes <= USER_BYTES_MIN ||
+           (own + bytes <= USER_BYTES_MAX && all + bytes <= ALL_BYTES_MAX);
 }
 
 static void answer(struct relay *r, struct admin_reply *reply)
@@ -83,15 +94,10 @@ static void answer_whole(struct relay *r)
         .policy_count = 4};
     str replies = buf_str(&r->stream.in);
 
-    if (replies.len > PAGE_RELAY_SMALL_BYTES && !page_relay_has_room(r->client, replies.len)) {
-        reply = (struct admin_reply){0};
-        admin_refuse(&reply, 503, "UNKNOWN",
-                     "the requests were executed, but this user has too many unread replies");
-    } else if (r->request.protocol->answer) {
+    if (r->request.protocol->answer)
         r->request.protocol->answer(replies, r->request.greetings, &reply);
-    } else {
+    else
         buf_append_str(&reply.body, replies);
-    }
     answer(r, &reply);
 }
 
@@ -104,6 +110,26 @@ static void answer_too_large(struct relay *r)
                  "at once%s",
                  r->request.protocol->advice_if_large);
     answer(r, &reply);
+}
+
+static void answer_no_room(struct relay *r)
+{
+    struct admin_reply reply = {0};
+
+    admin_refuse(&reply, 503, "UNKNOWN",
+                 "this user has too many unread replies; the requests may have been executed");
+    answer(r, &reply);
+}
+
+static void check_received(struct relay *r, struct admin_door *d)
+{
+    size_t bytes = r->stream.in.len;
+
+    if (bytes >= REPLIES_BYTES_MAX)
+        answer_too_large(r);
+    else if (bytes > PAGE_RELAY_SMALL_BYTES && !page_relay_has_room(r->client, bytes))
+        answer_no_room(r);
+    if (!r->client) close_stream(r, d);
 }
 
 void page_relay_on_event(struct admin_door *d, const struct env_event *ev)
@@ -120,9 +146,7 @@ void page_relay_on_event(struct admin_door *d, const struct env_event *ev)
         if (r->request.protocol->half_closes) d->env->ops->end_output(d->env, &r->stream);
         break;
     case ENV_RECEIVED:
-        if (!r->client || r->stream.in.len < REPLIES_BYTES_MAX) break;
-        answer_too_large(r);
-        close_stream(r, d);
+        if (r->client) check_received(r, d);
         break;
     case ENV_ENDED:
         if (r->client && r->stream.in.len) answer_whole(r);

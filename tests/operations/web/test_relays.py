@@ -104,6 +104,9 @@ def test_a_relayed_request_has_the_rights_and_audit_lines_of_its_user(tmp_path):
             assert served(cluster, basic(user)) == wanted
             assert served(cluster, session(cluster, basic(user))) == wanted
         assert not served(cluster, None)
+        administer(cluster, "user", "set", "open", "on", "nopass", "role=operator", "+@read", "~*")
+        form = "same-user=1&requests=GET+a%0D%0ASET+a+b%0D%0A"
+        assert post(cluster, basic("open"), "/v1/redis", form).body.startswith(b"$-1\r\n-NOPERM")
         for data in {"key": "private"}, {"key": "/app/page"}, {"topic": "orders"}:
             assert cluster.audited(event="data", user="admin", **data)
         assert not cluster.audited(event="data", user="viewer")
@@ -148,7 +151,7 @@ def test_a_client_without_a_login_does_not_become_a_listeners_anonymous_user(tmp
         administer(cluster, "user", "set", "homed", "on", f">{PASSWORD}", "role=operator",
                    "home=photos")
         form = "same-user=1&requests=GET+a%0D%0ASET+a+b%0D%0A"
-        assert post(cluster, basic("open"), "/v1/redis", form).body.startswith(b"$-1\r\n-NOPERM")
+        assert post(cluster, basic("open"), "/v1/redis", form).status == 403
         assert b"+OK" not in post(cluster, basic("homed"), "/v1/redis", form).body
         for protocol in "etcd", "kafka", "s3":
             path, body, is_success = RELAYS[protocol]
@@ -169,13 +172,13 @@ def test_stalled_uploads_and_unread_replies_cost_only_their_user(tmp_path):
             connection, status = begin(cluster, basic(user), "/v1/s3", length)
             return held.enter_context(connection), status
 
-        assert [hold("viewer", 6 << 20)[1] for _ in range(5)] == [100] * 4 + [503]
+        assert [hold("viewer", 6 << 20)[1] for _ in range(7)] == [100] * 6 + [503]
         assert served(cluster, basic("admin")) == set(RELAYS)
         body = http_request("GET /photos/web/large")
         replies = []
-        while (reader := hold("partial", len(body)))[1] == 100 and len(replies) < 12:
+        while (reader := hold("partial", len(body)))[1] == 100 and len(replies) < 16:
             replies.append(finish(reader[0], body))
-        assert 0 < sum(reply.status == 200 for reply in replies) < 12
+        assert 0 < sum(reply.status == 200 for reply in replies) < 16
         assert served(cluster, basic("admin")) == set(RELAYS)
         for reply in replies:
             reply.read()
