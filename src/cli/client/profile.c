@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { ADMIN_PORT = 8379, CONNECT_MS = 1000 };
@@ -39,6 +40,14 @@ static bool lists(const struct http_place *target)
     return false;
 }
 
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return a == b ||
+           (a && !stat(a, &x) && !stat(b, &y) && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
 void profile_check_target(const struct http_place *target)
 {
     const char *ca = loaded.values[PROFILE_TLS_CA];
@@ -46,7 +55,7 @@ void profile_check_target(const struct http_place *target)
                      loaded.nodes[0].tls == PLACE_TLS_ALWAYS;
     struct tls_options tls;
     bool has_tls = place_wants_tls(target, &tls);
-    bool is_verified = has_tls && ca && tls.ca == ca;
+    bool is_verified = has_tls && ca && is_same_file(tls.ca, ca);
 
     if (!is_verified && !(lists(target) && (has_tls || !needs_tls))) profile_unload();
 }

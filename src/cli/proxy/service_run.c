@@ -41,6 +41,7 @@ static pid_t spawn(char *const *command)
     (void)unsetenv("QUORATE_USER"); /* this login may change the registry */
     (void)unsetenv("QUORATE_PASSWORD");
     (void)unsetenv("QUORATE_TOKEN");
+    (void)unsetenv("QUORATE_PROFILE");
     if (getppid() == parent) execvp(command[0], command);
     dprintf(STDERR_FILENO, "quorate service run: %s: %s\n", command[0], strerror(errno));
     _exit(127);

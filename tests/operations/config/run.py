@@ -124,6 +124,9 @@ def profile_gives_defaults(directory):
                       ["import", dump, "--dir", dump + ".state"], ["sql", "SELECT 1"],
                       ["check", "--online", "--seconds", "1"]):
             expect((said := run(lines, *words))[0] == 0, f"{words}: {said}")
+        said = run(lines, "user", "list", "--node", f"localhost:{node.admin_port}", "--tls-ca",
+                   authority.ca)
+        expect(said[0] == 0, f"with the profile's own CA: {said}")
         for encoding in "utf-8-sig", "utf-16":
             said = run(lines.replace("\n", "\r\n"), "user", "list", encoding=encoding)
             expect(said[0] == 0, f"{encoding}: {said}")
