@@ -451,7 +451,7 @@ def test_a_batch_for_an_id_that_a_node_has_not_seen_is_retried_and_not_refused(t
         def status(name, keyspace_id):
             return request(node, "POST", f"/v1/keyspaces/{name}/restore?id={keyspace_id}", b"")[0]
 
-        node.cluster.make_keyspace("orders")
+        node.cluster.make_keyspace("orders", "replicas=1", "--accept-risk")
         known = json.loads(request(node, "GET", "/v1/keyspaces/orders/restore")[1])["id"]
         assert status("orders", known + 1) == status("absent", known + 1) == 503
         assert status("default", known) == status("absent", known) == 404
