@@ -113,7 +113,7 @@ backup:
   flags: [] # for `quorate backup agent`
   resources: {}
   # With masterKey.secret, the claim NAME-backup-keys holds the file backup.keys, which a restore needs.
-  # The agent keeps a copy in the repository. Uninstalling leaves the claim in place.
+  # Keep a current copy outside Kubernetes. Uninstalling leaves the claim in place.
   keysSize: 1Gi
 
 # These apply to all pods. On a volume whose driver ignores fsGroup, another user cannot read the existing data.

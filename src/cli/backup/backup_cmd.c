@@ -269,9 +269,6 @@ static bool keys_are_kept(struct verb_call *call)
 {
     bool encrypts = backup_flags(call)->master_key_file || backup_flags(call)->master_key_command;
 
-    if (backup_flags(call)->copy_keys && !(encrypts && call->verb->name))
-        return !call_fail(call, "USAGE",
-                          "--copy-keys is for an agent with a master key and --keys");
     if (encrypts == (backup_flags(call)->keys_file != NULL)) return true;
     return !call_fail(
         call, "USAGE",
@@ -410,6 +407,7 @@ static int backup_keep_keys(struct verb_call *call)
 {
     struct backup_keys keys;
 
+    backup_flags(call)->keys_file = call->words[0];
     if (!backup_keys_open(&keys, call)) return 2;
     bool is_written = backup_keys_write(&keys, call, call->words[0], NULL, &(u64){0});
     backup_keys_done(&keys);

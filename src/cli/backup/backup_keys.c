@@ -6,10 +6,12 @@
 #include "base/mem.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/flags.h"
+#include "cli/backup/keys_storage.h"
 #include "cli/backup/keyspace_calls.h"
+#include "cli/backup/s3_client.h"
 #include "cli/backup/subject_keys.h"
+#include "cli/backup/target.h"
 #include "cli/client/backoff.h"
-#include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
 #include "cli/common/verbs.h"
 #include "model/core/core.h"
@@ -22,7 +24,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-enum { FILE_BYTES_MAX = 1 << 30, SALT_BYTES = 16 }; /* the file has 104 bytes for each subject */
+enum { SALT_BYTES = 16 };
 
 enum { NAME_DIGITS = 2 * MASTER_NAME_BYTES };
 
@@ -30,9 +32,12 @@ bool backup_keys_open(struct backup_keys *k, struct verb_call *call)
 {
     struct master_key m = {.file = backup_flags(call)->master_key_file,
                            .command = backup_flags(call)->master_key_command};
+    const char *file = backup_flags(call)->keys_file;
     char problem[512];
 
     *k = (struct backup_keys){0};
+    if (file && target_is_remote(file) && !s3_client_configure(backup_flags(call)->endpoint))
+        return !call_fail(call, "USAGE", "%s", s3_client_problem());
     if (!m.file && !m.command) return true;
     if (!master_key_read(&m, &k->masters, problem, sizeof problem))
         return !call_fail(call, "USAGE", "%s", problem);
@@ -168,11 +173,12 @@ bool backup_keys_take(struct backup_keys *k, struct verb_call *call, const struc
 static bool is_of_cluster(struct verb_call *call, const char *file, str cluster, struct json *old)
 {
     struct buf text = {0};
-    bool is_read = read_file(file, FILE_BYTES_MAX, &text);
+    struct problem problem = {0};
+    bool is_read = keys_storage_read(file, &text, &problem);
 
-    if (!is_read && errno != ENOENT) {
+    if (!is_read && strcmp(problem.code, "NOTFOUND") != 0) {
         call_fail(call, "FAILED", "cannot read %s, which may have the keys of another cluster: %s",
-                  file, strerror(errno));
+                  file, problem.text);
         buf_done(&text);
         return false;
     }
@@ -289,7 +295,7 @@ static bool put_subjects(const struct file_writer *w, u32 at, struct buf *out)
             STR_ARG(name));
     bool ok = put_list(w, at, secret, out);
     cipher_forget(secret, sizeof secret);
-    if (ok && out->len > FILE_BYTES_MAX - CORE_KEYSPACES_MAX * KIB)
+    if (ok && out->len > KEYS_FILE_BYTES_MAX - CORE_KEYSPACES_MAX * KIB)
         return !call_fail(call, "TOOBIG", "a keys file holds at most 10 million subjects");
     return ok;
 }
@@ -373,17 +379,10 @@ static bool check_removals(const struct file_writer *w, const char *file, str na
     return true;
 }
 
-static bool write_whole(int fd, str bytes)
-{
-    for (ssize_t done; bytes.len; bytes = str_from(bytes.at + done, bytes.len - (size_t)done))
-        if ((done = write(fd, bytes.at, bytes.len)) < 0) return false;
-    return true;
-}
-
 static bool write_file(struct file_writer *w, const char *file)
 {
     struct verb_call *call = w->call;
-    char temporary[1024], cluster[64];
+    char cluster[64];
     struct buf out = {0};
     const struct json *j = &call->answer;
     bool first = true;
@@ -409,11 +408,9 @@ static bool write_file(struct file_writer *w, const char *file)
         return false;
     }
     buf_append_text(&out, "\n]}\n");
-    snprintf(temporary, sizeof temporary, "%s.tmp", file);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    ok = fd >= 0 && write_whole(fd, buf_str(&out)) && fsync(fd) == 0 && put_file(temporary, file);
-    if (!ok) call_fail(call, "FAILED", "cannot write %s: %s", file, strerror(errno));
-    if (fd >= 0) close(fd);
+    struct problem problem = {0};
+    ok = keys_storage_write(file, buf_str(&out), &problem) ||
+         !call_fail(call, "FAILED", "cannot write %s: %s", file, problem.text);
     buf_done(&out);
     return ok;
 }
@@ -428,7 +425,7 @@ bool backup_keys_write(const struct backup_keys *k, struct verb_call *call, cons
 
     snprintf(dir, sizeof dir, "%.*s.", slash ? (int)(slash - file + 1) : 0, file);
     int lock = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (lock >= 0) (void)flock(lock, LOCK_EX); /* some file systems have no locks */
+    if (lock >= 0) (void)flock(lock, LOCK_EX); /* S3 and some file systems have no locks */
     bool ok = write_file(&w, file);
     if (lock >= 0) close(lock);
     json_done(&w.old);
@@ -439,11 +436,12 @@ bool backup_keys_write(const struct backup_keys *k, struct verb_call *call, cons
 static bool parse_file(struct verb_call *call, const char *file, struct json *out)
 {
     struct buf text = {0};
-    bool is_read = read_file(file, FILE_BYTES_MAX, &text);
+    struct problem problem = {0};
+    bool is_read = keys_storage_read(file, &text, &problem);
     bool ok = is_read && json_parse(out, buf_str(&text)) == OK && json_get(out, 0, "backup-keys");
 
     if (!is_read)
-        call_fail(call, "FAILED", "cannot read %s: %s", file, strerror(errno));
+        call_fail(call, "FAILED", "cannot read %s: %s", file, problem.text);
     else if (!ok)
         call_fail(call, "CORRUPT", "%s is not a key file, or is damaged", file);
     buf_done(&text);

@@ -12,7 +12,8 @@
         FLAG_TEXT("--master-key-command", "COMMAND", struct backup_flags, master_key_command,      \
                   "read the master key from the output of this command"),                          \
         FLAG_TEXT("--keys", "FILE", struct backup_flags, keys_file,                                \
-                  "file with the keyspaces' backup keys, which are not stored in the backup")
+                  "file with the keyspaces' backup keys, which are not stored in the backup; or "  \
+                  "s3://BUCKET/KEY")
 #define ENDPOINT                                                                                   \
     FLAG_TEXT("--endpoint", "URL", struct backup_flags, endpoint,                                  \
               "the S3 server of a DIR that is s3://BUCKET/PREFIX (default: AWS_ENDPOINT_URL)")
@@ -41,9 +42,6 @@ const struct flag_table backup_take_flags = FLAG_TABLE(
                 "leave these out, so that they need no quorum"),
     FLAG_SWITCH("--skip-damaged", struct backup_flags, skip_damaged,
                 "leave out and name the data that no replica can read, and then exit with 3"),
-    FLAG_SWITCH(
-        "--copy-keys", struct backup_flags, copy_keys,
-        "agent: keep the current file of --keys in the repository, as SCHEDULE-CLUSTER.keys"),
     DATACENTRE);
 const struct flag_table backup_check_flags = FLAG_TABLE(
     struct backup_flags, KEYS, ENDPOINT,

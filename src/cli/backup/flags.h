@@ -12,7 +12,7 @@ struct backup_flags {
     const char *endpoint, *base, *datacentre, *only;
     bool keep_records;
     struct backup_selection selection;
-    bool skip_damaged, rehearse, one_node, copy_keys;
+    bool skip_damaged, rehearse, one_node;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base in S3, without a final slash */
 };
 

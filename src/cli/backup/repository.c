@@ -7,11 +7,9 @@
 #include "cli/backup/backup_file.h"
 #include "cli/backup/target.h"
 #include "cli/common/progress.h"
-#include "cli/common/read_file.h"
 #include "server/cluster/backup_schedule.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -46,25 +44,6 @@ void repository_init(struct repository *r, const struct json *cluster, u32 sched
     u32 age = json_get(cluster, schedule, "rehearsal-age-ms");
     if (age && json_get_u64(cluster, schedule, "rehearse-ms"))
         put_run_path(r->dir, cluster, schedule, now_ms - json_u64(cluster, age), r->rehearsed);
-}
-
-bool repository_copy_keys(const struct repository *r, const char *keys_file)
-{
-    const char *run = strrchr(r->run, '/') + 1;
-    char name[BACKUP_DIR_MAX], left_over[BACKUP_DIR_MAX + 4];
-    struct buf text = {0};
-
-    (void)snprintf(name, sizeof name, "%.*s.keys", (int)(strlen(run) - strlen("-" TIME_SHAPE)),
-                   run);
-    (void)snprintf(left_over, sizeof left_over, "%s.tmp", name);
-    if (!target_is_remote(r->dir)) (void)target_remove_in(r->dir, left_over);
-    bool is_read = read_file(keys_file, SIZE_MAX, &text);
-    bool ok = is_read && target_put_last(r->dir, name, buf_str(&text));
-    if (!ok)
-        (void)fprintf(stderr, "cannot copy %s to %s: %s\n", keys_file, r->dir,
-                      is_read ? target_problem() : strerror(errno));
-    buf_done(&text);
-    return ok;
 }
 
 static bool is_own_run(const struct repository *r, const char *path)

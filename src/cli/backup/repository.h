@@ -15,9 +15,6 @@ struct repository {
 /* `schedule` is an element of "schedules" in /v1/cluster. */
 void repository_init(struct repository *r, const struct json *cluster, u32 schedule);
 
-/* Replaces SCHEDULE-CLUSTER.keys with the keys file. False: standard error says why. */
-bool repository_copy_keys(const struct repository *r, const char *keys_file);
-
 /* Deletes interrupted and expired runs, but not the last complete backup of any of `keyspaces`
  * (/v1/keyspaces). Runs after the current one belong to a successor, and are ignored.
  *

@@ -123,7 +123,7 @@ static int restore_run(struct verb_call *call)
     if (ok && r.erased && has_outdated_keys(&r))
         ok = restore_fail(&r,
                           "%s is older than the backup, and lacks the keys of %u keyspaces; the "
-                          "others are restored. Restore the rest with a newer keys file",
+                          "others are restored. Name the missing ones, and give a newer keys file",
                           backup_flags(call)->keys_file, r.erased);
     json_done(&r.manifest);
     backup_keys_done(&r.secrets);

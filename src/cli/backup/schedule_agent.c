@@ -113,8 +113,6 @@ static int backup_step(const struct backup_agent *a, const struct repository *r)
     a->call->words[0] = r->run;
     int status = a->take(a->call);
     flags->base = NULL;
-    bool is_written = !status || status == BACKUP_EXIT_PARTIAL;
-    if (is_written && flags->copy_keys && !repository_copy_keys(r, flags->keys_file)) return 1;
     return !status && skips ? BACKUP_EXIT_PARTIAL : status;
 }
 

@@ -23,6 +23,7 @@
 #define DEFAULT_BACKUPS "/var/backups/quorate"
 
 enum { FOUNDERS_MAX_COUNT = 7, PATH_BYTES_MAX = 300, KEY_BYTES = 32, PASSWORD_BYTES = 16 };
+enum { SHORT_ID_DIGITS = 16 }; /* of the cluster's id, in the names of scheduled backups */
 
 struct random_hex {
     char text[2 * KEY_BYTES + 1];
@@ -84,9 +85,10 @@ static bool check_backups(const char *to, struct problem *problem)
 {
     bool is_plain = strlen(to) <= PATH_BYTES_MAX;
 
-    for (const char *c = to; *c; c++) is_plain &= isgraph((u8)*c) != 0;
+    for (const char *c = to; *c; c++) is_plain &= isalnum((u8)*c) || strchr("/.:_-+@=", *c);
     if (!is_plain || !(to[0] == '/' || (is_in_s3(to) && isalnum((u8)to[5]))))
-        return problem_set(problem, "backups= takes an absolute path or s3://BUCKET/PREFIX");
+        return problem_set(problem, "backups= takes an absolute path or s3://BUCKET/PREFIX, of "
+                                    "letters, digits and / . : _ - + @ =");
     return !is_in_s3(to) ||
            (getenv("AWS_ENDPOINT_URL") && getenv("AWS_ACCESS_KEY_ID") &&
             getenv("AWS_SECRET_ACCESS_KEY")) ||
@@ -173,9 +175,13 @@ static void put_agent_environment(const struct founding *f, struct buf *out)
                                          "AWS_SECRET_ACCESS_KEY", "AWS_REGION",
                                          "AWS_DEFAULT_REGION"};
 
-    buf_append_text(out, "QUORATE_PROFILE=" BUNDLE_BACKUP_HOME "/profile.yaml\n"
-                         "AGENT_FLAGS=\"--master-key-file " BUNDLE_BACKUP_HOME
-                         "/backup.key --keys backup.keys --copy-keys\"\n");
+    size_t len = strlen(f->backups);
+    while (len > 1 && f->backups[len - 1] == '/') len--;
+    buf_printf(out,
+               "QUORATE_PROFILE=" BUNDLE_BACKUP_HOME "/profile.yaml\n"
+               "AGENT_FLAGS=\"--master-key-file " BUNDLE_BACKUP_HOME
+               "/backup.key --keys %.*s/%.*s.keys\"\n",
+               (int)len, f->backups, SHORT_ID_DIGITS, f->cluster.id);
     if (f->s3_ca.len) buf_append_text(out, "AWS_CA_BUNDLE=" BUNDLE_BACKUP_HOME "/s3-ca.crt\n");
     for (size_t i = 0; i < ARRAY_LEN(copied) && is_in_s3(f->backups); i++) {
         const char *value = getenv(copied[i]);
@@ -230,6 +236,7 @@ static bool write_cluster(const struct founding *f, struct problem *problem)
               bundle_put(f->dir, "ca.key", buf_str(&c->ca.pem.key), true, problem) &&
               bundle_put(f->dir, "secret", buf_str(&c->secret), true, problem) &&
               bundle_put(f->dir, "master.key", buf_str(&c->master_key), true, problem) &&
+              bundle_put(f->dir, "id", str_from(c->id, SHORT_ID_DIGITS), false, problem) &&
               put_key(f->dir, "backup.key", &f->backup_key, problem) &&
               bundle_put(f->dir, "profile.yaml", buf_str(&profile), true, problem);
     for (u32 i = 0; ok && i < c->host_count; i++)
@@ -269,6 +276,7 @@ static void print_advice(const struct founding *f)
            "Keep a copy of these files of %s in a safe place, and off the cluster's hosts:\n"
            "  master.key    without it, the nodes' disks cannot be read\n"
            "  backup.key    without it, the backups cannot be read\n"
+           "  id            names this cluster's backups and their keys file\n"
            "  ca.key        issues certificates, also for the administrator\n"
            "  secret        admits new nodes\n"
            "  profile.yaml  has the administrator's password and S3 key\n\n"

@@ -87,7 +87,7 @@ def all_hosts_are_lost(directory: str) -> None:
         unpack_package(site)
         desk, repository = site.desk, Path(site.nodes[0].dir, "backups/quorate")
         site.follow(SET_UP, watched=False)
-        desk.run(f"cp {repository}/hourly-*.keys outdated.keys")
+        desk.run(f"cp {repository}/*.keys outdated.keys")
         site.follow(CLIENTS, watched=False)
         desk.run("echo hello | aws s3 cp - s3://photos/greeting")
         desk.run("quorate user set ann on '>secret' role=reader")
@@ -111,8 +111,16 @@ def backs_up_to_s3(site: Site) -> None:
     """A cluster of one node writes to a bucket of this cluster, whose CA is private."""
     site.desk.run("aws s3 mb s3://vault && quorate init 10.0.0.4 dir=small backups=s3://vault/a")
     site.nodes[3].run(f"quorate install {site.desk.home}/small/10.0.0.4")
-    wait_until(lambda: ".keys" in site.desk.run("aws s3 ls s3://vault/a/ || true"),
-               "the bucket has a backup's keys", every=1)
+    small = "QUORATE_PROFILE=small/profile.yaml quorate"
+    keys = "s3://vault/a/$(cat small/id).keys"
+    said = site.desk.run(f"{small} status")
+    expect(re.search("last rehearsal .* ago", said), f"with the keys file in S3: {said}")
+    site.desk.run(f"{small} ks create late replicas=1 --accept-risk && {small} backup s3://vault/b "
+                  f"--master-key-file small/backup.key --keys {keys}")
+    site.desk.run(f"{small} backup keys {keys} --master-key-file small/backup.key")
+    expect("late" in site.desk.run(f"aws s3 cp {keys} -"), "the object lacks the new key")
+    said = site.desk.run(f"quorate backup keys {keys} --master-key-file small/backup.key", 1)
+    expect("another cluster" in said, f"another cluster has replaced the object: {said}")
 
 
 def master_keys(desk: Host) -> set[str]:
@@ -154,6 +162,10 @@ def later_tasks(directory: str) -> None:
         said = desk.run("quorate clients kafka --user shop > shop.conf && kcat -F shop.conf -G shop"
                         " -X auto.offset.reset=earliest -c 1 -q greetings")
         expect("hello" in said, f"a limited user reads with the printed settings: {said}")
+        desk.run("quorate ks create services")
+        said = desk.run("quorate service run web port=80 drain=1ms -- "
+                        "sh -c 'echo has $QUORATE_PROFILE.'")
+        expect("has ." in said, f"a service inherits the profile: {said}")
         said = desk.run("quorate clients s3 --user shop")
         expect("AWS_SECRET" not in said, f"another user gets the profile's key: {said}")
 
@@ -176,7 +188,7 @@ def wrong_installations(directory: str) -> None:
             expect("not overwritten" in desk.run(command, 1), command)
         expect(desk.run("find cluster -type f | sort | xargs cat | md5sum") == before, "a change")
         expect(not desk.run("find cluster -type f -perm /077 ! -name '*.crt' ! -name quorate.yaml "
-                            "! -name directory"), "others can read a secret")
+                            "! -name directory ! -name id"), "others can read a secret")
 
         def install(host: Host, bundle: str, status: int = 0) -> str:
             return host.run(f"quorate install {desk.home}/{bundle}", status)

@@ -25,7 +25,6 @@ spec:
             {{- if .Values.masterKey.secret }}
             - --master-key-file=/etc/quorate/master/key
             - --keys=/var/lib/quorate-backup/backup.keys
-            - --copy-keys
             {{- end }}
             {{- range $backup.flags }}
             - {{ quote . }}
