@@ -67,8 +67,7 @@ def five_commands(directory: str) -> None:
         unpack_package(site)
         desk = site.desk
         site.follow(SET_UP, watched=False)
-        said = desk.run("quorate status")
-        expect(re.search("(?s)last rehearsal .* ago.*no warnings", said), said)
+        wait_for_status(desk, "last complete backup .* ago, last rehearsal .* ago")
         site.follow(CLIENTS, CHECK, watched=False)
         desk.run("echo hello | aws s3 cp - s3://photos/greeting")
         site.stranger.gets_nothing(site.nodes)
@@ -87,6 +86,8 @@ def all_hosts_are_lost(directory: str) -> None:
         unpack_package(site)
         desk, repository = site.desk, Path(site.nodes[0].dir, "backups/quorate")
         site.follow(SET_UP, watched=False)
+        said = desk.run("quorate status")
+        expect(re.search("last rehearsal .* ago", said), f"install has not waited: {said}")
         desk.run(f"cp {repository}/*.keys outdated.keys")
         site.follow(CLIENTS, watched=False)
         desk.run("echo hello | aws s3 cp - s3://photos/greeting")
