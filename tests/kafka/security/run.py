@@ -10,12 +10,13 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspa
 import administration
 import clients
 import logins
+import printed
 import quotas
 from lib.report import run
 from sasl import SecuredKafka
 
 CASES = [
-    *logins.CASES, *administration.CASES, *quotas.CASES, *clients.CASES,
+    *logins.CASES, *administration.CASES, *quotas.CASES, *clients.CASES, *printed.CASES,
     ("users, credentials and bindings outlast a kill of all nodes", administration.restart),
     ("a node that may not change users names one that may", administration.change_at_any_node),
     ("an address that guesses passwords is slowed down", logins.guessing),
