@@ -3,6 +3,14 @@
 
 #define SINCE_LEVEL 4 /* an older leader would refuse the change */
 
+/* Each etcd listener serves one keyspace, so core_node_address finds none. */
+static bool has_etcd_listener(const struct listeners *l)
+{
+    for (u32 i = 0; i < l->count; i++)
+        if (l->at[i].protocol == LISTENER_ETCD) return true;
+    return false;
+}
+
 /* The map learns of a listener only a moment after the node's start. */
 static bool metadata_node_serves_etcd(const struct self *self, const struct core *map)
 {
@@ -11,7 +19,7 @@ static bool metadata_node_serves_etcd(const struct self *self, const struct core
     for (u32 i = 0; group && i < group->member_count; i++) {
         const struct core_node *n = core_node(map, group->members[i].node);
         if (n && n->id == self->config.self && self->config.etcd_count) return true;
-        if (n && core_node_address(n, LISTENER_ETCD).len) return true;
+        if (n && has_etcd_listener(&n->listeners)) return true;
     }
     return false;
 }
