@@ -11,7 +11,7 @@ from hosts import BIN, PASSWORD, Host
 from lib.cluster import ROOT
 from lib.etcd import conda
 from lib.report import expect, wait_until
-from pages import sections
+from pages import SOURCE, sections
 from sites import Site, new_site, wait_ready
 
 SET_UP, CLIENTS = "Set up three nodes", "Connect clients"
@@ -122,6 +122,18 @@ def backs_up_to_s3(site: Site) -> None:
     expect("late" in site.desk.run(f"aws s3 cp {keys} -"), "the object lacks the new key")
     said = site.desk.run(f"quorate backup keys {keys} --master-key-file small/backup.key", 1)
     expect("another cluster" in said, f"another cluster has replaced the object: {said}")
+
+
+def five_founders(directory: str) -> None:
+    with new_site(directory, "founders", True) as site:
+        hosts = [*site.nodes, site.hosts[SOURCE]]
+        site.desk.run(f"quorate init {' '.join(host.address for host in hosts)}")
+        for host in reversed(hosts):
+            host.run(f"quorate install {site.desk.home}/cluster/{host.address}")
+        site.desk.run("export QUORATE_PROFILE=$PWD/cluster/profile.yaml")
+        wait_for_status(site.desk, "last rehearsal .* ago")
+        users = site.desk.run("quorate user list")
+        expect(re.search(r"^default +off", users, re.M), users)
 
 
 def master_keys(desk: Host) -> set[str]:
@@ -245,6 +257,7 @@ CASES = [
      later_tasks),
     ("a new cluster restores the scheduled backup with the files that init says to keep",
      all_hosts_are_lost),
+    ("five founders form a cluster, also if the host of the backups comes last", five_founders),
     ("init and install overwrite nothing, run at once, and check as the service does",
      wrong_installations),
 ]
