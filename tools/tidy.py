@@ -47,7 +47,7 @@ FOREIGN = {
     "pthread.h": {"security/crypt", "runtime/env", "base", "runtime/reactor", "storage/store", "verify/sim", "verify/bench", "cli/chaos",
                   "cli/client/redis_test.c", "cli/backup", "cli/common"},
     "sodium.h": {"security/audit", "security/auth", "security/jwt", "security/privacy", "model/ledger", "algorithms/merkle", "server/peers", "server/self",
-                 "wire/s3", "cli/admin", "cli/backup", "cli/spec", "cli/observe"},
+                 "wire/s3", "cli/admin", "cli/backup", "cli/spec", "cli/observe", "cli/setup"},
     "crypt.h": {"security/auth"},
     "libstemmer.h": {"model/search"},
     "utf8proc.h": {"model/search"},
@@ -92,6 +92,8 @@ BANNED_IN_CORES = [
 MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "nvme_tables", "nvme_fold_factors"}
 # A backup command's S3 server and credentials, and each thread's connection and latest error. The simulator uses no S3 target.
 MUTABLE_ALLOWED |= {"configured_route", "credential_cache", "curl_once", "curl_handle_key", "latest_route", "s3_problem", "latest_target_problem"}
+# A command's profile, and the one trial start of `config check`: the operations of an env have no context.
+MUTABLE_ALLOWED |= {"own_profile", "trial_state"}
 # What features_register writes once, before the first node and the first thread. It is the same for all nodes.
 MUTABLE_ALLOWED |= {"feature_services", "feature_table", "door_commands", "extensions", "policy_list", "policy_count", "origin_linked_source"}
 

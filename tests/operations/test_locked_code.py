@@ -23,6 +23,6 @@ def test_a_node_locks_all_of_its_code_or_none(tmp_path, prefix, is_locked):
         cluster.node(1).prefix = prefix
         mappings = Path(f"/proc/{cluster.start().pid}/smaps").read_text()
         if not is_locked:
-            wait_until(lambda: "the code is not locked" in cluster.node(1).log(), "the node says so")
+            wait_until(lambda: "the code is not locked" in cluster.node(1).log(), "the warning")
     flags = re.findall(r"^\S+ r-xp \S+ \S+ \S+ +/.*?^VmFlags:(.*?)$", mappings, re.M | re.S)
     assert {"lo" in each.split() for each in flags} == {is_locked}

@@ -11,31 +11,32 @@
 
 enum { ADMIN_PORT = 8379, CONNECT_MS = 1000 };
 
-static struct profile loaded;
+static struct profile own_profile;
 
 bool profile_load(void)
 {
     const char *path = getenv("QUORATE_PROFILE");
     struct problem problem = {0};
 
-    if (!path || !*path || profile_read(path, &loaded, &problem)) return true;
+    if (!path || !*path || profile_read(path, &own_profile, &problem)) return true;
     (void)fprintf(stderr, "quorate: QUORATE_PROFILE=%s: %s\n", path, problem.text);
     profile_unload();
     return false;
 }
 
-void profile_unload(void) { profile_done(&loaded); }
+void profile_unload(void) { profile_done(&own_profile); }
 
-bool profile_is_loaded(void) { return loaded.node_count; }
+bool profile_is_loaded(void) { return own_profile.node_count; }
 
 const char *profile_value(enum profile_field field)
 {
-    return field > PROFILE_TLS_CA && who_is_given() ? NULL : loaded.values[field];
+    return field > PROFILE_TLS_CA && who_is_given() ? NULL : own_profile.values[field];
 }
 
 static bool lists(const struct http_place *target)
 {
-    for (const struct http_place *n = loaded.nodes; n < loaded.nodes + loaded.node_count; n++)
+    for (const struct http_place *n = own_profile.nodes;
+         n < own_profile.nodes + own_profile.node_count; n++)
         if (!strcmp(n->host, target->host) && n->port == target->port) return true;
     return false;
 }
@@ -50,9 +51,9 @@ static bool is_same_file(const char *a, const char *b)
 
 void profile_check_target(const struct http_place *target)
 {
-    const char *ca = loaded.values[PROFILE_TLS_CA];
-    bool needs_tls = ca || loaded.values[PROFILE_TLS_CERT] ||
-                     loaded.nodes[0].tls == PLACE_TLS_ALWAYS;
+    const char *ca = own_profile.values[PROFILE_TLS_CA];
+    bool needs_tls = ca || own_profile.values[PROFILE_TLS_CERT] ||
+                     own_profile.nodes[0].tls == PLACE_TLS_ALWAYS;
     struct tls_options tls;
     bool has_tls = place_wants_tls(target, &tls);
     bool is_verified = has_tls && ca && is_same_file(tls.ca, ca);
@@ -62,12 +63,12 @@ void profile_check_target(const struct http_place *target)
 
 struct http_place profile_node(void)
 {
-    struct http_place chosen = loaded.nodes[0];
+    struct http_place chosen = own_profile.nodes[0];
     char problem[256];
 
     if (!profile_is_loaded()) return (struct http_place){.host = "127.0.0.1", .port = ADMIN_PORT};
-    for (u32 i = 0; i < loaded.node_count && loaded.node_count > 1; i++) {
-        const struct http_place *node = &loaded.nodes[i];
+    for (u32 i = 0; i < own_profile.node_count && own_profile.node_count > 1; i++) {
+        const struct http_place *node = &own_profile.nodes[i];
         int fd = dial_to(node->host, node->port, CONNECT_MS, problem, sizeof problem);
         if (fd < 0) continue;
         close(fd);

@@ -49,7 +49,8 @@ static void mock_start(struct mock *m)
     CHECK_EQ(bind(m->listener, (struct sockaddr *)&address, size), 0);
     CHECK_EQ(listen(m->listener, 4), 0);
     CHECK_EQ(getsockname(m->listener, (struct sockaddr *)&address, &size), 0);
-    m->place = (struct http_place){"127.0.0.1", ntohs(address.sin_port), PLACE_TLS_NEVER};
+    m->place = (struct http_place){
+        .host = "127.0.0.1", .port = ntohs(address.sin_port), .tls = PLACE_TLS_NEVER};
     CHECK_EQ(pthread_create(&m->thread, NULL, serve, m), 0);
 }
 

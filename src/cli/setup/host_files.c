@@ -196,21 +196,23 @@ static bool copy(const char *bundle, const struct host_file *f, struct problem *
     return ok;
 }
 
-static int is_users_entry(const struct dirent *entry)
+static bool is_unused_dir(const char *path)
 {
-    return entry->d_name[0] != '.' && strcmp(entry->d_name, "lost+found") != 0;
+    DIR *dir = opendir(path);
+    bool is_unused = true;
+
+    if (!dir) return false;
+    for (const struct dirent *entry; is_unused && (entry = readdir(dir));)
+        is_unused = entry->d_name[0] == '.' || strcmp(entry->d_name, "lost+found") == 0;
+    closedir(dir);
+    return is_unused;
 }
 
 /* A new disk that is mounted at the repository belongs to root. A directory in use keeps its owner. */
 static bool prepare_repository(const char *path, struct problem *problem)
 {
-    struct dirent **entries = NULL;
-
     if (!make_dir(path, BACKUP_USER, 0700, problem)) return false;
-    int count = scandir(path, &entries, is_users_entry, NULL);
-    for (int i = 0; i < count; i++) free(entries[i]);
-    free(entries);
-    if (count == 0) (void)give_to(path, BACKUP_USER, 0700); /* status reports a failed backup */
+    if (is_unused_dir(path)) (void)give_to(path, BACKUP_USER, 0700); /* status reports a failure */
     return true;
 }
 

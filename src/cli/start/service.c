@@ -11,7 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PREFIX "QUORATE_"
+#define PREFIX                "QUORATE_"
+#define ENVIRONMENT_BYTES_MAX (1 << 20)
 
 bool service_has_systemd(void) { return access("/run/systemd/system", F_OK) == 0; }
 
@@ -26,11 +27,10 @@ bool service_reads(const char *config)
 static void drop_own_variables(void)
 {
     for (char **each = environ; *each;) {
-        char *name = strndup(*each, strcspn(*each, "="));
-        bool drops = name && strchr(*each, '=') && str_begins(str_of(name), STR(PREFIX)) &&
-                     unsetenv(name) == 0;
+        char name[NAME_MAX];
+        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(*each, "="), *each);
+        bool drops = str_begins(str_of(name), STR(PREFIX)) && getenv(name) && unsetenv(name) == 0;
         each = drops ? environ : each + 1;
-        free(name);
     }
 }
 
@@ -54,14 +54,12 @@ static void take_line(str line)
 
 void service_take_environment(void)
 {
-    FILE *f = fopen(SERVICE_ENVIRONMENT, "re");
-    char *line = NULL;
+    struct buf text = {0};
 
     drop_own_variables();
-    if (!f) return;
-    for (size_t size = 0; getline(&line, &size, f) > 0;) take_line(without_blanks(str_of(line)));
-    free(line);
-    (void)fclose(f);
+    if (read_file(SERVICE_ENVIRONMENT, ENVIRONMENT_BYTES_MAX, &text))
+        for (str rest = buf_str(&text); rest.at;) take_line(without_blanks(str_cut(&rest, '\n')));
+    buf_done(&text);
 }
 
 bool service_take_user(void)

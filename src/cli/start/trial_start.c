@@ -17,18 +17,18 @@ static struct {
     const struct env_ops *real;
     const char *dir;
     bool is_new, has_unread_key;
-} trial;
+} trial_state;
 
 /* ---- An env without writes ---- */
 
-static bool is_hidden(const char *path) { return trial.is_new && path[0] != '/'; }
+static bool is_hidden(const char *path) { return trial_state.is_new && path[0] != '/'; }
 
 static err check_writable(const char *path)
 {
     char whole[PATH_MAX];
 
     if (is_hidden(path)) return OK;
-    (void)snprintf(whole, sizeof whole, "%s/%s", path[0] == '/' ? "" : trial.dir, path);
+    (void)snprintf(whole, sizeof whole, "%s/%s", path[0] == '/' ? "" : trial_state.dir, path);
     if (access(whole, F_OK) == 0) return access(whole, W_OK) ? ERR_DENIED : OK;
     return access(dirname(whole), W_OK | X_OK) ? ERR_DENIED : OK;
 }
@@ -36,14 +36,14 @@ static err check_writable(const char *path)
 static err open_file(struct env *env, const char *path, u32 flags, struct file **out)
 {
     if (flags & FILE_READ_ONLY)
-        return is_hidden(path) ? ERR_NOT_FOUND : trial.real->file_open(env, path, flags, out);
+        return is_hidden(path) ? ERR_NOT_FOUND : trial_state.real->file_open(env, path, flags, out);
     err e = check_writable(path);
-    return e ? e : trial.real->file_open(env, "/dev/null", FILE_READ_ONLY, out);
+    return e ? e : trial_state.real->file_open(env, "/dev/null", FILE_READ_ONLY, out);
 }
 
 static err list_dir(struct env *env, const char *path, struct buf *names)
 {
-    return is_hidden(path) ? ERR_NOT_FOUND : trial.real->dir_list(env, path, names);
+    return is_hidden(path) ? ERR_NOT_FOUND : trial_state.real->dir_list(env, path, names);
 }
 
 /* The node may be running: its next start is what the trial is about. */
@@ -76,16 +76,16 @@ static bool read_master(void *context, struct master_keys *out, char *problem, s
     const struct master_key *source = context;
     struct stat st;
 
-    trial.has_unread_key = source->command ||
-                           (stat(source->file, &st) == 0 && S_ISFIFO(st.st_mode));
-    return !trial.has_unread_key && master_key_read(context, out, problem, size);
+    trial_state.has_unread_key = source->command ||
+                                 (stat(source->file, &st) == 0 && S_ISFIFO(st.st_mode));
+    return !trial_state.has_unread_key && master_key_read(context, out, problem, size);
 }
 
 static err boot(struct self *self, char *problem, size_t size)
 {
     err e = identity_open(self->env, &self->config, problem, size, &self->identity);
 
-    if (trial.has_unread_key) e = OK;
+    if (trial_state.has_unread_key) e = OK;
     if (!e) e = guard_open(self, problem, size);
     if (!e) e = self_open_secrets(self, problem, size);
     if (!e)
@@ -104,7 +104,7 @@ bool trial_start(const struct settings *s, const struct node_config *config, boo
 
     if (env_real_new(&options, &env, problem, size)) return false;
     const struct env_ops ops = without_writes(*env->ops);
-    trial = (typeof(trial)){.real = env->ops, .dir = options.dir, .is_new = is_new};
+    trial_state = (typeof(trial_state)){.real = env->ops, .dir = options.dir, .is_new = is_new};
     env->ops = &ops;
     struct self *self = mem_zalloc(sizeof *self);
     self->env = env;
@@ -115,7 +115,7 @@ bool trial_start(const struct settings *s, const struct node_config *config, boo
     disk_keys_done(&self->identity.disk_keys);
     explicit_bzero(self, sizeof *self);
     mem_free(self);
-    env->ops = trial.real;
+    env->ops = trial_state.real;
     env_real_free(env);
     return !e;
 }
