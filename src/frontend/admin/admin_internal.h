@@ -13,7 +13,8 @@
 #include "server/node/traces.h"
 #include "wire/json/json.h"
 
-#define ADMIN_CONNECTIONS_MAX 64u
+#define ADMIN_CONNECTIONS_MAX 256u
+#define ADMIN_USER_CONNECTIONS_MAX 64u
 #define ADMIN_HEAD_BYTES_MAX  (32 * KIB) /* request line and headers */
 #define ADMIN_URL_BYTES_MAX   1024
 /* Of a POST: parameters. A restore sends a user's longest possible rule, percent-encoded. */

@@ -91,6 +91,25 @@ static void on_writable(struct http_conn *http)
 
 /* ---- requests ---- */
 
+/* A connection belongs to the user of its latest request. The limit leaves room for other users,
+ * probes and metrics. */
+static bool refuses_connection(struct admin_client *c)
+{
+    u32 count = 0;
+
+    if (!c->principal.is_verified) return false;
+    LIST_EACH(at, &c->door->http.conns)
+    {
+        const struct admin_client *other = CONTAINER_OF(at, struct admin_client, http.link);
+        count += http_conn_is_open(&other->http) &&
+                 str_equal(other->principal.name, c->principal.name);
+    }
+    if (count <= ADMIN_USER_CONNECTIONS_MAX) return false;
+    c->door->http.stats.rejected++;
+    http_conn_reject(&c->http, 503);
+    return true;
+}
+
 static void answer_request(struct admin_client *c)
 {
     struct admin_reply reply = {.status = 200, .type = "text/plain; charset=utf-8"};
@@ -171,7 +190,7 @@ static void begin_upload(struct admin_client *c)
 
 void admin_http_known(struct admin_client *c)
 {
-    if (!http_conn_is_open(&c->http)) return;
+    if (!http_conn_is_open(&c->http) || refuses_connection(c)) return;
     if (c->upload_kind)
         begin_upload(c);
     else
@@ -212,7 +231,7 @@ static void on_head(struct http_conn *http, const struct http_head *head)
         http_conn_reject(http, 403);
     else if (c->upload_kind) {
         http_conn_pause(http);
-        if (admin_login(c)) begin_upload(c);
+        if (admin_login(c)) admin_http_known(c);
     }
 }
 
@@ -233,7 +252,10 @@ static void on_end(struct http_conn *http)
 {
     struct admin_client *c = client_of(http);
 
-    if (c->upload_kind || admin_login(c)) answer_request(c);
+    if (c->upload_kind)
+        answer_request(c);
+    else if (admin_login(c))
+        admin_http_known(c);
 }
 
 /* ---- connections ---- */

@@ -21,11 +21,14 @@ def basic(user, password=PASSWORD):
     return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
 
 
+def connect(cluster):
+    return http.client.HTTPSConnection("127.0.0.1", cluster.node(1).admin_port,
+                                       timeout=WATCHDOG, context=cluster.tls)
+
+
 def post(cluster, login, path, body=b"", **headers):
     headers = {name.replace("_", "-"): value for name, value in headers.items()}
-    connection = http.client.HTTPSConnection("127.0.0.1", cluster.node(1).admin_port,
-                                             timeout=WATCHDOG, context=cluster.tls)
-    with contextlib.closing(connection):
+    with contextlib.closing(connect(cluster)) as connection:
         return exchange(connection, "POST", path, body,
                         headers | ({"Authorization": login} if login else {}))
 
@@ -183,6 +186,19 @@ def test_stalled_uploads_and_unread_replies_cost_only_their_user(tmp_path):
         for reply in replies:
             reply.read()
         wait_until(lambda: post(cluster, basic("partial"), "/v1/s3", body).status == 200, "room")
+
+
+def test_one_user_cannot_take_all_connections(tmp_path):
+    with secured_content(tmp_path) as cluster, contextlib.ExitStack() as held:
+        def hold():
+            connection = held.enter_context(contextlib.closing(connect(cluster)))
+            login = {"Authorization": basic("viewer")}
+            return exchange(connection, "POST", "/v1/session", b"", login).status
+
+        assert [hold() for _ in range(66)] == [200] * 64 + [503] * 2
+        assert served(cluster, basic("admin")) == set(RELAYS)
+        held.close()
+        wait_until(lambda: post(cluster, basic("viewer"), "/v1/session").status == 200, "room")
 
 
 def test_a_token_with_roles_is_relayed_and_shares_no_longer_than_it_lasts(tmp_path):

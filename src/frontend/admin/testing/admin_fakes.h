@@ -29,7 +29,7 @@
 
 #include <stdio.h>
 
-#define ENDS_MAX 80
+#define ENDS_MAX (ADMIN_CONNECTIONS_MAX + 16)
 
 struct far_end {
     struct stream *stream;
