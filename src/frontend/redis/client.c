@@ -214,7 +214,7 @@ void redis_client_reset(struct client *c)
 
 static struct level wanted_level(const struct client *c)
 {
-    if (c->asked.has_level) return c->asked.level;
+    if (c->asked_has_level) return c->asked.level;
     if (c->settings.has_level) return c->settings.level;
     if (c->settings.readonly) return (struct level){.kind = LEVEL_FOLLOWER};
     return c->keyspace->level;

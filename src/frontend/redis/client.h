@@ -69,6 +69,8 @@ struct client { /* a struct is written by the file named beside it, all else by 
     bool is_internal : 1;         /* it has no socket: jobs.h */
     bool forgets_writes : 1;      /* orders.c: WAIT does not know all partitions it wrote in */
     bool has_seen_more : 1;       /* orders.c: than `orders` says, by a session token */
+    bool asked_has_level : 1, asked_explains : 1; /* with `asked` */
+    u8 asked_copies;              /* likewise; of an eventual keyspace: gateway.h */
     u32 reads_to_repeat;          /* again.c */
     struct job *job;              /* whose connection it is; NULL: nobody's */
 
@@ -84,10 +86,8 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct client_login *login;      /* commands/connection.c; NULL: no password is looked at */
     struct client_settings settings; /* commands/ */
     struct {                         /* commands/level.c: the request being dispatched */
-        bool has_level, explains;
         struct level level;
-        u8 copies; /* of an eventual keyspace: gateway.h */
-        u64 past;  /* of the state at this hybrid time; 0: of now */
+        u64 past; /* of the state at this hybrid time; 0: of now */
     } asked;
     struct scan_place scan;        /* commands/whole_database.c */
     struct subscriber *subscriber; /* pubsub/subscriptions.c; NULL: it listens to nothing */

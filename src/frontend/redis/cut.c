@@ -202,7 +202,7 @@ bool redis_submit_cut(const struct call *call, const struct entry *header)
     struct client *c = call->client;
     const struct cut *cut = find(call->command);
 
-    if (!c->keyspace->merges_writes || !cut || !cut->rule.name || c->asked.explains) return false;
+    if (!c->keyspace->merges_writes || !cut || !cut->rule.name || c->asked_explains) return false;
     if ((call->argc - 1) % cut->step) { /* a key without a value */
         struct resp_writer w = redis_reply_begin(c);
         resp_errorf(&w, "ERR wrong number of arguments for '%s' command", call->command->name);

@@ -514,7 +514,7 @@ static void submit_to(struct partition *h, const struct call *call, const struct
     s->is_lookup = !is_write && cmd->keys.first == 1 && cmd->keys.last == 1;
     if (UNLIKELY(cmd->flags & CMD_AS_SCRIPT)) redis_script_hold(s, call, h->id);
     if (answers_briefly(call)) redis_slot_expect_short(s);
-    if (UNLIKELY(c->asked.explains || c->settings.price)) redis_price_want(s);
+    if (UNLIKELY(c->asked_explains || c->settings.price)) redis_price_want(s);
     bool is_whole = redis_is_whole(cmd);
     struct rcbuf *entry = UNLIKELY(is_whole)
                               ? redis_keyless_entry(call, header)

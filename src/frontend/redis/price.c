@@ -157,7 +157,7 @@ void redis_price_want(struct slot *s)
     u8 form = PRICE_NONE;
 
     if (c->settings.price && c->settings.proto >= 3) form = PRICE_ATTRIBUTE;
-    if (c->asked.explains) form = PRICE_WRAPPED;
+    if (c->asked_explains) form = PRICE_WRAPPED;
     s->price.form = form;
     if (form == PRICE_NONE) return;
     s->req.wants_cost = true;

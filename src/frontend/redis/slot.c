@@ -96,7 +96,7 @@ struct slot *redis_slot_push(struct client *c, size_t request_bytes)
     struct slot *s = slot_take(c->door);
 
     s->client = c;
-    s->req = (struct gateway_request){.level = redis_client_level(c), .copies = c->asked.copies};
+    s->req = (struct gateway_request){.level = redis_client_level(c), .copies = c->asked_copies};
     s->price.form = PRICE_NONE;
     s->trace.is_decided = false;
     s->finish = NULL;

@@ -346,7 +346,7 @@ static bool is_plain(const struct call *call, const struct entry *header)
 {
     static const struct session_id none;
 
-    return !call->client->asked.explains &&
+    return !call->client->asked_explains &&
            mem_equal(header->session.bytes, none.bytes, sizeof none.bytes);
 }
 

@@ -187,8 +187,8 @@ static void submit_inner(struct call *call, const struct redis_command *cmd, u32
 /* What this request wished is no other's. */
 static void forget_wish(struct client *c)
 {
-    c->asked.has_level = c->asked.explains = false;
-    c->asked.copies = 0;
+    c->asked_has_level = c->asked_explains = false;
+    c->asked_copies = 0;
     c->asked.past = 0;
 }
 
@@ -200,8 +200,8 @@ void door_at(struct call *call)
 
     if (take_wish(call, call->argv[1], &copies)) cmd = redis_inner_command(call, 2);
     if (cmd && fits(call, cmd, copies)) {
-        c->asked.has_level = true;
-        c->asked.copies = copies.copies;
+        c->asked_has_level = true;
+        c->asked_copies = copies.copies;
         submit_inner(call, cmd, 2);
     }
     forget_wish(c);
@@ -234,9 +234,9 @@ void door_q_explain(struct call *call)
 
     if (!has_at || take_wish(call, call->argv[2], &copies)) cmd = redis_inner_command(call, from);
     if (cmd && fits(call, cmd, copies) && may_explain(call, cmd)) {
-        c->asked.has_level = has_at;
-        c->asked.copies = copies.copies;
-        c->asked.explains = true;
+        c->asked_has_level = has_at;
+        c->asked_copies = copies.copies;
+        c->asked_explains = true;
         submit_inner(call, cmd, from);
     }
     forget_wish(c);
