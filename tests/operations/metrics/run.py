@@ -10,7 +10,7 @@ from fnmatch import fnmatch
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, ROOT, Cluster, Node
-from lib.kafka import KafkaCluster
+from lib.protocols import FourProtocols
 from lib.report import Suite, expect, run, wait_until
 from promtool import promtool
 from traces import Collector
@@ -137,7 +137,7 @@ def documented(series: Series) -> list[str]:
     pages.remove(os.path.join(ROOT, "docs", "reference", "metrics.md"))  # tests/tooling/reference checks it, also for optional features
     for page in pages:
         with open(page, encoding="utf-8") as file:
-            found = re.findall(r"(\^?)\b(quorate_[a-z_]+\*?)", file.read())
+            found = re.findall(r"(\^?)\b(quorate_[a-z0-9_]+\*?)", file.read())
         names |= {name + "*" if in_grep else name for in_grep, name in found}
     names -= {"quorate_baselines", "quorate_changes", "quorate_notify", "quorate_record",
               "quorate_relay", "quorate_relayed_at", "quorate_versions"}  # the PostgreSQL adapter's
@@ -217,12 +217,13 @@ def body(suite: Suite) -> None:
         requests_are_traced(suite)
     optional = ["--trace-to", Collector().url, "--log-topic", "__logs",  # the manual names their metrics
                 "--audit-file", os.path.join(suite.dir, "audit.log")]
-    with KafkaCluster(os.path.join(suite.dir, "one"), 1, flags=["--reactors", "2", *optional, *LONG_REQUEST_TIMEOUT]) as cluster:
+    with FourProtocols(os.path.join(suite.dir, "one"), 1, flags=["--reactors", "2", *optional, *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
         node = cluster.node(1)
         with node.client() as client:
             client.must("SET", "a", "1")
             client.must("GET", "a")
+        cluster.make_keyspace("photos", "model=bucket", "replicas=1")
         with suite.case("promtool finds the metrics well named, but for two released ones"):
             metrics_are_by_convention(node)
         with suite.case("the process is told under the names that all programs use"):
