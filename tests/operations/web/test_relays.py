@@ -83,9 +83,13 @@ def fetch(cluster, target, method="GET"):
 
 def begin(cluster, login, path, length):
     """A connection on which the node has judged the head of a POST, and that verdict's status."""
-    connection = cluster.tls.wrap_socket(
-        socket.create_connection(("127.0.0.1", cluster.node(1).admin_port), WATCHDOG),
-        server_hostname="127.0.0.1")
+    plain = socket.socket()
+    plain.settimeout(WATCHDOG)
+    # With loopback's large segments, the kernel's buffers can grow to hold a whole unread reply.
+    plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1200)
+    plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 32 << 10)
+    plain.connect(("127.0.0.1", cluster.node(1).admin_port))
+    connection = cluster.tls.wrap_socket(plain, server_hostname="127.0.0.1")
     connection.sendall(f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: {login}\r\n"
                        f"Content-Length: {length}\r\nExpect: 100-continue\r\n\r\n".encode())
     return connection, int(connection.recv(len("HTTP/1.1 100 Continue\r\n\r\n")).split()[1])
