@@ -335,7 +335,7 @@ class Route:
 
 
 def routes() -> list[Route]:
-    """Rights follow is_allowed() in routes.c; tests/tooling/reference checks them on a node."""
+    """Rights follow is_allowed() in dispatch.c; tests/tooling/reference checks them on a node."""
     found = []
     for row in c_rows("frontend/admin/routes.c", "routes"):
         field = {name.strip(". \n"): value.strip()

@@ -187,13 +187,13 @@ void admin_put_refused(struct buf *out, const struct admin_door *d, const struct
 void admin_audit_begin(struct admin_request *r);
 void admin_audit_end(struct admin_client *c, u32 status);
 
-/* routes.c. This node's word does not count for it: the client is sent to another one. */
+/* dispatch.c. This node's word does not count for it: the client is sent to another one. */
 bool admin_belongs_elsewhere(struct admin_request *r, const struct core *map, const struct core_command *cmd);
 void admin_redirect(struct admin_request *r, const struct core_node *node, const char *why); /* 307: "node N WHY" */
 /* False: the client's `wait` answers later. */
 bool admin_answer(struct admin_request *r);
 bool admin_is_allowed(struct admin_request *r); /* false: r->reply is the refusal */
-enum admin_upload admin_upload_of(str path); /* what the body of a POST is, if not parameters */
+enum admin_upload admin_upload_of(str path); /* routes.c: the body of a POST, if not parameters */
 bool admin_is_yes(struct admin_request *r, const char *name); /* a parameter: 1, yes or true */
 /* A parameter from 0 to `max`, or `usual` if it is absent. False: the request is refused. */
 bool admin_take_number(struct admin_request *r, const char *name, u64 max, u64 usual, u64 *out);
