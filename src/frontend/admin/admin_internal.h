@@ -52,7 +52,7 @@ struct admin_client {
         struct access_login access;
         enum auth_reason reason;
         const char *why; /* the token is not believed */
-        bool is_by_session;
+        bool is_by_session, is_by_certificate;
         bool is_required; /* PAGE_POST_NEEDS_LOGIN */
         bool is_awaited; /* the request waits for it; nothing more is parsed until then */
     } login;

@@ -61,6 +61,7 @@ static void take_certificate(struct admin_client *c)
     const char *shown = c->principal.certificate;
     str name = shown ? access_user_of_certificate(access_of(c), str_of(shown)) : (str){0};
 
+    c->login.is_by_certificate = name.len > 0;
     if (name.len && access_assume(access_of(c), &c->principal, name))
         principal_forget(&c->principal);
 }
@@ -70,7 +71,7 @@ bool admin_login(struct admin_client *c)
     meet(c);
     c->login.reason = AUTH_OK;
     c->login.why = NULL;
-    c->login.is_by_session = false;
+    c->login.is_by_session = c->login.is_by_certificate = false;
     principal_forget(&c->principal); /* a connection may carry the requests of many */
     bool is_open = access_is_open(access_of(c)), is_known = true;
     if (!is_open && c->credentials_bytes)

@@ -17,6 +17,7 @@ struct page_session {
     nanos until;
     str user;         /* owned */
     char *delegation; /* owned */
+    bool needs_certificate;
 };
 
 static struct page_session *session_at(struct list *link)
@@ -68,12 +69,21 @@ static void make_room(struct admin_door *d, str user)
         end(session_at(list_first(&d->sessions)));
 }
 
+/* The TLS handshake is the only check that a certificate is still valid. */
+static bool has_certificate_of(struct admin_client *c, str user)
+{
+    const char *shown = c->principal.certificate;
+
+    return shown &&
+           str_equal(access_user_of_certificate(node_access(c->door->node), str_of(shown)), user);
+}
+
 enum auth_reason page_session_login(struct admin_client *c, str key)
 {
     struct access *access = node_access(c->door->node);
     struct page_session *s = find(c->door, key);
 
-    if (s) {
+    if (s && (!s->needs_certificate || has_certificate_of(c, s->user))) {
         enum auth_reason reason = delegation_assume(access, &c->principal, s->delegation);
         if (reason == AUTH_PASSWORD_WRONG && !access_is_awaited(access)) end(s);
         return reason;
@@ -101,6 +111,7 @@ void page_post_session(struct admin_request *r)
     s->until = d->self->now + LIFETIME;
     s->user = str_copy(p->name);
     s->delegation = delegation_new(node_access(d->node), p);
+    s->needs_certificate = r->client->login.is_by_certificate;
     list_push(&d->sessions, &s->link);
     r->reply->type = "application/json";
     buf_append_u8(out, '{');

@@ -210,7 +210,7 @@ static enum jwt_fault read_claims(const struct jwt *j, const struct json *c, u64
 
 /* Tries each key that has the header's algorithm, and its `kid` if both have one. */
 static enum jwt_fault check_signature(const struct key_set *s, const struct json *header, str text,
-                                      str signature)
+                                      str signature, u64 *signer)
 {
     str algorithm = json_get_str(header, 0, "alg"), id = json_get_str(header, 0, "kid");
     enum jwt_fault fault = JWT_OTHER_ALGORITHM;
@@ -222,13 +222,31 @@ static enum jwt_fault check_signature(const struct key_set *s, const struct json
             if (fault != JWT_FORGED) fault = JWT_UNKNOWN_KEY;
             continue;
         }
-        if (is_signed(k, text, signature.at, signature.len)) return JWT_GOOD;
+        if (is_signed(k, text, signature.at, signature.len)) {
+            *signer = k->fingerprint;
+            return JWT_GOOD;
+        }
         fault = JWT_FORGED;
     }
     return fault;
 }
 
+bool jwt_trusts_signer(const struct jwt *j, u64 signer)
+{
+    for (u32 i = 0; i < j->keys.count; i++)
+        if (j->keys.keys[i].fingerprint == signer) return true;
+    return false;
+}
+
 enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[JWT_USER_BYTES])
+{
+    u64 signer;
+
+    return jwt_check_signer(j, token, now_us, user, &signer);
+}
+
+enum jwt_fault jwt_check_signer(const struct jwt *j, str token, u64 now_us,
+                                char user[JWT_USER_BYTES], u64 *signer)
 {
     u8 signature[SIGNATURE_MAX];
     str rest = token;
@@ -244,7 +262,8 @@ enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[J
     struct json header, claims;
     str text = str_from(token.at, head.len + 1 + body.len);
     enum jwt_fault f = read_object(head, &header)
-                           ? check_signature(&j->keys, &header, text, str_from(signature, bytes))
+                           ? check_signature(&j->keys, &header, text, str_from(signature, bytes),
+                                             signer)
                            : JWT_OTHER_ALGORITHM;
     json_done(&header);
     if (f != JWT_GOOD) return j->is_of_provider ? JWT_FORGED : f;

@@ -55,6 +55,11 @@ enum jwt_fault {
 };
 const char *jwt_fault_text(enum jwt_fault f); /* a sentence without its end */
 enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[JWT_USER_BYTES]);
+/* The same. For a good token, `signer` identifies the key. That number must stay in the process,
+ * because it can be the hash of a secret. */
+enum jwt_fault jwt_check_signer(const struct jwt *j, str token, u64 now_us,
+                                char user[JWT_USER_BYTES], u64 *signer);
+bool jwt_trusts_signer(const struct jwt *j, u64 signer); /* that key is still in use */
 
 bool jwt_has_token_form(str text);
 /* The token names this provider, and no known key verifies the token: a newer key set may. */

@@ -1,5 +1,7 @@
 #include "security/jwt/key_set.h"
 
+#include "base/assert.h"
+#include "base/hash.h"
 #include "security/jwt/jwk.h"
 #include "security/jwt/public_text.h"
 
@@ -52,6 +54,17 @@ static void key_done(struct token_key *k)
     str_free(&k->id);
 }
 
+static u64 fingerprint_of(const struct token_key *k)
+{
+    if (!k->public_key) return hash64(k->secret.at, k->secret.len) | 1;
+    u8 *der = NULL;
+    int bytes = i2d_PUBKEY(k->public_key, &der);
+    assert(bytes > 0);
+    u64 hash = hash64(der, (size_t)bytes);
+    OPENSSL_free(der);
+    return hash | 1;
+}
+
 void key_set_add(struct key_set *s, struct token_key key)
 {
     if (!is_usable(&key)) {
@@ -59,6 +72,7 @@ void key_set_add(struct key_set *s, struct token_key key)
     } else if (s->count == KEY_SET_KEYS_MAX) {
         s->is_too_large = true;
     } else {
+        key.fingerprint = fingerprint_of(&key);
         s->keys[s->count++] = key;
         return;
     }

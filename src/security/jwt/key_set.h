@@ -23,7 +23,8 @@ struct token_key { /* owns its members */
     enum key_algorithm algorithm;
     EVP_PKEY *public_key; /* NULL for HS256 */
     str secret;
-    str id; /* `kid`; empty: the key has none */
+    str id;          /* `kid`; empty: the key has none */
+    u64 fingerprint; /* of the key material, and never 0; key_set_add sets it */
 };
 
 struct key_set {

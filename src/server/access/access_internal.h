@@ -26,6 +26,7 @@ struct user_here {
 struct bearer {
     struct list link; /* in access.bearers, until it expires */
     u64 expires_us;
+    u64 signer;          /* as in bearer_claims */
     u64 users_epoch;     /* at which the principal's user was built from `roles` */
     str roles;           /* owned */
     bool has_role_claim; /* the user need not be stored */

@@ -589,8 +589,8 @@ TEST(access, login_by_a_claim_ends_at_its_expiry)
     begin();
     set_user("ann", "on +@all");
     CHECK(!access_assume_claims(w.a, &p[1], &(struct bearer_claims){STR("ann"), .expires_us = 20}));
-    CHECK(!access_assume_claims(w.a, &p[0],
-                                &(struct bearer_claims){STR("jwt:bob"), STR("reader"), true, 10}));
+    CHECK(!access_assume_claims(
+        w.a, &p[0], &(struct bearer_claims){STR("jwt:bob"), STR("reader"), true, 10, 0}));
     for (u32 i = 0; i < 2; i++) {
         u64 version = access_version(w.a);
         CHECK(access_may_stay(w.a, &p[i]) && access_user(w.a, &p[i]));

@@ -158,6 +158,7 @@ enum auth_reason access_assume_claims(struct access *a, struct principal *p,
     if (reason) return reason;
     p->bearer = mem_zalloc(sizeof *p->bearer);
     *p->bearer = (struct bearer){.expires_us = claims->expires_us,
+                                 .signer = claims->signer,
                                  .users_epoch = a->epoch,
                                  .roles = str_copy(claims->roles),
                                  .has_role_claim = claims->has_role_claim,
@@ -168,7 +169,8 @@ enum auth_reason access_assume_claims(struct access *a, struct principal *p,
     return AUTH_OK;
 }
 
-static void accept_token(struct access *a, struct access_login *l, str token, const char *subject)
+static void accept_token(struct access *a, struct access_login *l, str token, const char *subject,
+                         u64 signer)
 {
     struct buf name = {0}, named = {0}, roles = {0};
     bool has_role_claim = jwt_roles(a->self->config.jwt, token, &named);
@@ -178,7 +180,8 @@ static void accept_token(struct access *a, struct access_login *l, str token, co
         keep_existing_roles(map_newest(a->map), buf_str(&named), &roles);
     l->reason = access_assume_claims(a, l->principal,
                                      &(struct bearer_claims){buf_str(&name), buf_str(&roles),
-                                                             has_role_claim, jwt_expiry_us(token)});
+                                                             has_role_claim, jwt_expiry_us(token),
+                                                             signer});
     if (l->reason == AUTH_PASSWORD_WRONG && has_role_claim)
         l->why = "the token names no role of this cluster, or its user is off";
     buf_done(&name);
@@ -190,10 +193,11 @@ void access_check_token(struct access *a, struct access_login *l, str token)
 {
     const struct jwt *j = a->self->config.jwt;
     char subject[JWT_USER_BYTES];
-    enum jwt_fault fault = j ? jwt_check(j, token, env_wall_us(a->self->env), subject) : JWT_FORGED;
+    u64 now_us = env_wall_us(a->self->env), signer = 0;
+    enum jwt_fault fault = j ? jwt_check_signer(j, token, now_us, subject, &signer) : JWT_FORGED;
 
     if (fault == JWT_GOOD) {
-        accept_token(a, l, token, subject);
+        accept_token(a, l, token, subject, signer);
         return;
     }
     l->reason = AUTH_PASSWORD_WRONG;

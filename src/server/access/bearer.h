@@ -21,6 +21,7 @@ struct bearer_claims { /* of a verified token or session */
     str roles; /* with blanks between them */
     bool has_role_claim;
     u64 expires_us;
+    u64 signer; /* of jwt_check_signer; 0: the cluster has signed the claims */
 };
 enum auth_reason access_assume_claims(struct access *a, struct principal *p,
                                       const struct bearer_claims *claims);

@@ -7,6 +7,6 @@
 /* The caller frees the text. NULL: there are users, and the principal has shown no credentials. */
 char *delegation_new(struct access *a, const struct principal *p);
 
-/* Logs in as that user, under the user's present rules. AUTH_PASSWORD_WRONG: the user is disabled,
- * was dropped or has other passwords than at the first login, or the token has expired. */
+/* Logs in as that user, under the user's present roles. AUTH_PASSWORD_WRONG: the user was changed or
+ * dropped since the first login, the token has expired, or the token's key was removed. */
 enum auth_reason delegation_assume(struct access *a, struct principal *p, const char *delegation);

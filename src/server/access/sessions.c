@@ -56,5 +56,6 @@ enum auth_reason access_session_login(struct access *a, struct principal *p,
     const struct auth_session *c = &s->claims;
 
     return access_assume_claims(
-        a, p, &(struct bearer_claims){c->user, c->roles, !c->user_made, c->expires_us});
+        a, p,
+        &(struct bearer_claims){c->user, c->roles, !c->user_made, .expires_us = c->expires_us});
 }

@@ -1,6 +1,7 @@
 """The routes behind the views of content: relayed requests, shared links and sessions."""
 import base64
 import contextlib
+import hashlib
 import http.client
 import json
 import os
@@ -251,6 +252,46 @@ def test_a_session_ends_by_logout_by_a_new_password_and_by_newer_sessions(tmp_pa
         for state in "off", "on":
             administer(cluster, "user", "set", "partial", state)
             assert not works(stopped)
+
+
+def is_alive(cluster, login):
+    return post(cluster, login, "/v1/session/end").status == 200
+
+
+def test_an_unused_session_ends_with_a_change_that_is_undone_and_with_its_key(tmp_path):
+    key = tmp_path / "key"
+    key.write_text(sasl.TOKEN_SECRET, encoding="ascii")
+    with ContentCluster(tmp_path, 1, ["--jwt-key-file", str(key)]) as cluster:
+        cluster.start()
+        cluster.add_admin()
+        create = ["set", "ann", "on", "#" + hashlib.sha256(PASSWORD.encode()).hexdigest()]
+        administer(cluster, "user", *create)
+        bystander = session(cluster, basic("admin"))
+        for change in (["set", "ann", "off"], ["set", "ann", "resetpass", ">another-password"],
+                       ["del", "ann"]):
+            unused = [session(cluster, login) for login in (basic("ann"), f"Bearer {token('ann')}")]
+            administer(cluster, "user", *change)
+            administer(cluster, "user", *create[:2], "reset", *create[2:])
+            assert not any(is_alive(cluster, login) for login in unused), change
+
+        bearer = f"Bearer {token('ann')}"
+        by_token = session(cluster, bearer)
+        assert is_alive(cluster, by_token)
+        key.write_text("another secret, which has enough bytes", encoding="ascii")
+        wait_until(lambda: not is_alive(cluster, bearer), "the node has the new key", 0.2)
+        assert not is_alive(cluster, by_token) and is_alive(cluster, bystander)
+
+
+def test_the_session_of_a_certificate_needs_the_certificate(tmp_path):
+    with ContentCluster(tmp_path, 1) as cluster:
+        cluster.start()
+        cluster.add_admin()
+        administer(cluster, "user", "set", "ann", "on", f">{PASSWORD}")
+        without, cluster.tls = cluster.tls, cluster.authority.context("ann")
+        login = session(cluster, None)
+        assert is_alive(cluster, login)
+        cluster.tls = without
+        assert not is_alive(cluster, login)
 
 
 def test_under_a_foreign_name_a_page_needs_a_password(tmp_path):
