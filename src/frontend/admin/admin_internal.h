@@ -48,6 +48,7 @@ struct admin_client {
     char credentials[ADMIN_CREDENTIALS_MAX];
     struct principal principal; /* who asks: login.c */
     bool is_met;
+    str user; /* owned: the latest that logged in, who is charged until the connection is freed */
     struct {
         struct access_login access;
         enum auth_reason reason;

@@ -91,20 +91,23 @@ static void on_writable(struct http_conn *http)
 
 /* ---- requests ---- */
 
-/* A connection belongs to the user of its latest request. The limit leaves room for other users,
- * probes and metrics. */
+/* Gives the connection to the request's user. The limit leaves room for other users, probes and
+ * metrics. A closing connection counts, because an unread reply keeps it. */
 static bool refuses_connection(struct admin_client *c)
 {
+    str user = c->principal.name;
     u32 count = 0;
 
-    if (!c->principal.is_verified) return false;
+    if (!user.len || str_equal(user, c->user)) return false;
     LIST_EACH(at, &c->door->http.conns)
     {
-        const struct admin_client *other = CONTAINER_OF(at, struct admin_client, http.link);
-        count += http_conn_is_open(&other->http) &&
-                 str_equal(other->principal.name, c->principal.name);
+        count += str_equal(CONTAINER_OF(at, struct admin_client, http.link)->user, user);
     }
-    if (count <= ADMIN_USER_CONNECTIONS_MAX) return false;
+    if (count < ADMIN_USER_CONNECTIONS_MAX) {
+        str_free(&c->user);
+        c->user = str_copy(user);
+        return false;
+    }
     c->door->http.stats.rejected++;
     http_conn_reject(&c->http, 503);
     return true;
@@ -280,7 +283,13 @@ static void on_close(struct http_conn *http)
     admin_rows_free(c);
 }
 
-static void free_conn(struct http_conn *http) { mem_free(client_of(http)); }
+static void free_conn(struct http_conn *http)
+{
+    struct admin_client *c = client_of(http);
+
+    str_free(&c->user);
+    mem_free(c);
+}
 
 void admin_http_init(struct admin_door *d, u32 kind)
 {

@@ -43,7 +43,7 @@ bool page_relay_has_room(const struct admin_client *c, size_t bytes)
         size_t held = received_bytes(other) + s->out.len + (s->unsent ? REPLIES_BYTES_MAX : 0) +
                       (other->upload_kind == ADMIN_UPLOAD_RELAYED ? other->upload_bytes : 0);
         all += held;
-        if (str_equal(other->principal.name, c->principal.name)) own += held;
+        if (str_equal(other->user, c->user)) own += held;
     }
     return own + bytes <= USER_BYTES_MIN ||
            (own + bytes <= USER_BYTES_MAX && all + bytes <= ALL_BYTES_MAX);

@@ -82,7 +82,7 @@ def fetch(cluster, target, method="GET"):
         return exchange(connection, method, target, None, {})
 
 
-def begin(cluster, login, path, length):
+def begin(cluster, login, path, length, persistence="keep-alive"):
     """A connection on which the node has judged the head of a POST, and that verdict's status."""
     plain = socket.socket()
     plain.settimeout(WATCHDOG)
@@ -92,6 +92,7 @@ def begin(cluster, login, path, length):
     plain.connect(("127.0.0.1", cluster.node(1).admin_port))
     connection = cluster.tls.wrap_socket(plain, server_hostname="127.0.0.1")
     connection.sendall(f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: {login}\r\n"
+                       f"Connection: {persistence}\r\n"
                        f"Content-Length: {length}\r\nExpect: 100-continue\r\n\r\n".encode())
     return connection, int(connection.recv(len("HTTP/1.1 100 Continue\r\n\r\n")).split()[1])
 
@@ -193,17 +194,37 @@ def test_stalled_uploads_and_unread_replies_cost_only_their_user(tmp_path):
         wait_until(lambda: post(cluster, basic("partial"), "/v1/s3", body).status == 200, "room")
 
 
-def test_one_user_cannot_take_all_connections(tmp_path):
+def test_the_unread_replies_of_closing_connections_count_for_their_user(tmp_path):
+    with ContentCluster(tmp_path, 1) as cluster, contextlib.ExitStack() as held:
+        cluster.fill()
+        cluster.must_s3("PUT", "/photos/web/large", os.urandom(4_000_000))
+        cluster.secure()
+        body = http_request("GET /photos/web/large")
+        replies = []
+        while len(replies) < 16:
+            connection, status = begin(cluster, basic("partial"), "/v1/s3", len(body), "close")
+            held.enter_context(connection)
+            if status != 100:
+                break
+            replies.append(finish(connection, body))
+        assert 0 < sum(reply.status == 200 for reply in replies) < 16
+        assert served(cluster, basic("admin")) == set(RELAYS)
+
+
+@pytest.mark.parametrize("user", ["viewer", "open"])
+def test_one_user_cannot_take_all_connections(tmp_path, user):
     with secured_content(tmp_path) as cluster, contextlib.ExitStack() as held:
+        administer(cluster, "user", "set", "open", "on", "nopass", "role=operator")
+
         def hold():
             connection = held.enter_context(contextlib.closing(connect(cluster)))
-            login = {"Authorization": basic("viewer")}
-            return exchange(connection, "POST", "/v1/session", b"", login).status
+            login = {"Authorization": basic(user)}
+            return exchange(connection, "GET", "/v1/addresses", None, login).status
 
         assert [hold() for _ in range(66)] == [200] * 64 + [503] * 2
         assert served(cluster, basic("admin")) == set(RELAYS)
         held.close()
-        wait_until(lambda: post(cluster, basic("viewer"), "/v1/session").status == 200, "room")
+        wait_until(lambda: is_alive(cluster, basic(user)), "room")
 
 
 def test_a_token_with_roles_is_relayed_and_shares_no_longer_than_it_lasts(tmp_path):
