@@ -48,6 +48,7 @@ struct admin_client {
     char credentials[ADMIN_CREDENTIALS_MAX];
     struct principal principal; /* who asks: login.c */
     bool is_met;
+    bool is_evicted; /* closed to make room for a new connection */
     str user; /* owned: the latest that logged in, who is charged until the connection is freed */
     struct {
         struct access_login access;
@@ -144,6 +145,7 @@ void admin_trace_begin(struct admin_request *r, const char *route);
 void admin_trace_end(struct admin_client *c, u32 status);
 
 void admin_http_init(struct admin_door *d, u32 kind);
+void admin_http_accept(struct admin_door *d, const struct env_event *ev); /* ENV_ACCEPTED */
 /* Who asks is known: the request that waited for it is answered. */
 void admin_http_known(struct admin_client *c);
 /* The answer to the request that waited. */

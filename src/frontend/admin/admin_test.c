@@ -361,10 +361,12 @@ TEST(admin, limits_its_connections)
     struct fixture *f = fixture_open();
 
     for (u32 i = 0; i < ADMIN_CONNECTIONS_MAX; i++) CHECK(!fixture_connect(f)->refused);
-    CHECK(fixture_connect(f)->refused);
-    CHECK_EQ(f->door->http.stats.rejected, 1);
+    CHECK(!fixture_connect(f)->refused && !fixture_connect(f)->refused);
+    CHECK(f->ends[0].asked_to_close && f->ends[1].asked_to_close);
+    CHECK_EQ(f->door->http.stats.rejected, 2);
     fixture_event(f, &f->ends[5], ENV_CLOSED);
     CHECK(!fixture_connect(f)->refused);
+    CHECK(!f->ends[2].asked_to_close);
     fixture_free(f);
 }
 

@@ -61,7 +61,9 @@ void admin_door_on_event(void *door, const struct env_event *ev)
 {
     struct admin_door *d = door;
 
-    if (ev->kind != ENV_ACCEPTED && ev->stream->owner == d) /* one that this door dialled */
+    if (ev->kind == ENV_ACCEPTED)
+        admin_http_accept(d, ev);
+    else if (ev->stream->owner == d) /* one that this door dialled */
         page_relay_on_event(d, ev);
     else
         http_server_on_event(&d->http, ev);

@@ -291,6 +291,41 @@ static void free_conn(struct http_conn *http)
     mem_free(c);
 }
 
+/* An anonymous client keeps its connection while the node works on a request that it has allowed. */
+static bool may_evict(const struct admin_client *c)
+{
+    return !c->user.len && !c->wait && !c->rows && !c->upload_bytes;
+}
+
+/* If the port is full, closes the oldest connection on which no user has logged in. */
+static bool make_room(struct admin_door *d)
+{
+    struct admin_client *oldest = NULL;
+    u32 count = 0;
+
+    LIST_EACH(at, &d->http.conns)
+    {
+        struct admin_client *c = CONTAINER_OF(at, struct admin_client, http.link);
+        if (c->is_evicted) continue;
+        count++;
+        if (!oldest && may_evict(c)) oldest = c;
+    }
+    if (count < ADMIN_CONNECTIONS_MAX) return true;
+    d->http.stats.rejected++;
+    if (!oldest) return false;
+    oldest->is_evicted = true;
+    http_conn_drop(&oldest->http);
+    return true;
+}
+
+void admin_http_accept(struct admin_door *d, const struct env_event *ev)
+{
+    if (make_room(d))
+        http_server_on_event(&d->http, ev);
+    else
+        d->env->ops->refuse(d->env, ev->pending, http_server_busy);
+}
+
 void admin_http_init(struct admin_door *d, u32 kind)
 {
     static const struct http_handler handler = {
@@ -307,7 +342,7 @@ void admin_http_init(struct admin_door *d, u32 kind)
         .now = &d->self->now,
         .kind = kind,
         .handler = &handler,
-        .connections_max = ADMIN_CONNECTIONS_MAX,
+        .connections_max = 2 * ADMIN_CONNECTIONS_MAX, /* with evicted ones that are not yet freed */
         .limits = {.target_bytes = ADMIN_URL_BYTES_MAX, .head_bytes = ADMIN_HEAD_BYTES_MAX},
         .input_bytes = ADMIN_HEAD_BYTES_MAX,
         .output_bytes = ADMIN_OUTPUT_PAUSE,

@@ -182,7 +182,22 @@ TEST(login, a_certificate_names_a_user)
     world_done(w);
 }
 
+TEST(login, a_port_that_is_full_of_users_refuses_a_connection)
+{
+    static const char *const users[] = {"ann", "prometheus", "operator", "bob"};
+    struct world *w = world_open();
+
+    make_user(w, "bob", "on " SECRET " +admin.read keyspace=*");
+    for (u32 i = 0; i < ADMIN_CONNECTIONS_MAX; i++) {
+        CHECK(begins(ask(w, "GET /metrics", users[i % 4], "secret"), "HTTP/1.1 200 "));
+        w->end = fixture_connect(w->door);
+    }
+    CHECK(w->end->refused);
+    world_done(w);
+}
+
 TEST_MAIN(RUN(login, without_credentials_nothing_is_told), RUN(login, probes_hear_yes_or_no),
           RUN(login, a_password_is_looked_at), RUN(login, each_may_what_its_rules_say),
           RUN(login, a_token_names_a_user), RUN(login, a_certificate_names_a_user),
+          RUN(login, a_port_that_is_full_of_users_refuses_a_connection),
           RUN(login, a_node_that_does_not_know_the_users_tells_nothing))

@@ -217,8 +217,8 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
                           "time that a script, or a command on very many elements, may occupy its "
                           "partition; -TOOBIG, and the command is rolled back"},
     [LIMIT_ADMIN_CONNECTIONS] = {"admin.connections", "connections", "admin door", FIXED,
-                                 "HTTP connections of this node, of which one user may have 64; a "
-                                 "further connection is closed"},
+                                 "HTTP connections of this node, of which one user may have 64; "
+                                 "the oldest without a login, or else the new one, is closed"},
     [LIMIT_CLUSTER_NODES] = {"cluster.nodes", "nodes", CORE, FIXED,
                              "nodes in the cluster map; a further join is refused"},
     [LIMIT_CLUSTER_MEMBERS] = {"cluster.peers", "nodes", PEERS, FIXED,

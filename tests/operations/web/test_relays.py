@@ -227,6 +227,21 @@ def test_one_user_cannot_take_all_connections(tmp_path, user):
         wait_until(lambda: is_alive(cluster, basic(user)), "room")
 
 
+def test_connections_without_a_login_give_way(tmp_path):
+    with ContentCluster(tmp_path, 1) as cluster, contextlib.ExitStack() as held:
+        cluster.start()
+        cluster.add_admin()
+        login = {"Authorization": basic("admin")}
+        oldest = held.enter_context(contextlib.closing(connect(cluster)))
+        assert exchange(oldest, "GET", "/v1/nodes", None, login).status == 200
+        for _ in range(300):
+            held.enter_context(socket.create_connection(("127.0.0.1", cluster.node(1).admin_port)))
+        with contextlib.closing(connect(cluster)) as probe:
+            assert exchange(probe, "GET", "/healthz", None, {}).status == 200
+        assert is_alive(cluster, basic("admin"))
+        assert exchange(oldest, "GET", "/v1/nodes", None, login).status == 200
+
+
 def test_a_token_with_roles_is_relayed_and_shares_no_longer_than_it_lasts(tmp_path):
     (tmp_path / "key").write_text(sasl.TOKEN_SECRET, encoding="ascii")
     flags = ["--jwt-key-file", f"{tmp_path}/key", *ROLE_CLAIM]
