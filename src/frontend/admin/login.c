@@ -7,8 +7,8 @@
 #include "frontend/admin/page_session.h"
 #include "security/auth/basic.h"
 #include "server/access/access.h"
+#include "server/access/denial.h"
 #include "server/node/http_login.h"
-#include "server/self/guard.h"
 
 #define PEER_NAME_BYTES 128
 
@@ -210,12 +210,11 @@ bool admin_may(struct admin_request *r, enum admin_right right, u32 also)
 bool admin_is_served(struct admin_request *r)
 {
     if (access_admits(access_of(r->client), &r->client->principal)) return true;
-    if (r->door->self->config.seed_count && access_is_awaited(access_of(r->client)))
-        admin_refuse(r->reply, 503, "LOADING",
-                     "this node has joined, but has not received the cluster map; check that the "
-                     "other nodes can reach its peer port");
+    struct access_denial denial = access_denial(access_of(r->client));
+    if (denial.is_temporary)
+        admin_refuse(r->reply, 503, "LOADING", "%s", denial.text);
     else
-        admin_refuse(r->reply, 403, "DENIED", "%s", GUARD_TEXT);
+        admin_refuse(r->reply, 403, "DENIED", "%s", denial.text);
     return false;
 }
 

@@ -6,6 +6,7 @@
 #include "security/jwt/jwt.h"
 #include "server/access/authorize.h"
 #include "server/access/bearer.h"
+#include "server/access/denial.h"
 #include "server/access/provider_keys.h"
 #include "server/access/required.h"
 #include "server/access/tokens.h"
@@ -127,7 +128,8 @@ static void evaluate(struct etcd_client *c, bool is_renewal)
     refuse(c, ETCD_OK, AUTH_OK);
 
     if (!access_admits(c->access, &c->principal))
-        refuse(c, ETCD_NOT_LOCAL, AUTH_NOT_LOCAL);
+        refuse(c, access_denial(c->access).is_temporary ? ETCD_NO_LEADER : ETCD_NOT_LOCAL,
+               AUTH_NOT_LOCAL);
     else if (access_is_awaited(c->access))
         refuse(c, ETCD_NO_LEADER, AUTH_OK);
     else if (is_auth_off(c))

@@ -14,7 +14,7 @@
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/monitor.h"
 #include "frontend/redis/rights.h"
-#include "server/self/guard.h"
+#include "server/access/denial.h"
 #include "frontend/redis/txn/workplace.h"
 
 #include <stdio.h>
@@ -179,7 +179,13 @@ static bool is_served(struct redis_door *d, struct client *c)
 
 static void send_refusal(struct client *c)
 {
-    buf_append_text(&c->stream.out, c->is_denied ? "-DENIED " GUARD_TEXT "\r\n" : too_many);
+    if (c->is_denied) {
+        struct access_denial denial = access_denial(c->door->access);
+        buf_printf(&c->stream.out, "-%s %s\r\n", denial.is_temporary ? "LOADING" : "DENIED",
+                   denial.text);
+    } else {
+        buf_append_text(&c->stream.out, too_many);
+    }
     redis_client_close(c);
 }
 

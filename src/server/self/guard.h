@@ -20,8 +20,3 @@ void guard_follow_peers(struct self *s, u64 marks);
 bool guard_is_near(const struct self *s,
                    const char *from); /* from this machine? Also where nobody says from where */
 bool guard_serves_anonymous(const struct self *s); /* of other hosts */
-
-#define GUARD_TEXT                                                                                 \
-    "this node accepts only local clients, because the cluster has no users. Create a user from "  \
-    "the node's machine (ACL SETUSER), or start the node with --insecure to give every client "    \
-    "full access"

@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 
 from lib.cluster import (EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, Node, binary, http_get,
                          run_limited)
@@ -183,6 +183,26 @@ def etcd_listener(directory: str) -> None:
         expect("header" in etcd_call(node, "kv/put", token, key="aw=="), "admin is refused")
 
 
+def node_without_a_map(directory: str) -> None:
+    """The new node announces an address at which no node listens."""
+    with one_host(directory, "mapless") as node:
+        add_users(node)
+        wait_until(lambda: os.path.exists(secret_of(node)[1]), "the cluster has a secret")
+        joiner = new_host(node.cluster, *secret_of(node), "--announce", Network.address(4))
+        joiner.flags += ["--etcd", f"{joiner.host}:{ETCD_PORT}"]
+        joiner.start()
+
+        def says_why() -> bool:
+            with suppress(OSError):
+                return "cluster map" in http_get(joiner.host, joiner.admin_port, "/v1/nodes")[1]
+            return False
+
+        wait_until(says_why, "the admin port says why it refuses another host")
+        reply = http_get(joiner.host, ETCD_PORT, "/metrics")
+        expect(reply[0] == 503 and "no leader" in reply[1], f"the etcd port answers {reply}")
+        expect(not writes(joiner), "the Redis port serves another host")
+
+
 def upgraded_cluster(directory: str) -> None:
     with one_host(directory, "upgraded", released_binary(LEVEL_2)) as node:
         add_users(node)
@@ -351,6 +371,7 @@ def agent_on_a_network_address(directory: str) -> None:
 CASES = [
     ("a new cluster serves no other host without credentials", new_cluster),
     ("the etcd listener serves no other host without credentials", etcd_listener),
+    ("a node without the cluster map does not claim that there are no users", node_without_a_map),
     ("an upgraded cluster goes on serving anonymous clients, and warns until it is closed",
      upgraded_cluster),
     ("one command closes an upgraded cluster that has no users", upgraded_cluster_without_users),

@@ -8,6 +8,7 @@
 #include "server/access/authorize.h"
 #include "server/access/bearer.h"
 #include "server/access/credentials.h"
+#include "server/access/denial.h"
 
 static struct access *access_of(const struct kafka_conn *c)
 {
@@ -111,7 +112,7 @@ static enum kafka_verdict refuse(struct kafka_conn *c, const struct kafka_handle
     struct auth_request r = {.command = str_of(handler ? kafka_schema_of(handler->key)->name : "")};
 
     if (reason == AUTH_NOT_LOCAL)
-        kafka_conn_warn(c, "the cluster has no users, so it serves only local clients");
+        kafka_conn_warn(c, "%s", access_denial(access_of(c)).text);
     else if (bearer_is_expired(&c->login->identity.principal) && !c->login->exchange)
         kafka_conn_warn(c, "it sent %.*s after its token expired", STR_ARG(r.command));
     else
