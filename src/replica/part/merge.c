@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #define CUT_WAITS    (10 * NANOS_SEC)
-#define SILENT_AFTER NANOS_SEC
 #define REFREEZE_WAIT (250 * NANOS_MS) /* writes wait so long for a withdrawn FREEZE to come again */
 #define NOT_MERGEABLE "it is not the right neighbour, the merge was given up, a flush is under way, or their databases were swapped apart"
 
@@ -110,17 +109,30 @@ void merge_put_off(struct part *p, u64 asked, enum part_status *status)
 /* A merge waits for no learner, which is an observer then. One that lacks the frozen right gets a snapshot of the left. */
 #define MERGING_ROLES (RAFT_VOTER | RAFT_OUTGOING | (MUTANT(merge_waits_for_observer) ? RAFT_LEARNER : 0))
 
-/* Has every other member with one of these roles its log up to there, and been heard within this time? 0: whenever that was. */
-static bool others_have(const struct part *p, u8 roles, u64 index, nanos within)
+/* Has every other member with one of these roles its log up to there? */
+static bool others_have(const struct part *p, u8 roles, u64 index)
 {
     const struct raft_config *c = raft_config(p->raft);
     struct raft_peer_status s;
 
     for (u32 i = 0; i < c->count; i++)
         if (c->members[i].id != p->options.replica && c->members[i].roles & roles &&
-            (!raft_peer_status(p->raft, c->members[i].id, &s) || s.match < index || (within && p->now >= s.heard_at + within)))
+            (!raft_peer_status(p->raft, c->members[i].id, &s) || s.match < index))
             return false;
     return true;
+}
+
+bool part_has_lagging_voter(const struct part *p)
+{
+    const struct raft_config *c = raft_config(p->raft);
+    struct raft_peer_status s;
+
+    for (u32 i = 0; i < c->count; i++)
+        if (c->members[i].id != p->options.replica && c->members[i].roles & MERGING_ROLES &&
+            (!raft_peer_status(p->raft, c->members[i].id, &s) || s.catches_up || s.state == 2 ||
+             p->now >= s.heard_at + PART_SILENT_AFTER))
+            return true;
+    return false;
 }
 
 void part_freeze(struct part *right, u64 left, const struct part_waiter *from)
@@ -130,7 +142,7 @@ void part_freeze(struct part *right, u64 left, const struct part_waiter *from)
 
     /* Who is silent now would be waited for, and nothing is written meanwhile. One that was asked for before, perhaps of another leader, freezes
      * it anyway. */
-    if (raft_is_leader(right->raft) && !merge_is_frozen(right) && !others_have(right, MERGING_ROLES, 0, SILENT_AFTER) &&
+    if (raft_is_leader(right->raft) && !merge_is_frozen(right) && part_has_lagging_voter(right) &&
         !log_has_ahead(right, ENTRY_FREEZE)) {
         part_answer(right, from, PART_REFUSED, 0, STR(PART_HAS_SILENT_REPLICA));
         return;
@@ -434,7 +446,7 @@ u64 merge_log_floor(const struct part *p)
 {
     if (p->merge.at == 0 || p->checkpoint.marker.index < p->merge.at) return 0;
     if (!raft_is_leader(p->raft) || p->now >= p->merge.since + CUT_WAITS) return p->merge.at;
-    return others_have(p, MERGING_ROLES | RAFT_LEARNER, p->merge.at, 0) ? p->merge.at : 0;
+    return others_have(p, MERGING_ROLES | RAFT_LEARNER, p->merge.at) ? p->merge.at : 0;
 }
 
 /* Who joined now would be sent it, and has no right neighbour to take in: it would wait for ever, as a voter and even as the leader.
@@ -472,7 +484,7 @@ void merge_turn(struct part *p)
     } else if (!p->merge.asked && merge_is_frozen(p)) {
         struct log_pos at = p->merge.frozen_at;
         struct buf reply = {0};
-        if (p->checkpoint.marker.index < at.index || !store_is_quiet(p->store) || !others_have(p, MERGING_ROLES, at.index, 0) ||
+        if (p->checkpoint.marker.index < at.index || !store_is_quiet(p->store) || !others_have(p, MERGING_ROLES, at.index) ||
             raft_durable(p->raft) < at.index || log_has_ahead(p, ENTRY_UNFREEZE))
             return;
         buf_append_u64(&reply, at.index);

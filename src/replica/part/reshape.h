@@ -16,6 +16,7 @@
 #define PART_HAS_OPEN_TXNS "transactions"
 /* That of a freeze which is PART_REFUSED for now: a new leader may not have heard of all yet. */
 #define PART_HAS_SILENT_REPLICA "not every replica can be reached"
+#define PART_SILENT_AFTER       NANOS_SEC
 
 /* ---- split ---- */
 
@@ -88,6 +89,8 @@ void part_merge_cancel(struct part *left, const struct part_merge *merge,
 bool part_is_frozen(const struct part *p);
 struct log_pos
 part_frozen_at(const struct part *p); /* as part_freeze answers it; index 0: it is not */
+/* On a leader: is a voter silent for PART_SILENT_AFTER, or so far behind that it catches up from disk? */
+bool part_has_lagging_voter(const struct part *p);
 bool part_waits_for_right(const struct part *p);
 bool part_has_merged(const struct part *p, u64 right); /* that was its latest merge */
 bool part_has_applied_own_term(const struct part *p);  /* a leader's span is not an earlier one */

@@ -150,7 +150,8 @@ static bool waits_in_vain(struct cluster *c, struct split_merge *r, const struct
                           const struct part *right)
 {
     if (!r->freezing_since) r->freezing_since = c->now;
-    if (!part_frozen_at(right).index || c->now < r->freezing_since + FREEZE_PATIENCE) return false;
+    nanos patience = part_has_lagging_voter(right) ? PART_SILENT_AFTER : FREEZE_PATIENCE;
+    if (!part_frozen_at(right).index || c->now < r->freezing_since + patience) return false;
     if (MUTANT(merge_waits_for_ever)) return false;
     env_log(c->env, LOG_WARN,
             "partition %llu is not merged: not every replica of partition %llu can be reached",

@@ -3,7 +3,7 @@
 #include "server/cluster/testing/lone_cluster.h"
 
 static struct {
-    bool is_frozen, has_merged, is_behind;
+    bool is_frozen, has_merged, is_behind, has_lagging_voter;
     u32 freezes, merges, cancels, unfreezes;
     replica_id transferred_to;
     struct log_pos cancelled;
@@ -15,6 +15,7 @@ struct raft *part_raft(struct part *p) { return (struct raft *)(void *)p; }
 bool raft_is_leader(const struct raft *r) { return (void)r, true; }
 const struct span *part_span(const struct part *p) { return (void)p, &left_span; }
 bool part_is_frozen(const struct part *p) { return (void)p, parts.is_frozen; }
+bool part_has_lagging_voter(const struct part *p) { return (void)p, parts.has_lagging_voter; }
 bool part_has_merged(const struct part *p, u64 right) { return (void)p, (void)right, parts.has_merged; }
 bool part_has_applied_own_term(const struct part *p) { return (void)p, !parts.is_behind; }
 struct log_pos part_frozen_at(const struct part *p)
@@ -189,6 +190,21 @@ TEST(reshape, a_right_that_does_not_come_to_its_end_is_let_go)
     lone_close();
 }
 
+TEST(split_merge, a_voter_that_fails_during_the_freeze_ends_the_merge_after_a_second)
+{
+    struct cluster *c = merging();
+
+    turn(c, NANOS_SEC);
+    turn(c, PART_SILENT_AFTER);
+    turn(c, 0);
+    CHECK_EQ(parts.cancels, 0);
+    parts.has_lagging_voter = true;
+    turn(c, 0);
+    turn(c, 0);
+    CHECK_EQ(parts.cancels, 1);
+    lone_close();
+}
+
 /* Only the log of the left can say that there is no merge: a leader that was lost may have asked in vain. */
 TEST(reshape, a_right_is_let_go_only_when_the_left_has_said_so)
 {
@@ -251,7 +267,8 @@ TEST(split_merge, a_leader_without_a_replica_of_the_right_hands_the_merge_over)
     lone_close();
 }
 
-TEST_MAIN(RUN(split_merge, a_leader_without_a_replica_of_the_right_hands_the_merge_over),
+TEST_MAIN(RUN(split_merge, a_voter_that_fails_during_the_freeze_ends_the_merge_after_a_second),
+          RUN(split_merge, a_leader_without_a_replica_of_the_right_hands_the_merge_over),
           RUN(reshape, a_split_beyond_the_last_id_is_given_up),
           RUN(reshape, a_frozen_right_is_merged), RUN(reshape, a_right_that_does_not_come_to_its_end_is_let_go),
           RUN(reshape, a_left_that_has_not_logged_its_slots_has_merged_nothing),
