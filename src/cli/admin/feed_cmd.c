@@ -1,6 +1,7 @@
 /* `quorate feed`: every change of a keyspace, a line of JSON each, in order, for as long as one listens. */
 #include "cli/client/backoff.h"
 #include "cli/common/commands.h"
+#include "cli/common/put_file.h"
 #include "cli/common/verb_redis.h"
 
 #include "model/consumer/commands.h"
@@ -93,21 +94,10 @@ static bool put_line(str *from, struct buf *out)
     return true;
 }
 
-static bool write_all(int fd, str bytes)
-{
-    while (bytes.len) {
-        ssize_t put = write(fd, bytes.at, bytes.len);
-        if (put < 0 && errno == EINTR) continue;
-        if (put <= 0) return false;
-        bytes = str_from(bytes.at + put, bytes.len - (size_t)put);
-    }
-    return true;
-}
-
 /* A terminal gets them through stdout, which escapes the C1 controls that JSON allows (output.h). */
 static bool write_lines(str lines)
 {
-    if (!lines.len || !isatty(STDOUT_FILENO)) return write_all(STDOUT_FILENO, lines);
+    if (!lines.len || !isatty(STDOUT_FILENO)) return write_whole(STDOUT_FILENO, lines);
     return fwrite(lines.at, 1, lines.len, stdout) == lines.len && fflush(stdout) == 0;
 }
 
@@ -147,7 +137,7 @@ static bool write_place(struct feed_reader *f)
     f->noted_ms = ms_of(str_of(f->place));
     snprintf(path, sizeof path, "%s.new", f->file);
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-    bool ok = fd >= 0 && write_all(fd, str_of(f->place)) && write_all(fd, STR("\n")) &&
+    bool ok = fd >= 0 && write_whole(fd, str_of(f->place)) && write_whole(fd, STR("\n")) &&
               fsync(fd) == 0;
     if (fd >= 0) close(fd);
     return (ok && rename(path, f->file) == 0) ||

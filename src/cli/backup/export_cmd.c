@@ -67,12 +67,11 @@ static bool refuse(const struct export *x, const char *format, ...)
 
 static bool flush(struct export *x, size_t more_than)
 {
-    while (x->out.len > more_than) {
-        ssize_t put = write(x->fd, buf_bytes(&x->out), x->out.len);
-        if (put <= 0) return refuse(x, "cannot write %s: %s", x->part, strerror(errno));
-        buf_consume(&x->out, (size_t)put);
-        x->written += (u64)put;
-    }
+    if (x->out.len <= more_than) return true;
+    if (!write_whole(x->fd, buf_str(&x->out)))
+        return refuse(x, "cannot write %s: %s", x->part, strerror(errno));
+    x->written += x->out.len;
+    buf_clear(&x->out);
     return true;
 }
 

@@ -29,13 +29,6 @@ bool keys_storage_read(const char *file, struct buf *out, struct problem *proble
            problem_set_code(problem, errno == ENOENT ? "NOTFOUND" : "", "%m");
 }
 
-static bool write_whole(int fd, str bytes)
-{
-    for (ssize_t done; bytes.len; bytes = str_from(bytes.at + done, bytes.len - (size_t)done))
-        if ((done = write(fd, bytes.at, bytes.len)) < 0) return false;
-    return true;
-}
-
 bool keys_storage_write(const char *file, str text, struct problem *problem)
 {
     char temporary[1024];

@@ -1,8 +1,8 @@
 #include "cli/common/output.h"
 
 #include "base/escape.h"
+#include "cli/common/put_file.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -19,11 +19,7 @@ struct output {
 
 static void flush_ready(struct output *o)
 {
-    for (size_t done = 0; done < o->ready_bytes && !o->has_failed;) {
-        ssize_t written = write(o->fd, o->ready + done, o->ready_bytes - done);
-        if (written > 0) done += (size_t)written;
-        o->has_failed = written < 0 && errno != EINTR;
-    }
+    if (!o->has_failed) o->has_failed = !write_whole(o->fd, str_from(o->ready, o->ready_bytes));
     o->ready_bytes = 0;
 }
 

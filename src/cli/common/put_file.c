@@ -7,13 +7,24 @@
 
 enum { PATH_BYTES = 4096 };
 
+bool write_whole(int fd, str bytes)
+{
+    while (bytes.len) {
+        ssize_t written = write(fd, bytes.at, bytes.len);
+        if (written < 0 && errno == EINTR) continue;
+        if (written == 0) errno = ENOSPC;
+        if (written <= 0) return false;
+        bytes = str_from(bytes.at + written, bytes.len - (size_t)written);
+    }
+    return true;
+}
+
 bool create_file(const char *path, str text, mode_t mode)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
 
     if (fd < 0) return false;
-    errno = ENOSPC; /* of a short write */
-    bool ok = write(fd, text.at, text.len) == (ssize_t)text.len && fsync(fd) == 0;
+    bool ok = write_whole(fd, text) && fsync(fd) == 0;
     int why = errno;
     close(fd);
     if (!ok) unlink(path);

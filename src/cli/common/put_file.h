@@ -5,6 +5,9 @@
 
 #include <sys/types.h>
 
+/* Continues after a short or interrupted write. False: errno says why. */
+bool write_whole(int fd, str bytes);
+
 /* A new file, whole and synced, or none. False: errno says why; EEXIST: the old file is unchanged. */
 bool create_file(const char *path, str text, mode_t mode);
 

@@ -112,15 +112,10 @@ static bool ask(struct link *l, const str *words, u32 count, char *reply, size_t
 
 /* ---- files ---- */
 
-static bool write_all(struct link *l, int fd, const u8 *bytes, size_t count)
+static bool write_input(struct link *l, int fd, size_t count)
 {
-    while (count) {
-        ssize_t put = write(fd, bytes, count);
-        if (put <= 0) return fail(l, "cannot write into %s: %s", l->f->dir, strerror(errno));
-        bytes += put;
-        count -= (size_t)put;
-    }
-    return true;
+    return write_whole(fd, str_from(buf_bytes(&l->in), count)) ||
+           fail(l, "cannot write into %s: %s", l->f->dir, strerror(errno));
 }
 
 /* The snapshot's end is known by its length, or by a mark. */
@@ -138,7 +133,7 @@ static bool take_bytes(struct link *l, int fd, u64 all, const char *mark)
             have = (size_t)(end - buf_bytes(&l->in));
         else if (mark[0])
             have -= size_min(have, MARK_BYTES - 1); /* it may begin there */
-        if (!write_all(l, fd, buf_bytes(&l->in), have)) return false;
+        if (!write_input(l, fd, have)) return false;
         buf_consume(&l->in, have);
         taken += have;
         atomic_store(&s->snapshot_bytes, taken);
@@ -198,7 +193,7 @@ static bool follow(struct link *l)
     atomic_store(&l->shared->phase, REPLICA_FOLLOWS);
     while (ok) {
         if (l->in.len) {
-            ok = write_all(l, fd, buf_bytes(&l->in), l->in.len);
+            ok = write_input(l, fd, l->in.len);
             if (ok) atomic_fetch_add(&l->shared->end, l->in.len);
             buf_clear(&l->in);
             heard = env_real_mono();

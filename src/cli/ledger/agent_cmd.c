@@ -3,6 +3,7 @@
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
 #include "cli/common/ports.h"
+#include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
 #include "cli/ledger/agent.h"
 
@@ -10,7 +11,6 @@
 #include "base/mem.h"
 
 #include <arpa/inet.h>
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
@@ -50,12 +50,10 @@ static bool open_key(struct agent *a, const char *path)
         u8 chance[64];
         for (u32 i = 0; i < sizeof chance; i += 8) put_u64(chance + i, env_real_random());
         ledger_keys_make(chance, &file);
-        int fd = path ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
-        bool kept = !path ||
-                    (fd >= 0 && write(fd, buf_bytes(&file), file.len) == (ssize_t)file.len &&
-                     !fsync(fd));
-        if (fd >= 0) close(fd);
-        if (!kept) return false;
+        if (path && !create_file(path, buf_str(&file), 0600)) {
+            buf_done(&file);
+            return false;
+        }
     }
     bool ok = ledger_keys_decode(buf_str(&file), &a->keys) == OK;
     buf_done(&file);

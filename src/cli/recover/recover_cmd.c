@@ -2,6 +2,7 @@
 #include "cli/recover/recover_cmd.h"
 
 #include "cli/common/master_key.h"
+#include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
 #include "cli/recover/plan_print.h"
 #include "cli/common/store_copy.h"
@@ -221,8 +222,7 @@ static bool write_private(const char *path, str bytes)
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
     if (fd < 0) return false;
-    errno = ENOSPC; /* the reason for a short write */
-    bool is_written = write(fd, bytes.at, bytes.len) == (ssize_t)bytes.len;
+    bool is_written = write_whole(fd, bytes);
     return !close(fd) && is_written;
 }
 

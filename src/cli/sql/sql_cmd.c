@@ -1,6 +1,7 @@
 /* `quorate sql`: the options, and the output of one statement. */
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
+#include "cli/common/put_file.h"
 #include "cli/common/values.h"
 #include "cli/common/verb_redis.h"
 #include "cli/sql/listener.h"
@@ -91,13 +92,7 @@ static bool write_output(str bytes)
 {
     if (isatty(STDOUT_FILENO))
         return fwrite(bytes.at, 1, bytes.len, stdout) == bytes.len && fflush(stdout) == 0;
-    while (bytes.len) {
-        ssize_t written = write(STDOUT_FILENO, bytes.at, bytes.len);
-        if (written < 0 && errno == EINTR) continue;
-        if (written <= 0) return false;
-        bytes = str_from(bytes.at + written, bytes.len - (size_t)written);
-    }
-    return true;
+    return write_whole(STDOUT_FILENO, bytes);
 }
 
 static bool print_result(struct sql_spool *result, struct problem *error)
