@@ -24,7 +24,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-enum { SALT_BYTES = 16 };
+enum { SALT_BYTES = 16, WRITE_RETRIES = 20 };
 
 enum { NAME_DIGITS = 2 * MASTER_NAME_BYTES };
 
@@ -170,11 +170,12 @@ bool backup_keys_take(struct backup_keys *k, struct verb_call *call, const struc
 /* ---- the file ---- */
 
 /* The keys of another cluster, one that this was restored from, say, are all that opens its backups. */
-static bool is_of_cluster(struct verb_call *call, const char *file, str cluster, struct json *old)
+static bool is_of_cluster(struct verb_call *call, const char *file, str cluster, struct json *old,
+                          struct buf *etag)
 {
     struct buf text = {0};
     struct problem problem = {0};
-    bool is_read = keys_storage_read(file, &text, &problem);
+    bool is_read = keys_storage_read(file, &text, etag, &problem);
 
     if (!is_read && strcmp(problem.code, "NOTFOUND") != 0) {
         call_fail(call, "FAILED", "cannot read %s, which may have the keys of another cluster: %s",
@@ -229,6 +230,9 @@ struct file_writer {
     struct verb_call *call; /* its answer lists the keyspaces */
     const struct backup_cut *cut;
     struct json old; /* the file that is replaced */
+    struct buf old_etag;
+    bool must_repeat; /* another writer has replaced the file since it was read */
+    struct backoff *retry;
     bool lists_erasures;
     u64 listed_us;
 };
@@ -379,6 +383,19 @@ static bool check_removals(const struct file_writer *w, const char *file, str na
     return true;
 }
 
+static bool replace_file(struct file_writer *w, const char *file, str text)
+{
+    struct problem problem = {0};
+
+    if (keys_storage_write(file, buf_str(&w->old_etag), text, &problem)) return true;
+    bool has_changed = !strcmp(problem.code, "CHANGED");
+    w->must_repeat = has_changed && backoff_wait(w->retry);
+    if (!w->must_repeat)
+        call_fail(w->call, "FAILED", "cannot write %s: %s%s", file,
+                  has_changed ? "it changed during each attempt: " : "", problem.text);
+    return false;
+}
+
 static bool write_file(struct file_writer *w, const char *file)
 {
     struct verb_call *call = w->call;
@@ -391,7 +408,8 @@ static bool write_file(struct file_writer *w, const char *file)
     snprintf(cluster, sizeof cluster, "%.*s", STR_ARG(json_get_str(j, 0, "cluster")));
     u64 level = json_get_u64(j, 0, "version");
     w->lists_erasures = level >= 4;
-    if (!is_of_cluster(call, file, str_of(cluster), &w->old) || !read_map(w)) return false;
+    if (!is_of_cluster(call, file, str_of(cluster), &w->old, &w->old_etag) || !read_map(w))
+        return false;
     w->listed_us = u64_max(env_real_wall_us(), listed_at(&w->old, STR("")) + 1);
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));
@@ -408,36 +426,42 @@ static bool write_file(struct file_writer *w, const char *file)
         return false;
     }
     buf_append_text(&out, "\n]}\n");
-    struct problem problem = {0};
-    ok = keys_storage_write(file, buf_str(&out), &problem) ||
-         !call_fail(call, "FAILED", "cannot write %s: %s", file, problem.text);
+    ok = replace_file(w, file, buf_str(&out));
     buf_done(&out);
     return ok;
 }
 
-/* Two writers take turns, or the older list could replace the newer one. */
+/* An older list must not replace a newer one. Local writers take turns. In S3, the loser of a race
+ * reads the file and the cluster again, because two lists cannot be merged: a key that only one of
+ * them has may be new or erased. */
 bool backup_keys_write(const struct backup_keys *k, struct verb_call *call, const char *file,
                        const struct backup_cut *cut, u64 *listed_us)
 {
-    struct file_writer w = {.keys = k, .call = call, .cut = cut};
+    struct backoff retry = {.pause_ms = 10, .pause_ms_max = 300, .pauses_max = WRITE_RETRIES};
+    struct file_writer w;
+    bool ok;
     char dir[1024];
     const char *slash = strrchr(file, '/');
 
     snprintf(dir, sizeof dir, "%.*s.", slash ? (int)(slash - file + 1) : 0, file);
     int lock = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (lock >= 0) (void)flock(lock, LOCK_EX); /* S3 and some file systems have no locks */
-    bool ok = write_file(&w, file);
+    do {
+        w = (struct file_writer){.keys = k, .call = call, .cut = cut, .retry = &retry};
+        ok = write_file(&w, file);
+        json_done(&w.old);
+        buf_done(&w.old_etag);
+    } while (w.must_repeat);
     if (lock >= 0) close(lock);
-    json_done(&w.old);
     *listed_us = w.listed_us;
     return ok;
 }
 
 static bool parse_file(struct verb_call *call, const char *file, struct json *out)
 {
-    struct buf text = {0};
+    struct buf text = {0}, etag = {0};
     struct problem problem = {0};
-    bool is_read = keys_storage_read(file, &text, &problem);
+    bool is_read = keys_storage_read(file, &text, &etag, &problem);
     bool ok = is_read && json_parse(out, buf_str(&text)) == OK && json_get(out, 0, "backup-keys");
 
     if (!is_read)
@@ -445,6 +469,7 @@ static bool parse_file(struct verb_call *call, const char *file, struct json *ou
     else if (!ok)
         call_fail(call, "CORRUPT", "%s is not a key file, or is damaged", file);
     buf_done(&text);
+    buf_done(&etag);
     return ok;
 }
 

@@ -10,31 +10,34 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static bool read_object(const char *file, struct buf *out, struct problem *problem)
+static bool read_object(const char *file, struct buf *out, struct buf *etag,
+                        struct problem *problem)
 {
-    bool exists;
-    u64 size;
-
-    if (!s3_client_exists(file, &exists)) return problem_set(problem, "%s", s3_client_problem());
-    if (!exists) return problem_set_code(problem, "NOTFOUND", "there is no such object");
-    if (!s3_client_read(file, 0, KEYS_FILE_BYTES_MAX, out, &size))
+    if (!s3_client_get(file, KEYS_FILE_BYTES_MAX, out, etag))
         return problem_set(problem, "%s", s3_client_problem());
-    return out->len == size || problem_set(problem, "the server sent only a part of the object");
+    return etag->len || problem_set_code(problem, "NOTFOUND", "there is no such object");
 }
 
-bool keys_storage_read(const char *file, struct buf *out, struct problem *problem)
+static bool write_object(const char *file, str etag, str text, struct problem *problem)
 {
-    if (target_is_remote(file)) return read_object(file, out, problem);
+    bool has_changed;
+
+    return s3_client_replace(file, etag, text, &has_changed) ||
+           problem_set_code(problem, has_changed ? "CHANGED" : "", "%s", s3_client_problem());
+}
+
+bool keys_storage_read(const char *file, struct buf *out, struct buf *etag, struct problem *problem)
+{
+    if (target_is_remote(file)) return read_object(file, out, etag, problem);
     return read_file(file, KEYS_FILE_BYTES_MAX, out) ||
            problem_set_code(problem, errno == ENOENT ? "NOTFOUND" : "", "%m");
 }
 
-bool keys_storage_write(const char *file, str text, struct problem *problem)
+bool keys_storage_write(const char *file, str etag, str text, struct problem *problem)
 {
     char temporary[1024];
 
-    if (target_is_remote(file))
-        return s3_client_put(file, text) || problem_set(problem, "%s", s3_client_problem());
+    if (target_is_remote(file)) return write_object(file, etag, text, problem);
     (void)snprintf(temporary, sizeof temporary, "%s.tmp", file);
     int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     bool ok = (fd >= 0 && write_whole(fd, text) && fsync(fd) == 0 && put_file(temporary, file)) ||

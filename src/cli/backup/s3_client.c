@@ -98,6 +98,34 @@ bool s3_client_claim(const char *path, bool *is_taken)
     return ok || *is_taken;
 }
 
+bool s3_client_get(const char *path, size_t bytes_max, struct buf *out, struct buf *etag)
+{
+    struct s3_operation c = {"GET", without_scheme(path), .object_bytes_max = bytes_max};
+    bool exists = s3_operation_run(&c), ok = c.answer.status == 404;
+
+    if (exists) {
+        buf_append_str(etag, s3_http_field(&c.answer, "etag"));
+        ok = etag->len || s3_http_fail("the server sends no ETag");
+        buf_done(out);
+        *out = c.answer.body;
+        c.answer.body = (struct buf){0};
+    }
+    s3_http_response_done(&c.answer);
+    return ok;
+}
+
+bool s3_client_replace(const char *path, str etag, str body, bool *has_changed)
+{
+    struct s3_operation c = {"PUT", without_scheme(path), .body = body,
+                             .extra = {STR("If-None-Match"), STR("*")}, .result_field = "ETag"};
+
+    if (etag.len) c.extra = (struct http_field){STR("If-Match"), etag};
+    bool ok = s3_operation_run(&c) || (c.answer.status == 501 && s3_client_put(path, body));
+    *has_changed = c.answer.status == 412 || s3_http_has_code(&c.answer, "NoSuchKey");
+    s3_http_response_done(&c.answer);
+    return ok;
+}
+
 bool s3_client_copy(const char *from, const char *to)
 {
     struct buf source = {0};

@@ -22,6 +22,12 @@ bool s3_client_has_size(const char *path, u64 bytes);
 bool s3_client_put(const char *path, str body);
 /* `is_taken`: another client has put the object. A server without conditional writes never says so. */
 bool s3_client_claim(const char *path, bool *is_taken);
+/* One version of a whole object replaces `out`. `etag` stays empty if the object does not exist. */
+bool s3_client_get(const char *path, size_t bytes_max, struct buf *out, struct buf *etag);
+/* Puts the object only if it still has `etag`, or with an empty `etag` is still absent. After a
+ * failure, `has_changed` says that this was not so, perhaps because of an attempt whose answer was
+ * lost. A server without conditional writes always puts the object. */
+bool s3_client_replace(const char *path, str etag, str body, bool *has_changed);
 bool s3_client_copy(const char *from, const char *to);
 bool s3_client_delete(const char *path);
 /* Appends the first names below DIR/, at least two if there are two, each followed by a NUL. */

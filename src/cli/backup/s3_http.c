@@ -207,7 +207,7 @@ bool s3_http_send(const struct s3_http_request *request, struct s3_http_response
 
     s3_http_response_done(out);
     buf_init(&out->fields, FIELDS_BYTES_MAX);
-    buf_init(&out->body, BODY_BYTES_MAX);
+    buf_init(&out->body, request->body_bytes_max ? request->body_bytes_max : BODY_BYTES_MAX);
     if (!s3_url_parse(request->url, &url))
         return s3_http_fail("%.*s is no http or https URL", STR_ARG(request->url));
     if (!exchange(request, url.authority, out)) return false;

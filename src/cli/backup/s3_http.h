@@ -16,6 +16,7 @@ struct s3_http_request {
     const char *method;
     str url, fields, body; /* the fields are lines of `name: value\n` */
     bool wants_data;       /* the body of a successful response is no XML */
+    size_t body_bytes_max; /* of the response; 0: 256 MiB */
 };
 
 struct s3_http_response {

@@ -154,10 +154,10 @@ static bool send_once(struct s3_operation *op, struct attempt *a)
                             configured_route.authority, STR_ARG(buf_str(&a->url)));
     if (!aws_credentials_get(&a->credentials)) return false;
     append_fields(op, url.authority, a->credentials.token, &fields);
+    bool wants_data = op->object_bytes_max || str_equal(op->extra.name, STR("Range"));
     bool ok = append_signature(op->method, url.target, a, &fields) &&
               s3_http_send(&(struct s3_http_request){op->method, buf_str(&a->url), buf_str(&fields),
-                                                     op->body,
-                                                     str_equal(op->extra.name, STR("Range"))},
+                                                     op->body, wants_data, op->object_bytes_max},
                            &op->answer);
     buf_done(&fields);
     if (!ok || is_confirmed(op)) return ok;

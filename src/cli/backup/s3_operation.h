@@ -11,7 +11,8 @@ struct s3_operation {
     struct http_field extra;
     /* What confirms success: the root element of the answer, or a field of its head. */
     const char *result, *result_field;
-    u32 retries_max; /* 0: only time limits the retries */
+    u32 retries_max;         /* 0: only time limits the retries */
+    size_t object_bytes_max; /* set for a GET of a whole object */
 
     struct s3_http_response answer; /* the caller frees it */
 };
