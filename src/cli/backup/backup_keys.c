@@ -28,6 +28,16 @@ enum { SALT_BYTES = 16, WRITE_RETRIES = 20 };
 
 enum { NAME_DIGITS = 2 * MASTER_NAME_BYTES };
 
+static bool reach_object(struct verb_call *call, const char *file)
+{
+    str key = str_of(file + strlen(S3_CLIENT_SCHEME));
+
+    if (!str_cut(&key, '/').len || !key.len)
+        return !call_fail(call, "USAGE", "%s must be s3://BUCKET/KEY", file);
+    return s3_client_configure(backup_flags(call)->endpoint) ||
+           !call_fail(call, "USAGE", "%s", s3_client_problem());
+}
+
 bool backup_keys_open(struct backup_keys *k, struct verb_call *call)
 {
     struct master_key m = {.file = backup_flags(call)->master_key_file,
@@ -36,8 +46,7 @@ bool backup_keys_open(struct backup_keys *k, struct verb_call *call)
     char problem[512];
 
     *k = (struct backup_keys){0};
-    if (file && target_is_remote(file) && !s3_client_configure(backup_flags(call)->endpoint))
-        return !call_fail(call, "USAGE", "%s", s3_client_problem());
+    if (file && target_is_remote(file) && !reach_object(call, file)) return false;
     if (!m.file && !m.command) return true;
     if (!master_key_read(&m, &k->masters, problem, sizeof problem))
         return !call_fail(call, "USAGE", "%s", problem);
@@ -408,8 +417,11 @@ static bool write_file(struct file_writer *w, const char *file)
     snprintf(cluster, sizeof cluster, "%.*s", STR_ARG(json_get_str(j, 0, "cluster")));
     u64 level = json_get_u64(j, 0, "version");
     w->lists_erasures = level >= 4;
-    if (!is_of_cluster(call, file, str_of(cluster), &w->old, &w->old_etag) || !read_map(w))
-        return false;
+    if (!is_of_cluster(call, file, str_of(cluster), &w->old, &w->old_etag)) return false;
+    if (target_is_remote(file) && s3_client_is_cluster(file, str_of(cluster)))
+        return !call_fail(call, "REFUSED",
+                          "the S3 server is this very cluster, and %s would be lost with it", file);
+    if (!read_map(w)) return false;
     w->listed_us = u64_max(env_real_wall_us(), listed_at(&w->old, STR("")) + 1);
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));

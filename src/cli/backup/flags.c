@@ -16,7 +16,7 @@
                   "s3://BUCKET/KEY")
 #define ENDPOINT                                                                                   \
     FLAG_TEXT("--endpoint", "URL", struct backup_flags, endpoint,                                  \
-              "the S3 server of a DIR that is s3://BUCKET/PREFIX (default: AWS_ENDPOINT_URL)")
+              "the S3 server of the paths that begin with s3:// (default: AWS_ENDPOINT_URL)")
 #define DATACENTRE                                                                                 \
     FLAG_TEXT("--datacentre", "NAME", struct backup_flags, datacentre,                             \
               "where the copy is made and stored; keyspaces with a residency need it")
@@ -48,7 +48,8 @@ const struct flag_table backup_check_flags = FLAG_TABLE(
     FLAG_SWITCH("--rehearse", struct backup_flags, rehearse,
                 "verify: restore into a scratch node in TMPDIR, and compare the records"),
     DATACENTRE);
-const struct flag_table backup_keys_flags = FLAG_TABLE(struct backup_flags, KEYS, DATACENTRE);
+const struct flag_table backup_keys_flags = FLAG_TABLE(struct backup_flags, KEYS, ENDPOINT,
+                                                       DATACENTRE);
 
 static bool read_bump(void *flags, str text, struct problem *problem)
 {
@@ -96,7 +97,7 @@ bool backup_reach_target(struct verb_call *call)
         return !call_fail(call, "USAGE",
                           "--base and DIR must both be directories, or both s3:// paths");
     if (!is_remote)
-        return !flags->endpoint ||
+        return !flags->endpoint || (flags->keys_file && target_is_remote(flags->keys_file)) ||
                !call_fail(call, "USAGE", "--endpoint needs a DIR that begins with s3://");
     for (size_t i = 0; i < ARRAY_LEN(words) && *words[i]; i++) {
         size_t len = strlen(*words[i]);

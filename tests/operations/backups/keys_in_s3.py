@@ -106,10 +106,22 @@ def odd_servers(directory):
         equal(site.listed(), ["default"])
 
 
+def addresses(directory):
+    with new_site(directory) as site:
+        store, path = site.store, f"{directory}/backup"
+        for bucket in "s3://vault", "s3://vault/":
+            site.run("backup", "keys", bucket, status=2, says=["must be s3://BUCKET/KEY"])
+        command(store, "backup", path, "--keys", KEYS, *site.master, env=store.client_env(),
+                status=1, says=["this very cluster"])
+        for words in ("backup", path, "--keys", KEYS), ("backup", "keys", KEYS):
+            site.run(*words, "--endpoint", store.url(), intercept=lambda _: (403, b""))
+
+
 CASES = [
     ("two writers of a keys file in Quorate lose no key and undo no erasure",
      functools.partial(two_writers, S3Cluster)),
     ("two writers of a keys file in MinIO lose no key and undo no erasure",
      functools.partial(two_writers, Minio)),
     ("a keys file in S3 is written despite a lost answer or unimplemented conditions", odd_servers),
+    ("a keys file in S3 follows --endpoint, and is never in the cluster itself", addresses),
 ]
