@@ -35,21 +35,17 @@ struct online *online_new(void)
     return o;
 }
 
-static void drop_keys(struct online *o)
+static void free_key(struct online_key *k)
 {
-    for (u32 i = 0; i < o->stats.keys; i++) {
-        mem_free(o->keys[i]->name);
-        mem_free(o->keys[i]->ops);
-        mem_free(o->keys[i]);
-    }
-    memset(o->table, 0, TABLE_SIZE * sizeof *o->table);
-    o->stats.keys = o->op_count = o->open_count = o->all_open = 0;
+    mem_free(k->name);
+    mem_free(k->ops);
+    mem_free(k);
 }
 
 void online_free(struct online *o)
 {
     if (!o) return;
-    drop_keys(o);
+    for (u32 i = 0; i < o->stats.keys; i++) free_key(o->keys[i]);
     mem_free(o->keys);
     mem_free(o->table);
     mem_free(o->open);
@@ -58,22 +54,46 @@ void online_free(struct online *o)
 
 const struct online_stats *online_stats(const struct online *o) { return &o->stats; }
 
-void online_forget(struct online *o, nanos until)
-{
-    drop_keys(o);
-    o->valid_from = u64_max(o->valid_from, until);
-    o->stats.forgotten++;
-}
-
-/* The place of a key, made if there is room; UINT32_MAX: there is none. */
-static u32 key_place(struct online *o, str name)
+/* The table's slot that has the key, or else the free slot for it. */
+static u32 *find_slot(struct online *o, str name)
 {
     u64 at = hash64(name.at, name.len) & (TABLE_SIZE - 1);
 
     for (; o->table[at]; at = (at + 1) & (TABLE_SIZE - 1)) {
         const struct online_key *k = o->keys[o->table[at] - 1];
-        if (str_equal(str_from(k->name, k->name_len), name)) return o->table[at] - 1;
+        if (str_equal(str_from(k->name, k->name_len), name)) break;
     }
+    return &o->table[at];
+}
+
+void online_forget(struct online *o, nanos until)
+{
+    u32 key_count = o->stats.keys;
+
+    o->valid_from = u64_max(o->valid_from, o->all_open ? until + ONLINE_SETTLED : until);
+    o->stats.keys = o->op_count = o->open_count = o->all_open = 0;
+    o->stats.forgotten++;
+    memset(o->table, 0, TABLE_SIZE * sizeof *o->table);
+    for (u32 i = 0; i < key_count; i++) {
+        struct online_key *k = o->keys[i];
+        online_key_forget(k, o->valid_from);
+        if (!k->count) {
+            free_key(k);
+            continue;
+        }
+        u32 *slot = find_slot(o, str_from(k->name, k->name_len));
+        o->keys[o->stats.keys] = k;
+        *slot = ++o->stats.keys;
+        o->op_count += k->count;
+    }
+}
+
+/* The place of a key, made if there is room; UINT32_MAX: there is none. */
+static u32 key_place(struct online *o, str name)
+{
+    u32 *slot = find_slot(o, name);
+
+    if (*slot) return *slot - 1;
     if (o->stats.keys == ONLINE_KEYS_MAX) return UINT32_MAX;
     struct online_key *k = mem_zalloc(sizeof *k);
     k->name = mem_copy_of(name.at, name.len);
@@ -81,7 +101,7 @@ static u32 key_place(struct online *o, str name)
     k->valid_from = o->valid_from;
     k->plain_from = NANOS_NEVER;
     o->keys[o->stats.keys] = k;
-    o->table[at] = ++o->stats.keys;
+    *slot = ++o->stats.keys;
     return o->stats.keys - 1;
 }
 

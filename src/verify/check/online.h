@@ -44,7 +44,8 @@ struct online_begin {
 void online_begin(struct online *o, const struct online_begin *b);
 void online_end(struct online *o, u64 source, u64 id, enum history_outcome outcome, struct online_value result, nanos at);
 
-/* Something was missed: forget all; windows may begin from `until` on. */
+/* Something was missed: windows may begin from `until` on. Only the writes without an outcome are
+ * remembered, because they may still take effect. */
 void online_forget(struct online *o, nanos until);
 
 /* All that happened up to here has been told: check what is new. Violations are told in f; returns how many keys

@@ -28,4 +28,6 @@ struct online_key {
 
 /* The window ends; the next one begins at `from` or later. */
 void online_key_break(struct online_key *k, nanos from);
+/* As a break, and only the writes that may take effect after `until` remain. */
+void online_key_forget(struct online_key *k, nanos until);
 void online_key_check(struct online_key *k, nanos watermark, struct findings *f, struct online_stats *stats);

@@ -108,6 +108,16 @@ static void drop_before(struct online_key *k, nanos from)
     k->count = kept;
 }
 
+void online_key_forget(struct online_key *k, nanos until)
+{
+    u32 kept = 0;
+
+    online_key_break(k, until);
+    for (u32 i = 0; i < k->count; i++)
+        if (is_write(&k->ops[i]) && ends_at(&k->ops[i]) > until) k->ops[kept++] = k->ops[i];
+    k->count = kept;
+}
+
 /* A write since the last window began that may have given it a time to live. */
 static bool has_other_before(const struct online_key *k, nanos at)
 {

@@ -133,6 +133,25 @@ TEST(online, forgets_keys_when_all_are_written)
     online_free(o);
 }
 
+TEST(online, remembers_a_write_without_an_outcome_when_a_node_is_lost)
+{
+    for (u32 has_ended = 0; has_ended < 2; has_ended++) {
+        struct online *o = online_new();
+        tell_at(o, 2, HISTORY_DEL, NULL, NULL, MS(1), has_ended ? MS(2) : NANOS_NEVER,
+                HISTORY_UNKNOWN, (struct level){0});
+        online_forget(o, MS(4000));
+        online_forget(o, MS(5000));
+        tell(o, HISTORY_SET, "a", NULL, MS(9000), MS(9001));
+        tell(o, HISTORY_GET, NULL, NULL, MS(9002), MS(9003)); /* the DEL has taken effect */
+        CHECK_EQ(check_at(o, MS(9004)), 0);
+        tell(o, HISTORY_GET, NULL, "a", MS(9005), MS(9006));
+        CHECK_EQ(check_at(o, MS(9007)), 1);
+        online_forget(o, MS(1) + ONLINE_SETTLED);
+        CHECK_EQ(online_stats(o)->keys, 0);
+        online_free(o);
+    }
+}
+
 TEST(online, holds_weak_reads_to_their_level)
 {
     static const struct level stale = {LEVEL_STALE, 10}, sequential = {LEVEL_SEQUENTIAL, 0}, local = {LEVEL_LOCAL, 0};
@@ -247,6 +266,7 @@ static void step_world(struct actor_world *w)
         online_end(w->o, c % 3, a->id, a->outcome, a->result, w->at);
         a->busy = false;
     }
+    if (!w->breaks && prng_below(&w->p, 200) == 0) online_forget(w->o, w->at + 1);
     if (prng_below(&w->p, 10) == 0) w->violated += check_at(w->o, w->at);
 }
 
@@ -290,5 +310,6 @@ TEST(online, finds_most_broken_registers)
 TEST_MAIN(RUN(online, finds_a_stale_read), RUN(online, waits_for_the_write_that_another_node_tells_later),
           RUN(online, begins_with_what_it_finds), RUN(online, says_nothing_of_values_it_cannot_explain),
           RUN(online, lets_a_key_with_a_time_to_live_vanish), RUN(online, forgets_keys_when_all_are_written),
+          RUN(online, remembers_a_write_without_an_outcome_when_a_node_is_lost),
           RUN(online, holds_weak_reads_to_their_level), RUN(online, raises_no_false_alarm),
           RUN(online, finds_most_broken_registers))
