@@ -137,19 +137,44 @@ static bool check(bool ok, const char *action, const char *path)
 }
 
 /* The listing is empty after a failure. */
-static bool list_dir(const char *dir, enum target_entries entries, struct dir_listing *out)
+static bool list_quietly(const char *dir, enum target_entries entries, struct dir_listing *out)
 {
     *out = (struct dir_listing){0};
-    if (!check(target_list(dir, entries, &out->text), "list", dir)) return false;
+    if (!target_list(dir, entries, &out->text)) return false;
     for (str rest = buf_str(&out->text); rest.len;) set_add(&out->names, str_cut(&rest, 0));
     set_sort(&out->names);
     return true;
+}
+
+static bool list_dir(const char *dir, enum target_entries entries, struct dir_listing *out)
+{
+    return check(list_quietly(dir, entries, out), "list", dir);
 }
 
 static void dir_listing_done(struct dir_listing *l)
 {
     buf_done(&l->text);
     mem_free(l->names.at);
+}
+
+bool repository_print_backups(const char *dir)
+{
+    char path[BACKUP_PATH_MAX], problem[BACKUP_PROBLEM_MAX];
+    struct dir_listing runs;
+    bool found = false;
+
+    (void)list_quietly(dir, TARGET_DIRS, &runs);
+    for (u32 i = 0; i < runs.names.count; i++) {
+        struct json manifest;
+        u32 root;
+        (void)snprintf(path, sizeof path, "%s/%.*s", dir, STR_ARG(runs.names.at[i].name));
+        if (!backup_manifest_read(path, &manifest, &root, problem, sizeof problem)) continue;
+        json_done(&manifest);
+        (void)fprintf(stderr, "  %s\n", path);
+        found = true;
+    }
+    dir_listing_done(&runs);
+    return found;
 }
 
 /* Any foreign file stays, and so does its directory. */

@@ -15,6 +15,9 @@ struct repository {
 /* `schedule` is an element of "schedules" in /v1/cluster. */
 void repository_init(struct repository *r, const struct json *cluster, u32 schedule);
 
+/* Prints the complete backups in `dir` to standard error, sorted by name. False: there is none. */
+bool repository_print_backups(const char *dir);
+
 /* Deletes interrupted and expired runs, but not the last complete backup of any of `keyspaces`
  * (/v1/keyspaces). Runs after the current one belong to a successor, and are ignored.
  *

@@ -1,9 +1,9 @@
 /* `quorate restore`: the command line and the result. */
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
+#include "cli/backup/repository.h"
 #include "cli/backup/restore_internal.h"
 #include "cli/backup/restore_snapshot.h"
-#include "cli/backup/target.h"
 #include "cli/common/commands.h"
 
 #include <unistd.h>
@@ -36,28 +36,6 @@ static void print_result(const struct restore *r, u64 stamp)
         if (parts[i].count) printf("%s%s: %u", shown++ ? ", " : "", parts[i].name, parts[i].count);
     if (shown) printf("\n");
     if (r->counts.shredded) printf("skipped %lu rows of erased subjects\n", r->counts.shredded);
-}
-
-/* Prints the complete backups in a schedule's repository. False: `dir` contains none. */
-static bool print_backups_in(const char *dir)
-{
-    char path[BACKUP_PATH_MAX], problem[BACKUP_PROBLEM_MAX];
-    struct buf names = {0};
-    bool found = false;
-
-    if (!target_list(dir, TARGET_DIRS, &names)) buf_done(&names);
-    for (str rest = buf_str(&names); rest.len;) {
-        str name = str_cut(&rest, '\0');
-        struct json manifest;
-        u32 root;
-        (void)snprintf(path, sizeof path, "%s/%.*s", dir, STR_ARG(name));
-        if (!backup_manifest_read(path, &manifest, &root, problem, sizeof problem)) continue;
-        json_done(&manifest);
-        (void)fprintf(stderr, "  %s\n", path);
-        found = true;
-    }
-    buf_done(&names);
-    return found;
 }
 
 /* An erasure removes a key only from a newer file, so an older file has never had the key. */
@@ -139,7 +117,7 @@ static int restore_run(struct verb_call *call)
     if (!backup_keys_open(&r.secrets, call)) return 2;
     bool ok = backup_keys_find(&r.secrets, call, backup_flags(call)->keys_file);
     if (ok && !backup_verify(r.dir, &r.secrets, &r.manifest, &r.root, &r.totals))
-        ok = !r.root && print_backups_in(r.dir)
+        ok = !r.root && repository_print_backups(r.dir)
                  ? restore_fail(&r, "%s contains the backups above: restore one of them", r.dir)
                  : restore_fail(&r, "%s is damaged: nothing was written", r.dir);
     u64 stamp = ok ? json_get_u64(&r.manifest, r.root, "stamp") : 0;

@@ -82,7 +82,8 @@ def takeover(directory):
     kept = runs(repository)
     expect(list(kept[-1].glob("base-*")), "the backup is not incremental")
     with started(f"{directory}/target", users=True) as c:
-        command(c, "restore", repository, *keys, status=1, says=[str(kept[-1]), "one of them"])
+        listing = "".join(f"  {run}\n" for run in kept)
+        command(c, "restore", repository, *keys, status=1, says=[listing, "one of them"])
         command(c, "restore", kept[-1], *keys, "--accept-risk")
         equal(redis(c, "default", ("GET", 0)), [b"new"])
         command(c, "schedule", "list", says=["no schedules"])
