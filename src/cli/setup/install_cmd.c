@@ -113,7 +113,7 @@ static void list_absent(const struct node_config *c, struct buf *out)
             buf_printf(out, "%s%s:%u", out->len ? ", " : "", m->host, m->peer_port);
 }
 
-static bool wait_until_ready(const struct http_place *node, struct problem *problem)
+static bool wait_until_ready(const struct http_place *node, u16 peer_port, struct problem *problem)
 {
     struct backoff wait = {.pause_ms = 100, .pause_ms_max = 500, .timeout = READY_S * NANOS_SEC};
     struct http_answer a;
@@ -125,11 +125,11 @@ static bool wait_until_ready(const struct http_place *node, struct problem *prob
         http_answer_done(&a);
         if (is_ready) return true;
     } while (backoff_wait(&wait));
-    return problem_set(
-        problem,
-        "the node is not ready after %d s. Check that the other nodes can reach port "
-        "7379 of this host, and read `journalctl -u quorate`; then repeat the command",
-        READY_S);
+    return problem_set(problem,
+                       "the node is not ready after %d s. Check that the other nodes can reach "
+                       "port %u of this host, and read `journalctl -u quorate`; then repeat the "
+                       "command",
+                       READY_S, peer_port);
 }
 
 static bool install(const char *bundle, bool is_behind_nat, struct buf *absent,
@@ -154,7 +154,7 @@ static bool install(const char *bundle, bool is_behind_nat, struct buf *absent,
     (void)fprintf(stderr, "waiting until the node is ready\n");
     setenv("QUORATE_TLS_CA", "/etc/quorate/ca.crt", 1);
     (void)snprintf(first_settings, sizeof first_settings, "%s/first-settings", bundle);
-    return wait_until_ready(&node, problem) &&
+    return wait_until_ready(&node, config.peer_port, problem) &&
            (config.seed_count || first_settings_send(&node, first_settings, problem));
 }
 
