@@ -32,20 +32,30 @@ static enum outcome ask(const struct http_place *node, const char *path, const c
     return FAILED;
 }
 
+/* A backup is due until its run ends, so one that is neither due nor complete has failed. */
+static bool has_first_run_ended(const struct json *j, u32 schedule)
+{
+    if (!json_get(j, schedule, "backup-age-ms")) return !json_get_true(j, schedule, "backup-due");
+    return json_get(j, schedule, "rehearsal-age-ms") ||
+           json_get_true(j, schedule, "rehearsal-failed");
+}
+
 /* `quorate status` warns until the first backup is rehearsed. A failed one does not stop the set-up. */
 static enum outcome wait_for_backup(const struct http_place *node, struct json *j,
                                     struct problem *problem)
 {
     struct backoff wait = {.pause_ms = 200, .timeout = BACKUP_S * NANOS_SEC};
+    u32 schedule;
     str state;
 
     do {
         enum outcome outcome = ask(node, "/v1/cluster", NULL, j, problem);
         if (outcome != ACCEPTED) return outcome;
         u32 all = json_get(j, 0, "schedules");
-        state = all ? json_get_str(j, json_each(j, all, 0), "problem") : STR("no schedule");
+        schedule = all ? json_each(j, all, 0) : 0;
+        state = schedule ? json_get_str(j, schedule, "problem") : STR("no schedule");
         if (!state.len) return ACCEPTED;
-    } while (!memmem(state.at, state.len, "failed", strlen("failed")) && backoff_wait(&wait));
+    } while (!(schedule && has_first_run_ended(j, schedule)) && backoff_wait(&wait));
     (void)fprintf(stderr,
                   "quorate install: warning: %.*s; see `journalctl -u 'quorate-backup@*'` on the "
                   "first host\n",

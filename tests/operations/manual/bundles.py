@@ -124,6 +124,15 @@ def backs_up_to_s3(site: Site) -> None:
     expect("another cluster" in said, f"another cluster has replaced the object: {said}")
 
 
+def first_backup_fails(directory: str) -> None:
+    with new_site(directory, "failing", True) as site:
+        host = site.nodes[0]
+        host.run("mkdir -p /var/backups/quorate/owned-by-root && quorate init 10.0.0.1")
+        said = host.run("quorate install cluster/10.0.0.1")
+        expect("warning: the last backup failed" in said and "node is ready" in said, said)
+        site.stranger.gets_nothing([host])
+
+
 def five_founders(directory: str) -> None:
     with new_site(directory, "founders", True) as site:
         hosts = [*site.nodes, site.hosts[SOURCE]]
@@ -257,6 +266,7 @@ CASES = [
      later_tasks),
     ("a new cluster restores the scheduled backup with the files that init says to keep",
      all_hosts_are_lost),
+    ("a failed first backup is reported, and the cluster is still secured", first_backup_fails),
     ("five founders form a cluster, also if the host of the backups comes last", five_founders),
     ("init and install overwrite nothing, run at once, and check as the service does",
      wrong_installations),
