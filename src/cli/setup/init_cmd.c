@@ -7,6 +7,7 @@
 #include "cli/setup/bundle.h"
 #include "cli/setup/first_settings.h"
 #include "cli/setup/setup.h"
+#include "cli/start/service.h"
 #include "security/auth/access_key.h"
 #include "security/auth/auth.h"
 
@@ -89,6 +90,9 @@ static bool check_backups(const char *to, struct problem *problem)
     if (!is_plain || !(to[0] == '/' || (is_in_s3(to) && isalnum((u8)to[5]))))
         return problem_set(problem, "backups= takes an absolute path or s3://BUCKET/PREFIX, of "
                                     "letters, digits and / . : _ - + @ =");
+    const char *obstacle = service_path_obstacle(str_of(to), true);
+    if (obstacle)
+        return problem_set(problem, "backups=%s: the agent's systemd unit %s", to, obstacle);
     return !is_in_s3(to) ||
            (getenv("AWS_ENDPOINT_URL") && getenv("AWS_ACCESS_KEY_ID") &&
             getenv("AWS_SECRET_ACCESS_KEY")) ||

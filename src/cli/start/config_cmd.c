@@ -55,7 +55,7 @@ static bool check_settings(const struct settings *s, bool is_service, char *prob
     struct node_config config;
     bool is_dir_provided = false;
 
-    if ((is_service && !service_sees_paths(s, problem, size)) ||
+    if ((is_service && !service_can_use_paths(s, problem, size)) ||
         (is_service && !become_service(s, &is_dir_provided, problem, size)) ||
         !node_config_from(s, &config, problem, size) ||
         !trusted_proxies_from(s, &(struct ip_networks){0}, problem, size) ||

@@ -3,6 +3,7 @@
 #include "cli/common/read_file.h"
 
 #include <grp.h>
+#include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -84,26 +85,59 @@ bool service_is_customised(void)
            !access("/etc/systemd/system/quorate.service.d", F_OK);
 }
 
-/* By ProtectHome and PrivateTmp. NULL: the path is visible. */
-static const char *hidden_parent(str path)
+const char *service_path_obstacle(str path, bool is_written)
 {
-    static const char *const hidden[] = {"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"};
+    static const struct {
+        const char *dir, *obstacle;
+        bool is_readable;
+    } dirs[] = {
+        /* ProtectHome and PrivateTmp */
+        {"/home", "hides /home/", false},
+        {"/root", "hides /root/", false},
+        {"/run/user", "hides /run/user/", false},
+        {"/tmp", "hides /tmp/", false},
+        {"/var/tmp", "hides /var/tmp/", false},
+        /* ProtectSystem=full */
+        {"/usr", "makes /usr/ read-only", true},
+        {"/etc", "makes /etc/ read-only", true},
+        {"/boot", "makes /boot/ read-only", true},
+        {"/efi", "makes /efi/ read-only", true},
+    };
 
-    for (size_t i = 0; i < ARRAY_LEN(hidden); i++)
-        if (str_begins(path, str_of(hidden[i]))) return hidden[i];
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
+        str dir = str_of(dirs[i].dir);
+        bool is_below = str_begins(path, dir) && (path.len == dir.len || path.at[dir.len] == '/');
+        if (is_below && (is_written || !dirs[i].is_readable)) return dirs[i].obstacle;
+    }
     return NULL;
 }
 
-bool service_sees_paths(const struct settings *s, char *problem, size_t size)
+/* A symbolic link in a read-only directory may lead to a writable one. */
+static const char *local_obstacle(str path, bool is_written)
+{
+    char given[PATH_MAX], real[PATH_MAX];
+    const char *obstacle = service_path_obstacle(path, is_written);
+
+    if (!obstacle || service_path_obstacle(path, false)) return obstacle;
+    (void)snprintf(given, sizeof given, "%.*s", STR_ARG(path));
+    bool is_resolved = realpath(given, real) || realpath(dirname(given), real);
+    return is_resolved ? service_path_obstacle(str_of(real), true) : obstacle;
+}
+
+bool service_can_use_paths(const struct settings *s, char *problem, size_t size)
 {
     for (enum setting_id id = 0; id < SETTING_COUNT && !service_is_customised(); id++) {
         const struct setting *row = &settings_table[id];
         bool is_path = row->value && (!strcmp(row->value, "FILE") || !strcmp(row->value, "DIR"));
-        for (const char *at = is_path ? settings_text(s, id) : NULL; at; at = strchr(at, ',')) {
-            const char *parent = hidden_parent(str_of(at += *at == ','));
-            if (!parent) continue;
-            (void)snprintf(problem, size, "--%s %s: the systemd unit hides %s", row->name,
-                           settings_text(s, id), parent);
+        bool is_written = id == SET_DIR || id == SET_CHUNK_DIR || id == SET_LOG_FILE ||
+                          id == SET_AUDIT_FILE;
+        const char *paths = is_path ? settings_text(s, id) : NULL;
+
+        for (str rest = str_of(paths ? paths : ""); rest.len;) {
+            const char *obstacle = local_obstacle(str_cut(&rest, ','), is_written);
+            if (!obstacle) continue;
+            (void)snprintf(problem, size, "--%s %s: the systemd unit %s", row->name, paths,
+                           obstacle);
             return false;
         }
     }

@@ -25,5 +25,9 @@ bool service_provides_dir(void);
 /* Has the operator replaced the unit, or added to it? Its restrictions are then unknown. */
 bool service_is_customised(void);
 
-/* False: a setting names a path that the unit hides, and `problem` says which. */
-bool service_sees_paths(const struct settings *s, char *problem, size_t size);
+/* How the units of the node and of the backup agent block an absolute path, such as
+ * "hides /tmp/". NULL: the path is usable. */
+const char *service_path_obstacle(str path, bool is_written);
+
+/* False: a setting names a path that the unit blocks, and `problem` says which. */
+bool service_can_use_paths(const struct settings *s, char *problem, size_t size);

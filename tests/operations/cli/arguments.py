@@ -55,6 +55,7 @@ CONFLICTS: dict[tuple[str, ...], list[tuple[list[str], str]]] = {
     ("init",): [(["a", "b"], "1, 3, 5 or 7"), (["a", "b", "A"], "twice"),
                 *(([host], host) for host in ("a:7379", "../a", "a,b", "10.0.0.256", "0.0.0.0")),
                 (["a", "memory=much"], "much"), (["a", "backups=relative"], "backups="),
+                (["a", "backups=/tmp"], "hides /tmp"), (["a", "backups=/usr/b"], "read-only"),
                 (["a", "cluster=a b"], "cluster=")],
     ("clients",): [(["mysql"], "mysql")],
     ("ks", "set"): [(["a", "topic=a", "replicas=1"], "topic=")],

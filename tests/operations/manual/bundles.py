@@ -240,6 +240,10 @@ def check_is_that_of_the_service(node: Host) -> None:
     node.run(check)
     node.run("echo QUORATE_LOG_FILE=/tmp/log > /etc/default/quorate")
     expect("hides /tmp/" in node.run(check, 1), "PrivateTmp is not considered")
+    node.run("echo QUORATE_LOG_FILE=/etc/quorate/log > /etc/default/quorate")
+    expect("/etc/ read-only" in node.run(check, 1), "ProtectSystem is not considered")
+    node.run("touch /var/backups/log; chown quorate /var/backups/log")
+    node.run(f"ln -s /var/backups/log /etc/quorate/log; {check}")
     node.run("rm /etc/default/quorate")
     for fault, cure, named in (
             ("chown root /etc/quorate/master.key", "chown quorate /etc/quorate/master.key",
