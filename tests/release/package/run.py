@@ -101,7 +101,11 @@ def on_a_bare_system(suite: Suite) -> None:
         expect(all(f"{address}:6379" in said for address in MACHINES), f"all four belong to the cluster: {said}")
     with suite.case("the service's user may start the node that the package has settings for; a purge leaves its data"):
         system.run(AS_THE_SERVICE)
+        system.install("systemd")
+        system.run("systemctl enable quorate quorate-backup@hourly")
         system.run("apt-get purge -y quorate && test ! -e /etc/quorate/quorate.yaml && test -e /var/lib/quorate/store")
+        left = system.run("find /etc/systemd -name 'quorate*'")
+        expect(not left.strip(), f"units stay enabled: {left}")
 
 
 def body(suite: Suite) -> None:
