@@ -228,6 +228,32 @@ static bool prepare_agent(const char *bundle, struct problem *problem)
     return ok;
 }
 
+/* A reinstalled package brings its own settings back, which use none of the bundle's files. */
+static bool has_package_settings(void)
+{
+    struct settings s = {0};
+    char ignored[256];
+    bool is_plain = settings_read_file(&s, SERVICE_CONFIG, ignored, sizeof ignored) &&
+                    !settings_is_set(&s, SET_TLS_CERT) &&
+                    !settings_is_set(&s, SET_MASTER_KEY_FILE) && !settings_is_set(&s, SET_ANNOUNCE);
+
+    settings_done(&s);
+    return is_plain;
+}
+
+/* The first free name of quorate.yaml.orig, quorate.yaml.orig.1 and so on. */
+static bool move_settings_aside(struct problem *problem)
+{
+    char kept[PATH_MAX] = SERVICE_CONFIG ".orig";
+
+    for (u32 n = 1; renameat2(AT_FDCWD, SERVICE_CONFIG, AT_FDCWD, kept, RENAME_NOREPLACE); n++) {
+        if (errno != EEXIST)
+            return problem_set(problem, "cannot keep the old settings as %s: %m", kept);
+        (void)snprintf(kept, sizeof kept, SERVICE_CONFIG ".orig.%u", n);
+    }
+    return true;
+}
+
 bool host_files_install(const char *bundle, struct problem *problem)
 {
     enum host_state state = host_state(bundle);
@@ -235,12 +261,10 @@ bool host_files_install(const char *bundle, struct problem *problem)
     if (!make_dir("/etc/quorate", "root", 0755, problem) ||
         (host_files_have_agent(bundle) && !prepare_agent(bundle, problem)))
         return false;
-    if (state == HOST_OTHER && exists(SERVICE_CONFIG) &&
-        !contains(SERVICE_CONFIG, path_in(bundle, "quorate.yaml").text)) {
-        if (renameat2(AT_FDCWD, SERVICE_CONFIG, AT_FDCWD, SERVICE_CONFIG ".orig", RENAME_NOREPLACE))
-            return problem_set(problem,
-                               "cannot keep the old settings as " SERVICE_CONFIG ".orig: %m");
-    }
+    if (exists(SERVICE_CONFIG) && (state == HOST_OTHER || has_package_settings()) &&
+        !contains(SERVICE_CONFIG, path_in(bundle, "quorate.yaml").text) &&
+        !move_settings_aside(problem))
+        return false;
     for (const struct host_file *f = files; f < files + ARRAY_LEN(files); f++) {
         bool is_renewed = state == HOST_HAS_OLDER_CERTIFICATE && !strncmp(f->name, "node.", 5);
         if (is_wanted(bundle, f) && (is_renewed || !exists(f->path)) && !copy(bundle, f, problem))

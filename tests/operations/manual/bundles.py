@@ -15,7 +15,7 @@ from pages import SOURCE, sections
 from sites import Site, new_site, wait_ready
 
 SET_UP, CLIENTS = "Set up three nodes", "Connect clients"
-RESTORE = "Restore after the loss of all hosts"
+RESTORE, REUSE = "Restore after the loss of all hosts", "Reuse a host"
 ADD, CHECK = "Add a node", "Change a node's settings"
 ADMINISTRATION = ["Give a user limited rights", "Find out why a command is refused",
                   "Revoke a user's access", "End anonymous access after an upgrade", "Upgrade",
@@ -24,7 +24,7 @@ ROTATE = "Check encryption and rotate the data keys"
 NEW_KEY, OLD_KEY = "Add a new master key", "Remove the old master key"
 RENEW, LOST_PASSWORD = "Renew a certificate", "Replace a lost administrator password"
 FOLLOWED = {SET_UP, CLIENTS, ADD, CHECK, *ADMINISTRATION, ROTATE, NEW_KEY, OLD_KEY, RENEW,
-            LOST_PASSWORD, RESTORE}
+            LOST_PASSWORD, RESTORE, REUSE}
 CONFIG = "/etc/quorate/quorate.yaml"
 
 
@@ -131,6 +131,19 @@ def first_backup_fails(directory: str) -> None:
         said = host.run("quorate install cluster/10.0.0.1")
         expect("warning: the last backup failed" in said and "node is ready" in said, said)
         site.stranger.gets_nothing([host])
+
+
+def host_is_reused(directory: str) -> None:
+    with new_site(directory, "reused", True) as site:
+        host = site.nodes[3]
+        for cluster in "old", "new":
+            host.run(f"quorate init 10.0.0.4 dir={cluster} && quorate install {cluster}/10.0.0.4")
+            if cluster == "old":
+                site.follow(REUSE, watched=False)
+        for _ in range(2):  # as after a purge and a new installation of the package
+            host.run(f"systemctl stop quorate; cp {ROOT}/share/examples/one.yaml {CONFIG}")
+            host.run(f"quorate install new/10.0.0.4 && cmp new/10.0.0.4/quorate.yaml {CONFIG}")
+        host.run(f"echo 'rack: a' >> {CONFIG}; quorate install new/10.0.0.4 && grep ^rack {CONFIG}")
 
 
 def five_founders(directory: str) -> None:
@@ -271,6 +284,7 @@ CASES = [
     ("a new cluster restores the scheduled backup with the files that init says to keep",
      all_hosts_are_lost),
     ("a failed first backup is reported, and the cluster is still secured", first_backup_fails),
+    ("a host is reused, and gets its settings back after a purge of the package", host_is_reused),
     ("five founders form a cluster, also if the host of the backups comes last", five_founders),
     ("init and install overwrite nothing, run at once, and check as the service does",
      wrong_installations),

@@ -34,6 +34,7 @@ unit=${{!#}}; pid_file=$HOSTS/$HOST/$unit.pid; instance=${{unit#*@}}
 get() {{ sed -n "s/%i/$instance/; s/^$1=-\\?//p" {ROOT}/share/systemd/${{unit/@*/@}}.service; }}
 is_running() {{ grep -qs '^State:.[^Z]' /proc/"$(cat "$pid_file" 2>&-)"/task/*/status; }}
 case $1 in
+disable) for unit in "${{@:3}}"; do "$0" stop "$unit"; done; exit ;;
 restart | stop) kill "$(cat "$pid_file")"; while is_running; do sleep 0.05; done ;;
 *) [ "$1 $2" = "enable --now" ] ;;
 esac
