@@ -208,11 +208,11 @@ static bool is_unused_dir(const char *path)
     return is_unused;
 }
 
-/* A new disk that is mounted at the repository belongs to root. A directory in use keeps its owner. */
-static bool prepare_repository(const char *path, struct problem *problem)
+/* A new disk that is mounted at `path` belongs to root. A directory in use keeps its owner. */
+static bool prepare_dir(const char *path, const char *owner, mode_t mode, struct problem *problem)
 {
-    if (!make_dir(path, BACKUP_USER, 0700, problem)) return false;
-    if (is_unused_dir(path)) (void)give_to(path, BACKUP_USER, 0700); /* status reports a failure */
+    if (!make_dir(path, owner, mode, problem)) return false;
+    if (is_unused_dir(path)) (void)give_to(path, owner, mode); /* the service reports a failure */
     return true;
 }
 
@@ -223,7 +223,8 @@ static bool prepare_agent(const char *bundle, struct problem *problem)
 
     buf_append_u8(&path, 0);
     bool ok = make_dir(BUNDLE_BACKUP_HOME, "root", 0755, problem) &&
-              (!is_local || prepare_repository((const char *)buf_bytes(&path), problem));
+              (!is_local ||
+               prepare_dir((const char *)buf_bytes(&path), BACKUP_USER, 0700, problem));
     buf_done(&path);
     return ok;
 }
@@ -259,6 +260,7 @@ bool host_files_install(const char *bundle, struct problem *problem)
     enum host_state state = host_state(bundle);
 
     if (!make_dir("/etc/quorate", "root", 0755, problem) ||
+        (!service_has_systemd() && !prepare_dir(SERVICE_DIR, SERVICE_USER, 0750, problem)) ||
         (host_files_have_agent(bundle) && !prepare_agent(bundle, problem)))
         return false;
     if (exists(SERVICE_CONFIG) && (state == HOST_OTHER || has_package_settings()) &&

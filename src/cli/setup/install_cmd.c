@@ -108,9 +108,13 @@ static bool start_services(const char *bundle, const struct http_place *node,
 /* Each host looks only after its own node listens, so the last host sees all others. */
 static void list_absent(const struct node_config *c, struct buf *out)
 {
-    for (const struct node_member *m = c->members; m < c->members + c->member_count; m++)
-        if (m->id != c->self && !is_listening(m->host, m->peer_port))
-            buf_printf(out, "%s%s:%u", out->len ? ", " : "", m->host, m->peer_port);
+    char text[DOOR_TEXT_MAX];
+
+    for (const struct node_member *m = c->members; m < c->members + c->member_count; m++) {
+        if (m->id == c->self || is_listening(m->host, m->peer_port)) continue;
+        buf_append_text(out, out->len ? ", " : "");
+        buf_append_str(out, address_print(text, sizeof text, m->host, m->peer_port));
+    }
 }
 
 static bool wait_until_ready(const struct http_place *node, u16 peer_port, struct problem *problem)

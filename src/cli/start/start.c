@@ -193,6 +193,18 @@ static void print_announced(const struct node_config *c)
     printf("  advertised as %s to clients%s\n", redis, c->announce_is_guess ? "; --announce names another address" : "");
 }
 
+struct address_text {
+    char text[DOOR_TEXT_MAX];
+};
+
+static struct address_text address_of(const char *host, u16 port)
+{
+    struct address_text out;
+
+    (void)address_print(out.text, sizeof out.text, host, port);
+    return out;
+}
+
 static void print_banner(const struct running *r, const struct node_config *c, const char *dir,
                          bool buffered, bool secure)
 {
@@ -200,8 +212,8 @@ static void print_banner(const struct running *r, const struct node_config *c, c
     char id[33];
 
     if (node_is_joining(r->node)) {
-        printf("quorate %s, joining through %s:%u\n", QUORATE_VERSION, c->seeds[0].host,
-               c->seeds[0].peer_port);
+        printf("quorate %s, joining through %s\n", QUORATE_VERSION,
+               address_of(c->seeds[0].host, c->seeds[0].peer_port).text);
         fflush(stdout);
         return;
     }
@@ -209,19 +221,22 @@ static void print_banner(const struct running *r, const struct node_config *c, c
     value_print_cluster_id(view.cluster_id, id);
     printf("quorate %s, node %u of %u\n"
            "  cluster  %s\n"
-           "  redis    %s:%u\n"
-           "  peers    %s:%u\n"
-           "  admin    %s://%s:%u\n"
+           "  redis    %s\n"
+           "  peers    %s\n"
+           "  admin    %s://%s\n"
            "  data     %s (%s, %s)\n",
-           QUORATE_VERSION, view.self, view.member_count, id, c->host, c->redis_port, c->host,
-           c->peer_port, secure ? "https" : "http", c->host, c->admin_port, dir, r->env->disk_how,
-           buffered || r->env->direct_refused ? "buffered" : "O_DIRECT");
+           QUORATE_VERSION, view.self, view.member_count, id,
+           address_of(c->host, c->redis_port).text, address_of(c->host, c->peer_port).text,
+           secure ? "https" : "http", address_of(c->host, c->admin_port).text, dir,
+           r->env->disk_how, buffered || r->env->direct_refused ? "buffered" : "O_DIRECT");
     for (const struct node_etcd_listener *l = c->etcd; l < c->etcd + c->etcd_count; l++)
-        printf("  etcd     %s:%u (keyspace %s)\n", l->host, l->port, l->keyspace);
-    if (c->kafka_port) printf("  kafka    %s:%u\n", c->kafka_host, c->kafka_port);
-    for (const struct node_kafka_listener *l = c->kafka_named; l < c->kafka_named + c->kafka_named_count; l++)
-        printf("  kafka    %s:%u (listener %s, %s)\n", l->host, l->port, l->name, l->requires_tls ? "requires TLS" : "accepts plaintext");
-    if (c->s3_port) printf("  s3       %s:%u\n", c->s3_host, c->s3_port);
+        printf("  etcd     %s (keyspace %s)\n", address_of(l->host, l->port).text, l->keyspace);
+    if (c->kafka_port) printf("  kafka    %s\n", address_of(c->kafka_host, c->kafka_port).text);
+    for (const struct node_kafka_listener *l = c->kafka_named;
+         l < c->kafka_named + c->kafka_named_count; l++)
+        printf("  kafka    %s (listener %s, %s)\n", address_of(l->host, l->port).text, l->name,
+               l->requires_tls ? "requires TLS" : "accepts plaintext");
+    if (c->s3_port) printf("  s3       %s\n", address_of(c->s3_host, c->s3_port).text);
     print_announced(&node_self(r->node)->config);
     fflush(stdout);
 }
@@ -232,8 +247,8 @@ static void notify_started(const struct node_config *c)
 {
     char text[NODE_HOST_MAX + 64];
 
-    snprintf(text, sizeof text, "READY=1\nSTATUS=quorate %s, redis %s:%u", QUORATE_VERSION, c->host,
-             c->redis_port);
+    snprintf(text, sizeof text, "READY=1\nSTATUS=quorate %s, redis %s", QUORATE_VERSION,
+             address_of(c->host, c->redis_port).text);
     notify_manager(text);
 }
 

@@ -146,6 +146,21 @@ def host_is_reused(directory: str) -> None:
         host.run(f"echo 'rack: a' >> {CONFIG}; quorate install new/10.0.0.4 && grep ^rack {CONFIG}")
 
 
+def without_systemd(directory: str) -> None:
+    with new_site(directory, "plain", True) as site:
+        unpack_package(site)
+        host = site.nodes[0]
+        host.run("quorate init ::1 fd00::2 fd00::3")
+        install = "mount -t tmpfs none /run/systemd; quorate install cluster/::1"
+        expect("has no systemd" in host.run(install, 1), "the start is not explained")
+        host.start("setpriv --reuid quorate --regid quorate --clear-groups "
+                   f"quorate start --config {CONFIG} --memory 256MB", 8379)
+        said = host.run(install)
+        expect("[fd00::2]:7379, [fd00::3]:7379" in said, f"the absent hosts: {said}")
+        log = Path(host.hosts, "node1.log")
+        wait_until(lambda: "https://[::]:8379" in log.read_text(), "the banner has a valid URL")
+
+
 def five_founders(directory: str) -> None:
     with new_site(directory, "founders", True) as site:
         hosts = [*site.nodes, site.hosts[SOURCE]]
@@ -285,6 +300,7 @@ CASES = [
      all_hosts_are_lost),
     ("a failed first backup is reported, and the cluster is still secured", first_backup_fails),
     ("a host is reused, and gets its settings back after a purge of the package", host_is_reused),
+    ("without systemd, the node starts by the printed command, also with IPv6", without_systemd),
     ("five founders form a cluster, also if the host of the backups comes last", five_founders),
     ("init and install overwrite nothing, run at once, and check as the service does",
      wrong_installations),
