@@ -252,6 +252,10 @@ static int check_protocol(struct load_options *o, u64 given)
         o->user = variable("AWS_ACCESS_KEY_ID", NULL);
         o->pass = variable("AWS_SECRET_ACCESS_KEY", NULL);
     }
+    if (!o->user && !o->pass) {
+        o->pass = profile_value(o->bucket ? PROFILE_S3_SECRET : PROFILE_PASSWORD);
+        if (o->pass) o->user = profile_value(o->bucket ? PROFILE_S3_KEY_ID : PROFILE_USER);
+    }
     o->region = variable("AWS_REGION", variable("AWS_DEFAULT_REGION", "us-east-1"));
     return o->pass && !o->user && o->protocol != &load_redis ? refuse("--pass needs --user", "")
                                                              : 0;

@@ -74,6 +74,9 @@ def five_commands(directory: str) -> None:
         site.nodes[0].run("quorate status --node localhost:8379 --tls-ca /etc/quorate/ca.crt", 1)
         expect(len(master_keys(desk)) == 1, "the nodes share a master key")
         expect("keep" in desk.run("quorate settings | grep drop"), "a drop can be undone")
+        for target in "6379", "9379 --protocol s3 --bucket photos":
+            desk.run(f"quorate bench load 10.0.0.1:{target} --reads 0 --connections 1 --rate 20 "
+                     "--warmup 0s --duration 200ms")
         wait_for_status(desk)
 
         os.kill(int(Path(site.nodes[0].dir, "quorate.pid").read_text()), signal.SIGKILL)
@@ -100,6 +103,7 @@ def all_hosts_are_lost(directory: str) -> None:
         site.desk.run(f"cp -r {desk.home}/cluster old; cp -r {repository} backups")
         site.follow(SET_UP, RESTORE, watched=False)
         site.desk.run("QUORATE_PASSWORD=secret quorate clients redis --user ann")
+        expect_greetings(site.desk)
         site.desk.run('eval "$(quorate clients redis)" && redis-cli DEL greeting')
         said = site.desk.run("quorate restore $BACKUP default photos --master-key-file "
                              f"old/backup.key --keys {desk.home}/outdated.keys", 1)
