@@ -16,7 +16,7 @@
 #define LETTERS_MAX 512
 #define PATIENCE    (50 * NANOS_MS) /* then a node asks what the others know */
 #define ANSWERED    (25 * NANOS_MS) /* and this long it listens */
-#define CUT_BY      (60 * NANOS_MS)
+#define FAULT_BY    (60 * NANOS_MS)
 #define HEALED_AT   (500 * NANOS_MS)
 #define END         (2 * NANOS_SEC)
 
@@ -53,9 +53,10 @@ struct member {
 
 struct trial {
     enum commit_protocol protocol;
+    enum commit_fault fault;
     struct prng chance;
     struct buf *story;
-    nanos now, cut_at;
+    nanos now, fault_at;
     u32 side; /* of the cut: a bit for each node */
     struct letter letters[LETTERS_MAX];
     u32 count;
@@ -100,9 +101,11 @@ static void tell_all(struct trial *t, u32 from, enum word word)
         if (to != from) tell(t, from, to, word, 0);
 }
 
-static bool is_cut(const struct trial *t, u32 a, u32 b)
+static bool is_lost(const struct trial *t, u32 a, u32 b)
 {
-    return t->now >= t->cut_at && t->now < HEALED_AT && (t->side >> a & 1) != (t->side >> b & 1);
+    if (t->now < t->fault_at) return false;
+    if (t->fault == COMMIT_CRASH) return a == 0 || b == 0;
+    return t->now < HEALED_AT && (t->side >> a & 1) != (t->side >> b & 1);
 }
 
 static struct letter next_letter(struct trial *t)
@@ -236,10 +239,14 @@ static void receive(struct trial *t, const struct letter *l)
 
 /* ---- one transaction ---- */
 
-static void tell_cut(struct trial *t)
+static void tell_fault(struct trial *t)
 {
     struct buf sides = {0};
 
+    if (t->fault == COMMIT_CRASH) {
+        say(t, "node 1, the coordinator, crashes");
+        return;
+    }
     put_nodes(t->side, &sides);
     buf_append_text(&sides, " |");
     put_nodes(ALL & ~t->side, &sides);
@@ -247,16 +254,18 @@ static void tell_cut(struct trial *t)
     buf_done(&sides);
 }
 
-struct commit_end commit_run(enum commit_protocol protocol, u64 seed, struct buf *story)
+struct commit_end commit_run(enum commit_protocol protocol, enum commit_fault fault, u64 seed,
+                             struct buf *story)
 {
     struct trial *t = mem_zalloc(sizeof *t);
     struct commit_end end = {0};
-    bool cut = false, healed = false;
+    bool struck = false, healed = fault == COMMIT_CRASH;
 
     t->protocol = protocol;
+    t->fault = fault;
     t->story = story;
     prng_init(&t->chance, seed, 0);
-    t->cut_at = prng_below(&t->chance, CUT_BY);
+    t->fault_at = prng_below(&t->chance, FAULT_BY);
     t->side = (u32)prng_between(&t->chance, 1, ALL - 1);
     become(t, 0, VOTED_YES, "it asks the others");
     t->members[0].answers = 1;
@@ -264,17 +273,18 @@ struct commit_end commit_run(enum commit_protocol protocol, u64 seed, struct buf
     while (t->count) {
         struct letter l = next_letter(t);
         if (l.at > END) break;
-        t->now = t->cut_at;
-        if (!cut && l.at >= t->cut_at) tell_cut(t), cut = true;
+        t->now = t->fault_at;
+        if (!struck && l.at >= t->fault_at) tell_fault(t), struck = true;
         t->now = HEALED_AT;
         if (!healed && l.at >= HEALED_AT) say(t, "the network is whole again"), healed = true;
         t->now = l.at;
-        if (!is_cut(t, l.from, l.to)) receive(t, &l);
+        if (!is_lost(t, l.from, l.to)) receive(t, &l);
     }
     for (u32 i = 0; i < NODES; i++) {
         const struct member *m = &t->members[i];
         end.committed |= (u32)(m->state == COMMITTED) << i;
         end.aborted |= (u32)(m->state == ABORTED) << i;
+        if (i == 0 && fault == COMMIT_CRASH) continue;
         end.unsure |= (u32)(m->state != UNASKED && !is_decided(m)) << i;
         if (m->state != UNASKED)
             end.locked = u64_max(end.locked, is_decided(m) ? m->decided_at : END);
@@ -285,45 +295,65 @@ struct commit_end commit_run(enum commit_protocol protocol, u64 seed, struct buf
 
 static void print_end(const struct commit_end *end)
 {
+    const struct {
+        const char *words;
+        u32 nodes;
+    } sets[] = {{"committed", end->committed}, {"aborted", end->aborted}, {"blocked", end->unsure}};
     struct buf out = {0};
 
-    if (end->committed) buf_append_text(&out, " committed at");
-    put_nodes(end->committed, &out);
-    if (end->committed && end->aborted) buf_append_text(&out, ", and");
-    if (end->aborted) buf_append_text(&out, " aborted at");
-    put_nodes(end->aborted, &out);
+    for (u32 i = 0; i < ARRAY_LEN(sets); i++) {
+        if (sets[i].nodes) buf_printf(&out, "%s %s at", out.len ? ", and" : "", sets[i].words);
+        put_nodes(sets[i].nodes, &out);
+    }
+    if (!out.len) buf_append_text(&out, " no participant was asked");
     fwrite(buf_bytes(&out), 1, out.len, stdout);
-    printf("; the last node knew after %.0f ms\n", (double)end->locked / (double)NANOS_MS);
+    if (end->unsure)
+        printf(" until the coordinator returns\n");
+    else
+        printf("; the last node knew after %.0f ms\n", (double)end->locked / (double)NANOS_MS);
     buf_done(&out);
 }
 
-int commit_main(const struct sim_options *o)
+static void print_run(enum commit_protocol protocol, enum commit_fault fault, u64 seed)
 {
-    enum commit_protocol protocol = strcmp(o->commit, "3pc") ? COMMIT_TWO_PHASES
-                                                             : COMMIT_THREE_PHASES;
-    u64 shown = o->seed_first, split = 0;
-    nanos longest = 0;
-
-    for (u64 seed = o->seed_first; seed <= o->seed_last; seed++) {
-        struct commit_end end = commit_run(protocol, seed, NULL);
-        bool is_split = end.committed && end.aborted;
-        if (is_split ? split == 0 : split == 0 && end.locked > longest) shown = seed;
-        longest = u64_max(longest, end.locked);
-        split += is_split;
-    }
     struct buf story = {0};
-    struct commit_end end = commit_run(protocol, shown, &story);
-    printf("seed %llu:\n", (unsigned long long)shown);
+    struct commit_end end = commit_run(protocol, fault, seed, &story);
+
+    printf("seed %llu:\n", (unsigned long long)seed);
     fwrite(buf_bytes(&story), 1, story.len, stdout);
     printf("%s phases:", protocol == COMMIT_TWO_PHASES ? "two" : "three");
     buf_done(&story);
     print_end(&end);
-    if (protocol == COMMIT_THREE_PHASES) {
-        end = commit_run(COMMIT_TWO_PHASES, shown, NULL);
-        printf("two phases, the same cut:");
-        print_end(&end);
+    if (protocol == COMMIT_TWO_PHASES) return;
+    end = commit_run(COMMIT_TWO_PHASES, fault, seed, NULL);
+    printf("two phases, the same %s:", fault == COMMIT_CUT ? "cut" : "crash");
+    print_end(&end);
+}
+
+/* It shows the first split decision, or else the longest wait. For a crash, that is the wait of two
+ * phases, so that both protocols show the same seed. */
+int commit_main(const struct sim_options *o)
+{
+    enum commit_protocol protocol = o->commit[0] == '2' ? COMMIT_TWO_PHASES : COMMIT_THREE_PHASES;
+    enum commit_fault fault = strstr(o->commit, ":crash") ? COMMIT_CRASH : COMMIT_CUT;
+    u64 shown = o->seed_first, split = 0, blocked = 0;
+    nanos longest = 0;
+
+    for (u64 seed = o->seed_first; seed <= o->seed_last; seed++) {
+        struct commit_end end = commit_run(protocol, fault, seed, NULL);
+        bool is_split = end.committed && end.aborted;
+        nanos locked = fault == COMMIT_CUT
+                           ? end.locked
+                           : commit_run(COMMIT_TWO_PHASES, fault, seed, NULL).locked;
+        if (split == 0 && (is_split || locked > longest)) shown = seed;
+        longest = u64_max(longest, locked);
+        split += is_split;
+        blocked += end.unsure != 0;
     }
-    printf("%llu seeds, %llu of them committed and aborted the same transaction\n",
+    print_run(protocol, fault, shown);
+    printf("%llu seeds, %llu of them committed and aborted the same transaction",
            (unsigned long long)(o->seed_last - o->seed_first + 1), (unsigned long long)split);
-    return split ? 1 : 0;
+    if (fault == COMMIT_CRASH) printf(", %llu blocked", (unsigned long long)blocked);
+    printf("\n");
+    return split || blocked ? 1 : 0;
 }

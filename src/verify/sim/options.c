@@ -67,6 +67,7 @@ void sim_print_help(void)
           "  --mutant NAME     enable one known bug (needs a build with -DQUORATE_MUTANTS=ON)\n"
           "  --history FILE    write the clients' history, for `quorate check FILE` (one seed)\n"
           "  --commit 2pc|3pc  instead of a cluster, simulate two- or three-phase commit during a network partition\n"
+          "                    2pc:crash and 3pc:crash crash the coordinator instead\n"
           "  --fail-fast       start no more seeds after a violation\n"
           "  --verbose         print every event\n\n"
           "faults:",
@@ -185,7 +186,8 @@ bool sim_options_set(struct sim_options *o, const char *name, const char *value)
     if (strcmp(name, "--signals") == 0) return parse_list(value, drill_signal_name, &o->signals);
     if (strcmp(name, "--commit") == 0) {
         o->commit = value;
-        return strcmp(value, "2pc") == 0 || strcmp(value, "3pc") == 0;
+        return strcmp(value, "2pc") == 0 || strcmp(value, "3pc") == 0 ||
+               strcmp(value, "2pc:crash") == 0 || strcmp(value, "3pc:crash") == 0;
     }
     if (strcmp(name, "--mutant") == 0) o->mutant = value;
     if (strcmp(name, "--history") == 0) o->history_path = value;
