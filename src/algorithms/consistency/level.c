@@ -67,6 +67,11 @@ bool level_is_linearizable(struct level l)
     return l.kind <= LEVEL_FOLLOWER;
 }
 
+bool level_bounds_age(struct level l)
+{
+    return l.kind == LEVEL_FOLLOWER || l.kind == LEVEL_STALE;
+}
+
 static const u8 by_strength[] = {LEVEL_LOCAL, LEVEL_STALE, LEVEL_SESSION, LEVEL_FOLLOWER, LEVEL_LEASE, LEVEL_QUORUM};
 
 static u32 rank_of(enum level_kind kind)

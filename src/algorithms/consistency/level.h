@@ -11,8 +11,8 @@ enum level_kind {
     LEVEL_QUORUM,     /* linearizable: the leader has a quorum confirm it first (ReadIndex), no lease is believed */
     LEVEL_FOLLOWER,   /* linearizable: any replica answers, when it has applied what the leader had */
     LEVEL_STALE,      /* any replica whose state is at most `ms` old, measured by its own clock */
-    LEVEL_SEQUENTIAL, /* any replica: its connection's own order, and never backwards */
-    LEVEL_SESSION,    /* the same, for whoever carries the token: over connections and nodes */
+    LEVEL_SEQUENTIAL, /* any replica: one order of all writes of a keyspace, and never backwards */
+    LEVEL_SESSION,    /* the same within each partition, for whoever carries the token: over connections and nodes */
     LEVEL_LOCAL,      /* the nearest replica, whatever it has */
     LEVEL_KINDS
 };
@@ -39,6 +39,8 @@ bool level_equal(struct level a, struct level b);
 /* Does the leader alone answer such reads? */
 bool level_is_leaders(struct level l);
 bool level_is_linearizable(struct level l);
+/* Does it bound the age of the state, although any replica may answer? `follower` and `stale:MS`. */
+bool level_bounds_age(struct level l);
 /* The level that promises a little more, or less, of those that a reader would weigh against this one: local, stale, session
  * (sequential counts as it), follower, lease, quorum. LEVEL_KINDS: there is none. */
 enum level_kind level_stronger(enum level_kind kind);

@@ -294,7 +294,7 @@ static const struct verb verbs[] = {
     {"show", "NAME", "show a keyspace and its settings", 1, 1, 0, ks_show, NULL},
     {"set", "NAME name=value...", "change settings: description, replicas, durability, level, value-bytes-max, maxmemory, policy, "
                                   "datacentres, residency, leaders, observers, max-requests, max-connections, disk-quota, weight, priority, "
-                                  "samples, history, notify, require-fence, topic, stream-node-max-entries and -bytes; for eventual keyspaces "
+                                  "pipelines, samples, history, notify, require-fence, topic, stream-node-max-entries and -bytes; for eventual keyspaces "
                                   "also conflict, read, write, sloppy", 1, 1,
      VERB_ROWS | VERB_POSTS, ks_set, &flags_risk},
     {"drop", "NAME", "delete a keyspace and all its data, or with the setting drop=keep hide it; asks for confirmation only on a terminal", 1, 1,

@@ -5,7 +5,7 @@ const struct level_words level_words[LEVEL_KINDS] = {
     [LEVEL_QUORUM] = {"all acknowledged writes; needs no clock", "1 at the leader, else 2"},
     [LEVEL_FOLLOWER] = {"all acknowledged writes, at any replica", "1; 0 at the leader"},
     [LEVEL_STALE] = {"a state at most MS old", "0; 1 if the replica is too stale"},
-    [LEVEL_SEQUENTIAL] = {"its connection's writes; monotonic reads", "0"},
+    [LEVEL_SEQUENTIAL] = {"its connection's writes; monotonic reads", "0; as lease in another partition"},
     [LEVEL_SESSION] = {"its token's writes; monotonic reads", "0"},
     [LEVEL_LOCAL] = {"the state of the nearest replica", "0"},
 };

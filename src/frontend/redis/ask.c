@@ -122,8 +122,10 @@ void redis_slot_ask(struct slot *s, struct partition *h, enum gateway_kind kind,
     struct client *c = s->client;
 
     s->ask.gateway = h->gateway;
-    s->ask.order = LIKELY(c->orders.home.part == h->id) ? &c->orders.home
-                                                        : redis_order_of(c, h->id);
+    bool has_one_partition = c->orders.home.part == h->id && !c->orders.others;
+    s->ask.order = LIKELY(has_one_partition) ? &c->orders.home : redis_order_of(c, h->id);
+    if (UNLIKELY(s->req.level.kind == LEVEL_SEQUENTIAL) && kind == GATEWAY_READ)
+        redis_order_begin_sequential(c, s->ask.order);
     s->req.kind = kind;
     s->ask.order->under_way++;
     s->req.entry = entry;

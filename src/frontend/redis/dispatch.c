@@ -27,6 +27,7 @@
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/monitor.h"
+#include "frontend/redis/pipeline_order.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/script_pubsub.h"
@@ -513,6 +514,9 @@ static void submit_to(struct partition *h, const struct call *call, const struct
     redis_calls_entry_tells(s);
     s->is_lookup = !is_write && cmd->keys.first == 1 && cmd->keys.last == 1;
     if (UNLIKELY(cmd->flags & CMD_AS_SCRIPT)) redis_script_hold(s, call, h->id);
+    if (UNLIKELY(s->req.level.kind == LEVEL_SEQUENTIAL) && !is_write &&
+        gateway_has_leader(h->gateway))
+        redis_slot_hold(s); /* a later write to another partition must not pass it */
     if (answers_briefly(call)) redis_slot_expect_short(s);
     if (UNLIKELY(c->asked_explains || c->settings.price)) redis_price_want(s);
     bool is_whole = redis_is_whole(cmd);
@@ -761,6 +765,11 @@ static const struct redis_command *find(struct client *c, str name)
     return c->found;
 }
 
+static bool may_span_partitions(const struct client *c)
+{
+    return c->orders.others || !c->keyspace->only || c->keyspace->orders_pipelines;
+}
+
 static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request_bytes)
 {
     struct redis_door *d = c->door;
@@ -785,6 +794,8 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
     }
     if (UNLIKELY(d->pause.until) && redis_pause_holds(&call)) return wait_for_room(&call);
     if (UNLIKELY(!list_is_empty(&d->backlog.queues)) && backlog_pauses(c, call.command))
+        return wait_for_room(&call);
+    if (UNLIKELY(may_span_partitions(c)) && c->queue.count && redis_pipeline_must_wait(&call))
         return wait_for_room(&call);
     c->last_command = call.command->run ? cmd->name : call.command->name;
     if (UNLIKELY(c->keyspace->checks_commands || call.has_user_quota || c->admission.seat))

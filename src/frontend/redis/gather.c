@@ -196,6 +196,7 @@ static void ask_partition(struct gather *g, struct gather_ask *a, struct partiti
     a->order->under_way++;
     a->req.kind = g->rule->kind;
     a->req.level = g->slot->req.level;
+    a->order->order.needs_sync |= a->req.level.kind == LEVEL_SEQUENTIAL && c->orders.others;
     a->req.copies = g->slot->req.copies;
     if (g->targets && g->targets[g->asked - 1].entry)
         a->req.entry = rcbuf_ref(g->targets[g->asked - 1].entry);

@@ -10,6 +10,7 @@ enum { BUCKETS = 16 };
 struct order_table {
     struct client_order *buckets[BUCKETS];
     u32 count;
+    u64 synced_part; /* of the latest `sequential` read; 0: another partition was used since */
 };
 
 static struct client_order **bucket_of(struct order_table *o, u64 part)
@@ -41,6 +42,8 @@ static void forget_idle(struct client *c)
 
 struct client_order *redis_order_of(struct client *c, u64 part)
 {
+    if (c->orders.others && c->orders.others->synced_part != part)
+        c->orders.others->synced_part = 0;
     if (LIKELY(c->orders.home.part == part) || MUTANT(one_order_for_all_partitions))
         return &c->orders.home;
     if (c->orders.home.part == 0) {
@@ -60,6 +63,15 @@ struct client_order *redis_order_of(struct client *c, u64 part)
     *first = order;
     c->orders.others->count++;
     return order;
+}
+
+void redis_order_begin_sequential(struct client *c, struct client_order *order)
+{
+    struct order_table *o = c->orders.others;
+
+    if (!o || o->synced_part == order->part) return;
+    order->order.needs_sync = true; /* until such a read succeeds */
+    o->synced_part = order->part;
 }
 
 u32 redis_orders_written(struct client *c, struct client_order **out, u32 max)

@@ -23,6 +23,10 @@ struct client_orders {
 
 /* The connection's order in this partition; it stays where it is while something is under way. */
 struct client_order *redis_order_of(struct client *c, u64 part);
+/* Before a `sequential` read. The leader must serve it unless the connection has used only this
+ * partition since its previous such read here. This leading synchronisation makes the orders of the
+ * partitions compose (Lev-Ari et al. 2017, "Composing ordered sequential consistency"). */
+void redis_order_begin_sequential(struct client *c, struct client_order *order);
 /* Partitions in which the connection has seen or made something, where it still knows all of that. */
 u32 redis_orders_seen(struct client *c, struct client_order **out, u32 max);
 /* Another connection had seen more than is told here, and then this. */

@@ -24,7 +24,9 @@ static void put_copies(const struct slot *s, const struct cost *cost, struct res
     const char *which = s->is_write ? "w" : "r";
 
     resp_bulk_text(w, "asked");
-    if (!asked && !s->is_write && !level_is_leaders(s->req.level))
+    if (!asked && !s->is_write && level_bounds_age(s->req.level))
+        snprintf(text, sizeof text, "r overlapping w");
+    else if (!asked && !s->is_write && !level_is_leaders(s->req.level))
         snprintf(text, sizeof text, "r=1");
     else if (!asked)
         snprintf(text, sizeof text, "%s of the keyspace", which);

@@ -32,6 +32,7 @@ static const char *const auth_words[] = {"optional", "required", NULL};
 static const char *const residency_words[] = {"none", "stored", "strict", NULL};
 static const char *const subjects_words[] = {"none", "hashtag", NULL};
 static const char *const priority_words[] = {"auto", "normal", "high", NULL};
+static const char *const pipelines_words[] = {"parallel", "ordered", NULL};
 static const char *const paused_words[] = {"no", "yes", NULL};
 static const char *const drop_words[] = {"unset", "erase", "keep", NULL};
 static const char *const anonymous_words[] = {"inherited", "local", NULL};
@@ -94,6 +95,7 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_DISK_QUOTA] = {"disk-quota", 0, INT64_MAX, 0, NULL, false, false, false, 4, true},
     [CORE_WEIGHT] = {"weight", 1, CORE_WEIGHT_MAX, CORE_WEIGHT_DEFAULT, NULL, false, false, false, 4, false},
     [CORE_PRIORITY] = {"priority", 0, CORE_PRIORITY_HIGH, CORE_PRIORITY_AUTO, priority_words, false, false, false, 4, false},
+    [CORE_PIPELINES] = {"pipelines", 0, 1, 0, pipelines_words, false, false, false, 4, false},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 
@@ -419,11 +421,14 @@ bool core_resolve_keyspace_setting(enum core_keyspace_setting s, str text, u64 *
 
 u32 core_reads(const struct core_keyspace *k)
 {
-    u64 reads = k->settings[CORE_READ];
+    u64 replicas = k->settings[CORE_REPLICAS], reads = k->settings[CORE_READ];
+    u64 writes = k->settings[CORE_WRITE] ? k->settings[CORE_WRITE] : replicas / 2 + 1;
     struct level l;
 
-    if (level_from_u64(k->settings[CORE_LEVEL], &l) && !level_is_leaders(l)) return 1;
-    return (u32)(reads ? reads : k->settings[CORE_REPLICAS] / 2 + 1);
+    if (!level_from_u64(k->settings[CORE_LEVEL], &l) || level_is_leaders(l))
+        return (u32)(reads ? reads : replicas / 2 + 1);
+    if (!level_bounds_age(l)) return 1;
+    return (u32)(k->settings[CORE_SLOPPY] ? replicas : replicas - u64_min(writes, replicas) + 1);
 }
 
 bool core_quorums_overlap(const struct core_keyspace *k)

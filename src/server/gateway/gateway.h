@@ -44,8 +44,9 @@ struct gateway_order {
     u64 waits_in;   /* the gateway's pass in which one of its requests could not be sent */
     u32 connection; /* its number in requests to the leader; 0: none yet */
     u16 submitted;  /* requests so far; the count wraps far beyond the depth of a pipeline */
-    bool near_here; /* all of those at this node's own */
-    bool lost;      /* what it has seen before is not known: its next such read is the leader's */
+    bool near_here : 1; /* all of those at this node's own */
+    bool lost : 1; /* what it has seen before is not known: its next such read is the leader's */
+    bool needs_sync : 1; /* it has used other partitions since: likewise for a `sequential` read */
     /* copies.c: reads on which replicas agree, all others, and who waits for the other kind */
     u32 looks, changes;
     u32 least_copies; /* that one of its writes had when it was answered; 0: there was none */

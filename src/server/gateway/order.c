@@ -51,6 +51,9 @@ bool gateway_may_go_near(struct gateway *g, const struct gateway_request *r)
 {
     if (r->kind != GATEWAY_READ || level_is_leaders(r->level) || r->to_leader || r->keeps) return false;
     if (level_has_memory(r->level) && r->order && r->order->lost && !MUTANT(lost_order_trusted)) return false;
+    if (r->level.kind == LEVEL_SEQUENTIAL && r->order && r->order->needs_sync &&
+        !MUTANT(sequential_read_skips_sync))
+        return false;
     return level_is_orderless(r->level) || !gateway_order_pending(g, r);
 }
 
@@ -122,5 +125,7 @@ void gateway_order_note_seen(struct gateway_request *r, u64 hlc)
 {
     if (!r->order) return;
     r->order->seen_hlc = u64_max(r->order->seen_hlc, hlc);
+    if (r->level.kind == LEVEL_SEQUENTIAL && r->kind == GATEWAY_READ && hlc && !r->at)
+        r->order->needs_sync = false;
     if (gateway_is_write(r) || !level_is_orderless(r->level)) r->order->lost = false; /* else it may be older than what was lost */
 }

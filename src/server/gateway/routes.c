@@ -104,6 +104,7 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     k->name = from->name;
     k->fence = from->settings[CORE_FENCE];
     k->quota = routes_quota_of(from);
+    k->orders_pipelines = from->settings[CORE_PIPELINES];
     k->is_mvcc = from->settings[CORE_MODEL] == CORE_MODEL_ETCD;
     u64 defaults[CORE_KEYSPACE_SETTINGS], bytes_max = from->settings[CORE_VALUE_BYTES_MAX];
     core_keyspace_settings_default(defaults);

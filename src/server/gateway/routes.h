@@ -50,6 +50,7 @@ struct keyspace_routes {
     bool has_origin, origin_is_restored; /* the second: no operator has confirmed it yet */
     bool has_link;                       /* it is a mirror or a cache of another cluster */
     bool has_residency, has_subjects;    /* by its settings */
+    bool orders_pipelines;               /* pipelines=ordered */
     bool is_guarded;                     /* by a restore */
     u32 policies;                        /* a bit for each, as the frontend numbers them */
     /* Unions of the fields above, so that a request to an ordinary keyspace tests one flag. */

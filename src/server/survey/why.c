@@ -103,8 +103,8 @@ static const char *works(const struct why *y, const struct look_group *g)
     if (look_serves(g)) return y->fails_elsewhere ? "what needs only these groups" : "everything";
     if (!g->has_state)
         return "nothing: no reachable replica has loaded readable data since it started";
-    return "reads AT local; AT stale:MS for MS after the quorum was lost; AT sequential and "
-           "session if a reachable replica is recent enough.\n"
+    return "reads AT local; AT stale:MS for MS after the quorum was lost; AT session, and "
+           "sequential within one partition, if a reachable replica is recent enough.\n"
            "           Writes and linearizable reads are refused (-NOQUORUM) and have no effect";
 }
 

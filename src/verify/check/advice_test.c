@@ -45,7 +45,7 @@ static struct op op_of(const struct step *s, struct level level)
                        .outcome = HISTORY_OK,
                        .level = is_read ? level : (struct level){0},
                        .session = has_token ? "token" : NULL,
-                       .part = s->key};
+                       .part = level.kind == LEVEL_SEQUENTIAL ? "keyspace" : s->key};
 }
 
 static bool is_accepted(const struct step *steps, enum level_kind kind)

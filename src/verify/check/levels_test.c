@@ -108,6 +108,9 @@ TEST(sequential, rejects_orders_that_contradict_each_other)
     /* Two keys, independent reads of independent writes. */
     REJECTS(check_sequential, SET_OF("v", "x", "1", 0, 9), SET_OF("w", "y", "1", 0, 9), GET_OF("a", "x", "1", 10, 11),
             GET_OF("a", "y", NULL, 12, 13), GET_OF("b", "y", "1", 10, 11), GET_OF("b", "x", NULL, 12, 13));
+    /* Store buffering: each writes one key, and then misses the other's write. */
+    REJECTS(check_sequential, SET_OF("a", "x", "1", 0, 9), SET_OF("b", "y", "1", 0, 9), GET_OF("a", "y", NULL, 10, 11),
+            GET_OF("b", "x", NULL, 10, 11));
     /* A linearizable read fixed the order of two writes that overlapped. */
     REJECTS(check_sequential, SET_OF("v", "x", "1", 0, 9), SET_OF("w", "x", "2", 0, OPEN), GET(7, "1", 10, 11),
             {7, HISTORY_GET, "x", NULL, NULL, "1", 20, 21, HISTORY_OK, {0}, NULL, "p"},

@@ -7,6 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import guarantees
 from lib.cluster import DIE_WITH_PARENT, LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster, binary
 from lib.proxy import Proxies, isolate
 from lib.report import WATCHDOG, aim, expect, run_cases, wait_until
@@ -221,6 +222,7 @@ CASES = [
     ("who is named is asked alone", who_is_named_is_asked_alone),
     ("metrics count by keyspace and level", metrics_count_by_keyspace_and_level),
     ("explain says what a client can see", explain_says_what_a_client_can_see),
+    *guarantees.CASES,
 ]
 
 

@@ -52,6 +52,7 @@ KEYSPACE_VALUES = {
     "disk-quota": "1gb",
     "weight": "50 300",
     "priority": "high normal",
+    "pipelines": "ordered",
     "description": "a&b=ü%41+ 007 none",
     "datacentres": DATACENTRE,
     "leaders": DATACENTRE,

@@ -60,6 +60,8 @@ EXISTING = [
              "S3: quotas answer SlowDown, and boto3 gets through"),
     Existing("max-connections", "tests/traffic/quotas/run.py",
              "Redis: connections count towards their keyspace and user"),
+    Existing("pipelines", "tests/engines/consistency/guarantees.py",
+             "ordered pipelines keep their order over eight partitions, through a kill"),
     Existing("weight priority", "tests/traffic/test_weights.py",
              "test_weight_divides_a_busy_node_and_priority_buys_no_share"),
     Existing("observers", "tests/traffic/regions/run.py",

@@ -82,6 +82,27 @@ u32 call_count_having(const struct call *k)
     return count;
 }
 
+/* So many replicas include one of each write quorum. A sloppy quorum may have a single member. */
+static u32 overlapping_readers(const struct copies *c)
+{
+    u32 voters = replica_set_voters(&c->set);
+
+    return c->is_sloppy ? voters : voters - (u32)u64_min(c->writes, voters) + 1;
+}
+
+/* The level needs a proof that the replicas lack no acknowledged write. */
+static bool needs_quorum(struct level l) { return level_is_leaders(l) || level_bounds_age(l); }
+
+/* Has the request seen every write that was acknowledged before it began? */
+static bool is_fresh(const struct call *k)
+{
+    const struct copies *c = k->copies;
+
+    if (k->client->kind != GATEWAY_READ || k->is_local || c->is_sloppy) return false;
+    return k->want >= overlapping_readers(c) &&
+           (k->want > 1 || (!k->client->copies && needs_quorum(k->client->level)));
+}
+
 /* What the client is told of who has it, and WAIT later. */
 static void note_copies(struct call *k)
 {
@@ -93,6 +114,7 @@ static void note_copies(struct call *k)
     for (u32 i = 0; i < k->other_count; i++)
         standins += k->others[i].has && k->others[i].at->member.stands_in;
     k->cost.standins = (u8)standins;
+    k->cost.stale_us = is_fresh(k) ? 0 : COST_UNKNOWN;
     k->cost.copies_of = (u8)replica_set_voters(&k->copies->set);
     if (k->client->kind != GATEWAY_WRITE || !having) return;
     if (having < k->copies->writes) k->copies->weak_write_at = k->copies->set.front->self->now;
@@ -202,13 +224,24 @@ static u32 wanted(const struct copies *c, u8 copies)
                                            : copies;
 }
 
-/* How many must agree: of a level that any replica may answer, none besides the one that does. */
+/* No replica knows its own age, so a bound on the age needs a quorum that overlaps the writes'.
+ * If every write is on all replicas, copies_readers says whether one may answer alone. */
+static u32 fresh_readers(const struct copies *c)
+{
+    u32 readers = overlapping_readers(c);
+
+    if (MUTANT(ring_ignores_stale_bound)) return 1;
+    return readers > 1 ? readers : (u32)u64_min(copies_readers(c), 2);
+}
+
+/* How many must agree: at a level that promises no age, none besides the one that answers. */
 static u32 readers_of(const struct copies *c, const struct gateway_request *r)
 {
     if (r->copies) return wanted(c, r->copies);
-    if (r->kind != GATEWAY_READ || !level_is_leaders(r->level) ||
+    if (r->kind != GATEWAY_READ || !needs_quorum(r->level) ||
         entry_op(rcbuf_str(r->entry)) != ENTRY_COMMAND || MUTANT(ring_reads_one_replica))
         return 1;
+    if (level_bounds_age(r->level)) return fresh_readers(c);
     return r->level.kind == LEVEL_QUORUM ? c->set.majority : copies_readers(c);
 }
 
@@ -306,7 +339,7 @@ static bool has_new_disk(const struct gateway *g, const struct core_member *m)
 
 bool copies_doubts_only_replica(const struct copies *c, const struct gateway_request *r)
 {
-    if (c->set.majority > 1 || r->kind != GATEWAY_READ || !level_is_leaders(r->level) ||
+    if (c->set.majority > 1 || r->kind != GATEWAY_READ || !needs_quorum(r->level) ||
         entry_op(rcbuf_str(r->entry)) != ENTRY_COMMAND)
         return false;
     const struct core *map = map_newest(c->set.front->map);

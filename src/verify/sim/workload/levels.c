@@ -1,7 +1,10 @@
 /* Registers read at every level, in the default keyspace on keys of one slot, which share one log, and in those that the operator
  * makes, splits and merges. A connection is a session; one that
  * ends hands what it has seen to the next by its token, to whichever node that goes, or begins a session of its own. Several
- * commands go out at once: a connection's order holds over replicas that answer at different times. */
+ * commands go out at once: a connection's order holds over replicas that answer at different times.
+ *
+ * The operator's keyspaces have further keys, which are read only at `sequential`. They form one part of the history, so the
+ * checker looks for a single order across their partitions. */
 #include "verify/sim/workload/table.h"
 
 #include "verify/sim/churn.h"
@@ -18,6 +21,7 @@ struct levels {
     u32 token;       /* what the session had seen when it was last asked; HISTORY_NULL: nothing */
     u32 under_way;
     bool unsaved;    /* the session has seen more than its token says */
+    bool is_sequential; /* this turn uses the keys that are read only at that level */
     bool taken;      /* the token was given to this connection */
 };
 
@@ -36,6 +40,7 @@ static struct level any_level(struct client *c)
 {
     struct level l = {.kind = (u8)prng_below(&c->chance, LEVEL_KINDS)};
 
+    if (state_of(c)->is_sequential) l.kind = LEVEL_SEQUENTIAL;
     if (l.kind == LEVEL_STALE) l.ms = (u32)prng_between(&c->chance, 20, 2000);
     return l;
 }
@@ -46,6 +51,7 @@ static u32 operation(struct client *c, enum history_op op, u32 key, u32 value)
 
     history_set_session(client_history(c), place, state_of(c)->session);
     if (!c->db) history_set_part(client_history(c), place, client_key(c, "{l}"));
+    if (state_of(c)->is_sequential) history_set_part(client_history(c), place, client_key(c, "k%u:s", c->db));
     state_of(c)->under_way++;
     state_of(c)->unsaved = true;
     return place;
@@ -81,6 +87,7 @@ static u32 choose_db(struct client *c)
 static u32 any_key(struct client *c)
 {
     unsigned long long number = prng_below(&c->chance, KEYS);
+    if (state_of(c)->is_sequential) return client_key(c, "k%u:s%llu", c->db, number);
     return c->db ? client_key(c, "k%u:l%llu", c->db, number) : client_key(c, "{l}:%llu", number);
 }
 
@@ -98,6 +105,7 @@ static void turn(struct client *c)
         client_hang_up(c);
         return;
     }
+    s->is_sequential = c->db && chance_one_in(&c->chance, 2);
     for (u32 depth = (u32)prng_between(&c->chance, 1, DEPTH_MAX); depth > 0; depth--) {
         u32 key = any_key(c);
         if (chance_one_in(&c->chance, 3))
