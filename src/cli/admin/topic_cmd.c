@@ -122,10 +122,22 @@ static int topic_list(struct verb_call *call)
 
 /* ---- describe ---- */
 
+static void holder_cell(struct table *t, const struct json *j, u32 partition)
+{
+    str holder = json_get_str(j, partition, "held-by");
+    str group = json_get_str(j, partition, "slowest-group");
+    struct buf text = {0};
+
+    buf_append_str(&text, holder.len ? holder : STR("? (no leader answers)"));
+    if (str_equal(holder, STR("group")) && group.len) buf_printf(&text, " %.*s", STR_ARG(group));
+    table_str(t, buf_str(&text));
+    buf_done(&text);
+}
+
 static void print_summary(const struct json *j, u32 topic)
 {
-    static const char *const fields[] = {"name",     "topic-id",    "partitions",
-                                         "replicas", "datacentres", "residency"};
+    static const char *const fields[] = {"name",        "topic-id",  "partitions", "replicas",
+                                         "datacentres", "residency", "retain-for"};
     u32 settings = json_get(j, topic, "settings");
     struct buf retention = {0};
 
@@ -167,8 +179,7 @@ static void print_partitions(const struct json *j, u32 all)
         number_cell(&t, j, p, "start");
         number_cell(&t, j, p, "end");
         bytes_cell(&t, j, p);
-        table_str(&t, json_get(j, p, "held-by") ? json_get_str(j, p, "held-by")
-                                                : STR("? (no leader answers)"));
+        holder_cell(&t, j, p);
     }
     printf("\n");
     table_print(&t, "", stdout);
@@ -300,7 +311,7 @@ static int topic_defaults(struct verb_call *call)
 static const struct verb verbs[] = {
     {"create", "NAME [name=value...]",
      "create a topic; settings: partitions=N, replicas=N, retention=TIME, durability=memory, "
-     "datacentres=LIST, residency=stored or strict, and "
+     "datacentres=LIST, residency=stored or strict, retain-for=GROUPS, and "
      "Kafka's topic settings, "
      "such as retention.bytes=10gb or cleanup.policy=compact",
      1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_create, &flags_risk},

@@ -186,15 +186,16 @@ static void append_plan(struct buf *body, const struct topic_plan *plan)
     }
 }
 
-static const char *const placement[] = {"datacentres", "residency"};
+static const char *const protections[] = {"datacentres", "residency", "retain-for"};
+
+static bool append_member(struct buf *body, const struct json *j, u32 k, const char *name)
+{
+    return !json_get(j, k, name) || append_parameter(body, str_of(name), json_get_str(j, k, name));
+}
 
 static bool append_placement(struct buf *body, const struct json *j, u32 k)
 {
-    for (u32 i = 0; i < ARRAY_LEN(placement); i++)
-        if (json_get(j, k, placement[i]) &&
-            !append_parameter(body, str_of(placement[i]), json_get_str(j, k, placement[i])))
-            return false;
-    return true;
+    return append_member(body, j, k, "datacentres") && append_member(body, j, k, "residency");
 }
 
 bool restore_topic_create(const struct restore_target *t, const struct json *manifest, u32 k)
@@ -210,6 +211,7 @@ bool restore_topic_create(const struct restore_target *t, const struct json *man
                     (backup_flags(call)->as ||
                      append_parameter(&body, STR("topic-id"), json_get_str(j, k, "topic-id"))) &&
                     (backup_flags(call)->one_node || append_placement(&body, j, k)) &&
+                    append_member(&body, j, k, "retain-for") &&
                     append_parameter(&body, STR("partitions"), json_get_str(j, k, "groups"));
     if (!is_valid) call_fail(call, "CORRUPT", "the manifest describes an invalid topic");
     if (is_valid && json_get(j, k, "row")) plan.inherited = ~row.topic_config.is_set;
@@ -229,13 +231,13 @@ bool restore_topic_alter(const struct restore_target *t, const struct json *mani
     char path[CORE_NAME_BYTES_MAX + 16];
     struct buf body = {0};
 
-    for (u32 i = 0; i < ARRAY_LEN(placement) && !call->accept_risk; i++) {
-        str wanted = json_get_str(manifest, k, placement[i]);
-        if (wanted.len && !str_equal(wanted, json_get_str(&call->answer, there, placement[i])))
+    for (u32 i = 0; i < ARRAY_LEN(protections) && !call->accept_risk; i++) {
+        str wanted = json_get_str(manifest, k, protections[i]);
+        if (wanted.len && !str_equal(wanted, json_get_str(&call->answer, there, protections[i])))
             return !call_fail(
                 call, "REFUSED",
                 "%.*s exists without the backup's %s=%.*s: set that, or pass --accept-risk",
-                STR_ARG(t->name), placement[i], STR_ARG(wanted));
+                STR_ARG(t->name), protections[i], STR_ARG(wanted));
     }
     if (json_get_u64(&call->answer, there, "groups") < partitions)
         buf_printf(&body, "partitions=%lu", partitions);

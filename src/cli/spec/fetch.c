@@ -134,6 +134,8 @@ static void take_topics(const struct json *j, struct spec *out)
             (void)spec_add_field(out, o, STR("datacentres"), json_get_str(j, t, "datacentres"));
         if (json_get(j, t, "residency"))
             (void)spec_add_field(out, o, STR("residency"), json_get_str(j, t, "residency"));
+        if (json_get(j, t, "retain-for"))
+            (void)spec_add_field(out, o, STR("retain-for"), json_get_str(j, t, "retain-for"));
         take_topic_settings(j, t, out, o);
     }
 }

@@ -34,6 +34,10 @@ static bool take_field(struct planner *p, const struct spec_object *o, const str
         *(spec_field_is(f, "residency") ? &out->residency : &out->datacentres) = f->value;
         return true;
     }
+    if (o->id.kind == SPEC_TOPIC && spec_field_is(f, "retain-for")) {
+        out->retain_for = f->value;
+        return true;
+    }
     if (admin_take_topic_setting(scope_of(o), &setting, out, &p->reason)) return true;
     (void)plan_fail(p, o, f->line, "%.*s", STR_ARG(buf_str(&p->reason)));
     buf_clear(&p->reason);
@@ -114,8 +118,14 @@ static void add_step(struct planner *p, const struct spec_object *o,
     datacentres = datacentres.len ? plan_printf(p, "%.*s", STR_ARG(datacentres)) : STR("none");
     if (str_equal(change->datacentres, datacentres)) change->datacentres = STR("");
     if (str_equal(change->residency, residency)) change->residency = STR("");
-    if (!creates && !change->partitions && !change->datacentres.len && !change->residency.len &&
-        !change->replicas && !(set.is_set | change->unset))
+    str groups = now->texts[CORE_RETAIN_FOR];
+    groups = groups.len ? plan_printf(p, "%.*s", STR_ARG(groups)) : STR("none");
+    if (now->texts[CORE_RETAIN_FOR].len &&
+        !plan_is_stated(p, o, (struct spec_change){STR("retain-for"), groups, STR("none")}))
+        return;
+    if (str_equal(change->retain_for, groups)) change->retain_for = STR("");
+    if (!creates && !change->retain_for.len && !change->partitions && !change->datacentres.len &&
+        !change->residency.len && !change->replicas && !(set.is_set | change->unset))
         return;
     (void)step_begin(p, o, creates ? SPEC_CREATE : SPEC_CHANGE);
     if (creates) form_put(&body, STR("name"), o->id.name);
@@ -124,6 +134,7 @@ static void add_step(struct planner *p, const struct spec_object *o,
     put_count(p, &body, STR("replicas"), now->settings[CORE_REPLICAS], change->replicas);
     put_text(p, &body, STR("datacentres"), datacentres, change->datacentres);
     put_text(p, &body, STR("residency"), residency, change->residency);
+    put_text(p, &body, STR("retain-for"), groups, change->retain_for);
     u32 params = 3;
     for (enum core_topic_setting s = 0; s < CORE_TOPIC_SETTINGS; s++) {
         if (!((set.is_set | change->unset) & CORE_TOPIC_BIT(s))) continue;

@@ -120,6 +120,8 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
         char id[CORE_TOPIC_ID_TEXT_BYTES];
         core_topic_id_print(k->topic_id.bytes, id);
         json_put_text(out, &first, "topic-id", str_of(id));
+        if (k->texts[CORE_RETAIN_FOR].len)
+            json_put_text(out, &first, "retain-for", k->texts[CORE_RETAIN_FOR]);
         json_put_name(out, &first, "settings");
         put_settings(out, map, k);
         put_replication(out, &first, map, k);

@@ -144,6 +144,7 @@ static bool make_with_parameters(struct admin_request *r, const struct core *map
 {
     change->datacentres = admin_param(r->params, "datacentres");
     change->residency = admin_param(r->params, "residency");
+    change->retain_for = admin_param(r->params, "retain-for");
     change->accepts_risk = admin_is_yes(r, "accept-risk");
     return take_count(r, "partitions", &change->partitions) &&
            take_count(r, "replicas", &change->replicas) &&

@@ -6,6 +6,7 @@
 #include "base/search.h"
 #include "model/coordinator/reply.h"
 #include "model/coordinator/transaction.h"
+#include "model/core/retain_for.h"
 
 static struct buf *begin(struct admin_reply *reply, const struct core *map, bool *first)
 {
@@ -81,6 +82,8 @@ static void put_summary(struct buf *out, bool *first, const struct core *map,
     json_put_number(out, first, "led", led);
     json_put_number(out, first, "replicas", topic->settings[CORE_REPLICAS]);
     admin_put_topic_placement(out, first, topic);
+    if (topic->texts[CORE_RETAIN_FOR].len)
+        json_put_text(out, first, "retain-for", topic->texts[CORE_RETAIN_FOR]);
     put_settings(out, first, "settings", map, topic, topic->topic_config.is_set);
 }
 
@@ -134,8 +137,17 @@ static const struct partition_report *report_of(const struct topic_report *repor
                : NULL;
 }
 
-static void put_partition(struct buf *out, const struct core_part *p,
-                          const struct partition_report *report)
+/* Both members are left out until the partition has a report about the present groups. */
+static void put_finished(struct buf *out, bool *first, const struct core_keyspace *topic,
+                         const struct topic_finished *finished)
+{
+    if (!finished->groups || finished->groups != core_retain_for_hash(topic)) return;
+    json_put_number(out, first, "finished", finished->offset);
+    json_put_text(out, first, "slowest-group", core_retain_for_group(topic, finished->slowest));
+}
+
+static void put_partition(struct buf *out, const struct core_keyspace *topic,
+                          const struct core_part *p, const struct partition_report *report)
 {
     u32 nodes[CORE_MEMBERS_MAX], count = core_topic_replica_nodes(p, nodes);
     bool first;
@@ -160,6 +172,7 @@ static void put_partition(struct buf *out, const struct core_part *p,
         if (report->stats.oldest_timestamp >= 0)
             json_put_number(out, &first, "oldest-ms", (u64)report->stats.oldest_timestamp);
         json_put_text(out, &first, "held-by", str_of(topic_holder_name(report->stats.holder)));
+        put_finished(out, &first, topic, &report->stats.finished);
     }
     buf_append_u8(out, '}');
 }
@@ -245,7 +258,7 @@ void admin_put_topic_report(struct admin_reply *reply, const struct core *map,
     buf_append_u8(out, '}');
     begin_array(out, &first, "partitions");
     for (u32 i = 0; i < topic->part_count; i++)
-        put_partition(out, topic->parts[i], report_of(report, i));
+        put_partition(out, topic, topic->parts[i], report_of(report, i));
     buf_append_u8(out, ']');
     begin_array(out, &first, "consumers");
     while (coordinator_listed_next(&consumers, &group)) put_consumer(out, &group, report);

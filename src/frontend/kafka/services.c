@@ -111,5 +111,6 @@ const struct kafka_service *const kafka_services[] = {
     &kafka_groups_service,
     &kafka_transactions_service,
     &kafka_share_service,
+    &kafka_finished_service,
     NULL,
 };

@@ -125,6 +125,7 @@ enum core_text_setting {
     CORE_DATACENTRES, /* this and the next two: regions.h */
     CORE_LEADERS,
     CORE_OBSERVERS,
+    CORE_RETAIN_FOR, /* of a topic, from level 4: retain_for.h */
     CORE_TEXT_SETTINGS
 };
 

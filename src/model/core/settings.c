@@ -99,11 +99,14 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 
+/* Only the command TOPIC sets the texts from CORE_RETAIN_FOR on. */
+#define KEYSPACE_TEXTS CORE_RETAIN_FOR
+
 static const struct text_setting {
     const char *name;
     u8 since; /* the cluster's level that brought it */
     bool is_list; /* `none` is the empty one */
-} text_settings[CORE_TEXT_SETTINGS] = {
+} text_settings[KEYSPACE_TEXTS] = {
     [CORE_DESCRIPTION] = {"description", 3, false},
     [CORE_DATACENTRES] = {"datacentres", 3, true},
     [CORE_LEADERS] = {"leaders", 3, true},
@@ -320,7 +323,7 @@ static bool take_row(struct core_call *call, const struct setting *table, u32 co
 {
     char name[40], value[40], may[512];
 
-    for (u32 i = 0; texts && i < CORE_TEXT_SETTINGS; i++)
+    for (u32 i = 0; texts && i < KEYSPACE_TEXTS; i++)
         if (str_equal(row->name, str_of(text_settings[i].name)))
             return take_text(call, &text_settings[i], row->value, &texts[i]);
     plain(row->name, name, sizeof name);
@@ -352,7 +355,7 @@ static bool take_row(struct core_call *call, const struct setting *table, u32 co
     u32 level = CORE_WORDING(call, 2, call->core->cluster.version);
     for (u32 i = 0; i < count; i++)
         if (table[i].since <= level) add_word(may, sizeof may, ", ", table[i].name);
-    for (u32 i = 0; texts && i < CORE_TEXT_SETTINGS; i++)
+    for (u32 i = 0; texts && i < KEYSPACE_TEXTS; i++)
         if (text_settings[i].since <= level) add_word(may, sizeof may, ", ", text_settings[i].name);
     core_refuse(call, CORE_INVALID, "there is no setting %s here; there are: %s", name, may);
     return false;
@@ -400,7 +403,7 @@ static bool model_allows(struct core_call *call, const u64 values[CORE_KEYSPACE_
     for (u32 s = 0; s < CORE_KEYSPACE_SETTINGS; s++)
         if (values[s] != keyspace_settings[s].normal && !core_model_has_setting(model, s))
             invalid = keyspace_settings[s].name;
-    for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++)
+    for (u32 s = 0; s < KEYSPACE_TEXTS; s++)
         if (texts[s].len && !(model->texts & BIT(s))) invalid = text_settings[s].name;
     if (invalid)
         core_refuse(call, CORE_INVALID, "a keyspace with model=%s has no setting %s", model->name, invalid);
@@ -490,7 +493,7 @@ const char *core_keyspace_setting_name(enum core_keyspace_setting s)
 const char *core_text_setting_name(enum core_text_setting s)
 {
     assert(s < CORE_TEXT_SETTINGS);
-    return text_settings[s].name;
+    return s == CORE_RETAIN_FOR ? "retain-for" : text_settings[s].name;
 }
 
 void core_keyspace_setting_print(enum core_keyspace_setting s, u64 value, struct buf *out)

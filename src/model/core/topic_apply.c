@@ -1,15 +1,16 @@
 /* The command TOPIC: its body, and what it does to the map (docs/formats/core.md).
  *
  *     body := action:u8 | len:u8 name | id:16 | partitions:u32 | replicas:u32 | if_changed:u64 |
- *             unset:u64 | set:config | placement | assignment, up to the end
+ *             unset:u64 | set:config | placement | groups | assignment, up to the end
  *     placement := accepts_risk:u8 | len:u8 datacentres | len:u8 residency, if action has bit 7
+ *     groups := len:u8 retain_for, if action has bit 6
  *
  * CREATE_ON_USE and CREATE_COORDINATOR end after the name. */
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "model/core/topics_internal.h"
 
-enum { HAS_PLACEMENT = 0x80 };
+enum { HAS_GROUPS = 0x40, HAS_PLACEMENT = 0x80 };
 
 /* ---- bytes ---- */
 
@@ -28,7 +29,8 @@ void core_topic_command(const struct core_topic_change *change, struct buf *body
 {
     assert(change->name.len <= CORE_NAME_BYTES_MAX);
     buf_clear(body);
-    buf_append_u8(body, change->action | (has_placement(change) ? HAS_PLACEMENT : 0));
+    buf_append_u8(body, change->action | (has_placement(change) ? HAS_PLACEMENT : 0) |
+                            (change->retain_for.len ? HAS_GROUPS : 0));
     buf_append_u8(body, (u8)change->name.len);
     buf_append_str(body, change->name);
     if (!has_only_name(change->action)) {
@@ -45,6 +47,10 @@ void core_topic_command(const struct core_topic_change *change, struct buf *body
             buf_append_u8(body, (u8)change->residency.len);
             buf_append_str(body, change->residency);
         }
+        if (change->retain_for.len) {
+            buf_append_u8(body, (u8)change->retain_for.len);
+            buf_append_str(body, change->retain_for);
+        }
         buf_append_str(body, change->assignment);
     }
     *out = (struct core_command){.op = CORE_TOPIC, .key = buf_str(body)};
@@ -55,10 +61,10 @@ err core_topic_change_decode(str body, struct core_topic_change *out)
     struct reader r = reader_of(body);
     u8 action = reader_u8(&r);
 
-    *out = (struct core_topic_change){.action = action & (HAS_PLACEMENT - 1)};
+    *out = (struct core_topic_change){.action = action & (HAS_GROUPS - 1)};
     out->name = reader_str(&r, reader_u8(&r));
     if (out->action == 0 || out->action >= CORE_TOPIC_ACTIONS_END) return ERR_MALFORMED;
-    if (has_only_name(out->action)) return action & HAS_PLACEMENT ? ERR_MALFORMED : reader_end(&r);
+    if (has_only_name(out->action)) return action != out->action ? ERR_MALFORMED : reader_end(&r);
     str id = reader_str(&r, sizeof out->id.bytes);
     mem_copy(out->id.bytes, id.at, id.len);
     out->partitions = reader_u32(&r);
@@ -71,6 +77,10 @@ err core_topic_change_decode(str body, struct core_topic_change *out)
         out->datacentres = reader_str(&r, reader_u8(&r));
         out->residency = reader_str(&r, reader_u8(&r));
         if (!has_placement(out)) return ERR_MALFORMED;
+    }
+    if (action & HAS_GROUPS) {
+        out->retain_for = reader_str(&r, reader_u8(&r));
+        if (!out->retain_for.len) return ERR_MALFORMED;
     }
     out->assignment = reader_str(&r, reader_left(&r));
     return reader_end(&r);
@@ -197,10 +207,13 @@ void core_topic_preview(const struct core *c, const struct core_topic_change *cr
 static void save(struct core_call *call, struct core_keyspace *k, str assignment,
                  const struct topic_decision *d)
 {
-    str datacentres = str_copy(d->datacentres); /* may be the old text */
+    str datacentres = str_copy(d->datacentres); /* both may be the old texts */
+    str retain_for = str_copy(d->retain_for);
 
     str_free(&k->texts[CORE_DATACENTRES]);
     k->texts[CORE_DATACENTRES] = datacentres;
+    str_free(&k->texts[CORE_RETAIN_FOR]);
+    k->texts[CORE_RETAIN_FOR] = retain_for;
     core_save_keyspace(call, k);
     add_partitions(call, k, assignment, d);
     buf_append_u32(&call->result, k->id);
@@ -228,6 +241,7 @@ struct core_keyspace *core_copy_topic(struct core_call *call, const struct core_
                                .replicas = (u32)k->settings[CORE_REPLICAS],
                                .config = k->topic_config,
                                .datacentres = k->texts[CORE_DATACENTRES],
+                               .retain_for = k->texts[CORE_RETAIN_FOR],
                                .residency = k->settings[CORE_RESIDENCY]};
 
     create(call, &(struct core_topic_change){.name = core_str(&k->name), .id = *id}, &d);

@@ -1,5 +1,6 @@
 /* Whether the map accepts a change of topics. The sender asks before it proposes the change, and
  * every replica asks again when it applies the entry. */
+#include "model/core/retain_for.h"
 #include "model/core/sketch.h"
 #include "model/core/topics_internal.h"
 
@@ -77,6 +78,7 @@ static bool find_topic(struct check *k)
     k->decision->replicas = (u32)topic->settings[CORE_REPLICAS];
     k->decision->config = topic->topic_config;
     k->decision->datacentres = topic->texts[CORE_DATACENTRES];
+    k->decision->retain_for = topic->texts[CORE_RETAIN_FOR];
     k->decision->residency = topic->settings[CORE_RESIDENCY];
     return true;
 }
@@ -287,9 +289,31 @@ static u32 fewest_replicas(const struct check *k)
                         k->decision->nodes_each ? k->decision->nodes_each : k->decision->replicas);
 }
 
+/* Without a quota, a group that has stopped would fill the disks of all tenants. */
+static bool take_retain_for(struct check *k)
+{
+    str list = k->change->retain_for;
+    struct topic_decision *d = k->decision;
+
+    if (list.len && k->core->cluster.version < 4)
+        return refuse(k, CORE_TOPIC_NEEDS_LEVEL,
+                      "retain-for needs format level 4: upgrade every node, then run quorate "
+                      "version raise");
+    if (list.len && !core_retain_for_is_valid(list))
+        return refuse(k, CORE_TOPIC_BAD_SETTING,
+                      "retain-for is a list of groups like billing,audit, of at most %d bytes, or "
+                      "none",
+                      CORE_TEXT_BYTES_MAX);
+    if (list.len) d->retain_for = str_equal(list, STR("none")) ? STR("") : list;
+    return !d->retain_for.len || d->config.values[CORE_TOPIC_DISK_QUOTA] ||
+           refuse(k, CORE_TOPIC_BAD_SETTING,
+                  "a topic with retain-for needs disk-quota (quorate.disk.quota.bytes), the size "
+                  "at which producers are refused");
+}
+
 static bool take_topic_settings(struct check *k)
 {
-    if (!take_settings(k, CORE_OF_TOPIC)) return false;
+    if (!take_settings(k, CORE_OF_TOPIC) || !take_retain_for(k)) return false;
     if (new_value(k, CORE_TOPIC_DURABILITY, CORE_OF_TOPIC) &&
         (new_value(k, CORE_TOPIC_FLUSH_MESSAGES, CORE_OF_TOPIC) != INT64_MAX ||
          new_value(k, CORE_TOPIC_FLUSH_MS, CORE_OF_TOPIC) != INT64_MAX))

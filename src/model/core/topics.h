@@ -98,6 +98,7 @@ struct core_topic_change {
      * checks these values when it applies the change. */
     str datacentres, residency;
     bool accepts_risk;
+    str retain_for; /* CREATE, ALTER (level 4): groups, or `none`; empty: unchanged */
 };
 
 enum core_topic_refusal {

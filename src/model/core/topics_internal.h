@@ -12,7 +12,7 @@ struct topic_decision {
     u32 partitions, replicas;
     struct core_topic_config config; /* the topic's or the cluster's, after the change */
     u32 nodes_each;                  /* of the assignment; 0: there is none */
-    str datacentres;
+    str datacentres, retain_for;
     u64 residency;
 };
 

@@ -219,7 +219,7 @@ static struct dirty_range find_dirty_range(const struct topic *t)
         if (f == segments_active(t->segments)) break;
         u64 ready_ms = lag_ms ? topic_after(topic_age_from_ms(f, f->timestamp_max), lag_ms) : 0;
         if (ready_ms > t->now_ms || !segments_is_settled(t->segments, f) ||
-            f->end > topic_stable_offset(t)) {
+            f->end > u64_min(topic_stable_offset(t), topic_finished_offset(t))) {
             d.grows_at_ms = u64_min(d.grows_at_ms, ready_ms);
             break;
         }
@@ -243,6 +243,7 @@ static bool is_dirty_enough(const struct topic *t, const struct dirty_range *d)
 static u64 mark_due_ms(const struct topic *t, u32 mark)
 {
     if (mark >= t->compaction.mark_count) return TOPIC_UNLIMITED;
+    if (t->compaction.marks[mark].end > topic_finished_offset(t)) return TOPIC_UNLIMITED;
     if (MUTANT(topic_tombstones_dropped_at_once)) return 0;
     return topic_after(t->compaction.marks[mark].time_ms, t->settings.delete_retention_ms);
 }

@@ -45,6 +45,14 @@ static enum topic_status delete_records(struct topic *t, u64 before)
     return TOPIC_OK;
 }
 
+static enum topic_status note_finished(struct topic *t, const struct topic_finished *finished)
+{
+    if (finished->offset > t->state.end) return TOPIC_BEYOND_END;
+    t->state.finished = *finished;
+    topic_compaction_look_soon(t);
+    return TOPIC_OK;
+}
+
 static enum topic_status run_write(struct topic *t, const struct topic_request *request, u64 term,
                                    struct topic_reply *reply)
 {
@@ -55,6 +63,7 @@ static enum topic_status run_write(struct topic *t, const struct topic_request *
     case TOPIC_PRODUCE_IN_TRANSACTION: reply->kind = TOPIC_PRODUCE; /* fall through */
     case TOPIC_PRODUCE: return topic_produce(t, &request->produce, term, &reply->produced);
     case TOPIC_DELETE_RECORDS: return delete_records(t, request->delete_before);
+    case TOPIC_FINISHED: return note_finished(t, &request->finished);
     default: return TOPIC_MALFORMED;
     }
 }
@@ -189,6 +198,7 @@ static struct topic_stats describe(const struct topic *t, u64 now_ms)
     stats.aborted_transactions = t->aborted.count;
     stats.cleaned_to = t->compaction.cleaned_to;
     stats.removed_to = list->removed_to;
+    stats.finished = t->state.finished;
     topic_retention_describe(t, now_ms, &stats);
     return stats;
 }
@@ -350,6 +360,12 @@ static bool deletion_frees_file(const struct topic *t, u64 before)
            topic_trim_frees_file(t, before);
 }
 
+static bool releases_file(const struct topic *t, u64 finished)
+{
+    return topic_trim_frees_file(t, finished) &&
+           !topic_trim_frees_file(t, topic_finished_offset(t));
+}
+
 static enum machine_growth growth(const struct machine *base, const struct entry *e)
 {
     struct topic_request request;
@@ -359,6 +375,8 @@ static enum machine_growth growth(const struct machine *base, const struct entry
     case TOPIC_DELETE_RECORDS:
         return deletion_frees_file(mine(base), request.delete_before) ? GROWTH_FREES
                                                                       : GROWTH_BOUNDED;
+    case TOPIC_FINISHED:
+        return releases_file(mine(base), request.finished.offset) ? GROWTH_FREES : GROWTH_BOUNDED;
     case TOPIC_MARKER: return GROWTH_FREES; /* an open transaction holds up compaction */
     case TOPIC_LOAD: return GROWTH_UNKNOWN; /* a topic above its quota can be restored */
     case TOPIC_SHARE:

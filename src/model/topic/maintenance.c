@@ -8,7 +8,8 @@
 
 static u64 trim_due_ms(const struct topic *t)
 {
-    if (topic_stable_offset(t) == t->state.start) return TOPIC_UNLIMITED;
+    if (u64_min(topic_stable_offset(t), topic_finished_offset(t)) <= t->state.start)
+        return TOPIC_UNLIMITED;
     return u64_max(topic_retention_due_ms(t), t->trimmed_at_ms + t->options.upkeep_gap_ms);
 }
 

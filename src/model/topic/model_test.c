@@ -32,6 +32,7 @@ struct world {
     struct prng prng;
     bool log_append_time, only_tombstones;
     u64 start, end;
+    u64 released; /* the most that the named groups have ever finished */
     struct model_record records[RECORDS_MAX];
     struct model_producer producers[PRODUCERS];
     bool is_present[RECORDS_MAX]; /* as of the last read_all */
@@ -139,6 +140,16 @@ static void delete_records(struct world *w)
     CHECK_EQ(reply.offsets.start, w->start);
 }
 
+/* Some reports are about another list of groups. */
+static void report_finished(struct world *w, u64 groups, u64 offset)
+{
+    struct topic_request report = {TOPIC_FINISHED, .finished = {groups, offset, 0}};
+
+    CHECK_EQ(fixture_ask(w->f, report).status, offset > w->end ? TOPIC_BEYOND_END : TOPIC_OK);
+    if (groups == w->f->settings.groups && offset <= w->end)
+        w->released = u64_max(w->released, offset);
+}
+
 static void maintain(struct world *w)
 {
     const struct topic_settings *set = &w->f->settings;
@@ -146,6 +157,7 @@ static void maintain(struct world *w)
     fixture_maintain(w->f);
     u64 start = fixture_describe(w->f).offsets.start;
     CHECK(start >= w->start && (set->deletes || start == w->start));
+    CHECK(start == w->start || start <= w->released);
     for (; w->start < start; w->start++) {
         const struct model_record *r = &w->records[w->start];
         if (!set->compacts) CHECK((u64)r->timestamp + set->retention_ms <= w->f->now_ms);
@@ -214,7 +226,7 @@ static void check_presence(struct world *w)
         const struct model_record *r = &w->records[offset];
         CHECK(!w->is_present[offset] || !is_erased[r->key]);
         if (!w->is_present[offset]) {
-            CHECK(set->compacts);
+            CHECK(set->compacts && offset < w->released);
             CHECK((u64)r->timestamp + set->min_compaction_lag_ms <= w->f->now_ms);
         }
         if (!w->is_present[offset] && !has_later[r->key]) {
@@ -276,6 +288,7 @@ static void check_rest(struct world *w)
 
     w->only_tombstones = true; /* so the last batch becomes empty */
     expect_append(w, KAFKA_BATCH_NO_PRODUCER, 2);
+    if (w->f->settings.groups) report_finished(w, w->f->settings.groups, w->end);
     w->f->settings.min_cleanable_dirty_ppm = 0;
     fixture_configure(w->f);
     for (u32 i = 0; i < 200; i++) {
@@ -318,12 +331,14 @@ static void step(struct world *w)
         check_all(w);
     else if (choice == 91 && !below(w, 3))
         delete_records(w);
+    else if (choice > 96 && w->f->settings.groups)
+        report_finished(w, 1 + below(w, 2), below(w, w->end + 2));
     w->f->now_ms += below(w, GAP_MS);
     fixture_turn(w->f);
     for (u64 jobs = below(w, 4); jobs; jobs--) segments_rig_run_job(w->f->rig);
 }
 
-static void run(u64 seed, bool deletes, bool compacts)
+static void run(u64 seed, bool deletes, bool compacts, bool has_groups)
 {
     struct world *w = mem_zalloc(sizeof *w);
 
@@ -332,6 +347,8 @@ static void run(u64 seed, bool deletes, bool compacts)
                                                     .page_rows = 2,
                                                     .upkeep_gap_ms = GAP_MS});
     struct topic_settings *set = &w->f->settings;
+    set->groups = has_groups;
+    w->released = has_groups ? 0 : UINT64_MAX;
     set->deletes = deletes;
     set->compacts = compacts;
     set->retention_ms = 500 + below(w, 1000);
@@ -359,18 +376,23 @@ static u64 seeds(void)
 
 TEST(model, agrees_under_retention)
 {
-    for (u64 seed = 0; seed < seeds(); seed++) run(seed, true, false);
+    for (u64 seed = 0; seed < seeds(); seed++) run(seed, true, false, false);
 }
 
 TEST(model, agrees_under_compaction)
 {
-    for (u64 seed = 0; seed < 2 * seeds(); seed++) run(seed, false, true);
+    for (u64 seed = 0; seed < 2 * seeds(); seed++) run(seed, false, true, false);
 }
 
 TEST(model, agrees_under_both)
 {
-    for (u64 seed = 0; seed < seeds(); seed++) run(seed, true, true);
+    for (u64 seed = 0; seed < seeds(); seed++) run(seed, true, true, false);
+}
+
+TEST(model, keeps_what_named_groups_have_not_finished)
+{
+    for (u64 seed = 0; seed < seeds(); seed++) run(seed, seed % 4 < 3, seed % 4 > 0, true);
 }
 
 TEST_MAIN(RUN(model, agrees_under_retention), RUN(model, agrees_under_compaction),
-          RUN(model, agrees_under_both))
+          RUN(model, agrees_under_both), RUN(model, keeps_what_named_groups_have_not_finished))

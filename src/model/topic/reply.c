@@ -37,6 +37,7 @@ const char *topic_holder_name(u8 holder)
         [TOPIC_HELD_BY_FUTURE_TIMESTAMP] = "future-timestamp",
         [TOPIC_HELD_BY_TRANSFER] = "transfer",
         [TOPIC_HELD_BY_TRANSACTION] = "transaction",
+        [TOPIC_HELD_BY_GROUP] = "group",
     };
 
     return holder < TOPIC_HOLDERS ? names[holder] : "unknown";
@@ -85,6 +86,10 @@ static void encode_stats(const struct topic_stats *stats, struct buf *out)
     buf_append_u8(out, stats->holder);
     for (size_t i = 0; i < ARRAY_LEN(stats_fields); i++)
         buf_append_u64(out, get_u64((const u8 *)stats + stats_fields[i]));
+    if (!stats->finished.groups) return;
+    buf_append_u64(out, stats->finished.groups);
+    buf_append_u64(out, stats->finished.offset);
+    buf_append_u64(out, stats->finished.slowest);
 }
 
 static void decode_stats(struct reader *r, struct topic_stats *out)
@@ -92,6 +97,11 @@ static void decode_stats(struct reader *r, struct topic_stats *out)
     out->holder = reader_u8(r);
     for (size_t i = 0; i < ARRAY_LEN(stats_fields); i++)
         put_u64((u8 *)out + stats_fields[i], reader_u64(r));
+    if (reader_left(r) >= sizeof out->finished) {
+        out->finished.groups = reader_u64(r);
+        out->finished.offset = reader_u64(r);
+        out->finished.slowest = reader_u64(r);
+    }
     reader_str(r, reader_left(r)); /* a newer program may have more */
 }
 

@@ -83,6 +83,7 @@ enum topic_holder {
     TOPIC_HELD_BY_FUTURE_TIMESTAMP = 5, /* one of the oldest records has a time in the future */
     TOPIC_HELD_BY_TRANSFER = 6,         /* a catch-up or a backup still reads dropped files */
     TOPIC_HELD_BY_TRANSACTION = 7,      /* expired records belong to an open transaction */
+    TOPIC_HELD_BY_GROUP = 8,            /* a group of retain-for has not finished expired records */
     TOPIC_HOLDERS
 };
 const char *topic_holder_name(u8 holder); /* one word, such as "retention.ms" */
@@ -97,6 +98,7 @@ struct topic_stats {
     u64 appended_records, appended_bytes, duplicate_batches, fetched_bytes;
     u64 compactions, compacted_records; /* passes, and the records that they removed */
     u64 open_transactions, aborted_transactions;
+    struct topic_finished finished;
     u8 holder;
 };
 

@@ -27,6 +27,11 @@ void topic_request_encode(const struct topic_request *request, struct buf *out)
         break;
     case TOPIC_DELETE_RECORDS: buf_append_u64(out, request->delete_before); break;
     case TOPIC_LOAD: buf_append_str(out, request->load); break;
+    case TOPIC_FINISHED:
+        buf_append_u64(out, request->finished.groups);
+        buf_append_u64(out, request->finished.offset);
+        buf_append_u64(out, request->finished.slowest);
+        break;
     case TOPIC_FETCH:
         buf_append_u8(out, request->fetch.flags);
         buf_append_u64(out, request->fetch.offset);
@@ -80,6 +85,12 @@ err topic_request_decode(str body, struct topic_request *out)
         break;
     case TOPIC_DELETE_RECORDS: out->delete_before = reader_u64(&r); break;
     case TOPIC_LOAD: out->load = reader_str(&r, reader_left(&r)); break;
+    case TOPIC_FINISHED:
+        out->finished.groups = reader_u64(&r);
+        out->finished.offset = reader_u64(&r);
+        out->finished.slowest = reader_u64(&r);
+        r.bad |= !out->finished.groups;
+        break;
     case TOPIC_FETCH:
         out->fetch.flags = read_flags(&r, FETCH_FLAGS);
         out->fetch.offset = reader_u64(&r);

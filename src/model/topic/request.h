@@ -66,6 +66,13 @@ struct topic_list_offset {
     bool read_committed;
 };
 
+/* How far the groups of the setting retain-for have got. A later request may lower the offset. */
+struct topic_finished {
+    u64 groups;  /* the hash of the setting for which this holds; 0: nothing was reported */
+    u64 offset;  /* each of the groups has finished all records below it */
+    u64 slowest; /* the position in the setting of a group that has got no further */
+};
+
 struct topic_request {
     u8 kind;
     union {
@@ -74,6 +81,7 @@ struct topic_request {
         struct share_request share;
         u64 delete_before; /* the new start offset, or TOPIC_END_OFFSET */
         str load;
+        struct topic_finished finished;
         struct topic_fetch fetch;
         struct topic_list_offset list_offset;
         i32 leader_epoch; /* TOPIC_EPOCH_END */

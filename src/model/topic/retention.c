@@ -105,6 +105,7 @@ u64 topic_retention_start(const struct topic *t, u64 now_ms)
         start = segment_extent_end(c.extent);
         bytes -= c.extent->bytes;
     }
+    start = u64_min(start, u64_max(topic_finished_offset(t), t->state.start));
     return u64_min(start, topic_stable_offset(t));
 }
 
@@ -122,6 +123,8 @@ static enum topic_holder holder(const struct topic *t, const struct cursor *olde
 
     if (segments_is_pinned(t->segments)) return TOPIC_HELD_BY_TRANSFER;
     if (!oldest->extent) return TOPIC_HELD_BY_NOTHING;
+    if (topic_retention_due_ms(t) <= now_ms && topic_finished_offset(t) <= t->state.start)
+        return TOPIC_HELD_BY_GROUP;
     if (topic_retention_due_ms(t) <= now_ms)
         return topic_stable_offset(t) == t->state.start ? TOPIC_HELD_BY_TRANSACTION
                                                         : TOPIC_HELD_BY_NOTHING;

@@ -16,6 +16,7 @@ struct topic_settings {
     u64 delete_retention_ms;
     u32 min_cleanable_dirty_ppm; /* min.cleanable.dirty.ratio, in millionths */
     u64 producer_expiration_ms;  /* producer.id.expiration.ms */
+    u64 groups;                  /* the hash of retain-for; 0: retention waits for no group */
 };
 
 #define TOPIC_SETTINGS_DEFAULT                                                                     \

@@ -8,7 +8,7 @@
 
 #define STATE_FORMAT 1
 
-enum state_flags { STATE_RESTORING = BIT(0), STATE_PAGED = BIT(1) };
+enum state_flags { STATE_RESTORING = BIT(0), STATE_PAGED = BIT(1), STATE_FINISHED = BIT(2) };
 
 /* With these totals, a start need not read the tables. */
 static void total_fields(struct codec c, struct topic_producers *p, struct topic_aborted *a)
@@ -22,6 +22,13 @@ static void total_fields(struct codec c, struct topic_producers *p, struct topic
     CODEC_FIXED(c, a->last);
 }
 
+static void finished_fields(struct codec c, struct topic_finished *f)
+{
+    CODEC_FIXED(c, f->groups);
+    CODEC_FIXED(c, f->offset);
+    CODEC_FIXED(c, f->slowest);
+}
+
 struct topic_offsets topic_offsets_of(const struct topic *t)
 {
     return (struct topic_offsets){t->state.start, topic_stable_offset(t), t->state.end};
@@ -31,16 +38,19 @@ void topic_state_encode(const struct topic *t, struct buf *out)
 {
     struct topic_producers producers = t->producers;
     struct topic_aborted aborted = t->aborted;
+    struct topic_finished finished = t->state.finished;
 
     buf_append_u8(out, STATE_FORMAT);
     buf_append_u8(out, (t->state.is_restoring ? STATE_RESTORING : 0) |
-                           (t->rows.is_paged ? STATE_PAGED : 0));
+                           (t->rows.is_paged ? STATE_PAGED : 0) |
+                           (finished.groups ? STATE_FINISHED : 0));
     buf_append_u64(out, t->state.clock);
     buf_append_u64(out, t->state.ahead_us);
     buf_append_u64(out, t->state.start);
     buf_append_u64(out, t->state.end);
     buf_append_u64(out, t->producers.expired_end);
     if (t->rows.is_paged) total_fields((struct codec){.out = out}, &producers, &aborted);
+    if (finished.groups) finished_fields((struct codec){.out = out}, &finished);
     topic_epochs_encode(&t->epochs, out);
     if (kv_txns_have_state(t->prepared, t->state.clock))
         kv_txns_encode(t->prepared, t->state.clock, out);
@@ -83,7 +93,7 @@ err topic_state_decode(struct topic *t, str bytes)
     if (!bytes.len) return OK;
     if (reader_u8(&r) != STATE_FORMAT) return ERR_UNSUPPORTED;
     u8 flags = reader_u8(&r);
-    if (flags & ~(STATE_RESTORING | STATE_PAGED)) return ERR_UNSUPPORTED;
+    if (flags & ~(STATE_RESTORING | STATE_PAGED | STATE_FINISHED)) return ERR_UNSUPPORTED;
     t->rows.is_paged = flags & STATE_PAGED;
     t->state.is_restoring = flags & STATE_RESTORING;
     t->state.clock = reader_u64(&r);
@@ -94,6 +104,7 @@ err topic_state_decode(struct topic *t, str bytes)
         t->state.start = t->state.end = 0;
     t->producers.expired_end = reader_u64(&r);
     if (t->rows.is_paged) total_fields((struct codec){.in = &r}, &t->producers, &t->aborted);
+    if (flags & STATE_FINISHED) finished_fields((struct codec){.in = &r}, &t->state.finished);
     topic_epochs_decode(&r, &t->epochs);
     if (!r.bad && reader_left(&r) && kv_txns_decode(&t->prepared, &r)) return ERR_MALFORMED;
     if (t->state.start > t->state.end || t->state.end > TOPIC_OFFSET_MAX) return ERR_MALFORMED;

@@ -19,6 +19,7 @@ struct topic_state {
     u64 clock, ahead_us; /* machine_ops.clock_hlc and ahead_us */
     u64 start, end;
     bool is_restoring; /* clients are refused */
+    struct topic_finished finished;
 };
 
 /* Tombstones below `end` had outlived all earlier records of their keys by this time. */
@@ -76,6 +77,13 @@ static inline u64 topic_readable_start(const struct topic *t)
 static inline u64 topic_stable_offset(const struct topic *t)
 {
     return u64_max(t->state.start, topic_producers_oldest_open(&t->producers, t->state.end));
+}
+
+/* Retention and compaction stay below this offset. A report about other groups releases nothing. */
+static inline u64 topic_finished_offset(const struct topic *t)
+{
+    if (!t->settings.groups) return TOPIC_UNLIMITED;
+    return t->state.finished.groups == t->settings.groups ? t->state.finished.offset : 0;
 }
 
 static inline u64 topic_after(u64 time, u64 span) /* saturates at TOPIC_UNLIMITED */

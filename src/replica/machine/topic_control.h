@@ -15,6 +15,7 @@ enum topic_kind {
     TOPIC_SHARE = 6, /* these three and TOPIC_QUEUES: model/topic/share.h */
     TOPIC_RESET_QUEUE = 7,
     TOPIC_DEAD_LETTERS = 8,
+    TOPIC_FINISHED = 9, /* level 4 */
     /* Reads. Any replica can answer them, and has only committed records. */
     TOPIC_FETCH = 32,
     TOPIC_LIST_OFFSET = 33,
@@ -31,6 +32,7 @@ static inline bool topic_request_is_control(str body)
     switch (body.len >= 2 ? body.at[1] : 0) {
     case TOPIC_DELETE_RECORDS:
     case TOPIC_MARKER:
+    case TOPIC_FINISHED:
     case TOPIC_RESET_QUEUE:
     case TOPIC_LIST_OFFSET:
     case TOPIC_EPOCH_END:

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "model/core/hidden.h"
+#include "model/core/retain_for.h"
 #include "model/core/topic_settings.h"
 #include "model/topic/machine.h"
 
@@ -41,6 +42,7 @@ void node_configure_topic(struct machine *m, const struct core *map, const struc
         .delete_retention_ms = (u64)core_topic_setting(map, k, CORE_TOPIC_DELETE_RETENTION_MS),
         .min_cleanable_dirty_ppm = (u32)value_of(map, k, CORE_TOPIC_MIN_CLEANABLE_DIRTY_PPM),
         .producer_expiration_ms = value_of(map, k, CORE_TOPIC_PRODUCER_EXPIRATION_MS),
+        .groups = core_retain_for_hash(k),
     };
     bool is_topic = topic_machine_configure(m, &settings);
 

@@ -9,6 +9,8 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+import groups
+
 from lib import kafka_wire
 from lib.kafka import EARLIEST, KafkaCluster, now_ms
 from lib.kafka_wire import Error
@@ -334,6 +336,9 @@ if __name__ == "__main__":
             ("records expire by their timestamps, also in an idle topic", by_time),
             ("disk use stays level under retention by size", level_use),
             ("quorate topic describe names what holds the start offset", holders),
+            ("retention waits for a consumer group and a share group", groups.both_kinds),
+            ("a named group stops producers at the quota", groups.quota),
+            ("resets, deletions and restores release no record", groups.positions),
             ("compaction leaves the last value of each key, through crashes", compaction),
             ("a deleted topic leaves no file, also on a node that was away", deletion),
             ("retention by time frees three full disks", all_full_by_time),

@@ -8,6 +8,7 @@
  * A round that delivers nothing is followed by another, when a partition has something or at the
  * request's deadline. */
 #include "frontend/kafka/share/share_internal.h"
+#include "model/core/retain_for.h"
 
 #include "model/topic/machine.h"
 #include "replica/part/status.h"
@@ -235,6 +236,15 @@ static void deliver(struct share_part *p, u64 initial)
     write_entry(p, delivery, on_written);
 }
 
+/* Such a group begins at the oldest record. A later start would release jobs that nobody has done. */
+static bool is_retained_for_group(const struct share_part *p)
+{
+    const struct core *map = kafka_map(p->owner->call->frontend);
+    const struct core_keyspace *topic = map ? core_topic_with_id(map, p->key.topic) : NULL;
+
+    return topic && core_retains_for(topic, p->owner->group);
+}
+
 static void on_initial_offset(struct kafka_call *call, void *context,
                               const struct kafka_reply *reply)
 {
@@ -260,7 +270,9 @@ static void begin_entry(struct share_part *p, bool may_be_new)
         .list_offset.timestamp = (i64)(now_ms - u64_min(now_ms, s->settings.initial_age_ms))};
 
     if (p->quota) list_push(&f->shares->acquiring, &p->acquiring);
-    if (may_be_new && s->settings.initial_age_ms)
+    if (may_be_new && is_retained_for_group(p))
+        deliver(p, 0);
+    else if (may_be_new && s->settings.initial_age_ms)
         kafka_read(s->call, p->id, KAFKA_LEASE_READ, kafka_topic_body(s->call, &search),
                    on_initial_offset, p);
     else

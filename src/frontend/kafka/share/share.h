@@ -6,6 +6,7 @@
 #include "frontend/kafka/groups/coordinator.h"
 
 extern const struct kafka_service kafka_share_service;
+extern const struct kafka_service kafka_finished_service; /* follows it in the table */
 
 void kafka_share_limits(const void *frontend, struct limits_now *out); /* door_ops.limits */
 

@@ -15,7 +15,8 @@ struct kafka_shares {
     struct list acquiring; /* of struct share_part whose entry is under way */
     struct list writers;   /* of dead letters */
     nanos sweep_at, warn_at;
-    u32 sweep_from; /* the number of the first queue for which the last sweep had no writer */
+    nanos report_at; /* of finished.c */
+    u32 sweep_from;  /* the number of the first queue for which the last sweep had no writer */
     u64 delivered, dead_letters;
     struct buf warning; /* about the latest dead letters that could not be written */
     nanos warning_ends_at;
