@@ -8,6 +8,8 @@
 #include "feature/links/links.h"
 #include "feature/origins/feature.h"
 #include "feature/privacy/feature.h"
+#include "feature/sagas/post.h"
+#include "feature/sagas/sagas_door.h"
 #include "frontend/redis/testing/door_cluster.h"
 #include "server/stored/stored.h"
 
@@ -27,6 +29,14 @@ void *node_door(const struct node *n, const struct door_ops *ops)
     for (u32 i = 0; i < ARRAY_LEN(services); i++)
         if (service_ops[i] == ops) return services[i];
     return ((const struct fixture *)(const void *)n)->door;
+}
+
+/* This node may call no address. */
+struct outbound_pool *sagas_http_pool(const struct node *n)
+{
+    static struct outbound_pool pool;
+
+    return (void)n, &pool;
 }
 
 /* This node has no replicas and no objects. */

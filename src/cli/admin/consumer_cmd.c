@@ -238,7 +238,9 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
 #define MANUAL "See docs/how-to/derived-data.md."
 
 static const struct verb trigger_verbs[] = {
-    {"create", CREATE_ARGS("[copy=yes] [publish=TOPIC] [snapshot=yes] [tombstones=yes]"),
+    {"create",
+     CREATE_ARGS("[copy=yes] [publish=TOPIC] [snapshot=yes] [tombstones=yes] [call=URL] "
+                 "[retries=N] [timeout=TIME]"),
      "define a trigger, and start it", 1, 1, FLAGS, create_run, NULL}};
 
 const struct noun trigger_noun = {

@@ -229,7 +229,7 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_TRACE_HEADERS_FILE] = {"trace-headers-file", KIND_TEXT, BOTH | PASSED_ON, "FILE", NULL, 0, 0, looking,
                                 "HTTP headers for the collector, one on each line, like Authorization: Bearer TOKEN"},
     [SET_SAGA_HTTP] = {"saga-http", KIND_TEXT, BOTH | PASSED_ON, "HOST:PORT,...", NULL, 0, 0, doors,
-                       "addresses that saga steps may call over HTTP (default: none)"},
+                       "addresses that saga steps and triggers may call over HTTP (default: none)"},
     [SET_ORIGIN_HTTP] = {"origin-http", KIND_TEXT, BOTH | PASSED_ON, "HOST:PORT,...", NULL, 0, 0, doors,
                          "addresses that the origins of caches may have (default: none)"},
     [SET_LINK_TO] = {"link-to", KIND_TEXT, BOTH | PASSED_ON, "HOST:PORT,...", NULL, 0, 0, doors,

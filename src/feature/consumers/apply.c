@@ -24,14 +24,17 @@ bool runner_begin_batch(struct runner *r, struct batch *b)
     b->is_idle = r->is_idle;
     b->stored_bytes_max = r->job.door->config->value_bytes_max;
     b->remembers_skips = consumer_level_has_fmt_2(job_map(&r->job));
+    if (!consumer_forwards(&c->definition)) return true;
+    const struct core *map = job_map(&r->job);
+    if (!map) return job_fail(&r->job, "TRYAGAIN this node has no cluster map yet");
+    if (r->flows_epoch != core_cluster(map)->epoch)
+        r->hides_removals = !c->definition.is_from_topic &&
+                            core_derives_from_subjects(map, c->definition.source);
+    r->flows_epoch = core_cluster(map)->epoch;
+    b->hides_removals = r->hides_removals;
     if (c->definition.action != ACTION_PUBLISH) return true;
     const struct core_keyspace *topic = consumer_find_keyspace(&r->job, c->definition.topic, true);
     if (!topic) return false;
-    const struct core *map = job_map(&r->job);
-    if (r->flows_epoch != core_cluster(map)->epoch)
-        r->hides_removals = core_derives_from_subjects(map, c->definition.source);
-    r->flows_epoch = core_cluster(map)->epoch;
-    b->hides_removals = r->hides_removals;
     b->is_topic_compacted = core_topic_setting(map, topic, CORE_TOPIC_CLEANUP_POLICY) &
                             CORE_CLEANUP_COMPACT;
     b->topic_partitions = topic->part_count;

@@ -92,7 +92,7 @@ static bool record_dead_letters(struct job *job, struct consumer *c)
     char label[CORE_TEXT_BYTES_MAX + 1];
     u32 source;
 
-    if (!own || c->definition.action != ACTION_PUBLISH || c->definition.is_from_topic) return true;
+    if (!own || !consumer_forwards(&c->definition)) return true;
     (void)snprintf(label, sizeof label, COPY_DEAD_LETTERS "%.*s", STR_ARG(core_str(&own->name)));
     if (!consumer_find_source(job, c, &source)) return true;
     return (consumer_read_cursor(job, c) && !c->cursor.dead_letters) ||
@@ -159,6 +159,7 @@ static bool check_names(struct catalogue_request *r, const struct consumer_defin
     u32 source;
 
     return consumer_find_source(job, &(struct consumer){.definition = *d}, &source) &&
+           (!d->url.len || consumer_check_url(job, d->url)) &&
            (!d->topic.len || consumer_find_keyspace(job, d->topic, true)) &&
            (!d->emit_topic.len || consumer_find_keyspace(job, d->emit_topic, true)) &&
            (!d->join_key.len || consumer_find_keyspace(job, d->join_keyspace, false));
@@ -186,6 +187,8 @@ const char *consumer_conflict(const struct core *map, u32 keyspace, str name,
     if ((d->publishes_snapshot || d->publishes_tombstones) && !consumer_level_has_fmt_2(map))
         return "snapshot= and tombstones= need format level 4; upgrade all nodes, then run "
                "`quorate version raise`";
+    if (d->action == ACTION_CALL && !consumer_level_has_fmt_2(map))
+        return "call= needs format level 4; upgrade all nodes, then run `quorate version raise`";
     return NULL;
 }
 

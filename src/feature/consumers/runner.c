@@ -105,7 +105,9 @@ static bool process_records(struct runner *r)
 
     if (c->kind == CORE_VIEW && (!view_check_keyspace(r) || !view_serve_requests(r))) return false;
     return runner_continue_build(r) && view_delete_old_skips(r) && runner_close_windows(r) &&
-           source_read(r, !c->cursor.build && !c->cursor.error[0]) && runner_apply(r) &&
+           source_read(r, !c->cursor.build && !c->cursor.error[0]) &&
+           (c->definition.action == ACTION_CALL && r->records.count ? runner_call(r)
+                                                                    : runner_apply(r)) &&
            source_acknowledge(r);
 }
 

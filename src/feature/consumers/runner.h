@@ -94,6 +94,10 @@ bool runner_commit_batch(struct runner *r, struct batch *b);
 bool runner_apply(struct runner *r);         /* some or all of r->records */
 bool runner_close_windows(struct runner *r); /* those behind the watermark */
 
+/* calls.c. In place of runner_apply, for call=. */
+bool runner_call(struct runner *r);
+bool consumer_check_url(struct job *job, str url); /* against this node's list */
+
 /* erasures.c. Both functions examine r->records. */
 bool runner_look_up_erasures(struct runner *r); /* sets is_erased */
 bool view_check_erasures(struct runner *r, bool *needs_rebuild);

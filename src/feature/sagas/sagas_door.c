@@ -253,6 +253,11 @@ static void conductor_on_event(void *door, const struct env_event *ev)
     outbound_on_event(&c->calls.http, ev);
 }
 
+struct outbound_pool *sagas_http_pool(const struct node *n)
+{
+    return &((struct conductor *)node_door(n, &sagas_service))->calls.http;
+}
+
 void sagas_put_metrics(const void *door, struct buf *out)
 {
     const struct conductor *c = door;

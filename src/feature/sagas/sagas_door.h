@@ -6,5 +6,6 @@
 #include "server/node/door.h"
 
 extern const struct door_ops sagas_service;
-extern const struct redis_commands saga_commands; /* clients use FCALL */
+extern const struct redis_commands saga_commands;            /* clients use FCALL */
+struct outbound_pool *sagas_http_pool(const struct node *n); /* for post.h */
 void sagas_put_metrics(const void *door, struct buf *out);

@@ -379,8 +379,8 @@ static void pass(struct batch *b, const struct record *r)
 bool batch_add_record(struct batch *b, const struct record *r)
 {
     pass(b, r);
-    if (b->definition->action != ACTION_PUBLISH) return add_to_databases(b, r, add_record);
-    action_publish(b, r);
+    if (!consumer_forwards(b->definition)) return add_to_databases(b, r, add_record);
+    if (b->definition->action == ACTION_PUBLISH) action_publish(b, r);
     return true;
 }
 
@@ -473,7 +473,7 @@ void batch_finish(struct batch *b, struct commands *out)
 {
     const struct consumer_definition *d = b->definition;
     /* A published keyspace would publish its own dead letters. */
-    bool is_aside = d->type == CONSUMER_VIEW || d->action == ACTION_PUBLISH || b->diverts_letters;
+    bool is_aside = d->type == CONSUMER_VIEW || consumer_forwards(d) || b->diverts_letters;
 
     put_effects(b, 0, &b->live, out);
     put_effects(b, VIEW_SPARE_DATABASE, &b->spare, out);

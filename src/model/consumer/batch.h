@@ -78,6 +78,9 @@ bool batch_add_readable_rows(struct batch *b, const struct record *r, const char
 /* The commands begin and end in database 0. */
 void batch_finish(struct batch *b, struct commands *out);
 
+/* The record as a topic, a service or a dead letter may get it: an erased value has only its size. */
+struct record batch_redact(const struct batch *b, struct record r);
+
 /* The lookups of join= for a record. */
 void batch_put_joins(const struct consumer_definition *d, const struct record *r,
                      struct commands *out);

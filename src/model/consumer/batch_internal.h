@@ -21,5 +21,3 @@ bool totals_add(struct batch *b, struct effects *to, const decimal *amounts, int
 bool windows_add(struct batch *b, const struct scope *scope);
 
 void function_put_record(const struct scope *before, const struct scope *after, struct buf *out);
-/* The record as a topic or a dead letter may store it: an erased value has only its size. */
-struct record batch_redact(const struct batch *b, struct record r);

@@ -8,6 +8,9 @@
 #include "model/kv/redis/subscription_commands.h"
 
 #define IDLE_MS_DEFAULT 60000
+/* As for the steps of a saga. */
+#define RETRIES_DEFAULT    3
+#define TIMEOUT_MS_DEFAULT 30000
 
 enum { FMT = 1, FMT_NEW_RULES = 2 };
 
@@ -181,6 +184,15 @@ static bool read_join(void *target, str value, struct problem *problem)
     return d->join_keyspace.len && template_is_valid(value);
 }
 
+static bool read_call(void *target, str value, struct problem *problem)
+{
+    struct consumer_definition *d = target;
+
+    (void)problem;
+    d->url = value;
+    return str_begins(value, STR("http://")) || str_begins(value, STR("https://"));
+}
+
 /* The tags of a row. */
 enum {
     OF_TRIGGER = BIT(CONSUMER_TRIGGER),
@@ -189,6 +201,7 @@ enum {
     OF_ALL = OF_TRIGGER | OF_VIEW | OF_PROCESSOR,
     NEEDS_WINDOW = BIT(CONSUMER_TYPES),
     NEEDS_KEYSPACE = BIT(CONSUMER_TYPES + 1),
+    NEEDS_CALL = BIT(CONSUMER_TYPES + 2),
     OF_WINDOW = OF_PROCESSOR | NEEDS_WINDOW,
     ACTION_SHIFT = 8,
 };
@@ -224,6 +237,13 @@ static const struct option_row rows[] = {
     {"time", "a field", NAME(time_field), .tags = OF_WINDOW},
     {"emit", "topic:NAME or stream:KEY", .read = read_emit, .tags = OF_WINDOW},
     {"join", "KEYSPACE/TEMPLATE", .read = read_join, .tags = OF_PROCESSOR},
+    {"call", "an http:// or https:// URL", .read = read_call,
+     .tags = OF_TRIGGER | DOES(ACTION_CALL)},
+    {"retries", "0 to 1000000", OPTION_NUMBER(D, retries, 0, 1000000),
+     .tags = OF_TRIGGER | NEEDS_CALL},
+    {"timeout", "10ms to 1h",
+     OPTION_DURATION(D, timeout_ms, NANOS_MS, 10 * NANOS_MS, 3600 * NANOS_SEC),
+     .tags = OF_TRIGGER | NEEDS_CALL},
 };
 const struct option_table consumer_options = {rows, ARRAY_LEN(rows), .is_lenient = true,
                                               .verb = "takes"};
@@ -248,8 +268,9 @@ static bool read_option(struct consumer_definition *d, str text, u64 *given,
 
 static bool check_keys(const struct consumer_definition *d, struct problem *problem)
 {
-    if (d->action == ACTION_PUBLISH)
-        return !d->key_count || problem_set(problem, "publish= takes no keys=");
+    if (consumer_forwards(d))
+        return !d->key_count ||
+               problem_set(problem, "%s= takes no keys=", d->url.len ? "call" : "publish");
     if (!d->key_count) return problem_set(problem, "keys= is missing");
     if (d->action != ACTION_FUNCTION && d->key_count > 1)
         return problem_set(problem, "only function= takes keys= more than once");
@@ -269,6 +290,10 @@ static bool check_whole(struct consumer_definition *d, u64 given, struct problem
             return problem_set(problem, "%s= needs window=", rows[i].name);
         if (given & BIT(i) && rows[i].tags & NEEDS_KEYSPACE && d->is_from_topic)
             return problem_set(problem, "%s= needs a keyspace in from=", rows[i].name);
+        if (given & BIT(i) && rows[i].tags & NEEDS_CALL && !d->url.len)
+            return problem_set(problem, "%s= needs call=", rows[i].name);
+        if (!(given & BIT(i)) && d->url.len && !strcmp(rows[i].name, "on-error"))
+            d->skips_errors = true; /* an outage must not need an operator */
     }
     if (d->type == CONSUMER_VIEW && d->is_from_topic)
         return problem_set(problem, "a view needs a keyspace in from=; a processor reads a topic");
@@ -291,7 +316,10 @@ bool consumer_parse(str text, struct consumer_definition *d, struct problem *pro
     str option;
 
     problem_clear(problem);
-    *d = (struct consumer_definition){.type = type, .idle_ms = IDLE_MS_DEFAULT};
+    *d = (struct consumer_definition){.type = type,
+                                      .idle_ms = IDLE_MS_DEFAULT,
+                                      .timeout_ms = TIMEOUT_MS_DEFAULT,
+                                      .retries = RETRIES_DEFAULT};
     d->controls.is_paused = reader_u8(&r);
     d->controls.token = reader_u64(&r);
     d->controls.requests = consumer_requests_decode(&r);
@@ -346,7 +374,7 @@ bool consumer_may_write(const struct consumer_definition *d, str name, str prefi
     if (d->window_ms && (own_key_begins_with(name, CONSUMER_LATE_RECORDS, prefix) ||
                          own_key_begins_with(name, CONSUMER_OPEN_WINDOWS, prefix)))
         return true;
-    return d->action != ACTION_PUBLISH && own_key_begins_with(name, CONSUMER_DEAD_LETTERS, prefix);
+    return !consumer_forwards(d) && own_key_begins_with(name, CONSUMER_DEAD_LETTERS, prefix);
 }
 
 static bool has_brace(str text) { return text.len && memchr(text.at, '{', text.len); }

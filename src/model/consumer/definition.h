@@ -21,7 +21,8 @@ enum consumer_action {
     ACTION_TOTALS,
     ACTION_TOP,
     ACTION_COPY,
-    ACTION_PUBLISH
+    ACTION_PUBLISH,
+    ACTION_CALL
 };
 
 /* An operator's request raises a counter, and the cursor has the value that was served last. */
@@ -61,6 +62,9 @@ struct consumer_definition {
     u32 sum_count;
     bool skips_errors;
     bool publishes_snapshot, publishes_tombstones;
+    str url;
+    i64 timeout_ms; /* of an attempt of a call */
+    u64 retries;
 
     i64 window_ms, hop_ms, grace_ms, idle_ms;
     str time_field;
@@ -81,6 +85,12 @@ void consumer_encode_changed(const struct consumer_definition *d, struct buf *ou
 /* False sets *problem to a sentence that names the option. */
 bool consumer_parse(str text, struct consumer_definition *out, struct problem *problem);
 u64 consumer_token_of(str text);
+
+/* The consumer sends each record elsewhere, and writes no keys but its dead letters. */
+static inline bool consumer_forwards(const struct consumer_definition *d)
+{
+    return d->action == ACTION_PUBLISH || d->action == ACTION_CALL;
+}
 
 /* The fields of hashes that the consumer reads, some perhaps twice. False: it needs all. */
 bool consumer_each_field(const struct consumer_definition *d, void (*fn)(void *context, str field),

@@ -31,7 +31,8 @@ struct consumer_flows consumer_flows_of(str text)
         if (str_is_word(name, "from") && !place.is_topic) flows.source = place.name;
         if (str_is_word(name, "join")) flows.joined = str_cut(&value, '/');
         if (str_is_word(name, "from") && place.is_topic) flows.source_topic = place.name;
-        flows.publishes |= str_is_word(name, "publish");
+        if (str_is_word(name, "call")) flows.url = value;
+        flows.publishes |= str_is_word(name, "publish") || str_is_word(name, "call");
         if (str_is_word(name, "publish") || (str_is_word(name, "emit") && place.is_topic)) {
             flows.writes_topic = true;
             flows.topic = place.name;

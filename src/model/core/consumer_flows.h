@@ -16,6 +16,7 @@ str consumer_options_of(str text); /* base/options.h has their format */
 struct consumer_flows {
     str source, joined;      /* names of keyspaces; empty: none */
     str source_topic, topic; /* that the consumer reads, and writes */
+    str url;                 /* that the consumer calls */
     bool writes_topic;
     bool publishes; /* then the consumer writes no keys but its dead letters */
 };

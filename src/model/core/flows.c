@@ -78,6 +78,8 @@ static void add_consumer(struct core_flows *out, const struct core_definition *d
     for (u32 i = 0; i < ARRAY_LEN(sources) && sources[i].len; i++) {
         if (!f.publishes) add_defined(out, d, sources[i], own);
         if (f.writes_topic) add_defined(out, d, sources[i], join(STR("topic:"), f.topic));
+        if (f.url.len)
+            add_defined(out, d, sources[i], join(STR(COPY_EXTERNAL "call/"), core_str(&d->name)));
         if (d->kind != CORE_VIEW && !MUTANT(flows_omit_dead_letters))
             add_defined(out, d, sources[i], join(STR(COPY_DEAD_LETTERS), core_str(&own)));
     }

@@ -405,9 +405,28 @@ TEST(regions, a_residency_and_a_consumer_that_leads_outside_exclude_each_other)
     fixture_done(&w.f);
 }
 
+TEST(regions, a_residency_and_a_trigger_that_calls_a_service_exclude_each_other)
+{
+    begin();
+    CHECK_EQ(set("datacentres=fra residency=stored", 0), CORE_OK);
+    struct buf text = {0};
+    buf_append(&text, (const u8[27]){2, 1}, 27);
+    for (u32 i = 0; i < 2; i++) { /* the trigger stays in its source, so only the call leads out */
+        str option = i ? STR("call=http://service/") : STR("from=shop");
+        buf_append_u32(&text, (u32)option.len);
+        buf_append_str(&text, option);
+        CHECK_EQ(DO(&w.f, .op = CORE_DEFINE, .keyspace = keyspace()->id, .kind = CORE_CONSUMER,
+                    .name = option, .key = buf_str(&text)),
+                 i ? CORE_UNSAFE : CORE_OK);
+    }
+    buf_done(&text);
+    fixture_done(&w.f);
+}
+
 TEST_MAIN(RUN(regions, what_cannot_be_met_is_refused_with_the_reason),
           RUN(regions, a_label_matches_in_its_stored_form),
           RUN(regions, a_residency_and_a_consumer_that_leads_outside_exclude_each_other),
+          RUN(regions, a_residency_and_a_trigger_that_calls_a_service_exclude_each_other),
           RUN(regions, no_move_repair_or_drain_leaves_the_datacentres),
           RUN(regions, a_move_under_way_makes_no_voter_in_a_datacentre_that_was_excluded_meanwhile),
           RUN(regions, replicas_and_leaders_follow_the_settings),

@@ -71,7 +71,7 @@ static bool moves_data_of(u8 kind, str text, const struct core_keyspace *target,
     }
     struct consumer_flows flows = consumer_flows_of(text);
     str name = core_str(&k->name);
-    *is_breach &= (flows.writes_topic || !(is_own || core_may_flow(k, target))) &&
+    *is_breach &= (flows.writes_topic || flows.url.len || !(is_own || core_may_flow(k, target))) &&
                   !MUTANT(consumer_leaves_residency);
     if (core_is_topic(k)) return str_equal(flows.source_topic, name);
     return is_own || str_equal(flows.source, name) || str_equal(flows.joined, name);
@@ -92,7 +92,12 @@ static bool check_flow(struct core_call *call, u8 kind, str name, str text,
     bool is_breach;
 
     if (!k || !moves_data_of(kind, text, target, k, &is_breach) || !is_breach) return true;
-    if (core_kind(kind)->flow == KIND_FLOWS_BY_OPTIONS)
+    if (core_kind(kind)->flow == KIND_FLOWS_BY_OPTIONS && consumer_flows_of(text).url.len)
+        core_refuse(call, CORE_UNSAFE,
+                    "keyspace %.*s cannot have both a residency and trigger %.*s, which calls a "
+                    "service whose datacentre is unknown",
+                    STR_ARG(core_str(&k->name)), STR_ARG(name));
+    else if (core_kind(kind)->flow == KIND_FLOWS_BY_OPTIONS)
         core_refuse(
             call, CORE_UNSAFE,
             "consumer %.*s would take data of keyspace %.*s out of datacentres=%.*s: it "

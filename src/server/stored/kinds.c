@@ -34,7 +34,7 @@ const struct stored_kind stored_kinds[] = {
      .erase = "With subjects=hashtag, `subject erase` and `subject purge`. A hash of the "
               "subject stays.",
      .flows = "Indexes, history, the feed, consumers, origins, links, key events, `quorate "
-              "export`, and the services that a saga calls."},
+              "export`, and the services that a saga or a trigger calls."},
 
     {.name = "eventual-keys",
      .what = "The keys, siblings and tombstones of an eventual or causal keyspace.",

@@ -13,7 +13,7 @@ from lib.resp import Closed, RespError
 BY_NAME = {configuration.name: configuration for configuration in CONFIGURATIONS}
 SEED = int(os.environ.get("SEED", "1"))
 LONG = bool(os.environ.get("LONG"))
-TRANSIENT = ("NOQUORUM", "TRYAGAIN", "UNKNOWN", "OVERLOADED", "NOTREADY", "ABORTED")
+TRANSIENT = ("NOQUORUM", "TRYAGAIN", "UNKNOWN", "OVERLOADED", "NOTREADY", "ABORTED", "BUSY")
 
 
 def equal(got, expected, what="the reply"):

@@ -19,14 +19,20 @@ from common import (
 )
 
 from lib.changes import read_topic
+from lib.cluster import Cluster
 from lib.keyspaces import Keyspace
 from lib.patience import administer
-from lib.report import wait_until
+from lib.report import expect, wait_until
 
 COUNT_GOOD_ROWS = """
 if record.before then redis.call('DECR', keys[1]) end
 if record.after and record.after:find('^bad') then error('a failing row') end
 if record.after then redis.call('INCR', keys[1]) end"""
+GREEDY = """
+redis.call('INCR', keys[1])
+while record.after == 'command.time' do end
+local all = {}
+while record.after == 'script.memory' do all[#all + 1] = string.rep('x', 2^22) .. #all end"""
 
 
 def view_of(cluster, name, *options):
@@ -195,7 +201,27 @@ def windows(cluster):
     )
 
 
+def script_limits(shared):
+    """As by default, the time limit of a script is longer than that of a request."""
+    with Cluster(shared.dir + "-limits", nodes=1, users=True,
+                 flags=["--entry-time", "5s", "--request-timeout", "2s"]) as cluster:
+        cluster.start()
+        c = Roaming(keyspace(cluster, "limits", "single", "replicas=1"))
+        load_function(c, "greedy", GREEDY)
+        c.must("Q.CONSUMER", "CREATE", "t", "TRIGGER", "from=limits/in:", "keys=count",
+               "function=greedy")
+        for dead, limit in enumerate(["command.time", "script.memory"]):
+            c.must("SET", "in:greedy", limit)
+            error = await_state(c, "t", "stopped", dead_letters=dead)["error"]
+            expect(f"limit={limit}" in error, error)
+            c.must("SET", "in:modest", "next")
+            c.must("Q.CONSUMER", "SKIP", "t")
+            await_idle(c, "t")
+            equal(c.must("GET", "count"), b"%d" % (dead + 1), "the calls that took effect")
+
+
 CASES = [
+    ("failures: a function beyond the limits of scripts is a failing record", script_limits),
     ("failures: SKIP passes a value or a key whose JSON is too large to store", large_records),
     ("failures: a result at the key of the dead letters blocks no skip", occupied_dead_letters),
     ("failures: no skipped row is retracted, through kills and builds", skipped_rows),

@@ -5,6 +5,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import calls
 import combinations
 import erasures
 import failures
@@ -20,11 +21,13 @@ from lib.report import run
 
 
 def body(suite):
-    with KafkaCluster(os.path.join(suite.dir, "cluster"), flags=LONG_REQUEST_TIMEOUT,
-                      tls=True, users=True) as cluster:
+    with (calls.receiver() as one, calls.receiver() as other,
+          KafkaCluster(os.path.join(suite.dir, "cluster"), tls=True, users=True, flags=[
+              *LONG_REQUEST_TIMEOUT, "--saga-http", f"{one.address},{other.address}"]) as cluster):
+        cluster.receivers = one, other
         cluster.start()
         administer(cluster, "settings", "merge-bytes=0")
-        modules = (feeds, views, topics, combinations, reports, failures, erasures)
+        modules = (feeds, views, topics, combinations, reports, failures, erasures, calls)
         for claim, case in suite.selected(each for module in modules for each in module.CASES):
             with suite.case(claim):
                 cluster.make_whole()

@@ -308,6 +308,15 @@ def saga_calls(s):
     )
 
 
+def trigger_calls(s):
+    address, requests = s.calls
+    c, earlier = s.keyspace("posted"), len(requests)
+    create(c, "c", "TRIGGER", "from=posted", f"call=http://{address}/")
+    values = s.fill(c)
+    await_idle(c, "c")
+    same(replay(parse_change(body) for _, body in requests[earlier:]), values)
+
+
 def versions(s):
     c = s.keyspace("eventual", "eventual")
     for sample in SAMPLES:
@@ -405,6 +414,7 @@ CASES = [
     ("numbers in a PostgreSQL table", postgres_numbers),
     ("mirrors and a cache", links),
     ("the HTTP calls of a saga", saga_calls),
+    ("the HTTP calls of a trigger", trigger_calls),
     ("the versions of a key in the admin API and in why-divergent", versions),
     ("the boundaries of groups", boundaries),
     ("the keys in the audit log", audit_log),
