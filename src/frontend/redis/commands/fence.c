@@ -5,6 +5,7 @@
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/script_retry.h"
+#include "frontend/redis/together.h"
 
 static bool is_of_locks(const struct redis_command *cmd)
 {
@@ -97,7 +98,7 @@ static struct rcbuf *entry_of(struct call *call, const struct redis_command *cmd
     return entry;
 }
 
-/* The lock's partition, where the command's keys have to lie, too. */
+/* The lock's partition, if the command's keys lie there too. */
 static struct place place_of(struct call *call, const struct redis_command *cmd)
 {
     struct client *c = call->client;
@@ -113,6 +114,18 @@ static struct place place_of(struct call *call, const struct redis_command *cmd)
         .verdict = PLACE_APART, .one = call->argv[1], .other = call->argv[3 + at]};
 }
 
+/* The lock's partition votes with the others, and keeps the lock's key until the decision. */
+static void run_apart(struct slot *s, struct rcbuf *entry)
+{
+    struct entry e;
+
+    err bad = entry_decode(rcbuf_str(entry), &e);
+    assert(!bad);
+    s->is_write = s->call.command->flags & CMD_WRITE;
+    redis_together_retry(s, &e, false);
+    rcbuf_unref(entry);
+}
+
 static void run(struct call *call)
 {
     struct client *c = call->client;
@@ -120,7 +133,8 @@ static void run(struct call *call)
 
     if (!cmd) return;
     struct place p = place_of(call, cmd);
-    if (p.verdict != PLACE_HERE) {
+    bool is_apart = p.verdict == PLACE_APART && redis_together_may(c);
+    if (p.verdict != PLACE_HERE && !is_apart) {
         redis_place_refuse(c, &p, &call->w);
         return;
     }
@@ -128,6 +142,10 @@ static void run(struct call *call)
     struct slot *s = redis_slot_push(c, call->request_bytes);
     s->call.command = cmd;
     s->finish = finish;
+    if (is_apart) {
+        run_apart(s, entry_of(call, cmd));
+        return;
+    }
     if (cmd->flags & CMD_AS_SCRIPT && redis_scripts_may_spread(c)) redis_slot_hold(s);
     redis_slot_ask(s, p.partition, cmd->flags & CMD_WRITE ? GATEWAY_WRITE : GATEWAY_READ,
                    entry_of(call, cmd));
