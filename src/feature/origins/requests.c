@@ -49,7 +49,8 @@ static const char *refusal_of(const struct call *call)
                      cmd->serve == door_q_explain || cmd->run == cmd_flushdb ||
                      cmd->run == cmd_flushall || cmd->run == cmd_swapdb;
 
-    if (cmd->serve == door_q_session_call) /* a session would store the miss as the reply */
+    /* A session would store the miss as the reply. */
+    if (cmd->serve == door_q_session_call || cmd->serve == door_q_session_once)
         return "ERR a keyspace with an origin has no Q.SESSION CALL";
     if (call->client->keyspace->origin_is_restored && uses_keys && !(cmd->flags & CMD_INTERNAL))
         return KV_ORIGIN_ERROR "the origin was restored from a backup; confirm it with `quorate "

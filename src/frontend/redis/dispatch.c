@@ -498,6 +498,9 @@ static struct partition *find_partition(const struct call *call, const struct en
     struct place p = redis_place(c, call->command, call->argv, call->argc);
     if (UNLIKELY(call->command->run == cmd_script_show) && redis_scripts_may_spread(c))
         p.verdict = PLACE_EVERYWHERE; /* only the partition that ran an EVAL has its text */
+    if (UNLIKELY(header->seq) && p.verdict == PLACE_HERE && redis_script_may_leave(call) &&
+        redis_together_submit(call, header))
+        return NULL; /* the session would keep the partition's refusal as the reply */
     if (p.verdict == PLACE_HERE) return p.partition;
     submit_elsewhere(call, header, &p);
     return NULL;

@@ -33,6 +33,15 @@ static bool note_sent(struct client *c, str sha, u64 part)
     return was_sent;
 }
 
+bool redis_script_may_leave(const struct call *call)
+{
+    struct key_walk k = command_keys(call->command, call->argv, call->argc);
+    u32 at;
+
+    return call->command->flags & CMD_AS_SCRIPT && redis_scripts_may_spread(call->client) &&
+           command_next_key(&k, &at) && !store_has_hash_tag(call->argv[at]);
+}
+
 void redis_script_hold(struct slot *s, const struct call *call, u64 part)
 {
     const struct redis_command *cmd = call->command;
@@ -59,7 +68,7 @@ bool redis_script_retry(struct slot *s, str reply)
     if (need == KV_NEEDS_TEXT && c->queue.barrier != s) /* it was flushed, or evicted */
         memset(c->door->sent_scripts, 0, sizeof c->door->sent_scripts);
     bool is_last = s->link.next == &c->queue.slots;
-    bool is_claim = c->tx && c->tx->thinker; /* a read of Q.TXN stays in its partition */
+    bool is_claim = c->tx && c->tx->thinker && !c->tx->lock_owner; /* it stays in its partition */
     err bad = entry_decode(rcbuf_str(s->req.entry), &e);
     assert(!bad); /* this node wrote it */
     if (!is_last || is_claim || session_is_client(&e.session) || !redis_together_may(c))

@@ -40,7 +40,7 @@ static void note_join(struct together *g, enum cut_join join, u32 parts)
 
 static void add_command(struct together *g, u32 keyspace, str command)
 {
-    if (UNLIKELY(redis_door_is_sampled(g->slot->client->door)))
+    if (UNLIKELY(redis_door_is_sampled(g->slot->client->door)) && !g->txn->spec.is_trial)
         redis_sample_transaction(g->slot, keyspace, command);
     txn_add_command(g->txn, keyspace, command);
 }
@@ -138,7 +138,9 @@ static void put_reply(const struct together *g, const struct txn_result *r, u8 p
 
     switch (r->end) {
     case TXN_DONE:
-        if (g->is_new)
+        if (g->txn->spec.acquires_locks)
+            buf_append_str(out, r->watches);
+        else if (g->is_new)
             resp_integer(&w, 1);
         else
             put_replies(g, r->replies, &w);
@@ -151,6 +153,14 @@ static void put_reply(const struct together *g, const struct txn_result *r, u8 p
         break;
     case TXN_CHANGED: resp_null_array(&w); break;
     case TXN_NOT_NEW: resp_integer(&w, 0); break;
+    case TXN_RECORDED: buf_append_str(out, r->replies); break;
+    case TXN_DEADLOCK:
+        resp_errorf(&w,
+                    "ABORTED by=%.*s deadlock: this transaction is the youngest of the cycle; "
+                    "nothing was done",
+                    STR_ARG(r->replies));
+        break;
+    case TXN_AGAIN:
     case TXN_BLOCKED:
         resp_error(&w, "TRYAGAIN other transactions held these keys until the request timed out; "
                        "nothing was done, try again");
@@ -171,6 +181,17 @@ static void put_reply(const struct together *g, const struct txn_result *r, u8 p
         break;
     case TXN_FAILED: redis_put_outcome(&r->outcome, out); break;
     }
+}
+
+/* A session keeps what the commands have said, but no refusal that a later attempt may not meet. */
+static bool put_final_reply(void *context, const struct txn_result *r, struct buf *out)
+{
+    const struct slot *s = context;
+    bool is_final = r->end == TXN_DONE || r->end == TXN_CHANGED || r->end == TXN_NOT_NEW ||
+                    (r->end == TXN_DENIED && !kv_reply_is_error(r->replies, KV_SCRIPT_ASKS));
+
+    if (is_final) put_reply(s->together, r, s->client->settings.proto, out);
+    return is_final;
 }
 
 static u64 latest(const struct txn_result *r)
@@ -235,6 +256,11 @@ static void on_done(void *context, const struct txn_result *r)
     struct buf out = {0};
 
     routes_look(c->door->routes);
+    if (r->end == TXN_AGAIN) {
+        g->txn = copy_of(c->door, g->txn);
+        txn_begin(g->txn);
+        return;
+    }
     if (r->end == TXN_DENIED && extension_retry_txn(s, r->replies, g->txn)) {
         g->txn = copy_of(c->door, g->txn);
         return;
@@ -246,13 +272,13 @@ static void on_done(void *context, const struct txn_result *r)
     }
     put_reply(g, r, c->settings.proto, &out);
     note_marks(c, r);
-    s->messages = own_messages(g, r->messages);
+    if (!g->txn->spec.is_trial) s->messages = own_messages(g, r->messages);
     share_give_back(c->door->bulkhead, g->share, GATEWAY_WRITE, s->request_bytes);
     s->together = NULL;
     buf_done(&g->joins);
     mem_free(g);
     struct gateway_reply reply = {.bytes = buf_str(&out),
-                                  .failed = r->end != TXN_DONE,
+                                  .failed = r->end != TXN_DONE && r->end != TXN_RECORDED,
                                   .hlc = latest(r),
                                   .outcome = r->outcome};
     if (r->end == TXN_BLOCKED) reply.outcome.kind = OUTCOME_OVERLOADED;
@@ -301,6 +327,8 @@ static struct together *together_new(struct slot *s, struct txn_spec spec, bool 
     spec.trace = s->req.trace;
     spec.context = s;
     spec.done = on_done;
+    spec.call.keyspace = c->keyspace->id;
+    spec.call.put_reply = put_final_reply;
     g->slot = s;
     g->txn = redis_txn_new(d->txns, d->workplaces, &spec, is_apart);
     g->is_new = spec.all_new;
@@ -341,13 +369,18 @@ void redis_together_move(struct slot *s, const struct redis_command *cmd,
     begin_if_first(s);
 }
 
-/* A transaction has no session, and tells no cost. */
-static bool is_plain(const struct call *call, const struct entry *header)
+/* The reply of a session's call stays with the first key, as it does within one partition. */
+static struct txn_call call_of(const struct entry *header, const struct redis_command *cmd,
+                               const struct entry_command *args)
 {
-    static const struct session_id none;
+    struct key_walk k = command_keys(cmd, args->argv, args->argc);
+    u32 at;
 
-    return !call->client->asked_explains &&
-           mem_equal(header->session.bytes, none.bytes, sizeof none.bytes);
+    return (struct txn_call){.session = header->session,
+                             .seq = header->seq,
+                             .acked = header->acked,
+                             .after = header->after,
+                             .key = command_next_key(&k, &at) ? args->argv[at] : STR("")};
 }
 
 bool redis_together_flush(const struct call *call, const struct entry *header)
@@ -359,7 +392,8 @@ bool redis_together_flush(const struct call *call, const struct entry *header)
 
     if (cmd->run != cmd_flushdb && cmd->run != cmd_flushall && cmd->run != cmd_q_consumer_spare)
         return false;
-    if (!redis_has_level(c, 3) || redis_together_never(c) || !is_plain(call, header)) return false;
+    if (!redis_has_level(c, 3) || redis_together_never(c) || c->asked_explains || header->seq)
+        return false;
     struct slot *s = redis_slot_push(c, call->request_bytes);
     s->call.command = cmd;
     add_alone(together_new(s, (struct txn_spec){.is_whole = true, .all_right = true}, false), cmd,
@@ -374,18 +408,21 @@ bool redis_together_submit(const struct call *call, const struct entry *header)
     const struct redis_command *cmd = call->command;
     const struct cut *cut = cut_of(cmd, call->argc);
 
-    if (!redis_together_may(c) || !is_plain(call, header)) return false;
+    /* A transaction tells no cost. */
+    if (!redis_together_may(c) || c->asked_explains || (header->seq && !redis_has_level(c, 4)))
+        return false;
     if (cut && cut->all_new && c->keyspace->has_origin) cut = NULL; /* it has to load its keys */
     bool may_fail_in_part = cut && cmd->flags & CMD_WRITE && c->keyspace->has_origin;
+    struct entry_command args = {
+        .db = c->settings.db, .argc = call->argc, .argv = (str *)call->argv};
     struct slot *s = redis_slot_push(c, call->request_bytes);
     struct together *g = together_new(s,
                                       (struct txn_spec){.all_new = cut && cut->all_new,
                                                         .all_right = may_fail_in_part,
                                                         .only_reads = !(cmd->flags & CMD_WRITE),
-                                                        .past = c->asked.past},
+                                                        .past = c->asked.past,
+                                                        .call = call_of(header, cmd, &args)},
                                       false);
-    struct entry_command args = {
-        .db = c->settings.db, .argc = call->argc, .argv = (str *)call->argv};
     s->call.command = cmd;
     if (cut)
         add_cut(g, c->keyspace->id, cut, &args);
@@ -405,6 +442,17 @@ static void add_watches(struct together *g, u32 keyspace, struct reader *watches
     }
 }
 
+/* Q.TXN SAW checks the whole reply of the command before it. */
+static bool is_checked(struct reader rest)
+{
+    struct entry_command next;
+
+    if (!reader_left(&rest) || entry_decode_command(&rest, &next)) return false;
+    bool checks = command_of(&kv_commands, next.argv, next.argc)->run == cmd_q_txn_saw;
+    entry_command_done(&next);
+    return checks;
+}
+
 static void add_queued(struct together *g, u32 keyspace, struct reader *commands)
 {
     struct entry_command c;
@@ -413,7 +461,7 @@ static void add_queued(struct together *g, u32 keyspace, struct reader *commands
     err bad = entry_decode_command(commands, &c);
     assert(!bad); /* we wrote it */
     const struct cut *cut = cut_of(command_of(&kv_commands, c.argv, c.argc), c.argc);
-    if (cut && !cut->all_new && c.argc > 1 + cut->step)
+    if (cut && !cut->all_new && c.argc > 1 + cut->step && !is_checked(*commands))
         add_cut(g, keyspace, cut, &c);
     else
         add_whole(g, keyspace, str_from(from, (size_t)(commands->at - from)));
@@ -428,12 +476,9 @@ static void add_record(struct together *g, struct reader *records)
     note_join(g, CUT_RECORD, 1);
 }
 
-void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart)
+static void run_entry(struct slot *s, const struct entry *e, struct txn_spec spec, bool is_apart)
 {
-    struct together *g = together_new(
-        s,
-        (struct txn_spec){.only_reads = !s->is_write, .past = e->flags & ENTRY_PAST ? e->hlc : 0},
-        is_apart);
+    struct together *g = together_new(s, spec, is_apart);
     struct reader r = reader_of(e->body);
     u32 keyspace = s->ask.keyspace;
 
@@ -443,11 +488,56 @@ void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart)
     begin_if_first(s);
 }
 
+void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart)
+{
+    u64 past = e->flags & ENTRY_PAST ? e->hlc : 0;
+
+    run_entry(s, e, (struct txn_spec){.only_reads = !s->is_write, .past = past}, is_apart);
+}
+
+void redis_together_trial(struct slot *s, const struct entry *e, struct lock_owner *owner)
+{
+    run_entry(s, e, (struct txn_spec){.is_trial = true, .lock_owner = owner}, false);
+}
+
+void redis_together_lock(struct slot *s, struct lock_owner *owner, const str *keys, u32 count)
+{
+    struct txn_spec spec = {
+        .only_reads = true, .tells_watches = true, .acquires_locks = true, .lock_owner = owner};
+    struct together *g = together_new(s, spec, false);
+    struct buf command = {0};
+
+    for (u32 i = 0; i < count; i++) {
+        const str exists[] = {STR("exists"), keys[i]};
+        buf_clear(&command);
+        entry_encode_command(s->client->settings.db, exists, ARRAY_LEN(exists), &command);
+        txn_add_command(g->txn, s->client->keyspace->id, buf_str(&command));
+    }
+    buf_done(&command);
+    begin_if_first(s);
+}
+
+static struct txn_call call_of_exec(const struct transaction *t)
+{
+    struct reader r = reader_of(buf_str(&t->commands));
+    struct txn_call call = {0};
+    struct entry_command c;
+
+    while (t->once.seq && t->writes && !call.key.len && reader_left(&r) &&
+           !entry_decode_command(&r, &c)) {
+        call = call_of(&t->once, command_of(&kv_commands, c.argv, c.argc), &c);
+        entry_command_done(&c);
+    }
+    return call;
+}
+
 void redis_together_exec(struct slot *s, const struct transaction *t, str records)
 {
     struct together *g = together_new(s,
                                       (struct txn_spec){.only_reads = !t->writes && !t->watch_count,
-                                                        .awaits_commit = records.len > 0},
+                                                        .awaits_commit = records.len > 0,
+                                                        .lock_owner = t->lock_owner,
+                                                        .call = call_of_exec(t)},
                                       false);
     struct reader watches = reader_of(buf_str(&t->watches)),
                   commands = reader_of(buf_str(&t->commands));

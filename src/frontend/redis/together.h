@@ -8,6 +8,7 @@
 struct call;
 struct entry;
 struct entry_command;
+struct lock_owner;
 struct redis_command;
 struct transaction;
 
@@ -29,6 +30,10 @@ void redis_together_move(struct slot *s, const struct redis_command *cmd,
 void redis_together_exec(struct slot *s, const struct transaction *t, str records);
 /* The COMMAND or EXEC that the slot has sent to one partition, which did nothing of it. */
 void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart);
+/* Runs an EXEC for its replies, and aborts it. */
+void redis_together_trial(struct slot *s, const struct entry *e, struct lock_owner *owner);
+/* Locks keys. The slot's `finish` gets an error, or their watches as txn_result has them. */
+void redis_together_lock(struct slot *s, struct lock_owner *owner, const str *keys, u32 count);
 
 /* The slot is the first of its connection's that is not answered. */
 void redis_together_begin(struct slot *s);

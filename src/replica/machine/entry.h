@@ -5,7 +5,7 @@
 #include "base/err.h"
 
 #define ENTRY_HEADER_BYTES 64
-#define ENTRY_FMT 1
+#define ENTRY_FMT          1
 /* Versions of the apply rules. An entry carries the newest one that its sender or its leader knows
  * the cluster's level to allow, so every replica applies an entry by the same rules. */
 #define ENTRY_APPLY_VER     1
@@ -25,7 +25,8 @@ enum entry_op {
     ENTRY_UNFREEZE = 8,
     ENTRY_MERGE = 9,
     ENTRY_MERGE_CANCEL = 10,
-    ENTRY_SPAN = 11, /* first:u16 | last:u16: the slots of a new partition, before anything is written */
+    ENTRY_SPAN =
+        11, /* first:u16 | last:u16: the slots of a new partition, before anything is written */
     ENTRY_GO_ON = 12, /* of entries that take long: src/replica/part/work.c */
     ENTRY_END = 13,
     /* The machine's again: keys that a cache has no room for. */
@@ -56,16 +57,26 @@ enum entry_flags {
     ENTRY_LATEST = BIT(2),
     ENTRY_SIBLINGS = BIT(3),
     ENTRY_KNOWS_VIEW = BIT(2), /* of a linearizable keyspace: model/kv/redis/view_guard.h */
-    ENTRY_HAS_SUBJECTS = BIT(3), /* likewise: scripts may not use the database of model/kv/subject.h */
-    ENTRY_PAST = BIT(4), /* a read's alone: of the state at `hlc`, which is a time here: none is added to it */
+    ENTRY_HAS_SUBJECTS = BIT(
+        3), /* likewise: scripts may not use the database of model/kv/subject.h */
+    ENTRY_PAST = BIT(
+        4), /* a read's alone: of the state at `hlc`, which is a time here: none is added to it */
     ENTRY_ON_DISK = BIT(5), /* a DECIDE's: it commits only on disk, also with durability=memory */
-    ENTRY_NO_SPACE = BIT(6), /* the leader's, from level 4: a script that adds data is rolled back */
-    ENTRY_HIDES_EXPIRED = BIT(7), /* a read's alone, never encoded: the reader's clock decides, without a TICK */
+    ENTRY_NO_SPACE = BIT(
+        6), /* the leader's, from level 4: a script that adds data is rolled back */
+    ENTRY_HIDES_EXPIRED = BIT(
+        7), /* a read's alone, never encoded: the reader's clock decides, without a TICK */
 };
 
 struct session_id {
     u8 bytes[16];
 };
+
+#define SESSION_RESULT_BYTES_MAX                                                                   \
+    1024 /* longer replies are kept as "done, result not kept", or are *large* */
+
+/* Q.SESSION's sessions, as against those that gateways make by themselves. */
+static inline bool session_is_client(const struct session_id *id) { return id->bytes[15] & 0x80; }
 
 struct entry {
     u8 apply_ver, op, flags;
@@ -73,8 +84,8 @@ struct entry {
     struct session_id session;
     u64 seq, first_hlc, acked;
     u64 after; /* the connection's write before this one, not run later than it; 0: none */
-    str body; /* borrowed */
-    u64 term; /* of the log that it is applied from; not encoded */
+    str body;  /* borrowed */
+    u64 term;  /* of the log that it is applied from; not encoded */
 };
 
 /* Header and body in a buffer of their own; the reference is the caller's. */
@@ -82,7 +93,7 @@ struct rcbuf *entry_make(const struct entry *e);
 /* The header alone: the caller writes the body.len bytes of the body behind it. */
 void entry_encode_header(const struct entry *e, struct buf *out);
 MUST_USE err entry_decode(str bytes, struct entry *out);
-u8 entry_op(str bytes); /* of an encoded one, or 0 */
+u8 entry_op(str bytes);     /* of an encoded one, or 0 */
 #define SESSION_TTL_BYTES 8 /* at the start of a SESSION_OPEN's body */
 /* The one command in the body of a COMMAND or SESSION_OPEN; empty: there is none. */
 str entry_command_in(u8 op, str body);
@@ -104,7 +115,10 @@ static inline u8 entry_apply_ver_at(u32 level)
 /* On its way to the leader `first_hlc` is an age: how long ago, by the one clock of its gateway, the request was first sent and
  * may have run. The leader turns it into a time of its log. */
 #define ENTRY_AGE_US_MAX ((u64)1 << 50)
-static inline u64 entry_first_of_age(u64 age_us) { return UINT64_MAX - (age_us < ENTRY_AGE_US_MAX ? age_us : ENTRY_AGE_US_MAX); }
+static inline u64 entry_first_of_age(u64 age_us)
+{
+    return UINT64_MAX - (age_us < ENTRY_AGE_US_MAX ? age_us : ENTRY_AGE_US_MAX);
+}
 static inline bool entry_tells_age(u64 first) { return first >= UINT64_MAX - ENTRY_AGE_US_MAX; }
 static inline u64 entry_age_us(u64 first) { return UINT64_MAX - first; }
 u64 entry_first(const u8 *bytes);
@@ -115,8 +129,8 @@ void entry_put_ahead(u64 ahead_us, struct buf *body);
 bool entry_tells_ahead(str body, u64 *ahead_us);
 
 /* Gateway: fill in the fields of an encoded entry that are known late. */
-void entry_set_session(u8 *bytes, const struct session_id *session, u64 seq, u64 first_hlc, u64 acked,
-                       u64 after);
+void entry_set_session(u8 *bytes, const struct session_id *session, u64 seq, u64 first_hlc,
+                       u64 acked, u64 after);
 
 /* A command inside a body. */
 #define ENTRY_HAS_RIGHTS 0x80 /* in its first byte, the database */

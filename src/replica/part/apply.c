@@ -1,14 +1,16 @@
 /* Applying committed entries, in order and exactly once: session first, then the state machine,
  * then the waiter's answer. A turn applies a bounded amount. */
+#include "replica/machine/call_decision.h"
 #include "replica/machine/parcel.h"
 #include "replica/part/files.h"
 #include "replica/part/derived.h"
 
-#define APPLY_ENTRIES_PER_TURN 512 /* under a millisecond: another partition has something to do, too */
-#define APPLY_BYTES_PER_TURN   (4 * MIB)
-#define HINTS_AHEAD            16 /* so many waits for memory overlap */
-#define ENTRIES_AHEAD          8  /* of a hint, which reads its entry */
-#define ENTRY_HINT_BYTES       384
+#define APPLY_ENTRIES_PER_TURN                                                                     \
+    512 /* under a millisecond: another partition has something to do, too */
+#define APPLY_BYTES_PER_TURN (4 * MIB)
+#define HINTS_AHEAD          16 /* so many waits for memory overlap */
+#define ENTRIES_AHEAD        8  /* of a hint, which reads its entry */
+#define ENTRY_HINT_BYTES     384
 
 static void tell(enum outcome_kind kind, struct buf *reply, enum part_status *status)
 {
@@ -16,7 +18,8 @@ static void tell(enum outcome_kind kind, struct buf *reply, enum part_status *st
     *status = PART_TOLD;
 }
 
-static err run(struct part *p, const struct entry *e, u64 ver, struct buf *reply, enum part_status *status)
+static err run(struct part *p, const struct entry *e, u64 ver, struct buf *reply,
+               enum part_status *status)
 {
     switch (e->op) {
     case ENTRY_SESSION_OPEN: {
@@ -40,8 +43,7 @@ static bool is_session_less(const struct entry *e)
 {
     static const struct session_id none;
     return e->op == ENTRY_SESSION_OPEN || e->op == ENTRY_SESSION_CLOSE || e->op == ENTRY_TICK ||
-           e->op == ENTRY_EVICT ||
-           mem_equal(e->session.bytes, none.bytes, 16);
+           e->op == ENTRY_EVICT || mem_equal(e->session.bytes, none.bytes, 16);
 }
 
 /* Said again by a later leader: nothing changes. */
@@ -73,8 +75,8 @@ static err carry_out(struct part *p, const struct entry *e, struct log_pos at, s
     }
 }
 
-static err apply_operation(struct part *p, const struct entry *e, struct log_pos at, struct buf *reply,
-                           enum part_status *status)
+static err apply_operation(struct part *p, const struct entry *e, struct log_pos at,
+                           struct buf *reply, enum part_status *status)
 {
     err failed = carry_out(p, e, at, reply, status);
 
@@ -90,7 +92,8 @@ static bool is_ready(struct part *p, const struct raft_entry *re)
     struct entry e;
 
     p->merge.waits = false;
-    if (re->kind != RAFT_COMMAND || LIKELY(!entry_is_partitions(entry_op(rcbuf_str(re->data))))) return true;
+    if (re->kind != RAFT_COMMAND || LIKELY(!entry_is_partitions(entry_op(rcbuf_str(re->data)))))
+        return true;
     if (entry_decode(rcbuf_str(re->data), &e)) return true;
     if (e.op <= ENTRY_MERGE_CANCEL && !part_gathered(p)) return false;
     p->split.waits = e.op == ENTRY_SPLIT && !split_is_ready(p);
@@ -98,10 +101,33 @@ static bool is_ready(struct part *p, const struct raft_entry *re)
     return e.op != ENTRY_MERGE || merge_is_ready(p, &e);
 }
 
-/* The reply is kept for whoever asks again. */
-static err execute(struct part *p, const struct entry *e, const struct raft_entry *re, struct buf *reply,
-                   enum part_status *status)
+/* The session keeps the client's reply, and the coordinator gets the state machine's. */
+static err decide_call(struct part *p, const struct call_decision *d, const struct raft_entry *re,
+                       struct buf *reply, enum part_status *status)
 {
+    const struct span *span = part_span(p);
+
+    if (span && !span_has(span, d->key)) {
+        *status = PART_WRONG_PLACE;
+        return OK;
+    }
+    err failed = p->work.why ? work_stop(p, reply)
+                             : run(p, &d->entry, re->pos.index, reply, status);
+    p->has_txns = machine_oldest_txn(p->machine);
+    if (failed || work_begins(p, re)) return failed;
+    if (call_decision_is_final(d, buf_str(reply)) && !MUTANT(call_across_partitions_not_kept))
+        session_keep(p->sessions, &d->entry, d->reply, 0);
+    return OK;
+}
+
+/* The reply is kept for whoever asks again. */
+static err execute(struct part *p, const struct entry *e, const struct raft_entry *re,
+                   struct buf *reply, enum part_status *status)
+{
+    struct call_decision call;
+
+    if (UNLIKELY(e->op == ENTRY_DECIDE) && call_decision_of(e, &call))
+        return decide_call(p, &call, re, reply, status);
     err failed = p->work.why ? work_stop(p, reply) : run(p, e, re->pos.index, reply, status);
     if (UNLIKELY(entry_is_of_txn(e->op))) p->has_txns = machine_oldest_txn(p->machine);
     if (!failed && e->op == ENTRY_COMMAND && p->machine->ops->sessions.has_purged &&
@@ -133,7 +159,8 @@ static err apply_command(struct part *p, const struct raft_entry *re, struct buf
     if (UNLIKELY(p->work.entry)) return execute(p, &e, re, reply, status);
     if (entry_is_partitions(e.op)) return apply_operation(p, &e, re->pos, reply, status);
     if (merge_is_frozen(p) && !MUTANT(frozen_partition_writes)) {
-        *status = PART_WRONG_PLACE; /* and not even the session hears of it: its state is the left's by now, or soon */
+        *status =
+            PART_WRONG_PLACE; /* and not even the session hears of it: its state is the left's by now, or soon */
         return OK;
     }
     if (is_session_less(&e)) {
@@ -152,7 +179,8 @@ static err apply_command(struct part *p, const struct raft_entry *re, struct buf
         return OK;
     case SESSION_NOT_KEPT:
         p->apply.repeated = true;
-        tell(session_is_client(&e.session) ? OUTCOME_SESSION_NOT_KEPT : OUTCOME_REPLY_LOST, reply, status);
+        tell(session_is_client(&e.session) ? OUTCOME_SESSION_NOT_KEPT : OUTCOME_REPLY_LOST, reply,
+             status);
         return OK;
     case SESSION_GONE: tell(OUTCOME_SESSION_GONE, reply, status); return OK;
     case SESSION_UNKNOWN: tell(OUTCOME_SESSION_UNKNOWN, reply, status); return OK;
@@ -277,7 +305,8 @@ static bool defers(struct part *p)
 {
     bool has_work = p->apply.applied < p->apply.target;
 
-    p->apply.was_deferred = p->log.has_appended && has_work && !p->apply.was_deferred && !raft_is_leader(p->raft);
+    p->apply.was_deferred = p->log.has_appended && has_work && !p->apply.was_deferred &&
+                            !raft_is_leader(p->raft);
     p->log.has_appended = false;
     return p->apply.was_deferred;
 }
@@ -290,11 +319,14 @@ err apply_turn(struct part *p, bool *more)
         *more = true;
         return OK;
     }
-    u64 entries = 0, bytes = 0, unhinted = p->apply.applied + 1, suspensions = p->preempt.suspensions;
+    u64 entries = 0, bytes = 0, unhinted = p->apply.applied + 1,
+        suspensions = p->preempt.suspensions;
 
-    if (UNLIKELY(p->apply.applied == 0) && p->apply.target && (!part_gathered(p) || merge_took_rows(p))) return OK;
-    while (p->apply.applied < p->apply.target && !read_holds_apply(p) && !cut_holds_apply(p) && !track_holds_apply(p) &&
-           !ahead_holds_apply(p)) {
+    if (UNLIKELY(p->apply.applied == 0) && p->apply.target &&
+        (!part_gathered(p) || merge_took_rows(p)))
+        return OK;
+    while (p->apply.applied < p->apply.target && !read_holds_apply(p) && !cut_holds_apply(p) &&
+           !track_holds_apply(p) && !ahead_holds_apply(p)) {
         if (store_dirty_bytes(p->store) > p->options.dirty_bytes_max || derived_holds_apply(p) ||
             (UNLIKELY(p->files.segments) && segments_is_full(p->files.segments))) {
             if (!p->apply.stalled) p->stats.apply_stalls++;
@@ -302,7 +334,8 @@ err apply_turn(struct part *p, bool *more)
             break;
         }
         p->apply.stalled = false;
-        if (entries == APPLY_ENTRIES_PER_TURN || bytes > APPLY_BYTES_PER_TURN || p->preempt.suspensions != suspensions) {
+        if (entries == APPLY_ENTRIES_PER_TURN || bytes > APPLY_BYTES_PER_TURN ||
+            p->preempt.suspensions != suspensions) {
             *more = true;
             break;
         }

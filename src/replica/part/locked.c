@@ -7,7 +7,7 @@
  *
  * Keys of a PREPARE are taken from when it is proposed: a write behind it in the log would find them locked. These are counted by
  * hash, so that one is held without need now and then, until that PREPARE is applied. */
-#include "replica/part/part_internal.h"
+#include "replica/part/key_locks.h"
 
 #include "base/hash.h"
 #include "base/hash_table.h"
@@ -195,7 +195,7 @@ static bool stands_back(struct part *p, const struct queued *q, struct machine_t
     bool found = false;
 
     if (LIKELY(!l || !l->parked.count) || !is_prepare(q) || may_have_run(q) ||
-        MUTANT(nobody_stands_back))
+        key_locks_are_owned_by(p, q) || MUTANT(nobody_stands_back))
         return false;
     if (!count_keys(p, q->req.entry, p->locked->wanted, 0) || !txn_of(p, q, txn)) return false;
     count_keys(p, q->req.entry, mine, 1);
@@ -212,8 +212,10 @@ const char *locked_refuses(struct part *p, const struct queued *q)
     struct machine_txn txn;
     bool drains = p->now < p->cut.drain_until;
 
-    if (LIKELY(!p->locked && !drains) || !is_prepare(q) || may_have_run(q)) return NULL;
+    if (LIKELY(!p->locked && !p->key_locks && !drains) || !is_prepare(q) || may_have_run(q))
+        return NULL;
     if (drains) return ENTRY_PREPARE_LATER;
+    if (key_locks_block(p, q) && !(txn_of(p, q, &txn) && txn.may_wait)) return ENTRY_PREPARE_LOCKED;
     return stands_back(p, q, &txn) && !txn.may_wait ? ENTRY_PREPARE_LOCKED : NULL;
 }
 
@@ -278,6 +280,8 @@ static bool has_to_wait(struct part *p, struct queued *q)
     if (!q->req.entry || entry_decode(rcbuf_str(q->req.entry), &e)) return false;
     if (follows_parked(p, q, &e) || stands_back(p, q, &txn)) return true;
     if (p->locked && (follows_prepare(p, q, &e) || follows_parked_read(p, q, &e))) return true;
+    /* A write that may have run passes, so every write that waits can be refused for certain. */
+    if (key_locks_block(p, q) && !may_have_run(q)) return true;
     bool waits = machine_waits(p->machine, &e,
                                q->req.kind == PART_VERSIONS ? MACHINE_VERSIONS : MACHINE_ADMITS,
                                &q->since);
@@ -326,6 +330,7 @@ void locked_park(struct part *p, const struct queued *q)
 
     *parked = *q;
     if (!parked->parked_us) parked->parked_us = stamp_time_us(p);
+    key_locks_on_parked(p, parked);
     note_parked(p, q, 1);
     submit_count(p, &q->req);
     p->stats.lock_waits++;
@@ -334,26 +339,28 @@ void locked_park(struct part *p, const struct queued *q)
 bool locked_would_hold(struct part *p, struct queued *q)
 {
     bool any = (p->locked && (p->locked->preparing.count || p->locked->parked.count)) ||
-               p->has_txns;
+               p->has_txns || key_locks_exist(p);
 
     return UNLIKELY(any) && has_to_wait(p, q);
 }
 
 bool locked_hold(struct part *p, struct queued *q)
 {
-    if (LIKELY(!locked_would_hold(p, q))) return false;
+    if (LIKELY(!locked_would_hold(p, q)) &&
+        (LIKELY(q->req.kind != PART_VERSIONS) || key_locks_acquire(p, q)))
+        return false;
     locked_park(p, q);
     return true;
 }
 
-static void refuse(struct part *p, struct queued *q, enum part_status status)
+static void refuse(struct part *p, struct queued *q, enum part_status status, str reason)
 {
     struct part_waiter from = q->req.from;
 
     submit_unqueue(p, &q->req);
     if (q->req.kind == PART_WRITE) waits_on_pop_done(p, &from, q->req.index);
     rcbuf_unref(q->req.entry);
-    part_answer(p, &from, status, 0, str_from("", 0));
+    part_answer(p, &from, status, 0, reason);
 }
 
 static void refuse_late(struct part *p)
@@ -364,23 +371,44 @@ static void refuse_late(struct part *p)
     for (size_t n = l->parked.count; n; n--) {
         struct queued q = *(struct queued *)fifo_first(&l->parked);
         fifo_pop(&l->parked);
-        if (p->now >= q.req.deadline) {
+        str reason;
+        enum part_status refusal = key_locks_refusal(p, &q, &reason);
+        if (refusal != PART_DONE) {
             note_parked(p, &q, -1);
             l->look_again = true; /* for those who stood back for it, or came behind it */
-            refuse(p, &q, PART_EXPIRED);
+            refuse(p, &q, refusal, reason);
         } else {
             *(struct queued *)fifo_push(&l->parked) = q;
         }
     }
 }
 
+/* After a release the writes go first. They need the key for a moment only, and a series of locking
+ * transactions would starve them. */
+static void move_lock_requests_back(struct locked *l)
+{
+    struct fifo lockers;
+
+    fifo_init(&lockers, sizeof(struct queued));
+    for (size_t n = l->parked.count; n; n--) {
+        struct queued q = *(struct queued *)fifo_first(&l->parked);
+        fifo_pop(&l->parked);
+        *(struct queued *)fifo_push(key_locks_is_acquire(&q) ? &lockers : &l->parked) = q;
+    }
+    for (size_t i = 0; i < lockers.count; i++)
+        *(struct queued *)fifo_push(&l->parked) = *(struct queued *)fifo_at(&lockers, i);
+    fifo_done(&lockers);
+}
+
 void locked_turn(struct part *p)
 {
-    struct locked *l = p->locked;
+    struct locked *l = locked_of(p);
+    bool has_released = p->key_locks && key_locks_turn(p);
 
     if (p->now >= l->look_at && l->parked.count) refuse_late(p);
-    if (!l->look_again) return;
+    if (!l->look_again && !has_released) return;
     l->look_again = false;
+    if (has_released) move_lock_requests_back(l);
     while (l->parked.count) { /* the last one first */
         const struct queued *last = fifo_at(&l->parked, l->parked.count - 1);
         note_parked(p, last, -1);
@@ -391,22 +419,24 @@ void locked_turn(struct part *p)
 
 nanos locked_deadline(const struct part *p)
 {
-    if (LIKELY(!p->locked)) return NANOS_NEVER;
-    if (p->locked->look_again && p->locked->parked.count) return p->now;
-    return p->locked->parked.count ? u64_max(p->locked->look_at, p->now) : NANOS_NEVER;
+    nanos at = key_locks_deadline(p);
+
+    if (LIKELY(!p->locked) || !p->locked->parked.count) return at;
+    return p->locked->look_again ? p->now : u64_min(at, u64_max(p->locked->look_at, p->now));
 }
 
 void locked_refuse_all(struct part *p, enum part_status status)
 {
     struct queued *first;
 
+    key_locks_free(p);
     if (!p->locked) return;
     while (p->locked->preparing.count) forget_first(p);
     while ((first = fifo_first(&p->locked->parked))) {
         struct queued q = *first;
         fifo_pop(&p->locked->parked);
         note_parked(p, &q, -1);
-        refuse(p, &q, status);
+        refuse(p, &q, status, STR(""));
     }
 }
 
@@ -414,6 +444,7 @@ void locked_free(struct part *p)
 {
     struct queued *first;
 
+    key_locks_free(p);
     if (!p->locked) return;
     while (p->locked->preparing.count) forget_first(p);
     while ((first = fifo_first(&p->locked->parked))) {

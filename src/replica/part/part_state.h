@@ -111,8 +111,9 @@ struct queued { /* submit.c: requests not yet proposed or read */
     u8 fetches;        /* reads: so often fetch.c has asked for its rows, */
     u64 ticket;        /* and the store has given this ticket; 0: none */
     nanos arrived;
-    u64 parked_us; /* when it first had to wait for locks, by the cluster's time */
-    u64 since;     /* the machine's: for which transactions it waits (machine_waits) */
+    u64 parked_us;        /* when it first had to wait for locks, by the cluster's time */
+    bool awaits_key_lock; /* its gateway was told so: key_locks.c */
+    u64 since;            /* the machine's: for which transactions it waits (machine_waits) */
 };
 
 struct outgoing { /* shipping.c: one snapshot under way to one peer */
@@ -327,9 +328,11 @@ struct part {
     struct feed feed; /* what the entry being applied has changed: apply.c */
     bool has_txns;    /* some over several partitions are open: part.c, apply.c */
     struct locked
-        *locked;         /* locked.c; NULL: no transaction over several partitions was ever here */
-    struct waits *waits; /* waits.c; NULL: no client waits here */
-    struct track *track; /* track.c; NULL: no client keeps copies */
+        *locked; /* locked.c; NULL: no transaction over several partitions was ever here */
+    struct key_locks
+        *key_locks;          /* key_locks.c; NULL: no locking transaction has asked this leader */
+    struct waits *waits;     /* waits.c; NULL: no client waits here */
+    struct track *track;     /* track.c; NULL: no client keeps copies */
     struct tracing *tracing; /* tracing.c; NULL: no traced request is under way */
     u64 track_sessions;      /* given by this replica: track.c */
 

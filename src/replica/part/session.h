@@ -9,20 +9,14 @@
 #include "base/list.h"
 #include "replica/machine/entry.h"
 
-#define SESSION_RESULT_BYTES_MAX 1024  /* longer replies are kept as "done, result not kept", or are *large* */
-#define SESSION_LARGE_BYTES_MAX  (64 * MIB) /* of large replies to client sessions, in one partition */
-#define SESSION_CLIENT_WINDOW    1024  /* results kept per client session */
-#define SESSION_GATEWAY_WINDOW   65536 /* and per gateway */
-#define SESSION_GATEWAY_TTL_MS   3600000ull
-#define SESSION_CLIENTS_MAX      100000 /* client sessions of one partition */
+#define SESSION_LARGE_BYTES_MAX                                                                    \
+    (64 * MIB)                       /* of large replies to client sessions, in one partition */
+#define SESSION_CLIENT_WINDOW  1024  /* results kept per client session */
+#define SESSION_GATEWAY_WINDOW 65536 /* and per gateway */
+#define SESSION_GATEWAY_TTL_MS 3600000ull
+#define SESSION_CLIENTS_MAX    100000 /* client sessions of one partition */
 
 struct session_table;
-
-/* Q.SESSION's sessions, as against those that gateways make by themselves. */
-static inline bool session_is_client(const struct session_id *id)
-{
-    return id->bytes[15] & 0x80;
-}
 
 struct session_table *session_table_new(void);
 void session_table_free(struct session_table *t);
@@ -35,8 +29,8 @@ enum session_verdict {
     SESSION_UNKNOWN,  /* a client session that does not exist, or has expired */
     SESSION_TOO_LATE, /* first issued longer ago than the session lives: not executed */
     SESSION_FORGOTTEN, /* the same, and an earlier try may have been executed: nobody knows any more */
-    SESSION_ORDER,    /* the write it must follow has not run: not executed, ask again */
-    SESSION_WINDOW,   /* too many unanswered requests: not executed */
+    SESSION_ORDER,     /* the write it must follow has not run: not executed, ask again */
+    SESSION_WINDOW,    /* too many unanswered requests: not executed */
 };
 
 /* Drop what has expired by this entry's time, then judge it. Gateway sessions come into being here.
@@ -56,7 +50,8 @@ bool session_open(struct session_table *t, const struct entry *e, u64 ttl_ms);
 bool session_close(struct session_table *t, const struct entry *e);
 
 bool session_exists(struct session_table *t, const struct session_id *id);
-void session_each_id(const struct session_table *t, void (*fn)(void *context, const struct session_id *id), void *context);
+void session_each_id(const struct session_table *t,
+                     void (*fn)(void *context, const struct session_id *id), void *context);
 
 /* Has request `seq` of a gateway run, or been given up by it? */
 bool session_has_run(struct session_table *t, const struct session_id *id, u64 seq);
@@ -76,7 +71,8 @@ void session_each(const struct session_table *t, session_row_fn fn, void *contex
 /* A merge: `t` has all sessions of both. One that both have keeps what it has of each and the greater of their `acked`: what
  * was forgotten on one side stays forgotten, so a request that ran on either never runs again. From now on stamps are so much
  * further ahead of the time they tell than they were on either side (machine_ahead_us). */
-void session_unite(struct session_table *t, const struct session_table *with, u64 own_us, u64 with_us);
+void session_unite(struct session_table *t, const struct session_table *with, u64 own_us,
+                   u64 with_us);
 MUST_USE err session_restore(struct session_table *t, str id, str value);
 /* After all rows are restored: put them in the order of last use. */
 void session_restored(struct session_table *t);

@@ -53,6 +53,8 @@ bool part_lacks_memory(
 
 /* ---- counts ---- */
 
+#define PART_KEY_LOCKS_BYTES_MAX (8 * MIB)
+
 struct part_stats {
     u64 proposed, applied, answered, reads_lease, reads_index, reads_near, duplicates, lock_waits,
         ticks, checkpoints, snapshots_sent, snapshots_installed, elections, apply_stalls,
@@ -62,7 +64,8 @@ struct part_stats {
     u64 client_sessions;                                   /* of the sessions, those of clients */
     /* times a limit was reached: of requests refused, and of batches or rounds that had to wait */
     u64 queue_refused, tail_full, uncommitted_full, wal_short, reads_full;
-    u64 waits, wait_bytes, waits_refused; /* blocked clients, as far as this replica leads */
+    u64 waits, wait_bytes, waits_refused;  /* blocked clients, as far as this replica leads */
+    u64 key_lock_bytes, key_locks_refused; /* of locking transactions */
     u64 held_bytes, held_full;     /* answers that wait until copies of clients are void: track.c */
     u64 reply_bytes, replies_full; /* of those kept whatever their length */
     u64 memory_waits, memory_refused; /* writes, for a limit of memory */

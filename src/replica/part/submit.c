@@ -5,6 +5,7 @@
 #include "replica/part/sweep.h"
 #include "replica/part/queries.h"
 #include "replica/part/flow.h"
+#include "replica/part/key_locks.h"
 
 #define PROPOSALS_PER_BATCH 1024
 #define LARGE_BYTES_FREE    MIB /* of replies: nobody looks whose they are */
@@ -15,8 +16,9 @@ void part_answer(struct part *p, const struct part_waiter *to, enum part_status 
     part_answer_cost(p, to, status, index, NULL, reply);
 }
 
-struct part_answer part_answer_of(struct part *p, const struct part_waiter *to, enum part_status status,
-                                  u64 index, const struct cost *cost, str reply)
+struct part_answer part_answer_of(struct part *p, const struct part_waiter *to,
+                                  enum part_status status, u64 index, const struct cost *cost,
+                                  str reply)
 {
     return (struct part_answer){.part = p->options.id,
                                 .to = *to,
@@ -36,8 +38,8 @@ void part_give(struct part *p, const struct part_answer *a)
     p->host.answer(p->host.context, a);
 }
 
-void part_answer_cost(struct part *p, const struct part_waiter *to, enum part_status status, u64 index,
-                      const struct cost *cost, str reply)
+void part_answer_cost(struct part *p, const struct part_waiter *to, enum part_status status,
+                      u64 index, const struct cost *cost, str reply)
 {
     struct part_answer a = part_answer_of(p, to, status, index, cost, reply);
     part_give(p, &a);
@@ -52,7 +54,8 @@ str part_tell(struct part *p, const struct outcome *o)
 
 struct cost part_cost(const struct part *p, struct level level, u64 index)
 {
-    return (struct cost){.level = level, .served_by = p->options.self, .term = raft_term(p->raft), .index = index};
+    return (struct cost){
+        .level = level, .served_by = p->options.self, .term = raft_term(p->raft), .index = index};
 }
 
 u32 part_us(nanos from, nanos to)
@@ -105,7 +108,10 @@ void submit_count(struct part *p, const struct part_request *req)
     p->stats.queue_bytes = p->submit.queue_bytes;
 }
 
-void submit_put_back(struct part *p, const struct queued *q) { *(struct queued *)fifo_push_front(&p->submit.queue) = *q; }
+void submit_put_back(struct part *p, const struct queued *q)
+{
+    *(struct queued *)fifo_push_front(&p->submit.queue) = *q;
+}
 
 /* Doors limit what clients send. What nodes make of it, news of a write or the values of a transaction, may be much longer. */
 static bool refuses_length(struct part *p, struct part_request *req)
@@ -140,6 +146,7 @@ void part_submit(struct part *p, struct part_request *req)
 
 void submit_request(struct part *p, struct part_request *req)
 {
+    if (UNLIKELY(req->kind == PART_VERSIONS) && key_locks_answer(p, req)) return;
     if (UNLIKELY(p->work.entry) && work_answers(p, req)) return;
     if (refuses_length(p, req)) return;
     if (UNLIKELY(p->read.aside.count)) queries_on_request(p, req);
@@ -166,7 +173,9 @@ void submit_request(struct part *p, struct part_request *req)
         return;
     }
     if (UNLIKELY(p->waits) && req->kind == PART_WRITE) waits_on_pop(p, &req->from, req->index);
-    if (req->kind == PART_WRITE) entry_set_flag(req->entry->data, ENTRY_NO_MEMORY | ENTRY_NO_SPACE, false); /* an earlier leader's word */
+    if (req->kind == PART_WRITE)
+        entry_set_flag(req->entry->data, ENTRY_NO_MEMORY | ENTRY_NO_SPACE,
+                       false); /* an earlier leader's word */
     struct queued *q = submit_queue(p, &p->submit.queue, req);
     if (q) q->arrived = req->wants_cost ? env_mono(p->env) : 0;
 }
@@ -183,7 +192,9 @@ static bool can_keep_reply(struct part *p, const struct queued *q)
 {
     struct entry e;
 
-    if (LIKELY(session_large_bytes(p->sessions) < LARGE_BYTES_FREE) || entry_decode(rcbuf_str(q->req.entry), &e)) return true;
+    if (LIKELY(session_large_bytes(p->sessions) < LARGE_BYTES_FREE) ||
+        entry_decode(rcbuf_str(q->req.entry), &e))
+        return true;
     u64 large_max = machine_keeps(p->machine, &e);
     return !large_max || session_has_room(p->sessions, &e, large_max);
 }
@@ -249,7 +260,8 @@ static void remember(struct part *p, const struct pending *who, u64 index, u64 t
                                : NULL;
     assert(!last || last->index < index);
     if (!w->number) return;
-    if (MUTANT(reply_before_commit)) part_answer(p, w, PART_TOLD, index, part_tell(p, &(struct outcome){.kind = OUTCOME_OK}));
+    if (MUTANT(reply_before_commit))
+        part_answer(p, w, PART_TOLD, index, part_tell(p, &(struct outcome){.kind = OUTCOME_OK}));
     struct pending *n = fifo_push(&p->submit.pending);
     *n = *who;
     n->index = index;
@@ -258,11 +270,14 @@ static void remember(struct part *p, const struct pending *who, u64 index, u64 t
 }
 
 /* Propose a batch. ERR_FULL: none was taken, the requests stay queued. */
-err submit_propose(struct part *p, struct raft_proposal *batch, const struct pending *who, u32 count)
+err submit_propose(struct part *p, struct raft_proposal *batch, const struct pending *who,
+                   u32 count)
 {
     u64 first = raft_last(p->raft).index + 1, term = raft_term(p->raft);
-    struct raft_event ev = {
-        .kind = RAFT_PROPOSE, .proposals = batch, .count = count, .makes_room = work_is_under_way(p)};
+    struct raft_event ev = {.kind = RAFT_PROPOSE,
+                            .proposals = batch,
+                            .count = count,
+                            .makes_room = work_is_under_way(p)};
 
     if (UNLIKELY(p->tracing != NULL)) tracing_on_propose(p, who, count, first);
     err e = log_step(p, &ev);
@@ -305,7 +320,9 @@ static err propose_some(struct part *p, bool *progress)
     u32 count = 0;
     size_t bytes = 0, room = wal_room(p->wal);
     u64 tail = raft_tail_bytes(p->raft), tail_max = p->options.raft.tail_bytes_max;
-    u64 together = u64_min(8 * MIB, tail_max - u64_min(tail, tail_max)); /* more would wait for room that there never is */
+    u64 together = u64_min(
+        8 * MIB,
+        tail_max - u64_min(tail, tail_max)); /* more would wait for room that there never is */
     bool prepares = false, lacks_space = space_is_short(p);
     u64 time_us = stamp_time_us(p), growth = 0;
     bool has_window = flow_may_apply(p);
@@ -321,12 +338,19 @@ static err propose_some(struct part *p, bool *progress)
         if (UNLIKELY(p->past.bound_us) && i && past_refuses(p, q->req.entry)) break;
         prepares = entry_op(rcbuf_str(q->req.entry)) == ENTRY_PREPARE;
         bytes += q->req.entry->len + 128;
-        if (bytes > room && !count && !wal_stats(p->wal)->full) held_by(p, "wal.backlog-bytes", &p->stats.wal_short);
+        if (bytes > room && !count && !wal_stats(p->wal)->full)
+            held_by(p, "wal.backlog-bytes", &p->stats.wal_short);
         if (bytes > room || (count && bytes > together)) break;
         if (UNLIKELY(p->evict.set.bytes_max) && count && bytes > p->evict.room) break;
         growth += q->req.entry->len;
         batch[count] = (struct raft_proposal){.kind = RAFT_COMMAND, .data = q->req.entry};
-        who[count++] = (struct pending){.waiter = q->req.from, .woken_by = q->req.index, .tracks = q->req.tracks, .connection = q->req.connection, .lacked_space = lacks_space, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
+        who[count++] = (struct pending){.waiter = q->req.from,
+                                        .woken_by = q->req.index,
+                                        .tracks = q->req.tracks,
+                                        .connection = q->req.connection,
+                                        .lacked_space = lacks_space,
+                                        .wants_cost = q->req.wants_cost,
+                                        .queued_at = q->arrived};
     }
     if (!count) return OK;
     if (has_window && !flow_may_propose(p, growth + (u64)count * WAL_FRAME_OVERHEAD)) {
@@ -353,7 +377,11 @@ static bool propose_to_free_space(struct part *p, struct queued *q)
 
     if (must_wait || !space_admits_to_reserve(p, q->req.entry)) return false;
     struct raft_proposal proposal = {.kind = RAFT_COMMAND, .data = q->req.entry};
-    struct pending who = {.waiter = q->req.from, .connection = q->req.connection, .lacked_space = true, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
+    struct pending who = {.waiter = q->req.from,
+                          .connection = q->req.connection,
+                          .lacked_space = true,
+                          .wants_cost = q->req.wants_cost,
+                          .queued_at = q->arrived};
     stamp_entry(p, q->req.entry, stamp_time_us(p), p->now);
     if (submit_propose(p, &proposal, &who, 1)) return false;
     p->sweep.tick = raft_last(p->raft).index;
@@ -362,10 +390,7 @@ static bool propose_to_free_space(struct part *p, struct queued *q)
 }
 
 /* May writes enter the log now? Without a quorum in reach they would only become UNKNOWN. */
-static bool accepts_writes(struct part *p)
-{
-    return raft_lease_holds(p->raft, env_mono(p->env));
-}
+static bool accepts_writes(struct part *p) { return raft_lease_holds(p->raft, env_mono(p->env)); }
 
 static void admit_read(struct part *p, struct queued *q, bool has_backlog)
 {
@@ -376,6 +401,9 @@ static void admit_read(struct part *p, struct queued *q, bool has_backlog)
         struct pending *last = fifo_at(&p->submit.pending, p->submit.pending.count - 1);
         moved.target = u64_max(moved.target, last->index);
     }
+    /* The versions of a lock must include the writes that were proposed before it was taken. */
+    if (UNLIKELY(p->key_locks != NULL) && key_locks_is_acquire(q) && !MUTANT(lock_overtakes_writes))
+        moved.target = raft_last(p->raft).index;
     moved.ceiling = u64_max(moved.target, raft_last(p->raft).index);
     queue_pop(p);
     read_admit(p, &moved);
@@ -406,7 +434,7 @@ err submit_turn(struct part *p, bool *more)
     bool has_backlog = p->read.ready.count && read_holds_apply(p);
 
     stamp_turn(p, accepts);
-    if (UNLIKELY(p->locked != NULL)) locked_turn(p);
+    if (UNLIKELY(p->locked || p->key_locks)) locked_turn(p);
     if (accepts && (ticks_wait_for_span(p) || !ticks_note_loss(p))) accepts = false;
     if (!accepts || !p->submit.queue.count) p->submit.held_by = NULL;
     if (p->apply.stalled) p->submit.held_by = "partition.dirty-bytes";
@@ -439,7 +467,8 @@ err submit_turn(struct part *p, bool *more)
         } else if (space_is_short(p) && !space_admits(p, q->req.entry)) {
             told = space_refusal(p);
             bool is_told = told.bound || told.kind != OUTCOME_DISK_FULL;
-            refuse_with(p, q, is_told ? PART_BUSY : PART_DISK_FULL, is_told ? part_tell(p, &told) : STR(""));
+            refuse_with(p, q, is_told ? PART_BUSY : PART_DISK_FULL,
+                        is_told ? part_tell(p, &told) : STR(""));
         } else if (UNLIKELY(p->past.bound_us) && past_refuses(p, q->req.entry)) {
             refuse_with(p, q, PART_BUSY, past_unsafe(p));
         } else if (!can_keep_reply(p, q)) {
@@ -457,7 +486,8 @@ err submit_turn(struct part *p, bool *more)
                 held_by(p, "memory.tables", &p->stats.apply_stalls);
                 break;
             }
-            enum evict_verdict room = UNLIKELY(p->evict.set.bytes_max) ? evict_make_room(p, q) : EVICT_ROOM;
+            enum evict_verdict room = UNLIKELY(p->evict.set.bytes_max) ? evict_make_room(p, q)
+                                                                       : EVICT_ROOM;
             if (room == EVICT_FULL) {
                 refuse(p, q, PART_NO_MEMORY);
                 continue;
@@ -469,7 +499,8 @@ err submit_turn(struct part *p, bool *more)
             err e = propose_some(p, &progress);
             if (e) return e;
             if (!progress) break; /* a limit: the queue waits, its deadlines run */
-            if (p->submit.queue.count && p->stats.proposed - proposed_before >= PROPOSALS_PER_BATCH) {
+            if (p->submit.queue.count &&
+                p->stats.proposed - proposed_before >= PROPOSALS_PER_BATCH) {
                 *more = true;
                 break;
             }
@@ -521,7 +552,8 @@ static void answer_done(struct part *p, const struct pending *n, enum part_statu
         reply = part_tell(p, &refusal);
     }
     if (UNLIKELY(n->wants_cost)) c = write_cost(p, n);
-    struct part_answer a = part_answer_of(p, &n->waiter, status, n->index, n->wants_cost ? &c : NULL, reply);
+    struct part_answer a = part_answer_of(p, &n->waiter, status, n->index,
+                                          n->wants_cost ? &c : NULL, reply);
     if (UNLIKELY(p->track != NULL) && track_holds_write(p, &a)) return;
     if (LIKELY(!p->options.has_siblings) || !ahead_holds_write(p, &a)) part_give(p, &a);
 }

@@ -186,6 +186,27 @@ static bool is_superseded(const struct gateway *g, const struct gateway_request 
     return r->order && r->order->submitted != r->ordinal && !level_is_orderless(r->level);
 }
 
+/* A wait for a locked key says nothing about the partition's speed, and must leave the pace's room
+ * to other clients, among them the holder. */
+static void await_lock(struct gateway *g, struct gateway_slot *s)
+{
+    if (MUTANT(lock_waiter_is_paced)) return;
+    gateway_pace_end(g, s->req, gateway_request_bytes(s->req), PACE_NO_MATTER);
+    s->awaits_lock = true;
+}
+
+/* The leader returns a write that waits for a locked key before the write's number stops the ring. */
+static bool waits_anew(struct gateway *g, struct gateway_request *r, const struct outcome *why)
+{
+    if (!gateway_is_write(r) || limit_find(why->name) != LIMIT_PARTITION_KEY_LOCKS ||
+        r->state != REQUEST_SENT || !gateway_renumber(g, r))
+        return false;
+    gateway_wait_again(g, r);
+    r->limit = LIMIT_PARTITION_KEY_LOCKS;
+    g->look_again = true;
+    return true;
+}
+
 static void settle(struct gateway *g, const struct part_answer *a, node_id from)
 {
     u64 number = a->to.number, index = a->index;
@@ -202,7 +223,10 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
         return;
     }
     if (status == PART_AT_WORK) {
-        if (r) gateway_wait_longer(g, r);
+        if (r && limit_find(a->reply) == LIMIT_PARTITION_KEY_LOCKS)
+            await_lock(g, s);
+        else if (r)
+            gateway_wait_longer(g, r);
         return;
     }
     if (!r) {
@@ -239,6 +263,7 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
         break;
     case REFUSE_FULL: gateway_refuse(g, r, (struct outcome){.kind = OUTCOME_DISK_FULL}); break;
     case REFUSE_BUSY:
+        if (waits_anew(g, r, &reply.outcome)) break;
         reply.outcome.number = is_transaction(r);
         gateway_refuse(g, r, reply.outcome);
         break;

@@ -20,7 +20,7 @@ enum gateway_kind {
     GATEWAY_WRITE = 1, /* entry: to be logged; op is any */
     GATEWAY_READ,      /* entry: COMMAND or EXEC of reads only */
     GATEWAY_VERSIONS, /* entry: a COMMAND whose args are keys; reply: per key exists:u8 ver:u64le */
-    GATEWAY_WAIT,  /* index, replicas: reply is the number of other nodes that have it on disk */
+    GATEWAY_WAIT,     /* index, replicas: reply is the number of other nodes that have it on disk */
     /* entry: a COMMAND that found nothing; index: its ticket, `hlc` of that reply. Answered with place:u32 of a subject
      * (machine.h) that has something by now, or OUTCOME_OK at its deadline. The write that takes it names this request's
      * number in its own `index`. */
@@ -38,7 +38,7 @@ enum { COPIES_LOCAL_QUORUM = 253, COPIES_QUORUM = 254, COPIES_ALL = 255 };
 struct gateway_order {
     u64 last_write; /* the gateway's number of this connection's latest write */
     u64 held_in;    /* the gateway's pass in which one of its requests was held back */
-    u64 seen_hlc;   /* the latest state it has seen or made: `sequential` and `session` reads see no older one */
+    u64 seen_hlc; /* the latest state it has seen or made: `sequential` and `session` reads see no older one */
     u32 flying;     /* sent and not answered */
     u32 near;       /* of these, at a replica that need not lead, and bound to the order */
     u64 waits_in;   /* the gateway's pass in which one of its requests could not be sent */
@@ -49,21 +49,24 @@ struct gateway_order {
     bool needs_sync : 1; /* it has used other partitions since: likewise for a `sequential` read */
     /* copies.c: reads on which replicas agree, all others, and who waits for the other kind */
     u32 looks, changes;
-    u32 least_copies; /* that one of its writes had when it was answered; 0: there was none */
+    u32 least_copies;    /* that one of its writes had when it was answered; 0: there was none */
     node_id executes_at; /* copies_order.c: the replica of its latest request */
     struct order_queues *queues; /* program_order.h; NULL: no request is under way */
-    nanos answered_at; /* when one of them last succeeded: a held request's timeout runs from then */
-    struct dots saw; /* where each replica has a log of its own: what it has seen and made. Its owner frees them */
+    nanos
+        answered_at; /* when one of them last succeeded: a held request's timeout runs from then */
+    struct dots
+        saw; /* where each replica has a log of its own: what it has seen and made. Its owner frees them */
 };
 
 struct gateway_reply {
-    struct outcome outcome; /* OUTCOME_REPLY: `bytes` is what the machine replied */
-    str bytes;              /* borrowed for the call */
-    u64 index;   /* a write's log index, for WAIT; 0 otherwise */
-    u64 hlc;     /* of the state that answered: a write's own hybrid time */
+    struct outcome outcome;  /* OUTCOME_REPLY: `bytes` is what the machine replied */
+    str bytes;               /* borrowed for the call */
+    u64 index;               /* a write's log index, for WAIT; 0 otherwise */
+    u64 hlc;                 /* of the state that answered: a write's own hybrid time */
     const struct cost *cost; /* if it was wanted and somebody served it; borrowed */
-    bool failed; /* nobody has done it, as far as is known; `outcome` says why */
-    struct rcbuf *moved; /* failed, not done, because `moved` said so: the entry, ready for another gateway; borrowed */
+    bool failed;             /* nobody has done it, as far as is known; `outcome` says why */
+    struct rcbuf *
+        moved; /* failed, not done, because `moved` said so: the entry, ready for another gateway; borrowed */
 };
 
 struct gateway_request { /* embedded in the door's own request object, which must stay until done */
@@ -72,40 +75,44 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     struct gateway_order *order; /* may die before the request: set order = NULL then */
     nanos deadline; /* 0: the node's request_timeout from now. WAIT: when to answer with what there
                        is */
-    u64 index;      /* WAIT. BLOCK: the ticket. WRITE: the BLOCK that told of what it takes; 0: none. Or
+    u64 index; /* WAIT. BLOCK: the ticket. WRITE: the BLOCK that told of what it takes; 0: none. Or
                        GATEWAY_WOULD_BLOCK: if nothing is there the reply may be OUTCOME_OK and a ticket */
-    u32 replicas;   /* WAIT */
+    u32 replicas;       /* WAIT. Others without `order`: the number of a lock owner; 0: none */
     struct level level; /* READ */
     u8 copies; /* of an eventual keyspace: so many replicas have to agree on a READ, or have a WRITE; 0: as it is set */
     bool wants_cost;
     bool is_of_restore; /* passes the guard of an incomplete keyspace: model/core/hidden.h */
-    bool keeps; /* READ, WRITE: its client may keep what it reads (keeper.h) */
-    void (*done)(struct gateway_request *req, const struct gateway_reply *reply); /* `entry` can still be read */
+    bool keeps;         /* READ, WRITE: its client may keep what it reads (keeper.h) */
+    void (*done)(struct gateway_request *req,
+                 const struct gateway_reply *reply); /* `entry` can still be read */
     /* A WRITE whose partition has a log of its own here: it is applied, `done` comes when it is on this disk, and others can have it meanwhile. Optional. */
     void (*spread)(struct gateway_request *req, const struct gateway_reply *reply);
     /* The partition refuses the request because its keys are not there. Does the map say the same? NULL: not known;
      * then, and while it does not, the request is offered again until its time is up. */
     bool (*moved)(const struct gateway_request *req);
-    struct trace_context trace; /* the replicas that serve a WRITE, READ or VERSIONS report spans under it */
+    struct trace_context
+        trace; /* the replicas that serve a WRITE, READ or VERSIONS report spans under it */
 
     /* the gateway's */
     u64 number, after, serial;
     u64 told_after; /* of a client's session: the call that the client itself said must have run */
     nanos maybe_since; /* a write that may have run: it was first sent then */
-    u32 state, have; /* have: of a WAIT, what was last counted */
+    u32 state, have;   /* have: of a WAIT, what was last counted */
     bool sent, in_log_maybe, owned_session;
-    bool to_leader; /* a read that other replicas may answer, but none could */
-    bool counted;   /* in its order's `near` */
-    u16 ordinal;    /* its order's `submitted`, until another request follows */
+    bool to_leader;         /* a read that other replicas may answer, but none could */
+    bool counted;           /* in its order's `near` */
+    u16 ordinal;            /* its order's `submitted`, until another request follows */
     node_id silent_replica; /* has lost the read to the leader, and may still answer; 0: none */
-    nanos own_deadline; /* `deadline` as submitted; with 0 the gateway waits longer for running work */
-    struct outcome stale; /* what its replica said, that was too old for it: its error if the leader says nothing */
-    node_id at;     /* the replica that was asked; 0: whoever leads */
-    nanos asked_at; /* here */
-    nanos sent_at;  /* to it */
-    u64 floor;      /* the hlc its state must have reached */
-    u64 seen_hlc;   /* of its order, when it was last sent */
-    u64 session;    /* with `keeps`: the one under which it was sent; 0: there was none */
+    nanos
+        own_deadline; /* `deadline` as submitted; with 0 the gateway waits longer for running work */
+    struct outcome
+        stale; /* what its replica said, that was too old for it: its error if the leader says nothing */
+    node_id at;          /* the replica that was asked; 0: whoever leads */
+    nanos asked_at;      /* here */
+    nanos sent_at;       /* to it */
+    u64 floor;           /* the hlc its state must have reached */
+    u64 seen_hlc;        /* of its order, when it was last sent */
+    u64 session;         /* with `keeps`: the one under which it was sent; 0: there was none */
     enum limit_id limit; /* that its latest refusal named */
     struct call *call;   /* where each replica has a log of its own: copies.c */
     struct asked *asked; /* of a register: proposers.c */
@@ -122,7 +129,8 @@ void gateway_submit(struct gateway *g, struct gateway_request *req);
 /* A lease read of a connection that has no request under way: part_read_direct, if this node's event loop runs the leader.
  * False: nothing was appended, and the read has to be submitted. */
 struct entry;
-bool gateway_read_direct(struct gateway *g, const struct entry *e, struct gateway_order *order, nanos now, struct buf *out);
+bool gateway_read_direct(struct gateway *g, const struct entry *e, struct gateway_order *order,
+                         nanos now, struct buf *out);
 /* After a direct read: such a read will follow. No effect but on time. */
 void gateway_prefetch(struct gateway *g, const struct entry *e);
 
@@ -143,17 +151,25 @@ enum limit_id gateway_full(const struct gateway *g);
 /* How many bytes more of this kind its partition can be given so that they end in time (pace.h). 0: none now; they are better left in their
  * clients' sockets. */
 u64 gateway_room(const struct gateway *g, enum gateway_kind kind);
-void gateway_limits(const struct gateway *g, struct limits_now *out); /* of all gateways asked so, the greatest */
+void gateway_limits(const struct gateway *g,
+                    struct limits_now *out); /* of all gateways asked so, the greatest */
 
-nanos gateway_answered_at(const struct gateway *g); /* a request by its partition, the last time; 0: none was */
+nanos gateway_answered_at(
+    const struct gateway *g); /* a request by its partition, the last time; 0: none was */
 /* That a write took lately, from gateway_submit to its answer; NANOS_NEVER: none was answered. */
 nanos gateway_least_delay(const struct gateway *g);
 
-enum anti_entropy_kind { ANTI_ENTROPY_CLOCKS, ANTI_ENTROPY_CHANGES, ANTI_ENTROPY_MERKLE, ANTI_ENTROPY_KINDS };
+enum anti_entropy_kind {
+    ANTI_ENTROPY_CLOCKS,
+    ANTI_ENTROPY_CHANGES,
+    ANTI_ENTROPY_MERKLE,
+    ANTI_ENTROPY_KINDS
+};
 
 struct gateway_stats {
-    u64 requests, forwarded, retried, near, stale, noquorum, unknown, overloaded, inflight, inflight_bytes;
-    u64 signatures, macs; /* of a ledger: made here */
+    u64 requests, forwarded, retried, near, stale, noquorum, unknown, overloaded, inflight,
+        inflight_bytes;
+    u64 signatures, macs;                       /* of a ledger: made here */
     u64 anti_entropy_bytes[ANTI_ENTROPY_KINDS]; /* of the exchanges that this node began */
 };
 const struct gateway_stats *gateway_stats(const struct gateway *g);
@@ -169,11 +185,13 @@ struct part_waiter;
 struct part_answer;
 struct frame;
 /* `map` NULL: the members of this cluster are fixed. */
-struct gateway *gateway_new(struct self *self, struct peers *peers, struct parts *parts, const struct map *map,
-                            struct partition *partition);
+struct gateway *gateway_new(struct self *self, struct peers *peers, struct parts *parts,
+                            const struct map *map, struct partition *partition);
 void gateway_free(struct gateway *g);
-void gateway_fail_all(struct gateway *g); /* the partition is gone: nothing is on the way any more */
-bool gateway_waits_for(struct gateway *g, const struct part_waiter *w); /* false: it was cancelled */
+void gateway_fail_all(
+    struct gateway *g); /* the partition is gone: nothing is on the way any more */
+bool gateway_waits_for(struct gateway *g,
+                       const struct part_waiter *w); /* false: it was cancelled */
 void gateway_on_answer(struct gateway *g,
                        const struct part_answer *a); /* from this node's partition */
 MUST_USE err gateway_on_reply(struct gateway *g, node_id from, const struct frame *f, str body);
@@ -211,7 +229,7 @@ struct gateway_lag { /* of another replica, behind this node's */
     u64 changes;
     nanos age; /* of the oldest of them, at least */
     bool is_learner, resyncs;
-    bool has_all; /* it has confirmed every change, also the newest */
+    bool has_all;    /* it has confirmed every change, also the newest */
     bool is_in_sync; /* it is known to lack at most the changes of the last seconds */
 };
 /* For an engine's own commands: the gateway to that node's replica, which stays until its requests have

@@ -16,6 +16,7 @@ struct gateway_slot { /* a request, or the orphan of one whose client is gone */
     nanos deadline;
     u32 generation;
     bool used;
+    bool awaits_lock; /* its leader has said so; the request is not paced any more */
 };
 
 struct gateway {
@@ -34,14 +35,14 @@ struct gateway {
     struct gateway_slot *others;
     u32 others_cap, first_generation;
     u32 *free_others, free_count;
-    struct list waiting; /* REQUEST_WAITING, oldest first */
-    struct list sent;    /* REQUEST_SENT, oldest first */
-    struct list near;    /* REQUEST_SENT, to a replica whether it leads or not */
-    struct list blocked; /* REQUEST_SENT, a BLOCK: takes as long as it takes */
+    struct list waiting;          /* REQUEST_WAITING, oldest first */
+    struct list sent;             /* REQUEST_SENT, oldest first */
+    struct list near;             /* REQUEST_SENT, to a replica whether it leads or not */
+    struct list blocked;          /* REQUEST_SENT, a BLOCK: takes as long as it takes */
     struct near_node *near_nodes; /* near_choice.c */
     u32 near_count, near_cap;
-    u32 blocked_count;   /* of all BLOCKs */
-    nanos blocked_at;    /* refused ones wait this long before they are offered again */
+    u32 blocked_count; /* of all BLOCKs */
+    nanos blocked_at;  /* refused ones wait this long before they are offered again */
     u64 serial, pass;
     struct gateway_request *returned; /* the latest one that came back */
     node_id target;                   /* the leader requests go to now; 0: none */
@@ -49,20 +50,20 @@ struct gateway {
     nanos retry_at; /* a refused request waits this long before it is offered again */
     nanos next_sweep;
     bool look_again; /* a write was answered: who was held behind it may go */
-    nanos earliest;   /* no request under way has a deadline before */
+    nanos earliest;  /* no request under way has a deadline before */
     size_t bytes_max;
     struct delay delay; /* of writes, from when they were asked here */
     struct pace writes_pace, others_pace;
     nanos answered_at;
     struct gateway_stats stats;
-    struct kept *kept; /* keeper.c; NULL: no client here keeps copies */
-    node_id only;          /* requests go there, whoever leads; 0: to the leader */
-    struct engine *engine; /* has the requests; NULL: the partition has a leader */
-    struct {               /* outside.c */
-        u64 map_epoch;     /* of `is_strict` and of the fields below */
+    struct kept *kept;               /* keeper.c; NULL: no client here keeps copies */
+    node_id only;                    /* requests go there, whoever leads; 0: to the leader */
+    struct engine *engine;           /* has the requests; NULL: the partition has a leader */
+    struct {                         /* outside.c */
+        u64 map_epoch;               /* of `is_strict` and of the fields below */
         u64 hidden_epoch, hidden_us; /* gateway_hidden_epoch, and the time of that change */
         u64 stale_serial; /* requests up to this serial came before the keyspace was known as hidden */
-        u32 keyspace;      /* 0: the map has never named the partition */
+        u32 keyspace;     /* 0: the map has never named the partition */
         bool is_strict, is_guarded;
         struct list refused; /* REQUEST_OUTSIDE */
         nanos refuse_at;
@@ -83,10 +84,14 @@ static inline bool gateway_is_write(const struct gateway_request *r)
 /* --- paces.c: what its partition can do in time --- */
 
 void gateway_pace_begin(struct gateway *g, const struct gateway_request *r, size_t bytes);
-void gateway_pace_end(struct gateway *g, const struct gateway_request *r, size_t bytes, enum pace_end how);
+void gateway_pace_end(struct gateway *g, const struct gateway_request *r, size_t bytes,
+                      enum pace_end how);
 
 /* --- numbers.c: two tables, and the numbers that name a request in them --- */
 
+/* Gives a write that is in no log a new number, so that the ring's base can pass the old one.
+ * False: a later request of its connection names the old number, or the ring is full. */
+bool gateway_renumber(struct gateway *g, struct gateway_request *r);
 /* false: the table is full. */
 bool gateway_take_number(struct gateway *g, struct gateway_request *r);
 struct gateway_slot *gateway_slot_of(struct gateway *g, u64 number); /* NULL: it was answered */
@@ -118,7 +123,8 @@ void gateway_order_note_seen(struct gateway_request *r, u64 hlc);
 
 /* --- blocked.c: clients that wait for something to take --- */
 
-bool gateway_may_block(struct gateway *g, const struct gateway_request *r); /* now; else it stays with the waiting */
+bool gateway_may_block(struct gateway *g,
+                       const struct gateway_request *r); /* now; else it stays with the waiting */
 void gateway_note_refused_block(struct gateway *g);
 /* It does not wait any more; `at` was told of it. */
 void gateway_unblock(struct gateway *g, node_id at, u64 number);
@@ -153,7 +159,8 @@ void near_end(struct gateway *g, const struct gateway_request *r, enum near_outc
 
 /* --- gateway.c: a request's end --- */
 
-void gateway_complete(struct gateway *g, struct gateway_request *r, const struct gateway_reply *reply);
+void gateway_complete(struct gateway *g, struct gateway_request *r,
+                      const struct gateway_reply *reply);
 void gateway_refuse(struct gateway *g, struct gateway_request *r, struct outcome o);
 size_t gateway_request_bytes(const struct gateway_request *r);
 
@@ -174,7 +181,8 @@ void gateway_give_back(struct gateway *g, struct gateway_request *r);
 
 /* --- patience.c --- */
 
-nanos gateway_moving_time(const struct gateway *g, const struct gateway_request *r); /* large values take longer */
+nanos gateway_moving_time(const struct gateway *g,
+                          const struct gateway_request *r); /* large values take longer */
 bool gateway_is_late(const struct gateway *g, const struct gateway_request *r);
 void gateway_expire(struct gateway *g);
 /* It is in the log, behind or in an entry that takes long: it will be answered. */

@@ -2,10 +2,10 @@
  * lowest one unanswered: `acked`), and everything else, in slots. */
 #include "server/gateway/gateway_internal.h"
 
-#define WRITES_MAX  32768 /* unanswered at once; half of what a session keeps */
-#define OTHERS_MAX  65536
-#define SLOTS_MIN   64 /* both tables begin so small: a node may have thousands of gateways */
-#define IS_OTHER    (1ull << 63)
+#define WRITES_MAX 32768 /* unanswered at once; half of what a session keeps */
+#define OTHERS_MAX 65536
+#define SLOTS_MIN  64 /* both tables begin so small: a node may have thousands of gateways */
+#define IS_OTHER   (1ull << 63)
 
 /* Of a write, also of one that was answered; NULL: it is not among those that the ring has. */
 static struct gateway_slot *write_at(const struct gateway *g, u64 number)
@@ -59,7 +59,8 @@ static void grow_writes(struct gateway *g)
     u32 cap = g->writes_cap ? 2 * g->writes_cap : SLOTS_MIN;
     struct gateway_slot *writes = mem_zalloc_array(cap, sizeof *writes);
 
-    for (u64 n = g->base; n < g->next; n++) writes[n & (cap - 1)] = g->writes[n & (g->writes_cap - 1)];
+    for (u64 n = g->base; n < g->next; n++)
+        writes[n & (cap - 1)] = g->writes[n & (g->writes_cap - 1)];
     mem_free(g->writes);
     g->writes = writes;
     g->writes_cap = cap;
@@ -104,16 +105,30 @@ bool gateway_take_number(struct gateway *g, struct gateway_request *r)
     return true;
 }
 
+bool gateway_renumber(struct gateway *g, struct gateway_request *r)
+{
+    u64 old = r->number;
+
+    if ((r->order && r->order->submitted != r->ordinal) || !gateway_take_number(g, r)) return false;
+    gateway_slot_of(g, r->number)->awaits_lock = gateway_slot_of(g, old)->awaits_lock;
+    gateway_slot_release(g, old);
+    if (r->order) r->order->last_write = r->number;
+    r->sent = false;
+    return true;
+}
+
 enum limit_id gateway_full(const struct gateway *g)
 {
     if (g->stats.inflight_bytes >= g->bytes_max) return LIMIT_GATEWAY_BYTES;
     if (g->next - g->base >= WRITES_MAX / 2) return LIMIT_GATEWAY_WRITES;
-    return g->others_cap - g->free_count - g->blocked_count > OTHERS_MAX / 2 ? LIMIT_GATEWAY_OTHERS : LIMIT_NONE;
+    return g->others_cap - g->free_count - g->blocked_count > OTHERS_MAX / 2 ? LIMIT_GATEWAY_OTHERS
+                                                                             : LIMIT_NONE;
 }
 
 void gateway_limits(const struct gateway *g, struct limits_now *out)
 {
     limit_see(&out->at[LIMIT_GATEWAY_BYTES], g->bytes_max, g->stats.inflight_bytes);
     limit_see(&out->at[LIMIT_GATEWAY_WRITES], WRITES_MAX, g->next - g->base);
-    limit_see(&out->at[LIMIT_GATEWAY_OTHERS], OTHERS_MAX, g->others_cap - g->free_count - g->blocked_count);
+    limit_see(&out->at[LIMIT_GATEWAY_OTHERS], OTHERS_MAX,
+              g->others_cap - g->free_count - g->blocked_count);
 }

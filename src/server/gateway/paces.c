@@ -25,7 +25,8 @@ void gateway_pace_end(struct gateway *g, const struct gateway_request *r, size_t
                                                                     : NANOS_NEVER,
                                        .time_max = g->self->config.request_timeout};
 
-    if (!p) return;
+    const struct gateway_slot *s = r->number ? gateway_slot_of(g, r->number) : NULL;
+    if (!p || (s && s->awaits_lock)) return;
     if (r->kind == GATEWAY_READ && !level_is_leaders(r->level))
         how = PACE_NO_MATTER; /* its replica may have waited for news */
     pace_end(p, g->self->now, &ended, how);

@@ -37,7 +37,7 @@ static void name_session(const struct gateway_request *r, struct forward *fw)
 static u32 replicas_or_connection(const struct gateway_request *r, bool names_connection)
 {
     if (r->kind > GATEWAY_VERSIONS) return r->replicas;
-    return r->order && names_connection ? r->order->connection : 0;
+    return !names_connection ? 0 : r->order ? r->order->connection : r->replicas;
 }
 
 static bool is_traced(const struct gateway_request *r)

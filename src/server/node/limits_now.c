@@ -18,14 +18,16 @@
 
 static void set(struct limits_now *out, enum limit_id id, u64 value, u64 use, u64 reached)
 {
-    out->at[id] = (struct limit_now){.value = value, .use = use, .reached = out->at[id].reached + reached, .has_use = true};
+    out->at[id] = (struct limit_now){
+        .value = value, .use = use, .reached = out->at[id].reached + reached, .has_use = true};
 }
 
 static void most(struct limits_now *out, enum limit_id id, u64 value, u64 use, u64 reached)
 {
     struct limit_now *l = &out->at[id];
 
-    *l = (struct limit_now){u64_max(l->value, value), u64_max(l->use, use), l->reached + reached, true, l->group};
+    *l = (struct limit_now){u64_max(l->value, value), u64_max(l->use, use), l->reached + reached,
+                            true, l->group};
 }
 
 /* The row names the partition that is closest to its limit. */
@@ -42,7 +44,8 @@ static void see_machine(const struct machine *m, u64 group, struct limits_now *o
     struct kv_fixed_tables kv;
     u64 use, value;
 
-    if (coordinator_machine_usage(m, &use, &value)) fullest(out, LIMIT_COORDINATOR_BYTES, group, value, use);
+    if (coordinator_machine_usage(m, &use, &value))
+        fullest(out, LIMIT_COORDINATOR_BYTES, group, value, use);
     fullest(out, LIMIT_TOPIC_QUEUES, group, SHARE_QUEUES_MAX, topic_machine_queue_count(m));
     if (!kv_machine_fixed_tables(m, &kv)) return;
     fullest(out, LIMIT_SCRIPTS_BYTES, group, KV_SCRIPTS_BYTES_MAX, kv.script_bytes);
@@ -73,15 +76,21 @@ static void see_replica(struct partition *h, size_t value_bytes_max, struct limi
     most(out, LIMIT_PARTITION_QUEUE, o->queue_bytes_max, s->queue_bytes, s->queue_refused);
     fullest(out, LIMIT_PARTITION_WAITS, h->id, PART_WAITS_BYTES_MAX, s->wait_bytes);
     out->at[LIMIT_PARTITION_WAITS].reached += s->waits_refused;
+    most(out, LIMIT_PARTITION_KEY_LOCKS, PART_KEY_LOCKS_BYTES_MAX, s->key_lock_bytes,
+         s->key_locks_refused);
     most(out, LIMIT_PARTITION_HELD, PART_HELD_BYTES_MAX, s->held_bytes, s->held_full);
     most(out, LIMIT_PARTITION_REPLIES, value_bytes_max + MIB, s->reply_bytes, s->replies_full);
-    most(out, LIMIT_KEYSPACE_MEMORY, part_cache(h->part)->bytes_max, part_used_bytes(h->part), s->memory_waits + s->memory_refused);
-    most(out, LIMIT_PARTITION_DIRTY, o->dirty_bytes_max, store_dirty_bytes(h->store), s->apply_stalls);
+    most(out, LIMIT_KEYSPACE_MEMORY, part_cache(h->part)->bytes_max, part_used_bytes(h->part),
+         s->memory_waits + s->memory_refused);
+    most(out, LIMIT_PARTITION_DIRTY, o->dirty_bytes_max, store_dirty_bytes(h->store),
+         s->apply_stalls);
     most(out, LIMIT_PARTITION_QUERIES, MACHINE_ASIDE_MAX, s->queries, s->queries_deferred);
     fullest(out, LIMIT_PARTITION_SESSIONS, h->id, SESSION_CLIENTS_MAX, s->client_sessions);
     most(out, LIMIT_RAFT_TAIL, o->raft.tail_bytes_max, raft_tail_bytes(r), s->tail_full);
-    most(out, LIMIT_RAFT_UNCOMMITTED, o->raft.uncommitted_bytes_max, p.uncommitted_bytes, s->uncommitted_full);
-    most(out, LIMIT_RAFT_INFLIGHT_MESSAGES, o->raft.inflight_messages_max, 0, p.windows_of_messages);
+    most(out, LIMIT_RAFT_UNCOMMITTED, o->raft.uncommitted_bytes_max, p.uncommitted_bytes,
+         s->uncommitted_full);
+    most(out, LIMIT_RAFT_INFLIGHT_MESSAGES, o->raft.inflight_messages_max, 0,
+         p.windows_of_messages);
     most(out, LIMIT_RAFT_INFLIGHT_BYTES, o->raft.inflight_bytes_max, 0, p.windows_of_bytes);
     most(out, LIMIT_RAFT_READS, p.reads_waiting_max, p.reads_waiting, s->reads_full);
     most(out, LIMIT_WAL_BACKLOG, 0, 0, s->wal_short);
@@ -96,8 +105,10 @@ static void see_wal(const struct node *n, struct limits_now *out)
     wal_pressure(n->host.wal, &p);
     most(out, LIMIT_WAL_BACKLOG, p.backlog_bytes_max, p.backlog_bytes, 0);
     windows_limits(n, out);
-    set(out, LIMIT_WAL_LOG, 16 * n->self.config.wal_segment_bytes, wal_bytes_live(n->host.wal), n->log_looks);
-    out->at[LIMIT_WAL_RESERVE] = (struct limit_now){.value = p.reserve_bytes, .reached = wal_stats(n->host.wal)->times_full};
+    set(out, LIMIT_WAL_LOG, 16 * n->self.config.wal_segment_bytes, wal_bytes_live(n->host.wal),
+        n->log_looks);
+    out->at[LIMIT_WAL_RESERVE] = (struct limit_now){.value = p.reserve_bytes,
+                                                    .reached = wal_stats(n->host.wal)->times_full};
 }
 
 static void see_peers(const struct node *n, struct limits_now *out)
@@ -109,7 +120,8 @@ static void see_peers(const struct node *n, struct limits_now *out)
     set(out, LIMIT_PEER_QUEUE, q.bytes_max, q.fullest, s->dropped_full - s->dropped_repairable);
     set(out, LIMIT_PEER_REPAIRABLE, q.repairable_bytes_max, q.fullest, s->dropped_repairable);
     const struct snapshot_slots *ships = parts_snapshot_slots(n->host.parts);
-    set(out, LIMIT_PEER_SNAPSHOTS, SNAPSHOTS_TO_ONE_MAX, snapshot_slots_most(ships), ships->waits_for_one);
+    set(out, LIMIT_PEER_SNAPSHOTS, SNAPSHOTS_TO_ONE_MAX, snapshot_slots_most(ships),
+        ships->waits_for_one);
     set(out, LIMIT_NODE_SNAPSHOTS, SNAPSHOTS_MAX, ships->total, ships->waits_for_all);
     set(out, LIMIT_CLUSTER_MEMBERS, NODE_MEMBERS_MAX, n->self.config.member_count, 0);
 }
@@ -121,8 +133,10 @@ static void see_definitions(const struct core *map, struct limits_now *out)
 
     for (u32 i = 0; i < count; i++)
         if (all[i]->part_count)
-            fullest(out, LIMIT_KEYSPACE_DEFINITIONS, all[i]->parts[0]->id, CORE_DEFINITIONS_MAX, core_count_definitions(map, all[i]->id));
-    set(out, LIMIT_CLUSTER_DEFINITIONS, CORE_CATALOGUE_BYTES_MAX, core_catalogue_bytes(map, NULL), 0);
+            fullest(out, LIMIT_KEYSPACE_DEFINITIONS, all[i]->parts[0]->id, CORE_DEFINITIONS_MAX,
+                    core_count_definitions(map, all[i]->id));
+    set(out, LIMIT_CLUSTER_DEFINITIONS, CORE_CATALOGUE_BYTES_MAX, core_catalogue_bytes(map, NULL),
+        0);
 }
 
 static void see_map(const struct node *n, struct limits_now *out)
@@ -138,13 +152,16 @@ static void see_map(const struct node *n, struct limits_now *out)
         see_definitions(map, out);
     }
     set(out, LIMIT_CLUSTER_NODES, CORE_NODES_MAX, nodes, 0);
-    set(out, LIMIT_CLUSTER_KEYSPACES, map ? core_keyspaces_max(map) : CORE_KEYSPACES_MAX, keyspaces, 0);
+    set(out, LIMIT_CLUSTER_KEYSPACES, map ? core_keyspaces_max(map) : CORE_KEYSPACES_MAX, keyspaces,
+        0);
     set(out, LIMIT_CLUSTER_GROUPS, CORE_PARTS_MAX, parts, 0);
     const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
-    set(out, LIMIT_CLUSTER_GROUP_IDS, CORE_PART_IDS_END - 1, cluster ? cluster->next_part - 1 : 0, 0);
+    set(out, LIMIT_CLUSTER_GROUP_IDS, CORE_PART_IDS_END - 1, cluster ? cluster->next_part - 1 : 0,
+        0);
     set(out, LIMIT_CLUSTER_USERS, CORE_USERS_MAX, users, 0);
     if (cluster && !out->at[LIMIT_COORDINATOR_BYTES].group)
-        set(out, LIMIT_COORDINATOR_BYTES, (u64)core_topic_setting(map, NULL, CORE_TOPIC_COORDINATOR_BYTES), 0, 0);
+        set(out, LIMIT_COORDINATOR_BYTES,
+            (u64)core_topic_setting(map, NULL, CORE_TOPIC_COORDINATOR_BYTES), 0, 0);
     out->at[LIMIT_GROUP_REPLICAS].value = CORE_MEMBERS_MAX;
 }
 
@@ -187,7 +204,8 @@ void node_limits(struct node *n, struct limits_now *out)
     const struct tail_budget *tails = parts_tail_budget(n->host.parts);
     set(out, LIMIT_MEMORY_LOG_TAILS, tails->bytes_max, tails->bytes, tails->exceeded);
     set(out, LIMIT_MEMORY_INDEXES, n->indexes.bytes_max, n->indexes.bytes, n->indexes.discarded);
-    set(out, LIMIT_MEMORY_NODE, n->self.config.memory_bytes, node_memory_used(n), node_work_budget(n)->refusals);
+    set(out, LIMIT_MEMORY_NODE, n->self.config.memory_bytes, node_memory_used(n),
+        node_work_budget(n)->refusals);
     see_wal(n, out);
     see_peers(n, out);
     see_map(n, out);

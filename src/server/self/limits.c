@@ -146,6 +146,10 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
     [LIMIT_PARTITION_WAITS] = {"partition.waits", "bytes", GROUP, FIXED,
                                "clients blocked (as by BLPOP) on one partition that this node "
                                "leads; a further client gets -OVERLOADED"},
+    [LIMIT_PARTITION_KEY_LOCKS] =
+        {"partition.key-locks", "bytes", GROUP, FIXED,
+         "keys of one partition that locking transactions hold; a further "
+         "lock, or a write that cannot wait longer, gets -OVERLOADED"},
     [LIMIT_PARTITION_HELD] = {"partition.held-answers", "bytes", GROUP, FIXED,
                               "replies of one partition that this node leads, held until "
                               "client-side caches are invalidated; at the limit, applying pauses"},
@@ -268,6 +272,7 @@ static const char *const remedies[LIMIT_COUNT] = {
     [LIMIT_CLIENT_PREFIXES] = "track fewer prefixes",
     [LIMIT_PARTITION_SESSIONS] = "close unused sessions",
     [LIMIT_PARTITION_WAITS] = "block on fewer keys, or split the partition",
+    [LIMIT_PARTITION_KEY_LOCKS] = "keep locking transactions short",
     [LIMIT_MEMORY_SUBSCRIPTIONS] = "end unused subscriptions, or raise --memory",
     [LIMIT_NODE_FILES] = "raise ulimit -n",
     [LIMIT_SCRIPTS_BYTES] = "run SCRIPT FLUSH or FUNCTION DELETE",

@@ -270,6 +270,8 @@ enum spread txn_place(struct txn *t)
     if (t->spec.is_whole) return txn_place_whole(t);
     t->has_safe_anchor = needs_safe_anchor(t) && !MUTANT(decision_in_dropped_keyspace);
     if (t->has_safe_anchor && !txn_place_key(t, CORE_KEYSPACE_DEFAULT, STR(""))) return NOWHERE;
+    const struct txn_call *call = txn_call_of(t);
+    if (call && !txn_place_key(t, call->keyspace, call->key)) return NOWHERE;
     enum spread how = place_watches(t);
 
     t->places = mem_zalloc_array(t->command_count + 1, sizeof *t->places);
@@ -334,6 +336,7 @@ void txn_ask(struct member *m, u8 op, str body,
     m->req = (struct gateway_request){.kind = GATEWAY_WRITE,
                                       .entry = txn_entry(op, flags, body),
                                       .deadline = op == ENTRY_DECIDE ? 0 : m->txn->spec.deadline,
+                                      .replicas = lock_owner_number(m->txn->spec.lock_owner),
                                       .done = done,
                                       .trace = m->txn->spec.trace,
                                       .moved = txn_is_moved};

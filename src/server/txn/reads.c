@@ -34,6 +34,7 @@ static void on_read(struct gateway_request *req, const struct gateway_reply *rep
     str bytes = reply->bytes;
 
     txn_note_answer(m, reply);
+    lock_owner_end_wait(t, !reply->failed);
     bool good = !reply->failed && !reply->outcome.kind && bytes.len;
     if (good && t->asked_all && !may_keep(t, bytes.len)) {
         struct outcome full = {.kind = OUTCOME_OVERLOADED, .name = STR("memory.node")};
@@ -48,7 +49,11 @@ static void on_read(struct gateway_request *req, const struct gateway_reply *rep
         m->vote = TXN_YES;
     if (good && t->asked_all) buf_append_str(&m->replies, bytes);
     if (good && !t->asked_all) put_versions(m, bytes);
-    if (!--t->unanswered) read_votes(t);
+    if (--t->unanswered) return;
+    if (t->spec.acquires_locks && m->vote == TXN_YES)
+        txn_acquire_locks(t);
+    else
+        read_votes(t);
 }
 
 static struct level level_of(const struct txn_spec *spec)
@@ -63,6 +68,7 @@ static void ask_read(struct member *m, enum gateway_kind kind, struct rcbuf *ent
                                       .entry = entry,
                                       .level = level_of(&m->txn->spec),
                                       .deadline = m->txn->spec.deadline,
+                                      .replicas = lock_owner_number(m->txn->spec.lock_owner),
                                       .done = on_read,
                                       .trace = m->txn->spec.trace,
                                       .moved = txn_is_moved};
@@ -78,6 +84,7 @@ static void ask_versions(struct member *m)
     buf_append_u8(&body, m->db);
     buf_append_u32(&body, m->key_count);
     buf_append_str(&body, buf_str(&m->keys));
+    if (m->txn->spec.acquires_locks) lock_owner_begin_wait(m, &body);
     ask_read(m, GATEWAY_VERSIONS,
              txn_entry(ENTRY_COMMAND, m->txn->spec.entry_flags, buf_str(&body)));
     buf_done(&body);
@@ -127,6 +134,20 @@ static void read_votes(struct txn *t)
 void txn_read_all(struct txn *t)
 {
     for (u32 i = 0; i < t->member_count; i++) ask_versions(&t->members[i]);
+}
+
+/* One partition at a time, so that the owner waits for a single holder. */
+void txn_acquire_locks(struct txn *t)
+{
+    u32 next = 0;
+
+    while (next < t->member_count && t->members[next].vote) next++;
+    if (next == t->member_count)
+        txn_end(t, &(struct txn_result){.end = TXN_DONE});
+    else if (txn_has_all(t))
+        ask_versions(&t->members[next]);
+    else
+        txn_sleep_and_try_again(t);
 }
 
 /* All partitions have one order of stamps, and what was does not change any more: any replica may answer, and one round is enough. */

@@ -41,6 +41,7 @@ struct txns {
     struct list all;      /* struct txn */
     struct list letters, questions, farewells; /* errands.c */
     struct list watched;                       /* rescue.c */
+    struct list lock_owners, active_owners;    /* lock_owner.c; the latter wait or release */
 };
 
 struct member { /* a partition that takes part in a try */
@@ -75,6 +76,8 @@ struct txn_locks {
     struct kv_txid id;
     u64 *parts; /* that have them; owned */
     u32 count;  /* 0: there are none */
+    u64 hlc;    /* the commit timestamp, and the other participants, as DECIDE has them */
+    struct buf others;
 };
 
 enum spread { TOGETHER, APART, NOWHERE };
@@ -110,9 +113,10 @@ struct txn {
     struct txn_mark *marks; /* of its inner transactions */
     u32 mark_count, mark_cap;
     struct txn_locks *locks; /* it is not decided: its locks are told here, and stay. NULL: it is */
-    struct kv_txid heir_of;  /* with is_heir: whose locks it gets */
-    bool is_heir, is_weighed; /* TXN_IS_... */
-    nanos wake_at;            /* while it sleeps */
+    struct txn_deferred *deferred; /* deferred.c; NULL: it is neither a trial nor a call */
+    struct kv_txid heir_of;        /* with is_heir: whose locks it gets */
+    bool is_heir, is_weighed;      /* TXN_IS_... */
+    nanos wake_at;                 /* while it sleeps */
     struct list link, asleep;
     struct {
         struct buf replies, messages;
@@ -157,9 +161,13 @@ void txn_note_answer(struct member *m, const struct gateway_reply *reply);
 
 /* ---- inner transactions ---- */
 
+/* Gives a new inner transaction the age and the lock owner of `outer`. In a trial or a call, an inner
+ * transaction that writes stops after its votes, so it must be the last one. */
+void txn_inherit(struct txn *inner, const struct txn *outer);
 /* The result of `t` will include the marks of `inner`. */
 void txn_note_marks(struct txn *t, const struct txn_result *inner);
 /* Releases the locks, unless another transaction has inherited them. */
 void txn_unlock(struct txns *ts, struct txn_locks *locks);
+void txn_locks_done(struct txn_locks *locks); /* frees its memory */
 /* Moves the messages of the commands up to `up_to`, which become those of `command`. */
 void txn_take_messages(struct reader *from, u32 up_to, u32 command, struct buf *out);

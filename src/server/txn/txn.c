@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/fiber.h"
 #include "replica/machine/parcel.h"
+#include "server/txn/lock_owner.h"
 
 #include <stdio.h>
 
@@ -23,6 +24,9 @@ struct txn *txn_new(struct txns *ts, const struct txn_spec *spec)
     t->spec = *spec;
     t->started = ts->started = u64_max(ts->started + 1, ts->calls.time_us(ts->calls.context));
     if (!t->spec.deadline) t->spec.deadline = ts->self->now + TXN_SECONDS;
+    if (spec->acquires_locks) t->spec.deadline = lock_owner_wait_deadline(spec->lock_owner);
+    if (spec->lock_owner) lock_owner_ref(spec->lock_owner);
+    if (spec->is_trial || spec->call.seq) txn_defer(t);
     list_init(&t->asleep);
     list_push(&ts->all, &t->link);
     return t;
@@ -56,6 +60,7 @@ void txn_add_command(struct txn *t, u32 keyspace, str command)
 
 void txn_forget_members(struct txn *t)
 {
+    lock_owner_end_wait(t, false);
     for (u32 i = 0; i < t->member_count; i++) {
         if (t->members[i].is_under_way) gateway_cancel(t->members[i].gateway, &t->members[i].req);
         buf_done(&t->members[i].own_key);
@@ -76,6 +81,8 @@ static void txn_free(struct txn *t)
 {
     txn_forget_members(t);
     if (t->spec.strategy) t->spec.strategy->free(t);
+    txn_deferred_free(t);
+    lock_owner_unref(t->spec.lock_owner);
     list_remove(&t->link);
     list_remove(&t->asleep);
     buf_done(&t->watches);
@@ -109,7 +116,7 @@ void txn_note_marks(struct txn *t, const struct txn_result *inner)
     for (u32 i = 0; i < inner->mark_count; i++) add_mark(t, inner->marks[i]);
 }
 
-void txn_end(struct txn *t, const struct txn_result *as)
+void txn_report(struct txn *t, const struct txn_result *as)
 {
     struct txn_result r = *as;
     struct buf watches = {0};
@@ -124,6 +131,11 @@ void txn_end(struct txn *t, const struct txn_result *as)
     t->spec.done(t->spec.context, &r);
     buf_done(&watches);
     txn_free(t);
+}
+
+void txn_end(struct txn *t, const struct txn_result *r)
+{
+    if (!txn_record_call(t, r)) txn_report(t, r);
 }
 
 static void end_plainly(struct txn *t, enum txn_end how)
@@ -278,6 +290,8 @@ static void keep_locks(struct txn *t)
     struct txn_locks *l = t->locks;
 
     l->id = t->id;
+    buf_clear(&l->others);
+    l->hlc = decision_of(t, &l->others).hlc;
     l->count = t->member_count;
     l->parts = mem_resize_array(l->parts, l->count, sizeof *l->parts);
     for (u32 i = 0; i < l->count; i++) l->parts[i] = t->members[i].part;
@@ -288,6 +302,12 @@ void txn_unlock(struct txns *ts, struct txn_locks *locks)
     for (u32 i = 0; i < locks->count; i++)
         errand_resolve(ts, locks->parts[i], &locks->id, TXN_ABORTED, 0);
     locks->count = 0;
+}
+
+void txn_locks_done(struct txn_locks *locks)
+{
+    mem_free(locks->parts);
+    buf_done(&locks->others);
 }
 
 /* All have said yes. Where the anchor knows the others it has happened by that, and the decision is written behind the answer. */
@@ -533,6 +553,8 @@ void txn_dispatch(struct txn *t, enum spread how)
 
     if (how != TOGETHER) {
         end_plainly(t, how == APART ? TXN_SPREAD : TXN_NO_PLACE);
+    } else if (t->spec.acquires_locks) {
+        txn_acquire_locks(t);
     } else if (t->spec.past) {
         txn_read_past(t);
     } else if (!t->command_count) {
@@ -572,6 +594,7 @@ static void tell_nobody(void *context, const struct txn_result *r) { (void)conte
 
 void txn_leave(struct txn *t)
 {
+    t->spec.call.put_reply = NULL;
     if (t->has_begun)
         t->spec.done = tell_nobody;
     else
@@ -604,6 +627,8 @@ struct txns *txns_new(struct self *self, const struct map *map, struct parts *pa
     list_init(&ts->questions);
     list_init(&ts->farewells);
     list_init(&ts->watched);
+    list_init(&ts->lock_owners);
+    list_init(&ts->active_owners);
     return ts;
 }
 
@@ -612,6 +637,7 @@ void txns_free(struct txns *ts)
     if (!ts) return;
     sliced_done(&ts->slices);
     LIST_EACH_SAFE(l, &ts->all) txn_free(CONTAINER_OF(l, struct txn, link));
+    lock_owners_free(ts);
     errands_free(ts);
     rescue_free(ts);
     routes_release(ts->recent);
@@ -634,6 +660,7 @@ void txns_turn(struct txns *ts)
             begin_try(t);
     }
     rescue_turn(ts);
+    lock_owners_turn(ts);
     if (UNLIKELY(!list_is_empty(&ts->letters))) errands_turn(ts);
 }
 
@@ -641,6 +668,7 @@ nanos txns_deadline(const struct txns *ts)
 {
     nanos at = u64_min(rescue_deadline(ts), errands_deadline(ts));
 
+    at = u64_min(at, lock_owners_deadline(ts));
     LIST_EACH(l, &ts->sleeping) at = u64_min(at, CONTAINER_OF(l, struct txn, asleep)->wake_at);
     return at;
 }

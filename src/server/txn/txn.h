@@ -10,10 +10,12 @@
 #pragma once
 
 #include "base/buf.h"
+#include "replica/machine/entry.h"
 #include "replica/machine/outcome.h"
 #include "server/host/parts.h"
 #include "server/map/map.h"
 
+struct lock_owner;
 struct self;
 struct txn;
 struct txn_model;
@@ -30,6 +32,9 @@ enum txn_end {
     TXN_NO_PLACE, /* or nobody here knows where they are, */
     TXN_TOO_BIG,  /* or its commands for one partition do not fit into an entry, */
     TXN_FAILED, /* or `outcome` says why not; or it is not known whether it was done: OUTCOME_UNKNOWN */
+    TXN_DEADLOCK, /* spec.acquires_locks: the owner must abort; `replies` names the key's holder */
+    TXN_RECORDED, /* spec.call: `replies` is the client's whole reply, of this run or of the first */
+    TXN_AGAIN,    /* spec.call: nothing was done, and a new transaction may succeed */
 };
 
 struct txn_mark { /* what its client has seen and written by it */
@@ -47,6 +52,17 @@ struct txn_result {
     u32 mark_count;
 };
 
+/* Level 4. The call of a client's session: the transaction runs once for `session` and `seq`. All
+ * its keys must be in `keyspace`. */
+struct txn_call {
+    struct session_id session;
+    u64 seq, acked, after; /* as in an entry; seq 0: the transaction is no call */
+    u32 keyspace;
+    str key; /* copied. Its partition keeps the reply, so each repeat must name the same key */
+    /* Appends the client's reply. False: the result is not final, and goes to `done` as it is. */
+    bool (*put_reply)(void *context, const struct txn_result *r, struct buf *out);
+};
+
 struct txn_spec {
     u8 entry_flags;
     bool all_new;    /* refused if any of its keys exists */
@@ -59,6 +75,11 @@ struct txn_spec {
      * locks, such as topics. */
     bool awaits_commit;
     bool tells_watches; /* only_reads: what would watch the keys from when they were read */
+    bool is_trial;      /* it gives its replies, and then aborts */
+    /* With only_reads and tells_watches: it runs no command, and locks their keys for lock_owner. */
+    bool acquires_locks;
+    struct lock_owner *lock_owner; /* whose locks it passes (lock_owner.h); NULL: nobody's */
+    struct txn_call call;
     nanos deadline;
     struct trace_context trace;
     /* NULL: each command runs where its keys lie, or the transaction ends with TXN_SPREAD. */

@@ -5,8 +5,9 @@
 
 #define TXN_SECONDS (5 * NANOS_SEC) /* a request without a time of its own */
 
-void txn_end_done(struct txn *t); /* with the replies of its members */
-void txn_give_up(struct txn *t);  /* this try: not all have said yes */
+void txn_end_done(struct txn *t);                           /* with the replies of its members */
+void txn_report(struct txn *t, const struct txn_result *r); /* txn_end, without recording a call */
+void txn_give_up(struct txn *t);                            /* this try: not all have said yes */
 
 /* members.c */
 void txn_put_exec(const struct member *m, struct buf *out);
@@ -25,6 +26,23 @@ bool txn_span_has_changed(const struct member *m); /* since then, by this node's
 void txn_read_all(struct txn *t);
 void txn_read_past(struct txn *t);
 void txn_check_watches(struct txn *t); /* it has no commands */
+void txn_acquire_locks(struct txn *t);
+
+/* deferred.c */
+void txn_defer(struct txn *t);
+const struct txn_call *txn_call_of(const struct txn *t);         /* that `t` prepares; NULL: none */
+bool txn_record_call(struct txn *t, const struct txn_result *r); /* false: the caller ends `t` */
+void txn_deferred_free(struct txn *t);
+
+/* lock_owner.c */
+void lock_owner_ref(struct lock_owner *o);
+u32 lock_owner_number(const struct lock_owner *o); /* 0 for NULL */
+nanos lock_owner_wait_deadline(const struct lock_owner *o);
+void lock_owner_begin_wait(struct member *m, struct buf *body); /* completes the request's body */
+void lock_owner_end_wait(struct txn *t, bool is_answered);      /* if `t` waits */
+void lock_owners_turn(struct txns *ts);
+nanos lock_owners_deadline(const struct txns *ts);
+void lock_owners_free(struct txns *ts);
 
 /* errands.c: what is told to a partition without anybody waiting for it. */
 struct decided { /* it is committed, and holds from this moment on */

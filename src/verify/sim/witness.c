@@ -11,6 +11,7 @@
 #include "model/mvcc/machine.h"
 #include "model/topic/machine.h"
 #include "replica/machine/files.h"
+#include "replica/machine/call_decision.h"
 #include "replica/part/session.h"
 #include "server/node/node_calls.h"
 #include "storage/segments/segments.h"
@@ -59,7 +60,8 @@ static bool find_ending(const struct witness_log *log, u64 index, u64 steps_max,
 }
 
 /* It rests here as well, at other steps than on the replicas. */
-static err replay_work(struct replay *r, const struct witness_log *log, const struct entry *e, u64 index, struct buf *reply)
+static err replay_work(struct replay *r, const struct witness_log *log, const struct entry *e,
+                       u64 index, struct buf *reply)
 {
     const struct machine_ops *ops = r->machine->ops;
     struct machine_work w;
@@ -69,17 +71,33 @@ static err replay_work(struct replay *r, const struct witness_log *log, const st
     if (!ops->long_entries || !ops->long_entries->works(r->machine, &w)) return OK;
     bool ends = find_ending(log, index, w.steps_max, &ending);
     ops->long_entries->allow(r->machine, ends ? ending.steps : UINT64_MAX);
-    for (; !failed && ops->long_entries->works(r->machine, &w); failed = ops->apply(r->machine, e, index, reply))
-        if (ends && (w.waits || !ending.exactly)) return ops->long_entries->stop(r->machine, ending.why, reply);
+    for (; !failed && ops->long_entries->works(r->machine, &w);
+         failed = ops->apply(r->machine, e, index, reply))
+        if (ends && (w.waits || !ending.exactly))
+            return ops->long_entries->stop(r->machine, ending.why, reply);
+    return failed;
+}
+
+static err replay_call(struct replay *r, const struct witness_log *log,
+                       const struct call_decision *d, u64 index, struct buf *reply, bool *ran)
+{
+    *ran = kv_has_key(r->kv, d->key);
+    if (!*ran) return OK;
+    err failed = r->machine->ops->apply(r->machine, &d->entry, index, reply);
+    if (!failed) failed = replay_work(r, log, &d->entry, index, reply);
+    if (!failed && call_decision_is_final(d, buf_str(reply)))
+        session_keep(r->sessions, &d->entry, d->reply, 0);
     return failed;
 }
 
 /* The partition's rule for one entry, on a state that never crashes, checkpoints, evicts or moves. Entries that
  * the sessions do not let run have a fixed refusal as their answer: *ran is false. */
-static err replay_one(struct replay *r, const struct witness_log *log, const struct entry *e, u64 index, struct buf *reply, bool *ran)
+static err replay_one(struct replay *r, const struct witness_log *log, const struct entry *e,
+                      u64 index, struct buf *reply, bool *ran)
 {
     static const struct session_id none;
-    bool has_session = e->op != ENTRY_SESSION_OPEN && e->op != ENTRY_SESSION_CLOSE && e->op != ENTRY_TICK && (e->op < ENTRY_SPLIT || entry_is_of_txn(e->op)) &&
+    bool has_session = e->op != ENTRY_SESSION_OPEN && e->op != ENTRY_SESSION_CLOSE &&
+                       e->op != ENTRY_TICK && (e->op < ENTRY_SPLIT || entry_is_of_txn(e->op)) &&
                        !mem_equal(e->session.bytes, none.bytes, sizeof none.bytes);
     str known;
 
@@ -123,16 +141,20 @@ static err replay_one(struct replay *r, const struct witness_log *log, const str
     }
     *ran = machine_may_run(r->machine, e);
     if (!*ran) return OK; /* a transaction over several partitions has its keys */
+    struct call_decision call;
+    if (call_decision_of(e, &call)) return replay_call(r, log, &call, index, reply, ran);
     err failed = r->machine->ops->apply(r->machine, e, index, reply);
     if (!failed) failed = replay_work(r, log, e, index, reply);
-    if (!failed && e->op == ENTRY_COMMAND && r->machine->ops->sessions.has_purged && r->machine->ops->sessions.has_purged(r->machine))
+    if (!failed && e->op == ENTRY_COMMAND && r->machine->ops->sessions.has_purged &&
+        r->machine->ops->sessions.has_purged(r->machine))
         session_drop_replies(r->sessions);
-    if (!failed && has_session) session_keep(r->sessions, e, buf_str(reply), machine_keeps(r->machine, e));
+    if (!failed && has_session)
+        session_keep(r->sessions, e, buf_str(reply), machine_keeps(r->machine, e));
     return failed;
 }
 
-static bool replay_entry(struct world *w, struct replay *r, const struct witness_log *log, u64 index,
-                         struct buf *reply)
+static bool replay_entry(struct world *w, struct replay *r, const struct witness_log *log,
+                         u64 index, struct buf *reply)
 {
     const struct logged *c = &log->entries[index - 1];
     unsigned long long part = log->part, at = index;
@@ -144,14 +166,17 @@ static bool replay_entry(struct world *w, struct replay *r, const struct witness
     e.term = c->term;
     buf_clear(reply);
     if (replay_one(r, log, &e, index, reply, &ran)) {
-        world_violation(w, "partition %llu: the entry at index %llu cannot be applied again", part, at);
+        world_violation(w, "partition %llu: the entry at index %llu cannot be applied again", part,
+                        at);
         return false;
     }
     if (ran && hash64(buf_bytes(reply), reply->len) != c->reply_hash) {
         world_violation(w,
-                        "partition %llu: replaying the log from its beginning answers index %llu with '%.*s', replica %u "
+                        "partition %llu: replaying the log from its beginning answers index %llu "
+                        "with '%.*s', replica %u "
                         "said otherwise",
-                        part, at, (int)size_min(reply->len, 60), (const char *)buf_bytes(reply), c->by);
+                        part, at, (int)size_min(reply->len, 60), (const char *)buf_bytes(reply),
+                        c->by);
         return false;
     }
     if (index % (log->count / WITNESS_CHECKS + 1) == 0) machines_check(r->machine, r->store);
@@ -162,7 +187,8 @@ static bool replay_entry(struct world *w, struct replay *r, const struct witness
 static struct machine *new_topic_machine(struct replay *r, const struct witness_log *log)
 {
     const struct segment_pool_options options = {.extent_bytes = 64 * KIB, .write_bytes = 64 * KIB};
-    struct machine *m = topic_machine_new(r->store, &(struct topic_options){.page_rows = r->page_rows});
+    struct machine *m = topic_machine_new(r->store,
+                                          &(struct topic_options){.page_rows = r->page_rows});
     err failed = segment_pool_open(log->env, &options, &r->pool);
 
     assert(!failed);
@@ -180,8 +206,12 @@ static struct machine *new_machine(struct replay *r, const struct witness_log *l
     switch (log->machine) {
     case REPLICA_MVCC: return mvcc_machine_new(r->store, &mo);
     case REPLICA_TOPIC: return new_topic_machine(r, log);
-    case REPLICA_COORDINATOR: return coordinator_machine_new(r->store, (struct coordinator_options){ko->keyspace_first, .page_groups = r->page_rows});
-    case REPLICA_BUCKET: return bucket_machine_new(r->store, ko->keyspace_first, ko->keyspace_count);
+    case REPLICA_COORDINATOR:
+        return coordinator_machine_new(
+            r->store,
+            (struct coordinator_options){ko->keyspace_first, .page_groups = r->page_rows});
+    case REPLICA_BUCKET:
+        return bucket_machine_new(r->store, ko->keyspace_first, ko->keyspace_count);
     default: return kv_machine_new(kv_new(r->store, ko));
     }
 }
@@ -189,12 +219,15 @@ static struct machine *new_machine(struct replay *r, const struct witness_log *l
 void witness_run(struct world *w, const struct witness_log *log)
 {
     struct replay r = {.image = kvs_image_new(), .page_rows = w->hosts[0]->config.kafka_page_rows};
-    struct store_options so = {.part = log->part, .by_key = log->by_key || log->machine != REPLICA_REDIS, .memory_bytes_max = 1024 * MIB};
+    struct store_options so = {.part = log->part,
+                               .by_key = log->by_key || log->machine != REPLICA_REDIS,
+                               .memory_bytes_max = 1024 * MIB};
     struct kv_options ko = {.span.by_key = log->by_key,
                             .value_bytes_max = w->hosts[0]->config.value_bytes_max,
                             .step_budget = w->hosts[0]->config.entry_steps,
                             /* Under apply rules 1 a script's result can depend on them. */
-                            .turn_steps = w->options->upgrade ? w->hosts[0]->config.turn_steps : WITNESS_TURN_STEPS};
+                            .turn_steps = w->options->upgrade ? w->hosts[0]->config.turn_steps
+                                                              : WITNESS_TURN_STEPS};
     struct buf reply = {0};
     u64 digest = 0;
     bool well = true;
@@ -207,9 +240,12 @@ void witness_run(struct world *w, const struct witness_log *log)
     r.machine = new_machine(&r, log, &ko);
     r.kv = kv_machine_kv(r.machine);
     r.sessions = session_table_new();
-    for (u64 index = 1; index <= log->count && well; index++) well = replay_entry(w, &r, log, index, &reply);
+    for (u64 index = 1; index <= log->count && well; index++)
+        well = replay_entry(w, &r, log, index, &reply);
     if (well && (r.machine->ops->digest(r.machine, &digest) || digest != log->digest))
-        world_violation(w, "partition %llu: replaying the log from its beginning ends in another state than the replicas'",
+        world_violation(w,
+                        "partition %llu: replaying the log from its beginning ends in another "
+                        "state than the replicas'",
                         (unsigned long long)log->part);
     session_table_free(r.sessions);
     segments_free(r.segments);
@@ -238,8 +274,8 @@ void observe_final(struct world *w)
         }
         if (i == 0) first = digest;
         if (digest != first)
-            world_violation(w, "nodes 1 and %u differ in their state at rest, applied index %llu", i + 1,
-                            (unsigned long long)w->observer->count);
+            world_violation(w, "nodes 1 and %u differ in their state at rest, applied index %llu",
+                            i + 1, (unsigned long long)w->observer->count);
     }
     world_trace(w, first);
     struct witness_log log = {.part = PART_DEFAULT,

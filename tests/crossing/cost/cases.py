@@ -35,7 +35,8 @@ NOT_MEASURED = {
     "linear in the keys of one slot, and measured by subject_api.py": "q.subject",
     "it needs a link (link_api.py)": "q.link",
     "it needs an eviction policy": "object|freq",
-    "it costs what the command inside it costs": "fence q.explain q.txn q.session|call",
+    "it costs what the command inside it costs":
+        "fence q.explain q.txn q.session|call q.session|once",
     "its key holds one small value": "q.lock q.renew q.unlock q.get q.set q.del q.proof",
     "only eventual keyspaces have it, and it is not a command of Redis":
         "q.graph|addv q.graph|adde q.graph|dele q.graph|neighbours",

@@ -80,14 +80,18 @@ def session(pair: Pair, stream: Stream) -> None:
         return
     inner = stream.call(stream.random.choice(("incr", "append", "rpush", "smove")))
     call = Call("q.session|call", ("Q.SESSION", "CALL", number, 1, *inner.words), (), (inner,))
+    once = Call("q.session|once", ("Q.SESSION", "ONCE", number, 2))
+    transaction = [plain("MULTI"), once, *map(stream.call, ("incr", "rpush")), plain("EXEC")]
+    if pair.accepts(once):
+        pair.run(*transaction, *transaction)
     pair.run(call, call, Call("q.session|close", ("Q.SESSION", "CLOSE", number)))
 
 
 def interactive_transaction(pair: Pair, stream: Stream) -> None:
-    for end in ("COMMIT", "ABORT"):
-        if not pair.accepts(Call("q.txn|begin", ("Q.TXN", "BEGIN", "MS", 60_000))):
+    for mode, end in ((), "COMMIT"), ((), "ABORT"), (("LOCKING",), "COMMIT"):
+        if not pair.accepts(Call("q.txn|begin", ("Q.TXN", "BEGIN", *mode, "MS", 60_000))):
             return
-        pair.run(*map(stream.call, ("get", "lrange", "incr", "rpush")),
+        pair.run(*map(stream.call, ("get", "lrange", "incr", "rpush", "get", "lrange")),
                  Call(f"q.txn|{end.lower()}", ("Q.TXN", end)))
 
 
@@ -451,7 +455,7 @@ SCENARIOS = {
     watch: "watch unwatch exec",
     discard: "multi discard",
     lock: "q.lock q.renew q.unlock fence",
-    session: "q.session|open q.session|call q.session|close",
+    session: "q.session|open q.session|call q.session|once q.session|close",
     interactive_transaction: "q.txn|begin q.txn|commit q.txn|abort",
     record_beside_keys: "",
     limit: "",

@@ -85,7 +85,7 @@ VERBS = {
         "Q.SUM DROP NAME": COMMAND,
     },
     "session": {"Q.SESSION OPEN": NOTHING, "Q.SESSION CALL NAME 1 SET mine:k 1": DATA,
-                "Q.SESSION CLOSE NAME": DATA},
+                "Q.SESSION ONCE NAME 2": NOTHING, "Q.SESSION CLOSE NAME": DATA},
     "topic": {"Q.TOPIC ADD NAME key value": DATA, "Q.TOPIC READ NAME 0 0": DATA},
     # The calls declare an allowed key, so the check inside the function has to refuse them.
     "saga": {

@@ -20,7 +20,7 @@ LEFT_OUT = {
 }
 OF_DATABASES = ("swapdb", "flushdb", "flushall")
 BY_HAND = ("restore q.lock q.renew q.unlock fence q.paillier q.session|call q.txn ft.dropindex "
-           "pfdebug xidmprecord xsetid")
+           "pfdebug q.session|once xidmprecord xsetid")
 ATTEMPTS = 200
 VALUES = (("SET", "7"), ("HSET", "a", 1), ("RPUSH", "a"), ("SADD", 1, "x"),
           ("ZADD", 1, 2, "inf", 3), ("XADD", "*", "a", 1), ("JSON.SET", "$", '{"a":1}'))
@@ -113,6 +113,7 @@ class Writer:
         for _ in range(2):
             must("Q.SESSION", "CALL", session, 1, "INCR", "once")
         for words in (("Q.TXN", "BEGIN", "MS", 60_000), ("INCR", "once"), ("Q.TXN", "COMMIT"),
+                      ("MULTI",), ("Q.SESSION", "ONCE", session, 2), ("INCR", "once"), ("EXEC",),
                       ("FT.CREATE", "i", "PREFIX", 1, "indexed", "SCHEMA", "a", "NUMERIC"),
                       ("HSET", "indexed", "a", 1), ("FT.DROPINDEX", "i", "DD")):
             must(*words)

@@ -78,7 +78,7 @@ class Writer(threading.Thread):
         read, written = self.any_key(), self.any_key()
         self.tried += 1
         element, results, outcome = f"{self.number}.{self.tried}", [None, None], "failed"
-        started = client.execute_command("Q.TXN", "BEGIN", *self.age)
+        started = client.execute_command("Q.TXN", "BEGIN", *self.age, *self.chance.choice([(), ("LOCKING", "MS", 1000)]))
         invoked = now()
         try:
             results[0] = client.execute_command("LRANGE", read, 0, -1)

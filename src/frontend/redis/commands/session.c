@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/rights.h"
@@ -230,23 +231,59 @@ static bool read_after(struct call *call, i64 seq, u32 *from, u64 *after)
     return true;
 }
 
+/* False: an error is replied. */
+static bool take_id_and_seq(struct call *call, struct entry *header)
+{
+    i64 seq;
+
+    if (!take_id(call, &header->session)) return false;
+    if (!str_to_i64(call->argv[3], &seq) || seq < 1) {
+        resp_error(&call->w, "ERR invalid seq: number a session's calls from 1 upwards");
+        return false;
+    }
+    header->seq = (u64)seq;
+    header->acked = header->seq > SESSION_WINDOW ? header->seq - (SESSION_WINDOW - 1) : 1;
+    return true;
+}
+
+/* False: an error is replied. */
+static bool offers_once(struct client *c, struct resp_writer *w)
+{
+    if (redis_has_level(c, 4) && redis_together_may(c)) return true;
+    resp_error(w, "ERR Q.SESSION ONCE needs a linearizable keyspace with leader=yes, format level "
+                  "4, and CLIENT TRACKING OFF");
+    return false;
+}
+
+bool redis_session_cover(struct call *call, struct resp_writer *w)
+{
+    struct client *c = call->client;
+    struct call queued = *call;
+
+    queued.w = *w;
+    if (!c->tx->once.seq) return offers_once(c, w) && take_id_and_seq(&queued, &c->tx->once);
+    resp_error(w, "ERR a transaction takes only one Q.SESSION ONCE");
+    return false;
+}
+
+void door_q_session_once(struct call *call)
+{
+    if (call->in_exec)
+        resp_simple(&call->w, "OK");
+    else if (offers_once(call->client, &call->w))
+        resp_error(&call->w, "ERR Q.SESSION ONCE without MULTI");
+}
+
 void door_q_session_call(struct call *call)
 {
     struct client *c = call->client;
     struct entry header = {.op = ENTRY_COMMAND, .flags = redis_client_entry_flags(c)};
     u32 from = 4;
-    i64 seq;
 
-    if (!take_id(call, &header.session)) return;
-    if (!str_to_i64(call->argv[3], &seq) || seq < 1) {
-        resp_error(&call->w, "ERR invalid seq: number a session's calls from 1 upwards");
+    if (!take_id_and_seq(call, &header) || !read_after(call, (i64)header.seq, &from, &header.after))
         return;
-    }
-    if (!read_after(call, seq, &from, &header.after)) return;
     const struct redis_command *cmd = redis_inner_command(call, from);
     if (!cmd) return;
-    header.seq = (u64)seq;
-    header.acked = header.seq > SESSION_WINDOW ? header.seq - (SESSION_WINDOW - 1) : 1;
     if (MUTANT(session_call_known_by_its_place_in_the_connection)) {
         header.seq = call->door->stats.commands;
         header.acked = 1;

@@ -1,18 +1,21 @@
 /* See thinking.h. */
 #include "frontend/redis/commands/thinking.h"
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "runtime/env/env.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
 #include "model/script/script.h"
+#include "frontend/redis/commands/locking.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/commands/watch.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/together.h"
+#include "server/txn/lock_owner.h"
 
 #include <stdio.h>
 
@@ -26,14 +29,20 @@ void thinker_free(struct thinker *t)
     if (!t) return;
     buf_done(&t->parts);
     buf_done(&t->over);
+    buf_done(&t->rereads);
     mem_free(t);
 }
 
 /* ---- begin ---- */
 
-static bool get_options(struct call *call, i64 *ms, i64 *started)
+static bool get_options(struct call *call, i64 *ms, i64 *started, bool *locks)
 {
     for (u32 i = 2; i < call->argc; i += 2) {
+        if (str_is_word(call->argv[i], "locking")) {
+            *locks = true;
+            i--; /* it has no value */
+            continue;
+        }
         i64 *to = str_is_word(call->argv[i], "ms")    ? ms
                   : str_is_word(call->argv[i], "age") ? started
                                                       : NULL;
@@ -56,8 +65,9 @@ void door_q_txn_begin(struct call *call)
     struct client *c = call->client;
     struct redis_door *d = call->door;
     i64 ms = THINKS_MS, started = 0;
+    bool locks = false;
 
-    if (!get_options(call, &ms, &started)) return;
+    if (!get_options(call, &ms, &started, &locks)) return;
     if (c->tx && c->tx->thinker && c->tx->thinker->over.len) redis_transaction_drop(c);
     if (c->tx) {
         resp_error(&call->w, "ERR this connection is already in a transaction, or watches keys");
@@ -68,6 +78,11 @@ void door_q_txn_begin(struct call *call)
                              "level 2, and CLIENT TRACKING OFF");
         return;
     }
+    const char *refusal = locks ? redis_locking_refusal(c) : NULL;
+    if (refusal) {
+        resp_error(&call->w, refusal);
+        return;
+    }
     struct thinker *t = mem_zalloc(sizeof *t);
     u64 now_us = node_time_us(d->node);
     t->started_us = started ? (u64)started : now_us;
@@ -76,6 +91,8 @@ void door_q_txn_begin(struct call *call)
     snprintf(t->name, sizeof t->name, "%.*s@%u.%llu", NAME_SHOWN, c->name ? c->name : "client",
              d->self->identity.node, (unsigned long long)d->stats.commands);
     redis_transaction_of(c)->thinker = t;
+    if (locks)
+        c->tx->lock_owner = lock_owner_new(d->txns, str_of(t->name), t->started_us, t->until);
     c->tx->db = c->settings.db;
     c->tx->users_version = access_version(d->access);
     resp_integer(&call->w, (i64)t->started_us);
@@ -125,6 +142,8 @@ static void give_up(struct client *c, str why)
 
     release(c, str_of(t->name), buf_str(&t->parts));
     buf_clear(&t->parts);
+    lock_owner_unref(c->tx->lock_owner);
+    c->tx->lock_owner = NULL;
     buf_append_str(&t->over, why);
 }
 
@@ -192,21 +211,39 @@ static void answer_lost(struct slot *s, str reply)
     buf_done(&out);
 }
 
-/* Versions of the keys that it names do not tell whether its reply is still the same. */
-static bool reads_other_keys(const struct redis_command *cmd, const str *argv, u32 argc)
+bool redis_reads_other_keys(const struct redis_command *cmd, const str *argv, u32 argc)
 {
     if (cmd->flags & CMD_WRITE) return false;
     return cmd->flags & CMD_AS_SCRIPT || cmd->run == cmd_q_scan ||
            sort_reads_others(cmd, argv, argc);
 }
 
+/* A locking transaction's read follows the writes that it has seen. Any other read precedes all. */
+void redis_thinking_repeat_read(struct slot *s, const struct entry_command *read, str answer)
+{
+    struct client *c = s->client;
+    struct buf *rereads = &c->tx->thinker->rereads;
+    struct script_sha sha;
+
+    script_sha_of(answer, &sha);
+    const str saw[] = {STR("q.txn"), STR("saw"), str_from(sha.text, SCRIPT_SHA_TEXT)};
+    const struct redis_command *check = command_of(&kv_commands, saw, ARRAY_LEN(saw));
+    if (c->tx->lock_owner) {
+        buf_append_u32(rereads, (u32)c->tx->steps.len);
+        redis_transaction_add(c, s->call.command, read->argv, read->argc);
+        redis_transaction_add(c, check, saw, ARRAY_LEN(saw));
+    } else {
+        buf_append_u32(rereads, 2 * (u32)(rereads->len / sizeof(u32)));
+        redis_transaction_add_first(c, check, saw, ARRAY_LEN(saw));
+        redis_transaction_add_first(c, s->call.command, read->argv, read->argc);
+    }
+}
+
 /* If the slot's read is such a one, COMMIT runs it again and compares the replies. */
 static void plan_reread(struct slot *s, str answer)
 {
-    struct client *c = s->client;
     struct reader r = reader_of(buf_str(&s->bytes));
     struct entry_command read;
-    struct script_sha sha;
 
     err e = entry_decode_command(&r, &read); /* the keys */
     assert(e == OK);
@@ -214,12 +251,7 @@ static void plan_reread(struct slot *s, str answer)
     if (!reader_left(&r)) return;
     e = entry_decode_command(&r, &read);
     assert(e == OK);
-    script_sha_of(answer, &sha);
-    const str saw[] = {STR("q.txn"), STR("saw"), str_from(sha.text, SCRIPT_SHA_TEXT)};
-    redis_transaction_add_first(c, command_of(&kv_commands, saw, ARRAY_LEN(saw)), saw,
-                                ARRAY_LEN(saw));
-    redis_transaction_add_first(c, s->call.command, read.argv, read.argc);
-    c->tx->thinker->rereads++;
+    redis_thinking_repeat_read(s, &read, answer);
     entry_command_done(&read);
 }
 
@@ -308,7 +340,7 @@ static void ask(const struct call *call, const struct place *p)
     struct rcbuf *entry = claim_entry(t, call, writes, &keys);
     if (!writes) buf_append_str(&s->bytes, buf_str(&keys));
     if (writes ||
-        (reads_other_keys(call->command, call->argv, call->argc) && redis_has_level(c, 3)))
+        (redis_reads_other_keys(call->command, call->argv, call->argc) && redis_has_level(c, 3)))
         entry_encode_command(c->settings.db, call->argv, call->argc, &s->bytes);
     buf_done(&keys);
     put_part(t, p->part, call->argv[first]);
@@ -351,6 +383,20 @@ static bool is_over(struct client *c)
     return t->over.len;
 }
 
+void redis_thinking_fail(struct slot *s, str error)
+{
+    struct client *c = s->client;
+
+    buf_clear(&s->bytes);
+    redis_transaction_flag(c);
+    if (c->tx && is_over(c))
+        redis_slot_answer(s, buf_str(&c->tx->thinker->over));
+    else if (is_lost(error))
+        answer_lost(s, error);
+    else
+        redis_slot_answer(s, error);
+}
+
 bool redis_thinking_takes(struct call *call)
 {
     struct client *c = call->client;
@@ -367,6 +413,10 @@ bool redis_thinking_takes(struct call *call)
                               ? problem_of(call)
                               : "ERR a transaction is open: send Q.TXN COMMIT or Q.TXN ABORT first";
     if (!over && !problem) p = redis_place(c, call->command, call->argv, call->argc);
+    if (!problem && c->tx->lock_owner && (p.verdict == PLACE_HERE || p.verdict == PLACE_APART)) {
+        redis_locking_run(call);
+        return true;
+    }
     if (!over && !problem && p.verdict == PLACE_HERE) {
         ask(call, &p);
         return true;
@@ -411,20 +461,45 @@ void door_q_txn_abort(struct call *call)
     if (is_thinking(call)) end_with(call, STR("+OK\r\n"));
 }
 
-/* The array without the replies of the reads that were repeated, and of their checks. */
-static str without_rereads(str reply, u32 rereads, struct buf *room)
+/* Is this step a repeated read, or its check? Steps must be asked in order. */
+static bool is_reread(struct reader *rereads, u32 step)
 {
+    struct reader next = *rereads;
+    u32 at = reader_left(&next) ? reader_u32(&next) : UINT32_MAX - 1;
+
+    if (step == at + 1) *rereads = next;
+    return step == at || step == at + 1;
+}
+
+/* The array without the replies of the reads that were repeated, and of their checks. */
+static str without_rereads(str reply, str rereads, struct buf *room)
+{
+    struct reader r = reader_of(rereads);
     i64 count;
     str rest;
 
-    if (!rereads || !resp_take_number(reply, '*', &count, &rest)) return reply;
-    for (u32 i = 0; i < 2 * rereads; i++) {
+    if (!rereads.len || !resp_take_number(reply, '*', &count, &rest)) return reply;
+    resp_array(&(struct resp_writer){room, 2}, (size_t)count - 2 * (rereads.len / sizeof(u32)));
+    for (u32 step = 0; step < count; step++) {
         size_t bytes = resp_value_length(rest);
+        if (!is_reread(&r, step)) buf_append(room, rest.at, bytes);
         rest = str_from(rest.at + bytes, rest.len - bytes);
     }
-    resp_array(&(struct resp_writer){room, 2}, (size_t)count - 2 * (size_t)rereads);
-    buf_append_str(room, rest);
     return buf_str(room);
+}
+
+/* The statistics of commands leave the same steps out. `numbers` has a u16 for each step. */
+static void uncount_rereads(struct buf *numbers, str rereads)
+{
+    struct reader r = reader_of(rereads);
+    size_t kept = 0;
+
+    for (u32 step = 0; step < numbers->len / sizeof(u16); step++) {
+        if (is_reread(&r, step)) continue;
+        put_u16(buf_bytes(numbers) + kept, get_u16(buf_bytes(numbers) + step * sizeof(u16)));
+        kept += sizeof(u16);
+    }
+    buf_truncate(numbers, kept);
 }
 
 static void finish_commit(struct slot *s, const struct gateway_reply *reply)
@@ -436,7 +511,7 @@ static void finish_commit(struct slot *s, const struct gateway_reply *reply)
                    (bytes.at[0] == '_' || (bytes.at[0] == '*' && bytes.at[1] == '-'));
 
     s->bytes = (struct buf){0};
-    u32 rereads = reader_u32(&r);
+    str rereads = reader_str(&r, reader_u32(&r));
     str name = reader_str(&r, reader_u32(&r));
     release(s->client, name, str_from(r.at, reader_left(&r)));
     redis_slot_answer(s, changed ? STR("-" KV_READ_CHANGED "; nothing was done\r\n")
@@ -465,9 +540,9 @@ void door_q_txn_commit(struct call *call)
     door_exec(call);
     if (call->later && c->queue.count > before) {
         struct slot *s = CONTAINER_OF(c->queue.slots.prev, struct slot, link);
-        buf_consume(&redis_calls_more(s)->inner,
-                    (size_t)t->rereads * 2 * sizeof(u16)); /* uncounted */
-        buf_append_u32(&s->bytes, t->rereads);
+        uncount_rereads(&redis_calls_more(s)->inner, buf_str(&t->rereads));
+        buf_append_u32(&s->bytes, (u32)t->rereads.len);
+        buf_append_str(&s->bytes, buf_str(&t->rereads));
         buf_append_u32(&s->bytes, (u32)strlen(t->name));
         buf_append_text(&s->bytes, t->name);
         buf_append_str(&s->bytes, buf_str(&t->parts));

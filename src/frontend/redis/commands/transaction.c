@@ -25,6 +25,7 @@
 #include "frontend/redis/script_pubsub.h"
 #include "frontend/redis/script_retry.h"
 #include "frontend/redis/together.h"
+#include "server/txn/lock_owner.h"
 #include "wire/kafka/compression.h"
 
 struct transaction *redis_transaction_of(struct client *c)
@@ -54,6 +55,7 @@ static void transaction_done(struct redis_door *d, struct transaction *t)
     buf_done(&t->audited);
     buf_done(&t->admitted_topics);
     thinker_free(t->thinker);
+    lock_owner_unref(t->lock_owner);
     mem_free(t);
 }
 
@@ -304,7 +306,8 @@ void redis_transaction_queue(struct call *call)
         redis_put_outcome(&busy, w.out);
         t->dirty = true;
     } else if (!redis_transaction_has_room(c, call->request_bytes, &w) ||
-               !follow_select(call, &w)) {
+               !follow_select(call, &w) ||
+               (cmd->serve == door_q_session_once && !redis_session_cover(call, &w))) {
         t->dirty = true;
     } else {
         redis_audit_queue(call);
@@ -472,6 +475,24 @@ static bool make_records(struct call *call, const struct transaction *t, struct 
     return ok;
 }
 
+/* The session's partition keeps the decision, so all effects must be on keys of its keyspace. */
+static bool can_run_once(const struct transaction *t, struct resp_writer *w)
+{
+    struct reader r = reader_of(buf_str(&t->commands));
+    struct entry_command c;
+
+    if (!t->once.seq) return true;
+    bool can = !t->home && !t->record_count && !t->query_count && !t->publishes && !t->administers;
+    while (can && reader_left(&r) && !entry_decode_command(&r, &c)) {
+        can = command_has_keys(command_of(&kv_commands, c.argv, c.argc));
+        entry_command_done(&c);
+    }
+    if (!can)
+        resp_error(w, "ERR Q.SESSION ONCE covers only commands on keys of one keyspace; nothing "
+                      "was done");
+    return can;
+}
+
 static void exec_submit(struct call *call, struct transaction *t, str records)
 {
     struct client *c = call->client;
@@ -481,9 +502,10 @@ static void exec_submit(struct call *call, struct transaction *t, str records)
 
     bool may_spread = t->has_scripts && redis_scripts_may_spread(c);
     /* NOSCRIPT would be one command's error, so a transaction fetches the texts before it runs. */
-    bool together = p.verdict == PLACE_APART
-                        ? records.len || redis_together_may(c)
-                        : p.verdict == PLACE_HERE && may_spread && t->has_evalsha;
+    bool needs_coordinator = (may_spread && t->has_evalsha) || t->lock_owner ||
+                             (t->once.seq && t->writes);
+    bool together = p.verdict == PLACE_APART ? records.len || redis_together_may(c)
+                                             : p.verdict == PLACE_HERE && needs_coordinator;
     if (!leaves_keyspaces_whole(t, &call->w)) return;
     if (p.verdict != PLACE_HERE && !together) {
         redis_place_refuse(c, &p, &call->w);
@@ -540,7 +562,8 @@ void door_exec(struct call *call)
     go_home(c, t);
     if (t->dirty)
         refuse_exec(call);
-    else if (!redis_fence_lets_all(call, buf_str(&t->commands), t->command_count, &call->w))
+    else if (!can_run_once(t, &call->w) ||
+             !redis_fence_lets_all(call, buf_str(&t->commands), t->command_count, &call->w))
         redis_transaction_flag(c); /* nothing is done: the error is written */
     else if (t->users_version != access_version(call->door->access) &&
              !redis_rights_allow_queued(call, t, &call->w))

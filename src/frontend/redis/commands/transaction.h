@@ -3,10 +3,12 @@
 #pragma once
 
 #include "base/buf.h"
+#include "replica/machine/entry.h"
 #include "wire/resp/resp.h"
 
 struct call;
 struct client;
+struct lock_owner;
 struct redis_command;
 struct redis_door;
 struct thinker;
@@ -35,6 +37,9 @@ struct transaction {
     struct buf audited;      /* audit_commands.c: lines for the audit log, written at EXEC */
     size_t bytes;            /* of those seven; part of the door's room */
     struct thinker *thinker; /* owned: thinking.h; NULL: no Q.TXN */
+    struct lock_owner
+        *lock_owner;   /* a reference: locking.h; NULL: the transaction takes no locks */
+    struct entry once; /* the session and seq of Q.SESSION ONCE; seq 0: none */
 };
 
 /* The connection's; it is made if there is none. */
@@ -49,6 +54,8 @@ bool redis_transaction_is_open(const struct client *c);
 /* A command was refused while MULTI is open: EXEC will refuse, too. */
 void redis_transaction_flag(struct client *c);
 void redis_transaction_queue(struct call *call);
+/* Q.SESSION ONCE is being queued (session.c). False: the error is written. */
+bool redis_session_cover(struct call *call, struct resp_writer *w);
 /* A command on keys, which may be queued, is the next of the transaction's. */
 void redis_transaction_add(struct client *c, const struct redis_command *cmd, const str *argv,
                            u32 argc);

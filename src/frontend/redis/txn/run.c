@@ -21,7 +21,7 @@ void txn_run_free(struct txns *ts, struct txn_run *run)
     if (!run) return;
     txn_unlock(ts, &run->locks);
     plan_free(run->plan);
-    mem_free(run->locks.parts);
+    txn_locks_done(&run->locks);
     read_set_done(&run->keys);
     buf_done(&run->watches);
     buf_done(&run->replies);
@@ -97,7 +97,7 @@ struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
     spec.context = t;
     spec.done = done;
     struct txn *inner = redis_txn_new(t->txns, redis_txn_of(t)->workplaces, &spec, false);
-    inner->started = t->started;
+    txn_inherit(inner, t);
     return inner;
 }
 

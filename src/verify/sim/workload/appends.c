@@ -21,6 +21,7 @@ enum {
     TAG_VALUES,
     TAG_BEGUN, /* Q.TXN */
     TAG_SEEN,
+    TAG_OWN_WRITE,
     TAG_COMMITTED,
     TAG_LEFT,
 };
@@ -32,9 +33,9 @@ struct appends {
     u32 name, read[2]; /* the transaction that read them: it may go on */
     bool knows;
     struct { /* Q.TXN: a list and a register, and what they were */
-        bool thinks, is_lost;
+        bool thinks, is_lost, locks;
         i64 age; /* of a try that was lost; 0: there was none */
-        u32 keys[2], results[2], count;
+        u32 keys[2], results[2], count, value;
     } txn;
 };
 
@@ -177,10 +178,15 @@ static void begin(struct client *c)
     a->txn.keys[0] = any_key(c, 'l', LISTS);
     a->txn.keys[1] = any_key(c, 'r', REGISTERS);
     snprintf(age, sizeof age, "%lld", (long long)a->txn.age);
-    if (a->txn.age)
-        CLIENT_SEND(c, TAG_BEGUN, NO_PLACE, STR("Q.TXN"), STR("BEGIN"), STR("AGE"), str_of(age));
-    else
-        CLIENT_SEND(c, TAG_BEGUN, NO_PLACE, STR("Q.TXN"), STR("BEGIN"));
+    a->txn.locks = chance_one_in(&c->chance, 2);
+    str argv[7] = {STR("Q.TXN"), STR("BEGIN"), STR("AGE"), str_of(age)};
+    u32 argc = a->txn.age ? 4 : 2;
+    if (a->txn.locks) {
+        argv[argc++] = STR("LOCKING");
+        argv[argc++] = STR("MS");
+        argv[argc++] = STR("1000");
+    }
+    client_send(c, TAG_BEGUN, NO_PLACE, argc, argv);
     CLIENT_SEND(c, TAG_SEEN, NO_PLACE, STR("LRANGE"), client_text(c, a->txn.keys[0]), STR("0"),
                 STR("-1"));
     CLIENT_SEND(c, TAG_SEEN, NO_PLACE, STR("GET"), client_text(c, a->txn.keys[1]));
@@ -204,6 +210,8 @@ static void commit(struct client *c)
     CLIENT_SEND(c, TAG_QUEUED, NO_PLACE, STR("RPUSH"), client_text(c, list),
                 client_text(c, element));
     CLIENT_SEND(c, TAG_QUEUED, NO_PLACE, STR("SET"), client_text(c, set), client_text(c, value));
+    a->txn.value = value;
+    if (a->txn.locks) CLIENT_SEND(c, TAG_OWN_WRITE, NO_PLACE, STR("GET"), client_text(c, set));
     CLIENT_SEND(c, TAG_COMMITTED, first, STR("Q.TXN"), STR("COMMIT"));
 }
 
@@ -296,7 +304,12 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
         if (place != NO_PLACE) close_refused(c, place);
         client_hang_up(c);
     } else if (tag == TAG_QUEUED || tag == TAG_LEFT) {
-        (void)client_outcome(c, r);
+        a->txn.is_lost |= client_outcome(c, r) != HISTORY_OK;
+    } else if (tag == TAG_OWN_WRITE) {
+        if (client_outcome(c, r) == HISTORY_OK && !a->txn.is_lost &&
+            client_result(c, r) != a->txn.value)
+            world_violation(c->host->world, "client %u does not read its transaction's write",
+                            c->number);
     } else if (tag == TAG_BEGUN) {
         if (r->kind == REPLY_INTEGER)
             a->txn.age = r->integer;

@@ -56,9 +56,13 @@ static const struct {
     {&workload_disk_quota, {KINDS_RAFT & ~MEMORY, 4}, true},
     {&workload_replacement, {KINDS_RAFT & ~MEMORY, 4}, true},
     {&workload_subscriptions, {KINDS_RAFT & ~MEMORY, 4}, true},
+    {&workload_retries, {KINDS_RAFT & ~MEMORY, 4}, true},
 };
 
-const struct workload *workload_at(u32 row) { return row < ARRAY_LEN(rows) ? rows[row].workload : NULL; }
+const struct workload *workload_at(u32 row)
+{
+    return row < ARRAY_LEN(rows) ? rows[row].workload : NULL;
+}
 struct workload_needs workload_needs(u32 row) { return rows[row].needs; }
 bool workload_is_on_request(u32 row) { return rows[row].is_on_request; }
 
