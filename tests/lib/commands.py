@@ -23,6 +23,10 @@ class Command:
     is_internal: bool = False  # only the nodes themselves may send it
 
 
+# Internal, but a client may send them.
+OBEY_KEY_RULES = ("q.txn|claim", "q.txn|release", "q.txn|saw", "q.txn|script")
+
+
 def as_dict(reply: list) -> dict:
     return {name.decode(): value for name, value in zip(reply[::2], reply[1::2], strict=True)}
 
@@ -47,7 +51,7 @@ def read_table(client) -> dict[str, Command]:
                                   docs.get("complexity", b"").decode(),
                                   parse_arguments(docs.get("arguments", [])),
                                   docs.get("summary", b"").startswith(b"Internal: ")
-                                  and not name.startswith("q.txn|"))  # these obey key rules
+                                  and name not in OBEY_KEY_RULES)
     return table
 
 

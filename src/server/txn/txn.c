@@ -436,6 +436,17 @@ static void on_vote(struct gateway_request *req, const struct gateway_reply *rep
         ask_votes(t);
 }
 
+/* An heir that extends the locks in `t->locks` may add partitions, where it inherits nothing. */
+static bool inherits_in(const struct txn *t, u64 part)
+{
+    const struct txn_locks *l = t->locks;
+
+    if (!l || !mem_equal(l->id.bytes, t->heir_of.bytes, KV_TXID_BYTES)) return true;
+    for (u32 i = 0; i < l->count; i++)
+        if (l->parts[i] == part) return true;
+    return false;
+}
+
 static void ask_vote(struct member *m, u8 flags)
 {
     const struct txn *t = m->txn;
@@ -444,6 +455,7 @@ static void ask_vote(struct member *m, u8 flags)
     txn_put_exec(m, &exec);
     if (m == t->members && !t->locks && !t->has_safe_anchor) put_others(t, &others);
     bool is_heir = t->is_heir && (m->watch_count || m->command_count); /* not a bare anchor */
+    is_heir = is_heir && inherits_in(t, m->part);
     struct txn_prepare p = {.id = t->id,
                             .started = t->started,
                             .flags = flags | (t->spec.all_new ? TXN_ALL_NEW : 0) |

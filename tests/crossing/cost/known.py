@@ -29,8 +29,8 @@ KNOWN = [
           lambda c: c.kind == "linearizable", "MOVE, RENAME, RENAMENX"),
     Known("a command with keys in several partitions copies their whole values",
           lambda c: c.kind == "linearizable" and c.is_partitioned,
-          "EVAL, EVAL_RO, GEOSEARCHSTORE, SINTER, SINTERCARD, SINTERSTORE, ZINTER, "
-          "ZINTERCARD, ZINTERSTORE, ZRANGESTORE"),
+          "GEOSEARCHSTORE, SINTER, SINTERCARD, SINTERSTORE, ZINTER, ZINTERCARD, ZINTERSTORE, "
+          "ZRANGESTORE"),
     Known("LPOS, and a read of several keys, copy whole values", is_crdt,
           "EVAL_RO, LPOS, SINTER, SINTERCARD, ZINTER, ZINTERCARD"),
     Known("a removal visits every row of its key or keyspace before it is answered", is_crdt,

@@ -34,6 +34,7 @@ LEFT_OUT = {
     "nodes send it to each other":
         "q.txn|claim q.txn|release q.txn|saw q.txn|script q.consumer|add q.consumer|advance "
         "q.consumer|compare q.consumer|cursor q.consumer|guard q.consumer|restore q.consumer|spare "
+        "q.txn|copy q.txn|pin "
         "q.dataset|charge q.dataset|close q.dataset|grant q.dataset|ledger q.dataset|scan "
         "q.dataset|settle q.sum|store",
     "its effect depends on when it arrives": "function|kill script|kill",

@@ -11,6 +11,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(os.path.dirname(HERE)))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(HERE)), "redis"))
+import remote_keys
 import transcript
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import expect, run_cases, wait_until
@@ -375,6 +376,7 @@ def scripts_find_the_keys_that_they_name(folder):
 CASES = [("scripts find the keys that they name", scripts_find_the_keys_that_they_name),
          ("scripts in transactions are serializable", scripts_in_transactions_are_serializable),
          ("large values stay where they are", large_values_stay_where_they_are),
+         *remote_keys.CASES,
          ("workers take each element once", workers_take_each_element_once),
          ("a move waits over partitions", a_move_waits_over_partitions),
          ("the oldest gets through", the_oldest_gets_through),

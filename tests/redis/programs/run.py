@@ -141,11 +141,46 @@ def all_are_begun(begun: str, lost_at_most: int = 0) -> None:
     print(f"    {len(numbers) - len(set(numbers))} jobs were begun twice, {lost} lost", flush=True)
 
 
+def install_bullmq(place: str, program: str) -> None:
+    if not os.path.exists(f"{place}/bullmq/node_modules"):
+        os.makedirs(f"{place}/bullmq", exist_ok=True)
+        install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/bullmq", "bullmq@6", "ioredis@6"])
+    shutil.copy(f"{HERE}/{program}", f"{place}/bullmq")
+
+
+def bullmq_behind(place: str, node: Node, backlog: int) -> float:
+    """Bytes of log for a job. Only the waiting jobs that the worker reaches have their hashes."""
+    queue, jobs = f"behind{backlog}", 100
+    program = ["node", f"{place}/bullmq/backlog.js", queue]
+    with node.client() as c:
+        wait_until(lambda: c.call("SELECT", "eight") == "OK" and c.call("MSET", *range(100)) == "OK", "the keyspace takes writes")
+        for first in range(0, backlog, 5000):
+            c.must("LPUSH", f"bull:{queue}:wait", *(f"old-{n}" for n in range(first, first + 5000)))
+        c.pipeline([("HSET", f"bull:{queue}:old-{n}", "name", "note", "data", f'{{"n":{n}}}', "opts", "{}") for n in range(2 * jobs)])
+        c.pipeline([("XADD", f"bull:{queue}:events", "*", "event", "added", "jobId", n) for n in range(5000)])
+        run([*program, "10", str(node.redis_port), "eight"])  # the partitions learn the scripts
+        before = node.metric("wal_written_bytes_total"), cpu_seconds(node)
+        run([*program, str(jobs), str(node.redis_port), "eight"])
+        written, cpu = node.metric("wal_written_bytes_total") - before[0], cpu_seconds(node) - before[1]
+        expect(c.must("ZCARD", f"bull:{queue}:completed") == jobs + 10 and c.must("LLEN", f"bull:{queue}:wait") == backlog, "the jobs are done")
+    print(f"    behind {backlog} jobs: {written / jobs:.0f} bytes of log and {1000 * cpu / jobs:.1f} ms of CPU time for a job", flush=True)
+    return written / jobs
+
+
+def cpu_seconds(node: Node) -> float:
+    return next(float(line.split()[1]) for line in node.metrics().splitlines() if line.startswith("process_cpu_seconds_total"))
+
+
+def bullmq_backlog(place: str, cluster: Any) -> None:
+    install_bullmq(place, "backlog.js")
+    cluster.make_keyspace("eight", "partitions=hash:8")
+    short, long = (bullmq_behind(place, cluster.nodes[0], backlog) for backlog in (5000, 500_000))
+    expect(long <= 2 * short, "a job costs more behind a long backlog")
+
+
 def bullmq(place: str, cluster: Any) -> None:
     """It promises each job at least once: what the dead node's workers had begun may be begun again."""
-    os.makedirs(f"{place}/bullmq")
-    install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", f"{place}/bullmq", "bullmq@6", "ioredis@6"])
-    shutil.copy(f"{HERE}/queue.js", f"{place}/bullmq")
+    install_bullmq(place, "queue.js")
     begun = f"{place}/bullmq/begun"
     ports = [str(n.redis_port) for n in cluster.nodes]
     process = subprocess.Popen(DIE_WITH_PARENT + ["node", f"{place}/bullmq/queue.js", str(JOBS), begun, *ports],
@@ -283,6 +318,8 @@ def main() -> None:
             listening_node_programs(suite.dir, cluster)
         with suite.case("Celery with results, gossip and control, also when the leader is killed"):
             celery(suite.dir, cluster)
+        with suite.case("BullMQ on eight partitions: a job costs at most twice as much behind 500,000 jobs as behind 5,000"):
+            bullmq_backlog(suite.dir, cluster)
         with suite.case(f"{JOBS} jobs of BullMQ with the leader killed twice: none is lost"):
             bullmq(suite.dir, cluster)
         with suite.case(f"{JOBS} tasks of Celery with the leader killed twice: none is lost that it has noted"):

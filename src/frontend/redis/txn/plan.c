@@ -14,7 +14,6 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
-#include "model/script/script.h"
 #include "frontend/redis/txn/subcommands.h"
 
 #define TRIES_MAX 8 /* then it runs on copies */
@@ -94,25 +93,14 @@ static void use_copies(struct txn *t)
 
 /* ---- inner transactions ---- */
 
-static void add_guard(struct txn *inner, u32 keyspace, u8 db, str reply)
-{
-    struct script_sha sha;
-    struct buf command = {0};
-
-    script_sha_of(reply, &sha);
-    const str argv[] = {STR("q.txn"), STR("saw"), str_from(sha.text, SCRIPT_SHA_TEXT)};
-    entry_encode_command(db, argv, ARRAY_LEN(argv), &command);
-    txn_add_command(inner, keyspace, buf_str(&command));
-    buf_done(&command);
-}
-
 /* Takes over `list`. Each command gets a guard if `expected` has a reply for it. */
 static u32 add_all(struct txn *inner, const struct command_walk *w, struct subcommands *list,
                    str expected)
 {
     for (struct reader r = reader_of(buf_str(&list->all)); reader_left(&r);) {
         txn_add_command(inner, w->keyspace, reader_str(&r, reader_u32(&r)));
-        if (expected.len) add_guard(inner, w->keyspace, w->c.db, subcommands_take_reply(&expected));
+        if (expected.len)
+            run_add_guard(inner, w->keyspace, w->c.db, subcommands_take_reply(&expected));
     }
     buf_done(&list->all);
     return list->count;

@@ -3,17 +3,19 @@
  * a key is not any more what was copied; then all of it begins anew.
  *
  * Where that has happened some times, the keys are locked before they are copied, and the second transaction gets these locks: it is
- * void only if somebody took this node for dead meanwhile. */
+ * void only if somebody took this node for dead meanwhile.
+ *
+ * A script leaves large values where they are, and the second transaction has its commands on them: remote_keys.h. */
 #include "frontend/redis/txn/run.h"
 
-#include "base/hash.h"
 #include "frontend/redis/extension.h"
 #include "model/core/definitions.h"
 #include "model/kv/redis/call.h"
+#include "model/kv/redis/stopped.h"
+#include "model/script/script.h"
 #include "replica/machine/parcel.h"
 
 #define COPIES_MAX  65536
-#define FREE_TRIES  3  /* without locks */
 #define MANY_ROUNDS 32 /* of copying more keys */
 
 void txn_run_free(struct txns *ts, struct txn_run *run)
@@ -62,12 +64,14 @@ static void want_keys(struct txn *t)
         /* A lock's token is the version of its entry, and a range has keys that are not known here. */
         run_of(t)->needs_partition |= w.row->run == cmd_q_lock || w.row->run == cmd_q_scan;
         struct key_walk k = command_keys(w.row, w.c.argv, w.c.argc);
-        bool has_key = false;
+        bool has_key = false, is_script = w.row->flags & CMD_AS_SCRIPT;
+        run_of(t)->has_script |= is_script;
         for (; command_next_key(&k, &at); has_key = true) {
             meter_work(&t->meter, METER_ROW);
-            read_set_want(&run_of(t)->keys, w.keyspace, w.c.db, w.c.argv[at]);
+            struct copy *c = read_set_want(&run_of(t)->keys, w.keyspace, w.c.db, w.c.argv[at]);
+            c->may_be_remote &= is_script;
         }
-        if (!has_key && w.row->flags & CMD_AS_SCRIPT) /* the first copy needs a partition to ask */
+        if (!has_key && is_script) /* the first copy needs a partition to ask */
             read_set_want(&run_of(t)->keys, w.keyspace, w.c.db, STR(""));
     }
 }
@@ -76,13 +80,22 @@ static void want_keys(struct txn *t)
 
 static void on_copied(void *context, const struct txn_result *r);
 
-static void ask(struct txn *inner, u32 keyspace, u8 db, const str *argv, u32 argc)
+void run_add_command(struct txn *inner, u32 keyspace, u8 db, const str *argv, u32 argc)
 {
     struct buf command = {0};
 
     entry_encode_command(db, argv, argc, &command);
     txn_add_command(inner, keyspace, buf_str(&command));
     buf_done(&command);
+}
+
+void run_add_guard(struct txn *inner, u32 keyspace, u8 db, str reply)
+{
+    struct script_sha sha;
+
+    script_sha_of(reply, &sha);
+    const str argv[] = {STR("q.txn"), STR("saw"), str_from(sha.text, SCRIPT_SHA_TEXT)};
+    run_add_command(inner, keyspace, db, argv, ARRAY_LEN(argv));
 }
 
 struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
@@ -101,64 +114,22 @@ struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
     return inner;
 }
 
-static bool reads_functions(const struct redis_command *row)
-{
-    return row->run == cmd_fcall || row->run == cmd_fcall_ro || row->run == cmd_function_dump ||
-           row->run == cmd_function_list || row->run == cmd_function_stats;
-}
-
-/* What the client watches is locked with the rest: the heir is asked for it, too. */
-static void ask_for_watched(const struct txn *t, struct txn *inner)
-{
-    struct reader r = reader_of(buf_str(&t->watches));
-
-    while (reader_left(&r)) {
-        u32 keyspace = reader_u32(&r);
-        struct reader watch = reader_of(reader_str(&r, reader_u32(&r)));
-        u8 db = reader_u8(&watch);
-        reader_str(&watch, 1 + 8);
-        const str exists[] = {STR("exists"), reader_str(&watch, reader_u32(&watch))};
-        ask(inner, keyspace, db, exists, ARRAY_LEN(exists));
-    }
-}
-
-static void make_copier(struct txn *t)
-{
-    bool locks = t->tries > FREE_TRIES && !t->spec.past;
-    struct txn *inner = run_new_inner(t,
-                                      &(struct txn_spec){.only_reads = !locks,
-                                                         .tells_watches = !locks && !t->spec.past,
-                                                         .past = t->spec.past},
-                                      on_copied);
-    struct command_walk w = run_commands_of(t);
-
-    if (locks) inner->locks = &run_of(t)->locks;
-
-    for (u32 i = 0; i < run_of(t)->keys.count; i++) {
-        const struct copy *c = run_of(t)->keys.all[i];
-        const str dump[] = {STR("dump"), c->key}, ends[] = {STR("pexpiretime"), c->key};
-        meter_work(&t->meter, METER_ROW);
-        ask(inner, c->keyspace, c->db, dump, ARRAY_LEN(dump));
-        ask(inner, c->keyspace, c->db, ends, ARRAY_LEN(ends));
-    }
-    while (run_next_command(&w)) {
-        const str dump[] = {STR("function"), STR("dump")};
-        if (reads_functions(w.row)) ask(inner, w.keyspace, w.c.db, dump, ARRAY_LEN(dump));
-    }
-    if (locks) ask_for_watched(t, inner);
-    run_of(t)->copier = inner;
-}
+static void make_copier(struct txn *t) { run_of(t)->copier = copier_new(t, on_copied); }
 
 static void begin_copier(struct txn *t) { txn_begin(run_of(t)->copier); }
 
 static void copy_keys(struct txn *t)
 {
-    txn_in_slices(t, run_of(t)->keys.count * sizeof(struct copy), make_copier, begin_copier);
+    const struct read_set *keys = &run_of(t)->keys;
+
+    txn_in_slices(t, keys->count * sizeof(struct copy) + keys->logged_bytes, make_copier,
+                  begin_copier);
 }
 
 static void try_run(struct txn *t)
 {
     txn_unlock(t->txns, &run_of(t)->locks);
+    remote_begin_attempt(&run_of(t)->keys);
     if (run_of(t)->plan)
         plan_try(t);
     else
@@ -187,51 +158,6 @@ void txn_run(struct txn *t)
 }
 
 /* ---- running ---- */
-
-static str next_reply(str *replies)
-{
-    str reply = str_from(replies->at, resp_value_length(*replies));
-
-    *replies = str_from(replies->at + reply.len, replies->len - reply.len);
-    return reply;
-}
-
-/* Its words, that the command was done, are not for the client: it was one of ours. */
-static bool is_dropped(str reply) { return reply.len > 7 && mem_equal(reply.at, "-TOOBIG", 7); }
-
-/* *error: what a partition said in place of a value. */
-static err take_copies(struct txn *t, str replies, str *error)
-{
-    struct workplace *place = run_of(t)->work.place;
-    struct command_walk w = run_commands_of(t);
-    str whole, value, rest;
-    err e = OK;
-    i64 ends = 0;
-
-    for (u32 i = 0; i < run_of(t)->keys.count && !e; i++) {
-        str dump = next_reply(&replies), time = next_reply(&replies);
-        if (is_dropped(dump) || is_dropped(time)) return ERR_TOO_BIG;
-        if (dump.len && dump.at[0] == '-') {
-            *error = dump;
-            return OK;
-        }
-        if (!resp_take_bulk(&dump, &whole, &value)) value = (str){0};
-        (void)resp_take_number(time, ':', &ends, &rest);
-        const struct core *map = routes_map(t->txns->routes);
-        /* A copy that expired here would read as nil, although the origin has the key. */
-        if (ends > 0 && map && core_origin_of(map, run_of(t)->keys.all[i]->keyspace)) ends = -1;
-        e = workplace_put(place, run_of(t)->keys.all[i], value, ends);
-    }
-    while (run_next_command(&w)) {
-        str text = reads_functions(w.row) ? next_reply(&replies) : (str){0};
-        if (e || !resp_take_bulk(&text, &whole, &value)) continue; /* the script will say so */
-        e = workplace_learn_functions(place, w.keyspace, value);
-    }
-    struct reader scripts = reader_of(buf_str(&redis_txn_of(t)->scripts.all));
-    for (u32 keyspace; !e && txn_next_script(&scripts, &keyspace, &value);)
-        e = workplace_learn(place, keyspace, value);
-    return e;
-}
 
 /* Their places among all commands. */
 static void take_messages(struct txn_run *run, str messages, u32 before)
@@ -295,11 +221,6 @@ static err run_commands(struct txn *t, bool *done)
     if (*done && !e) e = run_some(t, keyspace, buf_str(&some), count, before, done);
     buf_done(&some);
     return e;
-}
-
-static bool all_are_here(const struct read_set *c)
-{
-    return !c->count || c->all[c->count - 1]->is_here; /* new ones are the last */
 }
 
 /* ---- writing ---- */
@@ -368,6 +289,9 @@ static void on_written(void *context, const struct txn_result *r)
     } else if (may_do_without_memory(t, r)) {
         run_of(t)->no_memory = true;
         txn_try_again(t, 0);
+    } else if (r->end == TXN_DENIED && kv_reply_is_error(r->replies, KV_READ_CHANGED) &&
+               remote_give_up(&run_of(t)->keys)) {
+        txn_try_again(t, 0);
     } else if (r->end != TXN_CHANGED) {
         txn_end(t, r);
     } else if (t->watches.len) {
@@ -393,16 +317,17 @@ static err make_changes(struct txn *t, struct txn **out)
     for (u32 i = 0; i < run_of(t)->keys.count && !e; i++) {
         const struct copy *c = run_of(t)->keys.all[i];
         buf_clear(&command);
-        e = workplace_change(run_of(t)->work.place, c, level, &command);
+        if (!c->is_remote) e = workplace_change(run_of(t)->work.place, c, level, &command);
         const str exists[] = {STR("exists"), c->key};
         if (!e && command.len)
             txn_add_command(inner, c->keyspace, buf_str(&command));
-        else if (!e && inner->is_heir) /* is it locked still? */
-            ask(inner, c->keyspace, c->db, exists, ARRAY_LEN(exists));
+        else if (!e && inner->is_heir && !remote_has_writes(c)) /* is it locked still? */
+            run_add_command(inner, c->keyspace, c->db, exists, ARRAY_LEN(exists));
     }
     buf_done(&command);
     for (struct command_walk w = run_commands_of(t); run_next_command(&w);)
         if (w.row->run == cmd_q_consumer_advance) txn_add_command(inner, w.keyspace, w.bytes);
+    remote_add_writes(t, inner);
     run_add_watches(inner, buf_str(&t->watches));
     if (!MUTANT(copies_not_validated)) run_add_watches(inner, buf_str(&run_of(t)->watches));
     *out = inner;
@@ -420,20 +345,6 @@ static u64 time_us(const struct txn *t)
     if (t->spec.past) return hlc_us(t->spec.past);
     for (u32 i = 0; i < t->mark_count; i++) us = u64_max(us, hlc_us(t->marks[i].hlc));
     return us;
-}
-
-/* Keys that do not exist add nothing: a key that was not copied looked the same to the commands. */
-static u64 hash_of_values(const struct txn_run *run, str replies)
-{
-    u64 hash = 0;
-
-    for (u32 i = 0; i < run->keys.count; i++) {
-        str dump = next_reply(&replies), whole, value;
-        (void)next_reply(&replies);
-        if (resp_take_bulk(&dump, &whole, &value))
-            hash = hash_mix(hash_mix(hash, i), hash64(value.at, value.len));
-    }
-    return hash | 1;
 }
 
 /* ---- from one to the next ---- */
@@ -458,9 +369,10 @@ static enum run_next work_on_copies(struct txn *t, str replies, struct txn **inn
     struct txn_run *run = run_of(t);
     bool done;
 
-    err e = take_copies(t, replies, error);
+    err e = copier_take_replies(t, replies, error);
     if (!e && !error->len) e = run_commands(t, &done);
-    if (!e && !error->len && !all_are_here(&run->keys)) {
+    if (!e && !error->len &&
+        !remote_check_run(t, done && workplace_has_undone_script(run->work.place))) {
         *error = why_no_more_keys(t);
         return error->len ? END_REFUSED : COPY_MORE;
     }
@@ -504,7 +416,6 @@ static void on_task_done(struct sliced_task *task, bool is_cancelled)
     case WRITE: txn_begin(run->work.inner); break;
     case COPY_MORE:
         run->rounds++;
-        txn_unlock(t->txns, &run->locks);
         copy_keys(t);
         break;
     }
@@ -520,6 +431,11 @@ static void on_copied(void *context, const struct txn_result *r)
         txn_try_again(t, 0);
         return;
     }
+    /* A guessed call may have met a limit that the script does not meet. */
+    if ((r->end == TXN_DENIED || r->end == TXN_TOO_BIG) && remote_give_up(&run->keys)) {
+        txn_try_again(t, 0);
+        return;
+    }
     if (r->end != TXN_DONE) {
         txn_end(t, r);
         return;
@@ -527,7 +443,7 @@ static void on_copied(void *context, const struct txn_result *r)
     buf_clear(&run->watches);
     buf_append_str(&run->watches, r->watches);
     /* A script that builds a name from the time, or from an id of XADD, must build it again. */
-    u64 values_hash = hash_of_values(run, r->replies);
+    u64 values_hash = copier_hash_values(run, r->replies);
     if (values_hash != run->values_hash) run->time_us = time_us(t);
     run->values_hash = values_hash;
     run->work.task = (struct sliced_task){.run = run_task, .done = on_task_done};

@@ -10,10 +10,12 @@ struct plan;
 struct txn_run {
     struct plan *plan; /* NULL: the commands run on copies */
     struct read_set keys;
-    bool needs_partition;   /* a command cannot run on copies */
+    bool needs_partition; /* a command cannot run on copies */
+    bool has_script;
     struct txn *copier;     /* until it has begun */
     u64 seed;               /* of all tries: a script that asks for chance asks for the same keys */
     u64 time_us;            /* at which the commands ran last */
+    u64 sent_us;            /* at which the latest copier ran the calls on remote keys */
     u64 values_hash;        /* of the values that they saw then, if they lacked keys; else 0 */
     u32 rounds;             /* in which they lacked keys */
     struct buf watches;     /* of the copies: keyspace:u32 | len:u32 | bytes */
@@ -50,6 +52,15 @@ bool run_next_command(struct command_walk *w); /* a walk has to go to its end */
 struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
                           void (*done)(void *context, const struct txn_result *r));
 void run_add_watches(struct txn *inner, str watches);
+void run_add_command(struct txn *inner, u32 keyspace, u8 db, const str *argv, u32 argc);
+/* `inner` is refused with KV_READ_CHANGED unless its latest command has this reply. */
+void run_add_guard(struct txn *inner, u32 keyspace, u8 db, str reply);
+
+/* copier.c */
+struct txn *copier_new(struct txn *t, void (*done)(void *context, const struct txn_result *r));
+/* Fills the workplace. *error: what a partition said in place of a value. */
+MUST_USE err copier_take_replies(struct txn *t, str replies, str *error);
+u64 copier_hash_values(const struct txn_run *run, str replies); /* never 0 */
 
 /* plan.c */
 struct plan *plan_new(struct txn *t); /* NULL: a command needs copies */

@@ -7,6 +7,7 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/rdb.h"
+#include "model/kv/redis/remote.h"
 #include "model/kv/redis/scratch.h"
 #include "model/kv/state.h"
 #include "model/kv/view.h"
@@ -23,7 +24,7 @@ static u64 hash_of(u32 keyspace, u8 db, str key)
     return hash_mix(hash64(key.at, key.len), (u64)keyspace << 8 | db);
 }
 
-static struct copy *find(const struct read_set *c, u32 keyspace, u8 db, str key)
+struct copy *read_set_find(const struct read_set *c, u32 keyspace, u8 db, str key)
 {
     for (struct hash_link *l = hash_table_find(&c->table, hash_of(keyspace, db, key)); l;
          l = hash_table_next(l)) {
@@ -33,21 +34,32 @@ static struct copy *find(const struct read_set *c, u32 keyspace, u8 db, str key)
     return NULL;
 }
 
-void read_set_want(struct read_set *c, u32 keyspace, u8 db, str key)
+struct copy *read_set_want(struct read_set *c, u32 keyspace, u8 db, str key)
 {
-    if (find(c, keyspace, db, key)) return;
-    struct copy *x = mem_zalloc(sizeof *x);
-    *x = (struct copy){
-        .keyspace = keyspace, .db = db, .key = str_from(mem_copy_of(key.at, key.len), key.len)};
+    struct copy *x = read_set_find(c, keyspace, db, key);
+
+    if (x) return x;
+    x = mem_zalloc(sizeof *x);
+    *x = (struct copy){.keyspace = keyspace,
+                       .db = db,
+                       .key = str_from(mem_copy_of(key.at, key.len), key.len),
+                       .may_be_remote = true};
     hash_table_add(&c->table, &x->in_table, hash_of(keyspace, db, key));
     c->all = mem_grow(c->all, c->count, &c->cap, sizeof *c->all);
     c->all[c->count++] = x;
+    return x;
+}
+
+bool read_set_is_here(const struct read_set *c)
+{
+    return !c->count || c->all[c->count - 1]->is_here; /* new ones are the last */
 }
 
 void read_set_done(struct read_set *c)
 {
     for (u32 i = 0; i < c->count; i++) {
         mem_free((void *)c->all[i]->key.at);
+        remote_key_done(&c->all[i]->remote);
         mem_free(c->all[i]);
     }
     mem_free(c->all);
@@ -62,6 +74,7 @@ struct room { /* for those of one keyspace */
     u32 keyspace;
     struct scratch *rows; /* NULL: there are none */
     u64 functions;        /* by hash, what FUNCTION DUMP said last */
+    struct kv_remote remote;
 };
 
 struct workplace {
@@ -71,6 +84,7 @@ struct workplace {
     u32 count, cap;
     struct read_set *keys;
     u64 now_us, seed;
+    bool is_running, has_undone_script; /* the client's commands */
 };
 
 static void workplace_free(struct workplace *w)
@@ -103,7 +117,16 @@ void workplaces_free(struct workplaces *set)
 static void on_lack(void *context, u8 db, str key)
 {
     struct room *r = context;
-    read_set_want(r->of->keys, r->keyspace, db, key);
+    struct copy *c = read_set_want(r->of->keys, r->keyspace, db, key);
+
+    if (r->of->is_running) remote_need_value(r->of->keys, c);
+}
+
+static bool on_call(struct kv_remote *remote, struct kv_call *c)
+{
+    struct room *r = CONTAINER_OF(remote, struct room, remote);
+
+    return remote_call(r->of->keys, r->keyspace, c);
 }
 
 static struct kv *rows_of(struct room *r) { return kv_machine_kv(scratch_machine(r->rows)); }
@@ -116,7 +139,8 @@ static struct room *room_of(struct workplace *w, u32 keyspace)
     if (at == w->count) {
         w->rooms = mem_grow(w->rooms, w->count, &w->cap, sizeof(struct room *));
         w->rooms[w->count] = mem_zalloc(sizeof(struct room));
-        *w->rooms[w->count++] = (struct room){.of = w, .keyspace = keyspace};
+        *w->rooms[w->count++] = (struct room){
+            .of = w, .keyspace = keyspace, .remote.call = on_call};
     }
     struct room *r = w->rooms[at];
     if (r->rows) return r;
@@ -124,6 +148,7 @@ static struct room *room_of(struct workplace *w, u32 keyspace)
     scratch_use_rules(r->rows, ENTRY_APPLY_VER_MAX);
     rows_of(r)->work->scheduler = w->scheduler;
     kv_is_copy(rows_of(r), on_lack, r);
+    kv_machine_of(scratch_machine(r->rows))->remote = &r->remote;
     r->functions = 0;
     return r;
 }
@@ -145,6 +170,7 @@ struct workplace *workplace_enter(struct workplaces *set, struct meter_scheduler
     w->keys = keys;
     w->now_us = now_us;
     w->seed = seed;
+    w->has_undone_script = false;
     set_scheduler(w, scheduler);
     return w;
 }
@@ -255,11 +281,18 @@ err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags,
                       .flags = flags | (stream_nodes ? ENTRY_STREAM_NODES : 0),
                       .seed = stream_nodes_into_seed(w->seed, stream_nodes),
                       .body = buf_str(&body)};
-    err failed = scratch_apply(room_of(w, keyspace)->rows, w->now_us, &e, reply);
+    struct room *r = room_of(w, keyspace);
+    r->remote.has_undone_script = false;
+    w->is_running = true;
+    err failed = scratch_apply(r->rows, w->now_us, &e, reply);
+    w->is_running = false;
+    w->has_undone_script |= r->remote.has_undone_script;
     workplace_use_origin(w, keyspace, NULL);
     buf_done(&body);
     return failed;
 }
+
+bool workplace_has_undone_script(const struct workplace *w) { return w->has_undone_script; }
 
 err workplace_change(struct workplace *w, const struct copy *c, u32 level, struct buf *command)
 {

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/hash_table.h"
+#include "frontend/redis/txn/remote_keys.h"
 #include "runtime/env/sliced.h"
 
 struct copy {
@@ -15,16 +16,23 @@ struct copy {
     str key;      /* owned */
     bool is_here; /* it was looked for where it lies, and is copied if it exists */
     bool exists;
-    u64 ver; /* of the copy, before anything ran */
+    u64 ver;            /* of the copy, before anything ran */
+    bool may_be_remote; /* false: the next copier copies a value of any size */
+    bool is_remote;     /* the latest copier did not copy the value */
+    struct remote_key remote;
 };
 
 struct read_set { /* of a transaction */
     struct hash_table table;
     struct copy **all; /* as they were asked for */
     u32 count, cap;
+    size_t logged_bytes; /* of the latest run's calls on remote keys */
+    bool has_guess;      /* among their replies */
 };
 
-void read_set_want(struct read_set *c, u32 keyspace, u8 db, str key); /* nothing, if it is known */
+struct copy *read_set_find(const struct read_set *c, u32 keyspace, u8 db, str key); /* or NULL */
+struct copy *read_set_want(struct read_set *c, u32 keyspace, u8 db, str key); /* adds a new one */
+bool read_set_is_here(const struct read_set *c);                              /* all of it */
 void read_set_done(struct read_set *c);
 
 struct workplace; /* one transaction at a time, and nothing stays between two */
@@ -55,6 +63,8 @@ void workplace_use_origin(struct workplace *w, u32 keyspace, const struct origin
 /* Commands as an EXEC has them. The reply is an EXEC's, perhaps behind messages (machine/parcel.h). */
 MUST_USE err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags,
                            str commands, u32 count, struct buf *reply);
+
+bool workplace_has_undone_script(const struct workplace *w); /* since workplace_enter */
 
 /* The command that makes the key what its copy has become, as in an entry. Nothing: it is as it was.
  * ERR_UNSUPPORTED: a script made a value that a cluster of this level cannot store. */

@@ -12,6 +12,7 @@
 
 struct auth_user;
 struct command_context;
+struct kv_remote;
 struct rehearsal;
 struct search_indexes;
 struct feed_subscriptions;
@@ -46,6 +47,7 @@ struct kv_machine {
     bool reads_by_old_rules; /* of a scratch keyspace whose reads decide what a log's entry does */
     bool script_read;        /* the latest request had one that called a command that reads */
     const struct kv_script_watch *watch; /* NULL: nobody looks */
+    struct kv_remote *remote;            /* remote.h; NULL: all values are here */
     u64 reader_now_us, reads;            /* seen by mutants alone */
 };
 

@@ -10,6 +10,7 @@
 #include "model/kv/redis/notices.h"
 #include "model/kv/redis/origins.h"
 #include "model/kv/redis/past.h"
+#include "model/kv/redis/remote.h"
 #include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/stopped.h"
 #include "model/kv/redis/subscriptions.h"
@@ -137,6 +138,13 @@ static void run_recorded(struct kv_call *c)
     if (!c->machine->kv->images || !c->view->applying || begin_recording(c)) run_handler(c);
 }
 
+static bool runs_remotely(struct kv_call *c)
+{
+    struct kv_remote *remote = c->machine->remote;
+
+    return UNLIKELY(remote != NULL) && c->by_script && remote->call(remote, c);
+}
+
 /* Find the row, check arity, run the handler. */
 void kv_run(struct kv_call *c)
 {
@@ -161,7 +169,7 @@ void kv_run(struct kv_call *c)
     else if (UNLIKELY(c->machine->kv->has_subjects || (c->has_subjects && c->by_script)) &&
              subjects_forbid(c->command, c->db, c->argv, c->argc))
         resp_error(&c->w, KV_SUBJECT_DB_IS_RESERVED);
-    else if (UNLIKELY(c->machine->kv->is_mirror) && mirror_refuses_command(c))
+    else if ((UNLIKELY(c->machine->kv->is_mirror) && mirror_refuses_command(c)) || runs_remotely(c))
         return;
     else if (UNLIKELY(c->machine->kv->origin != NULL))
         origin_run(c, run_recorded);

@@ -10,6 +10,7 @@
 #include "model/kv/redis/origins.h"
 #include "model/kv/redis/prepare.h"
 #include "model/kv/redis/rehearsal.h"
+#include "model/kv/redis/remote.h"
 #include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/samples.h"
 #include "model/kv/redis/script_context.h"
@@ -526,6 +527,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
     if ((end > SCRIPT_NOT_COMPILED || is_stopped) && v->applying) {
         if (!h.lacked_space || !MUTANT(refused_script_keeps_delete)) view_back(v, mark);
         buf_truncate(&c->machine->messages, messages);
+        if (c->machine->remote) c->machine->remote->has_undone_script = true;
     }
     if (UNLIKELY(is_stopped)) kv_reply_stop(&c->w, from, from);
     if (UNLIKELY(h.stop.len)) {
