@@ -17,6 +17,8 @@ def says(node: Node, *words, timeout: float = WATCHDOG) -> object:
     """One answer, errors and lost connections as values."""
     try:
         with node.client(timeout=timeout) as c:
+            if node.cluster.login:
+                c.call("AUTH", *node.cluster.login)
             selected = c.call("SELECT", "ledger")
             return selected if isinstance(selected, RespError) else c.call(*words)
     except (Closed, OSError) as lost:
@@ -44,7 +46,8 @@ def open_ledger(cluster: Cluster, nodes: list | None = None, *settings: str) -> 
 def command(cluster: Cluster, node: Node, *words: str) -> tuple[bool, str]:
     """`quorate ledger` on the machine of this member, with its key."""
     key = glob.glob(os.path.join(node.dir, "ledger-*.key"))[0]
-    done = run_limited([cluster.binary, "ledger", *words, f"key={key}", "--json", "--yes", "--node", f"127.0.0.1:{node.admin_port}"])
+    done = run_limited([cluster.binary, "ledger", *words, f"key={key}", "--json", "--yes", "--node", f"127.0.0.1:{node.admin_port}",
+                        *cluster.command_flags])
     return done.returncode == 0, done.stdout + done.stderr
 
 
@@ -87,7 +90,7 @@ class Agent:
     def __init__(self, cluster: Cluster, id: str, *words: str, place: int = 0):
         self.port = 9379 + cluster.offset + place
         self.command = [*DIE_WITH_PARENT, binary(), "agent", "--keyspace", "ledger", "--ledger", id, "--listen", f"127.0.0.1:{self.port}",
-                        "--members", ",".join(f"127.0.0.1:{n.redis_port}" for n in cluster.nodes), *words]
+                        "--members", ",".join(f"127.0.0.1:{n.redis_port}" for n in cluster.nodes), *cluster.command_flags, *words]
         self.start()
 
     def start(self, **env: str) -> None:

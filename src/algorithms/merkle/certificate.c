@@ -2,7 +2,7 @@
 
 #include <sodium.h>
 
-enum { CONFIG_FORMAT = 1, CONFIG_WITH_HISTORY = 2 };
+enum { CONFIG_FORMAT = 1, CONFIG_WITH_HISTORY = 2, CONFIG_WITH_CONTRACTS = 3 };
 
 static void read_digest(struct reader *r, struct digest *out)
 {
@@ -10,9 +10,62 @@ static void read_digest(struct reader *r, struct digest *out)
     if (at) mem_copy(out->at, at, DIGEST_BYTES);
 }
 
+void ledger_library_encode(const struct ledger_library *library, struct buf *out)
+{
+    assert(library->name.len <= LEDGER_LIBRARY_NAME);
+    buf_append_u8(out, (u8)library->name.len);
+    buf_append_str(out, library->name);
+    buf_append_str(out, digest_str(&library->code));
+}
+
+bool ledger_library_next(struct reader *libraries, struct ledger_library *out)
+{
+    if (!reader_left(libraries)) return false;
+    out->name = reader_str(libraries, reader_u8(libraries));
+    read_digest(libraries, &out->code);
+    return !libraries->bad;
+}
+
+bool ledger_library_find(const struct ledger_config *c, str name, struct ledger_library *out)
+{
+    struct ledger_library library;
+
+    for (struct reader r = reader_of(c->libraries); ledger_library_next(&r, &library);) {
+        if (!str_equal(library.name, name)) continue;
+        *out = library;
+        return true;
+    }
+    return false;
+}
+
+bool ledger_library_name_is_good(str name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        u8 c = name.at[i], letter = c | 0x20;
+        if (!(letter >= 'a' && letter <= 'z') && !(c >= '0' && c <= '9') && c != '_') return false;
+    }
+    return name.len && name.len <= LEDGER_LIBRARY_NAME;
+}
+
+static bool libraries_are_good(const struct ledger_config *c)
+{
+    struct reader r = reader_of(c->libraries);
+    struct ledger_library library, first;
+
+    for (u32 count = 1; ledger_library_next(&r, &library); count++)
+        if (count > LEDGER_LIBRARIES_MAX || !ledger_library_name_is_good(library.name) ||
+            !ledger_library_find(c, library.name, &first) || first.name.at != library.name.at)
+            return false;
+    return !r.bad;
+}
+
 void ledger_config_encode(const struct ledger_config *c, struct buf *out)
 {
-    buf_append_u8(out, c->history_s ? CONFIG_WITH_HISTORY : CONFIG_FORMAT);
+    u8 format = c->contracts_only ? CONFIG_WITH_CONTRACTS
+                : c->history_s    ? CONFIG_WITH_HISTORY
+                                  : CONFIG_FORMAT;
+
+    buf_append_u8(out, format);
     buf_append_u32(out, c->number);
     buf_append_str(out, digest_str(&c->previous));
     buf_append_u8(out, c->f);
@@ -31,7 +84,8 @@ void ledger_config_encode(const struct ledger_config *c, struct buf *out)
     assert(c->writers.len == c->writer_count * LEDGER_WRITER_BYTES);
     buf_append_u16(out, (u16)c->writer_count);
     buf_append_str(out, c->writers);
-    if (c->history_s) buf_append_u32(out, c->history_s);
+    if (format >= CONFIG_WITH_HISTORY) buf_append_u32(out, c->history_s);
+    if (c->contracts_only) buf_append_str(out, c->libraries);
 }
 
 /* One key at two places would be counted twice. */
@@ -50,7 +104,7 @@ err ledger_config_decode(str bytes, struct ledger_config *out)
 
     u8 format = reader_u8(&r);
     if (r.bad) return ERR_MALFORMED;
-    if (format != CONFIG_FORMAT && format != CONFIG_WITH_HISTORY) return ERR_UNSUPPORTED;
+    if (format < CONFIG_FORMAT || format > CONFIG_WITH_CONTRACTS) return ERR_UNSUPPORTED;
     c.number = reader_u32(&r);
     read_digest(&r, &c.previous);
     c.f = reader_u8(&r);
@@ -68,7 +122,10 @@ err ledger_config_decode(str bytes, struct ledger_config *out)
     }
     c.writer_count = reader_u16(&r);
     c.writers = reader_str(&r, (size_t)c.writer_count * LEDGER_WRITER_BYTES);
-    if (format == CONFIG_WITH_HISTORY) c.history_s = reader_u32(&r);
+    if (format >= CONFIG_WITH_HISTORY) c.history_s = reader_u32(&r);
+    c.contracts_only = format == CONFIG_WITH_CONTRACTS;
+    if (c.contracts_only) c.libraries = reader_str(&r, reader_left(&r));
+    if (c.contracts_only && !libraries_are_good(&c)) return ERR_MALFORMED;
     if (reader_end(&r) || (format == CONFIG_WITH_HISTORY && !c.history_s)) return ERR_MALFORMED;
     *out = c;
     return OK;

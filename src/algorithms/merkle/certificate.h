@@ -12,6 +12,8 @@
 #define LEDGER_SIGNATURE_BYTES 64
 #define LEDGER_STATEMENT_BYTES 112
 #define LEDGER_WRITERS_MAX     256
+#define LEDGER_LIBRARIES_MAX   32
+#define LEDGER_LIBRARY_NAME    64  /* bytes at most */
 #define LEDGER_RULES           2   /* of commands, the newest: a row names the one before it */
 #define LEDGER_HEADER_BYTES    112 /* index:u64 | time:u64 | previous:32 | batch:32 | effects:32 */
 
@@ -42,7 +44,19 @@ struct ledger_config { /* borrows the bytes that it was read from */
     u32 writer_count; /* 0: whoever signs may write */
     u32 history_s;    /* so much of the past is kept; 0: all */
     str writers;      /* LEDGER_WRITER_BYTES each: key:32 | rights:u8 = 1 */
+    bool contracts_only;
+    str libraries; /* approved with contracts_only: a list of struct ledger_library, encoded */
 };
+
+struct ledger_library {
+    str name;           /* borrowed */
+    struct digest code; /* the hash of the source */
+};
+bool ledger_library_name_is_good(str name); /* letters, digits and underscores */
+void ledger_library_encode(const struct ledger_library *library, struct buf *out);
+/* `libraries` reads those of a config. False: there are no more. */
+bool ledger_library_next(struct reader *libraries, struct ledger_library *out);
+bool ledger_library_find(const struct ledger_config *c, str name, struct ledger_library *out);
 
 /* A ledger's `time_us` is era:11 | microseconds since 1970:53. It only grows: when the members set their time back, the era goes up. */
 #define LEDGER_ERA ((u64)1 << 53)

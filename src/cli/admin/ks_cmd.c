@@ -288,7 +288,7 @@ static const struct verb verbs[] = {
     {"create", "NAME [name=value...]",
      "create a keyspace; settings: model=redis, partitions=hash:N or range, replicas=N, consistency=eventual, causal or byzantine, "
      "sloppy=on, leader=none, value-bytes-max=BYTES, maxmemory=BYTES, policy=POLICY, history=TIME, description=TEXT, "
-     "datacentres=A,B, residency=stored or strict, leaders=A, observers=C:N, subjects=hashtag", 1, 1,
+     "datacentres=A,B, residency=stored or strict, leaders=A, observers=C:N, subjects=hashtag, contracts=only", 1, 1,
      VERB_ROWS | VERB_POSTS, ks_create, &flags_risk},
     {"list", "", "list all keyspaces", 0, 0, 0, ks_list, NULL},
     {"show", "NAME", "show a keyspace and its settings", 1, 1, 0, ks_show, NULL},

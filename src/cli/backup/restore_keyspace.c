@@ -17,7 +17,7 @@ _Static_assert(SETTING_COUNT <= 64, "a set has a bit for each setting");
 #define SHAPE                                                                                      \
     (SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS) | SETTING(CORE_CONSISTENCY) |               \
      SETTING(CORE_LEADER) | SETTING(CORE_F) | SETTING(CORE_MODEL) | SETTING(CORE_CODE) |           \
-     SETTING(CORE_SUBJECTS))
+     SETTING(CORE_SUBJECTS) | SETTING(CORE_CONTRACTS))
 #define REGIONS (TEXT(CORE_DATACENTRES) | TEXT(CORE_LEADERS) | TEXT(CORE_OBSERVERS))
 /* The settings that precede the load. The remaining settings may refuse, evict or announce keys. */
 #define EARLY                                                                                      \

@@ -148,10 +148,29 @@ static void print_writers(const char *word, const struct ledger_config *from,
     }
 }
 
+static void print_libraries(const struct ledger_config *now, const struct ledger_config *then)
+{
+    struct ledger_library library, other;
+    char hash[HEX] = {0};
+
+    for (struct reader r = reader_of(then->libraries); ledger_library_next(&r, &library);) {
+        if (ledger_library_find(now, library.name, &other) &&
+            digest_equal(&other.code, &library.code))
+            continue;
+        hex_write(library.code.at, DIGEST_BYTES, hash);
+        printf("library %.*s may be loaded, from the file with b2sum -l 256 = %s\n",
+               STR_ARG(library.name), hash);
+    }
+    for (struct reader r = reader_of(now->libraries); ledger_library_next(&r, &library);)
+        if (!ledger_library_find(then, library.name, &other))
+            printf("library %.*s is deleted\n", STR_ARG(library.name));
+}
+
 static void print_changes(const struct ledger_config *now, const struct ledger_config *then)
 {
     print_differences("leaves", now, then);
     print_differences("comes", then, now);
+    print_libraries(now, then);
     print_writers("may write", then, now);
     if (then->writer_count)
         print_writers("may not write any more", now, then);
@@ -178,8 +197,11 @@ static int sign(struct verb_call *call, struct approval *a)
     digest_of(buf_str(&a->next), &a->hash);
     hex_write(a->hash.at, DIGEST_BYTES, hash);
     if (!call->json) print_changes(&a->now, &a->then);
-    if (!call_confirm(call, "Are these the expected keys? Compare them with the output of quorate "
-                            "ledger status on those nodes."))
+    if (!call_confirm(call, str_equal(a->now.libraries, a->then.libraries)
+                                ? "Are these the expected keys? Compare them with the output of "
+                                  "quorate ledger status on those nodes."
+                                : "Are these the expected changes? Compare each hash with the code "
+                                  "that you have reviewed."))
         return 1;
     ledger_signed_bytes(LEDGER_APPROVE, &a->ledger, a->now.number, a->now.members[a->place].node,
                         digest_str(&a->hash), &text);
@@ -341,6 +363,89 @@ static int keep_run(struct verb_call *call)
     return status;
 }
 
+/* ---- permit, retire ---- */
+
+/* Without `code`, the library goes. */
+static const char *change_libraries(const struct ledger_config *now, str name,
+                                    const struct digest *code, struct buf *libraries)
+{
+    struct ledger_library library;
+    u32 others = 0;
+
+    if (!now->contracts_only)
+        return "this ledger was created without contracts=only, so any writer changes functions";
+    bool is_there = ledger_library_find(now, name, &library);
+    if (!code && !is_there) return "the members have approved no library of this name";
+    if (code && is_there && digest_equal(code, &library.code))
+        return "the members have approved this code already: load it with FUNCTION LOAD";
+    for (struct reader r = reader_of(now->libraries); ledger_library_next(&r, &library);) {
+        if (str_equal(library.name, name)) continue;
+        ledger_library_encode(&library, libraries);
+        others++;
+    }
+    if (!code) return NULL;
+    ledger_library_encode(&(struct ledger_library){name, *code}, libraries);
+    return others < LEDGER_LIBRARIES_MAX ? NULL
+                                         : "the ledger already has the maximum of 32 libraries";
+}
+
+static int libraries_run(struct verb_call *call, str name, const struct digest *code)
+{
+    struct approval a = {0};
+    struct buf libraries = {0};
+    int status = 1;
+
+    if (open_members(call, &a)) {
+        struct ledger_config next = next_config(&a);
+        const char *problem = change_libraries(&a.now, name, code, &libraries);
+        next.libraries = buf_str(&libraries);
+        ledger_config_encode(&next, &a.next);
+        status = problem ? call_fail(call, "INVALID", "%s", problem) : sign(call, &a);
+    }
+    buf_done(&libraries);
+    approval_done(&a);
+    return status;
+}
+
+/* From the first line, `#!lua name=NAME`. Empty: there is none. */
+static str library_name(str code)
+{
+    const u8 *end = code.len ? memchr(code.at, '\n', code.len) : NULL;
+    const u8 *at = end ? memmem(code.at, (size_t)(end - code.at), "name=", 5) : NULL;
+    size_t len = 0;
+
+    if (!at) return STR("");
+    while (at[5 + len] > ' ') len++;
+    return str_from(at + 5, len);
+}
+
+static int permit_run(struct verb_call *call)
+{
+    struct buf code = {0};
+    struct digest hash;
+    int status;
+
+    if (!read_file(call->words[1], MIB, &code)) {
+        status = call_fail(call, "INVALID", "%s cannot be read, or is larger than 1 MiB",
+                           call->words[1]);
+    } else if (!ledger_library_name_is_good(library_name(buf_str(&code)))) {
+        status = call_fail(call, "INVALID",
+                           "%s must begin with the line `#!lua name=NAME`, where NAME has at most "
+                           "64 letters, digits and underscores",
+                           call->words[1]);
+    } else {
+        digest_of(buf_str(&code), &hash);
+        status = libraries_run(call, library_name(buf_str(&code)), &hash);
+    }
+    buf_done(&code);
+    return status;
+}
+
+static int retire_run(struct verb_call *call)
+{
+    return libraries_run(call, str_of(call->words[1]), NULL);
+}
+
 /* ---- forget ---- */
 
 static int forget_run(struct verb_call *call)
@@ -369,6 +474,11 @@ static const struct verb verbs[] = {
      VERB_ROWS | VERB_TELLS, deny_run, &flags_yes},
     {"keep", "KEYSPACE SPAN key=FILE", "set how much history to retain, like 7d or all", 2, 2,
      VERB_ROWS | VERB_TELLS, keep_run, &flags_yes},
+    {"permit", "KEYSPACE FILE key=FILE",
+     "with contracts=only: let FUNCTION LOAD take the library whose code is in FILE", 2, 2,
+     VERB_ROWS | VERB_TELLS, permit_run, &flags_yes},
+    {"retire", "KEYSPACE NAME key=FILE", "with contracts=only: delete the library NAME", 2, 2,
+     VERB_ROWS | VERB_TELLS, retire_run, &flags_yes},
     {"approve", "KEYSPACE HASH key=FILE", "approve another member's proposal", 2, 2,
      VERB_ROWS | VERB_TELLS, approve_run, &flags_yes},
     {"forget", "PARTITION",

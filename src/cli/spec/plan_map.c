@@ -202,7 +202,8 @@ static bool has_same_fixed_settings(struct planner *p, const struct spec_object 
                                     const struct core_keyspace *wanted)
 {
     static const enum core_keyspace_setting fixed[] = {
-        CORE_MODEL, CORE_CONSISTENCY, CORE_LEADER, CORE_PARTITIONS, CORE_F, CORE_CODE};
+        CORE_MODEL, CORE_CONSISTENCY, CORE_LEADER,   CORE_PARTITIONS,
+        CORE_F,     CORE_CODE,        CORE_CONTRACTS};
 
     for (u32 i = 0; i < ARRAY_LEN(fixed); i++) {
         enum core_keyspace_setting s = fixed[i];

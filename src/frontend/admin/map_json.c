@@ -90,7 +90,7 @@ static void put_keyspace(struct buf *out, const struct core *map, const struct c
         if ((s == CORE_HISTORY || s == CORE_HISTORY_BYTES) && core_engine_traits(k)->self_governed) continue; /* its members may have changed it */
         if ((s == CORE_HISTORY || s == CORE_HISTORY_BYTES) && !k->settings[CORE_HISTORY]) continue;
         if ((s == CORE_STREAM_NODE_ENTRIES || s == CORE_STREAM_NODE_BYTES) && !core_stream_nodes(k->settings)) continue;
-        if ((s == CORE_RESIDENCY || s == CORE_SUBJECTS || s == CORE_DISK_QUOTA || s == CORE_PRIORITY || s == CORE_PIPELINES) && !k->settings[s]) continue;
+        if ((s == CORE_RESIDENCY || s == CORE_SUBJECTS || s == CORE_DISK_QUOTA || s == CORE_PRIORITY || s == CORE_PIPELINES || s == CORE_CONTRACTS) && !k->settings[s]) continue;
         if (s == CORE_WEIGHT && k->settings[s] == CORE_WEIGHT_DEFAULT) continue;
         buf_clear(&value);
         if (s == CORE_LEVEL && core_engine_traits(k)->merges_writes)

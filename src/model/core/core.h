@@ -114,6 +114,7 @@ enum core_keyspace_setting {
     CORE_WEIGHT,            /* its share of a contended node: runtime/env/owners.h */
     CORE_PRIORITY,          /* enum core_priority */
     CORE_PIPELINES,         /* 1: a connection's commands keep their order across partitions */
+    CORE_CONTRACTS,         /* 1: only approved functions write to this ledger */
     CORE_KEYSPACE_SETTINGS
 };
 #define CORE_CODE_SETTING(data, parity) ((data) << 8 | (parity))

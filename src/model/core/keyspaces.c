@@ -184,6 +184,10 @@ static bool consistency_fits(struct core_call *call, const u64 s[CORE_KEYSPACE_S
         core_refuse(call, CORE_INVALID, "stream-node-max-entries and stream-node-max-bytes need a linearizable keyspace with a leader");
         return false;
     }
+    if (s[CORE_CONTRACTS] && s[CORE_CONSISTENCY] != CORE_BYZANTINE) {
+        core_refuse(call, CORE_INVALID, "contracts=only requires consistency=byzantine");
+        return false;
+    }
     if (s[CORE_F] && s[CORE_CONSISTENCY] != CORE_BYZANTINE) {
         core_refuse(
             call, CORE_INVALID,

@@ -33,6 +33,7 @@ static const char *const residency_words[] = {"none", "stored", "strict", NULL};
 static const char *const subjects_words[] = {"none", "hashtag", NULL};
 static const char *const priority_words[] = {"auto", "normal", "high", NULL};
 static const char *const pipelines_words[] = {"parallel", "ordered", NULL};
+static const char *const contracts_words[] = {"optional", "only", NULL};
 static const char *const paused_words[] = {"no", "yes", NULL};
 static const char *const drop_words[] = {"unset", "erase", "keep", NULL};
 static const char *const anonymous_words[] = {"inherited", "local", NULL};
@@ -96,6 +97,7 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_WEIGHT] = {"weight", 1, CORE_WEIGHT_MAX, CORE_WEIGHT_DEFAULT, NULL, false, false, false, 4, false},
     [CORE_PRIORITY] = {"priority", 0, CORE_PRIORITY_HIGH, CORE_PRIORITY_AUTO, priority_words, false, false, false, 4, false},
     [CORE_PIPELINES] = {"pipelines", 0, 1, 0, pipelines_words, false, false, false, 4, false},
+    [CORE_CONTRACTS] = {"contracts", 0, 1, 0, contracts_words, true, false, false, 4, false},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 

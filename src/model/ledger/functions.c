@@ -4,8 +4,11 @@
 #include "model/ledger/machine_internal.h"
 
 #include "base/hash.h"
+#include "base/hex.h"
+#include "base/mutant.h"
 #include "model/kv/redis/command.h"
 #include "model/kv/redis/scratch.h"
+#include "replica/machine/parcel.h"
 #include "wire/resp/resp.h"
 
 #include <stdio.h>
@@ -146,6 +149,31 @@ static err keep_libraries(struct ledger *l, struct buf *reply, size_t from)
     return OK;
 }
 
+err functions_retire(struct ledger *l, const struct ledger_config *now,
+                     const struct ledger_config *next)
+{
+    struct ledger_library library, same;
+    struct buf refusal = {0};
+    bool has_deleted = false;
+
+    for (struct reader r = reader_of(now->libraries); ledger_library_next(&r, &library);) {
+        if (ledger_library_find(next, library.name, &same)) continue;
+        err e = open_libraries(l);
+        if (e) return e;
+        scratch_use_rules(l->functions->keys, l->apply_ver);
+        const str drop[] = {STR("function"), STR("delete"), library.name};
+        has_deleted |= ask(l, drop, 3).at[0] != '-';
+    }
+    err e = has_deleted ? keep_libraries(l, &refusal, 0) : OK;
+    buf_done(&refusal); /* none: the libraries have shrunk */
+    return e;
+}
+
+static str reply_from(const struct buf *reply, size_t from)
+{
+    return str_from(buf_bytes(reply) + from, reply->len - from);
+}
+
 /* It is memory, so what fails makes no sense. A writer with a program of his own may send that, and no member is to end by it. */
 static void run_entry(struct ledger *l, const struct entry *e, struct buf *reply)
 {
@@ -178,6 +206,12 @@ static err run_function(struct ledger *l, const struct entry *e, const struct en
     }
     run_entry(l, e, reply);
     bool is_done = reply->len > from && buf_bytes(reply)[from] != '-';
+    if (changes && is_done && !contracts_allow_name(l, words, reply_from(reply, from))) {
+        buf_truncate(reply, from);
+        resp_error(&w, "NOPERM the members have approved this code under another library name");
+        begin_anew(l->functions);
+        return OK;
+    }
     return changes && is_done ? keep_libraries(l, reply, from) : OK;
 }
 
@@ -233,17 +267,40 @@ static u32 find_keys(const struct entry_command *words, struct named *keys)
     return count;
 }
 
+/* False: the contract ended with an error, so its writes and its messages are void. */
+static bool run_contract(struct ledger *l, const struct entry *e, struct buf *reply)
+{
+    char caller[2 * DIGEST_BYTES];
+    struct entry plain = *e;
+    size_t from = reply->len;
+    str messages;
+
+    plain.flags &= ENTRY_RESP3; /* with other flags a writer could make single commands fail */
+    hex_write(l->writer.at, DIGEST_BYTES, caller); /* zeros in a copy, where nobody signs */
+    scratch_set_caller(l->functions->keys, str_from(caller, sizeof caller));
+    run_entry(l, &plain, reply);
+    scratch_set_caller(l->functions->keys, STR(""));
+    str result = parcel_open(reply_from(reply, from), &messages);
+    if (!result.len || result.at[0] != '-' || MUTANT(ledger_failed_contract_writes)) return true;
+    memmove(buf_bytes(reply) + from, result.at, result.len);
+    buf_truncate(reply, from + result.len);
+    return false;
+}
+
 static err call(struct ledger *l, const struct entry *e, struct named *keys, u32 count,
                 struct buf *reply)
 {
     struct resp_writer w = {reply, 2};
-    bool changed[KEYS_MAX], is_good = true;
+    bool changed[KEYS_MAX], is_good = true, commits = true;
     size_t from = reply->len;
     err failed = OK;
 
     for (u32 i = 0; i < count && !failed; i++) failed = put_in(l, &keys[i]);
     if (failed) return failed;
-    run_entry(l, e, reply);
+    if (law_in_force(l)->contracts_only)
+        commits = run_contract(l, e, reply);
+    else
+        run_entry(l, e, reply);
     for (u32 i = 0; i < count; i++) is_good &= take_out(l, &keys[i], &changed[i]);
     bool is_empty = !scratch_keys(l->functions->keys);
     if (!is_good || !is_empty) {
@@ -255,7 +312,7 @@ static err call(struct ledger *l, const struct entry *e, struct named *keys, u32
         begin_anew(l->functions);
         return OK;
     }
-    for (u32 i = 0; i < count; i++) {
+    for (u32 i = 0; i < count && commits; i++) {
         const struct ledger_text now = {
             .is_there = keys[i].is_there, .end_us = keys[i].end_us, .text = buf_str(&keys[i].text)};
         if (changed[i] && !failed) failed = text_change(l, keys[i].key, &keys[i].was, &now);

@@ -9,6 +9,7 @@
 #include "model/registers/registers.h"
 
 struct functions;
+struct redis_command;
 
 struct ledger {
     struct machine base;
@@ -106,13 +107,23 @@ MUST_USE err take_end(struct ledger *l, const struct entry_command *words);
 bool functions_take(const struct entry_command *words);
 MUST_USE err functions_run(struct ledger *l, const struct entry *e,
                            const struct entry_command *words, struct buf *reply);
+/* Deletes the libraries that `now` approves and `next` does not name. */
+MUST_USE err functions_retire(struct ledger *l, const struct ledger_config *now,
+                              const struct ledger_config *next);
 void functions_free(struct functions *f);
+
+/* ---- contracts.c ---- */
+
+/* False: the ledger has contracts=only and refuses the command, and the refusal is replied. */
+bool contracts_allow(struct ledger *l, const struct redis_command *cmd,
+                     const struct entry_command *words, struct buf *reply);
+/* After a successful FUNCTION LOAD, whose reply is `loaded`: is that the approved library's name? */
+bool contracts_allow_name(struct ledger *l, const struct entry_command *words, str loaded);
 
 /* ---- law.c ---- */
 
 const struct ledger_config *law_in_force(struct ledger *l);
 void law_forget(struct ledger *l); /* it may be another one now */
-struct redis_command;
 /* May the writer of the request that runs do that? If not, the refusal is replied. */
 bool law_lets(struct ledger *l, const struct redis_command *cmd, struct buf *reply);
 

@@ -2,6 +2,7 @@
  * did it is decided, and then one batch ends the time of the members as they were. docs/design/ledger.md. */
 #include "model/ledger/machine_internal.h"
 
+#include "base/mutant.h"
 #include "wire/resp/resp.h"
 
 #define APPROVAL_HEAD (8 + LEDGER_SIGNATURE_BYTES) /* batch:u64 | signature:64 | config */
@@ -67,6 +68,8 @@ static bool may_follow(const struct ledger_config *now, const struct digest *has
     if (next->number != now->number + 1 || next->f != now->f || next->rules < now->rules ||
         next->rules > LEDGER_RULES || (next->history_s && next->rules < 2) ||
         !digest_equal(&next->previous, hash) || !ledger_writers_are_good(next))
+        return false;
+    if (next->contracts_only != now->contracts_only && !MUTANT(ledger_contracts_switched_off))
         return false;
     for (u32 i = 0; i < now->count; i++)
         for (u32 j = 0; j < next->count; j++)
@@ -184,7 +187,7 @@ static err approve(struct ledger *l, str config, str signature, struct resp_writ
     }
     e = keep_approval(l, (u8)place, config, signature);
     if (!e) e = count_approvals(l, now.count, config, &count);
-    if (!e && count >= ledger_quorum(&now)) {
+    if (!e && count + MUTANT(ledger_few_approvals) >= ledger_quorum(&now)) {
         keep_config(l, next.number, config);
         if (now.rules < 2) e = forget_approvals(l, now.count);
     }
@@ -252,6 +255,10 @@ err members_change(struct ledger *l)
             ledger_config_encode(&c, &next);
             keep_config(l, c.number, buf_str(&next));
         }
+    }
+    if (!e && now->contracts_only) {
+        e = ledger_config_decode(buf_str(&next), &c);
+        if (!e && !MUTANT(ledger_retired_library_stays)) e = functions_retire(l, now, &c);
     }
     if (!e) {
         law_forget(l);

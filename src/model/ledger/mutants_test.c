@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 #include "base/testing/test.h"
 #include "model/ledger/frames.h"
-#include "model/ledger/testing/signed_fixture.h"
+#include "model/ledger/testing/contracts_fixture.h"
 
 struct members {
     struct ledger_keys keys[4];
@@ -212,22 +212,104 @@ static bool copy_refuses_forged_value(struct members *m)
     return is_refused;
 }
 
+/* ---- contracts=only: each claim begins with the library BANK ---- */
+
+static bool plain_write_is_refused(struct contracts *c)
+{
+    return contracts_says(c, "set k 1", "-NOPERM") && contracts_says(c, "exists k", ":0");
+}
+
+static bool other_code_is_refused(struct contracts *c)
+{
+    return str_begins(contracts_load(c, STR(BANK " ")), STR("-NOPERM"));
+}
+
+static bool two_approvals_are_too_few(struct contracts *c)
+{
+    contracts_propose(c, STR("bank"), STR(BANK " "), true);
+    (void)contracts_approve(c, 2);
+    (void)contracts_approve(c, 2); /* a repeated approval counts once */
+    return other_code_is_refused(c);
+}
+
+static bool contracts_stay_on(struct contracts *c)
+{
+    contracts_propose(c, STR(""), STR(""), false);
+    (void)contracts_approve(c, 4);
+    return plain_write_is_refused(c);
+}
+
+static bool retired_library_is_gone(struct contracts *c)
+{
+    contracts_propose(c, STR(""), STR(""), true);
+    CHECK(contracts_approve(c, 3));
+    restart(&c->f);
+    return contracts_says(c, "fcall who 0", "-ERR Function not found");
+}
+
+static bool failed_call_writes_nothing(struct contracts *c)
+{
+    return contracts_says(c, "fcall fail 1 k", "-NO way") && contracts_says(c, "exists k", ":0");
+}
+
+static bool undeclared_key_ends_call(struct contracts *c)
+{
+    return contracts_says(c, "fcall unless 1 k", "-ERR a contract may use only") &&
+           contracts_says(c, "exists k", ":0") && contracts_says(c, "fcall unless 2 k frozen", "$");
+}
+
+/* The writer attaches access rules that forbid the debit. */
+static bool denied_command_ends_call(struct contracts *c)
+{
+    const str words[] = {STR("fcall"), STR("move"), STR("2"), STR("from"), STR("to")};
+    struct buf body = {0}, entries = {0};
+
+    entry_encode_command(0, words, ARRAY_LEN(words), &body);
+    entry_add_rights(&body, 0, STR("~* +@all -decr\n"));
+    struct rcbuf *entry = entry_make(
+        &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)});
+    buf_append_u32(&entries, entry->len);
+    buf_append_str(&entries, rcbuf_str(entry));
+    struct digest request = add_request(&c->f, ++c->f.number, &entries);
+    run_batch(&c->f, &request, 1, PBFT_MARKED | c->f.rules);
+    rcbuf_unref(entry);
+    buf_done(&entries);
+    buf_done(&body);
+    return contracts_says(c, "exists to", ":0");
+}
+
 static const struct claim {
     const char *mutant;
     bool (*holds)(struct members *m);
+    bool (*holds_for_contracts)(struct contracts *c); /* instead */
 } claims[] = {
-    {"ledger_far_vote_kept", far_votes_spoil_nothing},
-    {"ledger_few_prepared", one_vote_proves_nothing},
-    {"ledger_few_signed_state", two_names_are_too_few},
-    {"ledger_primary_prepares", a_primary_proves_nothing},
-    {"ledger_logged_vote_unsigned", logged_vote_is_signed},
-    {"ledger_copy_unverified", copy_refuses_forged_value},
+    {"ledger_far_vote_kept", .holds = far_votes_spoil_nothing},
+    {"ledger_few_prepared", .holds = one_vote_proves_nothing},
+    {"ledger_few_signed_state", .holds = two_names_are_too_few},
+    {"ledger_primary_prepares", .holds = a_primary_proves_nothing},
+    {"ledger_logged_vote_unsigned", .holds = logged_vote_is_signed},
+    {"ledger_copy_unverified", .holds = copy_refuses_forged_value},
+    {"ledger_plain_write_passes", .holds_for_contracts = plain_write_is_refused},
+    {"ledger_unapproved_code_loads", .holds_for_contracts = other_code_is_refused},
+    {"ledger_few_approvals", .holds_for_contracts = two_approvals_are_too_few},
+    {"ledger_contracts_switched_off", .holds_for_contracts = contracts_stay_on},
+    {"ledger_retired_library_stays", .holds_for_contracts = retired_library_is_gone},
+    {"ledger_failed_contract_writes", .holds_for_contracts = failed_call_writes_nothing},
+    {"ledger_contract_reads_undeclared", .holds_for_contracts = undeclared_key_ends_call},
+    {"ledger_contract_outlives_denial", .holds_for_contracts = denied_command_ends_call},
 };
 
 static bool holds(const struct claim *c)
 {
+    struct contracts contracts;
     struct members m;
 
+    if (c->holds_for_contracts) {
+        contracts_begin_bank(&contracts);
+        bool is_so = c->holds_for_contracts(&contracts);
+        contracts_end(&contracts);
+        return is_so;
+    }
     init(&m);
     bool is_so = c->holds(&m);
     done(&m);

@@ -231,7 +231,7 @@ static err run_words(struct ledger *l, const struct entry *e, const struct entry
         refuse_count(reply);
         return OK;
     }
-    if (cmd && !law_lets(l, cmd, reply)) return OK;
+    if (cmd && !(law_lets(l, cmd, reply) && contracts_allow(l, cmd, words, reply))) return OK;
     return cmd && functions_take(words) ? functions_run(l, e, words, reply)
                                         : run_on_text(l, cmd, e, reply);
 }

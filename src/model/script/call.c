@@ -68,7 +68,9 @@ static int push_call(lua_State *L, const struct script *s)
         lua_replace(L, -2);
         push_strings(L, s->keys, s->key_count);
         push_strings(L, s->args, s->arg_count);
-        return 2;
+        if (!s->caller.len) return 2;
+        lua_pushlstring(L, (const char *)s->caller.at, s->caller.len);
+        return 3;
     }
     lua_rawgeti(L, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
     push_strings(L, s->keys, s->key_count);

@@ -60,6 +60,7 @@ struct script {
     const struct script_sha *sha; /* of the whole text */
     str body;                     /* without a shebang */
     str function;                 /* one of the library that body is; empty: body is a script */
+    str caller;                   /* a function's third argument; empty: it has two */
     const str *keys, *args;
     u32 key_count, arg_count;
     u64 seed;      /* of math.random */

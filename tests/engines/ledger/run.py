@@ -6,6 +6,7 @@ import re
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+from contracts import token_binds_everybody
 from lib.cluster import Cluster, build_target
 from lib.ledger import FLAGS, HASTY, Agent, name, open_ledger, says, status, verify
 from lib.report import Suite, expect, run, wait_until
@@ -140,15 +141,19 @@ def primary(nodes: list) -> object:
     return next((n for n in nodes if n.id == number), None)
 
 
+CASES = [
+    ("four members agree, go on when one is killed, and prove it", commands_run),
+    ("an agent answers as clients of Redis expect", agent_answers_as_redis_does),
+    ("contracts bind every writer of a token, through a kill of the primary", lambda suite: token_binds_everybody(suite.dir)),
+    ("one of four lies, and clients of the agent do not notice", one_lies),
+    ("whatever a member does, no answer is wrong, and the others go on", all_lies),
+]
+
+
 def body(suite: Suite) -> None:
-    with suite.case("four members agree, go on when one is killed, and prove it"):
-        commands_run(suite)
-    with suite.case("an agent answers as clients of Redis expect"):
-        agent_answers_as_redis_does(suite)
-    with suite.case("one of four lies, and clients of the agent do not notice"):
-        one_lies(suite)
-    with suite.case("whatever a member does, no answer is wrong, and the others go on"):
-        all_lies(suite)
+    for claim, case in suite.selected(CASES):
+        with suite.case(claim):
+            case(suite)
 
 
 if __name__ == "__main__":

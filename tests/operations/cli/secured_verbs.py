@@ -444,6 +444,9 @@ def ledgers(q: Shell) -> None:
     keys = [f"key={max(glob.glob(f'{n.dir}/ledger-*.key'))}" for n in q.cluster.nodes]
     q("app", "ledger", "propose", name, "4", "5", keys[0], says="node", status=1)
     q("app", "ledger", "deny", name, writer, keys[0], says="not among writers", status=1)
+    code = q.write("library", b"#!lua name=l\n")
+    q("app", "ledger", "permit", name, code, keys[0], says="without contracts=only", status=1)
+    q("app", "ledger", "retire", name, "l", keys[0], says="without contracts=only", status=1)
     q("app", "ledger", "allow", name, writer, keys[2], says="may write")
     proposal = json.loads(q("app", "ledger", "keep", name, "7d", keys[0], "--json"))["members"]
     q("app", "ledger", "approve", name, proposal, keys[1], says="2 of 3")

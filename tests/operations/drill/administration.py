@@ -28,6 +28,7 @@ SHAPES = {  # with the settings that only a creation takes
 }
 KEYSPACE_VALUES = {
     "f": "",  # a restored ledger is read-only, and has its own tests
+    "contracts": "",  # likewise
     "durability": "memory",
     "value-bytes-max": "500000 1000000",
     "level": "follower stale:50 session",

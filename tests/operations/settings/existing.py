@@ -62,6 +62,8 @@ EXISTING = [
              "Redis: connections count towards their keyspace and user"),
     Existing("pipelines", "tests/engines/consistency/guarantees.py",
              "ordered pipelines keep their order over eight partitions, through a kill"),
+    Existing("contracts", "tests/engines/ledger/run.py",
+             "contracts bind every writer of a token, through a kill of the primary"),
     Existing("weight priority", "tests/traffic/test_weights.py",
              "test_weight_divides_a_busy_node_and_priority_buys_no_share"),
     Existing("observers", "tests/traffic/regions/run.py",

@@ -44,6 +44,7 @@ struct kv_machine {
     struct script_engine **engine; /* the pool for scripts: a shared one, or own_engine */
     struct script_engine *own_engine;
     const char *value_limit; /* of a scratch keyspace: what errors say in place of --value-max */
+    str contract_caller;     /* of a scratch keyspace: scratch_set_caller */
     bool reads_by_old_rules; /* of a scratch keyspace whose reads decide what a log's entry does */
     bool script_read;        /* the latest request had one that called a command that reads */
     const struct kv_script_watch *watch; /* NULL: nobody looks */

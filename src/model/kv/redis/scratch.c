@@ -61,6 +61,11 @@ void scratch_name_value_limit(struct scratch *s, const char *text)
     kv_machine_of(s->machine)->value_limit = text;
 }
 
+void scratch_set_caller(struct scratch *s, str caller)
+{
+    kv_machine_of(s->machine)->contract_caller = caller;
+}
+
 struct machine *scratch_machine(struct scratch *s) { return s->machine; }
 
 u64 scratch_keys(const struct scratch *s) { return kv_key_count(kv_machine_kv(s->machine)); }

@@ -14,6 +14,9 @@ void scratch_report_to(struct scratch *s, struct meter *outer); /* which may sus
 void scratch_use_rules(struct scratch *s, u8 apply_ver);
 /* What errors say where its longest value is not --value-max. The text is borrowed for good. */
 void scratch_name_value_limit(struct scratch *s, const char *text);
+/* Functions now run as contracts: they get `caller` as their third argument, and end at an
+ * undeclared key or a denied command. The text is borrowed until it is replaced by an empty one. */
+void scratch_set_caller(struct scratch *s, str caller);
 struct machine *scratch_machine(struct scratch *s);
 u64 scratch_keys(const struct scratch *s);     /* in all databases */
 size_t scratch_bytes(const struct scratch *s); /* it has no limit of its own */

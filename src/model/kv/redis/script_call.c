@@ -37,7 +37,7 @@ struct host {
     bool left_partition; /* it used a key of another one */
     const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
     const struct feed_subscription *full;    /* it wrote a key of this, whose backlog is full */
-    struct buf stop; /* the error by which the origin or a PUBSUB has stopped it */
+    struct buf stop; /* the error by which the origin, a PUBSUB or a contract's rule stopped it */
 };
 
 /* A read is never replayed, so it follows the newest rules. */
@@ -333,6 +333,33 @@ static bool may_use_keys(struct host *h, const struct kv_call *c, const struct r
            !origin_stops(c, cmd, h->caller->told_ver != 0, &(struct resp_writer){&h->stop, 2});
 }
 
+static bool is_declared(const struct host *h, str key)
+{
+    for (u32 i = 0; i < h->key_count; i++)
+        if (str_equal(h->caller->argv[3 + i], key)) return true;
+    return false;
+}
+
+/* The caller of a contract chooses the declared keys and the access rules. Neither may steer the
+ * contract: an undeclared key would read as missing, and pcall would hide a denied command. */
+static bool stops_contract(struct host *h, const struct kv_call *c, const struct redis_command *cmd,
+                           const char *refusal, const struct denial *denial)
+{
+    struct resp_writer w = {&h->stop, 2};
+
+    if (denial->reason && !MUTANT(ledger_contract_outlives_denial))
+        resp_errorf(&w, "NOPERM the user may not run '%s' with these arguments; nothing was done",
+                    cmd->name);
+    if (refusal || !command_has_keys(cmd) || MUTANT(ledger_contract_reads_undeclared))
+        return h->stop.len;
+    struct key_walk k = command_keys(cmd, c->argv, c->argc);
+    for (u32 at; !h->stop.len && command_next_key(&k, &at);)
+        if (!is_declared(h, c->argv[at]))
+            resp_error(&w, "ERR a contract may use only the keys that its call declares; nothing "
+                           "was done");
+    return h->stop.len;
+}
+
 static void tell(const struct kv_call *c, const struct redis_command *cmd, bool is_rejected,
                  size_t from)
 {
@@ -364,6 +391,8 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
     struct denial denial = {0};
     const char *refusal = why_not(h, &c, cmd, &denial);
 
+    if (UNLIKELY(c.machine->contract_caller.len) && stops_contract(h, &c, cmd, refusal, &denial))
+        return false;
     if (!refusal && !v->old_rules && !MUTANT(script_stops_at_another_partition) &&
         UNLIKELY(!is_within_reach(h, &c, cmd)))
         return false;
@@ -497,6 +526,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
                        .sha = which->sha,
                        .body = which->body,
                        .function = which->function,
+                       .caller = c->machine->contract_caller,
                        .keys = c->argv + 3,
                        .key_count = which->keys,
                        .args = c->argv + 3 + which->keys,

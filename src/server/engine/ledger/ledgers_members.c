@@ -87,6 +87,19 @@ static void put_number(struct resp_writer *w, const char *name, u64 value)
     resp_integer(w, (i64)value);
 }
 
+static void put_contracts(struct resp_writer *w, const struct ledger_config *c, struct buf *text)
+{
+    struct ledger_library library;
+
+    buf_append_text(text, "only");
+    put_text(w, "contracts", text);
+    for (struct reader r = reader_of(c->libraries); ledger_library_next(&r, &library);) {
+        buf_printf(text, "%s%.*s=", text->len ? " " : "", STR_ARG(library.name));
+        put_hex(text, &library.code);
+    }
+    put_text(w, "libraries", text);
+}
+
 void members_put_status(struct ledgers *l, struct buf *out)
 {
     struct resp_writer w = {out, 2};
@@ -102,7 +115,7 @@ void members_put_status(struct ledgers *l, struct buf *out)
         struct reader r = reader_of(row);
         digest_of(reader_str(&r, reader_u32(&r)), &id);
     }
-    resp_map(&w, l->core ? 17 : 11);
+    resp_map(&w, (l->core ? 17u : 11u) + (c.contracts_only ? 2u : 0u));
     if (is_founded) put_hex(&text, &id);
     put_text(&w, "ledger", &text);
     put_hex(&text, &l->keys.sign_key);
@@ -116,6 +129,7 @@ void members_put_status(struct ledgers *l, struct buf *out)
     }
     if (!c.writer_count) buf_append_text(&text, "anyone");
     put_text(&w, "writers", &text);
+    if (c.contracts_only) put_contracts(&w, &c, &text);
     put_candidates(l, &c, &text);
     put_text(&w, "would-be-members", &text);
     struct wishes wishes = {&c, &text};
