@@ -2,7 +2,8 @@
 """Two keyspaces of one cluster, led by one node: A at overload, and B with 200 requests a second on one connection. What B's
 requests take alone, beside processes that burn as much time of the processors elsewhere (so that a busy machine is told from a
 queue inside), and beside A; first with as many requests as A's connections carry, then with more than A's share of the node. B sees no error;
-its latencies are aims. Needs redis-benchmark."""
+its latencies are aims. The second case asserts the bulkhead by counts: A stops at its window, and never fills the node.
+Needs redis-benchmark."""
 import argparse
 import os
 import re
@@ -220,7 +221,7 @@ def main():
         with Cluster(os.path.join(suite.dir, "share"), flags=["--memory", "512MB"]) as cluster:
             node = cluster.start()
             make_keyspaces(cluster, node)
-            with suite.case("and beside one that asks for more than its share"):
+            with suite.case("a keyspace that asks for more than its share is held back, and its neighbour is served"):
                 path = os.path.join(suite.dir, "flood")
                 with open(path, "w", encoding="ascii") as out:
                     beside(suite, node, own_flood(node), seconds, "beside A, 40 connections of 1000 requests",

@@ -220,8 +220,12 @@ class AllProtocolsShell(Shell):
         return super().localize(re.sub(r"(?<=:)\d+", lambda n: MOVED_PORTS.get(n[0], n[0]), text))
 
 
+def examples_of(page):
+    return parse((ROOT / page).read_text(encoding="utf-8"), page)
+
+
 def run_page(page, directory, make_shell=Shell):
-    examples = parse((ROOT / page).read_text(encoding="utf-8"), page)
+    examples = examples_of(page)
     expect(examples, f"{page} has no shell example")
     if not shutil.which("redis-cli") or not shutil.which("curl"):
         raise Skip("redis-cli and curl are needed")
