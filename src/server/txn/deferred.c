@@ -18,6 +18,8 @@ struct txn_deferred {
     struct outcome outcome; /* of the DECIDE */
 };
 
+bool txn_is_deferred(const struct txn_spec *spec) { return spec->is_trial || spec->call.seq; }
+
 void txn_defer(struct txn *t)
 {
     struct txn_deferred *d = t->deferred = mem_zalloc(sizeof *d);
@@ -49,7 +51,8 @@ void txn_deferred_free(struct txn *t)
 {
     struct txn_deferred *d = t->deferred;
 
-    if (!d || d->txn != t) return;
+    /* An inner transaction is freed after the outer one that it has ended, so `d` may be gone. */
+    if (!txn_is_deferred(&t->spec)) return;
     if (d->gateway)
         gateway_cancel(d->gateway, &d->req); /* recovery ends the transaction */
     else

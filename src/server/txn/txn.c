@@ -26,7 +26,7 @@ struct txn *txn_new(struct txns *ts, const struct txn_spec *spec)
     if (!t->spec.deadline) t->spec.deadline = ts->self->now + TXN_SECONDS;
     if (spec->acquires_locks) t->spec.deadline = lock_owner_wait_deadline(spec->lock_owner);
     if (spec->lock_owner) lock_owner_ref(spec->lock_owner);
-    if (spec->is_trial || spec->call.seq) txn_defer(t);
+    if (txn_is_deferred(spec)) txn_defer(t);
     list_init(&t->asleep);
     list_push(&ts->all, &t->link);
     return t;

@@ -29,6 +29,7 @@ void txn_check_watches(struct txn *t); /* it has no commands */
 void txn_acquire_locks(struct txn *t);
 
 /* deferred.c */
+bool txn_is_deferred(const struct txn_spec *spec); /* false for an inner transaction */
 void txn_defer(struct txn *t);
 const struct txn_call *txn_call_of(const struct txn *t);         /* that `t` prepares; NULL: none */
 bool txn_record_call(struct txn *t, const struct txn_result *r); /* false: the caller ends `t` */
