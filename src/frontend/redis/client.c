@@ -216,7 +216,8 @@ static struct level wanted_level(const struct client *c)
 {
     if (c->asked_has_level) return c->asked.level;
     if (c->settings.has_level) return c->settings.level;
-    if (c->settings.readonly) /* it asks for a replica, which in an eventual keyspace needs no quorum */
+    /* READONLY asks for a replica, which in an eventual keyspace needs no quorum. */
+    if (c->settings.readonly)
         return (struct level){.kind = c->keyspace->merges_writes ? LEVEL_LOCAL : LEVEL_FOLLOWER};
     return c->keyspace->level;
 }
