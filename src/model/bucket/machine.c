@@ -186,6 +186,15 @@ static bool covers(const struct machine *base, const struct entry *e)
     return !decode(e, &r) || kv_has_key(mine(base)->kv, r.name);
 }
 
+static void keys(const struct machine *base, const struct entry *e, bool is_read, machine_key_fn fn,
+                 void *context)
+{
+    struct bucket_request r;
+
+    (void)base, (void)is_read;
+    if (decode(e, &r) && r.name.len) fn(context, r.name);
+}
+
 static u64 fetch(struct machine *base, const struct entry *e)
 {
     struct kv *kv = mine(base)->kv;
@@ -390,6 +399,7 @@ static const struct machine_ops bucket_ops = {
     .sharding = &sharding_ops,
     .backup = &backup_ops,
     .requests.newer = newer,
+    .requests.keys = keys,
     .requests.fetch = fetch,
     .loss.recount = recount,
     .loss.note = note_loss,

@@ -39,5 +39,6 @@ bool part_read_direct(struct part *p, const struct entry *e, nanos now, struct b
     if (!now_us || !p->machine->ops->reads.direct(p->machine, e, now_us, seed, out)) return false;
     p->read.bytes += out->len - from;
     p->stats.reads_lease++;
+    if (UNLIKELY(p->load_sample != NULL)) load_sample_note(p, e);
     return true;
 }

@@ -1,6 +1,7 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
 #include "replica/machine/salvage.h"
 #include "replica/part/flow.h"
+#include "replica/part/reshape.h"
 #include "replica/part/scans.h"
 #include "storage/store/gaps.h"
 #include "replica/part/transfers.h"
@@ -100,6 +101,7 @@ void part_free(struct part *p)
     ahead_free(p);
     tracing_free(p);
     scans_free(p);
+    part_end_load_sample(p);
     if (p->checkpoint.running) {
         err ignored = store_checkpoint_done(p->checkpoint.running);
         (void)ignored; /* going down: whatever it wrote is found at the next start */

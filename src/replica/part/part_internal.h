@@ -178,6 +178,10 @@ bool split_holds_checkpoints(const struct part *p);
 void split_forget(struct part *p);
 void split_turn(struct part *p);
 
+/* load_sample.c: only with p->load_sample */
+void load_sample_note(struct part *p, const struct entry *e);
+void load_sample_note_encoded(struct part *p, const struct rcbuf *entry);
+
 /* merge.c */
 /* Answered by merge_turn when all that follows is done, or merge_refuse. asked: the child, or the right; 0: a freeze. */
 void merge_propose(struct part *p, u8 op, str body, u64 asked, const struct part_waiter *from);

@@ -334,7 +334,8 @@ struct part {
     struct waits *waits;     /* waits.c; NULL: no client waits here */
     struct track *track;     /* track.c; NULL: no client keeps copies */
     struct tracing *tracing; /* tracing.c; NULL: no traced request is under way */
-    u64 track_sessions;      /* given by this replica: track.c */
+    struct load_sample *load_sample; /* load_sample.c; NULL: the load is below split-load */
+    u64 track_sessions;              /* given by this replica: track.c */
 
     struct {               /* follow.c */
         struct fifo reads; /* struct queued: those that any replica may answer */

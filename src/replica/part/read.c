@@ -354,6 +354,8 @@ static err run_reached(struct part *p, u64 applied, bool lease)
             p->stats.reads_index++;
         else
             p->stats.reads_lease++;
+        if (UNLIKELY(p->load_sample != NULL) && read.req.kind == PART_READ)
+            load_sample_note_encoded(p, read.req.entry);
         err e = run_read(p, &read);
         if (e || p->read.walking) return e;
     }

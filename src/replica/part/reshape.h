@@ -49,6 +49,10 @@ void part_split(struct part *p, const struct part_split *split, const struct par
 
 /* By key: one that has half of the keys below it. Nothing is appended if there are too few. */
 MUST_USE err part_middle(struct part *p, struct buf *key);
+/* Likewise a key that has half of the requests below it. The first call begins to sample the
+ * requests, of which there are about `per_second`. A later call appends a key if one has been found. */
+void part_load_middle(struct part *p, u64 per_second, struct buf *key);
+void part_end_load_sample(struct part *p);
 
 /* ---- merge ---- */
 

@@ -287,6 +287,7 @@ err submit_propose(struct part *p, struct raft_proposal *batch, const struct pen
     for (u32 i = 0; i < count; i++) {
         remember(p, &who[i], first + i, term);
         locked_on_proposed(p, batch[i].data, first + i);
+        if (UNLIKELY(p->load_sample != NULL)) load_sample_note_encoded(p, batch[i].data);
         rcbuf_unref(batch[i].data); /* Raft holds its own */
     }
     return OK;

@@ -60,6 +60,7 @@ struct group_seen { /* what the leader of a group told last */
     struct group_report report;
     node_id from;
     struct buf middle; /* a key that halves it; empty: not told */
+    u64 middle_epoch;  /* of the partition at that time: the key is void after a split or merge */
     u64 transfer_term; /* with transfer_to: the latest transfer of leadership that has an event */
     u32 transfer_to;
 };

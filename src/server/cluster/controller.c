@@ -68,11 +68,19 @@ void controller_see(struct cluster *c, node_id from, const struct group_report *
     c->controller.unwritten_from = u64_min(c->controller.unwritten_from, g->part);
 }
 
+static u64 epoch_of(const struct cluster *c, u64 part)
+{
+    const struct core_part *p = core_part(map_newest(c->map), part);
+
+    return p ? p->epoch : 0;
+}
+
 void controller_see_middle(struct cluster *c, u64 part, str key)
 {
     struct group_seen *s = group_of(c, part, false);
 
     if (!s) return;
+    s->middle_epoch = epoch_of(c, part);
     buf_clear(&s->middle);
     /* What a key begins with is a boundary, too. */
     buf_append(&s->middle, key.at, u64_min(key.len, CORE_KEY_BYTES_MAX));
@@ -198,7 +206,9 @@ static void see_parts(struct cluster *c)
                                      .caught_up_count = g->caught_up_count};
         for (u32 j = 0; j < g->caught_up_count && j < ARRAY_LEN(f->caught_up); j++)
             f->caught_up[j] = g->caught_up[j];
-        f->middle = buf_str(&c->controller.groups[i].middle);
+        const struct group_seen *s = &c->controller.groups[i];
+        if (s->middle.len && s->middle_epoch == epoch_of(c, g->part))
+            f->middle = buf_str(&s->middle);
     }
     c->controller.facts.parts = c->controller.part_facts;
     c->controller.facts.part_count = count;

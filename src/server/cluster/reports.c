@@ -109,10 +109,14 @@ static bool tell_middle(struct cluster *c, struct group_told *g, struct part *p,
     struct buf key = {0};
 
     if (!span || !span->by_key) return false;
-    if (now->bytes <= settings[CORE_SPLIT_BYTES] && (!load || now->load <= load)) return false;
+    bool is_large = now->bytes > settings[CORE_SPLIT_BYTES];
+    bool is_busy = !is_large && load && now->load > load;
+    if (!is_busy) part_end_load_sample(p);
+    if (!is_large && !is_busy) return false;
     if (c->now < g->middle_at + (part_is_suspended(p) ? 10 * MIDDLE_EVERY : 0)) return true;
     g->middle_at = c->now + MIDDLE_EVERY;
-    err e = part_middle(p, &key);
+    if (is_busy) part_load_middle(p, now->load, &key);
+    err e = is_large ? part_middle(p, &key) : OK;
     if (!e && key.len && to == c->self->config.self) {
         controller_see_middle(c, now->part, buf_str(&key));
     } else if (!e && key.len) {
@@ -131,6 +135,7 @@ static bool tell_group(struct cluster *c, u64 id, struct part *p)
     node_id self = c->self->config.self;
 
     if (!p || !raft_is_leader(part_raft(p))) {
+        if (p) part_end_load_sample(p);
         g->load = 0;
         g->is_counted = false;
         return false;
