@@ -144,6 +144,10 @@ const struct setting settings_table[SETTING_COUNT] = {
                       "of processors, at most one per 512MB of --memory)"},
     [SET_SPREAD_GROUPS] = {"spread-groups", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "off", 0, 0, limits,
                            "let the extra event loops run replicas as well as client sockets; no gain has been measured"},
+    [SET_HOT_KEY_READS] =
+        {"hot-key-reads", KIND_NUMBER, BOTH | PASSED_ON, "N", "500", 0, 1000000000, limits,
+         "reads per second of one key through this node, from which the nearest replica serves them in place of the leader; they stay "
+         "linearizable; 0 for never"},
     [SET_REQUEST_TIMEOUT] = {"request-timeout", KIND_DURATION, BOTH | PASSED_ON, "TIME", "1.5s",
                              50 * NANOS_MS, 60 * NANOS_SEC, timing,
                              "time after which a command fails with -NOQUORUM or -UNKNOWN"},

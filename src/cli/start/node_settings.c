@@ -390,6 +390,7 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
     c->is_memory_strict = settings_switch(s, SET_MEMORY_STRICT);
     c->value_bytes_max = settings_bytes(s, SET_VALUE_MAX);
     c->clients_max = (u32)settings_number(s, SET_CLIENTS_MAX);
+    c->hot_key_reads = (u32)settings_number(s, SET_HOT_KEY_READS);
     c->wal_segment_bytes = settings_bytes(s, SET_WAL_SEGMENT);
     if (settings_is_set(s, SET_LOG_KEEP)) c->log_bytes_max = settings_bytes(s, SET_LOG_KEEP);
     if (settings_is_set(s, SET_CHECKPOINT_DIRTY))

@@ -63,6 +63,7 @@ TEST(config, printed_defaults_are_the_nodes)
     CHECK_EQ(settings_duration(&s, SET_ELECTION_TIMEOUT), usual.election_timeout_min);
     CHECK_EQ(settings_duration(&s, SET_HEARTBEAT), usual.heartbeat_every);
     CHECK_EQ(settings_duration(&s, SET_REQUEST_TIMEOUT), usual.request_timeout);
+    CHECK_EQ(settings_number(&s, SET_HOT_KEY_READS), usual.hot_key_reads);
 }
 
 TEST(config, with_peers_listens_where_they_say)

@@ -116,6 +116,7 @@ struct etcd_request { /* zero is idle. The owner sets the first five fields befo
      * callback may submit the request again, or free it. */
     void (*done)(struct etcd_request *r, enum etcd_error error, struct mvcc_reply *reply);
     const struct request_trace *trace; /* of its call; NULL: none */
+    u32 key_hash;                      /* gateway_request.key_hash */
 
     struct etcd_endpoint *endpoint;
     struct rcbuf *entry; /* NULL: idle */

@@ -234,6 +234,8 @@ void etcd_range_on_message(struct etcd_call *call, const ProtobufCMessage *messa
         r->range.span = (struct mvcc_span){buf_str(&r->first_key), buf_str(&r->end)};
         r->first = r->range;
         call->on_error = on_error;
+    } else {
+        call->request.key_hash = gateway_key_hash(r->range.span.key);
     }
     r->level = etcd_read_level(request->serializable, r->end.len && !request->count_only);
     str body = encode_piece(r);

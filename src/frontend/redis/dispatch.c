@@ -516,6 +516,7 @@ static void submit_to(struct partition *h, const struct call *call, const struct
     s->call.command = cmd; /* of AT and its kin the inner one */
     redis_calls_entry_tells(s);
     s->is_lookup = !is_write && cmd->keys.first == 1 && cmd->keys.last == 1;
+    if (s->is_lookup) s->req.key_hash = gateway_key_hash(call->argv[1]);
     if (UNLIKELY(cmd->flags & CMD_AS_SCRIPT)) redis_script_hold(s, call, h->id);
     if (UNLIKELY(s->req.level.kind == LEVEL_SEQUENTIAL) && !is_write &&
         gateway_has_leader(h->gateway))

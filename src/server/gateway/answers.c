@@ -139,7 +139,7 @@ static enum move move_of(struct gateway *g, struct gateway_request *r, const str
         /* fall through */
     case PART_DONE:
         if (gateway_used_stale_map(g, r)) return REFUSE_HIDDEN;
-        if (is_outdated(r, reply)) return ASK_AGAIN;
+        if (is_outdated(r, reply) || gateway_order_overtakes(r)) return ASK_AGAIN;
         if (gateway_order_is_ahead(r, a->hlc, from == g->target)) return REFUSE_TOKEN;
         return wait_is_over(g, r, reply->outcome.number) ? ANSWER : ASK_AGAIN;
     case PART_WOKEN: return ANSWER;

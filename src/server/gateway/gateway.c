@@ -176,6 +176,8 @@ void gateway_submit(struct gateway *g, struct gateway_request *r)
     r->serial = ++g->serial;
     if (r->order && !r->order->connection) r->order->connection = (u32)r->serial;
     if (r->order) r->ordinal = ++r->order->submitted;
+    r->spreads = r->key_hash && hot_reads_admit(g, r);
+    if (r->order) r->order->has_cold_request |= !r->spreads;
     r->after = r->order ? r->order->last_write : 0;
     if (!gateway_take_number(g, r)) {
         r->number = 0; /* refused by the next turn: never inside this call */

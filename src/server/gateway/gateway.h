@@ -47,6 +47,8 @@ struct gateway_order {
     bool near_here : 1; /* all of those at this node's own */
     bool lost : 1; /* what it has seen before is not known: its next such read is the leader's */
     bool needs_sync : 1; /* it has used other partitions since: likewise for a `sequential` read */
+    bool near_failed : 1; /* a replica has failed one of the `near` reads */
+    bool has_cold_request : 1; /* in its latest pipeline: a request that is no read of a hot key */
     /* copies.c: reads on which replicas agree, all others, and who waits for the other kind */
     u32 looks, changes;
     u32 least_copies;    /* that one of its writes had when it was answered; 0: there was none */
@@ -83,6 +85,7 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     bool wants_cost;
     bool is_of_restore; /* passes the guard of an incomplete keyspace: model/core/hidden.h */
     bool keeps;         /* READ, WRITE: its client may keep what it reads (keeper.h) */
+    u32 key_hash; /* READ of one key that any replica could serve: gateway_key_hash. Otherwise 0 */
     void (*done)(struct gateway_request *req,
                  const struct gateway_reply *reply); /* `entry` can still be read */
     /* A WRITE whose partition has a log of its own here: it is applied, `done` comes when it is on this disk, and others can have it meanwhile. Optional. */
@@ -101,6 +104,7 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     bool sent, in_log_maybe, owned_session;
     bool to_leader;         /* a read that other replicas may answer, but none could */
     bool counted;           /* in its order's `near` */
+    bool spreads;           /* a lease read of a hot key, which may go as a `follower` read */
     u16 ordinal;            /* its order's `submitted`, until another request follows */
     node_id silent_replica; /* has lost the read to the leader, and may still answer; 0: none */
     nanos
@@ -121,6 +125,8 @@ struct gateway_request { /* embedded in the door's own request object, which mus
 
 /* False: an engine serves its partition (engine.h). */
 bool gateway_has_leader(const struct gateway *g);
+
+u32 gateway_key_hash(str key); /* never 0 */
 
 /* Never calls done before it returns. The entry's session fields are filled in unless the door set
  * a client session (session != 0) itself. */

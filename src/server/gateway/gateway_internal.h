@@ -19,6 +19,13 @@ struct gateway_slot { /* a request, or the orphan of one whose client is gone */
     bool awaits_lock; /* its leader has said so; the request is not paced any more */
 };
 
+struct hot_reads { /* hot_reads.c */
+    struct hot_read_counter {
+        u32 key_hash, count;
+    } counters[8];
+    nanos halved_at, leader_read_at, paused_until;
+};
+
 struct gateway {
     struct self *self;
     struct peers *peers;
@@ -41,6 +48,7 @@ struct gateway {
     struct list blocked;          /* REQUEST_SENT, a BLOCK: takes as long as it takes */
     struct near_node *near_nodes; /* near_choice.c */
     u32 near_count, near_cap;
+    struct hot_reads hot_reads;
     u32 blocked_count; /* of all BLOCKs */
     nanos blocked_at;  /* refused ones wait this long before they are offered again */
     u64 serial, pass;
@@ -116,6 +124,7 @@ void gateway_order_name_call(struct gateway *g, struct gateway_request *r);
 /* It is sent, and it is not any more. */
 void gateway_order_leave(struct gateway_request *r);
 void gateway_order_return(struct gateway_request *r);
+bool gateway_order_overtakes(const struct gateway_request *r); /* with a replica's answer */
 /* Has the connection seen a later state than this answer? For the leader's answer only the time of
  * sending counts, because replies to later requests may have overtaken it. */
 bool gateway_order_is_ahead(const struct gateway_request *r, u64 hlc, bool is_leader);
@@ -156,6 +165,14 @@ node_id near_choose(struct gateway *g, const struct near_candidate *all, u32 cou
 /* Of a request that is sent to r->at. */
 void near_begin(struct gateway *g, const struct gateway_request *r);
 void near_end(struct gateway *g, const struct gateway_request *r, enum near_outcome outcome);
+
+/* --- hot_reads.c: lease reads that other replicas serve --- */
+
+/* Counts a new read that has a key_hash. True: the key is hot, and the read may spread. */
+bool hot_reads_admit(struct gateway *g, const struct gateway_request *r);
+/* False: another replica would cost the read's connection a further round trip. */
+bool hot_reads_may_spread(const struct gateway *g, const struct gateway_request *r);
+void hot_reads_on_return(struct gateway *g, const struct gateway_request *r); /* without a reply */
 
 /* --- gateway.c: a request's end --- */
 

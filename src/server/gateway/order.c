@@ -17,7 +17,7 @@ void gateway_order_return(struct gateway_request *r)
 {
     if (r->state == REQUEST_SENT && r->order) {
         r->order->flying--;
-        r->order->near -= r->counted;
+        if (r->counted && !--r->order->near) r->order->near_failed = false;
     }
     r->counted = false;
     r->at = 0;
@@ -49,7 +49,8 @@ static u64 seq_before(const struct gateway_request *first, const struct gateway_
  * the leader can put before the read. */
 bool gateway_may_go_near(struct gateway *g, const struct gateway_request *r)
 {
-    if (r->kind != GATEWAY_READ || level_is_leaders(r->level) || r->to_leader || r->keeps) return false;
+    if (r->kind != GATEWAY_READ || r->to_leader || r->keeps) return false;
+    if (level_is_leaders(r->level) && !r->spreads) return false;
     if (level_has_memory(r->level) && r->order && r->order->lost && !MUTANT(lost_order_trusted)) return false;
     if (r->level.kind == LEVEL_SEQUENTIAL && r->order && r->order->needs_sync &&
         !MUTANT(sequential_read_skips_sync))
@@ -112,6 +113,12 @@ bool gateway_order_is_broken(const struct gateway_request *r)
 {
     return r->sent && !gateway_is_write(r) && r->kind != GATEWAY_WAIT && r->order &&
            r->order->last_write != r->after;
+}
+
+/* An earlier read of the pipeline runs again at the leader, and may see a later state than this answer. */
+bool gateway_order_overtakes(const struct gateway_request *r)
+{
+    return r->counted && r->order && r->order->near_failed && !MUTANT(near_read_passes_failed_one);
 }
 
 bool gateway_order_is_ahead(const struct gateway_request *r, u64 hlc, bool is_leader)

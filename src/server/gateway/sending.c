@@ -13,6 +13,8 @@ static nanos deadline_at_leader(struct gateway *g, const struct gateway_request 
 /* Asked of a replica as of the leader, it is the leader's to answer, or nobody's. */
 static struct level level_sent(const struct gateway_request *r)
 {
+    if (r->at && r->spreads)
+        return (struct level){.kind = MUTANT(hot_read_is_local) ? LEVEL_LOCAL : LEVEL_FOLLOWER};
     return r->at || level_is_leaders(r->level) || MUTANT(fallback_served_near)
                ? r->level
                : (struct level){.kind = LEVEL_LEASE};
@@ -188,6 +190,8 @@ void gateway_wait_again(struct gateway *g, struct gateway_request *r)
         at = at->next;
     list_remove(&r->link);
     list_insert_before(at, &r->link);
+    if (r->at && r->spreads) hot_reads_on_return(g, r);
+    if (r->counted && r->order) r->order->near_failed = true;
     if (r->at) near_end(g, r, NEAR_FAILED);
     if (r->at)
         r->sent =
@@ -289,6 +293,7 @@ static bool offer_one(struct gateway *g, struct gateway_request *r, bool *way_op
 {
     bool is_due = !r->sent || g->now >= g->retry_at || gateway_is_standing(r);
 
+    if (UNLIKELY(r->spreads)) r->spreads = hot_reads_may_spread(g, r);
     if (!is_due || gateway_must_hold(g, r)) return false;
     if (offer_near(g, r)) return true;
     if (!*way_open || !g->target || !gateway_may_block(g, r)) return false;

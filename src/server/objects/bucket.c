@@ -236,6 +236,7 @@ static void try_once(struct attempt *a, u32 bucket, const struct bucket_request 
                                           .deadline = until,
                                           .level = level_of(request->op),
                                           .moved = has_moved};
+    if (request->op == BUCKET_GET) a->gateway.key_hash = gateway_key_hash(request->name);
     submit(a, gateway);
 }
 

@@ -40,6 +40,7 @@ void node_config_defaults(struct node_config *c)
         .turn_steps = 20000,
         .entry_time_max = 60 * NANOS_SEC,
         .request_timeout = 1500 * NANOS_MS,
+        .hot_key_reads = 500,
         .history_interval = 10 * NANOS_SEC,
     };
     snprintf(c->host, sizeof c->host, "127.0.0.1");

@@ -152,6 +152,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     u64 turn_steps;  /* of these in a turn: 20,000 */
     nanos entry_time_max;    /* a script that takes longer is ended: 60 s */
     nanos request_timeout;   /* a command's time before NOQUORUM or UNKNOWN: 1.5 s */
+    u32 hot_key_reads;       /* per second; from this rate on, replicas serve a key. 0: never */
     nanos history_interval;  /* between samples of the metric history: 10 s */
     bool has_no_history;     /* in most seeds of the simulator */
     struct secrets secret;   /* given for a directory that has none; generation 0: not given */

@@ -30,6 +30,8 @@ class Existing:
 EXISTING = [
     Existing("--user-changes", "tests/operations/ops/doors.py",
              "every node changes users with --user-changes any"),
+    Existing("--hot-key-reads", "tests/traffic/test_hotspots.py",
+             "test_the_leader_serves_a_hot_key_with_hot_key_reads_0"),
     Existing("--memory-strict", "tests/traffic/memory/budget.py",
              "only a strict node stops a large script"),
     Existing("--oidc-issuer", "tests/security/identity/bearers.py",

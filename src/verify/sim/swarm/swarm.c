@@ -181,6 +181,7 @@ void swarm_configure(struct world *w, struct node_config *config)
     if (!swarm_has(w, FEATURE_SMALL_LIMITS)) return;
     config->entry_steps = prng_between(p, 2000, 8000);
     config->turn_steps = prng_between(p, 50, 300);
+    config->hot_key_reads = 1;
 }
 
 /* From a row to a hundred rows, so replicas are suspended at different points. */
