@@ -278,10 +278,13 @@ static int ks_pin(struct verb_call *call)
 {
     char path[300];
 
-    if (call->word_count == 2) return pin_directory(call);
-    if (!path_of(call, path, sizeof path, "/pin")) return 2;
-    return call_command(call, path, "", "leaders of %s follow the pin when possible\n",
-                        call->words[0]);
+    if (call->word_count == 1 && !path_of(call, path, sizeof path, "/pin")) return 2;
+    int status = call->word_count == 2
+                     ? pin_directory(call)
+                     : call_command(call, path, "", "leaders of %s follow the pin when possible\n",
+                                    call->words[0]);
+    if (!status) pin_warn_of_missing_replicas(call);
+    return status;
 }
 
 static const struct verb verbs[] = {

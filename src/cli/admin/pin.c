@@ -200,6 +200,38 @@ static int carry_out(struct pinning *p)
     return p->call->status;
 }
 
+static bool has_member(const struct json *j, u32 group, u64 node)
+{
+    u32 members = json_get(j, group, "members");
+
+    for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m))
+        if (json_get_u64(j, m, "node") == node) return true;
+    return false;
+}
+
+void pin_warn_of_missing_replicas(struct verb_call *call)
+{
+    const struct json *j = &call->answer;
+    char keyspace[256], path[320];
+    u32 count = 0, example = 0;
+
+    if (call->json || call->dry_run || !url_put(keyspace, sizeof keyspace, call->words[0])) return;
+    snprintf(path, sizeof path, "/v1/groups?keyspace=%s", keyspace);
+    if (!call_get(call, path)) return;
+    u32 groups = json_get(j, 0, "groups");
+    for (u32 g = json_each(j, groups, 0); g; g = json_each(j, groups, g)) {
+        u64 node = json_get_u64(j, g, "pinned-node");
+        if (node && !has_member(j, g, node) && !count++) example = g;
+    }
+    if (!count) return;
+    u32 member = json_each(j, json_get(j, example, "members"), 0);
+    fprintf(stderr,
+            "quorate ks pin: a pin moves no replica, and %u group%s no replica on the pinned node; "
+            "to move one: quorate group move %lu from=%lu to=%lu\n",
+            count, count == 1 ? " has" : "s have", json_get_u64(j, example, "id"),
+            json_get_u64(j, member, "node"), json_get_u64(j, example, "pinned-node"));
+}
+
 int pin_directory(struct verb_call *call)
 {
     const char *prefix = call->words[1];

@@ -275,6 +275,22 @@ def a_directory_of_keys_is_pinned(directory):
         expect(code == 1 and "partitions=range" in said, f"a directory of slots: {said}")
 
 
+def a_pin_names_the_move_that_it_needs(directory):
+    with start(os.path.join(directory, "pin-move")) as cluster:
+        one = cluster.node(1)
+        make_keyspace(one, "single", "replicas=1", "--accept-risk")
+
+        def group():
+            return asked("group", "list", "single", node=one)["groups"][0]
+        other = group()["members"][0]["node"] % 3 + 1
+        code, _, said = quorate("ks", "pin", "single", f"node={other}", node=one)
+        expect(code == 0 and "a pin moves no replica" in said, said)
+        remedy = said.rpartition(": quorate ")[2].split()
+        wait_until(lambda: quorate(*remedy, node=one)[0] == 0, f"{remedy} is accepted", every=0.2)
+        wait_until(lambda: group()["leader-node"] == other, "the pinned node leads", every=0.2)
+        expect(not quorate("ks", "pin", "single", f"node={other}", node=one)[2], "a needless warning")
+
+
 def a_node_joins_and_another_is_drained_and_removed(directory):
     with start(os.path.join(directory, "grow")) as cluster:
         one = cluster.node(1)
@@ -459,6 +475,7 @@ CASES = [
     ("leadership moves on request", leadership_moves_on_request),
     ("a range of keys splits, moves and merges", a_range_of_keys_splits_moves_and_merges),
     ("a directory of keys is pinned", a_directory_of_keys_is_pinned),
+    ("a pin without a replica names the move that it needs", a_pin_names_the_move_that_it_needs),
     ("a node joins, another is drained and removed, nothing is lost", a_node_joins_and_another_is_drained_and_removed),
     ("founders are replaced like others, and their racks count", founders_are_replaced_like_others),
     ("a node that stays away is replaced, one that comes back is not", a_node_that_stays_away_is_replaced),
