@@ -59,6 +59,8 @@ static void read_limits(struct node *n, double *v)
     } rows[] = {{LIMIT_CLIENT_CONNECTIONS, SERIES_CONNECTIONS, SERIES_CONNECTIONS_LIMIT},
                 {LIMIT_MEMORY_TABLES, SERIES_MEMORY, SERIES_MEMORY_LIMIT},
                 {LIMIT_MEMORY_INDEXES, SERIES_INDEX_MEMORY, SERIES_INDEX_MEMORY_LIMIT}};
+    static const enum limit_id quotas[] = {LIMIT_KEYSPACE_REQUESTS, LIMIT_KEYSPACE_CONNECTIONS,
+                                           LIMIT_USER_REQUESTS, LIMIT_USER_CONNECTIONS};
     struct limits_now limits;
 
     node_limits(n, &limits);
@@ -66,6 +68,9 @@ static void read_limits(struct node *n, double *v)
         v[rows[i].use] = (double)limits.at[rows[i].limit].use;
         v[rows[i].value] = (double)limits.at[rows[i].limit].value;
     }
+    /* A quota refuses a request before any gateway counts it. */
+    for (size_t i = 0; i < ARRAY_LEN(quotas); i++)
+        v[SERIES_REFUSALS] += (double)limits.at[quotas[i]].reached;
     if (limits.at[LIMIT_NODE_FILES].value)
         v[SERIES_OPEN_FILES] = (double)limits.at[LIMIT_NODE_FILES].use;
 }

@@ -29,7 +29,7 @@ LONG = bool(os.environ.get("LONG"))
 FLOORS = {"read-latency": 10e3, "write-latency": 20e3, "log-write-latency": 20e3,
           "replication-lag": 2e6, "refusals": 1, "conflicts": 10, "produce-latency": 20e3,
           "s3-latency": 50e3}
-LOG_WRITES, LOG_WRITE_LATENCY = 9, 10
+REFUSALS, LOG_WRITES, LOG_WRITE_LATENCY = 7, 9, 10
 PRODUCES, PRODUCE_LATENCY, S3_REQUESTS, S3_LATENCY = 37, 38, 39, 40
 DISK, MEMORY, HINTS, GIB = 29, 24, 33, 1 << 30
 
@@ -105,6 +105,20 @@ def slowdown_raises_an_event(directory):
             wait_for(lambda: slow.metric('anomaly{series="log-write-latency"}') == 1, "the metric")
         delay(0)
         wait_for(lambda: count_events("ends") > ended, "the anomaly ends")
+
+
+def quota_refusals_raise_an_anomaly(directory):
+    with started(secured(directory, "refusals", FAST, nodes=1)) as cluster:
+        node = cluster.node(1)
+        cluster.make_keyspace("small", "replicas=1", "max-requests=10")
+        node.kill9()
+        write_samples(node, FINE, 0.2, 60, lambda _: {REFUSALS: 0})
+        restart(node)
+        with connect(node, "small") as client:
+            def is_noticed():
+                client.pipeline([("GET", "k")] * 200)
+                return node.metric('anomaly{series="refusals"}')
+            wait_until(is_noticed, "the anomaly begins")
 
 
 def ten_simulated_minutes_are_quiet(_):
@@ -213,6 +227,7 @@ def slowdown_of_kafka_and_s3(directory):
 
 CASES = [
     ("anomalies: a quiet cluster raises none, a slow disk one", slowdown_raises_an_event),
+    ("anomalies: refusals by a quota raise one", quota_refusals_raise_an_anomaly),
     ("anomalies: ten simulated quiet minutes raise none", ten_simulated_minutes_are_quiet),
     ("forecast: growth, no trend and too little history", forecasts),
     ("forecast: a growing backlog of hints", forecast_of_hints),
