@@ -20,6 +20,22 @@ interface Resource {
   "seconds-max"?: number;
 }
 
+interface Recommendation {
+  "recommended-nodes": number;
+  nodes: number;
+  reason: string;
+  state: string;
+  target: number;
+  "lead-seconds": number;
+  load?: number;
+  "predicted-peak"?: number;
+}
+
+interface Answer {
+  resources: Resource[];
+  cluster?: Recommendation;
+}
+
 function span(seconds: number): string {
   if (seconds < 2 * DAY) return ms(seconds * 1000);
   return seconds > 365 * DAY ? "over a year" : `${Math.round(seconds / DAY)} days`;
@@ -50,11 +66,23 @@ function Rows({ node, resources }: { node: Node; resources?: Resource[] }): JSX.
   );
 }
 
+function Recommended({ of }: { of?: Recommendation }): JSX.Element | null {
+  if (!of) return null;
+  const percent = (load?: number): string => (load === undefined ? "unknown" : `${Math.round(load)}%`);
+  return (
+    <p>
+      <strong>Recommended nodes: {of["recommended-nodes"]}</strong> (now {of.nodes}; reason: {of.reason}).
+      The cluster's CPU load, in percent of one node, is {percent(of.load)}. The predicted peak of the next {span(of["lead-seconds"])} is {percent(of["predicted-peak"])},
+      and the target is {of.target}% for each node.{of.state !== "ok" && ` No node should be removed: ${of.state}.`}
+    </p>
+  );
+}
+
 export function Forecast({ nodes }: { nodes: Node[] }): JSX.Element {
   const polled = usePolled(nodes.map((n) => `${n.id} ${n.answers}`).join(), async () => {
-    const found = new Map<number, Resource[]>();
+    const found = new Map<number, Answer>();
     for (const n of nodes.filter((n) => n.answers)) {
-      await getOf<{ resources: Resource[] }>(n.id, "/v1/forecast").then((f) => found.set(n.id, f.resources), () => undefined);
+      await getOf<Answer>(n.id, "/v1/forecast").then((f) => found.set(n.id, f), () => undefined);
     }
     return found;
   }, 10_000);
@@ -62,10 +90,13 @@ export function Forecast({ nodes }: { nodes: Node[] }): JSX.Element {
     <section aria-label="Capacity forecast">
       <h2>Capacity forecast <small>from the trend of the last week; a node needs six hours of history</small></h2>
       <Loaded polled={polled} what="the forecast">{(found) => (
-        <div class="scroll"><table>
-          <thead><tr><th>node</th><th>resource</th><th>time to limit</th><th class="n">growth per day</th><th class="n">used</th><th class="n">limit</th><th class="wide" /></tr></thead>
-          <tbody>{nodes.map((n) => <Rows key={n.id} node={n} resources={found.get(n.id)} />)}</tbody>
-        </table></div>
+        <>
+          <Recommended of={[...found.values()].find((f) => f.cluster)?.cluster} />
+          <div class="scroll"><table>
+            <thead><tr><th>node</th><th>resource</th><th>time to limit</th><th class="n">growth per day</th><th class="n">used</th><th class="n">limit</th><th class="wide" /></tr></thead>
+            <tbody>{nodes.map((n) => <Rows key={n.id} node={n} resources={found.get(n.id)?.resources} />)}</tbody>
+          </table></div>
+        </>
       )}</Loaded>
     </section>
   );

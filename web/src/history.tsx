@@ -22,7 +22,7 @@ const DASHBOARDS = new Map<string, Record<string, string>>([
     requests: "Requests", cpu: "Processor", "read-latency": "Mean read time", "write-latency": "Mean write time", "log-write-latency": "Mean log write time",
     "replication-lag": "Replication lag", refusals: "Refused requests", conflicts: "Conflicts",
   }],
-  ["requests", { reads: "Reads", writes: "Writes", "read-p99": "Read time, 99th percentile", "write-p99": "Write time, 99th percentile", connections: "Connections" }],
+  ["requests", { reads: "Reads", writes: "Writes", "read-p99": "Read time, 99th percentile", "write-p99": "Write time, 99th percentile", connections: "Connections", "cluster-load": "CPU load of the cluster" }],
   ["network", { "client-input": "From clients", "client-output": "To clients", "peer-input": "From other nodes", "bulk-output": "Snapshots and fragments sent" }],
   ["storage", {
     disk: "Disk used", data: "Size of replicas", log: "Size of the log", "log-output": "Bytes written to the log", "log-writes": "Log writes",

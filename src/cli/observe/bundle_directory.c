@@ -49,9 +49,10 @@ static u64 put_entry(const char *dir, const char *name, struct buf *out)
 static bool put_directory(struct env *env, const char *dir, const struct identity *id,
                           struct buf *out)
 {
-    static const char *const names[] = {
-        "identity", "boot", "members", "replicas", "map", "promise", "witness",  "reserve",
-        "secret",   "keys", "events",  "metrics",  "wal", "store",   "segments", "chunks"};
+    static const char *const names[] = {"identity", "boot",    "members",   "replicas", "map",
+                                        "promise",  "witness", "reserve",   "secret",   "keys",
+                                        "events",   "metrics", "metrics.2", "wal",      "store",
+                                        "segments", "chunks"};
     u64 free_bytes, all_bytes, files = 0;
 
     env->ops->disk_space(env, &free_bytes, &all_bytes);

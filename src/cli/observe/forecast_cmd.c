@@ -1,4 +1,5 @@
-/* `quorate forecast`: when the resources of each node will reach their limits. */
+/* `quorate forecast`: when the resources of each node will reach their limits, and how many
+ * nodes the cluster needs. */
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
 #include "cli/observe/fetch.h"
@@ -143,6 +144,50 @@ static void put_node(struct buf *out, const struct survey *s, const struct json 
     buf_append_u8(out, '}');
 }
 
+static struct series_text load_text(const struct json *j, u32 cluster, const char *name)
+{
+    double load = member(j, cluster, name);
+
+    return isnan(load) ? (struct series_text){"unknown"} : series_format(SERIES_PERCENT, load);
+}
+
+static void print_recommendation(const struct json *j, u32 cluster)
+{
+    str state = json_get_str(j, cluster, "state");
+    double target = member(j, cluster, "target");
+
+    printf("\nRecommended nodes: %lu (now %lu; reason: %.*s)\n",
+           json_get_u64(j, cluster, "recommended-nodes"), json_get_u64(j, cluster, "nodes"),
+           STR_ARG(json_get_str(j, cluster, "reason")));
+    printf("CPU load of the cluster, in percent of one node: now %s; peak of the last %s: %s; "
+           "predicted peak: %s; target for each node: %.0f%%\n",
+           load_text(j, cluster, "load").at, span(json_get_u64(j, cluster, "lead-seconds")).at,
+           load_text(j, cluster, "recent-peak").at, load_text(j, cluster, "predicted-peak").at,
+           target);
+    if (!str_equal(state, STR("ok"))) printf("No node should be removed: %.*s\n", STR_ARG(state));
+    if (member(j, cluster, "busiest-node-peak") > target)
+        printf("The busiest node reached %.0f%%. Further nodes relieve it only if its load is in "
+               "several partitions.\n",
+               member(j, cluster, "busiest-node-peak"));
+}
+
+/* The recommendation is that of the node named by --node. An earlier release has none. */
+static void finish_output(struct verb_call *call, struct buf *json)
+{
+    struct fetch_source named = {.named = &call->place};
+    struct http_answer a;
+    bool has_answer = fetch_document(&named, "/v1/forecast", &call->answer, &a);
+    u32 cluster = has_answer ? json_get(&call->answer, 0, "cluster") : 0;
+
+    if (!call->json) {
+        if (cluster) print_recommendation(&call->answer, cluster);
+        return;
+    }
+    buf_append_text(json, cluster ? "],\"cluster\":" : "]");
+    if (cluster) json_copy(&call->answer, cluster, json, NULL, NULL);
+    printf("%.*s}\n", STR_ARG(buf_str(json)));
+}
+
 static void print_forecasts(struct verb_call *call, const struct survey *s)
 {
     static const char *const headers[] = {
@@ -172,10 +217,8 @@ static void print_forecasts(struct verb_call *call, const struct survey *s)
             fprintf(stderr, "quorate forecast: node %lu is left out: %s\n", node, a.problem);
         }
     }
-    if (call->json)
-        printf("%.*s]}\n", STR_ARG(buf_str(&out)));
-    else
-        table_print(&t, "", stdout);
+    if (!call->json) table_print(&t, "", stdout);
+    finish_output(call, &out);
     buf_done(&out);
 }
 
@@ -199,7 +242,8 @@ const struct noun forecast_noun = {
     "forecast",
     "Estimate when each node's disk, memory and connections will reach their limits, from the "
     "trend of the last week.\n"
-    "A node needs six hours of metric history.",
+    "A node needs six hours of metric history.\n"
+    "Also recommend a number of nodes, from the data and the daily cycle of the CPU load.",
     verbs, ARRAY_LEN(verbs),
     "  quorate forecast\n"
     "  quorate forecast --json\n"};

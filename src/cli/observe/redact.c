@@ -29,7 +29,7 @@ static const struct {
     {"config", "version name from"},
     {"limits", "name unit owner change what"},
     {"hot-keys", "keyspace"},
-    {"forecast", "resource unit state"},
+    {"forecast", "resource unit state reason"},
     {"history-fine", "name unit"},
     {"history-coarse", "name unit"},
     {"logs", "level"},

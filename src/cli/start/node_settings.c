@@ -6,6 +6,7 @@
 #include "cli/common/commands.h"
 #include "cli/start/listener_settings.h"
 #include "cli/start/jwt_settings.h"
+#include "cli/start/processors.h"
 #include "cli/start/secret_file.h"
 #include "cli/common/values.h"
 #include "server/self/address.h"
@@ -398,6 +399,7 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
     if (settings_is_set(s, SET_CHECKPOINT_EVERY))
         c->checkpoint_every = settings_duration(s, SET_CHECKPOINT_EVERY);
     c->history_interval = settings_duration(s, SET_HISTORY_INTERVAL);
+    c->processors = processors_share();
     c->debug_commands = settings_switch(s, SET_DEBUG_COMMANDS);
     c->pid = (u64)getpid();
     c->version = QUORATE_VERSION;

@@ -1,18 +1,21 @@
 #include "cli/start/processors.h"
 
+#include <math.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
 
 #define GROUPS "/sys/fs/cgroup"
 
-u32 processors_of_quota(const char *cpu_max)
+static double share_of_quota(const char *cpu_max)
 {
     u64 quota, period;
 
     if (sscanf(cpu_max, "%lu %lu", &quota, &period) != 2 || !period) return UINT32_MAX;
-    return (u32)u64_min(u64_max(quota / period, 1), UINT32_MAX);
+    return fmin((double)quota / (double)period, UINT32_MAX);
 }
+
+u32 processors_of_quota(const char *cpu_max) { return (u32)fmax(share_of_quota(cpu_max), 1); }
 
 static bool read_line(const char *path, char *out, size_t size)
 {
@@ -24,7 +27,7 @@ static bool read_line(const char *path, char *out, size_t size)
 }
 
 /* In a container its own group is the root of what it sees. */
-static u32 quota_of_group(void)
+static double quota_of_group(void)
 {
     char line[512], path[sizeof line + 64], quota[64];
     FILE *f = fopen("/proc/self/cgroup", "re");
@@ -38,13 +41,15 @@ static u32 quota_of_group(void)
     if (f) fclose(f);
     bool found = read_line(path, quota, sizeof quota) ||
                  read_line(GROUPS "/cpu.max", quota, sizeof quota);
-    return found ? processors_of_quota(quota) : UINT32_MAX;
+    return found ? share_of_quota(quota) : UINT32_MAX;
 }
 
-u32 processors_allowed(void)
+double processors_share(void)
 {
     cpu_set_t set;
     u32 count = sched_getaffinity(0, sizeof set, &set) ? 1 : (u32)CPU_COUNT(&set);
 
-    return (u32)u64_min(count, quota_of_group());
+    return fmin(count, quota_of_group());
 }
+
+u32 processors_allowed(void) { return (u32)fmax(processors_share(), 1); }

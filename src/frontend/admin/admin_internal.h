@@ -94,6 +94,7 @@ struct admin_door {
     struct chaos_lease chaos; /* chaos.c */
     struct page_survey *survey; /* page_survey.c; NULL: nobody has asked yet */
     struct verdict *verdict;    /* verdict.c; likewise */
+    struct sizing_round *sizing; /* sizing_round.c; NULL: no round is under way */
 };
 
 struct admin_reply {

@@ -6,6 +6,7 @@
 #include "frontend/admin/buckets.h"
 #include "frontend/admin/page_relay.h"
 #include "frontend/admin/page_session.h"
+#include "frontend/admin/sizing_round.h"
 #include "frontend/admin/verdict.h"
 #include "server/self/limits.h"
 
@@ -53,6 +54,7 @@ void admin_door_free(void *door)
     page_survey_free(d);
     page_sessions_free(d);
     verdict_free(d);
+    sizing_round_free(d);
     if (d->listening) d->env->ops->unlisten(d->env, &d->listener);
     mem_free(d);
 }
@@ -75,6 +77,7 @@ bool admin_door_turn(void *door)
 
     page_peers_turn(d);
     verdict_turn(d);
+    sizing_round_turn(d);
     page_survey_turn(d);
     admin_wait_look(d); /* what it asks other nodes leaves with this turn */
     return false;

@@ -56,10 +56,13 @@ void admin_get_history(struct admin_request *r)
 
 void admin_get_forecast(struct admin_request *r)
 {
+    const struct series_recorder *series = node_series(r->door->node);
     struct buf *out = &r->reply->body;
 
     r->reply->type = "application/json";
     buf_printf(out, "{\"node\":%u", r->door->self->config.self);
-    forecast_put_json(&node_series(r->door->node)->forecast, out);
+    forecast_put_json(&series->forecast, out);
+    sizing_report_put_json(&series->report, out);
+    sizing_put_json(&series->sizing, out);
     buf_append_text(out, "}\n");
 }

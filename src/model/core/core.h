@@ -76,6 +76,8 @@ enum core_cluster_setting {
     CORE_CHUNK_GROUPS,     /* of a new pool */
     CORE_DROP,             /* enum core_drop: hidden.h */
     CORE_DROP_GRACE_S,     /* a dropped keyspace is kept so long */
+    CORE_FORECAST_TARGET,  /* percent of a node's CPU capacity: server/series/sizing.h */
+    CORE_FORECAST_LEAD_S,  /* a node is recommended so long before it is needed */
     CORE_CLUSTER_SETTINGS
 };
 

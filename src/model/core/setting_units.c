@@ -38,6 +38,7 @@ static const struct {
     {"replace-after", to_seconds},
     {"garbage-delay", to_seconds},
     {"drop-grace", to_seconds},
+    {"forecast-lead", to_seconds},
     {"scrub-interval", to_seconds},
     {"clock-bound", to_ms},
     {"history", to_time},

@@ -60,6 +60,8 @@ static const struct setting cluster_settings[CORE_CLUSTER_SETTINGS] = {
     [CORE_CHUNK_GROUPS] = {"chunk-groups", 4, CORE_HASH_PARTS_MAX, 256, NULL, false, false, false, 3, false},
     [CORE_DROP] = {"drop", 0, CORE_DROP_KEEP, CORE_DROP_UNSET, drop_words, false, false, false, 4, false},
     [CORE_DROP_GRACE_S] = {"drop-grace", 1, 366 * 86400, 86400, NULL, false, false, false, 4, false},
+    [CORE_FORECAST_TARGET] = {"forecast-target", 1, 100, 60, NULL, false, false, false, 4, false},
+    [CORE_FORECAST_LEAD_S] = {"forecast-lead", 1, 12 * 3600, 3600, NULL, false, false, false, 4, false},
 };
 
 static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {

@@ -36,6 +36,14 @@ static void read_chunk_disks(const struct node *n, double *v)
     v[SERIES_CHUNK_DISK_LIMIT] = (double)total.bytes;
 }
 
+static double fragment_bytes(const struct node *n)
+{
+    struct objects_status status = {};
+
+    if (n->objects) objects_status(n->objects, &status);
+    return (double)status.bytes;
+}
+
 static void read_replicas(const struct node *n, double *v)
 {
     v[SERIES_REPLICAS] = v[SERIES_LEADERS] = v[SERIES_DATA] = 0;
@@ -82,6 +90,7 @@ static void read_process(struct env *env, double *v)
     if (!env->ops->cpu_us) return; /* a simulated node has no process */
     env->ops->cpu_us(env, &user_us, &system_us);
     v[SERIES_CPU] = (double)(user_us + system_us) / 1e4; /* its rate is in percent */
+    v[SERIES_LOAD] = (double)env->ops->busy_us(env) / 1e4;
     v[SERIES_RESIDENT_MEMORY] = (double)heap_resident();
 }
 
@@ -93,7 +102,9 @@ void node_sample_series(struct node *n)
     struct series_reading r = {.at = n->self.now,
                                .log_writes = log->writes,
                                .produces = n->latencies.produces,
-                               .s3_requests = n->latencies.s3_requests};
+                               .s3_requests = n->latencies.s3_requests,
+                               .processors = n->self.config.processors,
+                               .fragment_bytes = fragment_bytes(n)};
     for (u32 id = 0; id < SERIES_COUNT; id++) r.values[id] = NAN;
     latencies_total(&n->latencies, &r.reads, &r.writes);
     r.values[SERIES_LOG_OUTPUT] = (double)log->bytes;
@@ -107,4 +118,4 @@ void node_sample_series(struct node *n)
     series_recorder_add(&n->series, &r, node_time_us(n) / 1000);
 }
 
-const struct series_recorder *node_series(const struct node *n) { return &n->series; }
+struct series_recorder *node_series(struct node *n) { return &n->series; }

@@ -6,4 +6,4 @@ struct series_recorder;
 
 /* Records a sample if one is due. */
 void node_sample_series(struct node *n);
-const struct series_recorder *node_series(const struct node *n);
+struct series_recorder *node_series(struct node *n);

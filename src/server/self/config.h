@@ -154,6 +154,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     nanos request_timeout;   /* a command's time before NOQUORUM or UNKNOWN: 1.5 s */
     u32 hot_key_reads;       /* per second; from this rate on, replicas serve a key. 0: never */
     nanos history_interval;  /* between samples of the metric history: 10 s */
+    double processors;       /* that the process may keep busy; 0: unknown */
     bool has_no_history;     /* in most seeds of the simulator */
     struct secrets secret;   /* given for a directory that has none; generation 0: not given */
     struct join_token token; /* shown by who joins and has no secret */

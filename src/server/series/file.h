@@ -1,12 +1,9 @@
-/* Reads and writes the file `metrics`. Nothing depends on the file: damage costs the samples in it,
- * and a failed write is tried again later. Writes are not synced, so that they never delay the log.
- */
+/* Reads and writes the files of the metric history. Damage costs only the samples in them, and a
+ * failed write is tried again later. Writes are not synced, so that they never delay the log. */
 #pragma once
 
 #include "runtime/env/env.h"
 #include "server/series/history.h"
-
-#define SERIES_FILE "metrics"
 
 /* Blocks. Adds all that can be read. */
 void series_file_load(struct env *env, struct series_history *h);
@@ -20,7 +17,7 @@ struct series_writer {
     /* The job owns these while it runs. */
     bool is_running;
     struct env_job job;
-    struct buf records; /* each is an offset:u64 and a record */
+    struct buf records[SERIES_FILES]; /* each is an offset:u64 and a record */
     u64 saving[SERIES_RESOLUTIONS];
 };
 

@@ -62,6 +62,14 @@ static bool is_measured(const struct forecast *f, u32 i)
 static bool has_history(const struct trend *t) { return t->points >= FORECAST_HOURS_MIN; }
 static bool is_growing(const struct trend *t) { return has_history(t) && t->low > 0; }
 
+double forecast_growth_per_hour(const struct forecast *f, enum series_id used)
+{
+    for (u32 i = 0; i < FORECAST_RESOURCES; i++)
+        if (resources[i].used == used && is_growing(&f->resources[i].trend))
+            return f->resources[i].trend.slope;
+    return 0;
+}
+
 static u64 seconds_at(const struct forecast *f, u32 i, double growth_per_hour)
 {
     return forecast_seconds(f->resources[i].used, f->resources[i].limit, growth_per_hour);

@@ -22,5 +22,8 @@ void forecast_update(struct forecast *f, const struct series_history *h,
 void forecast_put_metrics(const struct forecast *f, struct buf *out);
 void forecast_put_json(const struct forecast *f, struct buf *out); /* members, each after a comma */
 
+/* Of the resource whose use is the series `used`; 0 without a rising trend. */
+double forecast_growth_per_hour(const struct forecast *f, enum series_id used);
+
 /* For a growth above 0; at most a century. */
 u64 forecast_seconds(double used, double limit, double growth_per_hour);

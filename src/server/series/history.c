@@ -21,7 +21,8 @@ enum { STEP_BACK_MS = 60000 }; /* a smaller correction of the clock hides no sam
 #define INTEGER_MAX ((u64)1 << 53) /* readers of JSON lose larger ones */
 #define VALUE_MAX   0x1p62F
 
-_Static_assert((u32)SERIES_CHUNK_DISK == RECORD_VALUES, "a record holds the earlier series");
+static_assert((u32)SERIES_CHUNK_DISK == RECORD_VALUES, "the first file holds the earlier series");
+static_assert(SERIES_COUNT <= SERIES_FILES * RECORD_VALUES, "each series has a place in a file");
 
 /* Pages that no sample has reached take no memory. */
 void series_history_init(struct series_history *h)
@@ -110,19 +111,26 @@ static u32 checksum(const u8 *record)
     return crc32c(record + FORMAT_AT, SERIES_RECORD_BYTES - FORMAT_AT);
 }
 
-u64 series_record_encode(const struct series_sample *s, enum series_resolution resolution,
+u64 series_record_encode(const struct series_sample *s, enum series_resolution resolution, u32 file,
                          u8 out[SERIES_RECORD_BYTES])
 {
+    float values[RECORD_VALUES];
+
+    for (u32 i = 0, id = file * RECORD_VALUES; i < RECORD_VALUES; i++, id++)
+        values[i] = id < SERIES_COUNT ? s->values[id] : NAN;
     put_u32(out + FORMAT_AT, FORMAT);
     put_u64(out + NUMBER_AT, s->number);
     put_u64(out + TIME_AT, s->at_ms);
-    mem_copy(out + VALUES_AT, s->values, RECORD_VALUES * sizeof(float));
+    mem_copy(out + VALUES_AT, values, sizeof values);
     put_u32(out, checksum(out));
     return slot_of(resolution, s->number) * SERIES_RECORD_BYTES;
 }
 
-void series_history_load(struct series_history *h, u64 offset, str piece)
+void series_history_load(struct series_history *h, u32 file, u64 offset, str piece)
 {
+    size_t first = (size_t)file * RECORD_VALUES;
+
+    assert(file < SERIES_FILES);
     assert(offset % SERIES_RECORD_BYTES == 0);
     for (size_t at = 0; at + SERIES_RECORD_BYTES <= piece.len; at += SERIES_RECORD_BYTES) {
         const u8 *record = piece.at + at;
@@ -134,8 +142,11 @@ void series_history_load(struct series_history *h, u64 offset, str piece)
         if (get_u32(record + FORMAT_AT) != FORMAT || get_u32(record) != checksum(record)) continue;
         if (!s.number || s.number >= INTEGER_MAX || s.at_ms >= INTEGER_MAX) continue;
         if (slot_of(resolution, s.number) != slot) continue;
-        mem_copy(s.values, record + VALUES_AT, RECORD_VALUES * sizeof(float));
-        for (u32 id = RECORD_VALUES; id < SERIES_COUNT; id++) s.values[id] = NAN;
+        const struct series_sample *known = &h->slots[slot];
+        if (file && (known->number != s.number || known->at_ms != s.at_ms)) continue;
+        for (u32 id = 0; id < SERIES_COUNT; id++) s.values[id] = file ? known->values[id] : NAN;
+        mem_copy(s.values + first, record + VALUES_AT,
+                 u64_min(SERIES_COUNT - first, RECORD_VALUES) * sizeof(float));
         store(h, resolution, s);
     }
 }

@@ -1,5 +1,5 @@
-/* A node's metric history: two rings of samples, and their records in the file `metrics`
- * (docs/formats/metrics.md). This file does no I/O. */
+/* A node's metric history: two rings of samples, and their records in the files
+ * of docs/formats/metrics.md. This file does no I/O. */
 #pragma once
 
 #include "base/buf.h"
@@ -9,6 +9,7 @@ enum {
     SERIES_RING_SAMPLES = 8640, /* a day of fine samples, or 60 days of coarse ones */
     SERIES_FINE_PER_COARSE = 60,
     SERIES_RECORD_BYTES = 192,
+    SERIES_FILES = 2, /* a sample has a record in each */
 };
 
 enum series_resolution { SERIES_FINE, SERIES_COARSE, SERIES_RESOLUTIONS };
@@ -41,11 +42,11 @@ u64 series_history_first(const struct series_history *h, enum series_resolution 
                          u64 count);
 
 /* Returns the record's offset in the file. */
-u64 series_record_encode(const struct series_sample *s, enum series_resolution resolution,
+u64 series_record_encode(const struct series_sample *s, enum series_resolution resolution, u32 file,
                          u8 out[SERIES_RECORD_BYTES]);
 /* Takes the valid records of a piece of the file, and skips all others. `offset` is a multiple of
- * SERIES_RECORD_BYTES. */
-void series_history_load(struct series_history *h, u64 offset, str piece);
+ * SERIES_RECORD_BYTES. File 0 has the samples, and a later file only adds values to them. */
+void series_history_load(struct series_history *h, u32 file, u64 offset, str piece);
 
 struct series_query {
     enum series_resolution resolution;

@@ -19,7 +19,7 @@ static u8 *file_of(const struct series_history *h)
 
     for (enum series_resolution r = 0; r < SERIES_RESOLUTIONS; r++)
         for (u64 n = series_history_first(h, r, SERIES_RING_SAMPLES); n <= h->newest[r]; n++) {
-            u64 offset = series_record_encode(series_history_at(h, r, n), r, record);
+            u64 offset = series_record_encode(series_history_at(h, r, n), r, 0, record);
             mem_copy(file + offset, record, sizeof record);
         }
     return file;
@@ -29,7 +29,7 @@ static void reload(struct series_history *h, u8 *file)
 {
     series_history_done(h);
     series_history_init(h);
-    series_history_load(h, 0, str_from(file, SERIES_FILE_BYTES));
+    series_history_load(h, 0, 0, str_from(file, SERIES_FILE_BYTES));
     mem_free(file);
 }
 
@@ -57,9 +57,9 @@ TEST(history, any_flipped_byte_costs_one_sample)
     for (u32 at = 0; at < SERIES_RECORD_BYTES; at++) {
         u8 record[SERIES_RECORD_BYTES];
         struct series_sample s = {.number = 7, .at_ms = 1};
-        u64 offset = series_record_encode(&s, SERIES_FINE, record);
+        u64 offset = series_record_encode(&s, SERIES_FINE, 0, record);
         record[at] ^= 0x10;
-        series_history_load(&h, offset, str_from(record, sizeof record));
+        series_history_load(&h, 0, offset, str_from(record, sizeof record));
         CHECK_EQ(h.newest[SERIES_FINE], 0);
     }
     add(&h, 3);
@@ -77,12 +77,47 @@ TEST(history, a_record_in_the_wrong_place_is_skipped)
     u8 record[SERIES_RECORD_BYTES];
 
     series_history_init(&h);
-    series_record_encode(&(struct series_sample){.number = 7}, SERIES_FINE, record);
-    series_history_load(&h, 0, str_from(record, sizeof record));
-    series_history_load(&h, SERIES_FILE_BYTES + 12 * sizeof record,
+    series_record_encode(&(struct series_sample){.number = 7}, SERIES_FINE, 0, record);
+    series_history_load(&h, 0, 0, str_from(record, sizeof record));
+    series_history_load(&h, 0, SERIES_FILE_BYTES + 12 * sizeof record,
                         str_from(record, sizeof record));
     CHECK_EQ(h.newest[SERIES_FINE], 0);
     series_history_done(&h);
+}
+
+TEST(history, the_second_file_adds_values_only_to_the_same_sample)
+{
+    struct series_sample s = {.number = 1, .at_ms = 5, .values = {3, [SERIES_CLUSTER_LOAD] = 70}};
+    u8 records[SERIES_FILES][SERIES_RECORD_BYTES], stale[SERIES_RECORD_BYTES];
+    struct series_history h;
+
+    series_history_init(&h);
+    for (u32 i = 0; i < SERIES_FILES; i++) series_record_encode(&s, SERIES_FINE, i, records[i]);
+    s.at_ms = 4; /* an earlier release has since written another sample of this number */
+    series_record_encode(&s, SERIES_FINE, 1, stale);
+    series_history_load(&h, 1, 0, str_from(records[1], SERIES_RECORD_BYTES));
+    CHECK_EQ(h.newest[SERIES_FINE], 0);
+    series_history_load(&h, 0, 0, str_from(records[0], SERIES_RECORD_BYTES));
+    series_history_load(&h, 1, 0, str_from(stale, SERIES_RECORD_BYTES));
+    const float *values = series_history_at(&h, SERIES_FINE, 1)->values;
+    CHECK(isnan(values[SERIES_CLUSTER_LOAD]));
+    series_history_load(&h, 1, 0, str_from(records[1], SERIES_RECORD_BYTES));
+    CHECK(values[SERIES_REQUESTS] == 3 && values[SERIES_CLUSTER_LOAD] == 70);
+    series_history_done(&h);
+}
+
+TEST(history, the_load_is_that_of_the_main_loop_or_of_all_processors)
+{
+    struct series_reading before = {0}, now = {.at = NANOS_SEC, .processors = 8};
+    float values[SERIES_COUNT];
+
+    now.values[SERIES_LOAD] = 40;
+    now.values[SERIES_CPU] = 45;
+    series_derive(&before, &now, values);
+    CHECK(values[SERIES_LOAD] == 40);
+    now.processors = 0.5;
+    series_derive(&before, &now, values);
+    CHECK(values[SERIES_LOAD] == 90);
 }
 
 TEST(history, a_coarse_sample_combines_each_series_by_its_kind_across_a_restart)
@@ -166,6 +201,8 @@ TEST(history, a_sample_has_the_rates_and_latencies_of_its_interval)
 TEST_MAIN(RUN(history, a_full_ring_drops_its_oldest_samples_and_is_read_back),
           RUN(history, any_flipped_byte_costs_one_sample),
           RUN(history, a_record_in_the_wrong_place_is_skipped),
+          RUN(history, the_second_file_adds_values_only_to_the_same_sample),
+          RUN(history, the_load_is_that_of_the_main_loop_or_of_all_processors),
           RUN(history, a_coarse_sample_combines_each_series_by_its_kind_across_a_restart),
           RUN(history, a_long_answer_comes_in_pages),
           RUN(history, samples_of_a_clock_that_ran_ahead_are_not_recent),

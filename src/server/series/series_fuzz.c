@@ -16,7 +16,8 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t bytes)
     for (size_t at = 0; at + SERIES_RECORD_BYTES <= bytes; at += SERIES_RECORD_BYTES)
         put_u32(file + at, crc32c(file + at + 4, SERIES_RECORD_BYTES - 4));
     series_history_init(&h);
-    series_history_load(&h, 0, str_from(file, bytes));
+    series_history_load(&h, 0, 0, str_from(file, bytes));
+    series_history_load(&h, 1, 0, str_from(file, bytes));
     series_history_add(&h, 1, values);
     buf_append_text(&out, "{\"node\":1");
     series_history_put_json(&h, &(struct series_query){.values_max = 1000}, &out);

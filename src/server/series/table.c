@@ -55,6 +55,8 @@ const struct series_info series_table[SERIES_COUNT] = {
     ROW(HINTS_LIMIT, "hints-limit", BYTES, LEVEL),
     ROW(CHUNK_DISK, "chunk-disk", BYTES, LEVEL),
     ROW(CHUNK_DISK_LIMIT, "chunk-disk-limit", BYTES, LEVEL),
+    ROW(LOAD, "load", PERCENT, RATE),
+    ROW(CLUSTER_LOAD, "cluster-load", PERCENT, MEAN),
 };
 
 const char *const series_unit_names[SERIES_UNITS] = {
@@ -120,6 +122,10 @@ void series_derive(const struct series_reading *before, const struct series_read
         if (series_table[id].kind == SERIES_RATE && increase >= 0)
             out[id] = (float)(increase / seconds);
     }
+    /* The counter of the load is the main event loop's, which can use one processor. A node with
+     * few processors runs out of them sooner. */
+    if (now->processors > 0)
+        out[SERIES_LOAD] = fmaxf(out[SERIES_LOAD], (float)(out[SERIES_CPU] / now->processors));
     derive_timed(&before->reads, &now->reads, seconds,
                  (struct timed){SERIES_READS, SERIES_READ_LATENCY, SERIES_READ_P99}, out);
     derive_timed(&before->writes, &now->writes, seconds,

@@ -48,8 +48,10 @@ enum series_id {
     SERIES_S3_REQUESTS,
     SERIES_S3_LATENCY,
     SERIES_HINTS_LIMIT,
-    SERIES_CHUNK_DISK, /* from here on only in memory, because the records of the file are full */
+    SERIES_CHUNK_DISK, /* from here on in the second file */
     SERIES_CHUNK_DISK_LIMIT,
+    SERIES_LOAD,
+    SERIES_CLUSTER_LOAD,
     SERIES_COUNT
 };
 
@@ -67,6 +69,7 @@ enum series_unit {
 enum series_kind {
     SERIES_RATE,    /* the increase of a counter per second; their mean */
     SERIES_LATENCY, /* a mean time; their mean, weighted by the rate `events` */
+    SERIES_MEAN,    /* a gauge; their mean */
     SERIES_PEAK,    /* a gauge; their maximum */
     SERIES_LEVEL,   /* a gauge; their minimum, which removes the sawtooth of compactions */
 };
@@ -89,6 +92,8 @@ struct series_reading {
     nanos at;
     double values[SERIES_COUNT]; /* of a rate: the counter. NAN: unknown */
     struct timings reads, writes, log_writes, produces, s3_requests;
+    double processors;     /* that the process may use; 0: unknown */
+    double fragment_bytes; /* of objects, on this node */
 };
 
 /* `before` is NULL for the first reading of a boot, whose rates and latencies are unknown. */

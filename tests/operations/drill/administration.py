@@ -77,6 +77,8 @@ CLUSTER_VALUES = {
     "chunk-groups": "4 5",
     "drop": "keep",
     "drop-grace": "1 3600",
+    "forecast-target": "50",
+    "forecast-lead": "1800",
 }
 KAFKA_WORDS = {"false": "true", "true": "false", "CreateTime": "LogAppendTime"}
 KAFKA_WORDS |= {"delete": "compact,delete", "disk": "memory", "0.5": "0.25"}

@@ -22,15 +22,18 @@ def crc32c(data):
 
 
 def write_samples(node, ring, every, count, values_at):
-    """Replaces the file that docs/formats/metrics.md describes. values_at maps the seconds before
+    """Replaces the files that docs/formats/metrics.md describes. values_at maps the seconds before
     now to values by index."""
-    with open(os.path.join(node.dir, "metrics"), "wb") as file:
-        for number in range(1, count + 1):
-            ago = (count - number + 0.5) * every
-            values = [values_at(ago).get(index, float("nan")) for index in range(42)]
-            body = struct.pack("<IQQ42f", 1, number, int((time.time() - ago) * 1000), *values)
-            file.seek((2 * ((number - 1) % RING) + ring) * RECORD_BYTES)
-            file.write(struct.pack("<I", crc32c(body)) + body)
+    now = time.time()
+    for name, first in (("metrics", 0), ("metrics.2", 42)):
+        with open(os.path.join(node.dir, name), "wb") as file:
+            for number in range(1, count + 1):
+                ago = (count - number + 0.5) * every
+                known = values_at(ago)
+                values = [known.get(first + index, float("nan")) for index in range(42)]
+                body = struct.pack("<IQQ42f", 1, number, int((now - ago) * 1000), *values)
+                file.seek((2 * ((number - 1) % RING) + ring) * RECORD_BYTES)
+                file.write(struct.pack("<I", crc32c(body)) + body)
 
 
 def write_history(node, hours, values_at):

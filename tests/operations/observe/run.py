@@ -12,12 +12,14 @@ import history
 import load
 import logs
 import rebalancing
+import scaling
 import tracing
 from lib.report import in_own_directory, run_cases
 
 CASES = [
     *history.CASES,
     *detection.CASES,
+    *scaling.CASES,
     *logs.CASES,
     *bundle.CASES,
     *rebalancing.CASES,

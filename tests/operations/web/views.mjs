@@ -218,9 +218,10 @@ export const views = {
       for (const name of names) charted.add(name);
       await shoot(`history-${charts}`);
     }
-    assert.equal(charted.size, 33, "all series but the four limits");
+    assert.equal(charted.size, 34, "all series but the four limits");
     await link("Nodes").click();
     await reads(region("Capacity forecast"), /node 1\s+disk\s+too little history[^]*node 2\s+disk\s+(\d+ (days|h|min)|over a year).*\s+246 MB/);
+    await reads(region("Capacity forecast"), /Recommended nodes: \d+ \(now \d+; reason: [^]*No node should be removed/);
     await reads(region("Versions"), /^The cluster uses format level 4\.\s*$/);
     await reads(region("Cluster settings"), /moves-at-once/);
     await look("nodes");

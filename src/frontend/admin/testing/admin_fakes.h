@@ -149,7 +149,7 @@ void node_limits(struct node *n, struct limits_now *out)
 }
 struct admission *node_admission(const struct node *n) { return &fixture_of(n)->admission; }
 struct sample *node_sample(const struct node *n) { return &fixture_of(n)->sample; }
-const struct series_recorder *node_series(const struct node *n) { return &fixture_of(n)->series; }
+struct series_recorder *node_series(struct node *n) { return &fixture_of(n)->series; }
 void node_alert(struct node *n, str text, str key, str level)
 {
     bool expected = str_equal(text, STR("it went back")) && str_equal(key, STR("a b")) &&
