@@ -141,7 +141,8 @@ def documented(series: Series) -> list[str]:
         names |= {name + "*" if in_grep else name for in_grep, name in found}
     names -= {"quorate_baselines", "quorate_changes", "quorate_notify", "quorate_record",
               "quorate_relay", "quorate_relayed_at", "quorate_versions"}  # the PostgreSQL adapter's
-    names.discard("quorate_proxy_")  # tests/traffic/proxy reads the proxy's own metrics
+    # tests/traffic/proxy reads the proxy's own metrics
+    names = {name for name in names if not name.startswith("quorate_proxy_")}
     expect(len(names) > 20, f"only {names} were found")
     return [name for name in sorted(names) if not any(fnmatch(have, name) for have in series)]
 
