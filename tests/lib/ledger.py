@@ -87,10 +87,12 @@ def verify(folder: str, id: str, proof: bytes, *words: str) -> str:
 class Agent:
     """`quorate agent` beside the test; the cluster needs `extra_ports` for it."""
 
-    def __init__(self, cluster: Cluster, id: str, *words: str, place: int = 0):
+    def __init__(self, cluster: Cluster, id: str, *words: str, place: int = 0, keyspace: str = "ledger",
+                 ports: list[int] | None = None):
         self.port = 9379 + cluster.offset + place
-        self.command = [*DIE_WITH_PARENT, binary(), "agent", "--keyspace", "ledger", "--ledger", id, "--listen", f"127.0.0.1:{self.port}",
-                        "--members", ",".join(f"127.0.0.1:{n.redis_port}" for n in cluster.nodes), *cluster.command_flags, *words]
+        ports = ports or [n.redis_port for n in cluster.nodes]
+        self.command = [*DIE_WITH_PARENT, binary(), "agent", "--keyspace", keyspace, "--ledger", id, "--listen", f"127.0.0.1:{self.port}",
+                        "--members", ",".join(f"127.0.0.1:{port}" for port in ports), *cluster.command_flags, *words]
         self.start()
 
     def start(self, **env: str) -> None:

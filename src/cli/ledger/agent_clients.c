@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "model/kv/redis/command.h"
+#include "model/ledger/signed_request.h"
 #include "replica/machine/entry.h"
 #include "replica/machine/parcel.h"
 
@@ -497,15 +498,13 @@ static void blank_refused(const struct agent *a, str entries, str verdicts, stru
 
 static const struct buf *sign_and_ask(struct agent *a, str entries)
 {
-    u8 signature[LEDGER_SIGNATURE_BYTES];
     struct buf request = {0};
 
     buf_append_str(&request, digest_str(&a->keys.sign_key));
     buf_append_u64(&request, a->number);
     buf_append_u64(&request, a->number - 1);
     buf_append_str(&request, entries);
-    ledger_sign(&a->keys, buf_str(&request), signature);
-    buf_append(&request, signature, sizeof signature);
+    ledger_request_sign(&a->keys, &a->ledger, &request);
     const struct buf *replies = agent_ask(a, buf_str(&request));
     buf_done(&request);
     return replies;

@@ -7,6 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 from contracts import token_binds_everybody
+from replays import request_is_for_one_ledger
 from lib.cluster import Cluster, build_target
 from lib.ledger import FLAGS, HASTY, Agent, name, open_ledger, says, status, verify
 from lib.report import Suite, expect, run, wait_until
@@ -145,6 +146,7 @@ CASES = [
     ("four members agree, go on when one is killed, and prove it", commands_run),
     ("an agent answers as clients of Redis expect", agent_answers_as_redis_does),
     ("contracts bind every writer of a token, through a kill of the primary", lambda suite: token_binds_everybody(suite.dir)),
+    ("a signed request runs on no other ledger", lambda suite: request_is_for_one_ledger(suite.dir)),
     ("one of four lies, and clients of the agent do not notice", one_lies),
     ("whatever a member does, no answer is wrong, and the others go on", all_lies),
 ]

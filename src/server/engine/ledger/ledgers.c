@@ -3,6 +3,7 @@
 
 #include "model/ledger/backup.h"
 #include "model/ledger/copy.h"
+#include "model/ledger/signed_request.h"
 #include "server/engine/replica_set/program_order.h"
 
 #ifdef QUORATE_LIAR /* tests/engines/ledger/liar.c: a target of its own */
@@ -330,6 +331,13 @@ static const struct ledger_keys *writer_keys(struct ledgers *l)
     return &l->keys;
 }
 
+/* A node has other keys in each ledger, so it names the ledger only where the members insist. */
+static const struct digest *ledger_to_name(const struct ledgers *l)
+{
+    if (l->frames) return l->frames->config.contracts_only ? &l->frames->ledger : NULL;
+    return l->signers.contracts_only ? &l->id : NULL;
+}
+
 static void send_waiting(struct ledgers *l)
 {
     const struct ledger_keys *keys = writer_keys(l);
@@ -361,13 +369,11 @@ static void send_waiting(struct ledgers *l)
         count++;
     }
     if (count) {
-        u8 signature[LEDGER_SIGNATURE_BYTES];
         struct digest hash;
         l->number = number;
         l->sent_at = ledgers_self(l)->now;
-        ledger_sign(keys, buf_str(&text), signature);
+        ledger_request_sign(keys, ledger_to_name(l), &text);
         if (l->frames) l->frames->signatures++;
-        buf_append(&text, signature, sizeof signature);
         digest_of(buf_str(&text), &hash);
         LIST_EACH_SAFE(at, &taken)
         {

@@ -2,6 +2,7 @@
 #include "server/engine/ledger/ledgers_internal.h"
 
 #include "model/kv/redis/growth.h"
+#include "model/ledger/signed_request.h"
 #include "wire/resp/resp.h"
 
 #ifdef QUORATE_LIAR
@@ -208,11 +209,10 @@ bool ask_begin_call(struct ledgers *l, struct asked *a)
     digest_of(rcbuf_str(bytes), &a->hash);
     const struct buf *ran = ask_find_recent(l, &a->hash);
     bool is_good = ledger_request_decode(rcbuf_str(bytes), &r) == OK &&
-                   ledger_verify(&r.writer,
-                                 str_from(bytes->data, bytes->len - LEDGER_SIGNATURE_BYTES),
-                                 r.signature);
+                   ledger_request_is_authentic(rcbuf_str(bytes), &r, &l->frames->ledger,
+                                               &l->frames->config);
     if (!is_good) {
-        refuse(l, a, "ERR the request is malformed, or its signature is invalid");
+        refuse(l, a, "ERR the request is malformed, or its signature is invalid for this ledger");
     } else if (ran) {
         ask_tell_signed(l, a, buf_str(ran));
     } else if (ledger_has_run(ledgers_machine(l), &r.writer, r.number)) {

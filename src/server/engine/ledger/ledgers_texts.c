@@ -1,6 +1,8 @@
 /* Requests that are not run yet, of whichever writer: the core names them by their hash. */
 #include "server/engine/ledger/ledgers_internal.h"
 
+#include "model/ledger/signed_request.h"
+
 #define AGAIN_EVERY     (300 * NANOS_MS)
 #define AGAIN_EVERY_MAX (5 * NANOS_SEC)
 #define CHECK_AFTER     (20 * NANOS_MS) /* well before a primary is suspected */
@@ -57,10 +59,8 @@ void ledgers_on_request(struct ledgers *l, str bytes, bool is_own)
         (!is_own && l->text_bytes + bytes.len > LEDGERS_TEXT_BYTES_MAX))
         return;
     bool is_config = digest_is_none(&r.writer); /* each member makes it for itself */
-    if (!is_own &&
-        (is_config ||
-         !ledger_verify(&r.writer, str_from(bytes.at, bytes.len - LEDGER_SIGNATURE_BYTES),
-                        r.signature)))
+    if (!is_own && (is_config || !ledger_request_is_authentic(bytes, &r, &l->frames->ledger,
+                                                              &l->frames->config)))
         return;
     bool has_run = ledger_has_run(ledgers_machine(l), &r.writer, r.number);
     if (has_run && is_own) ledgers_answer(l, &hash, STR("")); /* its answer was lost */
