@@ -9,7 +9,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, free_offset
-from lib.commands import read_table
+from lib.commands import OBEY_KEY_RULES, read_table
 from lib.peers import server_program
 from lib.report import expect, run, wait_until
 from lib.resp import Client, Closed, RespError
@@ -36,6 +36,7 @@ NOT_IN_SCRIPTS = {
         "cluster command lastsave memory pubsub slowlog",
     "of these only the help text is allowed there": "acl client config latency module",
 }  # fmt: skip
+NOT_IN_HELP = ("object|line", "script|debug")  # aids for DEBUG, and for clients that send them
 LUA_LEFT_OUT = {
     "no script may load bytecode": "string.dump",
     "the notice of a library that is not used here": "cmsgpack._COPYRIGHT",
@@ -121,9 +122,23 @@ def check_globals(client, other):
     expect(not missing, f"missing in Lua: {sorted(missing)}")
 
 
+def check_help(client, ours):
+    for family in (name.removesuffix("|help") for name in ours if name.endswith("|help")):
+        listed = {line.split(" ")[0].lower() for line in client.must(family, "HELP")}
+        subs = {
+            name.partition("|")[2]: row
+            for name, row in ours.items()
+            if name.startswith(f"{family}|") and name not in (*OBEY_KEY_RULES, *NOT_IN_HELP)
+        }
+        wrong = [name for name, row in subs.items() if (name in listed) == row.is_internal]
+        expect(not wrong, f"{family} HELP misses these, or lists internal ones: {wrong}")
+
+
 def body(suite):
     with Cluster(suite.dir, 1, LONG_REQUEST_TIMEOUT) as cluster, cluster.start().client() as client:
         ours = read_table(client)
+        with suite.case("each HELP lists the subcommands of its family"):
+            check_help(client, ours)
         for name in SERVERS:
             with peer(name, suite.dir) as other:
                 theirs = read_table(other)

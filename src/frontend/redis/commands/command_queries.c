@@ -150,16 +150,26 @@ static void reply_line(struct resp_writer *w, const char *name, const char *rest
     resp_simple(w, line);
 }
 
+static bool is_for_clients(const struct redis_command *cmd)
+{
+    return !str_begins(str_of(cmd->summary), STR("Internal: "));
+}
+
+/* A family may have subcommands in both tables. */
 void door_help(struct call *call)
 {
     size_t len = strcspn(call->command->name, "|");
-    const struct redis_command *container =
-        command_find(&door_commands, str_from(call->command->name, len));
+    const struct redis_command *container = redis_command_find(str_from(call->command->name, len));
     char line[256];
+    u32 count = 0;
 
-    resp_array(&call->w, 1 + 2 * introspect_count_subs(container));
-    reply_line(&call->w, container->name, " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
+    for (const struct redis_command *sub = container; (sub = redis_next_sub(sub));)
+        count += is_for_clients(sub);
+    resp_array(&call->w, 1 + 2 * count);
+    reply_line(&call->w, container->name,
+               " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
     for (const struct redis_command *sub = container; (sub = redis_next_sub(sub));) {
+        if (!is_for_clients(sub)) continue;
         reply_line(&call->w, sub->name + len + 1, "");
         snprintf(line, sizeof line, "    %s", sub->summary);
         resp_simple(&call->w, line);
