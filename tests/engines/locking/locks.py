@@ -164,11 +164,18 @@ def needs_the_right_to_write(folder):
         connect(node).must("ACL", "SETUSER", "clerk", "on", ">secret", "+@all", "~a", "%R~b",
                            f"keyspace={NAME}")
         clerk = connect(node, ("clerk", "secret"))
-        for command in ("GET", "b"), ("MGET", "a", "b"), ("COPY", "b", "a"):
+        for command in (("GET", "b"), ("MGET", "a", "b"), ("COPY", "b", "a"), ("SORT", "b"),
+                        ("BITFIELD", "b", "GET", "u8", 0), ("GEORADIUS", "b", 0, 0, 1, "km")):
             clerk.must(*BEGIN)
             refused(clerk.call(*command), "NOPERM a locking transaction")
             refused(clerk.call(*COMMIT), "EXECABORT")
         equal(clerk.pipeline([BEGIN, ("GET", "a"), ("INCR", "a"), COMMIT])[-1], [1])
+
+        for name, rule in ("reader", "+@read"), ("counter", "+incr"):
+            connect(node).must("ACL", "SETUSER", name, "on", ">secret", "~*", f"keyspace={NAME}",
+                               "+@connection", "+q.txn", "+get", rule)
+        refused(connect(node, ("reader", "secret")).pipeline([BEGIN, ("GET", "a")])[1], "NOPERM")
+        equal(connect(node, ("counter", "secret")).pipeline([BEGIN, ("GET", "a")])[1], b"1")
 
 
 def transfers_survive_kills(folder):

@@ -80,24 +80,34 @@ static void remove_locked(const struct transaction *t, struct keys *keys)
     keys->count = kept;
 }
 
-/* A lock stops the key's writers, so a user who can only read the key must not take it. */
-static bool may_lock(const struct call *call, const struct keys *keys, struct resp_writer *w)
+/* Is this a command with which the user may write the key? */
+static bool may_write_with(struct client *c, const struct redis_command *cmd, str name)
 {
-    struct client *c = call->client;
-    struct auth_key key = {.access = AUTH_WRITE};
-    const struct auth_request r = {.command = STR("q.txn|commit"),
-                                   .categories = ACL_WRITE | ACL_SLOW,
+    if (!(cmd->flags & CMD_WRITE) || cmd->flags & (CMD_ADMIN | CMD_INTERNAL) ||
+        !command_has_keys(cmd) || strchr(cmd->name, '|'))
+        return false;
+    struct auth_key key = {name, AUTH_WRITE};
+    const struct auth_request r = {.command = str_of(cmd->name),
+                                   .categories = command_categories(cmd),
                                    .keyspace = core_str(&c->keyspace->name),
                                    .keys = &key,
                                    .key_count = 1};
 
-    if (call->command->flags & CMD_WRITE && !(call->command->flags & CMD_AS_SCRIPT) &&
-        keys->count == 1)
-        return true;
+    return access_would_allow(c->door->access, redis_principal(c), &r);
+}
+
+/* A lock stops the key's writers, so a user who can only read the key must not take it. The call's
+ * own command proves nothing: SORT counts as a write, and needs only the right to read. */
+static bool may_lock(struct client *c, const struct keys *keys, struct resp_writer *w)
+{
+    u32 row = 0; /* the command that writes one key usually writes the next one too */
+
     if (access_scope(c->door->access, redis_principal(c)) == ACCESS_ALL) return true;
     for (u32 i = 0; i < keys->count; i++) {
-        key.name = keys->at[i];
-        if (access_would_allow(c->door->access, redis_principal(c), &r)) continue;
+        u32 left = kv_commands.count;
+        for (; left && !may_write_with(c, &kv_commands.rows[row], keys->at[i]); left--)
+            row = (row + 1) % kv_commands.count;
+        if (left) continue;
         resp_error(w, "NOPERM a locking transaction can use only keys that its user may write");
         return false;
     }
@@ -274,7 +284,7 @@ void redis_locking_run(struct call *call)
     struct resp_writer w = redis_reply_begin(c);
 
     add_keys(&keys, call->command, call->argv, call->argc);
-    if (!may_lock(call, &keys, &w) || !redis_transaction_has_room(c, call->request_bytes, &w)) {
+    if (!may_lock(c, &keys, &w) || !redis_transaction_has_room(c, call->request_bytes, &w)) {
         redis_transaction_flag(c);
         redis_reply_end(c, &w, call->request_bytes);
         mem_free(keys.at);
