@@ -39,7 +39,7 @@ bool redis_script_may_leave(const struct call *call)
     u32 at;
 
     return call->command->flags & CMD_AS_SCRIPT && redis_scripts_may_spread(call->client) &&
-           command_next_key(&k, &at) && !store_has_hash_tag(call->argv[at]);
+           (!command_next_key(&k, &at) || !store_has_hash_tag(call->argv[at]));
 }
 
 void redis_script_hold(struct slot *s, const struct call *call, u64 part)

@@ -13,7 +13,7 @@ struct call;
 
 /* A script of this connection can be retried for the sake of another partition. */
 bool redis_scripts_may_spread(struct client *c);
-/* A script whose first key has no hash tag, in a keyspace where it may use other partitions. */
+/* A script without a hash tag in its first key, in a keyspace where it may use other partitions. */
 bool redis_script_may_leave(const struct call *call);
 /* The slot is about to send this script to that partition. */
 void redis_script_hold(struct slot *s, const struct call *call, u64 part);

@@ -33,6 +33,7 @@ def call_runs_once(folder):
         twice("OK", "MSET", "a", 0, "b", 0, between=("SET", "a", 15))
         twice([5, 10], "EVAL", TRANSFER, 1, "a", "b")
         twice("POOR a", "EVAL", TRANSFER, 1, "a", "b", between=("SET", "a", 100))
+        twice(1, "EVAL", "redis.call('incr', 'e') return redis.call('incr', 'f')", 0)
         twice(0, "MSETNX", "b", 1, "c", 1, between=("DEL", "b"))
         twice("OK", "RENAME", "a", "b")
         one.must("RPUSH", "c", "x", "y")
