@@ -62,6 +62,9 @@ def call_runs_once(folder):
             replies = two.pipeline(once(session, 100, ("INCR", "a"), command))
             refused(replies[-1], "")
         refused(two.call("Q.SESSION", "ONCE", session, 100), "without MULTI")
+        for begin in ("Q.TXN", "BEGIN"), ("Q.TXN", "BEGIN", "LOCKING"):
+            two.pipeline([begin, ("Q.SESSION", "ONCE", session, 100), ("INCR", "a")])
+            refused(two.call("Q.TXN", "COMMIT"), "EXECABORT")
         two.must("Q.SESSION", "CLOSE", session)
         refused(two.call("Q.SESSION", "CALL", session, 101, "MSET", "a", 0, "b", 0), "SESSION")
         equal(three.call("MGET", "a", "b"), [b"32", b"72"])

@@ -268,10 +268,14 @@ bool redis_session_cover(struct call *call, struct resp_writer *w)
 
 void door_q_session_once(struct call *call)
 {
-    if (call->in_exec)
+    struct client *c = call->client;
+
+    if (call->in_exec) {
         resp_simple(&call->w, "OK");
-    else if (offers_once(call->client, &call->w))
-        resp_error(&call->w, "ERR Q.SESSION ONCE without MULTI");
+        return;
+    }
+    if (c->tx && c->tx->thinker) redis_transaction_flag(c); /* it must not commit unprotected */
+    if (offers_once(c, &call->w)) resp_error(&call->w, "ERR Q.SESSION ONCE without MULTI");
 }
 
 void door_q_session_call(struct call *call)
