@@ -32,13 +32,24 @@ static bool follows_in_same_log(const struct call *call)
     return p.verdict == PLACE_HERE && p.partition->gateway == last->ask.gateway;
 }
 
+/* A split refuses the writes of the keys that move, and only a connection's sole request is sent
+ * again. Among others, such a write would fail, and the writes behind it would succeed. */
+static bool must_wait_when_ordered(const struct call *call)
+{
+    const struct slot *last = CONTAINER_OF(call->client->queue.slots.prev, struct slot, link);
+
+    if (call->command->flags & CMD_MESSAGE) return last->is_write;
+    return last->is_write || call->command->flags & CMD_WRITE || !follows_in_same_log(call);
+}
+
 bool redis_pipeline_must_wait(const struct call *call)
 {
     const struct client *c = call->client;
     const struct keyspace_routes *k = c->keyspace;
 
-    if (call->command->flags & CMD_MESSAGE || MUTANT(ordered_pipeline_overlaps)) return false;
-    if (k->orders_pipelines) return !follows_in_same_log(call);
+    if (MUTANT(ordered_pipeline_overlaps)) return false;
+    if (k->orders_pipelines) return must_wait_when_ordered(call);
+    if (call->command->flags & CMD_MESSAGE) return false;
     if ((k->only && !c->orders.others) || k->merges_writes || k->single_key) return false;
     if (is_at_sequential(call)) return true;
     return redis_client_level(c).kind == LEVEL_SEQUENTIAL && !follows_in_same_log(call);

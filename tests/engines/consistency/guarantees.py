@@ -8,6 +8,7 @@ from contextlib import contextmanager
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.history import History, now
+from lib.keyspaces import Configuration, Keyspace
 from lib.patience import administer
 from lib.proxy import Proxies, isolate
 from lib.report import expect, wait_until
@@ -148,7 +149,6 @@ def pipelines_keep_their_order(directory):
 
             def write():
                 number = next(numbers)
-                # Two writes to each partition: only the second may overlap with its predecessor.
                 commands = [("SET", key, 2 * number + n) for key in keys for n in (0, 1)]
                 replies = writer.pipeline(commands)
                 expect(set(replies) == {"OK"}, f"{replies}")
@@ -158,6 +158,19 @@ def pipelines_keep_their_order(directory):
                 expect(values == sorted(values), f"a flag without its data: {values}")
 
             through_kills(cluster, keys, [write, read], 20)
+
+
+def splits_leave_no_gap_in_a_pipeline(directory):
+    ranged = Configuration("range", "linearizable", ("partitions=range", "pipelines=ordered"))
+    with Cluster(os.path.join(directory, "gaps"), 1, FLAGS) as cluster:
+        cluster.start()
+        keyspace = Keyspace(cluster, "wide", ranged, "replicas=1")
+        with keyspace.connect(cluster.node(1)) as writer, ThreadPoolExecutor(1) as pool:
+            splits = pool.submit(lambda: [keyspace.split(key) for key in "bcd"])
+            while not splits.done():
+                replies = writer.pipeline([("SET", key, 1) for key in "zd" * 200 + "a"])
+                expect(set(replies) == {"OK"}, f"later writes passed these: {set(replies)}")
+            splits.result()
 
 
 def sequential_reads_fit_one_order(directory):
@@ -260,6 +273,7 @@ CASES = [
      bounded_reads_ask_enough_replicas),
     ("ordered pipelines keep their order over eight partitions, through a kill",
      pipelines_keep_their_order),
+    ("a split fails no write of an ordered pipeline", splits_leave_no_gap_in_a_pipeline),
     ("sequential reads over eight partitions fit one order, through a kill",
      sequential_reads_fit_one_order),
     ("a sequential read needs a leader only to change the partition",
