@@ -25,7 +25,21 @@ static void come_back(struct slot *s)
 {
     s->ask.is_under_way = false;
     s->ask.order->under_way--;
-    share_give_back(s->client->door->bulkhead, s->ask.share, s->req.kind, s->request_bytes);
+    share_give_back(s->client->door->bulkhead, s->ask.share,
+                    s->ask.awaits_lock ? GATEWAY_BLOCK : s->req.kind, s->request_bytes);
+    s->client->queue.lock_waits -= s->ask.awaits_lock;
+    s->ask.awaits_lock = false;
+}
+
+/* The connection's later commands would only wait too, and fill the keyspace's share. */
+static void on_progress(struct gateway_request *req, const struct gateway_reply *applied)
+{
+    struct slot *s = CONTAINER_OF(req, struct slot, req);
+
+    if (applied || s->ask.awaits_lock) return;
+    share_note_wait(s->client->door->bulkhead, s->ask.share, req->kind, s->request_bytes);
+    s->ask.awaits_lock = true;
+    s->client->queue.lock_waits++;
 }
 
 struct gateway_reply redis_in_words(const struct gateway_reply *r, struct buf *room)
@@ -50,6 +64,7 @@ void redis_slot_tell(struct slot *s, struct outcome o)
 static void take_answer(struct slot *s, const struct gateway_reply *reply, bool has_messages)
 {
     const struct gateway_request *req = &s->req;
+    bool has_awaited_lock = s->ask.awaits_lock;
 
     s->ask.order->last_index = u64_max(s->ask.order->last_index, reply->index);
     if (req->kind == GATEWAY_WRITE && !reply->failed)
@@ -63,7 +78,7 @@ static void take_answer(struct slot *s, const struct gateway_reply *reply, bool 
     if (UNLIKELY(reply->bytes.len && reply->bytes.at[0] == '-') &&
         (redis_script_retry(s, reply->bytes) || extension_retry_entry(s, reply->bytes)))
         return;
-    note_time_out(s, reply);
+    if (!has_awaited_lock) note_time_out(s, reply); /* a lock's timeout tells of no outage */
     if (UNLIKELY(reply->cost) && s->trace.span) redis_trace_note_cost(s, reply->cost);
     if (UNLIKELY(s->tracking.keeps)) redis_tracking_answered(s, reply);
     latencies_count(s->client->door->latencies, s->ask.keyspace, req, s->ask.began, reply);
@@ -131,6 +146,7 @@ void redis_slot_ask(struct slot *s, struct partition *h, enum gateway_kind kind,
     s->req.entry = entry;
     s->req.order = &s->ask.order->order;
     s->req.done = on_answer;
+    s->req.progress = on_progress;
     s->req.moved = is_moved;
     if (UNLIKELY(c->settings.patience) && !s->req.deadline && kind != GATEWAY_WAIT)
         s->req.deadline = c->door->self->now + c->settings.patience;

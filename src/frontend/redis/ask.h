@@ -17,6 +17,7 @@ struct slot_ask {
     u32 keyspace;     /* of its connection when it came: that one may have left it since */
     bool is_of_topic; /* its entry holds no Redis command */
     bool is_late;     /* its time was up when it was sent */
+    bool awaits_lock; /* of Q.TXN: its share no longer counts it as a write */
 };
 
 /* Give the entry to the partition's gateway; its answer fills the slot. Takes over the entry's

@@ -42,7 +42,7 @@ static bool has_stopped(struct client *c)
     struct redis_stats *stats = &c->door->stats;
 
     if (c->closing || c->admission.is_rejected || c->door->stopping) return true;
-    if (q->barrier || c->reads_to_repeat || c->stream.in.len == 0) return true;
+    if (q->barrier || q->lock_waits || c->reads_to_repeat || c->stream.in.len == 0) return true;
     if (UNLIKELY(!list_is_empty(&c->paused))) return true;
     const struct admission_backlog backlog = {.requests = q->count,
                                               .request_bytes = q->request_bytes,

@@ -113,7 +113,7 @@ struct slot *redis_slot_push(struct client *c, size_t request_bytes)
     s->wake_at = 0;
     s->ask.began = 0;
     s->ask.order = NULL;
-    s->ask.is_of_topic = false;
+    s->ask.is_of_topic = s->ask.awaits_lock = false;
     s->ask.keyspace = c->keyspace->id;
     s->ask.is_under_way = s->ready = s->is_write = s->is_lookup = s->sample.stale = false;
     s->again.entry = NULL;

@@ -73,6 +73,7 @@ struct slot { /* a struct is written by the file named beside it, all else by sl
 struct reply_queue {      /* of a connection */
     struct list slots;    /* in request order */
     u32 count, messages;  /* of them is_message */
+    u32 lock_waits;       /* of them await a lock of Q.TXN; nothing more is parsed meanwhile */
     struct slot *barrier; /* nothing more is parsed before this one is answered */
     size_t request_bytes; /* of all of them */
     size_t held_bytes;    /* replies that wait for an earlier one */

@@ -23,6 +23,7 @@ struct together {
     struct slot *slot;
     struct txn *txn;
     struct share *share; /* whose room it takes */
+    bool awaits_lock;    /* the share no longer counts it as a write */
     bool is_exec;        /* replies become an array */
     bool is_new;         /* MSETNX */
     bool has_records;
@@ -248,6 +249,22 @@ bool redis_together_resume_with(struct slot *s, str answer, size_t bytes_max)
     return true;
 }
 
+static void on_lock_wait(void *context)
+{
+    struct slot *s = context;
+    struct together *g = s->together;
+
+    if (g->awaits_lock) return;
+    share_note_wait(s->client->door->bulkhead, g->share, GATEWAY_WRITE, s->request_bytes);
+    g->awaits_lock = true;
+}
+
+static void give_back_room(const struct together *g)
+{
+    share_give_back(g->slot->client->door->bulkhead, g->share,
+                    g->awaits_lock ? GATEWAY_BLOCK : GATEWAY_WRITE, g->slot->request_bytes);
+}
+
 static void on_done(void *context, const struct txn_result *r)
 {
     struct slot *s = context;
@@ -273,7 +290,7 @@ static void on_done(void *context, const struct txn_result *r)
     put_reply(g, r, c->settings.proto, &out);
     note_marks(c, r);
     if (!g->txn->spec.is_trial) s->messages = own_messages(g, r->messages);
-    share_give_back(c->door->bulkhead, g->share, GATEWAY_WRITE, s->request_bytes);
+    give_back_room(g);
     s->together = NULL;
     buf_done(&g->joins);
     mem_free(g);
@@ -304,7 +321,7 @@ void redis_together_leave(struct slot *s)
 {
     struct together *g = s->together;
 
-    share_give_back(s->client->door->bulkhead, g->share, GATEWAY_WRITE, s->request_bytes);
+    give_back_room(g);
     txn_leave(g->txn);
     buf_done(&g->joins);
     mem_free(g);
@@ -327,6 +344,7 @@ static struct together *together_new(struct slot *s, struct txn_spec spec, bool 
     spec.trace = s->req.trace;
     spec.context = s;
     spec.done = on_done;
+    spec.on_lock_wait = on_lock_wait;
     spec.call.keyspace = c->keyspace->id;
     spec.call.put_reply = put_final_reply;
     g->slot = s;

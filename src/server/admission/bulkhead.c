@@ -72,6 +72,13 @@ void share_give_back(struct bulkhead *b, struct share *s, enum gateway_kind kind
     free_unused(s);
 }
 
+void share_note_wait(struct bulkhead *b, struct share *s, enum gateway_kind kind,
+                     size_t request_bytes)
+{
+    share_take(b, s, GATEWAY_BLOCK, request_bytes);
+    share_give_back(b, s, kind, request_bytes);
+}
+
 void share_note_answer(struct bulkhead *b, struct share *s, const struct gateway *g,
                        size_t request_bytes)
 {

@@ -52,6 +52,9 @@ void share_release(struct share *s);
 void share_take(struct bulkhead *b, struct share *s, enum gateway_kind kind, size_t request_bytes);
 void share_give_back(struct bulkhead *b, struct share *s, enum gateway_kind kind,
                      size_t request_bytes);
+/* The request waits for a locked key, so it leaves the window. Give it back as a GATEWAY_BLOCK. */
+void share_note_wait(struct bulkhead *b, struct share *s, enum gateway_kind kind,
+                     size_t request_bytes);
 /* A write was answered, by this gateway; before it is given back. */
 void share_note_answer(struct bulkhead *b, struct share *s, const struct gateway *g,
                        size_t request_bytes);

@@ -193,6 +193,7 @@ static void await_lock(struct gateway *g, struct gateway_slot *s)
     if (MUTANT(lock_waiter_is_paced)) return;
     gateway_pace_end(g, s->req, gateway_request_bytes(s->req), PACE_NO_MATTER);
     s->awaits_lock = true;
+    if (s->req->progress) s->req->progress(s->req, NULL);
 }
 
 /* The leader returns a write that waits for a locked key before the write's number stops the ring. */
@@ -219,7 +220,7 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
     struct gateway_request *r = s->req;
     if (status == PART_SPREAD) {
         struct gateway_reply news = {.index = index, .hlc = a->hlc, .bytes = a->reply};
-        if (r && r->spread) r->spread(r, &news);
+        if (r && r->progress) r->progress(r, &news);
         return;
     }
     if (status == PART_AT_WORK) {
@@ -251,6 +252,7 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
     bool limited = status == PART_OVERLOADED ||
                    status == PART_EXPIRED; /* the reply may name a limit */
     r->limit = limited ? limit_find(a->reply) : LIMIT_NONE;
+    if (status == PART_EXPIRED && !r->limit && s->awaits_lock) r->limit = LIMIT_PARTITION_KEY_LOCKS;
     switch (move_of(g, r, a, from, &reply)) {
     case ANSWER:
         gateway_order_note_seen(r, a->hlc);

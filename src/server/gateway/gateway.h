@@ -88,8 +88,8 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     u32 key_hash; /* READ of one key that any replica could serve: gateway_key_hash. Otherwise 0 */
     void (*done)(struct gateway_request *req,
                  const struct gateway_reply *reply); /* `entry` can still be read */
-    /* A WRITE whose partition has a log of its own here: it is applied, `done` comes when it is on this disk, and others can have it meanwhile. Optional. */
-    void (*spread)(struct gateway_request *req, const struct gateway_reply *reply);
+    /* Optional news before `done`. NULL: it waits for a locked key (docs/design/locking.md). Else a WRITE whose partition has a log of its own here is applied, `done` comes when it is on this disk, and others can have it meanwhile. */
+    void (*progress)(struct gateway_request *req, const struct gateway_reply *applied);
     /* The partition refuses the request because its keys are not there. Does the map say the same? NULL: not known;
      * then, and while it does not, the request is offered again until its time is up. */
     bool (*moved)(const struct gateway_request *req);

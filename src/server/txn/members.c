@@ -338,10 +338,18 @@ void txn_ask(struct member *m, u8 op, str body,
                                       .deadline = op == ENTRY_DECIDE ? 0 : m->txn->spec.deadline,
                                       .replicas = lock_owner_number(m->txn->spec.lock_owner),
                                       .done = done,
+                                      .progress = txn_on_progress,
                                       .trace = m->txn->spec.trace,
                                       .moved = txn_is_moved};
     m->is_under_way = m->was_asked = true;
     gateway_submit(m->gateway, &m->req);
+}
+
+void txn_on_progress(struct gateway_request *req, const struct gateway_reply *applied)
+{
+    const struct txn_spec *spec = &CONTAINER_OF(req, struct member, req)->txn->spec;
+
+    if (!applied && spec->on_lock_wait) spec->on_lock_wait(spec->context);
 }
 
 void txn_note_answer(struct member *m, const struct gateway_reply *reply)

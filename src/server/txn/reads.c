@@ -70,6 +70,7 @@ static void ask_read(struct member *m, enum gateway_kind kind, struct rcbuf *ent
                                       .deadline = m->txn->spec.deadline,
                                       .replicas = lock_owner_number(m->txn->spec.lock_owner),
                                       .done = on_read,
+                                      .progress = txn_on_progress,
                                       .trace = m->txn->spec.trace,
                                       .moved = txn_is_moved};
     m->is_under_way = true;

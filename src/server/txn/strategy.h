@@ -156,6 +156,7 @@ struct partition *txn_route(struct txns *ts, u32 keyspace, str key, u64 *part);
 
 /* For a strategy's own requests to a member. */
 struct rcbuf *txn_entry(u8 op, u8 flags, str body);
+void txn_on_progress(struct gateway_request *req, const struct gateway_reply *applied);
 bool txn_is_moved(const struct gateway_request *req); /* are all its keys where they were? */
 void txn_note_answer(struct member *m, const struct gateway_reply *reply);
 

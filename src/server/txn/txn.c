@@ -607,6 +607,7 @@ static void tell_nobody(void *context, const struct txn_result *r) { (void)conte
 void txn_leave(struct txn *t)
 {
     t->spec.call.put_reply = NULL;
+    t->spec.on_lock_wait = NULL;
     if (t->has_begun)
         t->spec.done = tell_nobody;
     else

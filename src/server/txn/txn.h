@@ -87,6 +87,7 @@ struct txn_spec {
     void *strategy_state;
     void *context;
     void (*done)(void *context, const struct txn_result *r);
+    void (*on_lock_wait)(void *context); /* a request waits for a lock of Q.TXN; may be NULL */
 };
 
 struct txn *txn_new(struct txns *ts, const struct txn_spec *spec);

@@ -7,6 +7,7 @@ import redis
 from bank import NAME, bank, beside, connect, equal, library_client, refused, takes_writes
 
 from lib.report import aim, expect, wait_until
+from lib.resp import encode
 
 BEGIN = ("Q.TXN", "BEGIN", "LOCKING", "MS", 60_000)
 COMMIT = ("Q.TXN", "COMMIT")
@@ -148,11 +149,33 @@ def waiters_stall_nobody(folder):
         equal([waiters[0].receive() for _ in pipeline], [1201, b"1201", "OK"])
 
 
+def waiters_leave_the_window(folder):
+    """Beside another tenant, a keyspace may have only a few unanswered writes."""
+    with bank(folder) as cluster:
+        node, large = cluster.nodes[0], "x" * 500_000
+        neighbour, bystander, holder = node.client(), connect(node), locking(node, "a")
+        script = "redis.call('set', KEYS[2], 1) return redis.call('set', KEYS[1], ARGV[1])"
+        pipelines = [[("SET", "a", large)], [("MSET", "a", large, "b", 1)],
+                     [("EVAL", script, 2, "a", "c", large)], [BEGIN, ("SET", "a", large), COMMIT],
+                     *[[("SET", "a", 1)] * 1000] * 20]
+        waiters = [connect(node) for _ in pipelines]
+        with beside(lambda: neighbour.must("INCR", "n")):
+            for waiter, pipeline in zip(waiters, pipelines, strict=True):
+                waiter.send_bytes(b"".join(encode(*command) for command in pipeline))
+                for _ in range(20):
+                    bystander.must("INCR", "d", timeout=20)
+            equal(holder.pipeline([("SET", "a", 0), COMMIT], timeout=20), ["QUEUED", ["OK"]])
+        for waiter, pipeline in zip(waiters, pipelines, strict=True):
+            expect([waiter.receive() for _ in pipeline][-1] in ("OK", ["OK"]), "a waiter's write")
+
+
 def wait_has_a_limit(folder):
     with bank(folder, flags=("--request-timeout", "2s")) as cluster:
         node = cluster.nodes[0]
         holder, plain = locking(node, "a"), connect(node)
-        refused(plain.call("INCR", "a"), "OVERLOADED", "limit=partition.key-locks")
+        first, *rest = plain.pipeline([("INCR", "a"), *[("SET", "c", 1)] * 1500])
+        refused(first, "OVERLOADED", "limit=partition.key-locks")
+        equal(set(rest), {"OK"})
         refused(plain.call("MSET", "a", 1, "b", 1), "nothing was done")
         equal(holder.pipeline([("INCR", "a"), COMMIT]), ["QUEUED", [1]])
         equal(plain.call("GET", "b"), None)
@@ -222,6 +245,7 @@ CASES = [
     ("a deadlock aborts only its youngest transaction", deadlock_has_one_victim),
     ("locks end with their connection or their time limit", locks_end),
     ("writes that wait for a lock stall no other client", waiters_stall_nobody),
+    ("waiting writes stall no client of their keyspace beside a tenant", waiters_leave_the_window),
     ("a write waits for a lock until its timeout", wait_has_a_limit),
     ("a lock needs the right to write its key", needs_the_right_to_write),
     ("locking transfers of redis-py survive kills, with TLS and users", transfers_survive_kills),

@@ -98,6 +98,13 @@ void run_add_guard(struct txn *inner, u32 keyspace, u8 db, str reply)
     run_add_command(inner, keyspace, db, argv, ARRAY_LEN(argv));
 }
 
+static void pass_on_lock_wait(void *context)
+{
+    const struct txn *t = context;
+
+    if (t->spec.on_lock_wait) t->spec.on_lock_wait(t->spec.context);
+}
+
 struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
                           void (*done)(void *context, const struct txn_result *r))
 {
@@ -109,6 +116,7 @@ struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
     spec.trace = t->spec.trace;
     spec.context = t;
     spec.done = done;
+    spec.on_lock_wait = pass_on_lock_wait;
     struct txn *inner = redis_txn_new(t->txns, redis_txn_of(t)->workplaces, &spec, false);
     txn_inherit(inner, t);
     return inner;

@@ -182,7 +182,7 @@ void call_execute(struct call *k)
                                       .deadline = k->own.deadline,
                                       .wants_cost = r->wants_cost,
                                       .trace = r->trace,
-                                      .spread = on_spread,
+                                      .progress = on_spread,
                                       .done = on_executed};
     k->is_own_under_way = true;
     gateway_submit(k->at->member.gateway, &k->own);
