@@ -22,8 +22,9 @@ struct gateway_slot { /* a request, or the orphan of one whose client is gone */
 struct hot_reads { /* hot_reads.c */
     struct hot_read_counter {
         u32 key_hash, count;
+        nanos leader_read_at;
     } counters[8];
-    nanos halved_at, leader_read_at, paused_until;
+    nanos halved_at, paused_until;
 };
 
 struct gateway {

@@ -11,8 +11,8 @@
 
 u32 gateway_key_hash(str key) { return (u32)hash64(key.at, key.len) | 1; }
 
-/* Misra-Gries counters, halved every second. Returns a lower bound of the key's count. */
-static u32 count_read(struct hot_reads *h, u32 key_hash, nanos now)
+/* Misra-Gries counters, halved every second. A count is a lower bound. NULL: the key has none. */
+static struct hot_read_counter *count_read(struct hot_reads *h, u32 key_hash, nanos now)
 {
     u64 halvings = (now - h->halved_at) / NANOS_SEC;
     struct hot_read_counter *unused = NULL, *end = h->counters + ARRAY_LEN(h->counters);
@@ -21,15 +21,18 @@ static u32 count_read(struct hot_reads *h, u32 key_hash, nanos now)
     for (struct hot_read_counter *c = h->counters; halvings && c < end; c++)
         c->count = halvings < 32 ? c->count >> halvings : 0;
     for (struct hot_read_counter *c = h->counters; c < end; c++) {
-        if (c->key_hash == key_hash) return ++c->count;
+        if (c->key_hash == key_hash) {
+            c->count++;
+            return c;
+        }
         if (!c->count) unused = c;
     }
     if (unused) {
-        *unused = (struct hot_read_counter){key_hash, 1};
-        return 1;
+        *unused = (struct hot_read_counter){.key_hash = key_hash, .count = 1};
+        return unused;
     }
     for (struct hot_read_counter *c = h->counters; c < end; c++) c->count--;
-    return 0;
+    return NULL;
 }
 
 static bool is_in_this_datacentre(const struct gateway *g, node_id node)
@@ -57,9 +60,10 @@ bool hot_reads_admit(struct gateway *g, const struct gateway_request *r)
 
     if (!rate || r->level.kind != LEVEL_LEASE || !leader || leader == g->self->config.self)
         return false;
-    if (count_read(h, r->key_hash, now) < rate || now < h->paused_until) return false;
-    if (now >= h->leader_read_at) {
-        h->leader_read_at = now + LEADER_READ_EVERY;
+    struct hot_read_counter *key = count_read(h, r->key_hash, now);
+    if (!key || key->count < rate || now < h->paused_until) return false;
+    if (now >= key->leader_read_at) {
+        key->leader_read_at = now + LEADER_READ_EVERY;
         return false;
     }
     if (r->order && begins_pipeline(g, r)) r->order->has_cold_request = false;

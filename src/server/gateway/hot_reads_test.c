@@ -56,12 +56,15 @@ TEST(hot_reads, only_lease_reads_of_a_key_spread_and_only_while_it_is_hot)
     world_close();
 }
 
-TEST(hot_reads, the_leader_still_sees_the_key_regularly)
+TEST(hot_reads, the_leader_still_sees_each_key_regularly)
 {
     open_with_hot_key();
+    for (u32 i = 0; i < RATE; i++) serve_one(HOT + 1, "lease");
     turn(100 * NANOS_MS);
-    CHECK_EQ(serve_one(HOT, "lease"), LEADER);
-    CHECK_EQ(serve_one(HOT, "lease"), OWN_REPLICA);
+    for (u32 key = HOT; key <= HOT + 1; key++) {
+        CHECK_EQ(serve_one(key, "lease"), LEADER);
+        CHECK_EQ(serve_one(key, "lease"), OWN_REPLICA);
+    }
     world_close();
 }
 
@@ -150,7 +153,7 @@ TEST(hot_reads, a_pipeline_keeps_its_order_when_the_replica_fails_one_read)
 }
 
 TEST_MAIN(RUN(hot_reads, only_lease_reads_of_a_key_spread_and_only_while_it_is_hot),
-          RUN(hot_reads, the_leader_still_sees_the_key_regularly),
+          RUN(hot_reads, the_leader_still_sees_each_key_regularly),
           RUN(hot_reads, a_pipeline_with_another_request_goes_to_the_leader_at_once),
           RUN(hot_reads, a_later_write_waits_for_the_replica),
           RUN(hot_reads, a_slow_replica_pauses_the_spreading),
