@@ -39,7 +39,7 @@ static void send_entry(struct etcd_request *r, struct gateway *gateway)
         .entry = r->entry,
         .deadline = asks_leader ? u64_min(soon, r->deadline) : r->deadline,
         .level = r->is_write || asks_leader ? ETCD_LINEARIZABLE : r->level,
-        .key_hash = r->key_hash,
+        .key_hash = asks_leader ? 0 : r->key_hash,
         .done = on_reply};
     if (UNLIKELY(r->trace != NULL)) r->sent.trace = r->trace->context;
     gateway_submit(gateway, &r->sent);

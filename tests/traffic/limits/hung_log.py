@@ -7,6 +7,7 @@ import os
 from lib import fillers
 from lib.cluster import LONG_REQUEST_TIMEOUT, Node, run_limited
 from lib.etcd import b64
+from lib.patience import administer
 from lib.protocols import FourProtocols
 from lib.report import expect, wait_until
 from slow_disks import SlowDisks
@@ -81,6 +82,32 @@ def readers_follow_at_a_hung_log(folder: str) -> None:
         expect(reply.responses[0].partitions[0].records, "a consumer in the rack gets its record")
 
 
+def serializable_reads_keep_their_floor(folder: str) -> None:
+    """A read that finds the replica behind must go to the leader, also if its key is hot."""
+    with SlowDisks(os.path.join(folder, "floor")) as cluster:
+        cluster.flags += ["--hot-key-reads", "1"]
+        cluster.start()
+        cluster.wait_serving()
+        cluster.etcd("kv/put", key=b64("hot"), value=b64("old"))
+        administer(cluster, "rebalance", "pause")
+        groups = wait_until(lambda: cluster.ask("/v1/groups?keyspace=etcd&leader=1"), "the groups")
+        slow = next(n for n in cluster.nodes if n.id != groups["groups"][0]["leader-node"])
+
+        def read() -> str:
+            reply = cluster.etcd("kv/range", slow, key=b64("hot"), serializable=True)
+            return reply["kvs"][0]["value"]
+
+        wait_until(read, "the replica has the key")
+        cluster.delay(slow, HANG_MS)
+        cluster.etcd("kv/put", slow, key=b64("hot"), value=b64("new"))
+        before = slow.metric("gateway_forwarded_total")
+        values = [read() for _ in range(10)]
+        asked = slow.metric("gateway_forwarded_total") - before
+        # On a busy machine the leader may answer too late, which permits the old value.
+        expect(b64("old") not in values or asked >= len(values),
+               f"the leader got {asked} of these reads: {values}")
+
+
 def ledger_member_forwards(folder: str) -> None:
     with SlowDisks(os.path.join(folder, "ledger"), nodes=4) as cluster:
         cluster.start()
@@ -99,5 +126,7 @@ def ledger_member_forwards(folder: str) -> None:
 CASES = [
     ("each model is written, read and backed up while one log hangs", clients_pass_a_hung_log),
     ("watchers and consumers at a node go on while its log hangs", readers_follow_at_a_hung_log),
+    ("a serializable read of a hot etcd key does not go back at a hung log",
+     serializable_reads_keep_their_floor),
     ("a ledger member forwards while its log hangs, and votes again", ledger_member_forwards),
 ]
