@@ -21,16 +21,20 @@ static void read_local(const struct node *n, double *v)
     v[SERIES_ROW_MISSES] = (double)l.row_misses;
     v[SERIES_LOG] = (double)l.log_bytes;
     v[SERIES_HINTS] = (double)l.standins_bytes;
-    if (!l.disk_bytes) return;
-    v[SERIES_DISK] = (double)(l.disk_bytes - l.disk_free);
-    v[SERIES_DISK_LIMIT] = (double)l.disk_bytes;
-    if (l.standins) v[SERIES_HINTS_LIMIT] = (double)(l.standins_bytes + l.disk_free);
+    if (l.disk_bytes && l.standins)
+        v[SERIES_HINTS_LIMIT] = (double)(l.standins_bytes + l.disk_free);
 }
 
-static void read_chunk_disks(const struct node *n, double *v)
+/* As rebalancing measures them: reserved blocks are neither used nor usable. */
+static void read_disks(const struct node *n, double *v)
 {
+    const struct node_disk *data = &n->disks.at[DISK_DATA];
     struct disk_total total = disks_chunk_total(&n->disks, DISK_FULL);
 
+    if (data->space.bytes) {
+        v[SERIES_DISK] = (double)data->space.used_bytes;
+        v[SERIES_DISK_LIMIT] = (double)disks_capacity(&n->disks, data);
+    }
     if (!total.bytes) return;
     v[SERIES_CHUNK_DISK] = (double)total.used;
     v[SERIES_CHUNK_DISK_LIMIT] = (double)total.bytes;
@@ -111,7 +115,7 @@ void node_sample_series(struct node *n)
     r.values[SERIES_PEER_INPUT] = (double)peers_stats(n->peers)->bytes_in;
     r.values[SERIES_BULK_OUTPUT] = (double)peers_stats(n->peers)->bytes_bulk;
     read_local(n, r.values);
-    read_chunk_disks(n, r.values);
+    read_disks(n, r.values);
     read_replicas(n, r.values);
     read_limits(n, r.values);
     read_process(n->self.env, r.values);

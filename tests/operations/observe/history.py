@@ -58,6 +58,8 @@ def survives_kill_and_damage(directory):
         node, path = cluster.node(2), os.path.join(cluster.node(2).dir, "metrics")
         busy = write_until_sampled(node)
         expect(busy["disk"] < busy["disk-limit"] and busy["resident-memory"], f"{busy}")
+        space = shutil.disk_usage(node.dir)  # the reserved blocks are in neither figure
+        expect(abs(busy["disk-limit"] / (space.used + space.free) - 1) < 0.01, f"{busy}, {space}")
         expect("write-latency" in quorate(node, "metrics"), "the summary has every series")
         expect(" ms" in quorate(node, "metrics", "write-latency"), "samples have units")
         before = samples(node)
