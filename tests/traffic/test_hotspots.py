@@ -15,6 +15,7 @@ from lib.patience import administer
 from lib.protocols import FourProtocols
 from lib.redis_client import redis_client
 from lib.report import wait_until
+from lib.resp import Push
 
 FLAGS = [*LONG_REQUEST_TIMEOUT, "--hot-key-reads", "10"]  # a rate that a busy machine reaches too
 READS = 200  # of a client in a round
@@ -100,6 +101,23 @@ def test_the_leader_serves_a_hot_key_with_hot_key_reads_0(tmp_path):
     with Cluster(tmp_path, flags=[*LONG_REQUEST_TIMEOUT, "--hot-key-reads", "0"]) as cluster:
         cluster.start()
         assert {largest_share(cluster, read_at) for _ in range(20)} == {1}
+
+
+def test_a_client_that_caches_a_hot_key_hears_of_each_write(tmp_path):
+    """Only the leader remembers who has a copy, so such reads must not spread."""
+    with Cluster(tmp_path, flags=[*LONG_REQUEST_TIMEOUT, "--hot-key-reads", "1"]) as cluster:
+        cluster.start()
+        node = cluster.followers()[0]
+        with node.client() as reader, node.client() as writer:
+            reader.must("HELLO", 3)
+            reader.must("CLIENT", "TRACKING", "ON")
+            for value in range(20):
+                reader.send("GET", "hot")
+                while isinstance(reader.receive(), Push):
+                    pass
+                writer.must("SET", "hot", value)
+                assert reader.receive()[0] == b"invalidate"
+            assert node.metric("reads_near_total") == 0
 
 
 def test_reads_of_a_hot_etcd_key_and_of_a_hot_object_spread(tmp_path):

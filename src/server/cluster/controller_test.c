@@ -74,6 +74,22 @@ TEST(controller, a_range_of_long_keys_is_split_at_the_beginning_of_one)
     lone_close();
 }
 
+TEST(controller, a_split_key_is_void_after_its_range_has_changed)
+{
+    struct cluster *c = lone_open();
+
+    controller_see(c, 2, &(struct group_report){.part = ORDERS, .term = 5, .leader = 2});
+    controller_see_middle(c, ORDERS, STR("m"));
+    CHECK(str_equal(cluster_facts(c)->parts[0].middle, STR("m")));
+    LONE_DO(.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = ORDERS,
+            .epoch = lone_part()->epoch, .slot = 8192);
+    CHECK_EQ(cluster_facts(c)->parts[0].middle.len, 0);
+    buf_done(&c->controller.groups[0].middle);
+    mem_free(c->controller.node_facts);
+    mem_free(c->controller.part_facts);
+    lone_close();
+}
+
 TEST(controller, knows_whose_disk_is_full)
 {
     struct cluster *c = lone_open();
@@ -170,6 +186,7 @@ TEST(controller, a_repeated_transfer_of_leadership_is_one_event)
 }
 
 TEST_MAIN(RUN(controller, a_repeated_transfer_of_leadership_is_one_event),
+          RUN(controller, a_split_key_is_void_after_its_range_has_changed),
           RUN(controller, keeps_reports_while_its_replica_is_behind_the_map),
           RUN(controller, a_new_leader_keeps_reports_from_before_its_first_turn),
           RUN(controller, a_range_of_long_keys_is_split_at_the_beginning_of_one),

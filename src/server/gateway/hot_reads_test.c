@@ -1,6 +1,6 @@
 #include "server/gateway/testing/gateway_world.h"
 
-enum { RATE = 4, HOT = 1, OWN_REPLICA = 1, LEADER = 2 };
+enum { RATE = 4, HOT = 1, OWN_REPLICA = 1, LEADER = 2, OTHER_REPLICA = 3 };
 
 static void read_key(struct op *op, u32 key_hash, const char *level, struct gateway_order *order)
 {
@@ -92,6 +92,28 @@ TEST(hot_reads, a_pipeline_with_another_request_goes_to_the_leader_at_once)
     world_close();
 }
 
+/* Two other nodes could answer in any order, and the later read could be the older one. */
+TEST(hot_reads, a_pipeline_does_not_spread_from_a_node_without_a_replica)
+{
+    struct gateway_order order = {0};
+    struct op ops[4];
+
+    open_with_hot_key();
+    w.partition.part = NULL;
+    w.near = OTHER_REPLICA;
+    read_key(&ops[0], HOT, "lease", &order);
+    read_key(&ops[1], HOT, "lease", &order);
+    turn(0);
+    CHECK(w.count == 2 && w.asked[0].at == LEADER && w.asked[1].at == LEADER);
+    for (u32 i = 0; i < 2; i++) answer(&w.asked[i], PART_DONE, 1, "+v");
+    for (u32 i = 2; i < ARRAY_LEN(ops); i++) {
+        read_key(&ops[i], HOT, "lease", &order);
+        turn(0);
+        CHECK(w.count == 3 && w.asked[2].at == OTHER_REPLICA);
+    }
+    world_close();
+}
+
 TEST(hot_reads, a_later_write_waits_for_the_replica)
 {
     struct gateway_order order = {0};
@@ -155,6 +177,7 @@ TEST(hot_reads, a_pipeline_keeps_its_order_when_the_replica_fails_one_read)
 TEST_MAIN(RUN(hot_reads, only_lease_reads_of_a_key_spread_and_only_while_it_is_hot),
           RUN(hot_reads, the_leader_still_sees_each_key_regularly),
           RUN(hot_reads, a_pipeline_with_another_request_goes_to_the_leader_at_once),
+          RUN(hot_reads, a_pipeline_does_not_spread_from_a_node_without_a_replica),
           RUN(hot_reads, a_later_write_waits_for_the_replica),
           RUN(hot_reads, a_slow_replica_pauses_the_spreading),
           RUN(hot_reads, a_pipeline_keeps_its_order_when_the_replica_fails_one_read))

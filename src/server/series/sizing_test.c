@@ -183,6 +183,14 @@ TEST(sizing, a_missing_node_allows_growth_but_no_shrinking)
     CHECK(recommends(&f, 7, "recent load"));
 }
 
+TEST(sizing, a_cluster_does_not_shrink_before_its_recent_load_is_known)
+{
+    struct five f = five_with_peak(10);
+
+    for (u32 i = 0; i < 5; i++) f.at[i].recent_peak = f.at[i].load_peak = NAN;
+    CHECK(recommends(&f, 5, "missing data"));
+}
+
 TEST(sizing, the_data_needs_its_nodes_but_other_files_need_none)
 {
     float values[SERIES_COUNT] = {[SERIES_DISK] = 700, [SERIES_DISK_LIMIT] = 1000};
@@ -238,5 +246,6 @@ TEST_MAIN(RUN(sizing, the_number_rises_before_each_peak_of_a_replayed_week),
           RUN(sizing, a_gap_in_the_only_earlier_day_keeps_the_nodes),
           RUN(sizing, a_cluster_shrinks_only_with_a_margin_and_not_below_its_replicas),
           RUN(sizing, a_missing_node_allows_growth_but_no_shrinking),
+          RUN(sizing, a_cluster_does_not_shrink_before_its_recent_load_is_known),
           RUN(sizing, the_data_needs_its_nodes_but_other_files_need_none),
           RUN(sizing, a_report_is_read_back_and_an_earlier_release_has_none))
