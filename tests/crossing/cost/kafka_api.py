@@ -2,6 +2,7 @@
 producers, consumers, share groups and transactions, and Q.TOPIC.
 
 Here a step is also a read of a segment file, a run of batches from its cache, or 64 KiB read."""
+import itertools
 from collections.abc import Callable
 
 from growth import compare
@@ -10,9 +11,9 @@ from lib import kafka_wire
 from lib.kafka import KafkaCluster, now_ms
 from lib.kafka_share import ACCEPT, Member, Queue
 from lib.kafka_txn import Producer
-from lib.report import expect
+from lib.report import expect, wait_until
 
-TOPIC, VALUE = "measured", "x" * 1000
+TOPIC, GROUP, VALUE = "measured", "readers", "x" * 1000
 SEGMENT_STEPS = {"cache_hits": 1, "reads": 1, "read_bytes": 2**-16}
 
 
@@ -30,7 +31,7 @@ def grow(cluster: KafkaCluster, first: int, end: int, began_ms: int) -> None:
 
 def requests(queue: Queue, size: int, began_ms: int) -> dict[str, Callable[[], object]]:
     cluster = queue.cluster
-    producer = Producer(cluster, "measured")
+    producer, offsets = Producer(cluster, "measured"), itertools.count(size // 2)
 
     def fetch(offset: int) -> None:
         wanted = {"partition": 0, "fetch_offset": offset, "partition_max_bytes": 2000}
@@ -44,6 +45,12 @@ def requests(queue: Queue, size: int, began_ms: int) -> dict[str, Callable[[], o
     def work() -> None:
         with Member(queue) as member:
             member.acknowledge({member.take(1)[0][0]: ACCEPT})
+
+    def release() -> None:
+        offset = next(offsets)
+        cluster.commit(GROUP, TOPIC, {0: offset})
+        wait_until(lambda: cluster.node(1).ask(f"/v1/topics/{TOPIC}")["partitions"][0]
+                   .get("finished") == offset, "the partition has the group's offset", 0.1)
 
     def transact(end: Callable[[], object]) -> None:
         producer.write(TOPIC, [VALUE])
@@ -62,6 +69,7 @@ def requests(queue: Queue, size: int, began_ms: int) -> dict[str, Callable[[], o
         "a Fetch at the end": lambda: fetch(size - 1),
         "a lookup by time": lambda: find(size - 100),
         "a ShareFetch and its acknowledgement": work,
+        "an offset of a group of retain-for": release,
         "a committed transaction": lambda: transact(producer.commit),
         "an aborted transaction": lambda: transact(producer.abort),
         "Q.TOPIC ADD": lambda: redis(add),
@@ -78,6 +86,7 @@ def check(cluster: KafkaCluster, store_steps: Callable[[], float], sizes: tuple[
                                    for name, weight in SEGMENT_STEPS.items())
 
     queue = Queue(cluster, TOPIC)
+    cluster.quorate("topic", "alter", TOPIC, f"retain-for={GROUP}", "disk-quota=10gb")
     began_ms = now_ms() + 3 * 10**6  # after the records that take the present time
 
     def grown(first: int, size: int) -> dict[str, Callable[[], object]]:

@@ -57,7 +57,8 @@ def has_error(reply):
 def try_verbs(site, noun, keyspace, name, owner="owner"):
     """The owner's calls at the end show that the others were refused for their rights."""
     calls = [([FORGED if word == "FORGED" else word for word in
-               re.sub(r"\bKEYSPACE\b", keyspace, call).replace("NAME", name).split()], need)
+               re.sub(r"\bKEYSPACE\b", keyspace, call).replace("NAME", name)
+               .replace("SERVICE", site.origin).split()], need)
              for call, need in VERBS[noun].items()]
     for user in REFUSED_USERS[DATA]:
         with connect(site, user, keyspace) as client:
@@ -383,6 +384,7 @@ def body(suite):
         for each in site, remote:
             each.flags += ["--origin-http", site.origin, "--link-to",
                            f"{site.redis_address},{remote.redis_address},{remote.s3_address}"]
+            each.flags += ["--saga-http", site.origin]
             each.start()
             each.add_keyspace(name="source")
         remote.add_keyspace("model=bucket", name="objects")

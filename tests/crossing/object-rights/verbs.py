@@ -1,7 +1,8 @@
 """For each kind of named object, its verbs, and what a second user needs for each.
 
-A call has NAME for the object, and KEYSPACE for the object's keyspace. A kind of definition has
-the noun of its row in definition_kinds.def. A verb that removes the object comes last."""
+A call has NAME for the object, and KEYSPACE for the object's keyspace. SERVICE is an address that
+the node may call. A kind of definition has the noun of its row in definition_kinds.def. A verb that
+removes the object comes last."""
 DATA = "rights on the keys behind the object"
 COMMAND = "a rule that names the command or @admin, as the manual says"
 NOTHING = "nothing, because the reply has no foreign key or value"
@@ -11,6 +12,7 @@ CONSUMER = {
     "Q.CONSUMER KEYSPACES": COMMAND,
     "Q.CONSUMER LIST": COMMAND,
     "Q.CONSUMER CREATE NAME TRIGGER from=source/theirs: keys=mine:$key copy=yes": DATA,
+    "Q.CONSUMER CREATE NAME TRIGGER from=source/theirs: call=http://SERVICE/": DATA,
     **{f"Q.CONSUMER {verb} NAME": DATA
        for verb in ("PAUSE", "RESUME", "SKIP", "REBUILD", "VERIFY", "ADOPT", "DROP")},
 }

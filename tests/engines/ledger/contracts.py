@@ -8,7 +8,7 @@ from unittest.mock import patch
 from lib.cluster import ADMIN, ROOT, Cluster, Node
 from lib.ledger import FLAGS, Agent, approved, command, name, says, status, verify
 from lib.report import Failed, expect, wait_until
-from lib.resp import Client
+from lib.resp import Client, RespError
 
 TOKEN = Path(ROOT, "examples/token/token.lua")
 THIEF = ("#!lua name=token\n"
@@ -64,6 +64,18 @@ def expect_no_bypass(client: Client, victim: str, own: str, dump: bytes) -> None
         expect(name(told) in wanted.split(), f"{words}: {told!r}, not {wanted}")
 
 
+def expect_bound_copy(cluster: Cluster, directory: str, account: str) -> None:
+    cluster.quorate("backup", f"{directory}/backup", "--include", "ledger")
+    cluster.quorate("restore", f"{directory}/backup", "ledger", "--as", "copy")
+    with cluster.nodes[0].client() as client:
+        client.must("AUTH", *ADMIN)
+        wait_until(lambda: client.call("SELECT", "copy") == "OK", "the node has the copy")
+        for words in ("SET", account, 1000), ("FUNCTION", "LOAD", "REPLACE", THIEF):
+            expect(isinstance(client.call(*words), RespError), f"the copy takes {words}")
+        expect(client.call("GET", account) == b"15", "the copy has the balance")
+        expect(client.call("FCALL_RO", "whoami", 0) == b"0" * 64, "the copy runs the contract")
+
+
 def token_binds_everybody(directory: str) -> None:
     with ExitStack() as stack:
         stack.enter_context(patch.dict(os.environ))  # the cluster puts its login there
@@ -111,5 +123,6 @@ def token_binds_everybody(directory: str) -> None:
         expect_rules([primary, *rest], [b"85", b"15"])
         told = verify(directory, ledger, says(primary, "Q.PROOF", bobs))
         expect('= "15"' in told, f"a proof leads through both changes: {told}")
+        expect_bound_copy(cluster, directory, bobs)
         approved(cluster, [primary, *rest[:2]], "retire", "ledger", "token")
         expect(bob.call("FUNCTION", "LIST") == [], "a retired library is gone")

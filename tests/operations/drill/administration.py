@@ -256,6 +256,8 @@ class Administrator:
             self.site.call("IncrementalAlterConfigs", 1, resources=[resource])
 
     def change_topics(self):
+        retention = f"retain-for={','.join(self.some(GROUPS))}"
+        self.site.quorate("topic", "alter", "events", retention, "disk-quota=1gb")
         for name in self.topics:
             self.alter_configs(
                 TOPIC, name, self.site.ask(f"/v1/topics/{name}")["topic"]["effective"]
@@ -282,7 +284,9 @@ class Administrator:
             "Q.CONSUMER CREATE copy trigger from=source/a keys=$key copy=yes",
             "Q.CONSUMER CREATE sum processor from=source keys=all sum=n on-error=skip",
             "Q.CONSUMER CREATE out trigger from=source/never publish=events",
-            f"Q.CONSUMER PAUSE {self.rng.choice(['copy', 'sum', 'out'])}",
+            f"Q.CONSUMER CREATE post trigger from=source/never retries=7 timeout=9s "
+            f"call=http://{site.remote.s3_address}/changes",
+            f"Q.CONSUMER PAUSE {self.rng.choice(['copy', 'sum', 'out', 'post'])}",
         )
         site.send(
             "source",

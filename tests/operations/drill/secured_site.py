@@ -17,7 +17,7 @@ from lib.topics import master_key
 
 
 class SecuredSite(remedies.Site):
-    """`remote` is the source of links. It also stands in as the address of an origin."""
+    """`remote` is the source of links. It also stands in as an origin and a trigger's service."""
 
     token = None  # of etcd
 
@@ -27,6 +27,7 @@ class SecuredSite(remedies.Site):
         self.key_flags = [*master, "--keys", f"{directory}/backup.keys"]
         flags = [*LONG_REQUEST_TIMEOUT, *master, "--datacentre", DATACENTRE, "--memory", "256MB"]
         flags += ["--link-to", remote.redis_address, "--origin-http", remote.s3_address]
+        flags += ["--saga-http", remote.s3_address]
         super().__init__(directory, nodes, flags, tls=True)
         self.brokers = {}  # connections by node, because TLS handshakes would take half of the time
         for name in "QUORATE_USER", "QUORATE_PASSWORD":  # of an earlier cluster

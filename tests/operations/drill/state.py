@@ -87,7 +87,9 @@ def read_state(site):
     state["settings"] = site.ask("/v1/settings")["settings"] | {"anonymous": None}
     state["Kafka's settings"] = site.ask("/v1/kafka/settings")["settings"]
     for part in re.split(r"\n(?= {0,2}\S)", site.quorate("spec")):
-        state["spec", part] = True
+        # `default` exists before a restore, and is marked only if the restore takes a risk.
+        is_default = part.startswith("  default:")
+        state["spec", part.replace("\n    accept-risk: yes", "") if is_default else part] = True
     state |= {("database 3", item): value for item, value in redis_state(site, 3, True)}
     for label, k in site.keyspaces().items():
         state[label, "catalogue row"] = k["row"]
