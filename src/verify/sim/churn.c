@@ -8,6 +8,7 @@
 #include "verify/sim/faults.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
+#include "verify/sim/kafka/kafka.h"
 #include "verify/sim/levels.h"
 #include "verify/sim/observe.h"
 #include "verify/sim/reserved_keyspaces.h"
@@ -606,6 +607,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         join_all(c);
         if (map && !w->swarm && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
         if (map && w->s3 && sim_s3_operate(c, map, !over && !w->options->drill)) map = NULL;
+        if (map && w->kafka && sim_kafka_operate(c, map)) map = NULL;
         if (map && swarm_proxy_create_registry(c, map)) map = NULL;
         creates = map && reserved_keyspaces_create(c, map);
         if (creates || (map && !over && reserved_keyspaces_reshape(c, map))) map = NULL;

@@ -2,6 +2,7 @@
 #include "verify/sim/origin_service.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/net.h"
@@ -17,7 +18,7 @@ enum { PORT = 9379, LARGE_VALUE_BYTES = 3000, STALL_ONE_IN = 100 };
 #define AUDIT_MAX       (60 * NANOS_SEC) /* a circuit breaker stays open for up to 30 s */
 #define AUDIT_STEP      (100 * NANOS_MS)
 
-enum method { METHOD_GET, METHOD_PUT, METHOD_PATCH, METHOD_DELETE };
+enum method { METHOD_GET, METHOD_PUT, METHOD_PATCH, METHOD_DELETE, METHOD_POST };
 
 struct request {
     enum method method;
@@ -28,6 +29,8 @@ struct request {
     u64 series;
     bool has_base;
     u32 base; /* a write, or WRITE_NIL */
+
+    struct received_call call; /* of a POST */
 };
 
 struct connection {
@@ -68,6 +71,7 @@ static enum method method_of(str head)
 {
     if (str_begins(head, STR("GET "))) return METHOD_GET;
     if (str_begins(head, STR("PUT "))) return METHOD_PUT;
+    if (str_begins(head, STR("POST "))) return METHOD_POST;
     return str_begins(head, STR("PATCH ")) ? METHOD_PATCH : METHOD_DELETE;
 }
 
@@ -86,6 +90,18 @@ static u64 number_after(str head, const char *label)
     for (at += strlen(label); at < head.at + head.len && *at >= '0' && *at <= '9'; at++)
         number = 10 * number + (u64)(*at - '0');
     return number;
+}
+
+static struct received_call parse_call(str head, str body)
+{
+    const u8 *key = find_text(head, "\nIdempotency-Key: ");
+
+    assert(key);
+    const u8 *end = memchr(key, '\r', (size_t)(head.at + head.len - key));
+    return (struct received_call){
+        .key = (u32)number_after(body, "\"key\":\"" CALL_KEY_PREFIX),
+        .value = number_after(body, "\"after\":{\"type\":\"string\",\"value\":\""),
+        .idempotency_key = hash64(key, (size_t)(end - key))};
 }
 
 /* False: the input has no whole request yet. */
@@ -110,6 +126,7 @@ static bool take_request(struct sim_origin *o, struct buf *in, struct request *o
     if (out->method == METHOD_PUT || out->method == METHOD_PATCH)
         out->write = model_parse_body(&o->model,
                                       str_from(body + base_bytes, body_bytes - base_bytes));
+    if (out->method == METHOD_POST) out->call = parse_call(head, str_from(body, body_bytes));
     buf_consume(in, head.len + body_bytes);
     return true;
 }
@@ -194,6 +211,12 @@ static void execute_write(struct sim_origin *o, const struct request *r, struct 
     }
 }
 
+static void execute_post(struct sim_origin *o, const struct request *r, struct buf *out)
+{
+    call_receiver_accept(o->host->world, &o->receiver, r->call);
+    respond(out, 204, 0, STR(""));
+}
+
 static void execute(struct sim_origin *o, const struct request *r, struct buf *out)
 {
     static const u32 failures[] = {408, 429, 500, 503};
@@ -204,7 +227,9 @@ static void execute(struct sim_origin *o, const struct request *r, struct buf *o
         return;
     }
     if (!fails || chance_one_in(&o->chance, 3))
-        (r->method == METHOD_GET ? execute_get : execute_write)(o, r, out);
+        (r->method == METHOD_GET    ? execute_get
+         : r->method == METHOD_POST ? execute_post
+                                    : execute_write)(o, r, out);
     if (!fails) return;
     o->failures++;
     buf_clear(out);
@@ -299,8 +324,9 @@ u32 sim_origin_change(struct sim_origin *o, u32 key, bool is_delete)
 void sim_origin_make(struct world *w)
 {
     bool recovers = workload_has_clients(w, &workload_recovery);
+    bool receives = workload_has_clients(w, &workload_calls);
 
-    if (!recovers && !workload_has_clients(w, &workload_origins)) return;
+    if (!recovers && !receives && !workload_has_clients(w, &workload_origins)) return;
     struct sim_origin *o = w->origin = mem_zalloc(sizeof *o);
     struct host *h = o->host = host_new(w, w->host_count + 1, false);
 
@@ -313,6 +339,9 @@ void sim_origin_make(struct world *w)
     assert(!e);
     for (u32 i = 0; i < w->nodes; i++)
         snprintf(w->hosts[i]->config.origin_http, sizeof h->config.origin_http, SIM_ORIGIN_ADDRESS);
+    for (u32 i = 0; receives && i < w->nodes; i++)
+        (void)snprintf(w->hosts[i]->config.saga_http, sizeof h->config.saga_http,
+                       SIM_ORIGIN_ADDRESS);
 
     prng_init(&o->chance, w->seed, 1000 + h->id);
     o->delay_mean = chance_between(&o->chance, NANOS_MS, 30 * NANOS_MS);
@@ -331,6 +360,7 @@ void sim_origin_finish(struct world *w)
     struct sim_origin *o = w->origin;
     u32 first = 0;
 
+    call_receiver_finish(w, &o->receiver);
     if (!workload_has_clients(w, &workload_origins)) return;
     while (w->clients[first]->workload != &workload_origins) first++;
     struct client *auditor = w->clients[first];
@@ -360,5 +390,6 @@ void sim_origin_free(struct world *w)
         free_connection(CONTAINER_OF(at, struct connection, link));
     }
     buf_done(&o->model.writes);
+    mem_free(o->receiver.calls);
     mem_free(o);
 }

@@ -1,10 +1,12 @@
 /* The origin of workload/origins.c: an HTTP server on a host of its own, which follows the protocol of
  * docs/formats/origins.md. Until the faults end, it is slow, fails requests before or after their
- * effect, and has outages. A delayed request takes effect even if its connection has closed. */
+ * effect, and has outages. A delayed request takes effect even if its connection has closed.
+ * The same server receives the POSTs of workload/calls.c. */
 #pragma once
 
 #include "base/list.h"
 #include "runtime/env/env.h"
+#include "verify/sim/call_receiver.h"
 #include "verify/sim/origin_model.h"
 
 #define SIM_ORIGIN_ADDRESS "10.0.1.1:9379"
@@ -20,6 +22,8 @@ struct origin_row {
 struct sim_origin {
     struct origin_model model;
     struct origin_row rows[MODEL_KEYS]; /* the path of a request is the index */
+
+    struct call_receiver receiver;
 
     /* What the clients share. */
     bool is_conditional;

@@ -13,12 +13,12 @@
 
 #include <stdio.h>
 
-enum { NODES_MIN = 3, RESHAPE_ONE_IN = 3 };
+enum { NODES_MIN = 3, LEDGER_NODES = 4, RESHAPE_ONE_IN = 3 };
 
 static const struct reserved {
     const struct workload *workload;
     const char *name;
-    enum { SOURCE, TARGET, CACHE, SNAPSHOTS, TOPIC, PEOPLE, ETCD } role;
+    enum { SOURCE, TARGET, CACHE, SNAPSHOTS, TOPIC, PEOPLE, ETCD, LEDGER } role;
     const char *key_prefix; /* a range is split at this prefix and a digit */
 } reserved[RESERVED_KEYSPACES] = {
     [CONSUMERS_SOURCE] = {&workload_consumers, CONSUMERS_SOURCE_NAME, SOURCE, "order:"},
@@ -43,6 +43,10 @@ static const struct reserved {
     [REPLACEMENT_KEYS] = {&workload_replacement, "replacement-keys", SOURCE, "key:"},
     [REPLACEMENT_ETCD] = {&workload_replacement, "replacement-etcd", ETCD, NULL},
     [SUBSCRIPTIONS_SOURCE] = {&workload_subscriptions, "subscriptions-source", SOURCE, "key:"},
+    [ORDERED_CHAINS] = {&workload_ordered, "ordered-chains", SOURCE, "key:"},
+    [CALLS_SOURCE] = {&workload_calls, CALLS_SOURCE_NAME, SOURCE, CALL_KEY_PREFIX},
+    [CALLS_HOME] = {&workload_calls, "calls-home", TARGET, NULL},
+    [CONTRACTS_LEDGER] = {&workload_contracts, "contracts-ledger", LEDGER, NULL},
 };
 
 static const struct core_keyspace *find(const struct core *map, const struct reserved *r)
@@ -98,7 +102,7 @@ static bool may_create(const struct churn *c, const struct core *map, const stru
     const struct core_node *const *nodes = core_nodes(map, &count);
 
     for (u32 i = 0; i < count; i++) up += nodes[i]->state == CORE_UP;
-    return up >= NODES_MIN && c->lost_count <= 1 &&
+    return up >= (k == &workload_contracts ? LEDGER_NODES : NODES_MIN) && c->lost_count <= 1 &&
            core_cluster(map)->version >= workload_needs(workload_row(k)).level;
 }
 
@@ -144,6 +148,14 @@ static void create_keyspace(struct churn *c, struct prng *p, const struct core *
         churn_ask(c, &cmd, r->name, 1);
         return;
     }
+    if (r->role == LEDGER) {
+        add_setting(&cmd, "consistency", "byzantine");
+        add_setting(&cmd, "f", "1");
+        add_setting(&cmd, "contracts", "only");
+        churn_ask(c, &cmd, r->name, 1);
+        return;
+    }
+    if (r->workload == &workload_ordered) add_setting(&cmd, "pipelines", "ordered");
     if (r->workload == &workload_replacement) add_setting(&cmd, "value-bytes-max", "4096");
     add_setting(&cmd, "partitions", layouts[layout]);
     str quota = PRINT("%u", DISK_QUOTA_BYTES);
@@ -238,7 +250,8 @@ bool reserved_keyspaces_reshape(struct churn *c, const struct core *map)
     u32 count = 0;
 
     for (const struct reserved *r = reserved; r < reserved + RESERVED_KEYSPACES; r++)
-        if (r->role != TOPIC && r->role != ETCD && find(map, r)) existing[count++] = r;
+        if (r->role != TOPIC && r->role != ETCD && r->role != LEDGER && find(map, r))
+            existing[count++] = r;
     return count && chance_one_in(p, RESHAPE_ONE_IN) &&
            reshape(c, p, map, existing[prng_below(p, count)]);
 }

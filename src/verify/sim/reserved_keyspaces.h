@@ -32,6 +32,10 @@ enum reserved_keyspace {
     REPLACEMENT_KEYS,
     REPLACEMENT_ETCD,
     SUBSCRIPTIONS_SOURCE,
+    ORDERED_CHAINS,
+    CALLS_SOURCE,
+    CALLS_HOME,
+    CONTRACTS_LEDGER,
     RESERVED_KEYSPACES,
 };
 
@@ -39,6 +43,7 @@ enum reserved_keyspace {
 #define PROJECTIONS_SOURCE_NAME "projections-source"
 #define PROJECTIONS_TOPIC_NAME  "projections-changes"
 #define RECOVERY_ORDERS_NAME    "recovery-orders"
+#define CALLS_SOURCE_NAME       "calls-source"
 #define ORIGIN_KEY_PREFIX       "item:"
 #define SUBJECTS_PEOPLE_NAME    "subjects-people"
 #define SUBJECTS_CANARY         "resident-" /* begins each subject */

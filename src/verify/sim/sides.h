@@ -36,8 +36,9 @@ u32 sides_acknowledged(const struct world *w); /* so many writes */
 #define SIDES_SET ((u32)1 << 31)
 void sides_adds(struct world *w, u32 number, u32 keyspace);
 u32 sides_added_to(const struct world *w, u32 number); /* 0: to neither */
-/* A read begins; its number. In a causal keyspace it shows `seen` at least. */
-u32 sides_look_at(struct world *w, u32 keyspace, i64 seen);
+/* A read begins; its number. In a causal keyspace it shows `seen` at least. A bounded read, at `follower` or `stale:MS`,
+ * meets the writes whatever the setting `read` is. */
+u32 sides_look_at(struct world *w, u32 keyspace, i64 seen, bool is_bounded);
 /* What either had come to for whoever made this write: nobody sees the write and less than that. */
 i64 sides_causes_of(const struct world *w, u32 number, u32 keyspace);
 void sides_saw(struct world *w, u32 read, i64 sum);

@@ -54,6 +54,7 @@ struct seen { /* a read of that */
     u32 keyspace;
     i64 least; /* acknowledged before it began */
     i64 seen;  /* by its connection, and causes of what that saw */
+    bool is_bounded;
 };
 
 struct sides {

@@ -27,13 +27,16 @@ static i64 sum_of(const struct sides *s, u32 keyspace, bool all)
     return sum;
 }
 
-u32 sides_look_at(struct world *w, u32 keyspace, i64 seen)
+u32 sides_look_at(struct world *w, u32 keyspace, i64 seen, bool is_bounded)
 {
     struct sides *s = w->sides;
 
     s->reads = mem_grow(s->reads, s->read_count, &s->read_cap, sizeof *s->reads);
-    s->reads[s->read_count] = (struct seen){
-        .at = w->now, .keyspace = keyspace, .least = sum_of(s, keyspace, false), .seen = seen};
+    s->reads[s->read_count] = (struct seen){.at = w->now,
+                                            .keyspace = keyspace,
+                                            .least = sum_of(s, keyspace, false),
+                                            .seen = seen,
+                                            .is_bounded = is_bounded};
     return s->read_count++;
 }
 
@@ -68,13 +71,13 @@ static const struct core_keyspace *keyspace_of(const struct world *w, u32 id)
 }
 
 /* Some replica of each read has each write. */
-static bool is_promised(const struct world *w, u32 keyspace)
+static bool is_promised(const struct world *w, const struct seen *r)
 {
-    const struct core_keyspace *k = keyspace_of(w, keyspace);
+    const struct core_keyspace *k = keyspace_of(w, r->keyspace);
 
     if (!k || k->settings[CORE_SLOPPY]) return false;
     u64 replicas = k->settings[CORE_REPLICAS], writes = k->settings[CORE_WRITE];
-    return core_reads(k) + (writes ? writes : replicas / 2 + 1) > replicas;
+    return r->is_bounded || core_reads(k) + (writes ? writes : replicas / 2 + 1) > replicas;
 }
 
 static bool is_causal(const struct world *w, u32 keyspace)
@@ -96,8 +99,9 @@ void sides_saw(struct world *w, u32 read, i64 sum)
         world_violation(
             w, "a read of %llu ms sees %lld: its connection saw %lld, or an effect of that much",
             (unsigned long long)(r->at / NANOS_MS), (long long)sum, (long long)r->seen);
-    if (sum < r->least && is_promised(w, r->keyspace))
-        world_violation(w, "a read of %llu ms sees %lld, and %lld was acknowledged before it began",
-                        (unsigned long long)(r->at / NANOS_MS), (long long)sum,
-                        (long long)r->least);
+    if (sum < r->least && is_promised(w, r))
+        world_violation(w,
+                        "a %sread of %llu ms sees %lld, and %lld was acknowledged before it began",
+                        r->is_bounded ? "bounded " : "", (unsigned long long)(r->at / NANOS_MS),
+                        (long long)sum, (long long)r->least);
 }

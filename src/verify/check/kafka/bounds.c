@@ -45,6 +45,29 @@ static bool has_expired(const struct kafka_checker *k, const struct kafka_bounds
                                             latest_log_time(k, seen->returned));
 }
 
+/* The highest offset that the group may have committed by then. */
+static i64 committed_by(const struct kafka_history *h, u32 group, u32 log, nanos time)
+{
+    i64 offset = 0;
+
+    for (u32 i = 0; i < h->commits.count; i++) {
+        const struct kafka_sent_commit *c = &h->commits.at[i];
+        if (c->group == group && c->log == log && c->invoked <= time &&
+            c->result != KAFKA_COMMIT_REFUSED && c->offset > offset)
+            offset = c->offset;
+    }
+    return offset;
+}
+
+static void check_groups_finished(struct kafka_checker *k, const struct kafka_bounds *seen)
+{
+    for (u32 group = 0; group < k->history->logs[seen->log].retains_for; group++)
+        if (committed_by(k->history, group, seen->log, seen->returned) < seen->start)
+            kafka_checker_fail(k, seen->log,
+                               "offset %lld is gone at %.3f s, but group %u has not finished it",
+                               (long long)seen->start - 1, seconds_of(seen->returned), group);
+}
+
 /* The start offset has risen from `old_start`. If the size explains one offset, it explains all
  * below. */
 static void check_removal(struct kafka_checker *k, const struct kafka_bounds *seen, i64 old_start)
@@ -58,6 +81,7 @@ static void check_removal(struct kafka_checker *k, const struct kafka_bounds *se
                            "offset %lld is below the start offset at %.3f s, but was neither "
                            "deleted nor beyond the retention",
                            (long long)offset, seconds_of(seen->returned));
+    if (seen->start > deleted) check_groups_finished(k, seen);
     k->coverage[seen->start <= deleted ? KAFKA_COVERED_DELETED : KAFKA_COVERED_EXPIRED] +=
         (u64)(seen->start - old_start);
 }

@@ -261,6 +261,24 @@ TEST(kafka_check, the_start_offset_rises_only_by_a_deletion_or_the_retention)
     end_with(&s, "the start offset falls from 2");
 }
 
+TEST(kafka_check, retention_waits_for_each_named_group)
+{
+    struct story s = {.h.logs[0] = {.retention = 1, .retains_for = 2}};
+
+    store(&s, 4);
+    for (u32 group = 0; group < 2; group++)
+        KAFKA_HISTORY_ADD(s.h.commits, (struct kafka_sent_commit){.group = group,
+                                                                  .offset = 3 - group,
+                                                                  .invoked = step(&s),
+                                                                  .returned = NANOS_NEVER});
+    list_offsets(&s, 2, 4);
+    expect(&s, NULL);
+    list_offsets(&s, 3, 4);
+    expect(&s, "group 1 has not finished it");
+    KAFKA_HISTORY_ADD(s.h.deletions, (struct kafka_deletion){0, 3, 0});
+    end_with(&s, NULL);
+}
+
 TEST(kafka_check, a_search_by_time_finds_the_first_record_that_is_late_enough)
 {
     struct story s = {0};
@@ -376,6 +394,7 @@ TEST_MAIN(RUN(kafka_check, an_acknowledged_record_is_not_lost),
           RUN(kafka_check, compaction_keeps_the_last_value_of_a_key),
           RUN(kafka_check, a_tombstone_stays_for_its_retention_and_outlives_its_values),
           RUN(kafka_check, the_start_offset_rises_only_by_a_deletion_or_the_retention),
+          RUN(kafka_check, retention_waits_for_each_named_group),
           RUN(kafka_check, a_search_by_time_finds_the_first_record_that_is_late_enough),
           RUN(kafka_check, a_log_gets_a_new_owner_only_after_a_release_or_a_timeout),
           RUN(kafka_check, a_member_is_not_dropped_within_its_session),

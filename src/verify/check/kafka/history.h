@@ -17,6 +17,7 @@ struct kafka_log_rules {
     nanos delete_retention; /* of tombstones */
     nanos retention;        /* 0: no limit */
     u64 retention_bytes;    /* 0: no limit */
+    u32 retains_for;        /* retention waits for the groups below this number */
 };
 
 /* ---- records ---- */

@@ -58,7 +58,9 @@ void sim_create_topic(struct client *c, u32 log, u32 partitions)
     t.configs.count = 0;
     add_config(&t, "segment.bytes", limit_text(c, KIB << prng_below(&c->chance, 7)));
     add_config(&t, "segment.ms", limit_text(c, prng_between(&c->chance, 300, 5000)));
-    add_config(&t, "retention.ms", limit_text(c, rules->retention / NANOS_MS));
+    /* The operator sets a retention that waits for groups: sim_kafka_operate. */
+    add_config(&t, "retention.ms",
+               limit_text(c, rules->retains_for ? 0 : rules->retention / NANOS_MS));
     add_config(&t, "retention.bytes", limit_text(c, rules->retention_bytes));
     if (rules->compacts) {
         add_config(&t, "cleanup.policy", STR("compact"));

@@ -1,5 +1,7 @@
 #include "verify/sim/kafka/kafka.h"
 
+#include "model/core/topics.h"
+#include "verify/sim/churn_internal.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/kafka/queues.h"
 #include "verify/sim/standstill.h"
@@ -12,6 +14,7 @@
 #define DRIFT_SLACK   (200 * NANOS_MS) /* of wall clocks during a run */
 
 enum { KAFKA_LEVEL = 3, OUTBOX_CLIENTS = 2, OUTBOX_THINK_MS = 100 };
+enum { RETAIN_FOR_LEVEL = 4, RETAINED_MS = 100 };
 
 void sim_kafka_configure(struct host *h)
 {
@@ -44,13 +47,45 @@ static void add_topic(struct sim_kafka *k, enum sim_topic topic, const char *nam
     }
 }
 
-static void draw_topics(struct sim_kafka *k, struct prng *p)
+/* In every second seed of a swarm, only the two groups keep the records of `recent`. */
+static bool retains_for_groups(const struct world *w)
 {
+    return w->swarm && !w->options->drill && w->seed % 2;
+}
+
+bool sim_kafka_operate(struct churn *c, const struct core *map)
+{
+    const struct sim_kafka *k = c->world->kafka;
+    const struct core_keyspace *topic = core_topic_named(map, k->topics[SIM_TOPIC_RECENT].name);
+    struct core_command cmd;
+    struct buf body = {0};
+
+    if (!retains_for_groups(c->world) || !topic || topic->texts[CORE_RETAIN_FOR].len ||
+        core_cluster(map)->version < RETAIN_FOR_LEVEL)
+        return false;
+    const struct core_topic_change change = {
+        .action = CORE_TOPIC_ALTER,
+        .id = topic->topic_id,
+        .set = {(u64)1 << CORE_TOPIC_RETENTION_MS | (u64)1 << CORE_TOPIC_DISK_QUOTA,
+                {[CORE_TOPIC_RETENTION_MS] = RETAINED_MS, [CORE_TOPIC_DISK_QUOTA] = 1024 * MIB}},
+        .retain_for = STR("classic,incremental")};
+    core_topic_command(&change, &body, &cmd);
+    churn_ask(c, &cmd, "set retain-for of keyspace", topic->id);
+    buf_done(&body);
+    return true;
+}
+
+static void draw_topics(struct world *w, struct sim_kafka *k)
+{
+    struct prng *p = world_chance(w, CHANCE_KAFKA);
     u64 limits = prng_between(p, 1, 3);
     struct kafka_log_rules recent = {0}, table = {.compacts = true};
 
     if (limits & 1) recent.retention = prng_between(p, 1, 8) * NANOS_SEC;
     if (limits & 2) recent.retention_bytes = prng_between(p, 4, 64) * KIB;
+    if (retains_for_groups(w))
+        recent = (struct kafka_log_rules){.retention = RETAINED_MS * NANOS_MS,
+                                          .retains_for = SIM_GROUPS};
     table.delete_retention = chance_one_in(p, 4) ? 8 * NANOS_SEC
                                                  : prng_between(p, 100, 1000) * NANOS_MS;
     add_topic(k, SIM_TOPIC_EVENTS, "events", 2, (struct kafka_log_rules){0});
@@ -121,7 +156,7 @@ void sim_kafka_make_clients(struct world *w)
     k->replicas = w->founders < 3 ? 1 : 3;
     k->has_transactions = sim_kafka_has_transactions(w);
     draw_queue(w, k);
-    draw_topics(k, world_chance(w, CHANCE_KAFKA));
+    draw_topics(w, k);
     const bool has_area[] = {true, k->has_transactions, k->has_queue};
     for (u32 row = 0; row < ARRAY_LEN(rows); row++)
         for (u32 i = 0; i < rows[row].count; i++)

@@ -12,6 +12,11 @@ bool sim_kafka_has_transactions(const struct world *w);
 void sim_kafka_make_clients(struct world *w);
 void sim_kafka_free(struct world *w);
 
+struct churn;
+struct core;
+/* A step of the operator. False: the step is free for other work. */
+bool sim_kafka_operate(struct churn *c, const struct core *map);
+
 /* The faults `segment`, `absence` and `outage`. False: nothing was struck. */
 bool sim_kafka_strike_segment(struct world *w, struct prng *p);
 bool sim_kafka_strike_absence(struct world *w, struct prng *p);

@@ -135,6 +135,7 @@ bool swarm_remove_quota(struct churn *c, const struct core *map)
     for (u32 i = 0; i < count; i++) {
         bool has_disk_quota = all[i]->settings[CORE_DISK_QUOTA];
         if (!all[i]->settings[CORE_MAX_REQUESTS] && !has_disk_quota) continue;
+        if (all[i]->texts[CORE_RETAIN_FOR].len) continue; /* it needs its quota, which is large */
         const struct core_command cmd = {
             .op = CORE_KS_SET,
             .keyspace = all[i]->id,

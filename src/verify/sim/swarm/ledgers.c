@@ -2,10 +2,13 @@
 
 #include "base/mem.h"
 #include "model/core/core.h"
+#include "model/ledger/keys.h"
 #include "model/ledger/ledger.h"
 #include "replica/part/preempt.h"
 #include "replica/part/status.h"
 #include "server/node/node_state.h"
+#include "verify/sim/churn.h"
+#include "verify/sim/disk.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
 
@@ -61,5 +64,59 @@ bool ledgers_converged(struct world *w, const struct core *map, char *why, size_
 
     for (u32 i = 0; i < count; i++)
         if (is_ledger(map, parts[i]) && !members_converged(w, parts[i], why, size)) return false;
+    return true;
+}
+
+/* ---- Approvals ---- */
+
+static bool read_keys(const struct world *w, u32 keyspace, node_id member, struct ledger_keys *out)
+{
+    const struct core *map = churn_map(w);
+    const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
+    const struct host *h = groups_host(w, member);
+    char path[48];
+
+    if (!k || !h) return false;
+    ledger_key_path(k->parts[0]->id, path, sizeof path);
+    return ledger_keys_decode(disk_durable(h->disk, path), out) == OK;
+}
+
+static void encode_next_config(const struct ledger_config *now, const struct ledger_permit *permit,
+                               struct buf *out)
+{
+    struct ledger_library library = {.name = permit->name};
+    struct ledger_config next = *now;
+    struct buf bytes = {0};
+
+    ledger_config_encode(now, &bytes);
+    digest_of(buf_str(&bytes), &next.previous);
+    digest_of(permit->code, &library.code);
+    buf_clear(&bytes);
+    ledger_library_encode(&library, &bytes);
+    next.number++;
+    next.libraries = buf_str(&bytes);
+    ledger_config_encode(&next, out);
+    buf_done(&bytes);
+}
+
+bool ledgers_sign_permit(const struct world *w, struct prng *p, const struct ledger_permit *permit,
+                         struct buf *config, struct buf *signature)
+{
+    u8 bytes[LEDGER_SIGNATURE_BYTES];
+    struct ledger_members m;
+    struct ledger_keys keys;
+    struct buf text = {0};
+    struct digest hash;
+
+    if (!ledger_members_read(permit->members, &m) || m.config.libraries.len) return false;
+    node_id member = m.config.members[prng_below(p, m.config.count)].node;
+    if (!read_keys(w, permit->keyspace, member, &keys)) return false;
+    encode_next_config(&m.config, permit, config);
+    digest_of(buf_str(config), &hash);
+    ledger_signed_bytes(LEDGER_APPROVE, &m.ledger, m.config.number, member, digest_str(&hash),
+                        &text);
+    ledger_sign(&keys, buf_str(&text), bytes);
+    buf_append(signature, bytes, sizeof bytes);
+    buf_done(&text);
     return true;
 }

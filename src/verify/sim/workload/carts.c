@@ -81,14 +81,27 @@ static void read_note(struct client *c)
     CLIENT_SEND(c, NOTE, NO_PLACE, STR("GET"), str_of(key));
 }
 
+/* `which` is 0 or SIDES_SET. In a swarm, a third of the reads bound their age. */
+static void read_sum(struct client *c, const char *command, const char *key, u32 which, i64 seen)
+{
+    bool is_bounded = c->host->world->swarm && chance_one_in(&c->chance, 3);
+    u32 tag = READ | sides_look_at(c->host->world, c->db | which, seen, is_bounded);
+
+    if (is_bounded)
+        CLIENT_SEND(c, tag, NO_PLACE, STR("AT"),
+                    str_of(chance_one_in(&c->chance, 2) ? "follower" : "stale:1"), str_of(command),
+                    str_of(key));
+    else
+        CLIENT_SEND(c, tag, NO_PLACE, str_of(command), str_of(key));
+}
+
 static void read_counter(struct client *c)
 {
     const struct carts *its = c->state;
     char key[WORD];
 
     name_key(c, 'n', 0, key);
-    CLIENT_SEND(c, READ | sides_look_at(c->host->world, c->db, its->counter), NO_PLACE, STR("GET"),
-                str_of(key));
+    read_sum(c, "GET", key, 0, its->counter);
 }
 
 static void read_set(struct client *c)
@@ -97,8 +110,7 @@ static void read_set(struct client *c)
     char key[WORD];
 
     name_key(c, 's', 0, key);
-    CLIENT_SEND(c, READ | sides_look_at(c->host->world, c->db | SIDES_SET, its->set), NO_PLACE,
-                STR("SMEMBERS"), str_of(key));
+    read_sum(c, "SMEMBERS", key, SIDES_SET, its->set);
 }
 
 /* The key of this period gets short TTLs, and the session of the period before is made permanent. Writes go on to keys of earlier periods. */

@@ -57,6 +57,9 @@ static const struct {
     {&workload_replacement, {KINDS_RAFT & ~MEMORY, 4}, true},
     {&workload_subscriptions, {KINDS_RAFT & ~MEMORY, 4}, true},
     {&workload_retries, {KINDS_RAFT & ~MEMORY, 4}, true},
+    {&workload_ordered, {KINDS_RAFT & ~MEMORY, 4}, true},
+    {&workload_calls, {KINDS_RAFT & ~MEMORY, 4}, true},
+    {&workload_contracts, {FEATURE_BIT(FEATURE_LEDGER), 4}, true},
 };
 
 const struct workload *workload_at(u32 row)

@@ -61,6 +61,9 @@ extern const struct workload
 
 extern const struct workload workload_subscriptions; /* readers that move each other's position */
 extern const struct workload workload_retries; /* a session's calls over partitions, repeated */
+extern const struct workload workload_ordered; /* pipelines=ordered: no flag before its data */
+extern const struct workload workload_calls;   /* a trigger that posts each change */
+extern const struct workload workload_contracts; /* a ledger that only its functions write */
 
 /* NULL: no such row. */
 const struct workload *workload_at(u32 row);
