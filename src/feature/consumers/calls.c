@@ -6,6 +6,7 @@
 #include "feature/consumers/runner.h"
 
 #include "base/hash.h"
+#include "base/mutant.h"
 #include "feature/sagas/post.h"
 #include "feature/sagas/sagas_door.h"
 #include "frontend/redis/door_state.h"
@@ -83,7 +84,8 @@ static void on_result(struct http_post *p, const struct http_post_result *result
 static void put_idempotency_key(const struct consumer *c, const struct record *record,
                                 struct buf *out)
 {
-    buf_printf(out, "%016" PRIx64 "-", hash64(c->token, strlen(c->token)));
+    if (!MUTANT(triggers_share_idempotency_keys))
+        buf_printf(out, "%016" PRIx64 "-", hash64(c->token, strlen(c->token)));
     record_put_position(record, out);
     if (record->is_of_topic) buf_printf(out, "-%" PRId64, record->time_ms);
 }
@@ -116,8 +118,8 @@ static void send_record(struct round *round, const struct batch *b, u32 index)
 /* A flush is ordered with all keys. The records of a topic that have no key have no order. */
 static bool are_ordered(const struct record *a, const struct record *b)
 {
-    return record_is_flush(a) || record_is_flush(b) ||
-           (a->key.at && b->key.at && str_equal(a->key, b->key));
+    if (record_is_flush(a) || record_is_flush(b)) return !MUTANT(call_passes_flush);
+    return a->key.at && b->key.at && str_equal(a->key, b->key) && !MUTANT(calls_of_one_key_overlap);
 }
 
 static bool is_next_of_its_key(const struct round *round, u32 index)
@@ -190,7 +192,7 @@ static bool commit_settled(struct round *round)
 
     for (u32 i = round->committed; ok && i < round->settled; i++)
         ok = batch_add_record(&b, &r->records.at[i]);
-    if (round->settled == r->records.count)
+    if (round->settled == r->records.count || MUTANT(call_cursor_passes_unsettled))
         source_pass_all(r, &b.cursor);
     else
         report_retry(round, &b.cursor);

@@ -24,6 +24,7 @@ static bool follows_in_same_log(const struct call *call)
     const struct slot *last = CONTAINER_OF(c->queue.slots.prev, struct slot, link);
     const struct redis_command *cmd = call->command;
 
+    if (!cmd->run && MUTANT(ordered_pipeline_spares_frontend_commands)) return true;
     if (!cmd->run || is_script(cmd) || cmd->flags & CMD_BLOCKING) return false;
     if (!last->ask.is_under_way || !gateway_has_leader(last->ask.gateway)) return false;
     if (last->finish || last->after_ok || !last->call.command || is_script(last->call.command))

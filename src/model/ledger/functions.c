@@ -275,7 +275,8 @@ static bool run_contract(struct ledger *l, const struct entry *e, struct buf *re
     size_t from = reply->len;
     str messages;
 
-    plain.flags &= ENTRY_RESP3; /* with other flags a writer could make single commands fail */
+    /* With other flags a writer could make single commands fail. */
+    if (!MUTANT(ledger_contract_takes_writer_flags)) plain.flags &= ENTRY_RESP3;
     hex_write(l->writer.at, DIGEST_BYTES, caller); /* zeros in a copy, where nobody signs */
     scratch_set_caller(l->functions->keys, str_from(caller, sizeof caller));
     run_entry(l, &plain, reply);

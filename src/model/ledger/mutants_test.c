@@ -255,19 +255,20 @@ static bool failed_call_writes_nothing(struct contracts *c)
 static bool undeclared_key_ends_call(struct contracts *c)
 {
     return contracts_says(c, "fcall unless 1 k", "-ERR a contract may use only") &&
+           contracts_says(c, "fcall unless 3 k froze frozen2", "-ERR a contract may use only") &&
            contracts_says(c, "exists k", ":0") && contracts_says(c, "fcall unless 2 k frozen", "$");
 }
 
-/* The writer attaches access rules that forbid the debit. */
-static bool denied_command_ends_call(struct contracts *c)
+/* A writer with a program of its own chooses the flags and the access rules of its entry. */
+static void move_as_writer(struct contracts *c, u8 flags, str rights)
 {
     const str words[] = {STR("fcall"), STR("move"), STR("2"), STR("from"), STR("to")};
     struct buf body = {0}, entries = {0};
 
     entry_encode_command(0, words, ARRAY_LEN(words), &body);
-    entry_add_rights(&body, 0, STR("~* +@all -decr\n"));
-    struct rcbuf *entry = entry_make(
-        &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)});
+    entry_add_rights(&body, 0, rights);
+    struct rcbuf *entry = entry_make(&(struct entry){
+        .apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .flags = flags, .body = buf_str(&body)});
     buf_append_u32(&entries, entry->len);
     buf_append_str(&entries, rcbuf_str(entry));
     struct digest request = add_request(&c->f, ++c->f.number, &entries);
@@ -275,7 +276,18 @@ static bool denied_command_ends_call(struct contracts *c)
     rcbuf_unref(entry);
     buf_done(&entries);
     buf_done(&body);
+}
+
+static bool denied_command_ends_call(struct contracts *c)
+{
+    move_as_writer(c, 0, STR("~* +@all -decr\n"));
     return contracts_says(c, "exists to", ":0");
+}
+
+static bool flags_fail_no_command(struct contracts *c)
+{
+    move_as_writer(c, ENTRY_NO_MEMORY, STR("~* +@all\n"));
+    return contracts_says(c, "get from", "$2\r\n-1") && contracts_says(c, "get to", "$1\r\n1");
 }
 
 static const struct claim {
@@ -297,6 +309,7 @@ static const struct claim {
     {"ledger_failed_contract_writes", .holds_for_contracts = failed_call_writes_nothing},
     {"ledger_contract_reads_undeclared", .holds_for_contracts = undeclared_key_ends_call},
     {"ledger_contract_outlives_denial", .holds_for_contracts = denied_command_ends_call},
+    {"ledger_contract_takes_writer_flags", .holds_for_contracts = flags_fail_no_command},
 };
 
 static bool holds(const struct claim *c)

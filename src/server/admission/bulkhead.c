@@ -119,7 +119,9 @@ static u64 window_of(const struct bulkhead *b, const struct share *s)
 u64 share_window_left(const struct bulkhead *b, const struct share *s)
 {
     u64 window = window_of(b, s);
-    return window - u64_min(window, s->write_bytes);
+    u64 used = MUTANT(keyspace_window_counts_neighbours) ? b->room.bytes : s->write_bytes;
+
+    return window - u64_min(window, used);
 }
 
 static bool has_no_room(const struct bulkhead *b, const struct share *s)

@@ -37,6 +37,24 @@ TEST(bulkhead, what_two_doors_ask_for_a_keyspace_is_counted_together)
     CHECK(list_is_empty(&b.shares));
 }
 
+TEST(bulkhead, a_full_window_holds_back_only_its_own_keyspace)
+{
+    struct self self = self_with_room(40);
+    struct bulkhead b;
+
+    bulkhead_init(&b, &self);
+    struct share *s = share_hold(&b, ORDERS), *other = share_hold(&b, OTHERS);
+    s->window.bytes = other->window.bytes = 100 * KIB;
+    bulkhead_note_work(&b, s);
+    bulkhead_note_work(&b, other);
+    share_take(&b, s, GATEWAY_WRITE, 100 * KIB);
+    CHECK_EQ(share_full(&b, s, true), LIMIT_KEYSPACE_WINDOW);
+    CHECK_EQ(share_full(&b, other, true), LIMIT_NONE);
+    share_give_back(&b, s, GATEWAY_WRITE, 100 * KIB);
+    share_release(s);
+    share_release(other);
+}
+
 TEST(bulkhead, a_share_outlives_its_clients_while_requests_are_under_way)
 {
     struct self self = self_with_room(40);
@@ -71,5 +89,6 @@ TEST(bulkhead, two_keyspaces_are_at_work_until_one_was_silent_for_a_second)
 }
 
 TEST_MAIN(RUN(bulkhead, what_two_doors_ask_for_a_keyspace_is_counted_together),
+          RUN(bulkhead, a_full_window_holds_back_only_its_own_keyspace),
           RUN(bulkhead, a_share_outlives_its_clients_while_requests_are_under_way),
           RUN(bulkhead, two_keyspaces_are_at_work_until_one_was_silent_for_a_second))

@@ -153,12 +153,13 @@ static struct rcbuf *decide_entry(const struct txn_deferred *d)
     str reply = str_from(buf_bytes(&d->reply),
                          size_min(d->reply.len, SESSION_RESULT_BYTES_MAX + 1));
     call_decision_append(call->key, reply, &body);
+    u64 after = MUTANT(call_across_partitions_ignores_after) ? 0 : call->after;
     struct rcbuf *entry = entry_make(&(struct entry){.op = ENTRY_DECIDE,
                                                      .flags = d->txn->spec.entry_flags,
                                                      .session = call->session,
                                                      .seq = call->seq,
                                                      .acked = call->acked,
-                                                     .after = call->after,
+                                                     .after = after,
                                                      .body = buf_str(&body)});
     buf_done(&body);
     return entry;

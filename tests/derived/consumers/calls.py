@@ -123,6 +123,26 @@ def slow_service(cluster):
           sorted((f"k{n % 40}", n) for n in range(200)))
 
 
+def flush_between_changes(cluster):
+    """Two triggers post to one service, which fails the first attempt of the first two records."""
+    service, _ = cluster.receivers
+    c, names = connect(keyspace(cluster, "flushed", "single")), ("first", "second")
+    home, failures = connect(keyspace(cluster, "flushed-home", "single")), {}
+    service.answer = lambda record: failures.pop(record.get("key"), 200)
+    for name in names:
+        create(home, name, "TRIGGER", "from=flushed", service.call(name))
+        home.must("Q.CONSUMER", "PAUSE", name)
+        await_state(home, name, "paused")
+    c.pipeline([("SET", "before", 1), ("FLUSHDB",), ("SET", "after", 1)])
+    for name in names:
+        failures |= {"before": 503, None: 503}
+        home.must("Q.CONSUMER", "RESUME", name)
+        wait_until(lambda name=name: len(service.accepted(name)) == 3, "all records arrive")
+        equal([record.get("key") for record in service.accepted(name)], ["before", None, "after"])
+    keys = {key for name in names for key, *_ in service.calls[name]}
+    equal(len(keys), 6, "the number of idempotency keys")
+
+
 def failing_calls(cluster):
     service, _ = cluster.receivers
     c = connect(keyspace(cluster, "failing-calls", "single"))
@@ -167,6 +187,8 @@ def protections(cluster):
 CASES = [
     ("after an outage of a service and a kill, each change has arrived or is dead", outage),
     ("a slow service delays no other trigger", slow_service),
+    ("a flush is posted in order, and each trigger has its own idempotency keys",
+     flush_between_changes),
     ("a failing call stops a trigger on request, and wrong calls are refused", failing_calls),
     ("calls obey rights and erasures, and the service counts as a copy", protections),
 ]

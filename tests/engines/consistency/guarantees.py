@@ -118,7 +118,17 @@ def bounded_reads_ask_enough_replicas(directory):
                 for level in ("local", "session", "lease", "r=1"):
                     told = explained(client, "AT", level, "GET", "k")
                     expect(told["stale-us"] == b"unknown", f"{name} at {level}: {told}")
+        cluster.make_keyspace("lone", "consistency=eventual", "write=1", "--accept-risk")
+        for node in one, three:
+            with connect(node, "lone") as client:
+                succeed(client, "AT", "w=all", "SET", "k", "old")
         isolate(net, three, [one, two])
+        with connect(three, "lone") as writer, connect(one, "lone") as reader:
+            succeed(writer, "SET", "k", "new")
+            reader.must("CLIENT", "DEADLINE", REFUSAL_MS)
+            for level in BOUNDED:
+                reply = reader.call("AT", level, "GET", "k")
+                expect(getattr(reply, "name", "") == "NOQUORUM", f"a majority at {level}: {reply}")
         for name in kinds:
             with connect(one, name) as writer, connect(three, name) as reader:
                 succeed(writer, "SET", "k", "new")

@@ -6,6 +6,7 @@ import time
 import redis
 from bank import NAME, bank, beside, connect, equal, library_client, refused, takes_writes
 
+from lib.patience import administer
 from lib.report import aim, expect, wait_until
 from lib.resp import encode
 
@@ -123,6 +124,26 @@ def locks_end(folder):
         dead.must("MGET", *keys)
         one.kill9()
         wait_until(lambda: plain.call("DEL", *keys) == 0, "a dead node's locks end")
+
+
+def lost_locks_abort(folder):
+    with bank(folder, 3) as cluster:
+        node = cluster.nodes[0]
+        plain = connect(node)
+
+        def place(key):
+            told = plain.must("Q.EXPLAIN", "GET", key)
+            return (told[told.index(name) + 1] for name in (b"group", b"served-by"))
+
+        for changed in "ab":
+            holder = locking(node)
+            holder.must("MGET", "a", "b")
+            group, leader = place(changed)
+            administer(cluster, "group", "transfer", str(group), f"to={leader % 3 + 1}")
+            equal(plain.call("SET", changed, 1), "OK")
+            equal(holder.call("SET", "c", 1), "QUEUED")
+            refused(holder.call(*COMMIT), "ABORTED")
+        equal(plain.call("GET", "c"), None)
 
 
 def waiters_stall_nobody(folder):
@@ -244,6 +265,7 @@ CASES = [
     ("a locking transaction reads its own writes", reads_its_writes),
     ("a deadlock aborts only its youngest transaction", deadlock_has_one_victim),
     ("locks end with their connection or their time limit", locks_end),
+    ("a write at a new leader aborts the transaction that had locked its key", lost_locks_abort),
     ("writes that wait for a lock stall no other client", waiters_stall_nobody),
     ("waiting writes stall no client of their keyspace beside a tenant", waiters_leave_the_window),
     ("a write waits for a lock until its timeout", wait_has_a_limit),

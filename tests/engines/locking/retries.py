@@ -70,6 +70,17 @@ def call_runs_once(folder):
         equal(three.call("MGET", "a", "b"), [b"32", b"72"])
 
 
+def call_follows_after(folder):
+    with bank(folder) as cluster:
+        c = connect(cluster.nodes[0])
+        call = ("Q.SESSION", "CALL", c.must("Q.SESSION", "OPEN"))
+        second = (*call, 2, "AFTER", 1, "MSET", "a", 2, "b", 2)
+        refused(connect(cluster.nodes[0]).pipeline([("CLIENT", "DEADLINE", 500), second])[1], "")
+        equal(c.call("MGET", "a", "b"), [None, None])
+        c.must(*call, 1, "MSET", "a", 1, "b", 1)
+        equal(c.pipeline([second, ("MGET", "a", "b")]), ["OK", [b"2", b"2"]])
+
+
 def fence_guards_all_keys(folder):
     with bank(folder) as cluster:
         c = connect(cluster.nodes[0])
@@ -127,6 +138,7 @@ def transfers_happen_once(folder):
 
 CASES = [
     ("a session's call on several partitions runs once", call_runs_once),
+    ("a call on several partitions follows the call that AFTER names", call_follows_after),
     ("a fence guards keys in other partitions", fence_guards_all_keys),
     ("repeated transfers of redis-py happen once through kills", transfers_happen_once),
 ]

@@ -29,6 +29,7 @@ TOUCHING = [
     "return {a, call('zincrby', 'zset', 0.5, 'e5').double, call('hget', 'hash', 'no') == nil}",
     "return {call('setrange', 'string', 9, 'abc'), call('getrange', 'string', 7, 14)}",
     "return call('hset', 'hash', 'e2', call('get', 'n' .. call('hget', 'hash', 'e3')) or 'none')",
+    "return call('hget', 'hash', 'e' .. (call('hget', 'hash', 'e7') or 1))",
     "for i = 1, 300 do call('hset', 'hash', 'e' .. i, call('hget', 'hash', 'e' .. i) * 2) end",
     "for i = 1, 300 do if not call('rpoplpush', 'list', 'list2') then return i end end",
     "call('xgroup', 'create', 'stream', 'g', 0) "
@@ -36,6 +37,8 @@ TOUCHING = [
     "call('xack', 'stream', 'g', '1-1'), call('xtrim', 'stream', 'maxlen', '~', 2800), "
     "call('xgroup', 'delconsumer', 'stream', 'g', 'c')}",
     "local member = call('spop', 'set') call('sadd', 'set', member) return call('scard', 'set')",
+    # The undeclared key takes a further round, which has a later time.
+    "call('get', '0') for _ = 1, 500000 do end "
     "local id = call('xadd', 'stream', '*', 'f', 'v') local now = call('time') "
     "call('pexpire', 'zset', 900000) local ms = now[1] * 1000 + math.floor(now[2] / 1000) "
     "return {id == ms .. '-0', call('pexpiretime', 'zset') - ms, call('persist', 'zset'), "

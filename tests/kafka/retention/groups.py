@@ -95,6 +95,21 @@ def quota(directory):
         await_hold(cluster, "t", "slow", end)
 
 
+def partitions(directory):
+    with new_cluster(directory, "groups-partitions") as cluster:
+        count = len(cluster.nodes) + 1  # so one broker has two of them
+        create(cluster, "t", *EXPIRED, "retain-for=a", f"partitions={count}")
+        for partition in range(count):
+            cluster.produce("t", partition, list("0123456789"))
+        cluster.commit("a", "t", {partition: partition + 1 for partition in range(count)})
+
+        def starts():
+            found = [cluster.offset_at("t", partition, EARLIEST) for partition in range(count)]
+            expect(all(start <= i + 1 for i, start in enumerate(found)), f"the starts are {found}")
+            return found
+        wait_until(lambda: starts() == list(range(1, count + 1)), starts, 0.1)
+
+
 def positions(directory):
     with new_cluster(directory, "groups-positions") as cluster:
         create(cluster, "t", "disk-quota=1gb", "retain-for=a")

@@ -338,6 +338,7 @@ if __name__ == "__main__":
             ("quorate topic describe names what holds the start offset", holders),
             ("retention waits for a consumer group and a share group", groups.both_kinds),
             ("a named group stops producers at the quota", groups.quota),
+            ("each partition follows its own committed offset", groups.partitions),
             ("resets, deletions and restores release no record", groups.positions),
             ("compaction leaves the last value of each key, through crashes", compaction),
             ("a deleted topic leaves no file, also on a node that was away", deletion),

@@ -4,6 +4,7 @@
  * A group without a position has finished nothing. After any error the partition keeps its last
  * report, so a failure can only delay a deletion. */
 #include "base/bytes.h"
+#include "base/mutant.h"
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/share/share_internal.h"
 #include "model/core/retain_for.h"
@@ -78,7 +79,7 @@ static void on_queues(struct kafka_call *call, void *context, const struct kafka
             if (str_equal(queue.group, t->groups[g].name))
                 p->positions[g] = u64_min(p->positions[g], queue.start);
     p->finished = (struct topic_finished){t->hash, .offset = NO_POSITION};
-    for (u32 g = 0; g < t->group_count; g++) {
+    for (u32 g = MUTANT(retention_forgets_first_group); g < t->group_count; g++) {
         u64 offset = p->positions[g] > said.offsets.end ? 0 : p->positions[g];
         if (offset < p->finished.offset) p->finished = (struct topic_finished){t->hash, offset, g};
     }
@@ -106,7 +107,7 @@ static void on_offsets(struct kafka_call *call, void *context, const struct kafk
 
     if (a.error) t->has_failed = true;
     while (!a.error && coordinator_offset_next(&a.reply.body, &o)) {
-        u32 index = get_u32be(o.partition.index);
+        u32 index = MUTANT(retention_mixes_partitions) ? 0 : get_u32be(o.partition.index);
         if (index < t->partition_count && t->partitions[index].positions && o.offset >= 0 &&
             o.map_epoch >= t->since)
             t->partitions[index].positions[group - t->groups] = (u64)o.offset;

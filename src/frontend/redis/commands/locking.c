@@ -272,6 +272,7 @@ static void on_locked(struct slot *s, const struct gateway_reply *reply)
         if (MUTANT(locking_commit_trusts_locks)) continue;
         buf_append_str(&c->tx->watches, watch);
         c->tx->watch_count++;
+        if (MUTANT(locking_checks_first_key_only)) break;
     }
     redis_transaction_recount(c->door, c->tx);
     run_locked(s);

@@ -4,6 +4,7 @@
 #include "frontend/redis/txn/remote_keys.h"
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "frontend/redis/txn/subcommands.h"
 #include "frontend/redis/txn/workplace.h"
 #include "model/kv/redis/call.h"
@@ -45,8 +46,9 @@ static bool was_sent(const struct remote_key *k, u32 nth)
     if (nth >= k->sent.count) return false;
     const struct remote_call *sent = &k->sent.calls[nth], *call = &k->called.calls[nth];
     return sent->proto == call->proto && sent->len == call->len &&
-           mem_equal(buf_bytes(&k->sent.commands) + sent->at,
-                     buf_bytes(&k->called.commands) + call->at, call->len);
+           (MUTANT(remote_call_known_by_its_length) ||
+            mem_equal(buf_bytes(&k->sent.commands) + sent->at,
+                      buf_bytes(&k->called.commands) + call->at, call->len));
 }
 
 /* The sent call whose reply the nth call gets: the one at its place, or else a recent one of the

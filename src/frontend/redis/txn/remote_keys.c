@@ -155,7 +155,8 @@ bool remote_check_run(struct txn *t, bool has_undone_script)
         if (!c->is_remote) continue;
         bool uses_time = c->remote.has_timed_fields ? c->remote.called.count != 0
                                                     : any_call(c, may_use_time);
-        bool is_stale = uses_time && run->sent_us != run->time_us;
+        bool is_stale = uses_time && run->sent_us != run->time_us &&
+                        !MUTANT(remote_call_keeps_earlier_time);
         bool has_missed = c->remote.has_guess || is_stale;
         if (has_missed && has_all_keys && ++c->remote.misses > MISSES_MAX) c->may_be_remote = false;
         is_exact &= c->may_be_remote && (!has_missed || MUTANT(guessed_reply_accepted));

@@ -153,7 +153,7 @@ static bool make_first(struct ledgers *l)
     if (l->first.len) return true;
     if (!k) return false;
     c.history_s = (u32)k->settings[CORE_HISTORY];
-    c.contracts_only = k->settings[CORE_CONTRACTS];
+    c.contracts_only = k->settings[CORE_CONTRACTS] && !MUTANT(ledger_founded_without_contracts);
     for (u32 i = 0; i < l->founder_count; i++) {
         const struct founder *f = &l->founders[i];
         if (!f->is_first) continue;

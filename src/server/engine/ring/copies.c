@@ -231,6 +231,7 @@ static u32 fresh_readers(const struct copies *c)
     u32 readers = overlapping_readers(c);
 
     if (MUTANT(ring_ignores_stale_bound)) return 1;
+    if (MUTANT(ring_bounded_read_asks_majority)) return c->set.majority;
     return readers > 1 ? readers : (u32)u64_min(copies_readers(c), 2);
 }
 
