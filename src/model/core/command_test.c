@@ -137,7 +137,7 @@ TEST(rows, have_the_bytes_of_the_format_page)
                                    .next_id = {1, 1001},
                                    .settings = {300, 2, 64, 0, 1 << 30, 1 << 27, 0,
                                                 20, [CORE_GARBAGE_DELAY_S] = 900, 2592000, 256, 0,
-                                                86400}};
+                                                86400, [CORE_FORECAST_TARGET] = 60, 3600}};
     struct core_node node = {.id = 1,
                              .incarnation = {{0xCD}},
                              .peer = {3, "h:1"},
