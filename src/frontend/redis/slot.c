@@ -253,7 +253,8 @@ void redis_slot_keep(struct slot *s, str reply)
 /* Replies of one connection tend to be alike: remember the longest, and forget it slowly. */
 static void note_length(struct client *c, size_t bytes)
 {
-    c->queue.reply_guess = size_max(bytes, c->queue.reply_guess - c->queue.reply_guess / 64);
+    c->queue.reply_guess = (u32)size_max(size_min(bytes, UINT32_MAX),
+                                         c->queue.reply_guess - c->queue.reply_guess / 64);
 }
 
 void redis_count_lookup(struct redis_door *d, str reply)

@@ -74,10 +74,10 @@ struct reply_queue {      /* of a connection */
     struct list slots;    /* in request order */
     u32 count, messages;  /* of them is_message */
     u32 lock_waits;       /* of them await a lock of Q.TXN; nothing more is parsed meanwhile */
+    u32 reply_guess;      /* how long a reply of this connection may be, by what the last were */
     struct slot *barrier; /* nothing more is parsed before this one is answered */
     size_t request_bytes; /* of all of them */
     size_t held_bytes;    /* replies that wait for an earlier one */
-    size_t reply_guess;   /* how long a reply of this connection may be, by what the last were */
     size_t reply_room;    /* what the slots not yet answered may need, by that guess */
     u64 written;          /* bytes of replies, in all */
 };
