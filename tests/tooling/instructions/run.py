@@ -29,17 +29,22 @@ def first_line(*words: str) -> str:
     return subprocess.run(words, capture_output=True, text=True, check=True).stdout.splitlines()[0]
 
 
+def version(program: str) -> str:
+    """The upstream version. A rebuilt package changes the counts by far less than NEAR."""
+    return re.split(r"[ -]", first_line(program, "--version"))[-1]
+
+
 def compiler() -> str:
     with open(os.path.join(BUILD, "CMakeCache.txt"), encoding="utf-8") as f:
-        return first_line(re.search(r"^CMAKE_C_COMPILER:\w+=(.*)$", f.read(), re.M)[1], "--version")
+        return re.search(r"^CMAKE_C_COMPILER:\w+=(.*)$", f.read(), re.M)[1]
 
 
 def world() -> dict[str, str]:
-    """What decides the numbers besides our own source: memcpy and checksums have a version for each kind of processor, as valgrind shows it."""
+    """What decides the numbers besides our own source. Valgrind emulates one fixed processor for all hosts that have these flags."""
     with open("/proc/cpuinfo", encoding="utf-8") as f:
         flags = next((line.split() for line in f if line.startswith("flags")), [])
-    return {"compiler": compiler(), "libc": first_line("ldd", "--version"), "valgrind": first_line("valgrind", "--version"),
-            "processor": " ".join(sorted({"avx2", "erms", "pclmulqdq"} & set(flags)))}
+    return {"compiler": version(compiler()), "libc": version("ldd"), "valgrind": version("valgrind"),
+            "processor": " ".join(sorted({"avx2", "pclmulqdq"} & set(flags)))}
 
 
 def inclusive(profile: str, function: str) -> int:
