@@ -103,6 +103,14 @@ def two_down(suite, cluster, survivor):
     cluster.wait_ready()
 
 
+def count_sent(replies):
+    """The gateway's window admits the beginning of a burst. The other writes wait outside any log, and answer NOQUORUM."""
+    names = [getattr(r, "name", r) for r in replies]
+    sent = len(names) - names.count("NOQUORUM")
+    expect(set(names[:sent]) <= {"UNKNOWN", "OK"}, f"a burst answered {names}")
+    return sent
+
+
 def in_the_log(suite, cluster):
     """Both followers are stopped, and at once a burst goes to the leader, which still leads: it is in its log. False: it did not lead any
     more when the burst came."""
@@ -120,7 +128,7 @@ def in_the_log(suite, cluster):
         replies = [c.receive() for _ in range(PIPELINE)]
         seconds = time.monotonic() - started
         names = {getattr(r, "name", r) for r in replies}
-        expect(names <= {"UNKNOWN", "OK"} or names == {"NOQUORUM"}, f"writes in the leader's log answered {names}")
+        sent = count_sent(replies)
         expect(names != {"OK"}, f"{PIPELINE} writes without followers answered {names}")
         aim(seconds, ANSWER_MAX, "a leader without followers answers the writes in its log")
         wait_until(lambda: getattr(late.call("SET", "later", "x"), "name", "") == "NOQUORUM", "the leader without followers steps down")
@@ -132,10 +140,10 @@ def in_the_log(suite, cluster):
         done = [c.must("GET", f"{prefix}{i:03}") for i in range(PIPELINE)]
         acknowledged = [i for i, r in enumerate(replies) if r == "OK"]
         expect(all(done[i] == b"x" for i in acknowledged), "an acknowledged write of the burst is lost")
-        expect(c.must("GET", f"refused{prefix}") is None, "a write answered NOQUORUM and was done")
+        expect(c.must("GET", f"refused{prefix}") is None and not any(done[sent:]), "a write answered NOQUORUM and was done")
         suite.say(f"{sum(1 for r in replies if r != 'OK')} UNKNOWN in {seconds:.2f} s, of which "
                   f"{sum(1 for d in done if d)} were done in the end")
-    return names != {"NOQUORUM"}
+    return sent > 0
 
 
 def sent_to_a_silent_leader(suite, cluster):
@@ -150,7 +158,8 @@ def sent_to_a_silent_leader(suite, cluster):
         replies = c.pipeline([("SET", f"silent{i}", "x") for i in range(PIPELINE)])
         seconds = time.monotonic() - started
         names = {getattr(r, "name", r) for r in replies}
-        expect(names in ({"UNKNOWN"}, {"NOQUORUM"}), f"writes sent to a leader that fell silent answered {names}")
+        sent = count_sent(replies)
+        expect("OK" not in names, "a silent leader has acknowledged a write")
         aim(seconds, ANSWER_MAX, "a follower answers the writes that it sent to a silent leader")
         wait_until(lambda: getattr(c.call("SET", "later", "x"), "name", "") == "NOQUORUM", "the follower notices that there is no leader")
         must_be_noquorum(gateway, [("GET", "known"), ("SET", "refused-silent", "x")])
@@ -159,9 +168,10 @@ def sent_to_a_silent_leader(suite, cluster):
     leader.resume()
     cluster.wait_ready()
     with patient(gateway) as c:
-        expect(c.must("GET", "refused-silent") is None, "a write answered NOQUORUM and was done")
+        refused = ["refused-silent", *(f"silent{i}" for i in range(sent, PIPELINE))]
+        expect(not c.must("EXISTS", *refused), "a write answered NOQUORUM and was done")
     suite.say(f"{PIPELINE} {names}; service was back {seconds:.2f} s after one node went on")
-    return names == {"UNKNOWN"}
+    return sent > 0
 
 
 def main():
