@@ -215,10 +215,11 @@ def needs_the_right_to_write(folder):
             refused(clerk.call(*COMMIT), "EXECABORT")
         equal(clerk.pipeline([BEGIN, ("GET", "a"), ("INCR", "a"), COMMIT])[-1], [1])
 
-        for name, rule in ("reader", "+@read"), ("counter", "+incr"):
+        for name, rule in ("reader", "+@read"), ("scripter", "+@scripting"), ("counter", "+incr"):
             connect(node).must("ACL", "SETUSER", name, "on", ">secret", "~*", f"keyspace={NAME}",
                                "+@connection", "+q.txn", "+get", rule)
-        refused(connect(node, ("reader", "secret")).pipeline([BEGIN, ("GET", "a")])[1], "NOPERM")
+        for name in "reader", "scripter":
+            refused(connect(node, (name, "secret")).pipeline([BEGIN, ("GET", "a")])[1], "NOPERM")
         equal(connect(node, ("counter", "secret")).pipeline([BEGIN, ("GET", "a")])[1], b"1")
 
 

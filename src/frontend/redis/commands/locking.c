@@ -83,7 +83,7 @@ static void remove_locked(const struct transaction *t, struct keys *keys)
 /* Is this a command with which the user may write the key? */
 static bool may_write_with(struct client *c, const struct redis_command *cmd, str name)
 {
-    if (!(cmd->flags & CMD_WRITE) || cmd->flags & (CMD_ADMIN | CMD_INTERNAL) ||
+    if (!(cmd->flags & CMD_WRITE) || cmd->flags & (CMD_ADMIN | CMD_INTERNAL | CMD_AS_SCRIPT) ||
         !command_has_keys(cmd) || strchr(cmd->name, '|'))
         return false;
     struct auth_key key = {name, AUTH_WRITE};
