@@ -308,21 +308,30 @@ static bool is_released(const struct wal *w, u32 at)
     return true;
 }
 
+/* May the oldest segment stay, within this limit for the other retained ones? */
+static bool may_retain(const struct wal *w, u64 bytes_max)
+{
+    const struct wal_segments *row = &w->segments;
+    u64 others = row->retained ? row->at[row->retained]->start_lsn - row->at[1]->start_lsn : 0;
+
+    return !w->stats.full && !row->holders && row->growth < WAL_SHRINKS && others < bytes_max;
+}
+
 /* Of the oldest segment, which is released. */
 static bool is_retained_for(const struct wal *w, const struct wal_use *use)
 {
-    const struct wal_segments *row = &w->segments;
     const struct wal_retention *r = &w->parts.parts[use->part].retention;
-    u64 others = row->retained ? row->at[row->retained]->start_lsn - row->at[1]->start_lsn : 0;
 
-    if (w->stats.full || row->holders || row->growth >= WAL_SHRINKS || row->at[0]->seq < row->drain_to) return false;
-    return r->from && use->entry_last >= r->from && others < r->bytes_max;
+    if (w->segments.at[0]->seq < w->segments.drain_to) return false;
+    return r->from && use->entry_last >= r->from && may_retain(w, r->bytes_max);
 }
 
 static bool is_retained(const struct wal *w)
 {
     const struct wal_segment *s = w->segments.at[0];
 
+    if (s->end_lsn > w->segments.archive_from && may_retain(w, w->segments.archive_bytes_max))
+        return true;
     for (u32 i = 0; i < s->use_count; i++)
         if (is_retained_for(w, &s->uses[i])) return true;
     return false;

@@ -6,6 +6,7 @@
  *   job.c      the blocking work of making and retiring files
  *   reclaim.c  struct wal_parts: what each part still needs, which file may go
  *   read.c     struct wal_reader: one part's entries, while the log is in use
+ *   tail.c     struct wal_tail: the entries of many parts by position, for the archive
  *   scan.c     reading files at boot: headers, images, the proven end V
  *   walk.c     torn tail or damage: the order of reading
  *   recover.c  cutting the tail, taking up the log again
@@ -139,6 +140,7 @@ struct wal_segments {
     u32 holders;    /* owners that need the space: make none out of it */
     u64 drain_to;   /* wal_drain: files before this seq are not retained */
     enum wal_growth growth;
+    u64 archive_from, archive_bytes_max; /* wal_retain_from */
 };
 
 /* The log is short of the segments it wants if this is set: at[ready] exists in memory only. */
