@@ -1,6 +1,7 @@
 /* See rewrite.h. */
 #include "model/core/rewrite.h"
 
+#include "base/bytes.h"
 #include "base/search.h"
 #include "model/core/core_internal.h"
 
@@ -65,4 +66,31 @@ err core_rewrite_parts(struct core *c, const struct core_part *parts, u32 count)
     for (u32 i = 1; i < count; i++)
         if (c->parts[i]->id == c->parts[i - 1]->id) return ERR_CORRUPT;
     return core_link_all(c);
+}
+
+void core_rewrite_page(const struct core *c, core_edit_fn edit, void *context, struct buf *out)
+{
+    struct buf page = {0}, row = {0};
+    struct core_object o;
+    struct core_map map;
+    u32 count = 0;
+
+    core_page(c, 0, 0, 0, SIZE_MAX, &page);
+    err e = core_map_decode(buf_str(&page), &map);
+    assert(!e);
+    buf_append(out, buf_bytes(&page), page.len - reader_left(&map.objects));
+    size_t count_at = out->len - sizeof count;
+    while (core_map_next(&map, &o)) {
+        buf_clear(&row);
+        if (!edit(context, &o, &row)) continue;
+        str kept = row.len ? buf_str(&row) : o.row;
+        buf_append_u8(out, o.kind);
+        buf_append_u64(out, o.id);
+        buf_append_u32(out, (u32)kept.len);
+        buf_append_str(out, kept);
+        count++;
+    }
+    put_u32(buf_bytes(out) + count_at, count);
+    buf_done(&page);
+    buf_done(&row);
 }

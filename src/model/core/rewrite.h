@@ -11,5 +11,10 @@ void core_rewrite_survivor(struct core *c, u32 id, const struct core_uuid *incar
 /* Replaces all partitions by copies of these. ERR_CORRUPT: the result is no valid map. */
 MUST_USE err core_rewrite_parts(struct core *c, const struct core_part *parts, u32 count);
 
+/* Appends a page of the whole map `c`, which stays as it is. `edit` returns false to leave an object
+ * out, and may append another row for the object to the empty `row`. */
+typedef bool (*core_edit_fn)(void *context, const struct core_object *o, struct buf *row);
+void core_rewrite_page(const struct core *c, core_edit_fn edit, void *context, struct buf *out);
+
 /* Puts all rows of the map into the empty store of a metadata replica. */
 void core_write_rows(const struct core *c, struct store *store);

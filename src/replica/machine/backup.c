@@ -44,3 +44,14 @@ bool restore_policy_allows_all(const struct restore_policy *policy, struct buf *
     buf_append_text(reason, "NOPERM the restore of topics needs ~* +kafka.read +kafka.write");
     return false;
 }
+
+bool backup_row_decode(struct reader *r, struct backup_row *out)
+{
+    out->type = reader_u8(r);
+    out->db = reader_u8(r);
+    out->expire_us = reader_u64(r);
+    u32 key_len = reader_u32(r), value_len = reader_u32(r);
+    out->key = reader_str(r, key_len);
+    out->value = reader_str(r, value_len);
+    return !r->bad;
+}

@@ -23,6 +23,7 @@ struct backup_row { /* one record; all machines share this frame */
 };
 
 void backup_row_encode(const struct backup_row *row, struct buf *out);
+bool backup_row_decode(struct reader *r, struct backup_row *out);
 
 enum backup_file_format {
     BACKUP_FILE_PLAIN = 1,

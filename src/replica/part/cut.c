@@ -166,6 +166,7 @@ bool cut_wants_checkpoint(const struct part *p)
 bool cut_holds_apply(const struct part *p)
 {
     if (UNLIKELY(p->now < p->cut.pause_until)) return true;
+    if (UNLIKELY(p->now < p->hold.until) && p->apply.applied >= p->hold.last.index) return true;
     return cut_wants_checkpoint(p) && !MUTANT(backup_beyond_its_stamp);
 }
 

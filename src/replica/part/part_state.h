@@ -165,6 +165,7 @@ struct part {
     struct { /* part_set_memory_pressure */
         bool delays, refuses;
     } pressure;
+    bool is_replay;   /* of an archive: replay.c */
     bool joins;       /* it was added to a running group */
     bool had_entries; /* at its start, of which it has none now: blank it is not */
 
@@ -440,6 +441,13 @@ struct part {
         bool frozen;            /* WRITING: the checkpoint holds exactly what is applied at index */
         struct part_rows *rows; /* WRITING and READY */
     } cut;
+
+    struct { /* position.c */
+        u64 id;
+        struct log_pos last;
+        nanos until; /* no entry beyond `last` is applied before */
+        bool leads;
+    } hold;
 
     struct {                 /* catch_up.c */
         struct list loaders; /* struct loader */

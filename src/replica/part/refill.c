@@ -81,28 +81,36 @@ static void stage_row(void *context, u8 kind, str sub, str value)
     if (!s->result) s->result = store_install_chunk(s->install, buf_str(&s->chunk));
 }
 
+err refill_stage_list(struct part *p, struct store_install *install,
+                      const struct segment_list *list)
+{
+    struct staging s = {.part = p, .install = install};
+
+    segment_list_each_row(list, stage_row, &s);
+    buf_done(&s.key);
+    buf_done(&s.chunk);
+    return s.result;
+}
+
 err refill_stage(struct part *p, struct store_install *install)
 {
     if (!p->files.segments) return OK;
     struct pull *pull = &p->transfers->pull;
     const struct segment_list *received = segment_intake_files(pull->intake);
-    struct staging s = {.part = p, .install = install};
     struct segment_list list = {0};
 
     assert(!p->checkpoint.running);
-    if (pull->range.from) s.result = files_read_list(p, &list);
-    if (!s.result && end_of(&list) != pull->range.from) s.result = ERR_STALE;
-    for (u32 i = 0; i < received->count && !s.result; i++) {
+    err e = pull->range.from ? files_read_list(p, &list) : OK;
+    if (!e && end_of(&list) != pull->range.from) e = ERR_STALE;
+    for (u32 i = 0; i < received->count && !e; i++) {
         struct segment_file copy;
         segment_file_copy(&copy, &received->files[i]);
         segment_list_add(&list, &copy);
     }
     list.removed_to = u64_max(list.removed_to, received->removed_to);
-    segment_list_each_row(&list, stage_row, &s);
+    if (!e) e = refill_stage_list(p, install, &list);
     segment_list_done(&list);
-    buf_done(&s.key);
-    buf_done(&s.chunk);
-    return s.result;
+    return e;
 }
 
 void refill_end(struct part *p, bool is_installed)

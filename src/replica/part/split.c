@@ -90,7 +90,7 @@ static bool is_made_here(struct part *p, u64 child, const struct raft_config *me
 {
     const struct raft_member *m = raft_config_find(members, p->options.replica);
 
-    if (!m || m->node != p->options.self) return false;
+    if ((!m || m->node != p->options.self) && !p->is_replay) return false;
     return !p->host.replica || !p->host.replica(p->host.context, child);
 }
 

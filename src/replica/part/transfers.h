@@ -79,6 +79,8 @@ void refill_begin(struct part *p, replica_id from, u64 snap_id);
 bool refill_is_under_way(const struct part *p);
 MUST_USE err refill_state(struct part *p);
 MUST_USE err refill_stage(struct part *p, struct store_install *install);
+MUST_USE err refill_stage_list(struct part *p, struct store_install *install,
+                               const struct segment_list *list);
 void refill_end(struct part *p, bool is_installed);
 
 /* ---- among these files ---- */

@@ -38,6 +38,7 @@ struct kv_machine {
     struct kept cursors;                      /* cursors.h */
     struct kept private_rows;                 /* private_rows.h */
     bool is_guarded, lacks_changes;           /* view_guard.h */
+    u64 flushed_us;                           /* kv_machine_flushed_us; no part of the state */
     bool has_purged;                          /* by the latest entry: subjects.c */
     struct claims claims;                     /* of a leader; no part of the state */
     struct search_indexes *indexes;           /* search.h; NULL: outside a serving node */

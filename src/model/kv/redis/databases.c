@@ -22,6 +22,9 @@ static void flush(struct kv_call *c, u8 first, u32 count)
     if (!view_settle(c->view)) return;
     kv_reads_forget(c->machine);
     if (view_flush(c->view, first, count)) {
+        /* A transaction runs the command when it prepares, and again when it commits. */
+        if (c->view->now_us > c->machine->flushed_us + 1000000)
+            c->machine->flushed_us = c->view->now_us;
         for (u32 i = 0; i < count; i++)
             notes_add(c->view, &(struct note){.kind = NOTE_DATABASE, .db = (u8)(first + i)});
         kv_reply_ok(c);

@@ -735,4 +735,11 @@ void kv_machine_share_engine(struct machine *m, struct script_engine **engine)
     kv_machine_of(m)->engine = engine;
 }
 
+u64 kv_machine_flushed_us(const struct machine *m)
+{
+    u64 log_us = m->ops == &kv_ops ? kv_machine_of(m)->flushed_us : 0;
+
+    return log_us ? log_us - u64_min(log_us, machine_ahead_us(m)) : 0;
+}
+
 struct kv *kv_machine_kv(const struct machine *m) { return m->ops == &kv_ops ? kv_of(m) : NULL; }

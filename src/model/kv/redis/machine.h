@@ -22,6 +22,8 @@ struct kv_script_watch {
 };
 void kv_machine_share_watch(struct machine *m, const struct kv_script_watch *watch);
 struct kv *kv_machine_kv(const struct machine *m); /* NULL: m is of another kind */
+/* The cluster's time at the latest FLUSHDB or FLUSHALL that this replica has run; 0: none. */
+u64 kv_machine_flushed_us(const struct machine *m);
 
 struct kv_script_counts {
     u64 scripts, libraries, functions;
