@@ -269,6 +269,26 @@ groups:
             `quorate schedule list --node HOST:8379` shows the problem, the ages of the last complete backup and
             rehearsal, and the agent's host. The agent's log has the cause.
 
+      - alert: QuorateArchiveBehind
+        expr: min by (job, schedule) (quorate_archive_lag_seconds) > 60
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the archive of the schedule {{ $labels.schedule }} has no recent recovery point"
+          description: >-
+            `quorate schedule list --node HOST:8379` shows the cause. The nodes keep their logs for the agent
+            only up to the schedule's `archive-backlog`.
+
+      - alert: QuorateArchiveGap
+        expr: max by (job, schedule) (quorate_archive_gaps - min_over_time(quorate_archive_gaps[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "the archive of the schedule {{ $labels.schedule }} has a new gap"
+          description: >-
+            `quorate restore REPOSITORY --list` shows the times that can be restored. The agent's log has the cause.
+
       - alert: QuorateConsistencyViolation
         expr: increase(quorate_checker_violations_total[1h]) > 0
         labels:

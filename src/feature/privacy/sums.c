@@ -9,6 +9,7 @@
 #include "frontend/redis/rights.h"
 #include "frontend/redis/together.h"
 #include "model/consumer/commands.h"
+#include "server/cluster/backup_schedule.h"
 
 #define MEMORY_PART       8
 #define PRIVATE_BYTES_MAX ((u64)1024 * MIB) /* a release adds up that much in one entry */
@@ -28,6 +29,15 @@ static bool take_options(const str *args, u32 count, str *tag, str *id)
     return true;
 }
 
+static bool is_archived(const struct call *call)
+{
+    const struct map *known = call->door->routes->map;
+    const struct core *map = known ? map_newest(known) : NULL;
+    const struct core_keyspace *k = map ? core_keyspace(map, call->client->keyspace->id) : NULL;
+
+    return k && schedule_any_archives(map, k);
+}
+
 /* `args` are the round, the share and the options. */
 static void add_share(struct call *call, str contributor, const str *args, u32 count)
 {
@@ -35,6 +45,12 @@ static void add_share(struct call *call, str contributor, const str *args, u32 c
     str tag = STR(""), id = STR("");
 
     if (!catalogue_check_keyspace(call, "a round needs")) return;
+    if (is_archived(call)) {
+        resp_error(&call->w,
+                   "ERR an archive would keep the share: use a keyspace other than default, "
+                   "and exclude it from each schedule with archive=on");
+        return;
+    }
     if (!take_options(args + 2, count - 2, &tag, &id)) {
         resp_error(&call->w, "ERR syntax error");
         return;

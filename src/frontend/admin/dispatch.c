@@ -187,7 +187,7 @@ bool admin_answer(struct admin_request *r)
     const struct admin_route *route = admin_route_find(r);
 
     if (!is_allowed(r, route)) return true;
-    admin_audit_begin(r);
+    if (!route || !route->is_routine) admin_audit_begin(r);
     if (route && route->has_data && (r->is_post || !route->upload))
         admin_audit_data(r, route->path, route->is_of_keyspace);
     if (route && route->right != ADMIN_RIGHT_NONE) admin_trace_begin(r, route->path);

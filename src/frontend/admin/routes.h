@@ -15,6 +15,7 @@ struct admin_route {
     const char *what;
     void (*post)(struct admin_request *r); /* POST: what is no command of the core */
     enum admin_upload upload;              /* the body of a POST is data, not parameters */
+    bool is_routine;                       /* an agent posts each second, so that is not audited */
     bool has_dry_run;                      /* `post` honours dry-run=1, as all commands do */
     bool told;                             /* to other nodes as well: page_peers.c */
 };

@@ -1,9 +1,11 @@
 #include "frontend/admin/schedules.h"
 
+#include "frontend/admin/archive.h"
 #include "model/core/definitions.h"
 #include "model/core/hidden.h"
 #include "model/core/topics.h"
 #include "server/cluster/backup_schedule.h"
+#include "server/node/archive.h"
 #include "server/self/metric.h"
 
 #include <ctype.h>
@@ -72,6 +74,7 @@ static void put_schedule(const struct admin_door *d, str name, const struct back
     json_put_bool(out, &first, "rehearsal-due", schedule_is_rehearsal_due(s, now_ms));
     json_put_bool(out, &first, "rehearsal-failed", s->flags & SCHEDULE_REHEARSAL_FAILED);
     if (problem) json_put_text(out, &first, "problem", str_of(problem));
+    if (s->archive) admin_put_archive(d, name, s->backlog_bytes, out, &first);
     buf_append_u8(out, '}');
 }
 
@@ -119,6 +122,27 @@ static void put_keyspace_ages(const struct admin_door *d, const char *metric, bo
     }
 }
 
+static void put_archive_metrics(const struct admin_door *d, struct buf *out)
+{
+    struct archive_status status;
+
+    metric_head(out, "archive_lag_seconds", "gauge",
+                "Age of the latest point to which a schedule's archive can restore all its "
+                "keyspaces; +Inf if there is none.");
+    for (struct schedule_walk w = {0}; next_schedule(d, &w);) {
+        u64 lag_ms = admin_archive_lag_ms(d, w.name);
+        if (w.schedule.archive)
+            put_age(out, "archive_lag_seconds", "schedule", w.name,
+                    lag_ms == UINT64_MAX ? 0 : 1 + lag_ms, 1);
+    }
+    metric_head(out, "archive_gaps", "gauge",
+                "Periods within a schedule's retention to which some keyspace cannot be restored.");
+    for (struct schedule_walk w = {0}; next_schedule(d, &w);)
+        if (node_archive_status(d->node, w.name, &status))
+            buf_printf(out, "quorate_archive_gaps{schedule=\"%.*s\"} %lu\n", STR_ARG(w.name),
+                       status.gaps);
+}
+
 void admin_schedule_metrics(const struct admin_door *d, struct buf *out)
 {
     u64 now_ms = wall_ms(d);
@@ -148,6 +172,7 @@ void admin_schedule_metrics(const struct admin_door *d, struct buf *out)
         buf_printf(out, "quorate_backup_healthy{schedule=\"%.*s\"} %d\n", STR_ARG(w.name),
                    schedule_has_agent(&w.schedule, now_ms) &&
                        !schedule_problem(&w.schedule, now_ms));
+    put_archive_metrics(d, out);
 }
 
 /* ---- Commands ---- */

@@ -2,10 +2,15 @@
 
 #include "base/glob.h"
 #include "base/options.h"
+#include "model/core/definitions.h"
+#include "model/core/topics.h"
+
+#define USUAL_BACKLOG_BYTES (4096 * (u64)MIB)
 
 enum {
     FORMAT = 1,
     USUAL_LEASE_MS = 5 * 60 * 1000,
+    ARCHIVE_LEASE_MS = 30 * 1000, /* no points are taken while an agent is replaced */
     LAST_BACKUP = SCHEDULE_RUNNING | SCHEDULE_INTERRUPTED | SCHEDULE_FAILED | SCHEDULE_PARTIAL,
 };
 
@@ -28,6 +33,9 @@ static const struct option_row rows[] = {
     {"lease",
      OPTION_DURATION(struct backup_schedule, lease_ms, NANOS_MS, 3 * NANOS_SEC, 3600 * NANOS_SEC),
      .expected = "3s to 1h"},
+    {"archive", OPTION_CHOICE(struct backup_schedule, archive, "off|on")},
+    {"archive-backlog", OPTION_BYTES(struct backup_schedule, backlog_bytes, MIB, 1ULL << 44),
+     .expected = "1MB to 16TB"},
 };
 static const struct option_table table = {rows, ARRAY_LEN(rows), .verb = "takes"};
 
@@ -52,13 +60,14 @@ static bool read_options(struct backup_schedule *s, str options, struct problem 
 
     s->options = options;
     s->to = s->include = s->exclude = (str){0};
-    s->every_ms = s->keep_ms = s->rehearse_ms = 0;
-    s->lease_ms = USUAL_LEASE_MS;
+    s->every_ms = s->keep_ms = s->rehearse_ms = s->lease_ms = s->archive = 0;
+    s->backlog_bytes = USUAL_BACKLOG_BYTES;
     for (str option, value; options_next(&r, &option);) {
         const struct option_row *row = option_find(&table, option, &value);
         if (!row) return problem_set(problem, "a schedule has no option '%.*s'", SHOWN(option));
         if (!option_take(&table, row, value, s, &given, problem)) return false;
     }
+    if (!s->lease_ms) s->lease_ms = s->archive ? ARCHIVE_LEASE_MS : USUAL_LEASE_MS;
     if (!s->to.len || !s->every_ms || !s->keep_ms)
         return problem_set(problem, "a schedule needs to=, every= and keep=");
     if (has_empty_name(s->include) || has_empty_name(s->exclude))
@@ -185,14 +194,47 @@ static bool matches(str patterns, str label)
     return false;
 }
 
+bool schedule_selects(const struct backup_schedule *s, str label)
+{
+    return !matches(s->exclude, label) && (!s->include.len || matches(s->include, label));
+}
+
+bool schedule_archives(const struct backup_schedule *s, const struct core *map,
+                       const struct core_keyspace *k)
+{
+    struct core_text label = core_keyspace_label(k);
+    u32 at = 0;
+
+    if (!s->archive || k->hidden) return false;
+    if (k->id == CORE_KEYSPACE_DEFAULT || schedule_selects(s, core_str(&label))) return true;
+    if (k != core_coordinator(map)) return false;
+    for (const struct core_keyspace *topic; (topic = core_topic_next(map, &at));) {
+        label = core_keyspace_label(topic);
+        if (schedule_selects(s, core_str(&label))) return true;
+    }
+    return false;
+}
+
+bool schedule_any_archives(const struct core *map, const struct core_keyspace *k)
+{
+    u32 count;
+    const struct core_definition *const *all = core_definitions(map, CORE_KEYSPACE, &count);
+    struct backup_schedule s;
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == CORE_SCHEDULE && schedule_decode(all[i]->text, &s) &&
+            schedule_archives(&s, map, k))
+            return true;
+    return false;
+}
+
 bool schedule_has_keyspace(const struct backup_schedule *s, str absent, u32 id, str label)
 {
     u32 next_absent = 0;
 
     for (struct reader r = reader_of(absent); next_absent < id && reader_left(&r) >= 4;)
         next_absent = reader_u32(&r);
-    return id < next_absent && !matches(s->exclude, label) &&
-           (!s->include.len || matches(s->include, label));
+    return id < next_absent && schedule_selects(s, label);
 }
 
 bool schedule_has_agent(const struct backup_schedule *s, u64 now_ms)

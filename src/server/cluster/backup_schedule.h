@@ -6,6 +6,9 @@
 #include "base/buf.h"
 #include "base/problem.h"
 
+struct core;
+struct core_keyspace;
+
 enum { SCHEDULE_NAME_MAX = 64, SCHEDULE_REPOSITORY_MAX = 340, SCHEDULE_AGENT_MAX = 128 };
 
 enum schedule_flag { /* stored */
@@ -27,6 +30,7 @@ struct backup_schedule { /* borrows its texts */
     str options;         /* a stored list: base/options.h */
     str to, include, exclude;
     u64 every_ms, keep_ms, rehearse_ms, lease_ms;
+    u64 archive, backlog_bytes; /* `archive` is 1 with a continuous archive */
 
     str agent;
     u64 renewed_ms;
@@ -48,6 +52,12 @@ bool schedule_report(struct backup_schedule *s, str agent, str event, u64 now_ms
 u64 schedule_age_ms(u64 then_ms, u64 now_ms);
 /* `absent` is a member of s->absent. */
 bool schedule_has_keyspace(const struct backup_schedule *s, str absent, u32 id, str label);
+/* Does the schedule's archive follow the log of this keyspace, unless a residency forbids that? An
+ * archive always has `default`, which decides transactions, and with any topic the coordinator. */
+bool schedule_archives(const struct backup_schedule *s, const struct core *map,
+                       const struct core_keyspace *k);
+bool schedule_selects(const struct backup_schedule *s, str label);
+bool schedule_any_archives(const struct core *map, const struct core_keyspace *k);
 bool schedule_has_agent(const struct backup_schedule *s, u64 now_ms);
 bool schedule_is_backup_due(const struct backup_schedule *s, u64 now_ms);
 bool schedule_is_rehearsal_due(const struct backup_schedule *s, u64 now_ms);

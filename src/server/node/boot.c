@@ -272,6 +272,7 @@ void node_free(struct node *n)
     access_free(n->access);
     audit_free(n->audit);
     purge_done(&n->purge);
+    node_archive_done(n);
     sizes_done(&n->sizes);
     scrub_done(&n->scrub);
     usage_done(&n->space.usage);

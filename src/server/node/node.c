@@ -388,6 +388,7 @@ bool node_turn(struct node *n)
     more |= node_memory_turn(n);
     encryption_turn(n);
     purge_turn(n);
+    node_archive_turn(n);
     tasks_turn(n->reaper);
     watch_log(n);
     watch_accepted_loss(n);

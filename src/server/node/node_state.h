@@ -5,6 +5,7 @@
 #include "model/search/budget.h"
 #include "server/access/access.h"
 #include "server/admission/admission.h"
+#include "server/node/archive.h"
 #include "server/node/audit.h"
 #include "server/cluster/cluster.h"
 #include "server/node/door.h"
@@ -81,6 +82,7 @@ struct node {
     struct space space;
     struct encryption encryption;
     struct purge purge;
+    struct node_archive archive;
     struct tasks *reaper;
     struct sizes sizes;
     struct disks disks;

@@ -270,6 +270,11 @@ err offline_create(struct offline_node *o, const struct core_keyspace *k, u64 pa
     struct partition *h = parts_find(o->host->parts, part);
     struct replica_row row = row_in(k, part, replica);
 
+    for (u32 i = 0; i < k->part_count && core_keyspace_can_split(k); i++) {
+        if (k->parts[i]->id != part || k->parts[i]->is_range) continue;
+        row.slot_first = k->parts[i]->slot_first; /* a log says them only before its first write */
+        row.slot_last = k->parts[i]->slot_last;
+    }
     if (h) {
         part_free(h->part);
         store_free(h->store);
@@ -297,24 +302,37 @@ static err open_children(struct offline_node *o)
     return e;
 }
 
-err offline_settle(struct offline_node *o, struct part *p)
+err offline_run_jobs(struct offline_node *o)
+{
+    err e = OK;
+
+    for (struct env_job *job; !e && (job = run_next_job(o));) e = parts_on_job(o->host->parts, job);
+    return e;
+}
+
+err offline_run(struct offline_node *o, struct part *p, err (*turn)(struct part *p, bool *more))
 {
     err e = OK;
 
     for (u32 idle = 0; idle < IDLE_TURNS && !e;) {
         bool more = false;
-        e = part_offline_turn(p, &more);
-        for (struct env_job *job; !e && (job = run_next_job(o)); more = true)
-            e = parts_on_job(o->host->parts, job);
-        idle = more ? 0 : idle + 1;
+        e = turn(p, &more);
+        idle = more || !list_is_empty(&o->jobs) ? 0 : idle + 1;
+        if (!e) e = offline_run_jobs(o);
     }
-    bool may_be_unsaved = part_is_frozen(p) || (o->host->is_dry_run && part_segments(p));
-    if (!e && !may_be_unsaved && part_marker(p) != part_applied(p)) e = ERR_IO;
     return e ? e : open_children(o);
 }
 
+err offline_settle(struct offline_node *o, struct part *p)
+{
+    err e = offline_run(o, p, part_offline_turn);
+    bool may_be_unsaved = part_is_frozen(p) || (o->host->is_dry_run && part_segments(p));
+
+    return e || may_be_unsaved || part_marker(p) == part_applied(p) ? e : ERR_IO;
+}
+
 /* A merge waits for another replica, which may come later in a round. */
-static err settle_all(struct offline_node *o)
+err offline_settle_all(struct offline_node *o)
 {
     struct parts *parts = o->host->parts;
     err e = OK;
@@ -364,5 +382,5 @@ err offline_replay(struct offline_node *o)
     if (e) problem_set(problem, "cannot read the log in wal/r0: %s", err_text(e));
     for (u32 i = 0; i < parts_count(o->host->parts) && !e; i++)
         e = part_offline_boot(parts_at(o->host->parts, i)->part, o->lane, o->host->is_dry_run);
-    return e ? e : settle_all(o);
+    return e ? e : offline_settle_all(o);
 }

@@ -25,6 +25,11 @@ void offline_done(struct offline_node *o);
 MUST_USE err offline_replay(struct offline_node *o);
 /* Runs the replica until its changes are durable. The upper half of a split is open afterwards. */
 MUST_USE err offline_settle(struct offline_node *o, struct part *p);
+MUST_USE err offline_settle_all(struct offline_node *o);
+/* Takes these turns, and runs all jobs, until the replica makes no progress. */
+MUST_USE err offline_run(struct offline_node *o, struct part *p,
+                         err (*turn)(struct part *p, bool *more));
+MUST_USE err offline_run_jobs(struct offline_node *o);
 struct part *offline_find(struct offline_node *o, u64 part); /* NULL: not open, or merged away */
 u32 offline_keyspace_of(const struct replica_row *row);
 
@@ -44,5 +49,7 @@ static inline void offline_progress(const struct offline_node *o, const char *st
     if (o->recovery->on_progress) o->recovery->on_progress(o->recovery->context, step, done, all);
 }
 
+/* survey.c: the file of a report on the open replicas. `map` may be NULL. */
+MUST_USE err offline_report(struct offline_node *o, const struct core *map, struct buf *file);
 /* reconfigure.c: makes the replicas and the catalog match the plan. */
 MUST_USE err offline_reconfigure(struct offline_node *o, const struct recovery_plan *plan);

@@ -199,6 +199,14 @@ static err record_step(struct recovery *r, struct timeline timeline, bool is_rec
     return identity_write(r->self.env, &r->self.identity);
 }
 
+bool recovery_finish(struct recovery *r, const struct recovery_plan *plan)
+{
+    err e = replace_files(r, plan);
+
+    if (!e) e = record_step(r, plan->timeline, false);
+    return !e || problem_set(&r->problem, "cannot write the directory: %s", err_text(e));
+}
+
 bool recovery_apply(struct recovery *r, const struct recovery_plan *plan, str request)
 {
     const struct identity *id = &r->self.identity;

@@ -28,3 +28,5 @@ bool recovery_survey(struct recovery *r, struct buf *file);
 bool recovery_check(struct recovery *r, const struct recovery_plan *plan);
 /* `plan` is that of `request`. Can be repeated, also after a crash at any point. */
 bool recovery_apply(struct recovery *r, const struct recovery_plan *plan, str request);
+/* For replay.h: the steps that follow the change of the store. */
+bool recovery_finish(struct recovery *r, const struct recovery_plan *plan);

@@ -95,6 +95,16 @@ static err append_report(struct offline_node *o, const struct core *map, struct 
     return e;
 }
 
+err offline_report(struct offline_node *o, const struct core *map, struct buf *file)
+{
+    struct buf report = {0};
+
+    err e = append_report(o, map, &report);
+    if (!e) report_seal(buf_str(&report), &o->recovery->master_keys, file);
+    buf_done(&report);
+    return e;
+}
+
 static const struct core *newest_map(struct offline_node *o, const struct core *saved)
 {
     struct part *p = offline_find(o, PART_CORE);
@@ -122,16 +132,13 @@ bool recovery_survey(struct recovery *r, struct buf *file)
 {
     struct core *saved = saved_map_read(&r->self);
     struct offline_node o;
-    struct buf report = {0};
 
     offline_init(&o, r, true);
     err e = offline_replay(&o);
     const struct core *map = e ? NULL : newest_map(&o, saved);
     if (map) e = adopt_children(&o, map);
-    if (!e) e = append_report(&o, map, &report);
-    if (!e) report_seal(buf_str(&report), &r->master_keys, file);
+    if (!e) e = offline_report(&o, map, file);
     offline_done(&o);
     core_free(saved);
-    buf_done(&report);
     return !e || problem_set(&r->problem, "cannot read the replicas: %s", err_text(e));
 }

@@ -25,6 +25,12 @@ void survey_say_schedule(const struct json *cluster, u32 item, struct buf *out)
     say_age(cluster, json_get(cluster, item, "backup-age-ms"), "complete backup", out);
     buf_append_text(out, ", ");
     say_age(cluster, json_get(cluster, item, "rehearsal-age-ms"), "rehearsal", out);
+    u32 archive = json_get(cluster, item, "archive");
+    if (!archive) return;
+    buf_append_text(out, ", ");
+    say_age(cluster, json_get(cluster, archive, "lag-ms"), "recovery point", out);
+    u64 gaps = json_get_u64(cluster, archive, "gaps");
+    if (gaps) buf_printf(out, ", %lu %s in the archive", gaps, gaps == 1 ? "gap" : "gaps");
 }
 
 bool survey_say_schedules(const struct survey *s, struct buf *out)
@@ -50,5 +56,9 @@ void warnings_of_schedules(const struct survey *s, struct warnings *w)
         else if (json_get(j, i, "problem"))
             warnings_add(w, WARNING_TROUBLE, "backup schedule %.*s: %.*s (agent %.*s)",
                          STR_ARG(name), STR_ARG(json_get_str(j, i, "problem")), STR_ARG(agent));
+        u32 archive = json_get(j, i, "archive");
+        if (agent.len && archive && json_get(j, archive, "problem"))
+            warnings_add(w, WARNING_TROUBLE, "the archive of schedule %.*s is behind: %.*s",
+                         STR_ARG(name), STR_ARG(json_get_str(j, archive, "problem")));
     }
 }

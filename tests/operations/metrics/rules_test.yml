@@ -203,9 +203,21 @@ tests:
         values: '1x60'
       - series: 'quorate_backup_healthy{job="quorate",instance="a",schedule="late"}'
         values: '0x60'
+      - series: 'quorate_archive_lag_seconds{job="quorate",instance="a",schedule="well"}'
+        values: '1x60'
+      - series: 'quorate_archive_lag_seconds{job="quorate",instance="a",schedule="late"}'
+        values: '0+30x60'
+      - series: 'quorate_archive_gaps{job="quorate",instance="a",schedule="well"}'
+        values: '2x10 1x50'
+      - series: 'quorate_archive_gaps{job="quorate",instance="a",schedule="late"}'
+        values: '0x10 1x50'
     promql_expr_test:
       - expr: ALERTS{alertstate="firing",schedule!=""}
         eval_time: 20m
         exp_samples:
           - labels: 'ALERTS{alertname="QuorateBackupUnhealthy",alertstate="firing",severity="warning",job="quorate",schedule="late"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateArchiveBehind",alertstate="firing",severity="warning",job="quorate",schedule="late"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateArchiveGap",alertstate="firing",severity="warning",job="quorate",schedule="late"}'
             value: 1
