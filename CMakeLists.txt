@@ -135,7 +135,7 @@ set(kv_redis_uses m)
 set(document_uses m)
 set(search_uses stemmer utf8proc m)
 set(server_uses PkgConfig::SODIUM)
-set(cli_uses PkgConfig::YAML PkgConfig::SQLITE PkgConfig::LIBPQ PkgConfig::SODIUM curl z m)
+set(cli_uses PkgConfig::YAML PkgConfig::SQLITE PkgConfig::LIBPQ PkgConfig::SODIUM curl z zstd m)
 
 # The page is taken in as it is packed.
 set(page ${CMAKE_SOURCE_DIR}/src/frontend/admin/page.html.gz)

@@ -40,7 +40,7 @@ FOREIGN = {
     "lz4frame.h": {"wire/kafka"},
     "snappy-c.h": {"wire/kafka"},
     "zlib.h": {"wire/kafka", "cli/observe"},
-    "zstd.h": {"wire/kafka"},
+    "zstd.h": {"wire/kafka", "cli/backup"},
     "xxhash.h": {"base", "wire/s3"},
     "isa-l.h": {"base"},
     "isa-l/crc.h": {"base", "wire/s3"},

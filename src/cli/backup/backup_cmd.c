@@ -1,4 +1,6 @@
 /* `quorate backup`: all keyspaces as of one stamp, while the cluster works. */
+#include "cli/backup/backup_cmd.h"
+
 #include "cli/backup/backup_base.h"
 #include "cli/backup/backup_copy.h"
 #include "cli/backup/backup_file.h"
@@ -333,7 +335,8 @@ static void print_text(const struct backup *b)
     print_left_out(&b->cut);
 }
 
-static int take_with_base(struct verb_call *call, const struct backup_base *base)
+static int take_with_base(struct verb_call *call, const struct backup_base *base,
+                          const struct backup_replayed *replayed)
 {
     struct backup b = {.dir = call->words[0],
                        .cut = {.place = call->place,
@@ -342,6 +345,7 @@ static int take_with_base(struct verb_call *call, const struct backup_base *base
                                .selection = &backup_flags(call)->selection,
                                .skips_damaged = backup_flags(call)->skip_damaged,
                                .base = base,
+                               .replayed = replayed,
                                .datacentre = backup_flags(call)->datacentre}};
     struct backup_keys keys;
 
@@ -349,6 +353,7 @@ static int take_with_base(struct verb_call *call, const struct backup_base *base
     if (keys.cipher) b.cut.keys = &keys;
     b.blobs = (struct backup_blobs){
         .dir = b.dir, .keys = b.cut.keys, .base = backup_flags(call)->base, .cut = &b.cut};
+    if (replayed) b.blobs.sources = replayed->blob_dirs;
     b.cut.keep_more = backup_blobs_renew;
     b.cut.context = &b.blobs;
     if (!target_make_dir(b.dir)) {
@@ -375,16 +380,19 @@ static int take_with_base(struct verb_call *call, const struct backup_base *base
         else if (b.problem[0])
             call_fail(call, "FAILED", "%s%s; nothing is left in %s, try again", b.problem,
                       b.cut.advice, b.dir);
-    } else if (call->json) {
-        print_json(&b);
-    } else {
-        print_text(&b);
+    } else if (!replayed) {
+        (call->json ? print_json : print_text)(&b);
     }
-    if (ok && b.missing) backup_print_missing(b.dir, b.cut.keys);
+    if (ok && b.missing && !replayed) backup_print_missing(b.dir, b.cut.keys);
     backup_cut_done(&b.cut);
     json_done(&b.blobs.held);
     backup_keys_done(&keys);
     return !ok ? 1 : b.missing ? BACKUP_EXIT_PARTIAL : 0;
+}
+
+int backup_take_replayed(struct verb_call *call, const struct backup_replayed *replayed)
+{
+    return take_with_base(call, NULL, replayed);
 }
 
 static int backup_take(struct verb_call *call)
@@ -393,12 +401,12 @@ static int backup_take(struct verb_call *call)
     struct backup_base base;
 
     if (!backup_reach_target(call)) return 2;
-    if (!backup_flags(call)->base) return take_with_base(call, NULL);
+    if (!backup_flags(call)->base) return take_with_base(call, NULL, NULL);
     if (!backup_base_open(&base, backup_flags(call)->base, problem)) {
         call_fail(call, "USAGE", "--base: %s", problem);
         return 2;
     }
-    int status = take_with_base(call, &base);
+    int status = take_with_base(call, &base, NULL);
     backup_base_done(&base);
     return status;
 }

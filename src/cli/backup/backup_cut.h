@@ -67,6 +67,7 @@ struct backup_cut {
     const char *datacentre;         /* where the backup is stored; NULL: nobody has said */
     const struct backup_selection *selection; /* NULL: all keyspaces */
     const struct backup_base *base;           /* NULL: all files are full ones */
+    const struct backup_replayed *replayed;   /* NULL: the cluster is a real one */
     bool skips_damaged;
     bool is_kept_elsewhere;          /* a worker's copy, for which backup_cut_keep does nothing */
     struct backup_trouble *troubles; /* by group, through all attempts */

@@ -396,17 +396,6 @@ static bool inspect_row(struct backup_reader *r, const struct backup_row *row)
     return true;
 }
 
-bool backup_row_decode(struct reader *r, struct backup_row *out)
-{
-    out->type = reader_u8(r);
-    out->db = reader_u8(r);
-    out->expire_us = reader_u64(r);
-    u32 key_len = reader_u32(r), value_len = reader_u32(r);
-    out->key = reader_str(r, key_len);
-    out->value = reader_str(r, value_len);
-    return !r->bad;
-}
-
 bool backup_reader_next(struct backup_reader *r, struct backup_row *out)
 {
     if (r->is_locked) {

@@ -91,7 +91,6 @@ bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
 /* The same for a file that is open, or NULL. The reader owns it. `path` is for messages. */
 bool backup_reader_begin(struct backup_reader *r, struct target_file *file, const char *path,
                          const struct backup_keys *keys);
-bool backup_row_decode(struct reader *r, struct backup_row *out);
 /* False: the end, or with a problem a damaged file. */
 bool backup_reader_next(struct backup_reader *r, struct backup_row *out);
 /* In place of that, for a base: the rows of the next block, which are not inspected. */
@@ -121,3 +120,10 @@ bool backup_verify(const char *dir, const struct backup_keys *k, struct json *ma
 
 /* The manifest: item *root in j. False: problem. */
 bool backup_manifest_read(const char *dir, struct json *j, u32 *root, char *problem, size_t size);
+
+/* The timestamp of a backup's data. The files of a replayed archive have a later one. */
+static inline u64 backup_data_stamp(const struct json *manifest, u32 root)
+{
+    return json_get_u64(manifest, root,
+                        json_get(manifest, root, "point-stamp") ? "point-stamp" : "stamp");
+}

@@ -40,13 +40,19 @@ static bool reach_object(struct verb_call *call, const char *file)
 
 bool backup_keys_open(struct backup_keys *k, struct verb_call *call)
 {
-    struct master_key m = {.file = backup_flags(call)->master_key_file,
-                           .command = backup_flags(call)->master_key_command};
     const char *file = backup_flags(call)->keys_file;
-    char problem[512];
 
     *k = (struct backup_keys){0};
-    if (file && target_is_remote(file) && !reach_object(call, file)) return false;
+    return (!file || !target_is_remote(file) || reach_object(call, file)) &&
+           backup_keys_read_master(k, call);
+}
+
+bool backup_keys_read_master(struct backup_keys *k, struct verb_call *call)
+{
+    struct master_key m = {.file = backup_flags(call)->master_key_file,
+                           .command = backup_flags(call)->master_key_command};
+    char problem[512];
+
     if (!m.file && !m.command) return true;
     if (!master_key_read(&m, &k->masters, problem, sizeof problem))
         return !call_fail(call, "USAGE", "%s", problem);
@@ -80,11 +86,39 @@ const struct backup_key *backup_keys_named(const struct backup_keys *k,
     return NULL;
 }
 
+static struct archive_key archive_key_of(const u8 secret[CIPHER_KEY_BYTES])
+{
+    struct archive_key key;
+
+    mem_copy(key.secret, secret, sizeof key.secret);
+    master_name(secret, key.name.bytes);
+    return key;
+}
+
+const struct backup_key *backup_keys_of_archive_key(const struct backup_keys *k,
+                                                    struct key_name name)
+{
+    for (u32 i = 0; k && i < k->count; i++)
+        if (mem_equal(&k->at[i].archive.name, &name, sizeof name)) return &k->at[i];
+    return backup_keys_named(k, name.bytes); /* from before the keyspace had subjects */
+}
+
+bool backup_keys_find_archive_key(const struct backup_keys *k, struct key_name name,
+                                  struct archive_key *out)
+{
+    const struct backup_key *key = backup_keys_of_archive_key(k, name);
+
+    if (key)
+        *out = mem_equal(key->name, &name, sizeof name) ? archive_key_of(key->secret)
+                                                        : key->archive;
+    return key;
+}
+
 static void add(struct backup_keys *k, u64 keyspace, const u8 secret[CIPHER_KEY_BYTES])
 {
     k->at = mem_grow(k->at, k->count, &k->cap, sizeof *k->at);
     struct backup_key *key = &k->at[k->count++];
-    *key = (struct backup_key){.keyspace = keyspace};
+    *key = (struct backup_key){.keyspace = keyspace, .archive = archive_key_of(secret)};
     master_name(secret, key->name);
     mem_copy(key->secret, secret, CIPHER_KEY_BYTES);
 }
@@ -140,6 +174,18 @@ static bool rewrap_hidden(const struct backup_keys *k, struct verb_call *call, c
     return ok;
 }
 
+/* A backup and an archive may give a new keyspace a key at the same time. */
+static bool adopt_key(const struct backup_keys *k, struct verb_call *call, str name,
+                      u8 secret[CIPHER_KEY_BYTES])
+{
+    const struct json *j = &call->answer;
+
+    if (!keyspace_get(call, name)) return false;
+    u32 at = keyspace_item(j, 0, name);
+    call->is_unanswered = !at || unwrap(k, json_get_str(j, at, "backup-key"), secret, &(u32){0});
+    return !call->is_unanswered;
+}
+
 static bool take_one(struct backup_keys *k, struct verb_call *call, const struct json *j, u32 at)
 {
     str name = json_get_str(j, at, "name"), hex = json_get_str(j, at, "backup-key");
@@ -156,7 +202,11 @@ static bool take_one(struct backup_keys *k, struct verb_call *call, const struct
                   "cannot use the key of keyspace %.*s: %s; give the master key of the last "
                   "backup, or delete the key with quorate ks erase",
                   STR_ARG(name), err_text(e));
+    call->handled_error = hex.len ? NULL : "EXISTS";
     bool ok = !e && ((hex.len && place == 0) || tell(call, k, j, at, secret));
+    call->handled_error = NULL;
+    if (!ok && !hex.len && call_was_refused_with(call, "EXISTS"))
+        ok = adopt_key(k, call, name, secret);
     if (ok) add(k, json_get_u64(j, at, "id"), secret);
     cipher_forget(secret, sizeof secret);
     return ok;
@@ -313,6 +363,39 @@ static bool put_subjects(const struct file_writer *w, u32 at, struct buf *out)
     return ok;
 }
 
+/* The salts of other schedules stay as they are. */
+static void put_salts(const struct file_writer *w, str key, struct buf *out)
+{
+    const struct backup_keys *k = w->keys;
+    u32 entry = find_listed(&w->old, key), all = entry ? json_get(&w->old, entry, "archives") : 0;
+    bool needs_salt = k->archive.len, first;
+    u8 name[MASTER_NAME_BYTES], salt[CIPHER_KEY_BYTES];
+    bool is_renewed = hex_read(str_from(key.at, NAME_DIGITS), name, sizeof name) &&
+                      str_equal(k->renewed, str_from(name, sizeof name));
+
+    if (!all && !needs_salt) return;
+    buf_append_text(out, ",\"archives\":[");
+    for (u32 at = 0; all && (at = json_each(&w->old, all, at));) {
+        str schedule = json_get_str(&w->old, at, "schedule");
+        if (str_equal(schedule, k->archive) && is_renewed) continue;
+        needs_salt &= !str_equal(schedule, k->archive);
+        first = true;
+        json_begin_element(out);
+        json_put_text(out, &first, "schedule", schedule);
+        json_put_text(out, &first, "salt", json_get_str(&w->old, at, "salt"));
+        buf_append_u8(out, '}');
+    }
+    if (needs_salt) {
+        cipher_random(salt, sizeof salt);
+        json_begin_element(out);
+        json_put_text(out, &(bool){true}, "schedule", k->archive);
+        buf_append_text(out, ",\"salt\":\"");
+        hex_append(out, salt, sizeof salt);
+        buf_append_text(out, "\"}");
+    }
+    buf_append_u8(out, ']');
+}
+
 /* `names` has the name of each key, which begins the key's text. */
 static bool is_listed(str names, str key)
 {
@@ -338,6 +421,7 @@ static bool put_keys(const struct file_writer *w, const char *list, struct buf *
         json_put_text(out, &first, "keyspace", keyspace_public_name(j, at));
         json_put_text(out, &first, "key", key);
         if (json_get(j, at, "subjects") && !put_subjects(w, at, out)) return false;
+        if (json_get(j, at, "subjects")) put_salts(w, key, out);
         buf_append_u8(out, '}');
     }
     return true;
@@ -485,6 +569,21 @@ static bool parse_file(struct verb_call *call, const char *file, struct json *ou
     return ok;
 }
 
+static void read_salt(struct backup_key *key, const struct json *j, u32 entry, str schedule)
+{
+    u8 salt[CIPHER_KEY_BYTES], secret[CIPHER_KEY_BYTES];
+
+    for (u32 all = json_get(j, entry, "archives"), at = 0; all && (at = json_each(j, all, at));) {
+        if (!str_equal(json_get_str(j, at, "schedule"), schedule) ||
+            !hex_read(json_get_str(j, at, "salt"), salt, sizeof salt))
+            continue;
+        cipher_derive(key->secret, "archive key", salt, sizeof salt, secret);
+        key->archive = archive_key_of(secret);
+        key->has_salt = true;
+    }
+    cipher_forget(secret, sizeof secret);
+}
+
 /* What cannot be opened is not there: whoever needs it says so. */
 static bool open_all(struct backup_keys *k, const struct json *j, const char *list,
                      const char *member)
@@ -496,6 +595,7 @@ static bool open_all(struct backup_keys *k, const struct json *j, const char *li
     for (u32 at = 0; all && (at = json_each(j, all, at));) {
         if (unwrap(k, json_get_str(j, at, member), secret, &place)) continue;
         add(k, json_get_u64(j, at, "id"), secret);
+        read_salt(&k->at[k->count - 1], j, at, k->archive);
         k->at[k->count - 1].subjects_us = json_get_u64(j, at, "subjects-us");
         if (k->at[k->count - 1].subjects_us) is_whole &= subject_keys_add(k, j, at);
     }

@@ -1,5 +1,6 @@
 #include "cli/backup/backup_manifest.h"
 
+#include "cli/backup/backup_cmd.h"
 #include "base/hex.h"
 #include "cli/backup/backup_keys.h"
 #include "cli/backup/blobs.h"
@@ -153,6 +154,7 @@ u32 backup_manifest_put_head(struct buf *out, const struct backup_cut *c)
     if (json_get_u64(j, 0, "timeline"))
         json_put_number(out, &first, "timeline", json_get_u64(j, 0, "timeline"));
     json_put_number(out, &first, "stamp", c->stamp);
+    if (c->replayed) json_put_number(out, &first, "point-stamp", c->replayed->stamp);
     json_put_number(out, &first, "unix-us", c->stamp >> 12);
     json_put_name(out, &first, "settings");
     put_settings(out, &c->cluster);

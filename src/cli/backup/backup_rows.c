@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/backup/backup_base.h"
+#include "cli/backup/backup_cmd.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/subject_keys.h"
@@ -252,6 +253,19 @@ bool backup_take_scripts(struct backup_cut *c, const struct backup_group *g, con
     return take_replica(c, g, g->node, true, dir, progress, out);
 }
 
+static bool put_users_of(const struct core *map, struct backup_writer *out)
+{
+    u32 count;
+    const struct core_user *const *all = core_users(map, &count);
+    bool ok = true;
+
+    for (u32 i = 0; i < count && ok; i++)
+        ok = backup_writer_put(
+            out, &(struct backup_row){all[i]->is_role ? BACKUP_ROLE : BACKUP_USER,
+                                      .key = core_str(&all[i]->name), .value = all[i]->rules});
+    return ok;
+}
+
 bool backup_take_users(struct backup_cut *c, const char *dir, struct backup_writer *out)
 {
     struct json j = {0};
@@ -270,7 +284,8 @@ bool backup_take_users(struct backup_cut *c, const char *dir, struct backup_writ
                                  c->keys);
     umask(mask);
     u32 all = json_get(&j, 0, "users");
-    for (u32 u = json_each(&j, all, 0); u && ok; u = json_each(&j, all, u)) {
+    if (c->replayed) ok = ok && put_users_of(c->replayed->users, out);
+    for (u32 u = json_each(&j, all, 0); u && ok && !c->replayed; u = json_each(&j, all, u)) {
         struct backup_row row = {.type = json_get_true(&j, u, "role") ? BACKUP_ROLE : BACKUP_USER,
                                  .key = json_get_str(&j, u, "name"),
                                  .value = json_get_str(&j, u, "rules")};

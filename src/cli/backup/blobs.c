@@ -22,6 +22,7 @@ struct blob {
     struct blob_record record;
     char path[BACKUP_PATH_MAX];
     bool is_lost, stays_pending;
+    bool is_shorter; /* in the cluster than in the record */
     u8 verified[TAG_BYTES];
     crypto_onetimeauth_state tag;
 };
@@ -89,7 +90,9 @@ static bool ask_about(struct backup_blobs *b, const struct blob *blob, const cha
     request.name = blob->name;
     request.id = blob->id;
     bucket_request_append(&request, &body);
-    bool ok = ask(b, blob->bucket, action, buf_str(&body), a);
+    bool ok = b->read ? b->read(b->context, buf_str(&body), a) ||
+                            fail(b, "bucket %.*s: %s", STR_ARG(blob->bucket), a->problem)
+                      : ask(b, blob->bucket, action, buf_str(&body), a);
     buf_done(&body);
     return ok;
 }
@@ -246,10 +249,11 @@ static bool download(struct backup_blobs *b, struct blob *blob, struct target_fi
         blob->is_lost = !ok && b->is_unreadable && b->cut->skips_damaged && !b->wants_new_cut &&
                         !progress_is_stopped();
         str piece = buf_str(&a.body);
+        blob->is_shorter = ok && !piece.len;
         if (ok && (!piece.len || piece.len > blob->record.size - offset))
             ok = fail(b, "the blob for %s has another size than in its row", blob->path);
         ok = ok && write_piece(b, blob, f, piece) &&
-             (progress_add(b->progress, piece.len) || fail(b, "stopped"));
+             (!b->progress || progress_add(b->progress, piece.len) || fail(b, "stopped"));
         if (ok) crypto_onetimeauth_update(&blob->tag, piece.at, piece.len);
         offset += piece.len;
         http_answer_done(&a);
@@ -274,15 +278,34 @@ static bool share(struct backup_blobs *b, const struct blob *blob)
     return false;
 }
 
+static bool take_from_sources(struct backup_blobs *b, struct blob *blob)
+{
+    char path[BACKUP_PATH_MAX];
+    bool exists = false;
+
+    for (str rest = b->sources; rest.len && !exists;) {
+        name_file((const char *)str_cut(&rest, 0).at, &blob->id, path);
+        if (!target_exists(path, &exists) || (exists && !target_fetch(path, blob->path)))
+            return fail(b, "cannot read %s: %s", path, target_problem());
+    }
+    blob->is_lost = !exists;
+    if (blob->is_lost) buf_append(&b->lost, &blob->id, sizeof blob->id);
+    if (!exists) return true;
+    struct blob archived = *blob; /* so that the name of a damaged file is the archive's */
+    archived.bucket = STR("");
+    return read_back(b, &archived) || fail(b, "%s is damaged", path);
+}
+
 static bool take(struct backup_blobs *b, struct blob *blob)
 {
     u8 tag[TAG_BYTES];
 
+    if (b->sources.len) return take_from_sources(b, blob);
     if (b->base && share(b, blob)) {
         b->shared_bytes += blob->record.size;
         return true;
     }
-    struct target_file *f = target_create(blob->path);
+    struct target_file *f = (b->read ? target_create_whole : target_create)(blob->path);
     if (!f) return fail(b, "cannot create %s: %s", blob->path, target_problem());
     bool ok = download(b, blob, f);
     crypto_onetimeauth_final(&blob->tag, tag);
@@ -296,6 +319,20 @@ static bool take(struct backup_blobs *b, struct blob *blob)
 bool backup_blobs_take(struct backup_blobs *b, str bucket, str file)
 {
     return each_blob(b, bucket, file, take);
+}
+
+/* A write that its condition has refused leaves the blob with the chunks that it had before. */
+bool backup_blob_take(struct backup_blobs *b, str bucket, const struct backup_row *row)
+{
+    struct blob blob = {.bucket = bucket};
+    bool exists;
+
+    if (sodium_init() < 0 || !begin_blob(b, row, &blob))
+        return fail(b, "a blob's record is damaged");
+    if (!target_exists(blob.path, &exists))
+        return fail(b, "cannot read %s: %s", blob.path, target_problem());
+    b->bytes += blob.record.size;
+    return exists || take(b, &blob) || blob.is_shorter;
 }
 
 static bool has_right_tag(struct blob *blob, struct target_file *f)
@@ -340,7 +377,7 @@ static bool read_back(struct backup_blobs *b, struct blob *blob)
             ok = target_has_failed(f) ? fail(b, "cannot read %s: %s", blob->path, target_problem())
                                       : fail(b, "%s is damaged", blob->path);
         ok = ok && (!blob->bucket.len || upload(b, blob, offset, str_from(piece, bytes))) &&
-             (progress_add(b->progress, bytes) || fail(b, "stopped"));
+             (!b->progress || progress_add(b->progress, bytes) || fail(b, "stopped"));
     }
     mem_free(piece);
     target_close(f);

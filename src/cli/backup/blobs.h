@@ -23,6 +23,12 @@ struct backup_blobs {
     bool is_unreadable; /* by a node's answer to the latest request */
     bool has_waited;    /* in vain; with --skip-damaged, later requests try each node only once */
 
+    str sources; /* directories, each followed by a NUL, that have the blobs in place of the nodes */
+
+    /* Only for an archive: sends one request for a piece. False: out->problem. */
+    bool (*read)(void *context, str body, struct http_answer *out);
+    void *context;
+
     u64 count, bytes, shared_bytes;
     char problem[BACKUP_PROBLEM_MAX];
 };
@@ -38,6 +44,9 @@ void backup_blobs_renew(void *blobs); /* if it is due */
 bool backup_blobs_take(struct backup_blobs *b, str bucket, str file);
 bool backup_blobs_verify(struct backup_blobs *b, str file);
 bool backup_blobs_restore(struct backup_blobs *b, str bucket, str file);
+
+/* For an archive: the blob of one row, unless `dir` has it already or no object has ever had it. */
+bool backup_blob_take(struct backup_blobs *b, str bucket, const struct backup_row *row);
 
 #define BACKUP_BLOB_TAG_BYTES 16
 /* Verifies the chunked blob of this row. The tag depends on the blob's key, id and bytes. */

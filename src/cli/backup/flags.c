@@ -71,6 +71,11 @@ const struct flag_table restore_flags = FLAG_TABLE(
                 "load hidden copies of existing keyspaces, and then switch clients to them"),
     FLAG_SWITCH("--no-staging", struct backup_flags, no_staging,
                 "with --replace: delete the old data first, and refuse clients during the load"),
+    FLAG_TEXT("--at", "TIME", struct backup_flags, at,
+              "restore from the archive in DIR, as of TIME: '2027-01-09 14:03', '14:03 UTC', "
+              "'10m ago' or latest"),
+    FLAG_SWITCH("--list", struct backup_flags, lists,
+                "only show the times that --at can restore, with the drops and flushes"),
     FLAG_TEXT("--as", "NAME", struct backup_flags, as, "restore the one KEYSPACE under this name"),
     FLAG_TEXT("--key", "KEY", struct backup_flags, key,
               "write only this key into the live KEYSPACE"),
@@ -82,7 +87,8 @@ const struct flag_table restore_flags = FLAG_TABLE(
                 "restore topics with retention.ms=-1, so that old records stay"),
     KEYS, ENDPOINT,
     FLAG_TEXT("--only", "PART", struct backup_flags, only,
-              "restore only keyspaces, users or settings"));
+              "restore only keyspaces, users or settings"),
+    DATACENTRE);
 const struct flag_table export_flags = FLAG_TABLE(struct backup_flags, FLAG_RISK, DATACENTRE);
 
 bool backup_reach_target(struct verb_call *call)

@@ -5,8 +5,8 @@
 #include "cli/common/verbs.h"
 
 struct backup_flags {
-    const char *as, *key, *object;
-    bool replace, no_staging;
+    const char *as, *key, *object, *at;
+    bool replace, no_staging, lists;
     u64 bump_revision;
     const char *master_key_file, *master_key_command, *keys_file;
     const char *endpoint, *base, *datacentre, *only;

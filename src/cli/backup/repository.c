@@ -177,6 +177,31 @@ bool repository_print_backups(const char *dir)
     return found;
 }
 
+bool repository_find_preceding(const char *archive_dir, u64 unix_us, char out[BACKUP_DIR_MAX])
+{
+    size_t prefix_len = strlen(archive_dir) - strlen(ARCHIVE_DIR_SUFFIX) + 1;
+    char dir[BACKUP_DIR_MAX], problem[BACKUP_PROBLEM_MAX];
+    const char *slash = strrchr(archive_dir, '/');
+    struct dir_listing runs;
+    bool is_found = false;
+
+    (void)snprintf(dir, sizeof dir, "%.*s", slash ? (int)(slash - archive_dir) : 1,
+                   slash ? archive_dir : ".");
+    (void)list_quietly(dir, TARGET_DIRS, &runs);
+    for (u32 i = runs.names.count; i-- > 0 && !is_found;) {
+        struct json manifest;
+        u32 root;
+        if (!join(dir, runs.names.at[i].name, out) ||
+            !str_begins(str_of(out + (slash ? 0 : 2)), str_from(archive_dir, prefix_len)) ||
+            !backup_manifest_read(out, &manifest, &root, problem, sizeof problem))
+            continue;
+        is_found = json_get_u64(&manifest, root, "unix-us") <= unix_us;
+        json_done(&manifest);
+    }
+    dir_listing_done(&runs);
+    return is_found;
+}
+
 /* Any foreign file stays, and so does its directory. */
 static bool delete_dir(const char *dir)
 {

@@ -4,6 +4,8 @@
 
 #include "cli/common/verbs.h"
 
+#define ARCHIVE_DIR_SUFFIX "-archive" /* follows SCHEDULE-CLUSTER */
+
 struct repository {
     char dir[BACKUP_DIR_MAX];
     char run[BACKUP_DIR_MAX];         /* the path of the current run */
@@ -17,6 +19,9 @@ void repository_init(struct repository *r, const struct json *cluster, u32 sched
 
 /* Prints the complete backups in `dir` to standard error, sorted by name. False: there is none. */
 bool repository_print_backups(const char *dir);
+
+/* The newest backup up to that time of the schedule whose archive this is. False: there is none. */
+bool repository_find_preceding(const char *archive_dir, u64 unix_us, char out[BACKUP_DIR_MAX]);
 
 /* Deletes interrupted and expired runs, but not the last complete backup of any of `keyspaces`
  * (/v1/keyspaces). Runs after the current one belong to a successor, and are ignored.

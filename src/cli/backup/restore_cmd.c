@@ -2,14 +2,15 @@
 #include "cli/backup/flags.h"
 #include "cli/backup/keyspace_calls.h"
 #include "cli/backup/repository.h"
-#include "cli/backup/restore_internal.h"
+#include "cli/backup/restore_at.h"
 #include "cli/backup/restore_snapshot.h"
 #include "cli/common/commands.h"
 
 #include <unistd.h>
 
-static void print_result(const struct restore *r, u64 stamp)
+void restore_print_result(const struct restore *r)
 {
+    u64 stamp = backup_data_stamp(&r->manifest, r->root);
     const struct {
         const char *name;
         u32 count;
@@ -31,7 +32,7 @@ static void print_result(const struct restore *r, u64 stamp)
         printf("}\n");
         return;
     }
-    printf("restored %lu keys from %s, as of timestamp %lu\n", r->counts.keys, r->dir, stamp);
+    printf("restored %lu keys from %s, as of timestamp %lu\n", r->counts.keys, r->shown, stamp);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         if (parts[i].count) printf("%s%s: %u", shown++ ? ", " : "", parts[i].name, parts[i].count);
     if (shown) printf("\n");
@@ -62,7 +63,7 @@ static int restore_snapshot(struct restore *r)
     progress_hold_signals();
     if (!restore_snapshot_open(call, keyspace, r->snapshot_dir, &r->manifest, &r->totals.bytes))
         return 1;
-    r->dir = r->snapshot_dir;
+    r->dir = r->shown = r->snapshot_dir;
     struct restore_task t = restore_task_of(r, keyspace_item(&r->manifest, 0, str_of(keyspace)));
     progress_begin(&r->progress, "restore", r->totals.bytes);
     bool is_renamed = !json_get(&r->manifest, t.source.k, "number");
@@ -84,11 +85,28 @@ static int restore_snapshot(struct restore *r)
     return ok ? 0 : 1;
 }
 
+bool restore_verify(struct restore *r)
+{
+    if (backup_verify(r->dir, &r->secrets, &r->manifest, &r->root, &r->totals)) return true;
+    return !r->root && repository_print_backups(r->dir)
+               ? restore_fail(r, "%s contains the backups above: restore one of them", r->dir)
+               : restore_fail(r, "%s is damaged: nothing was written", r->shown);
+}
+
+void restore_done(struct restore *r)
+{
+    json_done(&r->manifest);
+    backup_keys_done(&r->secrets);
+    buf_done(&r->topic_ids);
+}
+
 static int restore_run(struct verb_call *call)
 {
     if (!backup_reach_target(call)) return 2;
-    struct restore r = {.call = call, .dir = call->words[0], .users.call = call};
+    struct restore r = {
+        .call = call, .dir = call->words[0], .shown = call->words[0], .users.call = call};
 
+    if (backup_flags(call)->lists) return restore_list_points(call);
     if (backup_flags(call)->key && backup_flags(call)->object) {
         call_fail(call, "USAGE", "give --key or --object, not both");
         return 2;
@@ -100,7 +118,7 @@ static int restore_run(struct verb_call *call)
         call_fail(call, "USAGE", "--no-staging needs --replace");
         return 2;
     }
-    if (restore_is_snapshot(r.dir)) return restore_snapshot(&r);
+    if (!backup_flags(call)->at && restore_is_snapshot(r.dir)) return restore_snapshot(&r);
     bool is_of_cluster = restore_wants_only(&r, "users") || restore_wants_only(&r, "settings");
     if (is_of_cluster ? call->word_count > 1
                       : backup_flags(call)->only && !restore_wants_only(&r, "keyspaces")) {
@@ -114,24 +132,18 @@ static int restore_run(struct verb_call *call)
         return 2;
     }
     progress_hold_signals();
+    if (backup_flags(call)->at) return restore_at(call);
     if (!backup_keys_open(&r.secrets, call)) return 2;
-    bool ok = backup_keys_find(&r.secrets, call, backup_flags(call)->keys_file);
-    if (ok && !backup_verify(r.dir, &r.secrets, &r.manifest, &r.root, &r.totals))
-        ok = !r.root && repository_print_backups(r.dir)
-                 ? restore_fail(&r, "%s contains the backups above: restore one of them", r.dir)
-                 : restore_fail(&r, "%s is damaged: nothing was written", r.dir);
-    u64 stamp = ok ? json_get_u64(&r.manifest, r.root, "stamp") : 0;
-    ok = ok && restore_parts(&r);
+    bool ok = backup_keys_find(&r.secrets, call, backup_flags(call)->keys_file) &&
+              restore_verify(&r) && restore_parts(&r);
     ok = restore_users_end(&r.users) && ok && !r.is_unfenced;
     if (ok && r.erased && has_outdated_keys(&r))
         ok = restore_fail(&r,
                           "%s is older than the backup, and lacks the keys of %u keyspaces; the "
                           "others are restored. Name the missing ones, and give a newer keys file",
                           backup_flags(call)->keys_file, r.erased);
-    json_done(&r.manifest);
-    backup_keys_done(&r.secrets);
-    if (ok) print_result(&r, stamp);
-    buf_done(&r.topic_ids);
+    if (ok) restore_print_result(&r);
+    restore_done(&r);
     return ok ? 0 : 1;
 }
 
@@ -167,4 +179,6 @@ const struct noun restore_noun = {
     "  quorate restore /var/backups/monday topic:events\n"
     "  quorate restore /var/backups/monday --only users\n"
     "  quorate restore s3://backups/monday --endpoint https://s3.example.com\n"
+    "  quorate restore /var/backups --list\n"
+    "  quorate restore /var/backups orders --at 14:02 --replace\n"
     "  quorate restore snapshot.db\n"};

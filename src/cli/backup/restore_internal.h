@@ -11,7 +11,8 @@ struct restore {
     bool is_unfenced; /* of any target: the restore goes on, and exits with 1 */
     struct verb_call *call;
     struct restore_cluster cluster;
-    const char *dir;
+    const char *dir, *shown; /* of the backup; as messages name it */
+    str only_labels;         /* each followed by a NUL; empty: all keyspaces of the backup count */
     char snapshot_dir[BACKUP_DIR_MAX];
     struct json manifest;
     u32 root;

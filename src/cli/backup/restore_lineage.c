@@ -125,7 +125,7 @@ bool restore_find_erasures(const struct restore_target *t, const struct restore_
                 return false;
         }
     }
-    u64 stamp = json_get_u64(s->manifest, s->root, "stamp");
+    u64 stamp = backup_data_stamp(s->manifest, s->root);
     for (u32 i = 0; i < s->keys->subject_count; i++)
         *erased += subject_key_is_erased(&s->keys->subjects[i], stamp);
     return true;

@@ -40,7 +40,7 @@ static bool load_subject_keys(struct restore *r, const struct restore_task *t)
     bool ok = restore_target_open(&t->into, &client) &&
               (!r->cluster.has_hidden || subject_erasures_restore(restore_key_of(r, k), &client)) &&
               subject_keys_restore(&r->secrets, restore_key_of(r, k),
-                                   json_get_u64(&r->manifest, r->root, "stamp"), &client);
+                                   backup_data_stamp(&r->manifest, r->root), &client);
     if (!ok)
         restore_fail(r, "cannot restore the keys of the subjects of %.*s: %s", STR_ARG(name),
                      client.sink.problem);

@@ -32,7 +32,7 @@ static bool count_erased(struct restore *r)
         r,
         "%s is encrypted, and none of its keys is available: give the --master-key-file "
         "FILE and --keys FILE that the backup used",
-        r->dir);
+        r->shown);
 }
 
 static bool is_in_backup(void *context, str keyspace)
@@ -54,7 +54,7 @@ static bool look_at_target(struct restore *r)
 
     for (u32 i = 1; i < call->word_count; i++)
         if (!is_in_backup(r, str_of(call->words[i])))
-            return restore_fail(r, "%s has no keyspace %s", r->dir, call->words[i]);
+            return restore_fail(r, "%s has no keyspace %s", r->shown, call->words[i]);
     if (!call_get(call, BACKUP_KEYSPACES_PATH)) return false;
     r->is_whole = call->word_count == 1 && !backup_flags(call)->only;
     u32 all = json_get(j, 0, "keyspaces");
@@ -93,13 +93,13 @@ static bool load_users(struct restore *r)
 
     if (!file)
         return !restore_wants_only(r, "users") ||
-               restore_fail(r, "%s has no users or roles", r->dir);
+               restore_fail(r, "%s has no users or roles", r->shown);
     if (!restore_wants_only(r, "users") && !(r->is_whole && r->users.is_open)) {
         (void)fprintf(
             stderr,
             "the users and roles of the backup are not restored, so this cluster's rules apply "
             "to the restored keys; to add the missing users: quorate restore %s --only users%s\n",
-            r->dir, r->secrets.cipher ? ", with the same keys" : "");
+            r->shown, r->secrets.cipher ? ", with the same keys" : "");
         return true;
     }
     bool ok = backup_reader_open(&reader, r->dir, json_get_str(j, file, "file"), &r->secrets);
@@ -260,12 +260,12 @@ static bool choose_new_name(struct restore *r)
     u32 k = keyspace_item(j, r->root, str_of(r->call->words[1]));
 
     if (!k || backup_is_coordinator(j, k))
-        return restore_fail(r, "%s has no keyspace %s", r->dir, r->call->words[1]);
+        return restore_fail(r, "%s has no keyspace %s", r->shown, r->call->words[1]);
     bool needs_prefix = backup_is_topic(j, k) && !str_begins(str_of(as), STR("topic:"));
     (void)snprintf(r->new_name, sizeof r->new_name, "%s%s", needs_prefix ? "topic:" : "", as);
     if (!as[0]) return restore_fail(r, "--as needs a name");
     if (keyspace_item(j, r->root, str_of(r->new_name)))
-        return restore_fail(r, "%s has a keyspace %s too: give --as another name", r->dir,
+        return restore_fail(r, "%s has a keyspace %s too: give --as another name", r->shown,
                             r->new_name);
     return true;
 }

@@ -32,6 +32,11 @@ const struct backup_key *restore_key_of(const struct restore *r, u32 k)
 
 bool restore_is_named(const struct restore *r, u32 k)
 {
+    bool counts = !r->only_labels.len;
+
+    for (str rest = r->only_labels; rest.len;)
+        counts |= str_equal(json_get_str(&r->manifest, k, "name"), str_cut(&rest, 0));
+    if (!counts) return false;
     for (u32 i = 1; i < r->call->word_count; i++)
         if (str_equal(json_get_str(&r->manifest, k, "name"), str_of(r->call->words[i])))
             return true;

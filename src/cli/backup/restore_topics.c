@@ -254,8 +254,7 @@ void restore_topic_warn_if_expired(const struct restore_target *t, const struct 
 {
     i64 retention_ms = setting_in_backup(manifest, k, CORE_TOPIC_RETENTION_MS);
     bool deletes = setting_in_backup(manifest, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_DELETE;
-    i64 age_ms = ((i64)env_real_wall_us() - (i64)hlc_us(json_get_u64(manifest, root, "stamp"))) /
-                 1000;
+    i64 age_ms = ((i64)env_real_wall_us() - (i64)hlc_us(backup_data_stamp(manifest, root))) / 1000;
 
     if (backup_flags(t->call)->keep_records || !deletes || retention_ms < 0 ||
         age_ms <= retention_ms)

@@ -14,6 +14,8 @@
 /* `endpoint` may be NULL: AWS_ENDPOINT_URL has it. After any false result, see s3_client_problem. */
 bool s3_client_configure(const char *endpoint);
 const char *s3_client_problem(void);
+/* After a fork: the child leaves the parent's connection alone. */
+void s3_client_forget_connection(void);
 
 /* Appends up to `length` bytes, and none at the end. `size` gets the object's. */
 bool s3_client_read(const char *path, u64 offset, u64 length, struct buf *out, u64 *size);

@@ -1,5 +1,6 @@
 #include "cli/backup/s3_http.h"
 
+#include "cli/backup/s3_client.h"
 #include "cli/backup/aws_config.h"
 #include "cli/common/read_file.h"
 #include "server/self/address.h"
@@ -58,11 +59,22 @@ static void init_library(void)
         panic("libcurl cannot start");
 }
 
-static CURL *thread_handle(void)
+static void start_library(void)
 {
     static pthread_once_t curl_once = PTHREAD_ONCE_INIT;
 
     pthread_once(&curl_once, init_library);
+}
+
+void s3_client_forget_connection(void)
+{
+    start_library();
+    (void)pthread_setspecific(curl_handle_key, NULL);
+}
+
+static CURL *thread_handle(void)
+{
+    start_library();
     CURL *curl = pthread_getspecific(curl_handle_key);
     if (!curl) curl = curl_easy_init();
     if (!curl || pthread_setspecific(curl_handle_key, curl)) panic("libcurl cannot start");

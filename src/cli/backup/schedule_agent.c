@@ -2,7 +2,9 @@
  * the agent or with the lease, so a slow repository delays no renewal. */
 #include "cli/backup/schedule_agent.h"
 
+#include "base/hash.h"
 #include "base/percent.h"
+#include "cli/backup/archive_agent.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/backup_keys.h"
@@ -33,6 +35,8 @@ struct backup_agent {
     bool has_lease;
     nanos renewed, lease;
     struct problem logged;
+    pid_t archiver;       /* 0: none runs */
+    u64 archiver_options; /* a hash of those with which it runs */
 };
 
 bool schedule_ask(struct verb_call *call, const char *path, const char *form,
@@ -123,6 +127,23 @@ static int rehearsal_step(const struct backup_agent *a, const struct repository 
     return backup_check(a->call);
 }
 
+/* Ends only if another agent has written to the archive. */
+static int archive_step(const struct backup_agent *a, const struct repository *r)
+{
+    const struct json *j = &a->cluster;
+    struct archive_agent *archive = mem_zalloc(sizeof *archive);
+
+    archive->call = a->call;
+    archive->cluster = json_get_str(j, 0, "cluster");
+    archive->schedule = (struct backup_schedule){.include = json_get_str(j, a->schedule, "include"),
+                                                 .exclude = json_get_str(j, a->schedule, "exclude"),
+                                                 .keep_ms = json_get_u64(j, a->schedule, "keep-ms"),
+                                                 .archive = 1};
+    archive_agent_init(archive, r->dir, json_get_str(j, a->schedule, "name"));
+    archive_agent_run(archive);
+    return 1;
+}
+
 static _Noreturn void run_child(const struct backup_agent *a, agent_step step, pid_t parent)
 {
     struct repository r;
@@ -133,6 +154,43 @@ static _Noreturn void run_child(const struct backup_agent *a, agent_step step, p
     int status = backup_reach_target(a->call) ? step(a, &r) : 1;
     (void)fflush(NULL);
     _exit(status);
+}
+
+/* ---- The archive ---- */
+
+static void stop_archiver(struct backup_agent *a)
+{
+    if (a->archiver > 0 && !kill(a->archiver, SIGKILL)) waitpid(a->archiver, NULL, 0);
+    a->archiver = 0;
+}
+
+static u64 hash_archive_options(const struct backup_agent *a)
+{
+    static const char *const names[] = {"to", "include", "exclude", "keep-ms"};
+    u64 hash = 0;
+
+    if (!a->schedule || !json_get(&a->cluster, a->schedule, "archive")) return 0;
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        str value = json_get_str(&a->cluster, a->schedule, names[i]);
+        hash = hash_mix(hash, hash64(value.at, value.len));
+    }
+    return hash | 1;
+}
+
+/* The archiver outlasts a lease that lapses or is released, because its queued points would be lost.
+ * It ends when another agent has the lease. The repository itself keeps two archivers apart. */
+static void tend_archiver(struct backup_agent *a)
+{
+    u64 options = hash_archive_options(a);
+
+    if (a->archiver > 0 && waitpid(a->archiver, NULL, WNOHANG)) a->archiver = 0;
+    if (options != a->archiver_options) stop_archiver(a);
+    if (a->archiver > 0 || !options || !a->has_lease) return;
+    (void)fflush(NULL);
+    pid_t parent = getpid();
+    a->archiver = fork();
+    if (!a->archiver) run_child(a, archive_step, parent);
+    a->archiver_options = options;
 }
 
 /* ---- The lease ---- */
@@ -193,6 +251,7 @@ static bool run_step(struct backup_agent *a, agent_step step, int *exit_status)
     pid_t parent = getpid(), child = fork();
     if (!child) run_child(a, step, parent);
     for (; child > 0 && !waitpid(child, &status, WNOHANG); tool_sleep_ms(NULL, TICK_MS)) {
+        if (env_real_mono() >= a->renewed + a->lease / 3) tend_archiver(a);
         if (keep_lease(a)) continue;
         stop_child(child);
         return false;
@@ -244,6 +303,7 @@ static u64 poll_schedule(struct backup_agent *a)
 
     if (!read_schedule(a, &problem)) {
         log_once(a, problem.text);
+        if (!a->schedule) stop_archiver(a);
         return 1000;
     }
     u64 lease_ms = json_get_u64(j, a->schedule, "lease-ms");
@@ -253,10 +313,12 @@ static u64 poll_schedule(struct backup_agent *a)
     a->has_lease &= is_holder;
     if (holder.len && !is_holder) {
         log_once(a, "another agent holds the lease");
+        stop_archiver(a);
     } else if (!a->has_lease) {
         if (report(a, "acquire")) return POLL_MS_MIN;
     } else if (keep_lease(a)) {
         log_once(a, "this agent holds the lease");
+        tend_archiver(a);
         if (json_get_true(j, a->schedule, "backup-due")) run_schedule(a);
     }
     u64 pause_ms = u64_min(lease_ms, json_get_u64(j, a->schedule, "every-ms")) / 10;
@@ -303,6 +365,7 @@ int schedule_agent_run(struct verb_call *call, int (*take)(struct verb_call *cal
         u64 pause_ms = poll_schedule(&a);
         next = env_real_mono() + pause_ms * NANOS_MS;
     }
+    stop_archiver(&a);
     if (a.has_lease) (void)report(&a, "release");
     buf_done(&a.report_path);
     json_done(&a.cluster);

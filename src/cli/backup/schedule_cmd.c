@@ -70,8 +70,14 @@ static void print_schedule(const struct json *j, u32 item)
             printf(" %.*s=%s", (int)strcspn(durations[i], "-"), durations[i],
                    units_exact_duration(ms * NANOS_MS).at);
     }
+    u32 archive = json_get(j, item, "archive");
+    if (archive)
+        printf(" archive=on archive-backlog=%s",
+               units_exact_bytes(json_get_u64(j, archive, "backlog-bytes")).at);
     printf("\n  %s%.*s\n", agent.len ? "agent " : "no agent", STR_ARG(agent));
     if (problem.len) printf("  %.*s\n", STR_ARG(problem));
+    if (archive && json_get(j, archive, "problem"))
+        printf("  the archive is behind: %.*s\n", STR_ARG(json_get_str(j, archive, "problem")));
 }
 
 static int list(struct verb_call *call)
@@ -87,7 +93,7 @@ static int list(struct verb_call *call)
 static const struct verb verbs[] = {
     {"set",
      "NAME to=DIR every=DURATION keep=DURATION [rehearse=DURATION] [include=NAMES] [exclude=NAMES] "
-     "[lease=DURATION]",
+     "[lease=DURATION] [archive=on] [archive-backlog=SIZE]",
      "create a schedule, or replace all its options", 1, 1, VERB_ROWS | VERB_POSTS | VERB_TELLS,
      set, NULL},
     {"list", "", "show each schedule with its agent, and the ages of its last backup and rehearsal",

@@ -63,17 +63,35 @@ bool subject_key_is_erased(const struct subject_key *s, u64 stamp)
 
 /* ---- Erasures ---- */
 
-bool subject_erasures_read(struct backup_keys *k, const struct backup_key *of,
-                           struct restore_client *client)
+static void mark_erased_keys(struct backup_keys *k, const struct backup_key *of)
 {
-    bool ok = subject_fetch_erasures(&client->sink, NULL, &k->at[of - k->at].erasures);
-
     for (u32 i = 0; i < k->subject_count; i++) {
         struct subject_key *s = &k->subjects[i];
         if (&k->at[s->keyspace] == of)
             s->erased_at = u64_max(s->erased_at, subject_erased_at(&of->erasures, s->name.bytes));
     }
+}
+
+bool subject_erasures_read(struct backup_keys *k, const struct backup_key *of,
+                           struct restore_client *client)
+{
+    bool ok = subject_fetch_erasures(&client->sink, NULL, &k->at[of - k->at].erasures);
+
+    mark_erased_keys(k, of);
     return ok;
+}
+
+void subject_keys_add_erasures(struct backup_keys *k, const struct backup_keys *other)
+{
+    for (struct backup_key *key = k->at; key < k->at + k->count; key++) {
+        const struct backup_key *same = backup_keys_named(other, key->name);
+        if (!same || !same->erasures.len || MUTANT(restore_at_ignores_later_erasure)) continue;
+        struct subject_list own = {.erasures = key->erasures}, later = {0};
+        buf_append_str(&later.erasures, buf_str(&same->erasures));
+        subject_list_merge(&own, &later);
+        key->erasures = own.erasures;
+        mark_erased_keys(k, key);
+    }
 }
 
 bool subject_erasures_restore(const struct backup_key *of, struct restore_client *client)

@@ -48,6 +48,9 @@ struct subject_key *subject_keys_find(const struct backup_keys *k, u32 keyspace,
 /* Was the subject erased after the backup of this timestamp? */
 bool subject_key_is_erased(const struct subject_key *s, u64 stamp);
 
+/* Adds the erasures that `other` has for the same backup keys. */
+void subject_keys_add_erasures(struct backup_keys *k, const struct backup_keys *other);
+
 /* Gives the client's keyspace a key for each subject of `of` that is not erased. */
 bool subject_keys_restore(struct backup_keys *k, const struct backup_key *of, u64 stamp,
                           struct restore_client *client);

@@ -236,7 +236,8 @@ err subject_row_open(const struct backup_reader *file, const struct backup_row *
 
     if (row->key.len != SUBJECT_LABEL_BYTES || row->value.len < HEAD_BYTES) return ERR_CORRUPT;
     struct subject_key *s = k ? subject_keys_find(k, file->seal.keyspace, row->key.at) : NULL;
-    if (!s || subject_key_is_erased(s, file->stamp)) return ERR_NOT_FOUND;
+    if (!s || subject_key_is_erased(s, k->data_stamp ? k->data_stamp : file->stamp))
+        return ERR_NOT_FOUND;
     if (!s->is_used) s->is_used = true; /* so the threads of a restore only read */
     buf_clear(plain);
     buf_append(plain, row->value.at + HEAD_BYTES, row->value.len - HEAD_BYTES);

@@ -3,10 +3,12 @@
 #include "base/mem.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/s3_client.h"
+#include "runtime/env/env_real.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,6 +22,8 @@ struct target_file {
     char path[BACKUP_PATH_MAX + 64];
     bool is_uncommitted, has_failed;
     FILE *local;
+    size_t
+        final_path_len; /* target_create_whole: `path` is temporary, and begins with the final one */
 
     /* Otherwise: */
     struct buf data; /* not sent yet, or not read yet */
@@ -62,6 +66,31 @@ bool target_make_dir(const char *dir)
     ok = ok && local_result(!is_taken);
     buf_done(&names);
     return ok;
+}
+
+bool target_sync_dir(const char *dir)
+{
+    if (target_is_remote(dir)) return true;
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool ok = local_result(fd >= 0 && !fsync(fd));
+    if (fd >= 0) close(fd);
+    return ok;
+}
+
+bool target_ensure_dir(const char *dir)
+{
+    char parent[BACKUP_PATH_MAX];
+
+    (void)snprintf(parent, sizeof parent, "%s/..", dir);
+    return target_is_remote(dir) ||
+           (local_result(!mkdir(dir, 0750) || errno == EEXIST) && target_sync_dir(parent));
+}
+
+bool target_exists(const char *path, bool *out)
+{
+    if (target_is_remote(path)) return remote_result(s3_client_exists(path, out));
+    *out = access(path, F_OK) == 0;
+    return local_result(*out || errno == ENOENT);
 }
 
 static bool remove_file(const char *path)
@@ -204,6 +233,25 @@ static struct target_file *new_file(const char *path, const char *mode)
 
 struct target_file *target_create(const char *path) { return new_file(path, "wxe"); }
 
+struct target_file *target_create_whole(const char *path)
+{
+    char temporary[BACKUP_PATH_MAX + 32];
+
+    if (target_is_remote(path)) return target_create(path);
+    (void)snprintf(temporary, sizeof temporary, "%s.%016lx.tmp", path, env_real_random());
+    struct target_file *f = target_create(temporary);
+    if (f) f->final_path_len = strlen(path);
+    return f;
+}
+
+static bool take_final_name(const struct target_file *f)
+{
+    char final[sizeof f->path];
+
+    (void)snprintf(final, sizeof final, "%.*s", (int)f->final_path_len, f->path);
+    return !f->final_path_len || !rename(f->path, final);
+}
+
 static bool send_part(struct target_file *f)
 {
     if (!remote_result(s3_upload_add(&f->upload, f->object, buf_str(&f->data)))) return false;
@@ -232,7 +280,7 @@ bool target_commit(struct target_file *f)
     bool ok;
 
     if (f->local)
-        ok = local_result(!fflush(f->local) && !fsync(fileno(f->local)));
+        ok = local_result(!fflush(f->local) && !fsync(fileno(f->local)) && take_final_name(f));
     else if (!f->upload.count)
         ok = remote_result(s3_client_put(f->object, buf_str(&f->data)));
     else
@@ -305,4 +353,72 @@ void target_close(struct target_file *f)
     }
     buf_done(&f->data);
     mem_free(f);
+}
+
+/* ---- Whole files ---- */
+
+/* False: the file cannot be read. */
+static bool compare(const char *path, str bytes, bool *is_other)
+{
+    struct target_file *f = target_open(path);
+    u8 *found = mem_alloc(bytes.len + 1);
+
+    bool is_same = f && target_read(f, found, bytes.len + 1) == bytes.len &&
+                   mem_equal(found, bytes.at, bytes.len);
+    bool is_read = f && !target_has_failed(f);
+    *is_other = is_read && !is_same;
+    target_close(f);
+    mem_free(found);
+    return is_read;
+}
+
+static bool put_local(const char *dir, const char *path, str bytes, bool *exists)
+{
+    struct target_file *f = target_create_whole(path);
+
+    if (f && exists) f->final_path_len = 0;
+    bool ok = f && target_write(f, bytes) && target_sync_dir(dir) && target_commit(f);
+    if (ok && exists) {
+        ok = local_result(!link(f->path, path));
+        *exists = !ok && errno == EEXIST;
+        unlink(f->path);
+    }
+    target_close(f);
+    return ok;
+}
+
+/* An earlier attempt may have succeeded although it seemed to fail. */
+bool target_put(const char *dir, const char *name, str bytes, bool *is_taken)
+{
+    char path[BACKUP_PATH_MAX];
+    bool ok, exists = false;
+
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    if (!target_is_remote(dir))
+        ok = put_local(dir, path, bytes, is_taken ? &exists : NULL);
+    else
+        ok = remote_result(is_taken ? s3_client_replace(path, STR(""), bytes, &exists)
+                                    : s3_client_put(path, bytes));
+    if (!ok && exists && is_taken) ok = compare(path, bytes, is_taken) && !*is_taken;
+    return ok && target_sync_dir(dir);
+}
+
+bool target_fetch(const char *from, const char *to)
+{
+    char absolute[PATH_MAX];
+
+    if (!target_is_remote(from))
+        return local_result(realpath(from, absolute) && !symlink(absolute, to));
+    struct target_file *source = target_open(from), *copy = source ? target_create(to) : NULL;
+    u8 *piece = mem_alloc(MIB);
+    bool ok = copy;
+    for (size_t got = MIB; ok && got == MIB;) {
+        got = target_read(source, piece, MIB);
+        ok = !target_has_failed(source) && target_write(copy, str_from(piece, got));
+    }
+    ok = ok && target_commit(copy);
+    mem_free(piece);
+    target_close(source);
+    target_close(copy);
+    return ok;
 }

@@ -8,7 +8,10 @@
 bool target_is_remote(const char *path);
 const char *target_problem(void);
 
-bool target_make_dir(const char *dir); /* false also if it exists */
+bool target_make_dir(const char *dir);   /* false also if it exists */
+bool target_ensure_dir(const char *dir); /* durably; it may exist */
+bool target_sync_dir(const char *dir);
+bool target_exists(const char *path, bool *out);
 void target_remove(const char *path);
 void target_empty_dir(const char *dir);
 bool target_remove_dir(const char *dir); /* false: files may be left */
@@ -23,9 +26,17 @@ bool target_share(const char *from, const char *to, u64 bytes);
 /* Atomically, and durable with everything else in the directory. */
 bool target_put_last(const char *dir, const char *name, str bytes);
 
+/* The same, and safe beside another writer. With `is_taken`, an existing file with other bytes stays,
+ * and sets *is_taken. An S3 server without conditional writes replaces the file. */
+bool target_put(const char *dir, const char *name, str bytes, bool *is_taken);
+/* Makes a file's bytes readable at the local path `to`, by a symbolic link or a copy. */
+bool target_fetch(const char *from, const char *to);
+
 struct target_file;
 
 struct target_file *target_create(const char *path);
+/* The file appears only at its commit, and replaces any other. */
+struct target_file *target_create_whole(const char *path);
 bool target_write(struct target_file *f, str bytes);
 bool target_commit(struct target_file *f); /* makes it durable */
 

@@ -37,7 +37,7 @@ static err write_request(const struct http_request *q, struct buf *out)
     if (is_for_node) http_write_host(&w, q->place.host, q->place.port);
     for (struct http_fields rest = q->own_fields; http_fields_next(&rest, &field);)
         http_write_field(&w, field.name, field.value);
-    http_write_field(&w, STR("Connection"), STR("close"));
+    if (!q->session) http_write_field(&w, STR("Connection"), STR("close"));
     if (is_for_node) who_put(&credentials);
     if (credentials.len) http_write_field(&w, STR("Authorization"), buf_str(&credentials));
     buf_done(&credentials);
@@ -140,9 +140,24 @@ static bool follow(struct http_request *q, const char *location, char *path, siz
     return true;
 }
 
+static bool send_request(const struct http_request *q, struct line *l, str request, struct http_answer *out)
+{
+    out->reached = true;
+    if (send_all(l, request, q->timeout_ms)) return true;
+    snprintf(out->problem, sizeof out->problem, "%s:%u closed the connection", q->place.host, q->place.port);
+    return false;
+}
+
+static void end_exchange(const struct http_request *q, struct line *l, struct http_answer *out)
+{
+    out->refused = out->status ? out->status == 401 || out->status == 403 || out->status == 429
+                               : line_was_rejected(l, &q->place, out->problem, sizeof out->problem);
+    if (!q->session || !out->whole || out->status / 100 == 3) line_close(l);
+}
+
 static void ask_once(struct http_request *q, struct buf *request, struct http_answer *out, char *location)
 {
-    struct line l;
+    struct line own = {0}, *l = q->session ? &q->session->line : &own;
 
     who_ask();
     buf_clear(request);
@@ -150,18 +165,35 @@ static void ask_once(struct http_request *q, struct buf *request, struct http_an
         refuse_invalid(out);
         return;
     }
-    if (!line_dial(&l, &q->place, q->timeout_ms, out->problem, sizeof out->problem)) {
-        out->refused = l.is_rejected;
+    if (l->is_open && line_ready(l, POLLIN, 0)) line_close(l); /* the server has closed it */
+    if (!l->is_open && !line_dial(l, &q->place, q->timeout_ms, out->problem, sizeof out->problem)) {
+        out->refused = l->is_rejected;
         return;
     }
-    out->reached = true;
-    if (send_all(&l, buf_str(request), q->timeout_ms))
-        read_answer(&l, q, out, location);
-    else
-        snprintf(out->problem, sizeof out->problem, "%s:%u closed the connection", q->place.host, q->place.port);
-    out->refused = out->status ? out->status == 401 || out->status == 403 || out->status == 429
-                               : line_was_rejected(&l, &q->place, out->problem, sizeof out->problem);
-    line_close(&l);
+    if (send_request(q, l, buf_str(request), out)) read_answer(l, q, out, location);
+    end_exchange(q, l, out);
+}
+
+void http_send(struct http_request *q, struct http_answer *out)
+{
+    struct line *l = &q->session->line;
+    struct buf request = {0};
+
+    *out = (struct http_answer){0};
+    if (q->env)
+        http_ask(q, out);
+    else if (l->is_open && (write_request(q, &request) || !send_request(q, l, buf_str(&request), out)))
+        end_exchange(q, l, out);
+    buf_done(&request);
+}
+
+void http_receive(const struct http_request *q, struct http_answer *out)
+{
+    char location[LOCATION_BYTES_MAX];
+
+    if (q->env || !q->session->line.is_open) return;
+    read_answer(&q->session->line, q, out, location);
+    end_exchange(q, &q->session->line, out);
 }
 
 void http_ask(struct http_request *q, struct http_answer *out)

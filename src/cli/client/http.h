@@ -1,5 +1,5 @@
-/* A small blocking HTTP/1.1 client, to ask admin doors. One connection per request; host is a name
- * or an address. */
+/* A small blocking HTTP/1.1 client, to ask admin doors. One connection per request, unless the
+ * request has a session; host is a name or an address. */
 #pragma once
 
 #include "base/buf.h"
@@ -12,6 +12,10 @@
 /* Takes pieces of a body as they come; false: enough. */
 typedef bool (*http_take_fn)(void *context, str piece);
 
+struct http_session { /* zero to begin; line_close ends it */
+    struct line line;
+};
+
 struct http_request {
     struct http_place place; /* follows redirects: afterwards, who answered */
     const char *method;      /* GET, POST */
@@ -23,6 +27,8 @@ struct http_request {
     /* For a server that is no node: these replace Host and the login, and no redirect is followed. */
     struct http_fields own_fields;
     struct tool_env *env;
+    /* Keeps the connection for later requests to the same place. The request must be safe to repeat. */
+    struct http_session *session;
 };
 
 struct http_answer {
@@ -38,6 +44,10 @@ struct http_answer {
     char error[32], reason[1024]; /* these members of a JSON body */
 };
 void http_ask(struct http_request *q, struct http_answer *out);
+/* The two halves of http_ask, to ask several servers at once. They use the session's connection, and
+ * neither dial nor follow a redirect. */
+void http_send(struct http_request *q, struct http_answer *out);
+void http_receive(const struct http_request *q, struct http_answer *out);
 void http_answer_done(struct http_answer *a);
 /* The error name for a request that failed: REFUSED, UNREACHABLE or FAILED. */
 const char *http_error(const struct http_answer *a);

@@ -1,0 +1,50 @@
+#include "cli/backup/archive_index.h"
+
+#include "base/testing/test.h"
+
+#define ORDERS 9
+
+/* One keyspace with points from 100 to 400, and an image in each generation: at 100, 200 and 300. */
+static struct archive_index three_generations(void)
+{
+    struct archive_index x = {.first_us = 100, .last_us = 400, .tolerance_us = 2};
+
+    x.keyspaces = mem_zalloc(sizeof *x.keyspaces);
+    x.keyspaces[x.keyspace_count++].range = (struct archive_range){
+        .keyspace = ORDERS, .chain = 100, .since_us = 100, .from_us = 100, .to_us = 400};
+    x.generations = mem_zalloc_array(3, sizeof *x.generations);
+    for (u64 log = 1; log <= 3; log++) {
+        x.generations[x.generation_count++] = (struct archive_generation){log, 100 * log};
+        archive_index_add_base(&x, (struct archive_base){ORDERS, 100, 100 * log, .first_log = log});
+    }
+    return x;
+}
+
+TEST(archive_index, expiry_keeps_the_image_that_precedes_the_oldest_point)
+{
+    struct archive_index x = three_generations();
+
+    archive_index_expire(&x, 250, 3);
+    CHECK(archive_index_range_at(&x, ORDERS, 250));
+    CHECK_EQ(archive_index_base(&x, ORDERS, 100, 250)->first_log, 2);
+    CHECK_EQ(x.generations[0].first_log, 2);
+    CHECK(!archive_index_range_at(&x, ORDERS, 199));
+    archive_index_done(&x);
+}
+
+TEST(archive_index, a_keyspace_that_has_fallen_behind_ends_the_interval)
+{
+    struct archive_index x = three_generations();
+    struct buf intervals = {0};
+
+    x.keyspaces[0].range.to_us = 350;
+    archive_index_intervals(&x, NULL, 0, &intervals);
+    const struct archive_interval expected = {100, 350};
+    CHECK(str_equal(buf_str(&intervals), str_from(&expected, sizeof expected)));
+    CHECK(!archive_index_range_at(&x, ORDERS, 351));
+    buf_done(&intervals);
+    archive_index_done(&x);
+}
+
+TEST_MAIN(RUN(archive_index, expiry_keeps_the_image_that_precedes_the_oldest_point),
+          RUN(archive_index, a_keyspace_that_has_fallen_behind_ends_the_interval))

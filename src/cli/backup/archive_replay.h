@@ -1,0 +1,28 @@
+/* Turns a chosen recovery point into an ordinary backup. The archive is replayed into the directory
+ * of a scratch node, and that node finishes the open transactions and is backed up. So all that a
+ * restore can do with a backup, it can do with a point. */
+#pragma once
+
+#include "cli/backup/archive_choice.h"
+#include "cli/backup/scratch_node.h"
+
+struct archive_replay { /* zero to begin */
+    struct scratch_node node;
+    char backup_dir[BACKUP_DIR_MAX], keys_file[BACKUP_DIR_MAX];
+    u64 stamp; /* no entry beyond the point has an earlier one */
+};
+
+/* `call` has the operator's flags. False: the failure was reported. */
+bool archive_replay_run(struct archive_replay *r, struct verb_call *call,
+                        const struct archive_choice *choice);
+/* The keys of that backup, with all erasures of `real`, and with its master key for the cluster. */
+bool archive_replay_keys(const struct archive_replay *r, struct verb_call *call,
+                         const struct backup_keys *real, struct backup_keys *out);
+void archive_replay_done(struct archive_replay *r); /* deletes the backup */
+
+/* ---- archive_feed.c ---- */
+
+struct replay;
+/* Gives the replay the images and all entries up to the point. */
+bool archive_feed(const struct archive_choice *choice, struct replay *replay,
+                  struct problem *problem);

@@ -1,0 +1,143 @@
+"""The archive's repository is absent, damaged, shared or full of old files."""
+
+import json
+import os
+import shutil
+import signal
+from pathlib import Path
+
+from rig import started
+
+from lib.report import expect, wait_until
+from lib.s3 import S3Cluster
+from lib.topics import equal
+
+SMALL_LOG = ("--value-max", "64KB", "--wal-segment", "2MB")
+VALUE = os.urandom(8000)
+
+
+def fill_log(c, megabytes):
+    for _ in range(megabytes):
+        c.redis("default", *(("SET", f"filler{i}", VALUE) for i in range(128)), "INCR rounds")
+
+
+def outage(directory):
+    with started(directory, 3, SMALL_LOG) as c, c.archiving():
+        os.rename(c.repository, f"{directory}/away")
+        fill_log(c, 20)
+        dead = c.leader()
+        dead.kill9()
+        c.first_write([n for n in c.nodes if n is not dead], "elected")
+        fill_log(c, 20)
+        dead.start()
+        wait_until(lambda: "cannot write" in c.archive().get("problem", ""), "a problem", 0.2)
+        c.run("status", status=None, says=["the archive of schedule main is behind: cannot write"])
+        os.rename(f"{directory}/away", c.repository)
+        at = c.await_point()
+        equal(len(c.files("*/image-2-*")), 1)
+        c.restore(at, "default", "--as", "copy")
+        equal(c.redis("copy", "GET rounds"), b"40")
+
+
+def backlog(directory):
+    def log_megabytes():
+        return 2 * len(list(Path(c.node(1).dir, "wal/r0").iterdir()))
+
+    with started(directory, 1, SMALL_LOG) as c:
+        with c.archiving("archive-backlog=2MB", "lease=3s"):
+            fill_log(c, 1)
+            before = c.await_point()
+        fill_log(c, 80)
+        wait_until(lambda: log_megabytes() < 45, lambda: f"{log_megabytes()} MB of log")
+        with c.agent():
+            after = c.await_point()
+        equal(len(c.files("*/image-2-*")), 2)
+        for name, at, rounds in ("before", before, b"1"), ("after", after, b"81"):
+            c.restore(at, "default", "--as", name)
+            equal(c.redis(name, "GET rounds"), rounds)
+
+
+def damage(directory):
+    def flip(path):
+        data = bytearray(path.read_bytes())
+        data[len(data) // 2] ^= 1
+        path.write_bytes(data)
+
+    with started(directory) as c:
+        c.must_s3("PUT", "/photos")
+        with c.archiving():
+            early = c.await_point()
+            c.redis("default", ("SET", "k", VALUE))
+            c.must_s3("PUT", "/photos/a", 40 * VALUE)
+            c.await_point()
+            late = c.await_point()
+        c.redis("default", "SET k live")
+        log = max(c.files("*/log-*"), key=lambda path: path.stat().st_size)
+        for path in log, *c.files("*/image-2-*"), *c.files("*/blob-*"):
+            intact = path.read_bytes()
+            flip(path)
+            c.restore(late, "default", "photos", "--replace", status=1, says=[f"{path} is damaged"])
+            path.write_bytes(intact)
+        shutil.move(log, f"{directory}/moved")
+        c.restore(late, "default", "--replace", status=1, says=[str(log)])
+        equal(c.redis("default", "GET k"), b"live")
+        c.restore(early, "default", "--as", "early")
+        shutil.move(f"{directory}/moved", log)
+        flip(c.files("index")[0])
+        c.restore(late, "default", "--replace", says=["using its copy"])
+        equal(c.redis("default", "GET k"), VALUE)
+
+
+def expiry(directory):
+    with started(directory) as c:
+        c.must_s3("PUT", "/photos")
+        c.must_s3("PUT", "/photos/a", 40 * VALUE)
+        with c.archiving(keep="4s"):
+            oldest = c.await_point()
+            first = c.files("0*")[0]
+            while first.exists():
+                count = c.redis("default", "INCR n")
+                at = c.await_point()
+            start = c.listed()["ranges"][0]["from-ms"]
+            c.restore(at, "default", "photos", "--replace")
+        equal(c.redis("default", "GET n"), b"%d" % count)
+        equal(c.must_s3("GET", "/photos/a").body, 40 * VALUE)
+        expect(float(oldest[1:]) * 1000 < start, "the list still has an expired point")
+        c.restore(oldest, status=1, says=["no recovery point at"])
+
+
+def second_agent_in_s3(directory):
+    def holder():
+        return c.ask("/v1/cluster")["schedules"][0].get("agent", "")
+
+    with S3Cluster(f"{directory}/store", 1) as store, started(f"{directory}/site") as c:
+        store.start()
+        store.s3().create_bucket(Bucket="vault")
+        c.variables |= store.client_env() | {"AWS_ENDPOINT_URL": store.url()}
+        c.repository, c.key_flags[-1] = "s3://vault/site", "s3://vault/site.keys"
+        c.must_s3("PUT", "/photos")
+        with c.archiving("lease=3s") as first, c.agent() as second:
+            first.send_signal(signal.SIGSTOP)  # its archiver goes on
+            wait_until(lambda: f":{second.pid}:" in holder(), "the takeover")
+            log = Path(c.dir, "agents.log")
+            wait_until(lambda: "another agent has written" in log.read_text(), "the fence")
+            first.send_signal(signal.SIGCONT)
+            c.redis("default", "SET k secret-value")
+            c.must_s3("PUT", "/photos/a", 40 * VALUE)
+            at = c.await_point()
+        c.must_s3("DELETE", "/photos/a")
+        said = c.restore(at, "default", "photos", "--replace", "--json")
+        equal(json.loads(said.splitlines()[0])["erased"], 0)
+        equal(c.must_s3("GET", "/photos/a").body, 40 * VALUE)
+        for item in store.s3().list_objects_v2(Bucket="vault")["Contents"]:
+            body = store.s3().get_object(Bucket="vault", Key=item["Key"])["Body"].read()
+            expect(b"secret-value" not in body and VALUE not in body, f"{item['Key']} is plain")
+
+
+CASES = [
+    ("an absent repository stops no write, and loses no entry through a kill", outage),
+    ("a full backlog frees the disk, and the archive goes on with a new image", backlog),
+    ("a damaged or missing file is named, and nothing is restored", damage),
+    ("expiry deletes whole generations, and keeps what the retained points need", expiry),
+    ("an archive in S3 is encrypted, and keeps two agents apart", second_agent_in_s3),
+]
