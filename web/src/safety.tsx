@@ -11,7 +11,15 @@ const PAGE = 100;
 const METRICS_EVERY = 15_000;
 
 /** An age is absent while there has been no such backup. */
+interface Archive {
+  problem?: string;
+  "lag-ms"?: number;
+  ranges: { "from-ms": number; "to-ms": number }[];
+  marks: { "before-ms": number; event: string; keyspace: string }[];
+}
+
 interface Schedule {
+  archive?: Archive;
   name: string;
   to: string;
   include?: string;
@@ -35,12 +43,42 @@ async function backupAges(): Promise<Map<string, number | undefined>> {
   return new Map([...lines].map(([, name, seconds]) => [name!, seconds === "+Inf" ? undefined : 1000 * Number(seconds)]));
 }
 
+/** As `quorate restore --at` takes it. */
+function moment(unixMs: number): string {
+  return new Date(unixMs).toISOString().replace("T", " ").replace("Z", " UTC");
+}
+
+function RestorableTimes({ name, to, archive }: { name: string; to: string; archive: Archive }): JSX.Element {
+  const rows = [
+    ...archive.ranges.map((r) => ({ at: r["from-ms"], until: moment(r["to-ms"]), what: "restorable", isMark: false })),
+    ...archive.marks.map((m) => ({ at: m["before-ms"], until: "", what: `the last moment before the ${m.event} of ${m.keyspace}`, isMark: true })),
+  ].sort((a, b) => b.at - a.at);
+  return (
+    <section aria-label={`Archive of ${name}`}>
+      <h2>Archive of {name}</h2>
+      {archive.problem && <p class="notice trouble">The archive is behind: {archive.problem}.</p>}
+      <p class="quiet">Latest recovery point: {age(archive["lag-ms"])}. Restore a time with <code>quorate restore {to} --at TIME</code>.</p>
+      <div class="scroll"><table>
+        <thead><tr><th>time</th><th>until</th><th>what</th></tr></thead>
+        <tbody>
+          {rows.map((row) => (
+            <tr key={`${row.at} ${row.what}`}>
+              <th scope="row">{moment(row.at)}</th><td>{row.until}</td>
+              <td class={`last text state ${row.isMark ? "trouble" : "well"}`}>{row.what}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table></div>
+    </section>
+  );
+}
+
 function Backups(): JSX.Element {
   const polled = usePolled("", () => get<{ schedules?: Schedule[] }>("/v1/cluster"));
   return (
     <section aria-label="Backups">
       <h2>Backup schedules</h2>
-      <Loaded polled={polled} what="the schedules">{({ schedules }) => (schedules ? (
+      <Loaded polled={polled} what="the schedules">{({ schedules }) => (schedules ? (<>
         <div class="scroll"><table>
           <thead><tr><th>name</th><th>state</th><th class="n">last backup</th><th class="n">last rehearsal</th><th class="n">every</th><th class="n">kept for</th><th>agent</th><th>destination</th></tr></thead>
           <tbody>
@@ -55,7 +93,8 @@ function Backups(): JSX.Element {
             ))}
           </tbody>
         </table></div>
-      ) : <p class="notice trouble">No backup is scheduled. <code>quorate schedule set</code> creates a schedule.</p>)}</Loaded>
+        {schedules.map((s) => s.archive && <RestorableTimes key={s.name} name={s.name} to={s.to} archive={s.archive} />)}
+      </>) : <p class="notice trouble">No backup is scheduled. <code>quorate schedule set</code> creates a schedule.</p>)}</Loaded>
     </section>
   );
 }
