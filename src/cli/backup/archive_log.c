@@ -56,6 +56,46 @@ static void wait_for_repository(struct archive_agent *a, const char *dir)
     tool_sleep_ms(a->env, RETRY_MS);
 }
 
+static bool is_missing(const char *dir, const char *name)
+{
+    char path[BACKUP_PATH_MAX];
+    bool exists;
+
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    return target_exists(path, &exists) && !exists;
+}
+
+static bool is_last_log_missing(const struct archive_index *x)
+{
+    char dir[BACKUP_DIR_MAX], name[32];
+
+    archive_dir_of(x, x->last_log, dir);
+    archive_log_name(x->last_log, name);
+    return x->last_log >= x->generations[x->generation_count - 1].first_log &&
+           is_missing(dir, name);
+}
+
+/* False: the next file would follow a hole. An archive without an index may only be unmounted, so the
+ * agent waits for it. If an older copy is back, the next archiver continues from that copy's index. */
+static bool may_append(struct archive_agent *a)
+{
+    struct problem problem = {0};
+
+    if (!is_last_log_missing(&a->index)) return true;
+    if (is_missing(a->dir, "index")) {
+        (void)problem_set(&problem,
+                          "cannot write to %s, which is gone: bring it back, or restart the agent "
+                          "for a new archive",
+                          a->dir);
+        archive_note_problem(a, ARCHIVE_LOG, &problem);
+        tool_sleep_ms(a->env, RETRY_MS);
+    } else if (is_last_log_missing(&a->index)) { /* the repository may have just returned */
+        (void)fprintf(stderr, "archive: %s has lost its latest files\n", a->dir);
+        a->is_fenced = true;
+    }
+    return false;
+}
+
 /* Only one agent can create a file, so an agent that has lost its lease cannot fork the archive. */
 static void end_file(struct archive_agent *a)
 {
@@ -68,7 +108,9 @@ static void end_file(struct archive_agent *a)
     archive_writer_end(&w->file);
     archive_dir_of(&a->index, a->index.last_log + 1, dir);
     archive_log_name(a->index.last_log + 1, name);
-    while (!a->is_fenced && !target_put(dir, name, buf_str(&w->file.bytes), &is_taken)) {
+    while (!a->is_fenced) {
+        if (!may_append(a)) continue;
+        if (target_put(dir, name, buf_str(&w->file.bytes), &is_taken)) break;
         if (is_taken)
             (void)fprintf(stderr, "archive: another agent has written %s/%s\n", dir, name);
         if (is_taken) a->is_fenced = true;
@@ -392,10 +434,15 @@ static bool load_index(struct archive_agent *a)
     problem_clear(problem);
     if (target_is_remote(x.dir) && s3_client_is_cluster(x.dir, a->cluster))
         return problem_set(problem, "the S3 server is this very cluster");
+    /* An absent repository must not pass for an empty one, whose index is then overwritten. */
+    if (!target_ensure_dir(x.dir))
+        return problem_set(problem, "cannot write to %s: %s", x.dir, target_problem());
     if (!archive_index_load(&x, problem)) {
         archive_index_done(&x);
         return false;
     }
+    if (x.generation_count && is_last_log_missing(&x))
+        (void)problem_set(problem, "%s lacks its latest log file", x.dir);
     x.schedule = a->name;
     x.selects_default = schedule_selects(&a->schedule, STR("default"));
     for (u32 i = 0; i < x.keyspace_count; i++) x.keyspaces[i].has_missed_point = true;

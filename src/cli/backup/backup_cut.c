@@ -576,7 +576,7 @@ bool backup_cut_make(struct backup_cut *c)
     for (u32 attempt = 1; !backup_cut_try(c); attempt++) {
         u64 ms = (tool_now(c->env) - began) / NANOS_MS;
         if (c->is_final || ms > (u64)ATTEMPTS_MS * (1 + c->skips_damaged)) return false;
-        if (ms > QUIET_MS && strcmp(told, c->problem) != 0) {
+        if (ms > QUIET_MS && !c->replayed && strcmp(told, c->problem) != 0) {
             fprintf(stderr, "no snapshot yet (%s); retrying\n", c->problem);
             memcpy(told, c->problem, sizeof told);
         }

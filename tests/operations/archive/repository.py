@@ -39,6 +39,35 @@ def outage(directory):
         equal(c.redis("copy", "GET rounds"), b"40")
 
 
+def older_copy(directory):
+    def check_latest(name):
+        c.redis("default", f"SET k {name}")
+        c.restore(c.await_point(), "default", "--as", name)
+        equal(c.redis(name, "GET k"), name.encode())
+
+    def await_log(text):
+        wait_until(lambda: text in Path(c.dir, "agents.log").read_text(), text, 0.1)
+
+    with started(directory) as c:
+        with c.archiving("lease=3s"):
+            first = c.await_point()
+        shutil.copytree(c.repository, f"{directory}/older")
+        os.rename(c.repository, f"{directory}/away")
+        with c.agent():
+            await_log("archive: cannot write")
+            os.rename(f"{directory}/away", c.repository)
+            c.await_point()
+            c.restore(first, "default", "--as", "first")
+            os.rename(c.repository, f"{directory}/away")
+            await_log("bring it back, or restart the agent")
+            os.rename(f"{directory}/older", c.repository)
+            check_latest("rewound")
+        shutil.rmtree(c.repository)
+        os.mkdir(c.repository)
+        with c.agent():
+            check_latest("emptied")
+
+
 def backlog(directory):
     def log_megabytes():
         return 2 * len(list(Path(c.node(1).dir, "wal/r0").iterdir()))
@@ -136,6 +165,7 @@ def second_agent_in_s3(directory):
 
 CASES = [
     ("an absent repository stops no write, and loses no entry through a kill", outage),
+    ("the archive goes on in a repository that is late, older or emptied", older_copy),
     ("a full backlog frees the disk, and the archive goes on with a new image", backlog),
     ("a damaged or missing file is named, and nothing is restored", damage),
     ("expiry deletes whole generations, and keeps what the retained points need", expiry),
