@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import time
 from pathlib import Path
 
 from administration import GROUPS, Administrator
@@ -76,23 +77,41 @@ ALL_ROUNDS = max(map(len, MISTAKES.values()))
 
 
 class RestoreDrill:
-    def __init__(self, site, say):
-        self.site, self.say = site, say
+    def __init__(self, site, say, has_archive):
+        self.site, self.say, self.has_archive = site, say, has_archive
         self.state, self.highest = {}, (0, 0)
 
+    def await_point(self):
+        """The value of --at for a recovery point after this call."""
+        now_ms = time.time() * 1000
+
+        def latest():
+            ranges = self.site.ask("/v1/cluster")["schedules"][0]["archive"]["ranges"]
+            return ranges and ranges[-1]["to-ms"] > now_ms and ranges[-1]["to-ms"]
+
+        return f"@{wait_until(latest, 'a recovery point', 0.2) / 1000:.3f}"
+
     def scheduled_backup(self):
-        """The agent runs until it has completed one more backup."""
+        """The agent runs until it has completed one more backup. Returns the arguments of a
+        restore, and the names of the keyspaces."""
         repository = Path(self.site.dir, "repository")
         if not repository.exists():
             repository.mkdir()
-            self.site.quorate("schedule", "set", "main", f"to={repository}", "every=1s", "keep=1d")
+            options = [f"to={repository}", "every=1s", "keep=1d"]
+            options += ["archive=on"] * self.has_archive
+            self.site.quorate("schedule", "set", "main", *options)
         before = set(repository.glob("*/manifest.json"))
         flags = [*self.site.key_flags, "--datacentre", recipes.DATACENTRE]
         with running_agent(self.site, "main", *flags) as agent:
             new = wait_until(lambda: set(repository.glob("*/manifest.json")) - before, "a backup")
+            manifest = json.loads(min(new).read_text())["manifest"]
+            if self.has_archive:
+                words = [repository, "--at", self.await_point(), *flags]
+            else:
+                words = [min(new).parent, *self.site.key_flags]
             agent.terminate()
             agent.wait()
-        return [min(new).parent, *self.site.key_flags]
+        return words, [k["name"] for k in manifest["keyspaces"]]
 
     def record_state(self):
         """Indexes, transaction markers and eventual replicas follow a write with a delay."""
@@ -120,8 +139,8 @@ class RestoreDrill:
         self.highest = revision, token
 
     def replace(self, backup, what):
-        manifest = json.loads((backup[0] / "manifest.json").read_text())["manifest"]
-        self.site.restore(*backup, *(k["name"] for k in manifest["keyspaces"]), "--replace")
+        words, keyspaces = backup
+        self.site.restore(*words, *keyspaces, "--replace")
         self.site.restore("resume")
         self.check_restored(what)
 
@@ -134,15 +153,15 @@ class RestoreDrill:
         self.replace(backup, f"the restore after the mistakes of round {turn}")
 
     def move_to(self, make_site):
-        backup, source = self.scheduled_backup(), self.site
+        (words, _), source = self.scheduled_backup(), self.site
         source.kill_all()
         self.site = make_site()
-        self.site.restore(*backup)
+        self.site.restore(*words)
         self.site.log_in_as_at(source)
         self.check_restored("a new cluster")
 
 
-def run_restores(directory, rng, say, nodes, rounds):
+def run_restores(directory, rng, say, nodes, rounds, has_archive):
     with contextlib.ExitStack() as stack:
         remote = stack.enter_context(recipes.Site(f"{directory}/remote"))
         remote.flags += remedies.SMALL  # links need the same limits
@@ -154,7 +173,7 @@ def run_restores(directory, rng, say, nodes, rounds):
             site.start()
             return site
 
-        drill = RestoreDrill(make_site(), say)
+        drill = RestoreDrill(make_site(), say, has_archive)
         drill.site.secure()
         administrator = Administrator(drill.site, rng)
         administrator.set_up()
