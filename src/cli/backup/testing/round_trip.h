@@ -49,6 +49,11 @@ const struct backup_key *backup_keys_of(const struct backup_keys *k, u64 keyspac
 {
     return (void)k, (void)keyspace, NULL;
 }
+const struct backup_key *backup_keys_named(const struct backup_keys *k,
+                                           const u8 name[MASTER_NAME_BYTES])
+{
+    return (void)k, (void)name, NULL;
+}
 void backup_seal_new(struct backup_seal *s, const struct backup_keys *k,
                      const struct backup_key *key, str header, u8 out[BACKUP_SEAL_BYTES])
 {

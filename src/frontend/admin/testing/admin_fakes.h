@@ -12,6 +12,7 @@
 #include "frontend/admin/verdict.h"
 #include "server/admission/admission.h"
 #include "server/gateway/gateway.h"
+#include "server/node/archive.h"
 #include "server/node/door.h"
 #include "server/node/backup.h"
 #include "server/node/backup_formats.h"
@@ -167,6 +168,21 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .peers = {{.replica = 2, .node = 2, .behind = 7}}};
     return i == 0;
 }
+void node_archive_hold(struct node *n, u64 id, nanos how_long) { (void)n, (void)id, (void)how_long; }
+void node_archive_report(struct node *n, u64 id, struct buf *out) { (void)n, (void)id, (void)out; }
+void node_archive_map(const struct node *n, struct buf *out) { (void)n, (void)out; }
+bool node_archive_set_status(struct node *n, str schedule, str status) { return (void)n, (void)schedule, (void)status, false; }
+bool node_archive_status(const struct node *n, str schedule, struct archive_status *out)
+{
+    return (void)n, (void)schedule, *out = (struct archive_status){0}, false;
+}
+struct wal_tail *node_archive_read_log(struct node *n, struct wal_cursor from, u64 until, str parts)
+{
+    return (void)n, (void)from, (void)until, (void)parts, NULL;
+}
+void node_archive_drop_read(struct wal_tail *t) { (void)t; }
+err node_archive_open_image(struct node *n, u64 id, u64 part, u64 index) { return (void)n, (void)id, (void)part, (void)index, ERR_NOT_FOUND; }
+err node_archive_read_image(struct node *n, u64 id, u64 part, struct buf *out) { return (void)n, (void)id, (void)part, (void)out, ERR_NOT_FOUND; }
 void node_backup_begin(struct node *n) { (void)n; }
 void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context)
 {
