@@ -55,6 +55,7 @@ void chain_advance(struct archive_agent *a, struct archive_keyspace *k,
 {
     const struct point_keyspace *at = point_keyspace(p, k->range.keyspace);
     struct archive_range *r = &k->range;
+    u64 previous_us = r->to_us ? r->to_us : UINT64_MAX;
 
     if (!r->chain) r->chain = p->time_us;
     if (r->from_us && p->time_us > r->to_us + a->index.tolerance_us) end_range(a, r, r->to_us);
@@ -65,7 +66,8 @@ void chain_advance(struct archive_agent *a, struct archive_keyspace *k,
     k->erased = u64_max(k->erased, at->erased);
     k->has_missed_point = false;
     if (at->flushed_us > u64_max(k->flushed_us + FLUSH_SPREAD_US, r->chain)) {
-        chains_add_event(a, ARCHIVE_FLUSH, at->flushed_us - FLUSH_MARGIN_US, &r->label);
+        u64 before_us = u64_min(at->flushed_us - FLUSH_MARGIN_US, previous_us); /* in no gap */
+        chains_add_event(a, ARCHIVE_FLUSH, before_us, &r->label);
         k->flushed_us = at->flushed_us;
     }
     k->stream_count = 0;

@@ -6,6 +6,8 @@
 #include "cli/backup/target.h"
 #include "model/core/topics.h"
 
+#define LOOK_BACK_US_MAX (600 * 1000000ULL) /* far beyond the longest time between two points */
+
 void archive_choice_done(struct archive_choice *c)
 {
     archive_index_done(&c->index);
@@ -307,22 +309,47 @@ static u64 latest_time(const struct archive_choice *c)
     return last.to_us;
 }
 
-bool archive_choose(struct archive_choice *c, u64 time_us)
+/* The start of the listed interval that has this time, or else the time itself. */
+static u64 listed_since(const struct archive_choice *c, u64 time_us)
+{
+    struct buf intervals = {0};
+    u64 since_us = time_us;
+
+    list_intervals(c, &intervals);
+    for (struct reader r = reader_of(buf_str(&intervals)); reader_left(&r);) {
+        u64 from_us = reader_u64(&r), to_us = reader_u64(&r);
+        if (from_us <= time_us && time_us <= to_us) since_us = from_us;
+    }
+    buf_done(&intervals);
+    return since_us;
+}
+
+static bool choose_between(struct archive_choice *c, u64 from_us, u64 to_us)
 {
     struct candidates points = {0};
     bool is_chosen = false;
 
-    if (time_us == POINT_TIME_LATEST) time_us = latest_time(c);
-    u64 from_us = time_us - u64_min(time_us, c->index.tolerance_us);
-    bool is_covered = time_us >= c->index.first_us && from_us <= c->index.last_us;
-    if (is_covered) (void)list_points(c, from_us, time_us, &points);
+    if (to_us >= c->index.first_us && from_us <= c->index.last_us)
+        (void)list_points(c, from_us, to_us, &points);
     while (points.count) {
         struct candidate *last = &points.at[--points.count];
         if (!is_chosen && !problem_is_set(&c->problem)) is_chosen = try_point(c, last);
         str_free(&last->record);
     }
     mem_free(points.at);
-    return is_chosen || (!problem_is_set(&c->problem) && refuse_time(c, time_us));
+    return is_chosen;
+}
+
+/* A slow cluster has fewer points, so the search for a listed time goes further back. */
+bool archive_choose(struct archive_choice *c, u64 time_us)
+{
+    if (time_us == POINT_TIME_LATEST) time_us = latest_time(c);
+    u64 reach_us = u64_min(time_us - listed_since(c, time_us), LOOK_BACK_US_MAX);
+    for (u64 back_us = ARCHIVE_GAP_US;; back_us *= 2) {
+        if (choose_between(c, time_us - u64_min(time_us, back_us), time_us)) return true;
+        if (problem_is_set(&c->problem)) return false;
+        if (back_us >= reach_us) return refuse_time(c, time_us);
+    }
 }
 
 /* ---- The list ---- */

@@ -208,9 +208,9 @@ const struct archive_range *archive_index_range_at(const struct archive_index *x
 
 /* ---- Intervals ---- */
 
-static void add_hole(const struct archive_index *x, u64 from_us, u64 to_us, struct buf *holes)
+static void add_hole(u64 from_us, u64 to_us, struct buf *holes)
 {
-    if (to_us > from_us + x->tolerance_us)
+    if (to_us > from_us + ARCHIVE_GAP_US)
         buf_append(holes, &(struct archive_interval){from_us, to_us},
                    sizeof(struct archive_interval));
 }
@@ -220,11 +220,11 @@ static void add_holes_of_range(const struct archive_index *x, const struct archi
 {
     u64 from_us = restorable_from(x, r), until_us = r->until_us ? r->until_us : x->last_us;
 
-    if (from_us) add_hole(x, r->since_us, from_us, holes);
+    if (from_us) add_hole(r->since_us, from_us, holes);
     /* The latest point itself is not restorable, so the hole goes beyond it. */
     u64 end_us = from_us ? r->to_us : r->since_us;
-    if (until_us > end_us + x->tolerance_us)
-        add_hole(x, end_us, r->until_us ? until_us : UINT64_MAX / 2, holes);
+    if (until_us > end_us + ARCHIVE_GAP_US)
+        add_hole(end_us, r->until_us ? until_us : UINT64_MAX / 2, holes);
 }
 
 /* A keyspace that does not exist cannot be restored either. */
@@ -235,11 +235,11 @@ static void add_holes_of_label(const struct archive_index *x, str label, struct 
 
     for (u32 i = 0; (r = archive_index_range(x, i)); i++) {
         if (!str_equal(core_str(&r->label), label)) continue;
-        add_hole(x, known_us, r->since_us, holes);
+        add_hole(known_us, r->since_us, holes);
         add_holes_of_range(x, r, holes);
         known_us = r->until_us ? r->until_us : UINT64_MAX / 2;
     }
-    add_hole(x, known_us, UINT64_MAX / 2, holes);
+    add_hole(known_us, UINT64_MAX / 2, holes);
 }
 
 static int by_start(const void *a, const void *b)

@@ -8,6 +8,7 @@
 #include "server/archive/messages.h"
 
 #define ARCHIVE_DIR_MAX (BACKUP_DIR_MAX - 64)
+#define ARCHIVE_GAP_US  2000000ULL /* a longer time between two ranges is a gap */
 
 /* A chain is a keyspace's log without a hole, and is named by the time at which the chain begins.
  * The keyspace's life is cut into ranges. Each covers [since, until], and has recovery points of one
@@ -76,7 +77,7 @@ struct archive_index {
     u8 last_salt[ARCHIVE_SALT_BYTES];
     u64 first_us, last_us; /* of the points within the retention */
     u64 cursor_us;         /* the latest point that has cursors */
-    u64 tolerance_us;      /* a longer time without a point is a gap */
+    u64 tolerance_us;      /* a longer wait for the next point ends a range; follows the load */
     u64 log_bytes;         /* of the latest generation */
 
     struct archive_keyspace *keyspaces; /* by id */

@@ -3,19 +3,24 @@
 #include "base/testing/test.h"
 
 #define ORDERS 9
+#define S      ((u64)1000000)
 
-/* One keyspace with points from 100 to 400, and an image in each generation: at 100, 200 and 300. */
+/* One keyspace with points from 100 to 400 s, and an image every 100 s. The cluster is slow now. */
 static struct archive_index three_generations(void)
 {
-    struct archive_index x = {.first_us = 100, .last_us = 400, .tolerance_us = 2};
+    struct archive_index x = {.first_us = 100 * S, .last_us = 400 * S, .tolerance_us = 100 * S};
 
     x.keyspaces = mem_zalloc(sizeof *x.keyspaces);
-    x.keyspaces[x.keyspace_count++].range = (struct archive_range){
-        .keyspace = ORDERS, .chain = 100, .since_us = 100, .from_us = 100, .to_us = 400};
+    x.keyspaces[x.keyspace_count++].range = (struct archive_range){.keyspace = ORDERS,
+                                                                   .chain = 100 * S,
+                                                                   .since_us = 100 * S,
+                                                                   .from_us = 100 * S,
+                                                                   .to_us = 400 * S};
     x.generations = mem_zalloc_array(3, sizeof *x.generations);
     for (u64 log = 1; log <= 3; log++) {
-        x.generations[x.generation_count++] = (struct archive_generation){log, 100 * log};
-        archive_index_add_base(&x, (struct archive_base){ORDERS, 100, 100 * log, .first_log = log});
+        x.generations[x.generation_count++] = (struct archive_generation){log, 100 * S * log};
+        archive_index_add_base(
+            &x, (struct archive_base){ORDERS, 100 * S, 100 * S * log, .first_log = log});
     }
     return x;
 }
@@ -24,11 +29,11 @@ TEST(archive_index, expiry_keeps_the_image_that_precedes_the_oldest_point)
 {
     struct archive_index x = three_generations();
 
-    archive_index_expire(&x, 250, 3);
-    CHECK(archive_index_range_at(&x, ORDERS, 250));
-    CHECK_EQ(archive_index_base(&x, ORDERS, 100, 250)->first_log, 2);
+    archive_index_expire(&x, 250 * S, 3);
+    CHECK(archive_index_range_at(&x, ORDERS, 250 * S));
+    CHECK_EQ(archive_index_base(&x, ORDERS, 100 * S, 250 * S)->first_log, 2);
     CHECK_EQ(x.generations[0].first_log, 2);
-    CHECK(!archive_index_range_at(&x, ORDERS, 199));
+    CHECK(!archive_index_range_at(&x, ORDERS, 199 * S));
     archive_index_done(&x);
 }
 
@@ -37,11 +42,11 @@ TEST(archive_index, a_keyspace_that_has_fallen_behind_ends_the_interval)
     struct archive_index x = three_generations();
     struct buf intervals = {0};
 
-    x.keyspaces[0].range.to_us = 350;
+    x.keyspaces[0].range.to_us = 350 * S;
     archive_index_intervals(&x, NULL, 0, &intervals);
-    const struct archive_interval expected = {100, 350};
+    const struct archive_interval expected = {100 * S, 350 * S};
     CHECK(str_equal(buf_str(&intervals), str_from(&expected, sizeof expected)));
-    CHECK(!archive_index_range_at(&x, ORDERS, 351));
+    CHECK(!archive_index_range_at(&x, ORDERS, 351 * S));
     buf_done(&intervals);
     archive_index_done(&x);
 }

@@ -8,7 +8,6 @@
 
 #define QUEUE_BYTES_MAX (256 * MIB)
 #define DECIDE_WITHIN   (3 * NANOS_SEC)
-#define TOLERANCE_US    2000000ULL
 #define REDIAL_AFTER    (200 * NANOS_MS)
 
 enum {
@@ -265,7 +264,7 @@ static u32 queue_point(struct archive_agent *a, u64 hold_number, u32 interval_ms
         missing += !p->keyspaces[i].is_complete &&
                    schedule_archives(&a->schedule, a->map->core,
                                      core_keyspace(a->map->core, p->keyspaces[i].id));
-    q->tolerance_us = TOLERANCE_US * interval_ms / INTERVAL_MS;
+    q->tolerance_us = ARCHIVE_GAP_US * interval_ms / INTERVAL_MS;
     q->taken_at = tool_now(a->env);
     q->bytes = sizeof *q + p->position_count * sizeof *p->positions +
                p->keyspace_count * sizeof *p->keyspaces;

@@ -7,8 +7,10 @@ import itertools
 import json
 import os
 import random
+import re
 import threading
 import time
+from datetime import datetime
 from pathlib import Path
 
 from rig import Site, at_ms
@@ -155,14 +157,17 @@ def links_of(c):
 
 
 def check_point(new, source, load, unix_ms):
-    new.restore(at_ms(unix_ms), "--replace", "--no-staging", "--one-node", source=source)
+    """Returns by how many seconds the point precedes the time."""
+    said = new.restore(at_ms(unix_ms), "--replace", "--no-staging", "--one-node", source=source)
+    point = datetime.fromisoformat(re.search(r"point is (\S+ \S+)", said)[1] + "Z").timestamp()
     links = links_of(new)
     is_prefix = links == sorted(links, reverse=True) and links[0] - links[-1] <= 1
     expect(is_prefix, f"at {unix_ms} the chain has the links {links}")
-    least = bisect.bisect(load.acknowledged, unix_ms / 1000 - 2)
+    least = bisect.bisect(load.acknowledged, min(point - 1, unix_ms / 1000 - 2))
     most = bisect.bisect(load.acknowledged, unix_ms / 1000) + 1
     expect(least <= sum(links) <= most, f"at {unix_ms}: {sum(links)} links, not {least} to {most}")
     equal(sum(map(int, new.redis("bank", ("MGET", *ACCOUNTS)))), BALANCE * len(ACCOUNTS))
+    return unix_ms / 1000 - point
 
 
 def run_faults(c, faults, rng):
@@ -201,8 +206,10 @@ def disaster(directory, faults, restores):
         lengths = [r["to-ms"] - r["from-ms"] + 1 for r in ranges]
         print(f"    {len(load.acknowledged)} links, {load.transfers} transfers, {lengths} ms")
         equal(len(source.files("*/image-2-*")), 1)
-        for chosen in rng.choices(ranges, lengths, k=restores):
-            check_point(new, source, load, rng.randint(chosen["from-ms"], chosen["to-ms"]))
+        chosen = rng.choices(ranges, lengths, k=restores)
+        times = [rng.randint(r["from-ms"], r["to-ms"]) for r in chosen]
+        distance = max(check_point(new, source, load, unix_ms) for unix_ms in times)
+        print(f"    each point is at most {distance:.2f} s before its time")
 
 
 def short(directory):
