@@ -99,10 +99,10 @@ static void close_image(struct node_archive *a, struct open_image *o)
 void node_archive_turn(struct node *n)
 {
     struct node_archive *a = &n->archive;
-    u64 epoch = map_epoch(&n->map);
+    u64 epoch = map_epoch(node_map(n));
     bool is_new_map = epoch && epoch != a->epoch;
 
-    if (UNLIKELY(is_new_map)) follow_map(a, map_newest(&n->map));
+    if (UNLIKELY(is_new_map)) follow_map(a, map_newest(node_map(n)));
     if (UNLIKELY(is_new_map || a->schedule_count)) retain_log(n);
     if (LIKELY(!a->image_count) || n->self.now < a->images[0].until) return;
     for (u32 i = a->image_count; i-- > 0;)
@@ -162,7 +162,7 @@ void node_archive_hold(struct node *n, u64 id, nanos how_long)
 
     n->archive.hold = id;
     n->archive.held = (struct archive_report){.held_us = parts_time_us(n->host.parts),
-                                              .held_epoch = map_epoch(&n->map),
+                                              .held_epoch = map_epoch(node_map(n)),
                                               .held = wal_durable_cursor(n->host.wal)};
     for (u32 i = 0; i < parts_count(n->host.parts) && n->archive.held.held_us; i++) {
         struct partition *h = replica_at(n, i);
@@ -178,7 +178,7 @@ void node_archive_report(struct node *n, u64 id, struct buf *out)
     report.node = n->self.config.self;
     report.timeline = n->self.identity.timeline.number;
     report.value_bytes_max = n->self.config.value_bytes_max;
-    report.epoch = map_epoch(&n->map);
+    report.epoch = map_epoch(node_map(n));
     report.cursor = wal_durable_cursor(n->host.wal);
     archive_report_append(report, out);
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
@@ -214,7 +214,7 @@ static bool strip_secrets(void *context, const struct core_object *o, struct buf
 
 void node_archive_map(const struct node *n, struct buf *out)
 {
-    core_rewrite_page(map_newest(&n->map), strip_secrets, NULL, out);
+    core_rewrite_page(map_newest(node_map(n)), strip_secrets, NULL, out);
 }
 
 /* ---- The log ---- */
