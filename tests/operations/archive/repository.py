@@ -4,9 +4,10 @@ import json
 import os
 import shutil
 import signal
+import time
 from pathlib import Path
 
-from rig import started
+from rig import at_ms, started
 
 from lib.report import expect, wait_until
 from lib.s3 import S3Cluster
@@ -37,6 +38,25 @@ def outage(directory):
         equal(len(c.files("*/image-2-*")), 1)
         c.restore(at, "default", "--as", "copy")
         equal(c.redis("copy", "GET rounds"), b"40")
+
+
+def queued_points(directory):
+    def await_more_points():
+        lag_ms = c.archive()["lag-ms"] + 4000
+        wait_until(lambda: c.archive()["lag-ms"] > lag_ms, "a longer lag", 0.2)
+
+    with started(directory) as c:
+        c.redis("default", "SET k early")
+        with c.archiving():
+            os.rename(c.repository, f"{directory}/away")
+            await_more_points()
+            between = at_ms(int(time.time() * 1000) - 100)
+            c.redis("default", "SET k late")
+            await_more_points()
+            os.rename(f"{directory}/away", c.repository)
+            c.await_point()
+        c.restore(between, "default", "--replace")
+        equal(c.redis("default", "GET k"), b"early")
 
 
 def older_copy(directory):
@@ -165,6 +185,7 @@ def second_agent_in_s3(directory):
 
 CASES = [
     ("an absent repository stops no write, and loses no entry through a kill", outage),
+    ("a restore stops at its point among the queued points of one file", queued_points),
     ("the archive goes on in a repository that is late, older or emptied", older_copy),
     ("a full backlog frees the disk, and the archive goes on with a new image", backlog),
     ("a damaged or missing file is named, and nothing is restored", damage),
