@@ -15,6 +15,7 @@
 #define FILE_BYTES           (8 * MIB)
 #define GENERATION_BYTES_MIN (256 * MIB)
 #define GENERATION_US_MAX    (24 * 3600 * 1000000ULL)
+#define EXPIRY_GRACE_US_MAX  (3600 * 1000000ULL)
 #define STORE_INDEX_EVERY    (5 * NANOS_SEC)
 #define BLOBS_RETRY_AFTER    (2 * NANOS_SEC)
 #define OLD_MAP_PATIENCE_US  10000000 /* nodes that only lag catch up within this time */
@@ -395,7 +396,10 @@ static void expire(struct archive_agent *a)
 
     for (struct archive_keyspace *k = x->keyspaces; k < x->keyspaces + x->keyspace_count; k++)
         if (k->range.chain && k->cursor_us + x->tolerance_us < cutoff_us) chain_break(a, k);
-    archive_index_expire(x, cutoff_us, a->image ? a->image_log : x->last_log + 1);
+    /* Files outlast their points, because a restore of the oldest point may be running. */
+    u64 grace_us = u64_min(cutoff_us, u64_min(a->schedule.keep_ms * 1000, EXPIRY_GRACE_US_MAX));
+    archive_index_expire(x, cutoff_us - grace_us, a->image ? a->image_log : x->last_log + 1);
+    x->first_us = u64_max(x->first_us, cutoff_us);
 }
 
 static void store_index(struct archive_agent *a)
