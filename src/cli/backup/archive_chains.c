@@ -219,7 +219,7 @@ void chains_summarise(struct archive_agent *a)
     if (count > STATUS_ITEMS_MAX)
         buf_consume(&a->intervals, (count - STATUS_ITEMS_MAX) * sizeof last);
     a->complete_us = last.to_us;
-    a->gaps = count ? count - 1 + (last.to_us < x->last_us) : 0;
+    a->gaps = count ? count - 1 + (last.to_us + ARCHIVE_GAP_US < x->last_us) : 0;
     buf_clear(&a->marks);
     for (u32 i = x->event_count - (u32)u64_min(x->event_count, STATUS_ITEMS_MAX);
          i < x->event_count; i++)

@@ -218,13 +218,12 @@ static void add_hole(u64 from_us, u64 to_us, struct buf *holes)
 static void add_holes_of_range(const struct archive_index *x, const struct archive_range *r,
                                struct buf *holes)
 {
-    u64 from_us = restorable_from(x, r), until_us = r->until_us ? r->until_us : x->last_us;
+    u64 from_us = restorable_from(x, r), end_us = from_us ? r->to_us : r->since_us;
 
     if (from_us) add_hole(r->since_us, from_us, holes);
-    /* The latest point itself is not restorable, so the hole goes beyond it. */
-    u64 end_us = from_us ? r->to_us : r->since_us;
-    if (until_us > end_us + ARCHIVE_GAP_US)
-        add_hole(end_us, r->until_us ? until_us : UINT64_MAX / 2, holes);
+    if (r->until_us) add_hole(end_us, r->until_us, holes);
+    /* However short the delay, the last interval must end at a point that has all keyspaces. */
+    if (!r->until_us && end_us < x->last_us) add_hole(end_us, UINT64_MAX / 2, holes);
 }
 
 /* A keyspace that does not exist cannot be restored either. */

@@ -42,11 +42,11 @@ TEST(archive_index, a_keyspace_that_has_fallen_behind_ends_the_interval)
     struct archive_index x = three_generations();
     struct buf intervals = {0};
 
-    x.keyspaces[0].range.to_us = 350 * S;
+    x.keyspaces[0].range.to_us = 399 * S;
     archive_index_intervals(&x, NULL, 0, &intervals);
-    const struct archive_interval expected = {100 * S, 350 * S};
+    const struct archive_interval expected = {100 * S, 399 * S};
     CHECK(str_equal(buf_str(&intervals), str_from(&expected, sizeof expected)));
-    CHECK(!archive_index_range_at(&x, ORDERS, 351 * S));
+    CHECK(!archive_index_range_at(&x, ORDERS, 400 * S));
     buf_done(&intervals);
     archive_index_done(&x);
 }
