@@ -71,6 +71,9 @@ bool backup_keys_find_archive_key(const struct backup_keys *k, struct key_name n
 /* In hex, encrypted with the newest master key, as a cluster stores a key. */
 void backup_keys_append_wrapped(const struct backup_keys *k, const u8 secret[CIPHER_KEY_BYTES],
                                 struct buf *out);
+/* The reverse, with any of the master keys; *place says with which. */
+err backup_keys_unwrap(const struct backup_keys *k, str hex, u8 secret[CIPHER_KEY_BYTES],
+                       u32 *place);
 void backup_keys_done(struct backup_keys *k);
 
 /* ---- a file of rows: docs/formats/backup.md ---- */
