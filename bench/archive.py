@@ -15,9 +15,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from targets import Target, cpu_seconds
 
-from lib.backup_agent import running_agent
+from lib.backup_agent import await_point, running_agent
 from lib.protocols import FourProtocols
-from lib.report import wait_until
 
 
 @contextlib.contextmanager
@@ -43,16 +42,6 @@ def loads_of(c: FourProtocols) -> dict[str, Target]:
         Target("PutObject of 1 MB", c.s3_port(node), pids, *s3, "--size", "1MB", "--keys", "50"),
     ]
     return {t.name: t for t in targets}
-
-
-def await_point(cluster: FourProtocols) -> None:
-    now_ms = time.time() * 1000
-
-    def is_archived() -> bool:
-        ranges = cluster.ask("/v1/cluster")["schedules"][0]["archive"]["ranges"]
-        return bool(ranges) and ranges[-1]["to-ms"] > now_ms
-
-    wait_until(is_archived, "a recovery point", 0.2)
 
 
 def family_cpu_seconds(pid: int) -> float:

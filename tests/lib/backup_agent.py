@@ -2,9 +2,11 @@
 
 import contextlib
 import subprocess
+import time
 from pathlib import Path
 
 from lib.cluster import DIE_WITH_PARENT
+from lib.report import wait_until
 
 
 @contextlib.contextmanager
@@ -22,3 +24,25 @@ def running_agent(cluster, *words, node=None, env=None, login=None):
             raise
         finally:
             agent.kill()
+
+
+def archive_status(cluster):
+    """The archive of the first schedule, as a node has it."""
+    node = next(n for n in cluster.nodes if n.serving())
+    schedules = node.ask("/v1/cluster").get("schedules", [{}])
+    return schedules[0].get("archive", {"ranges": [], "marks": []})
+
+
+def at_ms(unix_ms):
+    return f"@{unix_ms // 1000}.{unix_ms % 1000:03}"
+
+
+def await_point(cluster):
+    """The time, as --at takes it, of a point that has all that was acknowledged so far."""
+    now_ms = time.time() * 1000 + 50  # the nodes' times differ a little
+
+    def latest():
+        ranges = archive_status(cluster)["ranges"]
+        return ranges and ranges[-1]["to-ms"] > now_ms and ranges[-1]["to-ms"]
+
+    return at_ms(wait_until(latest, lambda: f"a new point in {archive_status(cluster)}", 0.1))

@@ -13,8 +13,9 @@ import time
 from datetime import datetime
 from pathlib import Path
 
-from rig import Site, at_ms
+from rig import Site
 
+from lib.backup_agent import at_ms
 from lib.cluster import ADMIN
 from lib.etcd import b64
 from lib.report import expect, wait_until

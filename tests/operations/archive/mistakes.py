@@ -3,8 +3,9 @@
 import os
 import re
 
-from rig import at_ms, started
+from rig import started
 
+from lib.backup_agent import at_ms
 from lib.etcd import b64
 from lib.report import expect, wait_until
 from lib.topics import equal

@@ -3,10 +3,9 @@
 import contextlib
 import json
 import os
-import time
 from pathlib import Path
 
-from lib.backup_agent import running_agent
+from lib.backup_agent import archive_status, await_point, running_agent
 from lib.cluster import LONG_REQUEST_TIMEOUT, run_limited
 from lib.patience import administer
 from lib.protocols import FourProtocols
@@ -77,19 +76,10 @@ class Site(FourProtocols):
             yield agent
 
     def archive(self):
-        """The status of the archive, as a node has it."""
-        schedules = self.serving_node().ask("/v1/cluster").get("schedules", [{}])
-        return schedules[0].get("archive", {"ranges": [], "marks": []})
+        return archive_status(self)
 
     def await_point(self):
-        """The time, as --at takes it, of a point that has all that was acknowledged so far."""
-        now_ms = time.time() * 1000 + 50  # the nodes' times differ a little
-
-        def latest():
-            ranges = self.archive()["ranges"]
-            return ranges and ranges[-1]["to-ms"] > now_ms and ranges[-1]["to-ms"]
-
-        return at_ms(wait_until(latest, lambda: f"a new point in {self.archive()}", 0.1))
+        return await_point(self)
 
     def listed(self, *keyspaces):
         return json.loads(self.run("restore", self.repository, *keyspaces, "--list", "--json"))
@@ -103,10 +93,6 @@ class Site(FourProtocols):
 
     def files(self, pattern):
         return sorted(Path(self.repository).glob(f"main-*-archive/{pattern}"))
-
-
-def at_ms(unix_ms):
-    return f"@{unix_ms // 1000}.{unix_ms % 1000:03}"
 
 
 @contextlib.contextmanager

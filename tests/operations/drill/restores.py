@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import time
 from pathlib import Path
 
 from administration import GROUPS, Administrator
@@ -11,7 +10,7 @@ from secured_site import SecuredSite
 from state import ALL_ETCD_KEYS, differences, read_state
 
 from lib import recipes, remedies
-from lib.backup_agent import running_agent
+from lib.backup_agent import await_point, running_agent
 from lib.kafka import EARLIEST
 from lib.report import expect, wait_until
 
@@ -81,16 +80,6 @@ class RestoreDrill:
         self.site, self.say, self.has_archive = site, say, has_archive
         self.state, self.highest = {}, (0, 0)
 
-    def await_point(self):
-        """The value of --at for a recovery point after this call."""
-        now_ms = time.time() * 1000
-
-        def latest():
-            ranges = self.site.ask("/v1/cluster")["schedules"][0]["archive"]["ranges"]
-            return ranges and ranges[-1]["to-ms"] > now_ms and ranges[-1]["to-ms"]
-
-        return f"@{wait_until(latest, 'a recovery point', 0.2) / 1000:.3f}"
-
     def scheduled_backup(self):
         """The agent runs until it has completed one more backup. Returns the arguments of a
         restore, and the names of the keyspaces."""
@@ -106,7 +95,7 @@ class RestoreDrill:
             new = wait_until(lambda: set(repository.glob("*/manifest.json")) - before, "a backup")
             manifest = json.loads(min(new).read_text())["manifest"]
             if self.has_archive:
-                words = [repository, "--at", self.await_point(), *flags]
+                words = [repository, "--at", await_point(self.site), *flags]
             else:
                 words = [min(new).parent, *self.site.key_flags]
             agent.terminate()
