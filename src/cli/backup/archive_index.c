@@ -208,6 +208,7 @@ const struct archive_range *archive_index_range_at(const struct archive_index *x
 
 /* ---- Intervals ---- */
 
+/* A hole excludes both of its ends. */
 static void add_hole(u64 from_us, u64 to_us, struct buf *holes)
 {
     if (to_us > from_us + ARCHIVE_GAP_US)
@@ -221,7 +222,7 @@ static void add_holes_of_range(const struct archive_index *x, const struct archi
     u64 from_us = restorable_from(x, r), end_us = from_us ? r->to_us : r->since_us;
 
     if (from_us) add_hole(r->since_us, from_us, holes);
-    if (r->until_us) add_hole(end_us, r->until_us, holes);
+    if (r->until_us) add_hole(end_us, r->until_us + 1, holes);
     /* However short the delay, the last interval must end at a point that has all keyspaces. */
     if (!r->until_us && end_us < x->last_us) add_hole(end_us, UINT64_MAX / 2, holes);
 }
@@ -234,7 +235,7 @@ static void add_holes_of_label(const struct archive_index *x, str label, struct 
 
     for (u32 i = 0; (r = archive_index_range(x, i)); i++) {
         if (!str_equal(core_str(&r->label), label)) continue;
-        add_hole(known_us, r->since_us, holes);
+        add_hole(known_us, r->since_us + 1, holes);
         add_holes_of_range(x, r, holes);
         known_us = r->until_us ? r->until_us : UINT64_MAX / 2;
     }
@@ -270,7 +271,7 @@ void archive_index_intervals(const struct archive_index *x, const str *labels, u
     if (count) qsort(all, count, sizeof *all, by_start);
     for (size_t i = 0; i < count; i++) {
         next.to_us = u64_min(all[i].from_us, x->last_us);
-        if (next.from_us < next.to_us) buf_append(out, &next, sizeof next);
+        if (next.from_us && next.from_us <= next.to_us) buf_append(out, &next, sizeof next);
         next.from_us = u64_max(next.from_us, all[i].to_us);
     }
     next.to_us = x->last_us;

@@ -51,5 +51,27 @@ TEST(archive_index, a_keyspace_that_has_fallen_behind_ends_the_interval)
     archive_index_done(&x);
 }
 
-TEST_MAIN(RUN(archive_index, expiry_keeps_the_image_that_precedes_the_oldest_point),
+TEST(archive_index, a_single_point_between_two_gaps_is_listed)
+{
+    struct archive_index x = three_generations();
+    struct archive_range *latest = &x.keyspaces[0].range;
+    struct buf intervals = {0};
+
+    x.ranges = mem_zalloc_array(3, sizeof *x.ranges);
+    for (; x.range_count < 3; x.range_count++) x.ranges[x.range_count] = *latest;
+    x.ranges[0].to_us = x.ranges[0].until_us = x.ranges[1].since_us = 150 * S;
+    x.ranges[1].from_us = x.ranges[1].to_us = x.ranges[1].until_us = x.ranges[2].since_us = 200 * S;
+    x.ranges[2].from_us = x.ranges[2].to_us = 0; /* no point until 250 s */
+    x.ranges[2].until_us = latest->since_us = 250 * S;
+    latest->from_us = 300 * S;
+    archive_index_intervals(&x, NULL, 0, &intervals);
+    const struct archive_interval expected[] = {
+        {100 * S, 150 * S}, {200 * S, 200 * S}, {300 * S, 400 * S}};
+    CHECK(str_equal(buf_str(&intervals), str_from(expected, sizeof expected)));
+    buf_done(&intervals);
+    archive_index_done(&x);
+}
+
+TEST_MAIN(RUN(archive_index, a_single_point_between_two_gaps_is_listed),
+          RUN(archive_index, expiry_keeps_the_image_that_precedes_the_oldest_point),
           RUN(archive_index, a_keyspace_that_has_fallen_behind_ends_the_interval))
