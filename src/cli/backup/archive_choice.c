@@ -85,10 +85,11 @@ struct candidate {
 struct candidates {
     struct candidate *at; /* by time */
     u32 count, cap;
+    struct problem damage; /* of a file before them, whose points are unknown */
 };
 
-/* The first file that may have a point from this time on. A damaged file counts as later, so it
- * fails the restore only if the restore needs the file. */
+/* The first file that may have a point from this time on. A damaged file counts as later, so no
+ * point is skipped. */
 static u64 first_log_from(const struct archive_index *x, u64 time_us)
 {
     u64 low = x->generations[0].first_log, high = x->last_log;
@@ -118,7 +119,8 @@ static u64 skip_to(const struct archive_index *x, u64 time_us)
     return log;
 }
 
-static bool list_points(struct archive_choice *c, u64 from_us, u64 to_us, struct candidates *out)
+static void list_points(const struct archive_choice *c, u64 from_us, u64 to_us,
+                        struct candidates *out)
 {
     bool is_beyond = false;
 
@@ -136,9 +138,9 @@ static bool list_points(struct archive_choice *c, u64 from_us, u64 to_us, struct
             out->at = mem_grow(out->at, out->count, &out->cap, sizeof *out->at);
             out->at[out->count++] = (struct candidate){block.label, log, str_copy(payload)};
         }
-        if (!archive_reader_close(&r, &c->problem)) return false;
+        if (archive_reader_close(&r, &out->damage)) continue;
+        while (out->count) str_free(&out->at[--out->count].record);
     }
-    return true;
 }
 
 static bool read_map(struct archive_choice *c, u64 log, u64 time_us)
@@ -330,13 +332,14 @@ static bool choose_between(struct archive_choice *c, u64 from_us, u64 to_us)
     bool is_chosen = false;
 
     if (to_us >= c->index.first_us && from_us <= c->index.last_us)
-        (void)list_points(c, from_us, to_us, &points);
+        list_points(c, from_us, to_us, &points);
     while (points.count) {
         struct candidate *last = &points.at[--points.count];
         if (!is_chosen && !problem_is_set(&c->problem)) is_chosen = try_point(c, last);
         str_free(&last->record);
     }
     mem_free(points.at);
+    if (!is_chosen && !problem_is_set(&c->problem)) c->problem = points.damage;
     return is_chosen;
 }
 
