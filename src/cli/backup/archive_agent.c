@@ -100,7 +100,7 @@ static void *take_images(void *agent)
     return NULL;
 }
 
-/* The process ends afterwards, so nobody waits for an image that is being copied. */
+/* The process ends afterwards, so no thread waits for an image that is being copied. */
 void archive_agent_run(struct archive_agent *a)
 {
     pthread_t thread;

@@ -47,7 +47,7 @@ struct archive_agent {
     struct http_place seed; /* the node of the command line */
     char dir[ARCHIVE_DIR_MAX];
 
-    pthread_mutex_t lock; /* of all that follows. Nobody holds it during I/O */
+    pthread_mutex_t lock; /* of all that follows. No thread holds the lock during I/O */
     struct list queue;    /* of struct queued_point */
     u64 queue_bytes;
     u64 holds_begun;          /* counts them */
@@ -65,7 +65,8 @@ struct archive_agent {
     u32 archived_count;
     struct buf intervals, marks; /* for struct archive_status */
     u64 complete_us, gaps;
-    _Atomic bool is_fenced; /* another agent has written the next log file */
+    /* Another agent has written the next log file, or the repository has lost the latest one. */
+    _Atomic bool is_fenced;
 
     struct point_taker *points;
     struct log_writer *log;

@@ -135,6 +135,9 @@ struct archive_log_head {
 /* Reads the first block. The reader must be closed in any case. */
 bool archive_log_open(const struct archive_index *x, u64 log, struct archive_reader *r,
                       struct archive_log_head *out);
+/* True only if the repository answers that the file does not exist. */
+bool archive_lacks_last_log(const struct archive_index *x);
+bool archive_lacks_index(const struct archive_index *x);
 
 /* Reads the index of x->dir, and the points of later log files. An empty directory gives an empty
  * index. If a later log file is damaged, the result is true, and `problem` names the file. */

@@ -38,11 +38,13 @@ bool archive_keys_write(struct archive_agent *a, struct archive_keys *k,
     struct verb_call *call = a->call;
     const char *file = backup_flags(call)->keys_file;
     struct backup_keys taken = {0}, filed = {0};
+    struct problem failure = {0};
     nanos began = tool_now(a->env);
 
     if (!file) return true;
     if (began < k->retry_at) return false;
     choose_node(a, q, k->attempts);
+    call->failure = &failure;
     bool ok = backup_keys_read_master(&taken, call) && backup_keys_read_master(&filed, call) &&
               call_get(call, BACKUP_KEYSPACES_PATH);
     struct json keyspaces = call->answer;
@@ -52,8 +54,12 @@ bool archive_keys_write(struct archive_agent *a, struct archive_keys *k,
     ok = ok && backup_keys_take(&taken, call, &keyspaces) &&
          backup_keys_write(&taken, call, file, NULL, &(u64){0}) &&
          backup_keys_find(&filed, call, file);
+    call->failure = NULL;
     json_done(&keyspaces);
+    problem_clear(&k->failure);
     if (!ok) {
+        (void)problem_set(&k->failure, "the keys file cannot be brought up to date: %s",
+                          failure.text);
         backup_keys_done(&taken);
         backup_keys_done(&filed);
         k->attempts++;
@@ -95,8 +101,8 @@ const char *archive_keys_get(struct archive_agent *a, struct archive_keys *k,
                    ? "it has subjects, so the agent needs a master key and --keys FILE"
                    : NULL;
     const struct backup_key *key = find(a, k, q, row);
-    if (!key && archive_keys_cover(a, k, q)) key = find(a, k, q, row);
-    if (!key) return ARCHIVE_KEYS_UNWRITTEN;
+    if (!key && !archive_keys_cover(a, k, q)) return k->failure.text;
+    if (!key && !(key = find(a, k, q, row))) return "the keys file lacks its key";
     *out = key->archive;
     return NULL;
 }

@@ -4,13 +4,12 @@
 
 #include "cli/backup/archive_agent.h"
 
-#define ARCHIVE_KEYS_UNWRITTEN "the keys file cannot be brought up to date"
-
 struct archive_keys {         /* zero to begin */
     struct backup_keys taken; /* by keyspace id, for keys that are newer than a point's map */
     nanos written_at;         /* the latest write of the file began then; 0: there was none */
     nanos retry_at;
     u32 attempts;
+    struct problem failure; /* why a function below has returned false */
 };
 
 /* Rewrites the keys file, with a new salt for each key name in `renewed`, and sets the agent's keys. */

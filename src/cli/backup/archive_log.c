@@ -1,9 +1,10 @@
-/* Writes the log files and the index: archive_agent.h. A write is repeated until the repository takes
- * it. Meanwhile the points wait in the queue, and the entries in the nodes' logs. */
+/* Writes the log files and the index: archive_agent.h. The agent repeats a write until the repository
+ * accepts the write. Meanwhile the points wait in the queue, and the entries in the nodes' logs. */
 #include "base/bytes.h"
 #include "base/mutant.h"
 #include "cli/backup/archive_blobs.h"
 #include "cli/backup/archive_chains.h"
+#include "cli/backup/archive_expiry.h"
 #include "cli/backup/archive_fetch.h"
 #include "cli/backup/archive_keys.h"
 #include "cli/backup/s3_client.h"
@@ -15,7 +16,6 @@
 #define FILE_BYTES           (8 * MIB)
 #define GENERATION_BYTES_MIN (256 * MIB)
 #define GENERATION_US_MAX    (24 * 3600 * 1000000ULL)
-#define EXPIRY_GRACE_US_MAX  (3600 * 1000000ULL)
 #define STORE_INDEX_EVERY    (5 * NANOS_SEC)
 #define BLOBS_RETRY_AFTER    (2 * NANOS_SEC)
 #define OLD_MAP_PATIENCE_US  10000000 /* nodes that only lag catch up within this time */
@@ -32,7 +32,9 @@ struct log_writer {
     u64 map_log, map_digest;
     struct key_name map_key;
     u64 old_map_since_us;
+    u64 lost_log; /* was missing at the start, so no chain crosses it */
     nanos store_at;
+    struct buf stored_index; /* encoded, as the repository has it */
     struct problem problem;
 };
 
@@ -43,54 +45,45 @@ void archive_log_free(struct log_writer *w)
     blob_copiers_done(&w->copiers);
     backup_keys_done(&w->keys.taken);
     archive_writer_done(&w->file);
+    buf_done(&w->stored_index);
     mem_free(w);
 }
 
 /* ---- Files ---- */
 
-static void wait_for_repository(struct archive_agent *a, const char *dir)
+/* The repository may be full, so expiry goes on meanwhile. */
+static void wait_for_repository(struct archive_agent *a, const struct problem *problem)
+{
+    archive_note_problem(a, ARCHIVE_LOG, problem);
+    archive_lock(a);
+    archive_expire_stored(a, buf_str(&a->log->stored_index));
+    archive_unlock(a);
+    tool_sleep_ms(a->env, RETRY_MS);
+}
+
+static void wait_for_directory(struct archive_agent *a, const char *dir)
 {
     struct problem problem = {0};
 
     (void)problem_set(&problem, "cannot write to %s: %s", dir, target_problem());
-    archive_note_problem(a, ARCHIVE_LOG, &problem);
-    tool_sleep_ms(a->env, RETRY_MS);
+    wait_for_repository(a, &problem);
 }
 
-static bool is_missing(const char *dir, const char *name)
-{
-    char path[BACKUP_PATH_MAX];
-    bool exists;
-
-    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
-    return target_exists(path, &exists) && !exists;
-}
-
-static bool is_last_log_missing(const struct archive_index *x)
-{
-    char dir[BACKUP_DIR_MAX], name[32];
-
-    archive_dir_of(x, x->last_log, dir);
-    archive_log_name(x->last_log, name);
-    return x->last_log >= x->generations[x->generation_count - 1].first_log &&
-           is_missing(dir, name);
-}
-
-/* False: the next file would follow a hole. An archive without an index may only be unmounted, so the
- * agent waits for it. If an older copy is back, the next archiver continues from that copy's index. */
+/* False: the next file would follow a hole. A repository without an index may only be unmounted,
+ * so the agent waits. If an older copy is back, the next archiver continues from that copy's index. */
 static bool may_append(struct archive_agent *a)
 {
     struct problem problem = {0};
 
-    if (!is_last_log_missing(&a->index)) return true;
-    if (is_missing(a->dir, "index")) {
+    if (a->index.last_log == a->log->lost_log || !archive_lacks_last_log(&a->index)) return true;
+    if (archive_lacks_index(&a->index)) {
         (void)problem_set(&problem,
                           "cannot write to %s, which is gone: bring it back, or restart the agent "
                           "for a new archive",
                           a->dir);
         archive_note_problem(a, ARCHIVE_LOG, &problem);
         tool_sleep_ms(a->env, RETRY_MS);
-    } else if (is_last_log_missing(&a->index)) { /* the repository may have just returned */
+    } else if (archive_lacks_last_log(&a->index)) { /* the repository may have just returned */
         (void)fprintf(stderr, "archive: %s has lost its latest files\n", a->dir);
         a->is_fenced = true;
     }
@@ -115,7 +108,7 @@ static void end_file(struct archive_agent *a)
         if (is_taken)
             (void)fprintf(stderr, "archive: another agent has written %s/%s\n", dir, name);
         if (is_taken) a->is_fenced = true;
-        if (!is_taken) wait_for_repository(a, dir);
+        if (!is_taken) wait_for_directory(a, dir);
     }
     archive_lock(a);
     a->index.last_log++;
@@ -189,7 +182,7 @@ static bool follows_history(struct archive_agent *a, const struct archive_point 
     return true;
 }
 
-/* The archive's entries mix all subjects, so a purge destroys the key of them all. */
+/* The archive's entries mix all subjects, so a purge destroys the key of all entries. */
 static bool shred_purged(struct archive_agent *a, const struct queued_point *q,
                          const struct point_keyspace *at)
 {
@@ -227,10 +220,10 @@ static const char *prepare(struct archive_agent *a, const struct queued_point *q
         return "a partition has no quorum";
     if (core_is_guarded(out->row)) return "its restore is incomplete";
     if (tool_now(a->env) < k->retry_at) return "its objects cannot be copied";
-    if (!shred_purged(a, q, out->wanted)) return ARCHIVE_KEYS_UNWRITTEN;
+    if (!shred_purged(a, q, out->wanted)) return a->log->keys.failure.text;
     if (out->wanted->erased > k->erased && !MUTANT(archive_precedes_erasure) &&
         !archive_keys_cover(a, &a->log->keys, q))
-        return ARCHIVE_KEYS_UNWRITTEN;
+        return a->log->keys.failure.text;
     const char *why = archive_keys_get(a, &a->log->keys, q, out->row, &out->key);
     if (why || mem_equal(&out->key.name, &k->range.key, sizeof k->range.key)) return why;
     if (k->range.from_us) break_chain(a, k, "its key has changed");
@@ -296,7 +289,7 @@ static void copy_keyspaces(struct archive_agent *a, const struct queued_point *q
     mem_free(f.keyspaces);
 }
 
-/* The map has the users, so it gets the key of `default`, as the users of a backup do. */
+/* The map has the users, so the map gets the key of `default`, as the users of a backup do. */
 static void put_map(struct archive_agent *a, const struct queued_point *q)
 {
     struct log_writer *w = a->log;
@@ -332,7 +325,7 @@ static void copy_point(struct archive_agent *a, const struct queued_point *q)
     x->tolerance_us = q->tolerance_us;
     chains_follow_map(a, q, &incomplete);
     archive_unlock(a);
-    for (u32 i = 0; i < q->point.keyspace_count; i++) /* those that are dropped, but kept */
+    for (u32 i = 0; i < q->point.keyspace_count; i++) /* dropped keyspaces that are kept */
         if (!archive_index_keyspace(x, q->point.keyspaces[i].id))
             (void)shred_purged(a, q, &q->point.keyspaces[i]);
     copy_keyspaces(a, q);
@@ -363,7 +356,6 @@ static bool is_generation_due(const struct archive_agent *a)
     const struct archive_generation *g = &x->generations[x->generation_count - 1];
     u64 bytes = 0;
 
-    if (x->last_log < g->first_log) return false;
     for (u32 i = 0; i < x->base_count; i++)
         if (x->bases[i].first_log >= g->first_log) bytes += x->bases[i].bytes;
     return x->last_us > g->began_us + u64_min(GENERATION_US_MAX, a->schedule.keep_ms * 1000) ||
@@ -375,8 +367,10 @@ static void begin_generation(struct archive_agent *a)
     struct archive_index *x = &a->index;
     char dir[BACKUP_DIR_MAX];
 
+    if (x->generation_count && x->last_log < x->generations[x->generation_count - 1].first_log)
+        return; /* the latest generation is still empty */
     archive_generation_dir(x->dir, x->last_log + 1, dir);
-    while (!target_ensure_dir(x->dir) || !target_ensure_dir(dir)) wait_for_repository(a, x->dir);
+    while (!target_ensure_dir(x->dir) || !target_ensure_dir(dir)) wait_for_directory(a, x->dir);
     archive_lock(a);
     x->generations = mem_grow(x->generations, x->generation_count, &x->generation_cap,
                               sizeof *x->generations);
@@ -387,44 +381,27 @@ static void begin_generation(struct archive_agent *a)
     archive_unlock(a);
 }
 
-/* One clock that jumps ahead, the cluster's or the agent's, expires nothing. */
-static void expire(struct archive_agent *a)
-{
-    struct archive_index *x = &a->index;
-    u64 now_us = u64_min(x->last_us, env_real_wall_us());
-    u64 cutoff_us = now_us - u64_min(now_us, a->schedule.keep_ms * 1000);
-
-    for (struct archive_keyspace *k = x->keyspaces; k < x->keyspaces + x->keyspace_count; k++)
-        if (k->range.chain && k->cursor_us + x->tolerance_us < cutoff_us) chain_break(a, k);
-    /* Files outlast their points, because a restore of the oldest point may be running. */
-    u64 grace_us = u64_min(cutoff_us, u64_min(a->schedule.keep_ms * 1000, EXPIRY_GRACE_US_MAX));
-    archive_index_expire(x, cutoff_us - grace_us, a->image ? a->image_log : x->last_log + 1);
-    x->first_us = u64_max(x->first_us, cutoff_us);
-}
-
 static void store_index(struct archive_agent *a)
 {
-    struct archive_cursor *archived;
-    struct problem problem = {0};
     struct buf encoded = {0};
 
-    archive_lock(a);
-    expire(a);
-    a->must_store_index = false;
-    archive_index_encode(&a->index, &encoded);
-    u32 archived_count = chains_oldest_cursors(&a->index, &archived);
-    archive_unlock(a);
-    while (!archive_index_store(a->index.dir, buf_str(&encoded), &problem)) {
-        archive_note_problem(a, ARCHIVE_LOG, &problem);
-        problem_clear(&problem);
-        tool_sleep_ms(a->env, RETRY_MS);
+    for (;;) {
+        struct problem problem = {0};
+        archive_lock(a);
+        archive_expire(a);
+        a->must_store_index = false;
+        archive_index_encode(&a->index, &encoded);
+        archive_unlock(a);
+        if (archive_index_store(a->index.dir, buf_str(&encoded), &problem)) break;
+        buf_clear(&encoded);
+        wait_for_repository(a, &problem);
     }
-    buf_done(&encoded);
+    buf_done(&a->log->stored_index);
+    a->log->stored_index = encoded;
     a->log->store_at = tool_now(a->env) + STORE_INDEX_EVERY;
     archive_lock(a);
     mem_free(a->archived);
-    a->archived = archived;
-    a->archived_count = archived_count;
+    a->archived_count = chains_oldest_cursors(&a->index, &a->archived);
     a->stored_first_log = a->index.generations[0].first_log;
     archive_unlock(a);
 }
@@ -445,8 +422,11 @@ static bool load_index(struct archive_agent *a)
         archive_index_done(&x);
         return false;
     }
-    if (x.generation_count && is_last_log_missing(&x))
+    if (x.generation_count && archive_lacks_last_log(&x)) {
         (void)problem_set(problem, "%s lacks its latest log file", x.dir);
+        a->log->lost_log = x.last_log;
+    }
+    if (x.generation_count) archive_index_encode(&x, &a->log->stored_index);
     x.schedule = a->name;
     x.selects_default = schedule_selects(&a->schedule, STR("default"));
     for (u32 i = 0; i < x.keyspace_count; i++) x.keyspaces[i].has_missed_point = true;
@@ -460,6 +440,7 @@ static bool load_index(struct archive_agent *a)
     }
     archive_lock(a);
     a->is_loaded = true;
+    chains_summarise(a);
     archive_unlock(a);
     return true;
 }

@@ -55,7 +55,30 @@ bool archive_log_open(const struct archive_index *x, u64 log, struct archive_rea
     return true;
 }
 
+static bool is_missing(const char *path)
+{
+    bool exists;
+
+    return target_exists(path, &exists) && !exists;
+}
+
+bool archive_lacks_last_log(const struct archive_index *x)
+{
+    char path[BACKUP_PATH_MAX];
+
+    log_path(x, x->last_log, path);
+    return x->last_log >= x->generations[0].first_log && is_missing(path);
+}
+
 /* ---- The index ---- */
+
+bool archive_lacks_index(const struct archive_index *x)
+{
+    char path[BACKUP_PATH_MAX];
+
+    (void)snprintf(path, sizeof path, "%s/%s", x->dir, index_names[0]);
+    return is_missing(path);
+}
 
 static bool read_index(struct archive_index *x, const char *name, struct problem *problem)
 {

@@ -127,7 +127,7 @@ static int rehearsal_step(const struct backup_agent *a, const struct repository 
     return backup_check(a->call);
 }
 
-/* Ends only if another agent has written to the archive. */
+/* Ends only if the archive is fenced. */
 static int archive_step(const struct backup_agent *a, const struct repository *r)
 {
     const struct json *j = &a->cluster;

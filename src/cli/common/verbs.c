@@ -1,6 +1,7 @@
 #include "cli/common/verbs.h"
 
 #include "base/assert.h"
+#include "base/problem.h"
 #include "cli/client/profile.h"
 #include "cli/client/who.h"
 #include "cli/common/commands.h"
@@ -78,6 +79,10 @@ static void complain(const struct verb_call *call, const char *error, const char
     bool first = true;
 
     vsnprintf(reason, sizeof reason, format, args);
+    if (call->failure) {
+        problem_set_code(call->failure, error, "%s", reason);
+        return;
+    }
     if (!call->json) {
         fprintf(stderr, "quorate %s%s%s: %s\n", call->noun->name, verb[0] ? " " : "", verb, reason);
         return;

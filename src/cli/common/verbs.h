@@ -23,6 +23,8 @@ enum verb_trait {
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
 
+struct problem;
+
 struct verb_call {
     const struct noun *noun;
     const struct verb *verb;
@@ -41,6 +43,7 @@ struct verb_call {
     /* The caller tries again: a request that no node could answer is not told, and sets is_unanswered. */
     bool retries, is_unanswered;
     const char *handled_error; /* the caller handles a refusal with this error, so it is not printed */
+    struct problem *failure; /* if set, gets the first failure, and none is printed */
 };
 
 struct verb {

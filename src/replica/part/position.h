@@ -1,7 +1,7 @@
 /* Where a replica's log is, for a recovery point (docs/design/archive.md).
  *
  * The hold stops no proposal and no replication. A leader only applies nothing beyond the end that
- * its log had, so nobody sees a later entry. The hold merely makes a point likely: part_end_hold
+ * its log had, so no client sees a later entry. The hold merely makes a point likely: part_end_hold
  * tells what has really happened. */
 #pragma once
 

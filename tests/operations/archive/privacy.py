@@ -6,7 +6,7 @@ from pathlib import Path
 
 from rig import started
 
-from lib.report import expect
+from lib.report import expect, wait_until
 from lib.topics import equal, master_key
 
 
@@ -63,7 +63,20 @@ def residency_and_shares(directory):
         equal(c.redis("bound", "GET k"), b"archived")
 
 
+def refused_keys_file(directory):
+    with started(directory) as c:
+        keys = Path(c.key_flags[-1])
+        keys.write_text('{"cluster": "0123", "backup-keys": []}')
+        c.schedule()
+        with c.agent():
+            reason = "has the keys of another cluster"
+            wait_until(lambda: reason in c.archive().get("problem", ""), c.archive, 0.1)
+            keys.unlink()
+            c.await_point()
+
+
 CASES = [
+    ("the status says why the agent refuses a keys file", refused_keys_file),
     ("an erased subject stays erased, and a purge shreds the earlier archive", erasure),
     ("an archive obeys residency, and excludes secret shares", residency_and_shares),
 ]

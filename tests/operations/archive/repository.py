@@ -1,5 +1,7 @@
 """The archive's repository is absent, damaged, shared or full of old files."""
 
+import contextlib
+import itertools
 import json
 import os
 import shutil
@@ -7,8 +9,10 @@ import signal
 import time
 from pathlib import Path
 
-from rig import at_ms, started
+from rig import started
 
+from lib.backup_agent import at_ms
+from lib.namespaces import mount_tmpfs, must, require_namespaces
 from lib.report import expect, wait_until
 from lib.s3 import S3Cluster
 from lib.topics import equal
@@ -155,6 +159,40 @@ def expiry(directory):
         c.restore(oldest, status=1, says=["no recovery point at"])
 
 
+def full_repository(directory):
+    def await_problem(text):
+        wait_until(lambda: text in c.archive().get("problem", ""), c.archive, 0.1)
+
+    require_namespaces()
+    with started(directory) as c, contextlib.ExitStack() as stack:
+        os.mkdir(c.repository)
+        mount_tmpfs(c.repository, "8m")
+        stack.callback(must, "umount", "--lazy", c.repository)
+        c.redis("default", *(("SET", f"old{i}", os.urandom(8000)) for i in range(500)))
+        with c.archiving("lease=3s"):
+            first = c.files("0*")[0]
+        for log in c.files("*/log-*"):  # the next agent must begin a second generation
+            log.unlink()
+        c.redis("default", "FLUSHALL", "SET k early")
+        with c.agent():
+            kept = c.await_point()
+            with contextlib.suppress(OSError), Path(c.repository, "other").open("wb", 0) as other:
+                other.writelines(itertools.repeat(VALUE))
+            await_problem("No space left on device")
+        Path(c.dir, "agents.log").unlink()
+        with c.agent():
+            wait_until(lambda: "No space" in Path(c.dir, "agents.log").read_text(), "the error")
+            c.redis("default", "SET k late")
+            c.restore(kept, "default", "--as", "kept")
+            ranges = c.archive()["ranges"]
+            expect(ranges and first.exists(), f"a full repository has lost its points: {ranges}")
+            c.schedule("lease=3s", keep="3s")
+            at = c.await_point()
+        expect(not first.exists(), "the oldest generation has not expired")
+        c.restore(at, "default", "--as", "late")
+        equal([c.redis(name, "GET k") for name in ("kept", "late")], [b"early", b"late"])
+
+
 def second_agent_in_s3(directory):
     def holder():
         return c.ask("/v1/cluster")["schedules"][0].get("agent", "")
@@ -190,5 +228,6 @@ CASES = [
     ("a full backlog frees the disk, and the archive goes on with a new image", backlog),
     ("a damaged or missing file is named, and nothing is restored", damage),
     ("expiry deletes whole generations, and keeps what the retained points need", expiry),
+    ("a full repository keeps its points, and a shorter retention frees it", full_repository),
     ("an archive in S3 is encrypted, and keeps two agents apart", second_agent_in_s3),
 ]

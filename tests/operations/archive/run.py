@@ -10,8 +10,10 @@ import mistakes
 import privacy
 import repository
 
+from lib.namespaces import in_namespaces
 from lib.report import in_own_directory, run_cases
 
 if __name__ == "__main__":
+    in_namespaces("mount")
     CASES = mistakes.CASES + repository.CASES + privacy.CASES + disaster.CASES
     run_cases("archive", [(claim, in_own_directory(case)) for claim, case in CASES])
