@@ -379,12 +379,13 @@ const struct stored_kind stored_kinds[] = {
      .place = STORED_ON_NODE,
      .measure = measure_log,
      .bytes = "Log files, for the node. " STORED_MISSING "the share of each keyspace.",
-     .freed_by = "Checkpoints.",
+     .freed_by = "Checkpoints. With an archive, also its agent's copy or `archive-backlog`.",
      .backup = STORED_BACKUP_LEFT_OUT,
-     .restore = "A backup has the results of the entries.",
+     .restore = "A backup has the results of the entries. `restore --at` replays an archive.",
      .scrub = "Each start verifies the log. " STORED_MISSING "a running node does not.",
-     .erase = "`subject purge` recycles the files and destroys their key.",
-     .flows = "The other replicas."},
+     .erase = "`subject purge` recycles the files and destroys their key. The agent then destroys "
+              "the key of the keyspace's archive.",
+     .flows = "The other replicas, and the archive of a backup schedule."},
 
     {.name = "diagnostics",
      .what = "The arguments in the slow log, the key names in ACL LOG, and the names of hot keys.",
