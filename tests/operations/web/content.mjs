@@ -188,6 +188,8 @@ export const content = {
   async safety(password, pid) {
     await open("safety", "viewer", password);
     await reads(region("Backups"), /hourly\s+healthy\s.* ago\s+off\s+60 min\s+7 days/);
+    await reads(region("Archive of hourly"), /restorable/);
+    await reads(region("Archive of hourly"), /the last moment before the drop of mistake/);
     await reads(region("Fault tolerance"), /topic:orders\s+1 node\s+2 nodes\s+0\s.* ago/);
     await look("safety");
     await link("Resources").click();

@@ -1,7 +1,7 @@
 """The views of stored content, in Chromium with TLS and users. content.mjs has the steps."""
 import pytest
 from content import HTML, PASSWORD, SVG, ContentCluster, secured_content
-from lib.backup_agent import running_agent
+from lib.backup_agent import await_point, running_agent
 from lib.browser import Browser
 from lib.etcd import b64
 from lib.patience import administer
@@ -57,8 +57,12 @@ def test_safety_backups_and_resources_are_shown(browser, tmp_path):
         (tmp_path / "backups").mkdir()
         administer(cluster, "settings", "drop=keep")
         administer(cluster, "schedule", "set", "hourly", f"to={tmp_path}/backups", "every=1h",
-                   "keep=7d")
+                   "keep=7d", "archive=on")
         with running_agent(cluster, "hourly"):
+            await_point(cluster)
+            administer(cluster, "ks", "create", "mistake")
+            await_point(cluster)
+            administer(cluster, "ks", "drop", "mistake", "--yes")
             wait_until(lambda: "backup-age-ms" in cluster.ask("/v1/cluster")["schedules"][0],
                        "a backup is complete", every=0.2)
             cluster.node(3).down = True
