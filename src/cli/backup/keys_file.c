@@ -44,6 +44,7 @@ static bool is_of_cluster(struct verb_call *call, const char *file, str cluster,
         return !call_fail(call, "EXISTS", "%s holds a master key: name another file", file);
     }
     bool is_there = is_read && json_parse(old, buf_str(&text)) == OK;
+    if (text.len && !is_there) fprintf(stderr, "%s is damaged, and is written anew\n", file);
     str has = is_there ? json_get_str(old, 0, "cluster") : (str){0};
     bool ok = !has.len || str_equal(has, cluster);
 
