@@ -280,6 +280,16 @@ groups:
             `quorate schedule list --node HOST:8379` shows the cause. The nodes keep their logs for the agent
             only up to the schedule's `archive-backlog`.
 
+      - alert: QuorateArchiveImagesFail
+        expr: max by (job, schedule) (quorate_archive_failing_images) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the archive of the schedule {{ $labels.schedule }} gets no new image of a keyspace"
+          description: >-
+            `quorate status` has the cause. Without new images the repository grows, and the keyspace's points expire.
+
       - alert: QuorateArchiveGap
         expr: max by (job, schedule) (quorate_archive_gaps - min_over_time(quorate_archive_gaps[1h])) > 0
         labels:

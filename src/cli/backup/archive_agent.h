@@ -54,7 +54,7 @@ struct archive_agent {
     u64 point_hold, point_us; /* the latest point's hold, and its time */
     struct shared_map *map;   /* the newest */
     struct problem problems[ARCHIVE_ACTIVITIES];
-    /* Only the log's thread changes the index, apart from `bases` and image_retry_at. */
+    /* Only the log's thread changes the index, apart from `bases` and the times of images. */
     struct archive_index index;
     bool is_loaded;
     _Atomic bool must_store_index;

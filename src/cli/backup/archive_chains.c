@@ -5,6 +5,8 @@
 #include "cli/backup/flags.h"
 #include "model/core/regions.h"
 
+#define IMAGE_PATIENCE (15 * NANOS_SEC) /* a split or an election fails a few attempts */
+
 enum {
     MARKS_MAX = 10000,
     STATUS_ITEMS_MAX = 64,
@@ -207,9 +209,19 @@ u32 chains_oldest_cursors(const struct archive_index *x, struct archive_cursor *
 
 /* ---- Status ---- */
 
-void chains_summarise(struct archive_agent *a)
+u32 chains_failing_images(const struct archive_agent *a)
 {
-    const struct archive_index *x = &a->index;
+    u32 count = 0;
+
+    for (u32 i = 0; i < a->index.keyspace_count; i++) {
+        nanos since = a->index.keyspaces[i].image_fails_since;
+        count += since && tool_now(a->env) > since + IMAGE_PATIENCE;
+    }
+    return count;
+}
+
+void chains_summarise(struct archive_agent *a, const struct archive_index *x)
+{
     struct archive_interval last = {0};
 
     buf_clear(&a->intervals);

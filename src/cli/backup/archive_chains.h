@@ -20,4 +20,6 @@ void chains_add_event(struct archive_agent *a, u8 kind, u64 before_us,
 /* From when on the nodes must keep their logs, if the index is stored as it is. The caller frees *out. */
 u32 chains_oldest_cursors(const struct archive_index *x, struct archive_cursor **out);
 /* Sets the agent's part of the status. */
-void chains_summarise(struct archive_agent *a);
+void chains_summarise(struct archive_agent *a, const struct archive_index *x);
+/* The number of keyspaces whose images keep failing. Expiry takes their points in the end. */
+u32 chains_failing_images(const struct archive_agent *a);

@@ -331,8 +331,7 @@ static bool choose_between(struct archive_choice *c, u64 from_us, u64 to_us)
     struct candidates points = {0};
     bool is_chosen = false;
 
-    if (to_us >= c->index.first_us && from_us <= c->index.last_us)
-        list_points(c, from_us, to_us, &points);
+    if (from_us <= c->index.last_us) list_points(c, from_us, to_us, &points);
     while (points.count) {
         struct candidate *last = &points.at[--points.count];
         if (!is_chosen && !problem_is_set(&c->problem)) is_chosen = try_point(c, last);

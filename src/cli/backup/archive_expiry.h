@@ -7,5 +7,6 @@
 /* Before the index is stored. */
 void archive_expire(struct archive_agent *a);
 /* While the repository refuses writes. A full repository takes no new index, so this releases the
- * generations that neither the agent's index nor the encoded index `stored` needs for `keep`. */
-void archive_expire_stored(struct archive_agent *a, str stored);
+ * generations that neither the agent's index nor the encoded index `stored` needs for `keep`.
+ * True: `stored` has lost a generation. */
+bool archive_expire_stored(struct archive_agent *a, struct buf *stored);

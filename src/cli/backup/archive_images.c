@@ -4,6 +4,7 @@
  * keyspace had at some archived point, so all are opened first, and a split or merge in between
  * fails the attempt. The base serves the points whose holds began after that. */
 #include "cli/backup/archive_blobs.h"
+#include "cli/backup/archive_chains.h"
 #include "cli/backup/target.h"
 #include "model/core/buckets.h"
 
@@ -273,14 +274,16 @@ static void copy_batch(struct archive_agent *a, u64 from_us)
         struct archive_keyspace *k = archive_index_keyspace(&a->index, j->base.keyspace);
         if (ok) archive_index_add_base(&a->index, j->base);
         if (!ok && k) k->image_retry_at = tool_now(a->env) + RETRY_AFTER;
+        if (k && (ok || !k->image_fails_since)) k->image_fails_since = ok ? 0 : tool_now(a->env);
         a->must_store_index |= ok;
         archive_unlock(a);
     }
     archive_lock(a);
     a->image = 0;
+    bool others_fail = chains_failing_images(a);
     archive_unlock(a);
     free_batch(t);
-    archive_note_problem(a, ARCHIVE_IMAGES, &problem);
+    if (problem_is_set(&problem) || !others_fail) archive_note_problem(a, ARCHIVE_IMAGES, &problem);
 }
 
 /* ---- Expired generations ---- */

@@ -306,7 +306,8 @@ static void keep_needed_bases(struct archive_index *x, u64 cutoff_us, u64 oldest
         }
     }
     for (u32 i = 0; i < x->base_count; i++)
-        if (!is_needed[i] || x->bases[i].first_log < oldest_log ||
+        if (!is_needed[i] ||
+            (x->bases[i].first_log < oldest_log && x->bases[i].keyspace != CORE_KEYSPACE_DEFAULT) ||
             (MUTANT(archive_expires_needed_base) && x->bases[i].from_us < cutoff_us))
             x->bases[i].first_log = 0;
     mem_free(is_needed);
@@ -318,8 +319,9 @@ void archive_index_expire(struct archive_index *x, u64 cutoff_us, u64 needed_log
 
     x->first_us = u64_max(x->first_us, cutoff_us);
     REMOVE_IF(x->ranges, x->range_count, r, r->until_us < cutoff_us);
-    REMOVE_IF(x->events, x->event_count, e, e->before_us < cutoff_us);
-    /* A keyspace whose images fail must not keep the whole log for ever. */
+    REMOVE_IF(x->events, x->event_count, e, e->before_us < x->first_us);
+    /* A keyspace whose images fail must not keep the whole log for ever, unless every restore
+     * needs that keyspace. */
     while (before_cutoff < x->generation_count &&
            x->generations[before_cutoff].began_us < cutoff_us)
         before_cutoff++;

@@ -39,6 +39,7 @@ struct archive_keyspace { /* that the agent follows */
 
     /* Not stored: */
     nanos retry_at, image_retry_at;
+    nanos image_fails_since; /* 0: the latest image has succeeded */
     bool has_missed_point;
 };
 

@@ -34,7 +34,8 @@ struct log_writer {
     u64 old_map_since_us;
     u64 lost_log; /* was missing at the start, so no chain crosses it */
     nanos store_at;
-    struct buf stored_index; /* encoded, as the repository has it */
+    struct buf stored_index;  /* encoded */
+    bool has_shortened_index; /* the repository lacks the latest expiry of `stored_index` */
     struct problem problem;
 };
 
@@ -50,24 +51,6 @@ void archive_log_free(struct log_writer *w)
 }
 
 /* ---- Files ---- */
-
-/* The repository may be full, so expiry goes on meanwhile. */
-static void wait_for_repository(struct archive_agent *a, const struct problem *problem)
-{
-    archive_note_problem(a, ARCHIVE_LOG, problem);
-    archive_lock(a);
-    archive_expire_stored(a, buf_str(&a->log->stored_index));
-    archive_unlock(a);
-    tool_sleep_ms(a->env, RETRY_MS);
-}
-
-static void wait_for_directory(struct archive_agent *a, const char *dir)
-{
-    struct problem problem = {0};
-
-    (void)problem_set(&problem, "cannot write to %s: %s", dir, target_problem());
-    wait_for_repository(a, &problem);
-}
 
 /* False: the next file would follow a hole. A repository without an index may only be unmounted,
  * so the agent waits. If an older copy is back, the next archiver continues from that copy's index. */
@@ -88,6 +71,30 @@ static bool may_append(struct archive_agent *a)
         a->is_fenced = true;
     }
     return false;
+}
+
+/* The repository may be full, so expiry goes on meanwhile. The shortened index is the first file that
+ * gets the freed space. */
+static void wait_for_repository(struct archive_agent *a, const struct problem *problem)
+{
+    struct log_writer *w = a->log;
+
+    archive_note_problem(a, ARCHIVE_LOG, problem);
+    archive_lock(a);
+    w->has_shortened_index |= archive_expire_stored(a, &w->stored_index);
+    archive_unlock(a);
+    tool_sleep_ms(a->env, RETRY_MS);
+    if (w->has_shortened_index && may_append(a))
+        w->has_shortened_index = !archive_index_store(a->index.dir, buf_str(&w->stored_index),
+                                                      &(struct problem){0});
+}
+
+static void wait_for_directory(struct archive_agent *a, const char *dir)
+{
+    struct problem problem = {0};
+
+    (void)problem_set(&problem, "cannot write to %s: %s", dir, target_problem());
+    wait_for_repository(a, &problem);
 }
 
 /* Only one agent can create a file, so an agent that has lost its lease cannot fork the archive. */
@@ -367,10 +374,11 @@ static void begin_generation(struct archive_agent *a)
     struct archive_index *x = &a->index;
     char dir[BACKUP_DIR_MAX];
 
+    archive_generation_dir(x->dir, x->last_log + 1, dir);
+    while (!a->is_fenced && !(target_ensure_dir(x->dir) && target_ensure_dir(dir)))
+        wait_for_directory(a, x->dir);
     if (x->generation_count && x->last_log < x->generations[x->generation_count - 1].first_log)
         return; /* the latest generation is still empty */
-    archive_generation_dir(x->dir, x->last_log + 1, dir);
-    while (!target_ensure_dir(x->dir) || !target_ensure_dir(dir)) wait_for_directory(a, x->dir);
     archive_lock(a);
     x->generations = mem_grow(x->generations, x->generation_count, &x->generation_cap,
                               sizeof *x->generations);
@@ -387,17 +395,20 @@ static void store_index(struct archive_agent *a)
 
     for (;;) {
         struct problem problem = {0};
+        if (a->is_fenced) return;
+        if (!may_append(a)) continue;
         archive_lock(a);
         archive_expire(a);
         a->must_store_index = false;
         archive_index_encode(&a->index, &encoded);
         archive_unlock(a);
         if (archive_index_store(a->index.dir, buf_str(&encoded), &problem)) break;
-        buf_clear(&encoded);
+        buf_done(&encoded);
         wait_for_repository(a, &problem);
     }
     buf_done(&a->log->stored_index);
     a->log->stored_index = encoded;
+    a->log->has_shortened_index = false;
     a->log->store_at = tool_now(a->env) + STORE_INDEX_EVERY;
     archive_lock(a);
     mem_free(a->archived);
@@ -440,7 +451,7 @@ static bool load_index(struct archive_agent *a)
     }
     archive_lock(a);
     a->is_loaded = true;
-    chains_summarise(a);
+    chains_summarise(a, &a->index);
     archive_unlock(a);
     return true;
 }
@@ -481,7 +492,8 @@ u32 archive_log_step(struct archive_agent *a)
     if (is_due) begin_generation(a);
     if (a->must_store_index || tool_now(a->env) >= w->store_at) store_index(a);
     archive_lock(a);
-    if (!a->must_store_index) chains_summarise(a); /* the status tells only what is stored */
+    /* The status tells only what is stored. */
+    if (!a->must_store_index) chains_summarise(a, &a->index);
     archive_unlock(a);
     archive_note_problem(a, ARCHIVE_LOG, &w->problem);
     return 0;

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/percent.h"
+#include "cli/backup/archive_chains.h"
 #include "cli/common/verbs.h"
 
 #define QUEUE_BYTES_MAX (256 * MIB)
@@ -319,6 +320,7 @@ static void put_status(struct archive_agent *a, const struct archive_node *n, st
     struct archive_status s = {.images = a->image,
                                .complete_us = a->complete_us,
                                .gaps = a->gaps,
+                               .failing_images = chains_failing_images(a),
                                .intervals = buf_str(&a->intervals),
                                .marks = buf_str(&a->marks)};
     for (u32 i = 0; i < a->archived_count; i++)

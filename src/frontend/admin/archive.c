@@ -192,7 +192,7 @@ void admin_put_archive(const struct admin_door *d, str schedule, u64 backlog_byt
     json_put_number(out, &is_first, "backlog-bytes", backlog_bytes);
     if (lag_ms != UINT64_MAX) json_put_number(out, &is_first, "lag-ms", lag_ms);
     json_put_number(out, &is_first, "gaps", s.gaps);
-    if (lag_ms > LAG_MS_MAX)
+    if (lag_ms > LAG_MS_MAX || s.failing_images)
         json_put_text(out, &is_first, "problem",
                       s.problem.len ? s.problem
                       : has_status  ? STR("the agent has archived no recent point")

@@ -141,6 +141,12 @@ static void put_archive_metrics(const struct admin_door *d, struct buf *out)
         if (node_archive_status(d->node, w.name, &status))
             buf_printf(out, "quorate_archive_gaps{schedule=\"%.*s\"} %lu\n", STR_ARG(w.name),
                        status.gaps);
+    metric_head(out, "archive_failing_images", "gauge",
+                "Keyspaces of which the agent has failed to archive a new image.");
+    for (struct schedule_walk w = {0}; next_schedule(d, &w);)
+        if (node_archive_status(d->node, w.name, &status))
+            buf_printf(out, "quorate_archive_failing_images{schedule=\"%.*s\"} %lu\n",
+                       STR_ARG(w.name), status.failing_images);
 }
 
 void admin_schedule_metrics(const struct admin_door *d, struct buf *out)

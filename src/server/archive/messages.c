@@ -72,6 +72,7 @@ static void code_status(struct codec c, struct archive_status *s)
     CODEC_FIXED(c, s->images);
     CODEC_FIXED(c, s->complete_us);
     CODEC_FIXED(c, s->gaps);
+    CODEC_FIXED(c, s->failing_images);
     codec_str(c, &s->problem);
     codec_str(c, &s->intervals);
     codec_str(c, &s->marks);

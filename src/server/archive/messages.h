@@ -52,7 +52,7 @@ struct archive_status {
     struct wal_cursor archived; /* the receiver's log is not needed before this */
     u64 images;                 /* the receiver keeps the images with this id open */
     u64 complete_us;            /* the latest restorable point of all keyspaces; 0: none */
-    u64 gaps;
+    u64 gaps, failing_images;
     str problem;
     str intervals; /* the latest struct archive_interval in which all keyspaces are restorable */
     str marks;     /* the latest, by archive_mark_code */

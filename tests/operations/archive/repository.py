@@ -186,11 +186,31 @@ def full_repository(directory):
             c.restore(kept, "default", "--as", "kept")
             ranges = c.archive()["ranges"]
             expect(ranges and first.exists(), f"a full repository has lost its points: {ranges}")
+            options = f"to={c.repository}", "every=1h", "keep=3s"
+            c.run("schedule", "set", "main", *options, status=1, says=["has an archive"])
             c.schedule("lease=3s", keep="3s")
             at = c.await_point()
         expect(not first.exists(), "the oldest generation has not expired")
         c.restore(at, "default", "--as", "late")
         equal([c.redis(name, "GET k") for name in ("kept", "late")], [b"early", b"late"])
+
+
+def failing_images(directory):
+    require_namespaces()
+    with started(directory) as c, contextlib.ExitStack() as stack:
+        os.mkdir(c.repository)
+        mount_tmpfs(c.repository, "11m")  # for a backup and one image
+        stack.callback(must, "umount", "--lazy", c.repository)
+        c.redis("default", *(("SET", f"k{i}", os.urandom(8000)) for i in range(500)))
+        c.schedule(keep="2s")
+        with c.agent():
+            wait_until(lambda: "no image of default" in c.archive().get("problem", ""), c.archive)
+            wait_until(lambda: len(c.files("0*")) > 6, "more generations", 0.2)
+            c.run("status", status=None, says=["the archive of schedule main is behind"])
+            expect('failing_images{schedule="main"} 1' in c.node(1).metrics(), "no metric")
+            at = c.await_point()
+        c.restore(at, "default", "--as", "copy")
+        equal(c.redis("copy", "DBSIZE"), 500)
 
 
 def second_agent_in_s3(directory):
@@ -229,5 +249,6 @@ CASES = [
     ("a damaged or missing file is named, and nothing is restored", damage),
     ("expiry deletes whole generations, and keeps what the retained points need", expiry),
     ("a full repository keeps its points, and a shorter retention frees it", full_repository),
+    ("images that fail are reported, and cost `default` no point", failing_images),
     ("an archive in S3 is encrypted, and keeps two agents apart", second_agent_in_s3),
 ]

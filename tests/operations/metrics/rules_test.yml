@@ -211,10 +211,14 @@ tests:
         values: '2x10 1x50'
       - series: 'quorate_archive_gaps{job="quorate",instance="a",schedule="late"}'
         values: '0x10 1x50'
+      - series: 'quorate_archive_failing_images{job="quorate",instance="a",schedule="late"}'
+        values: '1x60'
     promql_expr_test:
       - expr: ALERTS{alertstate="firing",schedule!=""}
         eval_time: 20m
         exp_samples:
+          - labels: 'ALERTS{alertname="QuorateArchiveImagesFail",alertstate="firing",severity="warning",job="quorate",schedule="late"}'
+            value: 1
           - labels: 'ALERTS{alertname="QuorateBackupUnhealthy",alertstate="firing",severity="warning",job="quorate",schedule="late"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateArchiveBehind",alertstate="firing",severity="warning",job="quorate",schedule="late"}'
