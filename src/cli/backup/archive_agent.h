@@ -52,10 +52,12 @@ struct archive_agent {
     u64 queue_bytes;
     u64 holds_begun;          /* counts them */
     u64 point_hold, point_us; /* the latest point's hold, and its time */
-    struct shared_map *map;   /* the newest */
+    u64 point_from_us; /* at least that time, and beyond all earlier points: clocks can go back */
+    struct shared_map *map; /* the newest */
     struct problem problems[ARCHIVE_ACTIVITIES];
     /* Only the log's thread changes the index, apart from `bases` and the times of images. */
     struct archive_index index;
+    u64 beginning_us; /* archive_chains.c: latest_beginning before the current point */
     bool is_loaded;
     _Atomic bool must_store_index;
     struct backup_keys keys; /* of the keys file; likewise */

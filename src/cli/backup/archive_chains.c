@@ -1,6 +1,7 @@
 /* See archive_chains.h. */
 #include "cli/backup/archive_chains.h"
 
+#include "base/mutant.h"
 #include "base/search.h"
 #include "cli/backup/flags.h"
 #include "model/core/regions.h"
@@ -52,6 +53,18 @@ void chains_break_all(struct archive_agent *a)
     a->index.next_keyspace = UINT32_MAX;
 }
 
+/* A listed interval may begin wherever a range begins or a keyspace is gone, and must begin with a
+ * complete point. So no range passes over such a point if its keyspace has missed the point. */
+static u64 latest_beginning(const struct archive_index *x)
+{
+    const struct archive_range *r;
+    u64 latest_us = 0;
+
+    for (u32 i = 0; (r = archive_index_range(x, i)); i++)
+        latest_us = u64_max(latest_us, r->until_us > r->to_us ? r->until_us + 1 : r->from_us);
+    return latest_us;
+}
+
 void chain_advance(struct archive_agent *a, struct archive_keyspace *k,
                    const struct archive_point *p)
 {
@@ -60,9 +73,15 @@ void chain_advance(struct archive_agent *a, struct archive_keyspace *k,
     u64 previous_us = r->to_us ? r->to_us : UINT64_MAX;
 
     if (!r->chain) r->chain = p->time_us;
-    if (r->from_us && p->time_us > r->to_us + a->index.tolerance_us) end_range(a, r, r->to_us);
+    bool has_missed_beginning = a->beginning_us > r->to_us &&
+                                !MUTANT(archive_lists_incomplete_point);
+    if (r->from_us && (p->time_us > r->to_us + a->index.tolerance_us || has_missed_beginning))
+        end_range(a, r, r->to_us);
     a->must_store_index |= !r->from_us || k->has_missed_point;
-    if (!r->from_us) r->from_us = p->time_us;
+    /* A base's time may be that of an incomplete point, so the range begins behind that time. */
+    bool has_base = archive_index_base(&a->index, r->keyspace, r->chain, r->to_us);
+    if (!r->from_us || (!has_base && !MUTANT(archive_lists_incomplete_point)))
+        r->from_us = p->time_us;
     r->to_us = k->cursor_us = p->time_us;
     r->purged = u64_max(r->purged, at->purged);
     k->erased = u64_max(k->erased, at->erased);
@@ -120,6 +139,7 @@ void chains_follow_map(struct archive_agent *a, const struct queued_point *q, st
     struct archive_index *x = &a->index;
     const struct core *map = q->map->core;
 
+    a->beginning_us = latest_beginning(x);
     for (u32 i = x->keyspace_count; i-- > 0;) {
         struct archive_keyspace *k = &x->keyspaces[i];
         const struct core_keyspace *row = core_keyspace(map, k->range.keyspace);
@@ -127,7 +147,7 @@ void chains_follow_map(struct archive_agent *a, const struct queued_point *q, st
         if ((!row || row->hidden) && k->range.to_us)
             chains_add_event(a, ARCHIVE_DROP, k->range.to_us, &k->range.label);
         buf_append_u32(gone, k->range.keyspace);
-        end_range(a, &k->range, u64_max(x->last_us, 1));
+        end_range(a, &k->range, q->point.time_us - 1);
         mem_free(k->streams);
         mem_remove(x->keyspaces, i, &x->keyspace_count, sizeof *x->keyspaces);
     }

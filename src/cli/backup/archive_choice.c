@@ -320,7 +320,9 @@ static u64 listed_since(const struct archive_choice *c, u64 time_us)
     list_intervals(c, &intervals);
     for (struct reader r = reader_of(buf_str(&intervals)); reader_left(&r);) {
         u64 from_us = reader_u64(&r), to_us = reader_u64(&r);
-        if (from_us <= time_us && time_us <= to_us) since_us = from_us;
+        if (from_us > time_us || time_us > to_us) continue;
+        /* Expiry cuts the first interval between two points. */
+        since_us = from_us - (from_us == c->index.first_us ? c->index.tolerance_us : 0);
     }
     buf_done(&intervals);
     return since_us;

@@ -211,7 +211,7 @@ const struct archive_range *archive_index_range_at(const struct archive_index *x
 /* A hole excludes both of its ends. */
 static void add_hole(u64 from_us, u64 to_us, struct buf *holes)
 {
-    if (to_us > from_us + ARCHIVE_GAP_US)
+    if (to_us > from_us + 1)
         buf_append(holes, &(struct archive_interval){from_us, to_us},
                    sizeof(struct archive_interval));
 }
@@ -249,10 +249,22 @@ static int by_start(const void *a, const void *b)
     return (x->from_us > y->from_us) - (x->from_us < y->from_us);
 }
 
+/* A short gap joins two intervals: a restore to a time in the gap takes the point before it. */
+static void add_interval(struct archive_interval next, struct archive_interval *open,
+                         struct buf *out)
+{
+    if (!next.from_us || next.from_us > next.to_us) return;
+    if (open->from_us && next.from_us <= open->to_us + ARCHIVE_GAP_US)
+        next.from_us = open->from_us;
+    else if (open->from_us)
+        buf_append(out, open, sizeof *open);
+    *open = next;
+}
+
 void archive_index_intervals(const struct archive_index *x, const str *labels, u32 label_count,
                              struct buf *out)
 {
-    struct archive_interval next = {x->first_us, x->last_us};
+    struct archive_interval next = {x->first_us, x->last_us}, open = {0};
     const struct archive_range *r;
     struct buf holes = {0};
     bool has_topic = false;
@@ -271,11 +283,11 @@ void archive_index_intervals(const struct archive_index *x, const str *labels, u
     if (count) qsort(all, count, sizeof *all, by_start);
     for (size_t i = 0; i < count; i++) {
         next.to_us = u64_min(all[i].from_us, x->last_us);
-        if (next.from_us && next.from_us <= next.to_us) buf_append(out, &next, sizeof next);
+        add_interval(next, &open, out);
         next.from_us = u64_max(next.from_us, all[i].to_us);
     }
-    next.to_us = x->last_us;
-    if (next.from_us && next.from_us <= next.to_us) buf_append(out, &next, sizeof next);
+    add_interval((struct archive_interval){next.from_us, x->last_us}, &open, out);
+    if (open.from_us) buf_append(out, &open, sizeof open);
     mem_free(all);
     buf_done(&holes);
 }

@@ -1,6 +1,7 @@
 #include "cli/backup/archive_index.h"
 
 #include "base/testing/test.h"
+#include "cli/backup/archive_chains.h"
 
 #define ORDERS 9
 #define S      ((u64)1000000)
@@ -72,6 +73,54 @@ TEST(archive_index, a_single_point_between_two_gaps_is_listed)
     archive_index_done(&x);
 }
 
-TEST_MAIN(RUN(archive_index, a_single_point_between_two_gaps_is_listed),
+TEST(archive_index, no_interval_begins_in_a_short_gap)
+{
+    struct archive_index x = three_generations();
+    struct buf intervals = {0};
+
+    x.keyspaces[0].range.from_us = 101 * S;
+    const struct archive_interval expected = {101 * S, 400 * S};
+    x.first_us = 100 * S + 1;
+    archive_index_intervals(&x, NULL, 0, &intervals);
+    CHECK(str_equal(buf_str(&intervals), str_from(&expected, sizeof expected)));
+    buf_done(&intervals);
+    archive_index_done(&x);
+}
+
+static void advance(struct archive_agent *a, u64 time_us)
+{
+    struct point_keyspace at = {ORDERS, .is_complete = true};
+
+    chain_advance(
+        a, a->index.keyspaces,
+        &(struct archive_point){.time_us = time_us, .keyspaces = &at, .keyspace_count = 1});
+}
+
+TEST(archive_index, no_interval_begins_at_a_point_that_a_keyspace_has_missed)
+{
+    struct archive_agent *a = mem_zalloc(sizeof *a);
+    struct archive_index *x = &a->index;
+
+    *x = three_generations();
+    x->base_count = 0;
+    x->keyspaces[0].range.from_us = x->keyspaces[0].range.to_us = 0;
+    advance(a, 100 * S);
+    archive_index_add_base(x, (struct archive_base){ORDERS, 100 * S, .from_us = 101 * S});
+    advance(a, 102 * S);
+    CHECK(!archive_index_range_at(x, ORDERS, 101 * S));
+    a->beginning_us = 103 * S; /* of another keyspace */
+    advance(a, 104 * S);
+    CHECK(!archive_index_range_at(x, ORDERS, 103 * S));
+    x->bases[0].from_us = 104 * S + 1; /* the earlier base has expired */
+    advance(a, 105 * S);
+    advance(a, 106 * S);
+    CHECK(archive_index_range_at(x, ORDERS, 105 * S));
+    archive_index_done(x);
+    mem_free(a);
+}
+
+TEST_MAIN(RUN(archive_index, no_interval_begins_at_a_point_that_a_keyspace_has_missed),
+          RUN(archive_index, no_interval_begins_in_a_short_gap),
+          RUN(archive_index, a_single_point_between_two_gaps_is_listed),
           RUN(archive_index, expiry_keeps_the_image_that_precedes_the_oldest_point),
           RUN(archive_index, a_keyspace_that_has_fallen_behind_ends_the_interval))
