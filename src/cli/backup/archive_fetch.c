@@ -20,6 +20,7 @@ struct want { /* the entries (have, last] of one partition */
     struct log_pos have, last;
     u64 safe_term;
     u64 merged;  /* by `have` */
+    u64 born_at; /* of a new partition: the index before its first entry */
     bool is_new; /* the partition is newer than the keyspace's cursor, so `have` is not known */
 
     struct log_pos *terms; /* the first entry of each */
@@ -33,6 +34,7 @@ struct fetcher {
     const struct archive_fetch *f;
     struct want *wants; /* the first `sorted` by partition */
     u32 count, sorted, cap;
+    struct buf splits; /* upper half:u64 | index:u64, of the copied entries */
     bool has_silent_node;
 };
 
@@ -131,6 +133,7 @@ static void follow_terms(struct want *w, const struct wal_tail_frame *f)
     /* The log so far is that of a leader which has committed up to `last` or further. */
     if (f->term != w->safe_term || f->index < w->last.index) return;
     w->has_terms = true;
+    if (w->is_new) w->born_at = w->have.index;
     w->is_new = false;
     if (term_at(w, w->last.index) != w->last.term)
         fail(w->of, FETCH_SKIPPED, "a new leader has replaced an entry");
@@ -178,11 +181,15 @@ static void take_entry(struct fetcher *s, struct want *w, const struct wal_tail_
     struct entry e;
 
     if (!f->kind || f->index != w->have.index + 1) return;
-    if (f->term != term_at(w, f->index)) return;
+    if (f->term != term_at(w, f->index) && !MUTANT(archive_takes_truncated_entry)) return;
     w->have = (struct log_pos){f->term, f->index};
     wal_tail_frame_append(f, &w->of->frames);
     if (f->kind != RAFT_COMMAND || entry_decode(f->data, &e)) return;
     if (e.op == ENTRY_COMMAND && core_is_bucket(w->of->row)) note_blob(w->of, e.body);
+    if (e.op == ENTRY_SPLIT && e.body.len >= sizeof(u64)) {
+        buf_append(&s->splits, e.body.at, sizeof(u64));
+        buf_append_u64(&s->splits, f->index);
+    }
     if (e.op == ENTRY_MERGE) note_merge(s, w, e.body); /* may move `w` */
 }
 
@@ -291,6 +298,16 @@ static u64 progress_of(const struct fetcher *s)
     return sum;
 }
 
+/* A partition may only seem to be new, because the previous point had an old map. */
+static bool has_beginning(const struct fetcher *s, const struct want *w)
+{
+    for (struct reader r = reader_of(buf_str(&s->splits)); reader_left(&r);) {
+        u64 upper = reader_u64(&r), index = reader_u64(&r);
+        if (upper == w->part && index == w->born_at) return true;
+    }
+    return !w->born_at;
+}
+
 static void judge(struct fetcher *s)
 {
     const struct archive_fetch *f = s->f;
@@ -301,6 +318,8 @@ static void judge(struct fetcher *s)
                  s->has_silent_node ? "a node with its entries does not answer" : LACKS_ENTRIES);
         mem_free(w->terms);
     }
+    for (const struct want *w = s->wants; w < s->wants + s->count; w++)
+        if (!w->of->verdict && !has_beginning(s, w)) fail(w->of, FETCH_BROKEN, LACKS_ENTRIES);
     for (struct fetch_keyspace *k = f->keyspaces; k < f->keyspaces + f->keyspace_count; k++)
         for (u32 i = 0; i < k->archived->stream_count && !k->verdict; i++)
             if (!find_want(s, k->archived->streams[i].part) &&
@@ -323,4 +342,5 @@ void archive_fetch(const struct archive_fetch *f)
     }
     judge(&s);
     mem_free(s.wants);
+    buf_done(&s.splits);
 }

@@ -267,7 +267,7 @@ static void copy_batch(struct archive_agent *a, u64 from_us)
 
     for (struct image_job *j = t->jobs; j < t->jobs + t->job_count; j++) {
         bool ok = !has_failed(j) && copy_image(a, j);
-        j->base.from_us = from_us;
+        j->base.from_us = u64_max(from_us, j->base.log_us + 1); /* of an earlier agent, too */
         j->hold_at = NANOS_NEVER;
         if (!ok) (void)problem_set(&problem, "%s", j->problem.text);
         archive_lock(a);
@@ -342,7 +342,7 @@ u32 archive_images_step(struct archive_agent *a)
         open_batch(a);
     }
     archive_lock(a);
-    u64 from_us = a->point_hold > t->opened_at_hold ? a->point_us : 0;
+    u64 from_us = a->point_hold > t->opened_at_hold ? a->point_from_us : 0;
     archive_unlock(a);
     if (from_us) copy_batch(a, from_us);
     return from_us ? 0 : POLL_MS;

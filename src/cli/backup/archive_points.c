@@ -119,18 +119,28 @@ static bool has_map(struct archive_agent *a, u64 epoch)
 
 /* ---- Connections ---- */
 
+/* A new node may have the address of a lost one. The agent must not ask that node under both ids,
+ * because only the first release gets the positions of a hold. */
+static bool read_report(const struct archive_node *n, struct archive_report *out)
+{
+    return archive_report_decode(buf_str(&n->answer.body), out) && out->node == n->id;
+}
+
 /* The first request also logs in, so the second measures the round trip. */
 static void dial(struct archive_node *n, struct tool_env *env)
 {
+    static const char *const paths[] = {"/v1/archive/release?id=0",
+                                        "/v1/archive/hold?id=0&for-ms=0"};
+
     n->is_ready = true;
-    for (u32 i = 0; i < 2 && n->is_ready; i++) {
-        struct http_request q = archive_node_request(n, env, "/v1/archive/hold?id=0&for-ms=0",
-                                                     STR(""), DIAL_MS);
+    for (u32 i = 0; i < ARRAY_LEN(paths) && n->is_ready; i++) {
+        struct http_request q = archive_node_request(n, env, paths[i], STR(""), DIAL_MS);
         nanos began = tool_now(env);
         http_answer_done(&n->answer);
         http_ask(&q, &n->answer);
         n->round_trip = tool_now(env) - began;
-        n->is_ready = archive_answer_is_good(n, &n->answer);
+        n->is_ready = archive_answer_is_good(n, &n->answer) &&
+                      (i || read_report(n, &(struct archive_report){0}));
     }
     n->retry_at = n->is_ready ? 0 : tool_now(env) + REDIAL_AFTER;
     n->is_dialling = false;
@@ -222,9 +232,8 @@ static void collect_reports(struct archive_agent *a, struct archive_nodes *asked
     t->report_count = 0;
     for (u32 i = 0; i < asked->count; i++) {
         t->reports = mem_grow(t->reports, t->report_count, &t->report_cap, sizeof *t->reports);
-        struct archive_report *r = &t->reports[t->report_count];
-        t->report_count += archive_report_decode(buf_str(&asked->at[i]->answer.body), r) &&
-                           r->node == asked->at[i]->id;
+        asked->at[i]->is_ready = read_report(asked->at[i], &t->reports[t->report_count]);
+        t->report_count += asked->at[i]->is_ready;
     }
 }
 
@@ -256,7 +265,9 @@ static u32 queue_point(struct archive_agent *a, u64 hold_number, u32 interval_ms
     u64 epoch = point_epoch(t->reports, t->report_count);
     u32 missing = 0;
 
-    if (!epoch || !has_map(a, epoch)) return UINT32_MAX;
+    if (!epoch || !has_map(a, epoch) ||
+        point_map_is_outdated(a->map->core, t->reports, t->report_count))
+        return UINT32_MAX;
     struct queued_point *q = mem_zalloc(sizeof *q);
     struct archive_point *p = &q->point;
     point_make(a->map->core, t->reports, t->report_count, p);
@@ -282,6 +293,7 @@ static u32 queue_point(struct archive_agent *a, u64 hold_number, u32 interval_ms
     }
     a->point_hold = hold_number;
     a->point_us = p->time_us;
+    a->point_from_us = u64_max(p->time_us, a->point_from_us + 1);
     archive_unlock(a);
     if (is_queued) return missing;
     queued_point_free(q);

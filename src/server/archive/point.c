@@ -2,6 +2,7 @@
  * its entry was in a log before that instant, and no later entry was visible at that instant. */
 #include "server/archive/point.h"
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/search.h"
@@ -149,6 +150,15 @@ u64 point_epoch(const struct archive_report *reports, u32 count)
         now = u64_max(now, r->epoch);
     }
     return held == now ? now : 0;
+}
+
+bool point_map_is_outdated(const struct core *map, const struct archive_report *reports, u32 count)
+{
+    for (const struct archive_report *r = reports; r < reports + count; r++)
+        for (size_t at = 0; at < r->replicas.len; at += sizeof(struct archive_replica))
+            if (!core_has_given_part_id(core_cluster(map), get_u64(r->replicas.at + at)))
+                return true;
+    return false;
 }
 
 static void add_nodes(struct archive_point *p, struct reports all)

@@ -43,6 +43,8 @@ struct archive_point {
 
 /* The newest epoch of any report. 0: the map has changed during the hold, or no report is of the hold. */
 u64 point_epoch(const struct archive_report *reports, u32 count);
+/* After a restart, all reporting nodes may have a map that is older than their replicas. */
+bool point_map_is_outdated(const struct core *map, const struct archive_report *reports, u32 count);
 /* `map` has that epoch. The reports are in the order of their nodes, and each node has answered
  * the hold before any was released. */
 void point_make(const struct core *map, const struct archive_report *reports, u32 count,

@@ -136,7 +136,21 @@ TEST(point, a_split_that_the_map_has_not_finished_needs_both_halves)
     scene_done(&s);
 }
 
-TEST_MAIN(RUN(point, a_leader_needs_a_majority_that_has_seen_no_later_leader),
+TEST(point, a_replica_that_is_newer_than_the_map_forbids_a_point)
+{
+    struct scene s;
+
+    scene_init(&s);
+    report(&s, 1, at(LEADER, POS(1, 5), POS(1, 5)));
+    CHECK(!point_map_is_outdated(s.f.core, s.reports, NODES));
+    s.part++;
+    report(&s, 1, at(FOLLOWER, POS(1, 5), POS(1, 5)));
+    CHECK(point_map_is_outdated(s.f.core, s.reports, NODES));
+    scene_done(&s);
+}
+
+TEST_MAIN(RUN(point, a_replica_that_is_newer_than_the_map_forbids_a_point),
+          RUN(point, a_leader_needs_a_majority_that_has_seen_no_later_leader),
           RUN(point, without_the_leader_a_majority_must_have_stood_still),
           RUN(point, a_position_counts_only_when_its_entry_has_committed),
           RUN(point, a_split_that_the_map_has_not_finished_needs_both_halves))
