@@ -90,8 +90,10 @@ BANNED_IN_CORES = [
 # The few that exist on purpose: the active mutant; who a command is, its terminal, and the filters of stdout and stderr;
 # a CRC table that is filled before main.
 MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "nvme_tables", "nvme_fold_factors"}
-# A backup command's S3 server and credentials, and each thread's connection and latest error. The simulator uses no S3 target.
-MUTABLE_ALLOWED |= {"configured_route", "credential_cache", "curl_once", "curl_handle_key", "latest_route", "s3_problem", "latest_target_problem"}
+# A backup command's S3 server and credentials, and each thread's connection and latest error. The simulator uses only
+# `simulated_store`, for one run at a time.
+MUTABLE_ALLOWED |= {"configured_route", "credential_cache", "curl_once", "curl_handle_key", "latest_route", "s3_problem", "latest_target_problem",
+                    "simulated_store"}
 # A command's profile, and the one trial start of `config check`: the operations of an env have no context.
 MUTABLE_ALLOWED |= {"own_profile", "trial_state"}
 # What features_register writes once, before the first node and the first thread. It is the same for all nodes.

@@ -26,6 +26,7 @@ MODES = {
         f"{FOUNDED} consumers", f"{FOUNDED} projections", f"{FOUNDED} origins",
         f"{FOUNDED} recovery", f"{FOUNDED} replacement", f"{FOUNDED} budgets,sums",
         f"{FOUNDED} ordered,calls", "--swarm --features contracts,ledger",
+        "--swarm --features archive,hash,split,merge,move", "--memory --workloads archive",
         "--past --founders 3 --workloads snapshots", "--etcd", "--kafka", "--s3", "--links",
         "--links --workloads rollback",
         "--drill --features hash,s3,links --steps crash-node"], 3),

@@ -8,7 +8,7 @@
 /* One clock that jumps ahead, the cluster's or the agent's, expires nothing. */
 static u64 cutoff_at(const struct archive_agent *a, u64 cluster_us)
 {
-    u64 now_us = u64_min(cluster_us, env_real_wall_us());
+    u64 now_us = u64_min(cluster_us, tool_wall_us(a->env));
 
     return now_us - u64_min(now_us, a->schedule.keep_ms * 1000);
 }

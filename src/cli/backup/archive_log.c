@@ -67,7 +67,7 @@ static bool may_append(struct archive_agent *a)
         archive_note_problem(a, ARCHIVE_LOG, &problem);
         tool_sleep_ms(a->env, RETRY_MS);
     } else if (archive_lacks_last_log(&a->index)) { /* the repository may have just returned */
-        (void)fprintf(stderr, "archive: %s has lost its latest files\n", a->dir);
+        if (!a->env) (void)fprintf(stderr, "archive: %s has lost its latest files\n", a->dir);
         a->is_fenced = true;
     }
     return false;
@@ -112,7 +112,7 @@ static void end_file(struct archive_agent *a)
     while (!a->is_fenced) {
         if (!may_append(a)) continue;
         if (target_put(dir, name, buf_str(&w->file.bytes), &is_taken)) break;
-        if (is_taken)
+        if (is_taken && !a->env)
             (void)fprintf(stderr, "archive: another agent has written %s/%s\n", dir, name);
         if (is_taken) a->is_fenced = true;
         if (!is_taken) wait_for_directory(a, dir);
@@ -383,7 +383,7 @@ static void begin_generation(struct archive_agent *a)
     x->generations = mem_grow(x->generations, x->generation_count, &x->generation_cap,
                               sizeof *x->generations);
     x->generations[x->generation_count++] = (struct archive_generation){
-        x->last_log + 1, x->last_us ? x->last_us : env_real_wall_us()};
+        x->last_log + 1, x->last_us ? x->last_us : tool_wall_us(a->env)};
     x->log_bytes = a->log->map_log = 0;
     a->must_store_index = true;
     archive_unlock(a);
@@ -424,7 +424,7 @@ static bool load_index(struct archive_agent *a)
 
     mem_copy(x.dir, a->dir, sizeof x.dir);
     problem_clear(problem);
-    if (target_is_remote(x.dir) && s3_client_is_cluster(x.dir, a->cluster))
+    if (!a->env && target_is_remote(x.dir) && s3_client_is_cluster(x.dir, a->cluster))
         return problem_set(problem, "the S3 server is this very cluster");
     /* An absent repository must not pass for an empty one, whose index is then overwritten. */
     if (!target_ensure_dir(x.dir))

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/s3_client.h"
+#include "cli/backup/target_store.h"
 #include "runtime/env/env_real.h"
 
 #include <dirent.h>
@@ -34,6 +35,13 @@ struct target_file {
 };
 
 static _Thread_local const char *latest_target_problem = "";
+static struct target_store *simulated_store;
+
+#define REMOTE(request, ...)                                                                       \
+    (simulated_store ? simulated_store->request(simulated_store, __VA_ARGS__)                      \
+                     : s3_client_##request(__VA_ARGS__))
+
+void target_simulate(struct target_store *store) { simulated_store = store; }
 
 const char *target_problem(void) { return latest_target_problem; }
 
@@ -45,7 +53,7 @@ static bool local_result(bool ok)
 
 static bool remote_result(bool ok)
 {
-    if (!ok) latest_target_problem = s3_client_problem();
+    if (!ok) latest_target_problem = simulated_store ? "a simulated fault" : s3_client_problem();
     return ok;
 }
 
@@ -60,7 +68,7 @@ bool target_make_dir(const char *dir)
 
     if (!target_is_remote(dir)) return local_result(mkdir(dir, 0750) == 0);
     (void)snprintf(claim, sizeof claim, "%s/" CLAIM, dir);
-    bool ok = remote_result(s3_client_list(dir, &names)), is_taken = names.len;
+    bool ok = remote_result(REMOTE(list, dir, &names)), is_taken = names.len;
     if (ok && !is_taken) ok = remote_result(s3_client_claim(claim, &is_taken));
     errno = EEXIST;
     ok = ok && local_result(!is_taken);
@@ -88,14 +96,14 @@ bool target_ensure_dir(const char *dir)
 
 bool target_exists(const char *path, bool *out)
 {
-    if (target_is_remote(path)) return remote_result(s3_client_exists(path, out));
+    if (target_is_remote(path)) return remote_result(REMOTE(exists, path, out));
     *out = access(path, F_OK) == 0;
     return local_result(*out || errno == ENOENT);
 }
 
 static bool remove_file(const char *path)
 {
-    return target_is_remote(path) ? s3_client_delete(path) : unlink(path) == 0;
+    return target_is_remote(path) ? REMOTE(delete, path) : unlink(path) == 0;
 }
 
 void target_remove(const char *path) { (void)remove_file(path); }
@@ -123,7 +131,7 @@ bool target_list(const char *dir, enum target_entries entries, struct buf *names
     struct stat about;
 
     if (target_is_remote(dir))
-        return remote_result(s3_client_list_level(dir, entries == TARGET_DIRS, names));
+        return remote_result(REMOTE(list_level, dir, entries == TARGET_DIRS, names));
     DIR *local = opendir(dir);
     if (!local) return local_result(false);
     for (const struct dirent *e; errno = 0, (e = readdir(local));) {
@@ -147,7 +155,7 @@ void target_empty_dir(const char *dir)
 
     for (const struct dirent *e; local && (e = readdir(local));) target_remove_in(dir, e->d_name);
     if (local) closedir(local);
-    while (ok && s3_client_list(dir, &names) && names.len &&
+    while (ok && REMOTE(list, dir, &names) && names.len &&
            !str_equal(buf_str(&names), str_from(CLAIM, sizeof CLAIM))) {
         for (; ok && names.len; buf_consume(&names, strlen((const char *)buf_bytes(&names)) + 1)) {
             const char *name = (const char *)buf_bytes(&names);
@@ -162,7 +170,7 @@ bool target_remove_dir(const char *dir)
     struct buf names = {0};
 
     if (!target_is_remote(dir)) return rmdir(dir) == 0;
-    bool ok = target_remove_in(dir, CLAIM) && s3_client_list(dir, &names) && !names.len;
+    bool ok = target_remove_in(dir, CLAIM) && REMOTE(list, dir, &names) && !names.len;
     buf_done(&names);
     return ok;
 }
@@ -173,7 +181,7 @@ bool target_share(const char *from, const char *to, u64 bytes)
 
     if (!target_is_remote(from))
         return stat(from, &about) == 0 && (u64)about.st_size == bytes && link(from, to) == 0;
-    return bytes <= COPY_BYTES_MAX && s3_client_has_size(from, bytes) && s3_client_copy(from, to);
+    return bytes <= COPY_BYTES_MAX && REMOTE(has_size, from, bytes) && REMOTE(copy, from, to);
 }
 
 bool target_put_last(const char *dir, const char *name, str bytes)
@@ -181,7 +189,7 @@ bool target_put_last(const char *dir, const char *name, str bytes)
     char path[BACKUP_PATH_MAX], temporary[BACKUP_PATH_MAX];
 
     (void)snprintf(path, sizeof path, "%s/%s", dir, name);
-    if (target_is_remote(dir)) return remote_result(s3_client_put(path, bytes));
+    if (target_is_remote(dir)) return remote_result(REMOTE(put, path, bytes));
     (void)snprintf(temporary, sizeof temporary, "%s/%s.tmp", dir, name);
     struct target_file *f = target_create(temporary);
     bool ok = f && target_write(f, bytes) && target_commit(f);
@@ -282,7 +290,7 @@ bool target_commit(struct target_file *f)
     if (f->local)
         ok = local_result(!fflush(f->local) && !fsync(fileno(f->local)) && take_final_name(f));
     else if (!f->upload.count)
-        ok = remote_result(s3_client_put(f->object, buf_str(&f->data)));
+        ok = remote_result(REMOTE(put, f->object, buf_str(&f->data)));
     else
         ok = (!f->data.len || send_part(f)) &&
              remote_result(s3_upload_complete(&f->upload, f->object));
@@ -293,12 +301,12 @@ bool target_commit(struct target_file *f)
 static bool fetch(struct target_file *f)
 {
     f->has_failed = !remote_result(
-        s3_client_read(f->object, f->fetched, READ_BYTES, &f->data, &f->size));
+        REMOTE(read, f->object, f->fetched, READ_BYTES, &f->data, &f->size));
     f->fetched += f->data.len;
     if (f->data.len && f->fetched == f->size && f->size % PART_BYTES == 0) {
         bool continues; /* the writer's limit is unknown */
         select_object(f, f->object_index + 1);
-        f->has_failed = !remote_result(s3_client_exists(f->object, &continues));
+        f->has_failed = !remote_result(REMOTE(exists, f->object, &continues));
         if (!continues) f->size = 0;
     }
     return f->data.len > 0;
@@ -397,8 +405,8 @@ bool target_put(const char *dir, const char *name, str bytes, bool *is_taken)
     if (!target_is_remote(dir))
         ok = put_local(dir, path, bytes, is_taken ? &exists : NULL);
     else
-        ok = remote_result(is_taken ? s3_client_replace(path, STR(""), bytes, &exists)
-                                    : s3_client_put(path, bytes));
+        ok = remote_result(is_taken ? REMOTE(replace, path, STR(""), bytes, &exists)
+                                    : REMOTE(put, path, bytes));
     if (!ok && exists && is_taken) ok = compare(path, bytes, is_taken) && !*is_taken;
     return ok && target_sync_dir(dir);
 }

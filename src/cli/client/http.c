@@ -181,7 +181,7 @@ void http_send(struct http_request *q, struct http_answer *out)
 
     *out = (struct http_answer){0};
     if (q->env)
-        http_ask(q, out);
+        q->env->send_http(q->env, q);
     else if (l->is_open && (write_request(q, &request) || !send_request(q, l, buf_str(&request), out)))
         end_exchange(q, l, out);
     buf_done(&request);
@@ -191,6 +191,7 @@ void http_receive(const struct http_request *q, struct http_answer *out)
 {
     char location[LOCATION_BYTES_MAX];
 
+    if (q->env) q->env->receive_http(q->env, q, out);
     if (q->env || !q->session->line.is_open) return;
     read_answer(&q->session->line, q, out, location);
     end_exchange(q, &q->session->line, out);

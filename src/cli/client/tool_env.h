@@ -20,10 +20,19 @@ struct tool_env {
     nanos (*now)(struct tool_env *e);
     void (*sleep_ms)(struct tool_env *e, u32 ms);
     u64 (*draw)(struct tool_env *e);
+    u64 (*wall_us)(struct tool_env *e);
+    /* The two halves of ask_http. Each session may have one request under way. */
+    void (*send_http)(struct tool_env *e, const struct http_request *request);
+    void (*receive_http)(struct tool_env *e, const struct http_request *request,
+                         struct http_answer *out);
 };
 
 static inline nanos tool_now(struct tool_env *e) { return e ? e->now(e) : env_real_mono(); }
 static inline u64 tool_random(struct tool_env *e) { return e ? e->draw(e) : env_real_random(); }
+static inline u64 tool_wall_us(struct tool_env *e)
+{
+    return e ? e->wall_us(e) : env_real_wall_us();
+}
 
 static inline void tool_sleep_ms(struct tool_env *e, u32 ms)
 {

@@ -3,4 +3,5 @@
 
 #include "verify/sim/workload_programs.h"
 
-extern const struct workload_programs statement_programs, recovery_programs, replacement_programs;
+extern const struct workload_programs statement_programs, recovery_programs, replacement_programs,
+    archive_programs;

@@ -6,7 +6,7 @@
 int sim_main(int argc, char **argv)
 {
     static const struct workload_programs *const programs[] = {
-        &statement_programs, &recovery_programs, &replacement_programs, NULL};
+        &statement_programs, &recovery_programs, &replacement_programs, &archive_programs, NULL};
 
     return sim_run_command(argc, argv, programs);
 }

@@ -96,17 +96,29 @@ static bool ask_redis(struct tool_env *e, str command, str *reply)
 
 /* ---- HTTP ---- */
 
-static void ask_once(struct tool_env *e, struct http_request *q, struct http_answer *out,
-                     char *location, size_t size)
+static const void *key_of(const struct http_request *q)
+{
+    return q->session ? (void *)q->session : (const void *)q;
+}
+
+static void send_http(struct tool_env *e, const struct http_request *q)
 {
     struct program *p = &tool_of_env(e)->program;
-    const struct http_client_request request = {
-        .method = str_of(q->method),
-        .target = str_of(q->path),
-        .body = q->body,
-        .deadline = program_now(p) + u64_min(q->timeout_ms * NANOS_MS, 2 * TIMEOUT)};
 
-    out->status = program_ask_http(p, q->place.host, q->place.port, &request);
+    program_send_http(
+        p, key_of(q), q->place.host, q->place.port,
+        &(struct http_client_request){.method = str_of(q->method),
+                                      .target = str_of(q->path),
+                                      .body = q->body,
+                                      .deadline = program_now(p) +
+                                                  u64_min(q->timeout_ms * NANOS_MS, 2 * TIMEOUT)});
+}
+
+static void receive_http(struct tool_env *e, const struct http_request *q, struct http_answer *out)
+{
+    struct program *p = &tool_of_env(e)->program;
+
+    out->status = program_await_http(p, key_of(q));
     out->reached = true;
     out->whole = out->status != 0;
     out->refused = p->is_cancelled; /* ends all retries */
@@ -116,9 +128,19 @@ static void ask_once(struct tool_env *e, struct http_request *q, struct http_ans
     }
     world_say(p->world, p->host, "%s %s at %s: %u", q->method, q->path, q->place.host, out->status);
     buf_append_str(&out->body, p->reply);
-    (void)snprintf(location, size, "%.*s", STR_ARG(program_http_field(p, "location")));
 }
 
+static void ask_once(struct tool_env *e, struct http_request *q, struct http_answer *out,
+                     char *location, size_t size)
+{
+    send_http(e, q);
+    receive_http(e, q, out);
+    if (out->whole)
+        (void)snprintf(location, size, "%.*s",
+                       STR_ARG(program_http_field(&tool_of_env(e)->program, "location")));
+}
+
+static u64 wall_us(struct tool_env *e) { return WALL_START_US + e->now(e) / 1000; }
 static nanos now(struct tool_env *e) { return program_now(&tool_of_env(e)->program); }
 static u64 draw(struct tool_env *e) { return prng_next(&tool_of_env(e)->program.chance); }
 
@@ -131,7 +153,8 @@ struct tool *tool_start(struct world *w, void *shared, void (*run)(struct progra
 {
     struct tool *t = mem_zalloc(sizeof *t);
 
-    t->env = (struct tool_env){ask_once, ask_redis, now, sleep_ms, draw};
+    t->env = (struct tool_env){ask_once, ask_redis, now,       sleep_ms,
+                               draw,     wall_us,   send_http, receive_http};
     t->shared = shared;
     program_start(&t->program, w, 1000 + w->host_count + 1, run);
     return t;

@@ -79,6 +79,8 @@ void replay_free(struct replay *r)
     mem_free(r);
 }
 
+struct part *replay_replica(struct replay *r, u64 part) { return offline_find(&r->node, part); }
+
 static struct part *create_replica(struct replay *r, const struct core_keyspace *k, u64 part)
 {
     err e = part == PART_CORE || parts_find(r->node.host->parts, part)

@@ -5,6 +5,7 @@
 
 #include "server/recovery/recovery.h"
 
+struct part;
 struct replay;
 
 /* `r` is as for recovery_open, with an empty directory. `map` has only the keyspaces to replay, and
@@ -17,5 +18,6 @@ bool replay_image_piece(struct replay *r, const struct core_keyspace *k, u64 par
 bool replay_end_image(struct replay *r);
 /* Frames of storage/wal/tail.h. Those that a replica has already are skipped. */
 bool replay_entries(struct replay *r, const struct core_keyspace *k, str frames);
+struct part *replay_replica(struct replay *r, u64 part); /* or NULL; until replay_finish */
 /* Afterwards the node can start. */
 bool replay_finish(struct replay *r);

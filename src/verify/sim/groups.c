@@ -199,6 +199,7 @@ static void on_apply(void *context, u64 index, u64 term, str entry, str reply)
     if (index == g->count + 1) {
         make_room(g, g->count + 1);
         buf_append_str(&g->bytes, entry);
+        if (index <= g->digests_until && part_digest(s->part, &mine.digest)) mine.digest = 0;
         g->entries[g->count++] = mine;
         if (g->world->s3) sim_s3_on_apply(g->world, g->part, entry, reply);
         if (g->part == PART_CORE) groups_on_core_command(g->world->groups, entry, reply);

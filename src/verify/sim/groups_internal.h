@@ -75,6 +75,8 @@ struct group {
     replica_id *leaders; /* owned; by term */
     u64 leader_cap;
     u64 commit_seen, commit_seen_term;
+    u64 digests_until;         /* groups_instant.c: each entry up to here gets its digest */
+    u64 lost_behind, loss_term; /* accepted losses: entries of earlier terms behind that index may be gone */
     bool all_lost_power; /* at a time: an operator may have to recover it */
     u64 on_disk;         /* of what was applied then, so much was on the disks of a majority */
 };

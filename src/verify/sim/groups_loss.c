@@ -157,5 +157,7 @@ void group_recovered(struct seat *s)
     if (kept < g->on_disk)
         group_say(s, "is recovered with the entries up to %llu, but those up to %llu were on the disks of a majority",
                   (unsigned long long)kept, (unsigned long long)g->on_disk);
+    g->lost_behind = g->loss_term ? u64_min(g->lost_behind, kept) : kept;
+    g->loss_term = newest->term;
     forget_behind(g, kept);
 }

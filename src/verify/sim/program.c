@@ -32,7 +32,7 @@ static void on_response(struct http_client_conn *c, enum http_fault fault)
 {
     struct program *p = program_of(c->config.env);
 
-    p->http_fault = fault;
+    CONTAINER_OF(c, struct program_http, conn)->fault = fault;
     p->wake_at = 0;
 }
 
@@ -56,8 +56,13 @@ static bool turn(struct host *h)
             resp_client_on_event(event.stream->owner, &event);
     }
     if (program_now(p) >= p->wake_at) resume(p);
-    http_client_flush(&p->http, program_now(p));
-    nanos wake_at = u64_min(p->wake_at, http_client_deadline(&p->http));
+    nanos wake_at = NANOS_NEVER;
+    for (struct program_http *i = p->http; i < p->http + ARRAY_LEN(p->http); i++) {
+        if (!i->key) continue;
+        http_client_flush(&i->conn, program_now(p));
+        wake_at = u64_min(wake_at, http_client_deadline(&i->conn));
+    }
+    wake_at = u64_min(wake_at, p->wake_at);
     for (u32 i = 0; i < PROGRAM_CONNECTIONS; i++) {
         resp_client_flush(&p->connections[i], program_now(p));
         wake_at = u64_min(wake_at, resp_client_deadline(&p->connections[i]));
@@ -93,7 +98,7 @@ void program_done(struct program *p)
     p->is_cancelled = true;
     resume(p);
     for (u32 i = 0; i < PROGRAM_CONNECTIONS; i++) resp_client_done(&p->connections[i]);
-    http_client_done(&p->http);
+    for (size_t i = 0; i < ARRAY_LEN(p->http); i++) http_client_done(&p->http[i].conn);
     buf_done(&p->received);
 }
 
@@ -192,31 +197,55 @@ bool program_take_number(str *rest, i64 *out)
     return true;
 }
 
+static struct program_http *find_http(struct program *p, const void *key)
+{
+    for (size_t i = 0; i < ARRAY_LEN(p->http); i++)
+        if (p->http[i].key == key) return &p->http[i];
+    return NULL;
+}
+
+void program_send_http(struct program *p, const void *key, const char *host, u16 port,
+                       const struct http_client_request *request)
+{
+    static const struct http_client_handler handler = {.on_done = on_response};
+    struct program_http *h = find_http(p, NULL);
+
+    if (p->is_cancelled) return;
+    assert(h);
+    h->key = key;
+    struct http_client_conn *c = &h->conn;
+    http_client_done(c);
+    http_client_init(c, &(struct http_client_config){
+                            .env = &p->host->env,
+                            .kind = HTTP_STREAM,
+                            .host = host,
+                            .port = port,
+                            .handler = &handler,
+                            .limits = {.head_bytes = 16 * KIB, .body_bytes = REPLY_BYTES_MAX},
+                            .input_bytes = 64 * KIB});
+    err e = http_client_send(c, request);
+    assert(!e);
+}
+
+u32 program_await_http(struct program *p, const void *key)
+{
+    struct program_http *h = p->latest_http = find_http(p, key);
+
+    while (!p->is_cancelled && http_client_is_busy(&h->conn)) (void)wait_until(p, NANOS_NEVER);
+    if (p->is_cancelled) return 0;
+    h->key = NULL;
+    p->reply = buf_str(&h->conn.body);
+    return h->fault ? 0 : http_client_head(&h->conn)->status;
+}
+
 u32 program_ask_http(struct program *p, const char *host, u16 port,
                      const struct http_client_request *request)
 {
-    static const struct http_client_handler handler = {.on_done = on_response};
-
-    if (p->is_cancelled) return 0;
-    http_client_done(&p->http);
-    http_client_init(&p->http,
-                     &(struct http_client_config){
-                         .env = &p->host->env,
-                         .kind = HTTP_STREAM,
-                         .host = host,
-                         .port = port,
-                         .handler = &handler,
-                         .limits = {.head_bytes = 16 * KIB, .body_bytes = REPLY_BYTES_MAX},
-                         .input_bytes = 64 * KIB});
-    err e = http_client_send(&p->http, request);
-    assert(!e);
-    while (http_client_is_busy(&p->http))
-        if (!wait_until(p, NANOS_NEVER)) return 0;
-    p->reply = buf_str(&p->http.body);
-    return p->http_fault ? 0 : http_client_head(&p->http)->status;
+    program_send_http(p, request, host, port, request);
+    return program_await_http(p, request);
 }
 
 str program_http_field(const struct program *p, const char *name)
 {
-    return http_fields_get(http_client_head(&p->http)->fields, name);
+    return http_fields_get(http_client_head(&p->latest_http->conn)->fields, name);
 }

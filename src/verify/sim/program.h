@@ -1,5 +1,5 @@
 /* A simulated client that is written as blocking code. The program runs on a fiber of a host of its
- * own, and has two RESP connections and one HTTP connection. Its clock is the world's.
+ * own, and has two RESP connections and some HTTP connections. Its clock is the world's.
  *
  * When the world ends, the program is cancelled: each call then fails at once, and the program must
  * return, so that its frames free their memory. */
@@ -24,8 +24,12 @@ struct program {
     void (*run)(struct program *p);
     struct resp_client connections[PROGRAM_CONNECTIONS];
     struct buf received;
-    struct http_client_conn http;
-    enum http_fault http_fault;
+    struct program_http {
+        struct http_client_conn conn;
+        enum http_fault fault;
+        const void *key; /* of the request under way; NULL: the connection is free */
+    } http[WORLD_NODES_MAX];
+    struct program_http *latest_http; /* has answered */
     nanos wake_at;
 };
 
@@ -58,4 +62,8 @@ bool program_take_number(str *rest, i64 *out);
 /* Uses a new connection. Returns the status, or 0 if no whole response has come. */
 u32 program_ask_http(struct program *p, const char *host, u16 port,
                      const struct http_client_request *request);
+/* The two halves of that call, to ask several nodes at once. `key` names the request. */
+void program_send_http(struct program *p, const void *key, const char *host, u16 port,
+                       const struct http_client_request *request);
+u32 program_await_http(struct program *p, const void *key);
 str program_http_field(const struct program *p, const char *name); /* of that response */

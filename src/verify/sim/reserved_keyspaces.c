@@ -47,6 +47,8 @@ static const struct reserved {
     [CALLS_SOURCE] = {&workload_calls, CALLS_SOURCE_NAME, SOURCE, CALL_KEY_PREFIX},
     [CALLS_HOME] = {&workload_calls, "calls-home", TARGET, NULL},
     [CONTRACTS_LEDGER] = {&workload_contracts, "contracts-ledger", LEDGER, NULL},
+    [ARCHIVE_FIRST] = {&workload_archive, ARCHIVE_FIRST_NAME, SOURCE, "key:"},
+    [ARCHIVE_SECOND] = {&workload_archive, ARCHIVE_SECOND_NAME, SOURCE, "key:"},
 };
 
 static const struct core_keyspace *find(const struct core *map, const struct reserved *r)

@@ -36,6 +36,8 @@ enum reserved_keyspace {
     CALLS_SOURCE,
     CALLS_HOME,
     CONTRACTS_LEDGER,
+    ARCHIVE_FIRST,
+    ARCHIVE_SECOND,
     RESERVED_KEYSPACES,
 };
 
@@ -44,6 +46,8 @@ enum reserved_keyspace {
 #define PROJECTIONS_TOPIC_NAME  "projections-changes"
 #define RECOVERY_ORDERS_NAME    "recovery-orders"
 #define CALLS_SOURCE_NAME       "calls-source"
+#define ARCHIVE_FIRST_NAME      "archive-first"
+#define ARCHIVE_SECOND_NAME     "archive-second"
 #define ORIGIN_KEY_PREFIX       "item:"
 #define SUBJECTS_PEOPLE_NAME    "subjects-people"
 #define SUBJECTS_CANARY         "resident-" /* begins each subject */

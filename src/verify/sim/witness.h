@@ -10,6 +10,7 @@ struct env;
 
 struct logged { /* what the first replica to apply an index saw there */
     u64 term, entry_hash, reply_hash;
+    u64 digest; /* of the state after it; 0: not noted */
     u32 by; /* node, or replica number */
     size_t at, bytes; /* of the entry, in the log's bytes */
 };

@@ -6,6 +6,7 @@
 
 const struct workload workload_recovery = {.name = "recovery"};
 const struct workload workload_replacement = {.name = "replacement"};
+const struct workload workload_archive = {.name = "archive"};
 
 static const struct {
     const struct workload *workload;
@@ -60,6 +61,7 @@ static const struct {
     {&workload_ordered, {KINDS_RAFT & ~MEMORY, 4}, true},
     {&workload_calls, {KINDS_RAFT & ~MEMORY, 4}, true},
     {&workload_contracts, {FEATURE_BIT(FEATURE_LEDGER), 4}, true},
+    {&workload_archive, {KINDS_RAFT, 4}, true},
 };
 
 const struct workload *workload_at(u32 row)

@@ -64,6 +64,7 @@ extern const struct workload workload_retries; /* a session's calls over partiti
 extern const struct workload workload_ordered; /* pipelines=ordered: no flag before its data */
 extern const struct workload workload_calls;   /* a trigger that posts each change */
 extern const struct workload workload_contracts; /* a ledger that only its functions write */
+extern const struct workload workload_archive;   /* the agent, and restore --at: cli/sim/archive.c */
 
 /* NULL: no such row. */
 const struct workload *workload_at(u32 row);
