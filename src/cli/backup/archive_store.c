@@ -110,6 +110,7 @@ static void extend_ranges(struct archive_index *x, u64 time_us, str payload)
     archive_point_code((struct codec){.in = &in}, &point);
     for (struct archive_keyspace *k = x->keyspaces; k < x->keyspaces + x->keyspace_count; k++) {
         k->has_missed_point |= in.bad || !archive_point_has(&point, k->range.keyspace) ||
+                               k->range.to_us != x->last_us ||
                                time_us > k->range.to_us + x->tolerance_us;
         if (!k->has_missed_point) k->range.to_us = time_us;
     }
