@@ -82,6 +82,8 @@ void chain_advance(struct archive_agent *a, struct archive_keyspace *k,
     bool has_base = archive_index_base(&a->index, r->keyspace, r->chain, r->to_us);
     if (!r->from_us || (!has_base && !MUTANT(archive_lists_incomplete_point)))
         r->from_us = p->time_us;
+    a->must_store_index |= !has_base &&
+                           archive_index_base(&a->index, r->keyspace, r->chain, p->time_us);
     r->to_us = k->cursor_us = p->time_us;
     r->purged = u64_max(r->purged, at->purged);
     k->erased = u64_max(k->erased, at->erased);

@@ -111,6 +111,8 @@ static void extend_ranges(struct archive_index *x, u64 time_us, str payload)
     for (struct archive_keyspace *k = x->keyspaces; k < x->keyspaces + x->keyspace_count; k++) {
         k->has_missed_point |= in.bad || !archive_point_has(&point, k->range.keyspace) ||
                                k->range.to_us != x->last_us ||
+                               !archive_index_base(x, k->range.keyspace, k->range.chain,
+                                                   k->range.to_us) ||
                                time_us > k->range.to_us + x->tolerance_us;
         if (!k->has_missed_point) k->range.to_us = time_us;
     }

@@ -43,7 +43,7 @@ struct sim_archive {
 
     /* archive_agents.c: */
     u64 keep_ms;
-    u32 failure_percent; /* of the repository's requests */
+    u32 failure_percent; /* of the repository's reads; writes fail more often */
     u32 stall_percent;   /* of the requests of holds */
     bool has_rival;
     nanos delay_mean, life_mean, outage_until;

@@ -129,7 +129,7 @@ static enum request_fate decide(struct memory_store *store, bool writes)
     pause_thread(a, draw_time(s, faults_are_over(s->world) ? NANOS_MS : s->delay_mean));
     if (s->running->program.is_cancelled) return REQUEST_IS_VOID;
     if (s->world->now < s->outage_until) return REQUEST_FAILS;
-    if (!strikes(s, s->failure_percent, 100)) return REQUEST_SUCCEEDS;
+    if (!strikes(s, s->failure_percent * (writes ? 4 : 1), 100)) return REQUEST_SUCCEEDS;
     if (strikes(s, 1, OUTAGE_ONE_IN)) s->outage_until = s->world->now + draw_time(s, OUTAGE_MEAN);
     if (!writes || strikes(s, 1, 2)) return REQUEST_FAILS;
     world_say(s->world, s->running->program.host, "archive: the repository loses a reply");
