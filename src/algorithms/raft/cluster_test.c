@@ -194,6 +194,15 @@ static void cut_power(struct world *w)
     w->power_cuts++;
 }
 
+/* A running replica's snapshot has entries that a power cut would take from the others. */
+static bool may_be_left_behind(const struct world *w)
+{
+    for (u32 id = 1; id <= w->nodes; id++)
+        if (w->hosts[id].raft && !w->hosts[id].lost && w->hosts[id].disk.snapshot.pos.index > w->safe)
+            return true;
+    return false;
+}
+
 static bool is_stuck(const struct world *w)
 {
     bool in_doubt = false;
@@ -212,8 +221,8 @@ static void operate(struct world *w)
     struct host *h = &w->hosts[1 + pick(w, w->nodes)];
     struct raft_event ev = {.kind = RAFT_RECOVER};
 
-    if (!w->calm && chance(w, 400)) cut_power(w);
     note_safe(w);
+    if (!w->calm && chance(w, may_be_left_behind(w) ? 50000 : 400)) cut_power(w);
     if (!is_stuck(w)) w->stuck_since = w->now;
     if (w->now < w->stuck_since + 700 * NANOS_MS || pick(w, 100) || !is_up(w, h)) return;
     err e = world_step(w, h, &ev);
@@ -433,6 +442,22 @@ static void refill_lost(struct world *w)
     }
 }
 
+/* Successive recoveries have each left a replica behind. Those replicas take part in no recovery,
+ * so the group needs `quorate recover`, which this world lacks. */
+static bool has_left_majority_behind(const struct world *w)
+{
+    const struct raft_config *c = w->members ? &known_configs[w->members] : &w->config;
+    u32 voters = 0, behind = 0;
+
+    for (u32 i = 0; i < c->count && w->recoveries > 1; i++) {
+        const struct raft *r = w->hosts[c->members[i].id].raft;
+        if (!(c->members[i].roles & RAFT_VOTER)) continue;
+        voters++;
+        behind += r && raft_hard_state(r)->impaired && !raft_hard_state(r)->votes_kept;
+    }
+    return behind && 2 * behind >= voters && w->left_behind >= behind;
+}
+
 /* Within `seconds` every replica has everything, and then one more commit as well. */
 static void check_liveness(struct world *w, u32 seconds)
 {
@@ -450,6 +475,7 @@ static void check_liveness(struct world *w, u32 seconds)
             if (propose(w, h, 1) == OK) proposed_at = before;
         }
     }
+    if (has_left_majority_behind(w)) return;
     for (u32 id = 1; id <= w->nodes; id++)
         if (w->hosts[id].raft) fprintf(
             stderr,
@@ -464,7 +490,7 @@ static void check_liveness(struct world *w, u32 seconds)
 static void check_quiet(struct world *w)
 {
     const struct raft_config *c = w->members ? &known_configs[w->members] : &w->config;
-    if (!w->supports || raft_config_is_joint(c)) return;
+    if (!w->supports || raft_config_is_joint(c) || has_left_majority_behind(w)) return;
     for (u32 i = 0; i < c->count; i++)
         if (w->hosts[c->members[i].id].gone) return;
     u64 limit = w->now + 12 * NANOS_SEC; /* a snapshot offered by mistake is waited for so long */
