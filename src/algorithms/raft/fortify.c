@@ -15,11 +15,15 @@
  *
  * It outlives a change of term: the leader may count on it without knowing. A leader that everybody
  * has fortified, and that has nothing to tell anybody, has no timer either: the group is quiet.
- * Peers that do not fortify (disconnected, impaired, full, behind) get heartbeats as ever. */
+ * Peers that do not fortify (disconnected, impaired, full, behind) get heartbeats. */
 #include "algorithms/raft/raft_internal.h"
 
 #include "algorithms/raft/refortify.h"
 #include "base/mem.h"
+
+#define PAUSE_MAX (60 * NANOS_SEC)
+
+enum { SILENCE_PER_PAUSE = 4 };
 
 static struct live_support support_from(const struct raft *r, replica_id id)
 {
@@ -191,19 +195,34 @@ bool fortify_is_settled(const struct raft *r, u32 slot)
     return fortify_until(r, slot) > r->now;
 }
 
-/* Nothing to send, nothing to wait for, and everybody will wake up by themselves. */
-bool fortify_is_quiet(const struct raft *r)
+/* A dead node has many replicas, so heartbeats to a silent peer back off. If its node gives support
+ * again, fortify_on_support ends the pause. */
+static nanos pause_for_unsettled(const struct raft *r, u32 slot)
+{
+    const struct leading *l = &r->leading;
+    nanos since = u64_max(replicate_heard_at(r, slot), u64_max(l->since, l->peers[slot].since));
+
+    if (support_from(r, r->membership.ids[slot]).until > r->now || since > r->now) return 0;
+    return u64_min((r->now - since) / SILENCE_PER_PAUSE, PAUSE_MAX);
+}
+
+nanos fortify_heartbeat_pause(const struct raft *r)
 {
     const struct membership *ms = &r->membership;
+    nanos usual = r->options.heartbeat_every, pause = NANOS_NEVER;
+    u32 settled = 0;
 
-    if (!r->options.liveness.from) return false;
-    if (r->marks.commit < r->tail.last.index || r->marks.durable < r->tail.last.index) return false;
-    if (r->transfer.target || r->transfer.void_lease_term == own_term(r)) return false;
+    if (!r->options.liveness.from) return usual;
+    if (r->marks.commit < r->tail.last.index || r->marks.durable < r->tail.last.index) return usual;
+    if (r->transfer.target || r->transfer.void_lease_term == own_term(r)) return usual;
     if (ms->previous || ms->quorum.outgoing || r->election.disk_full || read_is_asking(r))
-        return false;
-    for (u32 slot = 0; slot < ms->count; slot++)
-        if (slot != ms->self && !fortify_is_settled(r, slot)) return false;
-    return true;
+        return usual;
+    for (u32 slot = 0; slot < ms->count && pause > usual; slot++)
+        if (slot == ms->self || fortify_is_settled(r, slot))
+            settled |= (u32)BIT(slot);
+        else
+            pause = u64_min(pause, pause_for_unsettled(r, slot));
+    return joint_has(ms->quorum, settled) ? u64_max(pause, usual) : usual;
 }
 
 /* ---- leaving leadership ---- */

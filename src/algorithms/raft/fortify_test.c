@@ -298,11 +298,16 @@ TEST(fortify, a_peer_without_support_gets_heartbeats_and_the_others_none)
     f.now += NANOS_SEC;
     support(2, 7, f.now);
     tell_support(&f, 3);
-    CHECK(raft_deadline(f.r) <= f.now + 60 * MS);
-    tick_after(&f, 60 * MS);
+    CHECK_EQ(raft_deadline(f.r), f.now + 250 * MS); /* a quarter of its silence */
+    tick_after(&f, 250 * MS);
     CHECK(sent(&f, RAFT_APPEND, 3) != NULL);
     CHECK(!sent(&f, RAFT_APPEND, 3)->append.epoch);
     CHECK(sent(&f, RAFT_APPEND, 2) == NULL);
+    CHECK(raft_deadline(f.r) > f.now + 300 * MS);
+    support(3, 9, f.now);
+    tell_support(&f, 3);
+    CHECK_EQ(sent(&f, RAFT_APPEND, 3)->append.epoch, 9);
+    CHECK_EQ(raft_deadline(f.r), f.now + 60 * MS);
     fixture_done(&f);
 }
 

@@ -261,7 +261,8 @@ nanos fortify_heard_at(const struct raft *r, u32 slot); /* by its node; 0: not s
 nanos fortify_grace(const struct raft *r, u32 slot);    /* see live_support */
 nanos fortify_silence(const struct raft *r, u32 slot, nanos sent_at); /* promised by the answer to that; 0: not known */
 bool fortify_is_settled(const struct raft *r, u32 slot); /* needs no heartbeat */
-bool fortify_is_quiet(const struct raft *r);
+/* Until the next heartbeats. NANOS_NEVER: the group is idle, and each member wakes up by itself. */
+nanos fortify_heartbeat_pause(const struct raft *r);
 void fortify_leave(struct raft *r); /* leadership is over: release everybody */
 void fortify_done(struct fortify *f);
 void fortify_release(struct raft *r, replica_id id, u64 epoch);

@@ -312,7 +312,8 @@ void replicate_on_tick(struct raft *r)
     read_on_tick(r);
     if (r->now < l->heartbeat_due) return;
 
-    l->heartbeat_due = r->now + r->options.heartbeat_every;
+    nanos pause = fortify_heartbeat_pause(r);
+    l->heartbeat_due = r->now + (pause == NANOS_NEVER ? r->options.heartbeat_every : pause);
     bool asks = read_is_asking(r) || transfer_asks(r);
     for (u32 slot = 0; slot < r->membership.count; slot++) {
         struct progress *p = &l->peers[slot];
@@ -327,13 +328,14 @@ void replicate_finish_step(struct raft *r)
 {
     struct leading *l = &r->leading;
     if (r->election.role != RAFT_LEADER) return;
-    if (fortify_is_quiet(r)) {
+    nanos pause = fortify_heartbeat_pause(r);
+    if (pause == NANOS_NEVER) {
         if (l->heartbeat_due == NANOS_NEVER) return;
         l->heartbeat_due = NANOS_NEVER;
         read_trim(r);
         for (u32 slot = 0; slot < r->membership.count; slot++) progress_trim(&l->peers[slot]);
-    } else if (l->heartbeat_due == NANOS_NEVER)
-        l->heartbeat_due = r->now + r->options.heartbeat_every;
+    } else
+        l->heartbeat_due = u64_min(l->heartbeat_due, r->now + pause);
 }
 
 /* A peer that starts again tells anew what it holds: its log's last write, acknowledged or not, may look like
