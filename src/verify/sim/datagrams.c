@@ -64,6 +64,8 @@ static void op_send(struct env *env, struct datagrams *d, const char *name, u16 
 
     (void)name, (void)d;
     host_call(h);
+    h->world->traffic[0].messages++;
+    h->world->traffic[0].bytes += bytes.len;
     if (!to || prng_chance(chance, c->datagram_loss_ppm)) return;
     for (u32 copies = prng_chance(chance, c->datagram_dup_ppm) ? 2 : 1; copies; copies--) {
         struct packet *p = mem_zalloc(sizeof *p);

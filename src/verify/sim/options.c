@@ -173,7 +173,7 @@ bool sim_options_set(struct sim_options *o, const char *name, const char *value)
     if (strcmp(name, "--seeds") == 0) return parse_seeds(value, o);
     if (strcmp(name, "--until") == 0) return parse_time(value, &o->until);
     if (strcmp(name, "--jobs") == 0) return parse_small(value, 0, 256, &o->jobs);
-    if (strcmp(name, "--nodes") == 0) return parse_small(value, 1, WORLD_NODES_MAX, &o->nodes);
+    if (strcmp(name, "--nodes") == 0) return parse_small(value, 1, WORLD_CHECKED_NODES_MAX, &o->nodes);
     if (strcmp(name, "--reactors") == 0) return parse_small(value, 1, 8, &o->reactors);
     if (strcmp(name, "--founders") == 0) return parse_small(value, 1, 7, &o->founders);
     if (strcmp(name, "--mode") == 0) return parse_mode(value, &o->mode);

@@ -9,7 +9,8 @@
 #include "verify/sim/workload_programs.h"
 
 #define WORLD_HOSTS_MAX 96
-#define WORLD_NODES_MAX 15
+#define WORLD_NODES_MAX 64
+#define WORLD_CHECKED_NODES_MAX 15 /* of `quorate sim`, whose faults and checkers have smaller sets */
 #define WORLD_VOTERS_MAX 7 /* of a group: more nodes need a cluster */
 #define WORLD_VIOLATIONS_MAX 8
 #define WORLD_POWER_CUTS_MAX 3
@@ -34,12 +35,17 @@ struct sim_origin;
 struct pair;
 struct drill;
 
+struct world_traffic { /* between nodes */
+    u64 messages, bytes;
+};
+
 struct world {
     const struct sim_options *options;
     u64 seed;
     nanos now;
     u64 seq; /* events scheduled so far */
     u64 trace_hash, events;
+    struct world_traffic traffic[64]; /* by the type of frame; 0: datagrams */
     struct heap heap;
     struct prng chance[CHANCE_COUNT];
 

@@ -8,7 +8,7 @@
 typedef u32 machine_set; /* a bit for each place in world.hosts */
 
 #define EACH_MACHINE(i, set)                                                                       \
-    for (u32(i) = 0; (i) < WORLD_NODES_MAX; (i)++)                                                 \
+    for (u32(i) = 0; (i) < WORLD_CHECKED_NODES_MAX; (i)++)                                         \
         if (BIT(i) & (set))
 
 enum { DRILL_KEYSPACES_MAX = 16 };
