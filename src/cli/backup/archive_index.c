@@ -178,6 +178,14 @@ void archive_index_add_base(struct archive_index *x, struct archive_base base)
     x->bases[at] = base;
 }
 
+void archive_index_add_generation(struct archive_index *x, u64 began_us)
+{
+    x->generations = mem_grow(x->generations, x->generation_count, &x->generation_cap,
+                              sizeof *x->generations);
+    x->generations[x->generation_count++] = (struct archive_generation){x->last_log + 1, began_us};
+    x->log_bytes = 0;
+}
+
 const struct archive_base *archive_index_base(const struct archive_index *x, u32 keyspace,
                                               u64 chain, u64 time_us)
 {

@@ -7,8 +7,9 @@
 #include "model/core/core.h"
 #include "server/archive/messages.h"
 
-#define ARCHIVE_DIR_MAX (BACKUP_DIR_MAX - 64)
-#define ARCHIVE_GAP_US  2000000ULL /* a longer time between two ranges is a gap */
+#define ARCHIVE_DIR_MAX           (BACKUP_DIR_MAX - 64)
+#define ARCHIVE_GAP_US            2000000ULL /* a longer time between two ranges is a gap */
+#define ARCHIVE_END_OF_GENERATION "continued in the next generation\n" /* in place of a log file */
 
 /* A chain is a keyspace's log without a hole, and is named by the time at which the chain begins.
  * The keyspace's life is cut into ranges. Each covers [since, until], and has recovery points of one
@@ -107,6 +108,7 @@ struct archive_keyspace *archive_index_keyspace(const struct archive_index *x,
 /* All ranges: those that have ended, and then those of the followed keyspaces. NULL: the end. */
 struct archive_range *archive_index_range(const struct archive_index *x, u32 i);
 void archive_index_add_base(struct archive_index *x, struct archive_base base);
+void archive_index_add_generation(struct archive_index *x, u64 began_us); /* with the next log */
 /* The chain's latest base that serves this time; NULL: none does. */
 const struct archive_base *archive_index_base(const struct archive_index *x, u32 keyspace,
                                               u64 chain, u64 time_us);

@@ -98,25 +98,35 @@ static void wait_for_directory(struct archive_agent *a, const char *dir)
 }
 
 /* Only one agent can create a file, so an agent that has lost its lease cannot fork the archive. */
-static void end_file(struct archive_agent *a)
+static void create_file(struct archive_agent *a, const char *dir, const char *name, str bytes)
 {
-    struct log_writer *w = a->log;
-    char dir[BACKUP_DIR_MAX], name[32];
     bool is_taken = false;
 
-    if (!w->is_open) return;
-    w->is_open = false;
-    archive_writer_end(&w->file);
-    archive_dir_of(&a->index, a->index.last_log + 1, dir);
-    archive_log_name(a->index.last_log + 1, name);
     while (!a->is_fenced) {
         if (!may_append(a)) continue;
-        if (target_put(dir, name, buf_str(&w->file.bytes), &is_taken)) break;
+        if (target_put(dir, name, bytes, &is_taken)) break;
         if (is_taken && !a->env)
             (void)fprintf(stderr, "archive: another agent has written %s/%s\n", dir, name);
         if (is_taken) a->is_fenced = true;
         if (!is_taken) wait_for_directory(a, dir);
     }
+}
+
+/* Another agent may not know the latest generation, and would continue the one before. */
+static void end_file(struct archive_agent *a)
+{
+    struct log_writer *w = a->log;
+    char dir[BACKUP_DIR_MAX], previous_dir[BACKUP_DIR_MAX], name[32];
+
+    if (!w->is_open) return;
+    w->is_open = false;
+    archive_writer_end(&w->file);
+    archive_dir_of(&a->index, a->index.last_log, previous_dir);
+    archive_dir_of(&a->index, a->index.last_log + 1, dir);
+    archive_log_name(a->index.last_log + 1, name);
+    if (strcmp(dir, previous_dir) != 0 && a->index.last_log != w->lost_log)
+        create_file(a, previous_dir, name, STR(ARCHIVE_END_OF_GENERATION));
+    create_file(a, dir, name, buf_str(&w->file.bytes));
     archive_lock(a);
     a->index.last_log++;
     a->index.log_bytes += w->file.bytes.len;
@@ -380,11 +390,8 @@ static void begin_generation(struct archive_agent *a)
     if (x->generation_count && x->last_log < x->generations[x->generation_count - 1].first_log)
         return; /* the latest generation is still empty */
     archive_lock(a);
-    x->generations = mem_grow(x->generations, x->generation_count, &x->generation_cap,
-                              sizeof *x->generations);
-    x->generations[x->generation_count++] = (struct archive_generation){
-        x->last_log + 1, x->last_us ? x->last_us : tool_wall_us(a->env)};
-    x->log_bytes = a->log->map_log = 0;
+    archive_index_add_generation(x, x->last_us ? x->last_us : tool_wall_us(a->env));
+    a->log->map_log = 0;
     a->must_store_index = true;
     archive_unlock(a);
 }

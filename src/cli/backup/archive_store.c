@@ -119,6 +119,18 @@ static void extend_ranges(struct archive_index *x, u64 time_us, str payload)
     x->last_us = time_us;
 }
 
+static bool is_end_of_generation(const struct archive_index *x)
+{
+    char path[BACKUP_PATH_MAX], text[sizeof ARCHIVE_END_OF_GENERATION];
+
+    if (x->last_log < x->generations[x->generation_count - 1].first_log) return false;
+    log_path(x, x->last_log + 1, path);
+    struct target_file *f = target_open(path);
+    size_t len = f ? target_read(f, text, sizeof text) : 0;
+    target_close(f);
+    return str_equal(str_from(text, len), STR(ARCHIVE_END_OF_GENERATION));
+}
+
 static bool read_later_log(struct archive_index *x, struct problem *problem)
 {
     struct archive_reader r;
@@ -146,7 +158,9 @@ static bool read_later_logs(struct archive_index *x, struct problem *problem)
         if (!target_exists(path, &exists))
             return problem_set(problem, "cannot read %s: %s", path, target_problem());
         if (!exists) return true;
-        if (problem_is_set(problem))
+        if (is_end_of_generation(x))
+            archive_index_add_generation(x, x->last_us);
+        else if (problem_is_set(problem))
             x->last_log++; /* no range goes beyond the damaged file */
         else if (!read_later_log(x, problem) && strcmp(problem->code, "CORRUPT") != 0)
             return false;

@@ -159,6 +159,22 @@ def expiry(directory):
         c.restore(oldest, status=1, says=["no recovery point at"])
 
 
+def stale_index(directory):
+    with started(directory) as c:
+        with c.archiving("lease=3s", keep="20s"):
+            indexes = {path: path.read_bytes() for path in c.files("index*")}
+            wait_until(lambda: len(c.files("*/image-2-*")) > 1, "a second generation", 0.1)
+            c.redis("default", "SET k late")
+            at = c.await_point()
+        for path, old in indexes.items():  # as the delayed write of a deposed agent would
+            path.write_bytes(old)
+        expect(
+            c.listed()["ranges"][-1]["to-ms"] >= float(at[1:]) * 1000 - 1, "a generation is lost"
+        )
+        c.restore(at, "default", "--as", "copy")
+        equal(c.redis("copy", "GET k"), b"late")
+
+
 def full_repository(directory):
     def await_problem(text):
         wait_until(lambda: text in c.archive().get("problem", ""), c.archive, 0.1)
@@ -248,6 +264,7 @@ CASES = [
     ("a full backlog frees the disk, and the archive goes on with a new image", backlog),
     ("a damaged or missing file is named, and nothing is restored", damage),
     ("expiry deletes whole generations, and keeps what the retained points need", expiry),
+    ("the next generation is found without its index", stale_index),
     ("a full repository keeps its points, and a shorter retention frees it", full_repository),
     ("images that fail are reported, and cost `default` no point", failing_images),
     ("an archive in S3 is encrypted, and keeps two agents apart", second_agent_in_s3),
