@@ -2,13 +2,13 @@
 
 import os
 import re
-
-from rig import started
+from pathlib import Path
 
 from lib.backup_agent import at_ms
 from lib.etcd import b64
 from lib.report import expect, wait_until
 from lib.topics import equal
+from rig import started
 
 LARGE = os.urandom(300_000)  # in chunks
 LONG_SCRIPT = "local n = 0 for i = 1, 3e6 do n = n + i % 7 end return redis.call('set', KEYS[1], n)"
@@ -128,7 +128,35 @@ def splits_and_merges(directory):
             equal(values, [b"%d" % count] * 100)
 
 
+def accepted_loss(directory):
+    def is_recovered():
+        groups = c.serving_node().ask("/v1/groups")["groups"]
+        number = next(group["id"] for group in groups if group["keyspace"] == "fast")
+        return "HASLEADER" in c.run(
+            "group", "recover", number, "--accept-loss", "--json", status=None
+        )
+
+    with started(directory, 3) as c:
+        c.make_keyspace("fast", "durability=memory")
+        with c.archiving():
+            c.redis("fast", "SET k early")
+            before = c.await_point()
+            c.redis("fast", *(f"SET k{i} maybe" for i in range(100)))
+            c.kill_all()
+            for node in c.nodes:
+                node.start()
+            c.first_write(c.nodes, "elected")
+            wait_until(is_recovered, "the recovery", 0.3)
+            size = c.redis("fast", "SET k late", "DBSIZE")
+            after = c.await_point()
+        expect("a loss of its entries was accepted" in Path(c.dir, "agents.log").read_text(), "log")
+        for name, at, keys in ("early", before, 1), ("late", after, size):
+            c.restore(at, "fast", "--as", name)
+            equal((c.redis(name, "GET k"), c.redis(name, "DBSIZE")), (name.encode(), keys))
+
+
 CASES = [
+    ("an accepted loss ends a chain, and the points on both sides stay", accepted_loss),
     ("all four protocols return to the moment before a flush and a drop", four_protocols),
     ("a time in a gap is refused with the nearest points, and leaderless data is older", gaps),
     ("a replay passes splits and merges, also those between two points", splits_and_merges),
