@@ -64,33 +64,17 @@ static bool choose_node(struct session *s)
     return true;
 }
 
-static bool is_kept(const struct session *s, u32 keyspace)
+static bool is_kept(const struct archive_choice *c, u32 keyspace)
 {
-    const struct core_keyspace *row = core_keyspace(s->choice->map, keyspace);
+    const struct core_keyspace *row = core_keyspace(c->map, keyspace);
 
-    return keyspace == CORE_KEYSPACE || archive_choice_keyspace(s->choice, keyspace) ||
+    return keyspace == CORE_KEYSPACE || archive_choice_keyspace(c, keyspace) ||
            (row && row->part_count && row->parts[0]->is_chunk_group);
 }
 
-/* The real backup key goes into the backup, so the restored keyspace inherits that key. */
-static bool edit_keyspace(const struct session *s, u32 id, struct buf *row)
+bool scratch_map_edit(void *scratch_map, const struct core_object *o, struct buf *row)
 {
-    const struct chosen_keyspace *chosen = archive_choice_keyspace(s->choice, id);
-    struct core_keyspace k = *core_keyspace(s->choice->map, id);
-    const struct backup_key *key = chosen ? backup_keys_of_archive_key(s->choice->keys, chosen->key)
-                                          : NULL;
-
-    if (chosen) k.lineage = core_keyspace_lineage(s->choice->map, &k);
-    k.key.len = key ? WRAPPED_KEY_BYTES : 0;
-    if (key) key_wrap(s->own.cipher, s->own.masters.at[0], key->secret, (u8 *)k.key.bytes);
-    core_keyspace_encode(&k, row);
-    return is_kept(s, id);
-}
-
-/* The scratch node is of another cluster and knows no real address, so it can disturb no node. */
-static bool edit_map(void *session, const struct core_object *o, struct buf *row)
-{
-    const struct session *s = session;
+    const struct scratch_map *s = scratch_map;
     const struct core *map = s->choice->map;
 
     if (o->kind == CORE_CLUSTER) {
@@ -102,13 +86,36 @@ static bool edit_map(void *session, const struct core_object *o, struct buf *row
         struct core_node node = *core_node(map, (u32)o->id);
         node.peer.len = (u8)strlen(s->peer);
         mem_copy(node.peer.bytes, s->peer, node.peer.len);
-        node.listeners = listeners_fixed(STR(""), str_of(s->out->node.address));
+        node.listeners = listeners_fixed(STR(""), str_of(s->admin));
         core_node_encode(&node, row);
     }
-    if (o->kind == CORE_KS) return edit_keyspace(s, (u32)o->id, row);
-    if (o->kind == CORE_PART) return is_kept(s, core_part(map, o->id)->keyspace);
-    if (o->kind == CORE_DEFINITION) return is_kept(s, core_definition_keyspace(o->id));
+    if (o->kind == CORE_KS) return is_kept(s->choice, (u32)o->id);
+    if (o->kind == CORE_PART) return is_kept(s->choice, core_part(map, o->id)->keyspace);
+    if (o->kind == CORE_DEFINITION) return is_kept(s->choice, core_definition_keyspace(o->id));
     return o->kind != CORE_USER;
+}
+
+/* The real backup key goes into the backup, so the restored keyspace inherits that key. */
+static void edit_keyspace(const struct session *s, u32 id, struct buf *row)
+{
+    const struct chosen_keyspace *chosen = archive_choice_keyspace(s->choice, id);
+    struct core_keyspace k = *core_keyspace(s->choice->map, id);
+    const struct backup_key *key = chosen ? backup_keys_of_archive_key(s->choice->keys, chosen->key)
+                                          : NULL;
+
+    if (chosen) k.lineage = core_keyspace_lineage(s->choice->map, &k);
+    k.key.len = key ? WRAPPED_KEY_BYTES : 0;
+    if (key) key_wrap(s->own.cipher, s->own.masters.at[0], key->secret, (u8 *)k.key.bytes);
+    core_keyspace_encode(&k, row);
+}
+
+static bool edit_map(void *session, const struct core_object *o, struct buf *row)
+{
+    const struct session *s = session;
+
+    if (o->kind == CORE_KS) edit_keyspace(s, (u32)o->id, row);
+    return scratch_map_edit(
+        &(struct scratch_map){s->choice, s->cluster, s->peer, s->out->node.address}, o, row);
 }
 
 static bool set_user(struct core *map, str name, str rules)

@@ -20,6 +20,15 @@ bool archive_replay_keys(const struct archive_replay *r, struct verb_call *call,
                          const struct backup_keys *real, struct backup_keys *out);
 void archive_replay_done(struct archive_replay *r); /* deletes the backup */
 
+/* The scratch node is of another cluster and knows no real address, so it can disturb no node. */
+struct scratch_map {
+    const struct archive_choice *choice;
+    struct core_uuid cluster;
+    const char *peer, *admin; /* the scratch node's addresses */
+};
+/* For core_rewrite_page, on the point's map. Only the chosen keyspaces stay, and no user. */
+bool scratch_map_edit(void *scratch_map, const struct core_object *o, struct buf *row);
+
 /* ---- archive_feed.c ---- */
 
 struct replay;

@@ -1,4 +1,4 @@
-/* The simulator's stand-in for the S3 server. Each request is as in s3_client.h. */
+/* Replaces the S3 server in the simulator. Each request is as in s3_client.h. */
 #pragma once
 
 #include "base/buf.h"

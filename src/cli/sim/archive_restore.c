@@ -2,7 +2,6 @@
 #include "cli/sim/archive.h"
 
 #include "cli/backup/archive_replay.h"
-#include "model/core/definitions.h"
 #include "model/core/rewrite.h"
 #include "replica/part/status.h"
 #include "server/recovery/replay.h"
@@ -13,7 +12,6 @@
 #include <stdio.h>
 
 #define SCRATCH_HOST "10.0.2.1"
-#define SCRATCH_PEER SCRATCH_HOST ":17379"
 
 enum { REDIS_PORT = 16379, PEER_PORT = 17379, ADMIN_PORT = 18379 };
 
@@ -64,40 +62,15 @@ void scratch_check_entries(struct sim_archive *s, const struct archive_index *x)
 
 /* ---- The replay ---- */
 
-static bool is_kept(const struct archive_choice *c, u32 keyspace)
-{
-    const struct core_keyspace *row = core_keyspace(c->map, keyspace);
-
-    return keyspace == CORE_KEYSPACE || archive_choice_keyspace(c, keyspace) ||
-           (row && row->part_count && row->parts[0]->is_chunk_group);
-}
-
-static bool edit_map(void *choice, const struct core_object *o, struct buf *row)
-{
-    const struct archive_choice *c = choice;
-
-    if (o->kind == CORE_CLUSTER) {
-        struct core_cluster cluster = *core_cluster(c->map);
-        cluster.uuid.bytes[0] ^= 1;
-        cluster.settings[CORE_PAUSED] = 1;
-        core_cluster_encode(&cluster, row);
-    } else if (o->kind == CORE_NODE) {
-        struct core_node node = *core_node(c->map, (u32)o->id);
-        node.peer = (struct core_text){.len = sizeof SCRATCH_PEER - 1, .bytes = SCRATCH_PEER};
-        core_node_encode(&node, row);
-    }
-    if (o->kind == CORE_KS) return is_kept(c, (u32)o->id);
-    if (o->kind == CORE_PART) return is_kept(c, core_part(c->map, o->id)->keyspace);
-    if (o->kind == CORE_DEFINITION) return is_kept(c, core_definition_keyspace(o->id));
-    return o->kind != CORE_USER;
-}
-
 static struct core *scratch_map(const struct archive_choice *c)
 {
+    struct scratch_map edit = {c, core_cluster(c->map)->uuid, SCRATCH_HOST ":17379",
+                               SCRATCH_HOST ":18379"};
     struct core *map = core_new(NULL);
     struct buf page = {0};
 
-    core_rewrite_page(c->map, edit_map, (void *)c, &page);
+    edit.cluster.bytes[0] ^= 1;
+    core_rewrite_page(c->map, scratch_map_edit, &edit, &page);
     bool is_valid = !core_copy_take(map, buf_str(&page)) && !core_copy_done(map);
     assert(is_valid);
     buf_done(&page);
