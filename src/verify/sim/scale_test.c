@@ -1,5 +1,5 @@
 /* How the traffic and the work of a cluster grow with its nodes and partitions: at rest, and after a
- * node has failed. SCALE="64 10000" prints the figures of that size. */
+ * node has failed. SCALE="32 1000" prints the figures of that size. */
 #include "base/testing/test.h"
 #include "server/node/node_state.h"
 #include "verify/sim/churn.h"
