@@ -213,7 +213,7 @@ static void check_three_to_one(u32 nodes, const char *of_heavy, const char *of_l
 
     t[0].depth = t[1].depth = cost ? REQUESTS_MAX : 64;
     run_until(w, t, 300);
-    run_until(w, t, cost ? 8000 : 600);
+    run_until(w, t, cost ? 8000 : 600 * nodes); /* followers complete the requests in bursts */
     print_message("%s beside %s: %u and %u writes\n", of_heavy, of_light, (u32)t[0].done,
                   (u32)t[1].done);
     CHECK(2 * t[0].done >= 5 * t[1].done && 2 * t[0].done <= 7 * t[1].done);
