@@ -312,8 +312,7 @@ void replicate_on_tick(struct raft *r)
     read_on_tick(r);
     if (r->now < l->heartbeat_due) return;
 
-    nanos pause = fortify_heartbeat_pause(r);
-    l->heartbeat_due = r->now + (pause == NANOS_NEVER ? r->options.heartbeat_every : pause);
+    l->heartbeat_due = NANOS_NEVER - 1; /* not quiet; replicate_finish_step sets the time */
     bool asks = read_is_asking(r) || transfer_asks(r);
     for (u32 slot = 0; slot < r->membership.count; slot++) {
         struct progress *p = &l->peers[slot];
