@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/search.h"
 
 #define SLOW_FOR (60 * NANOS_SEC) /* a clock that falls behind twice within this time; for as long after */
 #define LATE_FOR (60 * NANOS_SEC) /* a late PING gives its sender a grace period for so long */
@@ -47,6 +48,7 @@ struct live {
     nanos promised; /* on disk */
     nanos asked_most;
     nanos ticked_at, spared_until; /* after an absence of our own */
+    nanos deadline;                /* as of the latest step */
     struct live_stats stats;
 };
 
@@ -61,6 +63,7 @@ struct live *live_new(const struct live_options *o)
     struct live *l = mem_zalloc(sizeof *l);
     l->options = *o;
     l->promised = o->promised;
+    l->deadline = NANOS_NEVER;
     return l;
 }
 
@@ -75,8 +78,9 @@ void live_free(struct live *l)
 
 static u32 place_of(const struct live *l, node_id peer)
 {
-    u32 at = 0;
-    while (at < l->count && l->pairs[at].peer < peer) at++;
+    u32 at;
+
+    LOWER_BOUND(at, l->count, l->pairs[at].peer < peer);
     return at;
 }
 
@@ -340,8 +344,27 @@ static void on_tick(struct live *l, nanos now, struct live_actions *out)
     }
 }
 
+static nanos deadline_of(const struct live *l, const struct pair *p)
+{
+    nanos at = withdrawal_time(l, p);
+
+    if (p->shared && p->boot) at = u64_min(at, p->ping_due);
+    return p->received.counts ? u64_min(at, p->received.until) : at;
+}
+
+static nanos earliest_deadline(const struct live *l)
+{
+    nanos at = NANOS_NEVER;
+
+    for (u32 i = 0; i < l->count; i++) at = u64_min(at, deadline_of(l, &l->pairs[i]));
+    return at;
+}
+
 void live_step(struct live *l, const struct live_event *ev, struct live_actions *out)
 {
+    const struct pair *sender = ev->kind == LIVE_RECEIVED ? find(l, ev->message->from) : NULL;
+    bool was_earliest = sender && deadline_of(l, sender) == l->deadline;
+
     out->send_count = out->change_count = 0;
     out->record = out->stood_still = 0;
     switch (ev->kind) {
@@ -351,20 +374,14 @@ void live_step(struct live *l, const struct live_event *ev, struct live_actions 
     case LIVE_RECEIVED: on_message(l, ev->message, ev->now, out); break;
     case LIVE_RECORDED: l->promised = ev->promised; break;
     }
+    /* A message changes only the pair of its sender, unless it shows that this node's clock stood still. */
+    if (sender && !was_earliest && !out->stood_still)
+        l->deadline = u64_min(l->deadline, deadline_of(l, sender));
+    else
+        l->deadline = earliest_deadline(l);
 }
 
-nanos live_deadline(const struct live *l)
-{
-    nanos at = NANOS_NEVER;
-
-    for (u32 i = 0; i < l->count; i++) {
-        const struct pair *p = &l->pairs[i];
-        if (p->shared && p->boot) at = u64_min(at, p->ping_due);
-        at = u64_min(at, withdrawal_time(l, p));
-        if (p->received.counts) at = u64_min(at, p->received.until);
-    }
-    return at;
-}
+nanos live_deadline(const struct live *l) { return l->deadline; }
 
 void live_check(const struct live *l)
 {
@@ -380,6 +397,7 @@ void live_check(const struct live *l)
         shared += p->shared;
     }
     assert(shared == l->shared);
+    assert(l->deadline == earliest_deadline(l));
 }
 
 /* ---- questions ---- */
