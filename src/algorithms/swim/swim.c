@@ -16,6 +16,7 @@ void swim_init(struct swim *s, const struct swim_options *o)
     u64 first = ((u64)o->boot << 30) + 1;
     s->self = (struct swim_news){
         .node = o->self, .state = SWIM_ALIVE, .incarnation = first, .facts = {.version = first}};
+    s->due_at = swim_deadline(s);
 }
 
 /* A node that stood still heard nobody. It reads what has come meanwhile before it judges by time. */

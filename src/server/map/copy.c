@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "replica/part/status.h"
 #include "server/map/map.h"
+#include "server/peers/status.h"
 #include "wire/peer/map.h"
 
 #define PULL_TIMEOUT NANOS_SEC
@@ -160,21 +161,13 @@ void map_serve(struct map *m, node_id to, str body)
     peers_end(m->peers);
 }
 
-static const struct peer_view *who_is_ahead(const struct peer_view *peers, u32 count, u32 epoch)
-{
-    for (u32 i = 0; i < count; i++)
-        if (peers[i].alive && (i32)(peers[i].map_epoch - epoch) > 0) return &peers[i];
-    return NULL;
-}
-
 void map_turn(struct map *m)
 {
-    struct peer_view peers[NODE_MEMBERS_MAX];
     u32 epoch = (u32)map_epoch(m);
 
     if (m->busy && m->self->now < m->asked_at + PULL_TIMEOUT) return;
     m->busy = false;
-    const struct peer_view *ahead = who_is_ahead(peers, peers_view(m->peers, peers, NODE_MEMBERS_MAX), epoch);
+    node_id ahead = peers_ahead_of(m->peers, epoch);
     if (!ahead) {
         m->behind_since = 0;
         return;
@@ -185,7 +178,7 @@ void map_turn(struct map *m)
     bool has_log = own && core_cluster(own) && !part_is_removed(map_core_partition(m)->part);
     if (has_log && m->self->now < m->behind_since + OWN_LOG_TIME) return;
     if (epoch_of(m->copy) == 0 && !m->next) begin_pages(m);
-    pull(m, ahead->id);
+    pull(m, ahead);
 }
 
 nanos map_deadline(const struct map *m)

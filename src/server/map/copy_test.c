@@ -1,5 +1,6 @@
 /* How a node that holds no replica of the core comes to a newer map. */
 #include "server/map/testing/lone_map.h"
+#include "server/peers/status.h"
 #include "wire/peer/map.h"
 
 #define ANSWER_BYTES 64 /* one object in each answer */
@@ -21,7 +22,7 @@ struct buf *peers_begin(struct peers *p, node_id to, const struct frame *f, bool
     return &node.sent;
 }
 void peers_end(struct peers *p) { (void)p; }
-u32 peers_view(const struct peers *p, struct peer_view *out, u32 max) { return (void)p, (void)out, (void)max, 0; }
+node_id peers_ahead_of(struct peers *p, u32 epoch) { return (void)p, (void)epoch, 0; }
 struct partition *parts_find(struct parts *ps, u64 part) { return (void)ps, (void)part, NULL; }
 node_id partition_leader(const struct partition *h) { return (void)h, 0; }
 

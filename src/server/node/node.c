@@ -9,6 +9,7 @@
 #include "server/node/reaper.h"
 #include "server/node/series.h"
 #include "server/node/windows.h"
+#include "server/peers/status.h"
 #include "server/self/guard.h"
 #include "wire/peer/map.h"
 #include "wire/remedy/remedy.h"
@@ -16,7 +17,6 @@
 #include <stdio.h>
 
 #define EVENTS_PER_TURN 4096
-#define STATUS_EVERY    (200 * NANOS_MS)
 #define NEWS_EVERY      (20 * NANOS_MS) /* of the map: others follow it, or wait until all do */
 #define LOAD_EVERY      (1 * NANOS_SEC)
 #define STOP_WAIT       (3 * NANOS_SEC)
@@ -183,7 +183,6 @@ static void tell_status(struct node *n)
     if (epoch != n->told_epoch || connects != n->told_connects)
         n->next_status_at = u64_min(n->next_status_at, n->told_at + NEWS_EVERY);
     if (n->self.now < n->next_status_at) return;
-    n->next_status_at = n->self.now + STATUS_EVERY;
     node_keep_lives(n);
     peers_agree(n->peers, node_on_level(n) >= 2);
     keep_guard(n);
@@ -200,6 +199,7 @@ static void tell_status(struct node *n)
         s.applied = part_applied(p);
     }
     peers_send_status(n->peers, &s, epoch);
+    n->next_status_at = peers_status_due(n->peers);
     degraded_scan_turn(n);
     gossip_say(n->gossip, load_now(n), epoch);
     disk_monitor_step(n);

@@ -246,14 +246,10 @@ void gossip_free(struct gossip *g)
 
 void gossip_turn(struct gossip *g)
 {
-    if (g->is_on && g->self->now >= swim_deadline(&g->swim))
-        step(g, (struct swim_event){.kind = SWIM_TICK});
+    if (g->self->now >= gossip_deadline(g)) step(g, (struct swim_event){.kind = SWIM_TICK});
 }
 
-nanos gossip_deadline(const struct gossip *g)
-{
-    return g->is_on ? swim_deadline(&g->swim) : NANOS_NEVER;
-}
+nanos gossip_deadline(const struct gossip *g) { return g->is_on ? g->swim.due_at : NANOS_NEVER; }
 
 void gossip_leave(struct gossip *g)
 {

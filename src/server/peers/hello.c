@@ -136,6 +136,7 @@ struct past hello_take(struct peers *p, struct peer *q, const struct frame *f,
     bool same_disk = mem_equal(q->hello.incarnation, h->incarnation, 16);
     bool same_life = q->boot == boot && q->life == life && same_disk;
 
+    scan_soon(p); /* the control channel may be wanted now */
     /* Whatever the earlier life promised to answer is gone. */
     if (!same_life) q->reply_path = NULL;
     if (!same_life) q->map_epoch = 0; /* a restart may bring an older map */

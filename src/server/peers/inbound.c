@@ -348,22 +348,6 @@ void peers_answer_join(struct peers *p, u64 ticket, const struct join_reply *r)
 
 /* ---- a member's frames ---- */
 
-static bool take_status(struct peers *p, struct peer *q, u8 channel, const struct frame *f,
-                        str body)
-{
-    struct past said = {.map_epoch = f->map_epoch, .mileage = f->part};
-    struct status s;
-
-    if (status_decode(body, &s)) return false;
-    if (channel == 0) phi_beat(&q->phi, env_mono(p->env));
-    s.marks = f->req;
-    q->map_epoch = f->map_epoch;
-    q->status = s;
-    q->blank_said = s.blank;
-    lives_heard(&p->lives, q->id, &said);
-    return true;
-}
-
 static bool take_frame(struct peers *p, struct inbound *in, const struct frame *f, str body)
 {
     struct peer *q = in->peer;
@@ -377,7 +361,7 @@ static bool take_frame(struct peers *p, struct inbound *in, const struct frame *
     q->heard_at = p->self->now;
     if (in->channel == 0) q->reply_path = in;
     events_hear(&p->self->events, f->clock);
-    if (f->type == FRAME_STATUS) return take_status(p, q, in->channel, f, body);
+    if (f->type == FRAME_STATUS) return status_on_frame(p, q, in->channel, f, body);
     if (f->type == FRAME_PROOF) return take_proof(p, in, body);
     if (f->type == FRAME_SECRET_HAVE) return spread_on_have(p, q, f), true;
     if (f->type == FRAME_SECRET_GIVE) return spread_on_gift(p, q, body), true;
@@ -408,6 +392,7 @@ static void parse(struct peers *p, struct inbound *in)
         size_t bytes;
         if (has_had_its_turn(p, frames, began)) {
             in->ready = true;
+            scan_soon(p);
             return;
         }
         str input = buf_str(&in->stream.in);
@@ -449,10 +434,11 @@ void inbound_on_event(struct peers *p, struct inbound *in, const struct env_even
     }
 }
 
-static nanos silent_until(const struct inbound *in)
+static nanos silent_until(const struct peers *p, const struct inbound *in)
 {
     if (in->ticket) return in->heard_at + JOIN_TIMEOUT;
-    return in->heard_at + (in->peer ? SILENCE_MAX : HELLO_TIMEOUT);
+    if (!in->peer) return in->heard_at + HELLO_TIMEOUT;
+    return in->heard_at + SILENCE_MAX + (in->channel ? status_slack(p, in->peer) : 0);
 }
 
 void inbound_turn(struct peers *p)
@@ -461,7 +447,7 @@ void inbound_turn(struct peers *p)
     {
         struct inbound *in = CONTAINER_OF(l, struct inbound, link);
         if (in->ready && !in->closing) parse(p, in);
-        if (p->self->now >= silent_until(in)) close_inbound(p, in, false);
+        if (p->self->now >= silent_until(p, in)) close_inbound(p, in, false);
     }
 }
 
@@ -472,8 +458,9 @@ nanos inbound_deadline(const struct peers *p)
     LIST_EACH(l, &p->inbound)
     {
         const struct inbound *in = CONTAINER_OF(l, struct inbound, link);
+        if (in->closing) continue;
         if (in->ready) return 0;
-        at = u64_min(at, silent_until(in));
+        at = u64_min(at, silent_until(p, in));
     }
     return at;
 }

@@ -20,13 +20,13 @@
 #define RETRY_MAX           (400 * NANOS_MS)
 #define RETRY_REMOVED       (2 * NANOS_SEC)
 #define SUPPORT_SILENCE_MAX (600 * NANOS_MS) /* a STATUS comes every 200 ms */
-#define OVERTAKE_BYTES      (64 * KIB) /* before a small frame: it takes the other channel */
 
 void link_init(struct link *l, struct peer *q, u8 channel)
 {
     l->peer = q;
     l->channel = channel;
     l->backoff = RETRY_MIN;
+    list_init(&l->unflushed);
     l->stream.owner = l;
     l->stream.kind = NODE_PEER_DIALLED;
     l->stream.keeps_buffers = true;
@@ -267,7 +267,7 @@ static nanos state_until(const struct peers *p, const struct link *l)
     case LINK_DIALLING:
     case LINK_HELLO: return l->since + HELLO_TIMEOUT;
     /* Silence: half open, perhaps. To begin again is faster than to wait for TCP. */
-    case LINK_UP: return l->heard_at + SILENCE_MAX;
+    case LINK_UP: return l->heard_at + SILENCE_MAX + status_slack(p, l->peer);
     case LINK_CLOSING: break;
     }
     return NANOS_NEVER;
@@ -304,13 +304,18 @@ static bool reaches_peer(const struct link *l)
            hello->deadline_ms == l->peer->life;
 }
 
+static bool is_whole(const struct peers *p, const struct link *l, nanos now)
+{
+    return now <= l->heard_at + SUPPORT_SILENCE_MAX + status_slack(p, l->peer);
+}
+
 /* NULL: control frames take the other two channels. A vote is of no use without channel 0. */
 static struct link *control_link(const struct peers *p, struct peer *q)
 {
     struct link *l = &q->links[CHANNEL_CONTROL];
-    bool is_whole = reaches_peer(l) && p->self->now <= l->heard_at + SUPPORT_SILENCE_MAX;
+    bool works = reaches_peer(l) && is_whole(p, l, p->self->now);
 
-    return is_whole && q->links[0].state == LINK_UP && !MUTANT(votes_behind_appends) ? l : NULL;
+    return works && q->links[0].state == LINK_UP && !MUTANT(votes_behind_appends) ? l : NULL;
 }
 
 static struct link *link_for(const struct peers *p, node_id to, const struct frame *f)
@@ -328,8 +333,8 @@ static struct link *link_for(const struct peers *p, node_id to, const struct fra
     /* Support of nodes must not wait for what their groups say, here or where it is read; nor
      * outlive the way that these take. */
     if (f->type == FRAME_PING || f->type == FRAME_PONG) {
-        bool is_whole = env_mono(p->env) <= protocol->heard_at + SUPPORT_SILENCE_MAX;
-        if (protocol->state != LINK_UP || !is_whole) return NULL;
+        status_note_support(q, p->self->now);
+        if (!is_whole(p, protocol, env_mono(p->env)) || protocol->state != LINK_UP) return NULL;
         if ((control = control_link(p, q))) return control;
         if (bulk->state == LINK_UP && bulk->stream.out.len <= OVERTAKE_BYTES) return bulk;
     }
@@ -337,6 +342,11 @@ static struct link *link_for(const struct peers *p, node_id to, const struct fra
         return control;
     bool overtakes = f->may_overtake && waiting > OVERTAKE_BYTES && bulk->stream.out.len < waiting;
     return overtakes && bulk->state == LINK_UP ? bulk : protocol;
+}
+
+void link_note_output(struct peers *p, struct link *l)
+{
+    if (list_is_empty(&l->unflushed)) list_push(&p->unflushed, &l->unflushed);
 }
 
 struct buf *peers_begin(struct peers *p, node_id to, const struct frame *f, bool may_drop)
@@ -361,7 +371,7 @@ struct buf *peers_begin(struct peers *p, node_id to, const struct frame *f, bool
     assert(!p->building);
     p->building = l;
     p->frame_at = frame_begin(&l->stream.out, &full);
-    l->dirty = true;
+    link_note_output(p, l);
     return &l->stream.out;
 }
 
@@ -379,10 +389,9 @@ void peers_end(struct peers *p)
 
 void peers_flush(struct peers *p)
 {
-    for (u32 i = 0; i < links_count(p); i++) {
-        struct link *l = links_at(p, i);
-        if (!l->dirty) continue;
-        l->dirty = false;
+    for (struct list *first; (first = list_first(&p->unflushed));) {
+        struct link *l = CONTAINER_OF(first, struct link, unflushed);
+        list_remove(first);
         if (l->state == LINK_UP) env_flush(p->env, &l->stream);
     }
 }

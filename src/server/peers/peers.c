@@ -25,11 +25,17 @@ static void add_peer(struct peers *p, const struct node_member *m)
     for (u8 ch = 0; ch < CHANNELS; ch++) link_init(&q->links[ch], q, ch);
     p->peer = mem_grow(p->peer, p->count, &p->cap, sizeof *p->peer);
     p->peer[p->count++] = q;
+    p->by_id[q->id % ARRAY_LEN(p->by_id)] = q;
+    scan_soon(p);
 }
 
-static void free_peer(struct peer *q)
+static void free_peer(struct peers *p, struct peer *q)
 {
+    struct peer **cached = &p->by_id[q->id % ARRAY_LEN(p->by_id)];
+
+    if (*cached == q) *cached = NULL;
     for (u32 ch = 0; ch < CHANNELS; ch++) {
+        list_remove(&q->links[ch].unflushed);
         buf_done(&q->links[ch].stream.in);
         buf_done(&q->links[ch].stream.out);
     }
@@ -53,7 +59,7 @@ static void free_gone(struct peers *p)
             continue;
         p->removed_heard_at = u64_max(p->removed_heard_at, q->heard_at);
         p->peer[i--] = p->peer[--p->count];
-        free_peer(q);
+        free_peer(p, q);
     }
 }
 
@@ -73,6 +79,7 @@ void peers_set(struct peers *p, const struct node_member *members, u32 count)
         if (q->gone) continue;
         if (!m) {
             q->gone = true;
+            scan_soon(p);
             close_links(p, q);
             inbound_retire(p, q);
         } else if (!address_equal(m, &q->member)) {
@@ -107,6 +114,7 @@ struct peers *peers_new(struct self *self, const struct peer_handlers *h)
     p->started_at = self->now;
     p->frame_bytes_max = self->config.value_bytes_max * 4 + PREPARED_BYTES;
     list_init(&p->inbound);
+    list_init(&p->unflushed);
     return p;
 }
 
@@ -135,7 +143,7 @@ void peers_free(struct peers *p)
 {
     if (!p) return;
     if (p->listening) p->env->ops->unlisten(p->env, &p->listener);
-    for (u32 i = 0; i < p->count; i++) free_peer(p->peer[i]);
+    for (u32 i = 0; i < p->count; i++) free_peer(p, p->peer[i]);
     buf_done(&p->degraded.rows);
     mem_free(p->peer);
     LIST_EACH_SAFE(l, &p->inbound) inbound_free(p, CONTAINER_OF(l, struct inbound, link));
@@ -144,6 +152,7 @@ void peers_free(struct peers *p)
 
 void peers_on_event(struct peers *p, const struct env_event *ev)
 {
+    if (ev->kind != ENV_RECEIVED && ev->kind != ENV_DRAINED) scan_soon(p);
     if (ev->kind == ENV_ACCEPTED)
         inbound_accept(p, ev->pending);
     else if (ev->stream->kind == NODE_PEER_DIALLED)
@@ -152,58 +161,28 @@ void peers_on_event(struct peers *p, const struct env_event *ev)
         inbound_on_event(p, ev->stream->owner, ev);
 }
 
-void peers_turn(struct peers *p)
+static void scan_connections(struct peers *p)
 {
+    p->scans++;
+    p->scan_at = NANOS_NEVER;
     free_gone(p);
     links_turn(p);
     inbound_turn(p);
+    p->scan_at = u64_min(p->scan_at, u64_min(links_deadline(p), inbound_deadline(p)));
+}
+
+void peers_turn(struct peers *p)
+{
+    if (p->self->now >= p->scan_at) scan_connections(p);
     spread_turn(p);
     discovery_turn(p);
 }
 
-nanos peers_deadline(const struct peers *p)
-{
-    return u64_min(u64_min(links_deadline(p), inbound_deadline(p)), spread_deadline(p));
-}
+nanos peers_deadline(const struct peers *p) { return u64_min(p->scan_at, spread_deadline(p)); }
 
-/* ---- what the members tell each other of themselves ---- */
+u64 peers_scans(const struct peers *p) { return p->scans; }
 
-static void put_status(struct buf *out, struct frame f, const struct peer *to,
-                       const struct status *s)
-{
-    f.dst_node = to->id;
-    f.dst_boot = to->boot;
-    size_t place = frame_begin(out, &f);
-    status_encode(s, out);
-    frame_end(out, place);
-}
-
-/* Over every connection and in both directions: each end of each can then tell by itself that it is
- * whole. */
-void peers_send_status(struct peers *p, const struct status *s, u64 map_epoch)
-{
-    struct frame f = {.type = FRAME_STATUS,
-                      .src_node = p->self->config.self,
-                      .src_boot = p->self->identity.boot,
-                      .part = s->mileage,
-                      .req = s->marks,
-                      .map_epoch = (u32)map_epoch,
-                      .clock = p->self->events.clock};
-
-    for (u32 i = 0; i < links_count(p); i++) {
-        struct link *l = links_at(p, i);
-        if (l->state != LINK_UP || l->stream.out.len > QUEUE_DROPPABLE_MAX) continue;
-        put_status(&l->stream.out, f, l->peer, s);
-        l->dirty = true;
-    }
-    LIST_EACH(n, &p->inbound)
-    {
-        struct inbound *in = CONTAINER_OF(n, struct inbound, link);
-        if (!in->peer || in->closing || in->stream.out.len > 64 * KIB) continue;
-        put_status(&in->stream.out, f, in->peer, s);
-        env_flush(p->env, &in->stream);
-    }
-}
+/* ---- what is known of the peers ---- */
 
 struct lives *peers_lives(struct peers *p) { return &p->lives; }
 
@@ -304,7 +283,7 @@ u32 peers_view(const struct peers *p, struct peer_view *out, u32 max)
         if (q->gone) continue;
         out[n++] = (struct peer_view){
             .id = q->id,
-            .alive = q->heard_at && now < q->heard_at + SILENCE_MAX,
+            .alive = peer_is_alive(q, now),
             .silent = now - u64_max(q->heard_at, p->started_at),
             .boot = q->boot,
             .map_epoch = q->map_epoch,

@@ -15,9 +15,10 @@
 #define CHANNELS            3 /* the protocol's, one for bulk, and one for control */
 #define CHANNEL_CONTROL     2 /* between programs of level 4 */
 #define HELLO_TIMEOUT       (1 * NANOS_SEC)
-#define SILENCE_MAX         (2 * NANOS_SEC) /* a STATUS comes every 200 ms */
+#define SILENCE_MAX         (2 * NANOS_SEC) /* plus status_slack */
 #define QUEUE_MAX           (256 * MIB)
 #define QUEUE_DROPPABLE_MAX (32 * MIB)
+#define OVERTAKE_BYTES      (64 * KIB) /* before a small frame: it takes another channel */
 
 enum link_state { LINK_DOWN, LINK_DIALLING, LINK_HELLO, LINK_UP, LINK_CLOSING };
 
@@ -37,7 +38,7 @@ struct link { /* a connection that this node dialled: links.c */
     nanos since, heard_at, retry_at, backoff;
     struct hello_said said;
     struct greeting greeting;
-    bool dirty; /* has frames that peers_flush sends */
+    struct list unflushed; /* in peers.unflushed, or empty */
 };
 
 struct inbound { /* a connection that this node accepted: inbound.c */
@@ -79,13 +80,14 @@ struct peer { /* another member */
     u8 other_cluster[16];
     bool refuses; /* it closed a link at our HELLO: links.c */
 
-    /* What it says of itself, several times a second: inbound.c. */
+    /* What it says of itself, several times a second: status.c. */
     const struct inbound *reply_path; /* its protocol connection, once that has carried a frame */
     nanos heard_at;
     bool blank_said;
     u32 map_epoch; /* the low half */
     struct status status;
     struct degraded_list degraded;
+    nanos support_since, support_until; /* this node sends it PINGs or PONGs, or tries to */
 
     struct phi phi; /* of that, on the protocol's connection */
 
@@ -120,8 +122,18 @@ struct peers {
     nanos next_tell; /* of strangers, in the log */
     struct peer **peer;
     u32 count, cap;
+    struct peer
+        *by_id[2 * NODE_MEMBERS_MAX]; /* a cache for peer_find, indexed by id modulo its size */
     struct list inbound;
-    u32 strangers; /* of them, not believed yet */
+    struct list unflushed; /* the links with frames that peers_flush sends */
+    /* No connection needs peers_turn before then. Input only postpones a connection's timeout, and
+     * a timeout may keep its status_slack until then. Every other change calls scan_soon. */
+    nanos scan_at;
+    u64 scans;
+    nanos status_due, keepalive_due;
+    u32 map_epoch_bound;   /* no peer has a newer map */
+    bool has_refused_gift; /* some peer may have is_gift_refused */
+    u32 strangers;         /* of them, not believed yet */
     u64 next_ticket;
     node_id admitted; /* the latest node that joined without a proof; 0: none */
     struct degraded_list degraded;
@@ -138,10 +150,20 @@ struct peers {
 
 static inline struct peer *peer_find(const struct peers *p, node_id id) /* NULL: no member */
 {
+    struct peer *cached = p->by_id[id % ARRAY_LEN(p->by_id)];
+
+    if (LIKELY(cached && cached->id == id && !cached->gone)) return cached;
     for (u32 i = 0; i < p->count; i++)
         if (p->peer[i]->id == id && !p->peer[i]->gone) return p->peer[i];
     return NULL;
 }
+
+static inline bool peer_is_alive(const struct peer *q, nanos now)
+{
+    return q->heard_at && now < q->heard_at + SILENCE_MAX;
+}
+
+static inline void scan_soon(struct peers *p) { p->scan_at = 0; }
 
 bool level_is_common(const struct peers *p, const struct peer *q); /* of both programs, level 2 */
 
@@ -177,18 +199,27 @@ void spread_on_gift(struct peers *p, struct peer *q, str body);
 struct secrets spread_secrets_after(const struct secrets *own, const struct secret *given);
 void spread_on_way(struct peers *p, struct peer *q); /* a link to it is up */
 
-/* discovery.c and degraded.c. False: the frame is malformed. */
+/* status.c */
+
+void status_note_support(struct peer *q, nanos now); /* a PING or PONG is due */
+/* How much longer than usual a connection with this peer may be silent, because it carries only
+ * keepalives. That excludes the peer's own protocol connection. */
+nanos status_slack(const struct peers *p, const struct peer *q);
+
+/* discovery.c, degraded.c and status.c. False: the frame is malformed. */
 
 struct node_member discovery_next_address(const struct peers *p, struct link *l);
 void discovery_note(struct peers *p, node_id node, const struct node_member *address);
 void discovery_turn(struct peers *p);
 bool discovery_on_frame(struct peers *p, node_id from, const struct frame *f, str body);
 bool degraded_on_frame(struct peers *p, struct peer *from, str body);
+bool status_on_frame(struct peers *p, struct peer *q, u8 channel, const struct frame *f, str body);
 
 /* links.c */
 
 void link_init(struct link *l, struct peer *q, u8 channel);
 void link_close(struct peers *p, struct link *l);
+void link_note_output(struct peers *p, struct link *l); /* for peers_flush */
 /* Closes the links that lead to another disk than that of the peer's latest HELLO. If a second
  * process has used the peer's id and is gone, only a new HELLO makes the real node known again. */
 void links_close_outdated(struct peers *p, struct peer *q);

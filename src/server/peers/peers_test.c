@@ -4,6 +4,7 @@
 #include "server/peers/degraded.h"
 #include "server/peers/peers_internal.h"
 #include "server/peers/proof.h"
+#include "server/peers/status.h"
 #include "wire/peer/join.h"
 
 #define BOOT       5 /* node 1's */
@@ -503,6 +504,65 @@ TEST(peers, a_node_of_level_3_gets_no_control_connection)
     close_node_1();
 }
 
+/* In two seconds of periodic calls, each followed by one that announces a change. */
+static u32 statuses_on_bulk_channel(u32 level, bool gives_support)
+{
+    u32 counts[2] = {};
+    struct frame f;
+    str body, bytes;
+
+    open_node_1();
+    peers_turn(fixture.peers);
+    for (u8 channel = 0; channel < 2; channel++)
+        answer_dialler(fixture.dialled[channel], (struct greeting_of){.cluster = 7, .from = 2, .to = 1, .channel = channel, .level = level});
+    if (gives_support) CHECK(has_room(FRAME_PING, true));
+    for (nanos end = fixture.self.now + 2 * NANOS_SEC; fixture.self.now < end;) {
+        peers_send_status(fixture.peers, &(struct status){}, 1);
+        fixture.self.now += 20 * NANOS_MS;
+        peers_send_status(fixture.peers, &(struct status){}, 2);
+        fixture.self.now = peers_status_due(fixture.peers);
+    }
+    for (u8 channel = 0; channel < 2; channel++)
+        while (next_frame(fixture.dialled[channel], &f, &body, &bytes)) counts[channel] += f.type == FRAME_STATUS;
+    CHECK_EQ(counts[0], 20);
+    close_node_1();
+    return counts[1];
+}
+
+TEST(status, is_a_rare_keepalive_unless_the_peer_is_supported_or_old)
+{
+    CHECK_EQ(statuses_on_bulk_channel(4, false), 2);
+    CHECK_EQ(statuses_on_bulk_channel(4, true), 10);
+    CHECK_EQ(statuses_on_bulk_channel(3, false), 10);
+}
+
+TEST(status, support_begins_between_keepalives_and_then_needs_frequent_frames)
+{
+    open_node_1();
+    reach_node_2();
+    fixture.self.now += 990 * NANOS_MS;
+    CHECK(has_room(FRAME_PING, true));
+    fixture.self.now += 300 * NANOS_MS;
+    put(fixture.dialled[0], FRAME_STATUS, STR(""));
+    fixture.self.now += 710 * NANOS_MS;
+    CHECK(!has_room(FRAME_PING, true));
+    close_node_1();
+}
+
+TEST(status, a_link_without_keepalives_is_closed)
+{
+    open_node_1();
+    reach_node_2();
+    fixture.self.now += 2700 * NANOS_MS;
+    peers_turn(fixture.peers);
+    CHECK(can_send_to_node_2());
+    fixture.self.now = peers_deadline(fixture.peers);
+    CHECK_EQ(fixture.self.now, NANOS_SEC + 2800 * NANOS_MS);
+    peers_turn(fixture.peers);
+    CHECK(!can_send_to_node_2());
+    close_node_1();
+}
+
 /* A row goes whole: the marker of a partition has all that transactions have prepared there, and names their keys again. */
 TEST(peers, the_longest_row_of_a_snapshot_fits_a_frame_however_small_values_are)
 {
@@ -917,6 +977,9 @@ TEST_MAIN(RUN(discovery, tries_a_seed_or_a_reported_address_in_turn_with_the_rec
           RUN(peers, a_frame_of_another_life_ends_the_connection), RUN(peers, a_snapshot_does_not_go_before_heartbeats),
           RUN(peers, control_has_its_own_connection_while_channel_0_is_up),
           RUN(peers, a_node_of_level_3_gets_no_control_connection),
+          RUN(status, is_a_rare_keepalive_unless_the_peer_is_supported_or_old),
+          RUN(status, support_begins_between_keepalives_and_then_needs_frequent_frames),
+          RUN(status, a_link_without_keepalives_is_closed),
           RUN(peers, the_longest_row_of_a_snapshot_fits_a_frame_however_small_values_are),
           RUN(peers, what_can_be_repeated_finds_no_room_in_a_long_queue), RUN(proof, lets_in_who_knows_the_secret_alone),
           RUN(proof, the_name_of_the_secret_is_no_proof), RUN(proof, cannot_be_repeated_on_another_connection),

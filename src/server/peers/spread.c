@@ -105,9 +105,14 @@ static bool replaces(const struct peers *p, const struct secret_name *given,
 /* A node offers its secret once for each time that it hears of an older one. */
 static void ask_again_for_refused(struct peers *p)
 {
+    p->has_refused_gift = false;
     for (u32 i = 0; i < p->count; i++) {
         struct peer *q = p->peer[i];
-        if (!q->is_gift_refused || !may_renew(p, q->id)) continue;
+        if (!q->is_gift_refused) continue;
+        if (!may_renew(p, q->id)) {
+            p->has_refused_gift = true;
+            continue;
+        }
         q->is_gift_refused = q->told_secret = false;
         p->has_secret_news = true;
     }
@@ -116,7 +121,7 @@ static void ask_again_for_refused(struct peers *p)
 void spread_turn(struct peers *p)
 {
     end_unproven(p);
-    ask_again_for_refused(p);
+    if (p->has_refused_gift) ask_again_for_refused(p);
     if (!p->has_secret_news) return;
     struct secret_name mine = newest(p);
     p->has_secret_news = false;
@@ -180,6 +185,7 @@ void spread_on_gift(struct peers *p, struct peer *q, str body)
     struct secrets s;
 
     q->is_gift_refused = !may_renew(p, q->id);
+    p->has_refused_gift |= q->is_gift_refused;
     if (q->is_gift_refused) return; /* others give it, too */
     if (!secret_unseal(&p->seal, body, &s))
         return; /* sealed for an earlier life: it is asked for again */

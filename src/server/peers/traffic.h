@@ -11,3 +11,4 @@ struct peer_traffic {
 };
 
 struct peer_traffic *peers_traffic(struct peers *p, node_id to); /* NULL: no other member */
+u64 peers_scans(const struct peers *p); /* how often peers_turn has visited all connections */

@@ -148,9 +148,9 @@ static void tell_all(struct redis_door *d)
 {
     struct others *o = &d->others;
     node_id ids[NODE_MEMBERS_MAX];
-    u32 count = connected(d, ids), told = 0;
+    u32 count = o->version ? connected(d, ids) : 0; /* 0: nobody has ever listened here */
+    u32 told = 0;
 
-    if (!o->version) return; /* nobody has ever listened here */
     for (u32 i = 0; i < count; i++) {
         struct other *x = other_of(o, ids[i]);
         told += x->told == o->version || tell(d, x);

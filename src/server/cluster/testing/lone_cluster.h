@@ -8,6 +8,7 @@
 #include "server/cluster/cluster_internal.h"
 #include "server/gateway/gateway.h"
 #include "server/map/testing/lone_map.h"
+#include "server/peers/status.h"
 #include "server/self/founder.h"
 
 #define LONE_NOTES 16
@@ -162,6 +163,7 @@ struct buf *peers_begin(struct peers *p, node_id to, const struct frame *f, bool
     return &lone.sent;
 }
 void peers_end(struct peers *p) { (void)p; }
+node_id peers_ahead_of(struct peers *p, u32 epoch) { return (void)p, (void)epoch, 0; }
 u32 peers_view(const struct peers *p, struct peer_view *out, u32 max)
 {
     (void)p;
