@@ -13,3 +13,5 @@ nanos part_control(struct part *p);
 void part_set_owner(struct part *p, struct owner *o);
 /* The latest turn asked for another one only to build indexes. */
 bool part_has_only_background(const struct part *p);
+/* False: the loss of this node's connection changes nothing in the replica. */
+bool part_involves(const struct part *p, node_id node);

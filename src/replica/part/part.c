@@ -213,6 +213,16 @@ err part_take_frame(struct part *p, node_id from, const struct frame *f, str bod
     }
 }
 
+bool part_involves(const struct part *p, node_id node)
+{
+    /* Clients of any node may wait or track keys here, and a suspended turn queues any node's frames. */
+    if (p->preempt.defers || p->waits || p->track) return true;
+    const struct raft_config *c = raft_config(p->raft);
+    for (u32 i = 0; i < c->count; i++)
+        if (c->members[i].node == node) return true;
+    return false;
+}
+
 void part_on_peer_lost(struct part *p, node_id peer, bool restarted)
 {
     (p->preempt.defers ? preempt_defer_loss : part_take_loss)(p, peer, restarted);

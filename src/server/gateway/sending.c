@@ -230,6 +230,10 @@ void gateway_take_back_near(struct gateway *g, node_id peer, nanos sent_before)
 
 void gateway_on_peer_lost(struct gateway *g, node_id peer)
 {
+    /* A node has a gateway for each partition of the cluster. An idle one chooses its target again
+     * with its next request. */
+    if (g->engine || !gateway_is_idle(g) || gateway_deadline(g) != NANOS_NEVER)
+        parts_touch(g->parts, g->partition);
     if (g->engine) {
         g->engine->ops->on_peer_lost(g->engine, peer);
         return;

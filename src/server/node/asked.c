@@ -1,5 +1,6 @@
 /* What its partitions and other nodes ask of the node. */
 #include "model/kv/redis/outcome.h"
+#include "replica/part/control.h"
 #include "server/cluster/fence.h"
 #include "server/cluster/saved_map.h"
 #include "server/node/node_state.h"
@@ -436,9 +437,11 @@ void node_on_lost(void *context, node_id peer, bool restarted)
     struct node *n = context;
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = parts_at(n->host.parts, i);
-        if (h->part) part_on_peer_lost(h->part, peer, restarted);
+        if (h->part && part_involves(h->part, peer)) {
+            part_on_peer_lost(h->part, peer, restarted);
+            parts_touch(n->host.parts, h);
+        }
         if (h->gateway) gateway_on_peer_lost(h->gateway, peer);
-        parts_touch(n->host.parts, h);
     }
     if (n->cluster) cluster_on_lost(n->cluster, peer);
     objects_on_peer_lost(n->objects, peer);
