@@ -17,28 +17,34 @@ bool placement_stands_in(const struct cluster *c, const struct core_part *p)
     return is_one;
 }
 
+/* True: this node has to stand in, and the new replica is in the catalog. */
+static bool note_standin(struct cluster *c, const struct core_part *p)
+{
+    const struct partition *h = parts_find(c->parts, p->id);
+
+    if (!h || h->part || h->store || replicas_find(c->replicas, p->id)) return false;
+    if (!placement_stands_in(c, p)) return false;
+    struct core_member m = {.replica = REPLICA_STANDS_IN | (u32)env_random(c->env) >> 2,
+                            .node = c->self->config.self,
+                            .role = CORE_VOTER};
+    mem_copy(m.incarnation.bytes, c->self->identity.incarnation, 16);
+    placement_note_replica(c, p, &m);
+    return true;
+}
+
 /* True: there are new ones in the catalog. */
 bool placement_note_standins(struct cluster *c)
 {
-    const struct core *map = map_newest(c->map);
     u32 count;
     bool any = false;
 
     if (c->now < c->placement.standins_at) return false;
     c->placement.standins_at = c->now + STANDINS_LOOK;
-    const struct core_part *const *parts = core_parts(map, &count);
+    const struct core_keyspace *const *keyspaces = core_keyspaces(map_newest(c->map), &count);
     for (u32 i = 0; i < count; i++) {
-        const struct core_part *p = parts[i];
-        if (core_part_traits(map, p)->has_leader) continue;
-        const struct partition *h = parts_find(c->parts, p->id);
-        if (!h || h->part || h->store || replicas_find(c->replicas, p->id)) continue;
-        if (!placement_stands_in(c, p)) continue;
-        struct core_member m = {.replica = REPLICA_STANDS_IN | (u32)env_random(c->env) >> 2,
-                                .node = c->self->config.self,
-                                .role = CORE_VOTER};
-        mem_copy(m.incarnation.bytes, c->self->identity.incarnation, 16);
-        placement_note_replica(c, p, &m);
-        any = true;
+        const struct core_keyspace *k = keyspaces[i];
+        if (!k->settings[CORE_SLOPPY] || core_engine_traits(k)->has_leader) continue;
+        for (u32 j = 0; j < k->part_count; j++) any |= note_standin(c, k->parts[j]);
     }
     return any;
 }

@@ -113,8 +113,9 @@ void remaking_turn(struct cluster *c)
     /* What a doubtful log promises is not to be relied on, either. */
     if (wal_is_doubtful(c->host->wal)) return;
     bool is_paused = core_cluster(map)->settings[CORE_PAUSED];
-    for (u32 i = 0; i < parts_count(c->parts); i++) {
-        struct partition *h = parts_at(c->parts, i);
+    for (u32 i = 0; i < c->replicas->count; i++) {
+        struct partition *h = parts_find(c->parts, c->replicas->rows[i].part);
+        if (!h) continue;
         if (!is_paused || is_observer(c, map, h)) resync_if_stuck(c, map, h);
         if (!is_paused) look_at(c, map, h);
     }

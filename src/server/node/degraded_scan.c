@@ -35,21 +35,21 @@ void degraded_scan_turn(struct node *n)
 {
     node_id self = n->self.config.self;
     struct buf rows = {0};
-    u32 count;
+    u32 count = n->host.replicas.count;
 
     if (!n->cluster || n->self.now < n->next_degraded_scan) return;
     n->next_degraded_scan = n->self.now + DEGRADED_SEND_EVERY;
     const struct core *map = map_newest(&n->map);
-    const struct core_part *const *parts = core_parts(map, &count);
     for (u32 i = 0; i < count; i++) {
-        struct partition *h = parts_way(n->host.parts, parts[i]->id);
+        const struct core_part *p = core_part(map, n->host.replicas.rows[i].part);
+        struct partition *h = p ? parts_way(n->host.parts, p->id) : NULL;
         if (!h || !partition_replica(h)) continue;
         node_id leader = partition_leader(h);
         if (leader == self) {
             /* Only Kafka's protocol has in-sync replicas. */
-            const struct core_keyspace *k = core_keyspace(map, parts[i]->keyspace);
+            const struct core_keyspace *k = core_keyspace(map, p->keyspace);
             if (core_is_topic(k) || k == core_coordinator(map)) add_lagging(n, h, &rows);
-        } else if (!leader && core_part_leader_node(parts[i]) == self) {
+        } else if (!leader && core_part_leader_node(p) == self) {
             degraded_add(&rows, h->id, DEGRADED_NO_LEADER);
             /* Clients wait for the end of the election, but the scans must not crowd it out. */
             nanos pause = count / PARTS_PER_PAUSE_MS * NANOS_MS;
