@@ -77,11 +77,20 @@ static bool may_be_asked(const struct walltime *w, node_id node)
     return peers_is_connected(w->peers, node) && peers_level(w->peers, node) >= 2;
 }
 
-static void ask_all(struct walltime *w)
+/* A node that has answered promptly since the latest meeting needs no question each ASK_SOON. */
+static bool is_known_since_meeting(const struct walltime *w, node_id node)
+{
+    for (const struct clock_told *t = w->judge.told; t < w->judge.told + w->judge.count; t++)
+        if (t->node == node) return t->heard_at >= w->met_at && 2 * t->error_us <= SLOW / 1000;
+    return false;
+}
+
+static void ask_all(struct walltime *w, bool is_meeting)
 {
     const struct node_config *c = &w->self->config;
 
     for (u32 i = 0; i < c->member_count; i++) {
+        if (is_meeting && is_known_since_meeting(w, c->members[i].id)) continue;
         struct clock_frame question = {.asked_at = env_mono(w->env)};
         if (c->members[i].id != c->self && may_be_asked(w, c->members[i].id))
             send(w, c->members[i].id, FRAME_CLOCK, &question);
@@ -202,10 +211,11 @@ void walltime_turn(struct walltime *w, nanos now)
     i64 moved = (i64)(r.wall_us - r.mono / 1000) - w->judge.own_base_us;
 
     if (now >= w->ask_at) {
-        w->ask_at = now + (now < w->met_at + MEETING ? ASK_SOON : ASK_EVERY);
+        bool is_meeting = now < w->met_at + MEETING;
+        w->ask_at = now + (is_meeting ? ASK_SOON : ASK_EVERY);
         if (!w->is_again) w->tries = TRIES;
         w->is_again = false;
-        ask_all(w);
+        ask_all(w, is_meeting);
     }
     if (w->heard || !w->judge.has_time || now >= w->look_at || moved > STEP_US || moved < -STEP_US) look(w, r);
 }
