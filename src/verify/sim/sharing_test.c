@@ -129,16 +129,11 @@ static void on_created(struct wish *w, const struct wish_answer *a)
 
 static void pass(struct world *w, nanos time) { world_run(w, w->now + time); }
 
-static void move_leaders_to_node_1(struct world *w, const struct core_keyspace *k)
+static bool is_led_by_node_1(struct world *w, const struct core_keyspace *k)
 {
-    for (u32 i = 0; i < k->part_count; i++) {
-        u64 id = k->parts[i]->id;
-        u32 leader = groups_leader(w, id);
-        if (leader <= 1) continue;
-        part_transfer(groups_part(w->hosts[leader - 1], id),
-                      part_options(groups_part(w->hosts[0], id))->replica);
-        host_turn_by(w->hosts[leader - 1], w->now);
-    }
+    for (u32 i = 0; i < k->part_count; i++)
+        if (groups_leader(w, k->parts[i]->id) != 1) return false;
+    return true;
 }
 
 /* A replica's first write would wait for a worker to find the disk empty. */
@@ -160,6 +155,7 @@ static struct world *begin(struct sim_options *o, u32 nodes, struct tenant tenan
     o->nodes = o->founders = nodes;
     struct world *w = run_begin(o, 1);
     for (u32 i = 0; i < nodes; i++) {
+        snprintf(w->hosts[i]->config.rack, sizeof w->hosts[i]->config.rack, "dc%u/r", i + 1);
         w->hosts[i]->config.wal_segment_bytes = 4 * MIB;
         w->hosts[i]->config.value_bytes_max = 64 * KIB;
         w->hosts[i]->config.window_bytes_min = WINDOW_BYTES / BYTE_WINDOW_GROWTH_MAX;
@@ -170,8 +166,9 @@ static struct world *begin(struct sim_options *o, u32 nodes, struct tenant tenan
     for (struct tenant *t = tenants; t < tenants + TENANTS; t++) {
         struct core_command create = {.op = CORE_KS_CREATE,
                                       .name = str_of(t->name),
-                                      .row_count = 3,
+                                      .row_count = 4,
                                       .rows = {{STR("partitions"), str_of(t->partitions)},
+                                               {STR("leaders"), STR("dc1")},
                                                {STR("weight"), str_of(t->weight)},
                                                {STR("replicas"), str_of(nodes > 1 ? "3" : "1")}}};
         t->host = w->hosts[0];
@@ -182,8 +179,9 @@ static struct world *begin(struct sim_options *o, u32 nodes, struct tenant tenan
     pass(w, 4 * NANOS_SEC);
     for (u32 i = 0; i < nodes * TENANTS; i++)
         warm_up(w->hosts[i / TENANTS], keyspace_of(&tenants[i % TENANTS]));
-    for (u32 t = 0; t < TENANTS; t++) move_leaders_to_node_1(w, keyspace_of(&tenants[t]));
-    pass(w, 50 * NANOS_MS);
+    for (u32 t = 0; t < TENANTS; t++)
+        for (; !is_led_by_node_1(w, keyspace_of(&tenants[t])); pass(w, NANOS_SEC))
+            CHECK(w->now < 60 * NANOS_SEC);
     return w;
 }
 
