@@ -1,9 +1,11 @@
 #include "verify/sim/net_internal.h"
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "verify/sim/disk.h"
 #include "verify/sim/observe.h"
+#include "wire/peer/frame.h"
 
 #include <stdio.h>
 
@@ -231,6 +233,19 @@ static void haunt(struct conn *c, str frames)
     if (raised == GHOST_OF_ANOTHER_LIFE) pipe->stale_end = pipe->entered + (pipe->bytes.len - before);
 }
 
+static void count_frames(struct world *w, str frames)
+{
+    enum { AT_TYPE = 4 };
+
+    for (size_t at = 0, len; at + FRAME_HEADER_BYTES <= frames.len; at += len) {
+        u16 type = get_u16(frames.at + at + AT_TYPE);
+        len = get_u32(frames.at + at);
+        if (len < FRAME_HEADER_BYTES || type >= ARRAY_LEN(w->traffic)) return;
+        w->traffic[type].messages++;
+        w->traffic[type].bytes += len;
+    }
+}
+
 static size_t copy_out(struct conn *c, u32 from, size_t bytes, nanos at)
 {
     struct net_character *ch = &c->net->character;
@@ -238,6 +253,7 @@ static size_t copy_out(struct conn *c, u32 from, size_t bytes, nanos at)
     struct buf *out = &c->ends[from].stream->out;
     size_t before = p->bytes.len;
 
+    if (c->peer) count_frames(c->net->world, str_from(buf_bytes(out), bytes));
     if (c->peer && from == 0) observe_frames(c->net->world, c->ends[0].host, at, str_from(buf_bytes(out), bytes));
     if (shuffles(c)) {
         u32 faults = frames_pass(&p->frames, world_chance(c->net->world, CHANCE_FRAMES), ch, at,

@@ -241,9 +241,6 @@ void observe_frames(struct world *w, const struct host *from, nanos at, str fram
         size_t len = get_u32(frames.at + AT_LEN);
         if (len < FRAME_HEADER_BYTES || len > frames.len) return;
         u16 type = get_u16(frames.at + AT_TYPE);
-        assert(type < ARRAY_LEN(w->traffic));
-        w->traffic[type].messages++;
-        w->traffic[type].bytes += len;
         check_return(w, from, type);
         bool watched = !w->cluster && get_u64(frames.at + AT_PART) == PART_DEFAULT; /* the group whose members are looked at */
         if (w->cluster && type == FRAME_RAFT && len >= AT_SENT_AT + 8) groups_raft_frame(w, frames.at, at);
