@@ -101,6 +101,7 @@ bench: setup-tests build $(PACKAGED_TARGET)
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/views.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/proxy.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/neighbours.py $(filter --docs,$(ARGS))
+	@QUORATE_BIN=$(PACKAGED)/quorate bench/nodes.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(BUILD)/quorate bench/run.py $(ARGS)
 	@QUORATE_BIN=$(BUILD)/quorate bench/slow_disk.py $(ARGS)
 	@QUORATE_BIN=$(BUILD)/quorate bench/eventual.py
