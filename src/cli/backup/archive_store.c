@@ -119,7 +119,7 @@ static void extend_ranges(struct archive_index *x, u64 time_us, str payload)
     x->last_us = time_us;
 }
 
-static bool is_end_of_generation(const struct archive_index *x)
+static bool is_end_of_generation(const struct archive_index *x, struct problem *problem)
 {
     char path[BACKUP_PATH_MAX], text[sizeof ARCHIVE_END_OF_GENERATION];
 
@@ -127,6 +127,8 @@ static bool is_end_of_generation(const struct archive_index *x)
     log_path(x, x->last_log + 1, path);
     struct target_file *f = target_open(path);
     size_t len = f ? target_read(f, text, sizeof text) : 0;
+    if (!f || target_has_failed(f))
+        (void)problem_set(problem, "cannot read %s: %s", path, target_problem());
     target_close(f);
     return str_equal(str_from(text, len), STR(ARCHIVE_END_OF_GENERATION));
 }
@@ -138,8 +140,14 @@ static bool read_later_log(struct archive_index *x, struct problem *problem)
     struct archive_block block;
     str payload;
 
-    if (archive_log_open(x, ++x->last_log, &r, &head) &&
-        !mem_equal(head.previous_salt, x->last_salt, sizeof x->last_salt))
+    bool is_log = archive_log_open(x, x->last_log + 1, &r, &head);
+    if (!is_log && is_end_of_generation(x, problem)) {
+        (void)archive_reader_close(&r, &(struct problem){0});
+        archive_index_add_generation(x, x->last_us);
+        return true;
+    }
+    x->last_log++;
+    if (is_log && !mem_equal(head.previous_salt, x->last_salt, sizeof x->last_salt))
         (void)archive_reader_damaged(&r, "it does not follow the file before it");
     while (archive_reader_next(&r, &block))
         if (block.kind == BLOCK_POINT && archive_reader_payload(&r, &block, NULL, &payload))
@@ -158,12 +166,13 @@ static bool read_later_logs(struct archive_index *x, struct problem *problem)
         if (!target_exists(path, &exists))
             return problem_set(problem, "cannot read %s: %s", path, target_problem());
         if (!exists) return true;
-        if (is_end_of_generation(x))
+        if (!problem_is_set(problem)) {
+            if (!read_later_log(x, problem) && strcmp(problem->code, "CORRUPT") != 0) return false;
+        } else if (is_end_of_generation(x, problem)) {
             archive_index_add_generation(x, x->last_us);
-        else if (problem_is_set(problem))
+        } else {
             x->last_log++; /* no range goes beyond the damaged file */
-        else if (!read_later_log(x, problem) && strcmp(problem->code, "CORRUPT") != 0)
-            return false;
+        }
     }
 }
 
