@@ -42,34 +42,11 @@ static int change(struct verb_call *call, const char *suffix, const char *done)
     return 0;
 }
 
-static bool has_archive(const struct json *cluster, str name)
-{
-    u32 all = json_get(cluster, 0, "schedules");
-
-    for (u32 i = 0; all && (i = json_each(cluster, all, i));)
-        if (str_equal(json_get_str(cluster, i, "name"), name))
-            return json_get(cluster, i, "archive");
-    return false;
-}
-
-/* The new options replace all old ones, but an archive must not end by an omission. */
 static int set(struct verb_call *call)
 {
-    struct verb_call look = *call;
-    const char *name = call->words[0];
-
-    look.json = false;
-    look.failure = &(struct problem){0}; /* the change itself reports a node that does not answer */
-    bool is_omitted = !verb_row(call, "archive=", NULL) && call_get(&look, "/v1/cluster") &&
-                      has_archive(&look.answer, str_of(name));
-    json_done(&look.answer);
-    if (is_omitted)
-        return call_fail(call, "REFUSED",
-                         "schedule %s has an archive: repeat all options of `quorate schedule "
-                         "list`, or pass archive=off",
-                         name);
     return change(call, "", "set; quorate backup agent runs it");
 }
+
 static int drop(struct verb_call *call)
 {
     return change(call, "/drop", "dropped; its backups stay");
@@ -117,7 +94,7 @@ static int list(struct verb_call *call)
 static const struct verb verbs[] = {
     {"set",
      "NAME to=DIR every=DURATION keep=DURATION [rehearse=DURATION] [include=NAMES] [exclude=NAMES] "
-     "[lease=DURATION] [archive=on] [archive-backlog=SIZE]",
+     "[lease=DURATION] [archive=on|off] [archive-backlog=SIZE]",
      "create a schedule, or replace all its options", 1, 1, VERB_ROWS | VERB_POSTS | VERB_TELLS,
      set, NULL},
     {"list", "", "show each schedule with its agent, and the ages of its last backup and rehearsal",

@@ -244,18 +244,25 @@ bool admin_make_schedule_set(struct admin_request *r, const struct core *map,
     struct backup_schedule s = {0};
     struct problem problem = {0};
     struct buf options = {0};
+    bool names_archive = false;
 
     if (!admin_may(r, ADMIN_RIGHT_BACKUP, 0)) return false;
     for (struct admin_param *p = r->params->rows; p < r->params->rows + r->params->count; p++) {
         if (p->used) continue;
         p->used = true;
+        names_archive |= str_equal(p->name, STR("archive"));
         buf_append_u32(&options, (u32)(p->name.len + 1 + p->value.len));
         buf_append_str(&options, p->name);
         buf_append_u8(&options, '=');
         buf_append_str(&options, p->value);
     }
-    (void)begin_change(r, map, cmd, &s);
-    if (may_set(core_cluster(map), r->name, &problem))
+    /* The new options replace all old ones, but an archive must not end by an omission. */
+    if (begin_change(r, map, cmd, &s) && s.archive && !names_archive)
+        (void)problem_set_code(&problem, "REFUSED",
+                               "schedule %.*s has an archive: repeat all options of `quorate "
+                               "schedule list`, or pass archive=off",
+                               SHOWN(r->name));
+    else if (may_set(core_cluster(map), r->name, &problem))
         (void)schedule_set_options(&s, buf_str(&options), &problem);
     bool ok = end_change(r, &s, &problem, cmd);
     buf_done(&options);
