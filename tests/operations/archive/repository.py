@@ -26,6 +26,18 @@ def fill_log(c, megabytes):
         c.redis("default", *(("SET", f"filler{i}", VALUE) for i in range(128)), "INCR rounds")
 
 
+@contextlib.contextmanager
+def small_repository(directory, size):
+    """A site with 4 MB of data, whose repository is a file system of that size."""
+    require_namespaces()
+    with started(directory) as c, contextlib.ExitStack() as stack:
+        os.mkdir(c.repository)
+        mount_tmpfs(c.repository, size)
+        stack.callback(must, "umount", "--lazy", c.repository)
+        c.redis("default", *(("SET", f"k{i}", os.urandom(8000)) for i in range(500)))
+        yield c
+
+
 def outage(directory):
     with started(directory, 3, SMALL_LOG) as c, c.archiving():
         os.rename(c.repository, f"{directory}/away")
@@ -161,9 +173,11 @@ def expiry(directory):
 
 def stale_index(directory):
     with started(directory) as c:
-        with c.archiving("lease=3s", keep="20s"):
+        with c.archiving():
             indexes = {path: path.read_bytes() for path in c.files("index*")}
-            wait_until(lambda: len(c.files("*/image-2-*")) > 1, "a second generation", 0.1)
+            for _ in range(65):  # a log of 256 MB begins a generation, and nothing expires
+                c.redis("default", ("SET", "filler", os.urandom(4 << 20)))
+            wait_until(lambda: len(c.files("0*")) > 1, "a second generation", 0.1)
             c.redis("default", "SET k late")
             at = c.await_point()
         for path, old in indexes.items():  # as the delayed write of a deposed agent would
@@ -179,12 +193,7 @@ def full_repository(directory):
     def await_problem(text):
         wait_until(lambda: text in c.archive().get("problem", ""), c.archive, 0.1)
 
-    require_namespaces()
-    with started(directory) as c, contextlib.ExitStack() as stack:
-        os.mkdir(c.repository)
-        mount_tmpfs(c.repository, "8m")
-        stack.callback(must, "umount", "--lazy", c.repository)
-        c.redis("default", *(("SET", f"old{i}", os.urandom(8000)) for i in range(500)))
+    with small_repository(directory, "8m") as c:
         with c.archiving("lease=3s"):
             first = c.files("0*")[0]
         for log in c.files("*/log-*"):  # the next agent must begin a second generation
@@ -204,6 +213,7 @@ def full_repository(directory):
             expect(ranges and first.exists(), f"a full repository has lost its points: {ranges}")
             options = f"to={c.repository}", "every=1h", "keep=3s"
             c.run("schedule", "set", "main", *options, status=1, says=["has an archive"])
+            c.run("schedule", "set", "main", *options, "archive=off", "--dry-run")
             c.schedule("lease=3s", keep="3s")
             at = c.await_point()
         expect(not first.exists(), "the oldest generation has not expired")
@@ -212,12 +222,7 @@ def full_repository(directory):
 
 
 def failing_images(directory):
-    require_namespaces()
-    with started(directory) as c, contextlib.ExitStack() as stack:
-        os.mkdir(c.repository)
-        mount_tmpfs(c.repository, "11m")  # for a backup and one image
-        stack.callback(must, "umount", "--lazy", c.repository)
-        c.redis("default", *(("SET", f"k{i}", os.urandom(8000)) for i in range(500)))
+    with small_repository(directory, "11m") as c:  # for a backup and one image
         c.schedule(keep="2s")
         with c.agent():
             wait_until(lambda: "no image of default" in c.archive().get("problem", ""), c.archive)
