@@ -31,7 +31,9 @@ struct backup_agent {
     char id[SCHEDULE_AGENT_MAX];
     struct buf report_path;
     struct json cluster;
-    u32 schedule; /* in `cluster` */
+    u32 schedule;            /* in `cluster` */
+    struct http_place named; /* by --node; the call's place is the node that has answered last */
+    struct json addresses;   /* of the cluster's nodes */
     bool has_lease;
     nanos renewed, lease;
     struct problem logged;
@@ -52,6 +54,61 @@ bool schedule_ask(struct verb_call *call, const char *path, const char *form,
         (void)snprintf(code, sizeof code, "%.*s", STR_ARG(json_get_str(&call->answer, 0, "error")));
     return cli_admin_decode(&q, &call->answer, &a) ||
            problem_set_code(problem, code[0] ? code : http_error(&a), "%s", a.problem);
+}
+
+/* ---- Nodes ---- */
+
+/* Any other failure may be that of one node. */
+static bool is_answer_of_cluster(const struct problem *problem)
+{
+    static const char *const codes[] = {"", "NOLEASE", "NOSUCH", "INUSE", "STALE"};
+
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++)
+        if (!strcmp(problem->code, codes[i])) return true;
+    return false;
+}
+
+static bool ask_other_node(struct backup_agent *a, struct http_place node, const char *path,
+                           const char *form, struct problem *problem)
+{
+    const struct http_place failed = a->call->place;
+    struct problem own;
+
+    if (progress_is_stopped() || (node.port == failed.port && !strcmp(node.host, failed.host)))
+        return false;
+    a->call->place = node;
+    (void)schedule_ask(a->call, path, form, &own);
+    if (!is_answer_of_cluster(&own)) {
+        a->call->place = failed;
+        return false;
+    }
+    (void)fprintf(stderr, "%s; going on with %s:%u\n", problem->text, node.host, node.port);
+    *problem = own;
+    return true;
+}
+
+/* The agent's node may be down or removed. Each request of an agent is safe to repeat elsewhere. */
+static bool ask_any_node(struct backup_agent *a, const char *path, const char *form,
+                         struct problem *problem)
+{
+    const struct json *j = &a->addresses;
+    u32 all = j->count ? json_get(j, 0, "nodes") : 0;
+    struct http_place node;
+
+    (void)schedule_ask(a->call, path, form, problem);
+    bool is_answered = is_answer_of_cluster(problem) ||
+                       ask_other_node(a, a->named, path, form, problem);
+    for (u32 n = 0; !is_answered && all && (n = json_each(j, all, n));)
+        is_answered = cli_admin_place(j, n, "admin", &node) &&
+                      ask_other_node(a, node, path, form, problem);
+    return !problem_is_set(problem);
+}
+
+static void keep_answer(struct backup_agent *a, struct json *out)
+{
+    json_done(out);
+    *out = a->call->answer;
+    a->call->answer = (struct json){0};
 }
 
 /* ---- Steps, in the child process. Each returns an exit status. ---- */
@@ -212,7 +269,7 @@ static bool report(struct backup_agent *a, const char *event)
     (void)snprintf(form, sizeof form, "agent=%s&event=%s", a->id, event);
     for (;; tool_sleep_ms(NULL, POLL_MS_MIN)) {
         nanos sent = env_real_mono();
-        if (schedule_ask(a->call, (const char *)buf_bytes(&a->report_path), form, &problem)) {
+        if (ask_any_node(a, (const char *)buf_bytes(&a->report_path), form, &problem)) {
             a->renewed = sent;
             return a->has_lease = true;
         }
@@ -284,10 +341,10 @@ static bool read_schedule(struct backup_agent *a, struct problem *problem)
 {
     struct json *j = &a->cluster;
 
-    if (!schedule_ask(a->call, "/v1/cluster", NULL, problem)) return false;
-    json_done(j);
-    *j = a->call->answer;
-    a->call->answer = (struct json){0};
+    if (!ask_any_node(a, "/v1/cluster", NULL, problem)) return false;
+    keep_answer(a, j);
+    if (schedule_ask(a->call, "/v1/addresses", NULL, &(struct problem){0}))
+        keep_answer(a, &a->addresses);
     u32 all = json_get(j, 0, "schedules");
     for (a->schedule = 0; all && (a->schedule = json_each(j, all, a->schedule));)
         if (str_equal(json_get_str(j, a->schedule, "name"), str_of(a->call->words[0]))) return true;
@@ -348,7 +405,7 @@ static int check_start(struct verb_call *call)
 
 int schedule_agent_run(struct verb_call *call, int (*take)(struct verb_call *call))
 {
-    struct backup_agent a = {.call = call, .take = take};
+    struct backup_agent a = {.call = call, .take = take, .named = call->place};
     char host[65] = "";
     int status = check_start(call);
 
@@ -369,5 +426,6 @@ int schedule_agent_run(struct verb_call *call, int (*take)(struct verb_call *cal
     if (a.has_lease) (void)report(&a, "release");
     buf_done(&a.report_path);
     json_done(&a.cluster);
+    json_done(&a.addresses);
     return 0;
 }

@@ -8,6 +8,7 @@ from pathlib import Path
 from common import command, key_flags, redis, started
 
 from lib.backup_agent import running_agent
+from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.s3 import KIB, S3Cluster, fill
 from lib.topics import equal
@@ -92,6 +93,25 @@ def takeover(directory):
         with running_agent(c, "main"):
             await_runs(repository, 3)
     expect(set(kept) <= set(runs(repository)), "the restored cluster has expired its source's runs")
+
+
+def removed_node(directory):
+    repository = Path(directory, "repository")
+    repository.mkdir()
+    with started(directory, 3, tls=True, users=True) as c:
+        leaving = c.add_node()
+        leaving.start()
+        wait_until(leaving.serving, "the fourth node")
+        administer(c, "settings", "drop=keep")
+        schedule(c, repository, "every=1s", "keep=1h", "lease=10m")
+        with running_agent(c, "main", node=leaving) as agent:
+            await_runs(repository, 1)
+            c.drain(4)
+            wait_until(lambda: " drained " in command(c, "node", "list"), "the drain", 0.2)
+            administer(c, "node", "remove", "4")
+            leaving.wait_dead()
+            await_runs(repository, 2)
+            expect(f":{agent.pid}:" in state(c).get("agent", ""), f"no lease in {state(c)}")
 
 
 def expiry(directory):
@@ -254,6 +274,7 @@ CASES = [
     ("a schedule goes on without an included keyspace that is gone", dropped_selection),
     ("only a keyspace that a backup has gets an age", ages_by_keyspace),
     ("a schedule survives its agent and a node, and no restored cluster inherits it", takeover),
+    ("an agent keeps its lease and goes on when its node is removed", removed_node),
     ("a schedule's expiry spares foreign files and each last complete backup", expiry),
     ("a schedule backs up, rehearses and expires in S3", on_s3),
     ("a schedule needs a choice of drop, and valid options", refusals),
