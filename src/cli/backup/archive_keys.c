@@ -32,8 +32,8 @@ static void replace_keys(struct archive_agent *a, struct backup_keys *filed)
 }
 
 /* The master key is read again, because it may have been rotated. */
-bool archive_keys_write(struct archive_agent *a, struct archive_keys *k,
-                        const struct queued_point *q, str renewed)
+static bool write_keys(struct archive_agent *a, struct archive_keys *k,
+                       const struct queued_point *q, str renewed)
 {
     struct verb_call *call = a->call;
     const char *file = backup_flags(call)->keys_file;
@@ -76,7 +76,17 @@ bool archive_keys_write(struct archive_agent *a, struct archive_keys *k,
 bool archive_keys_cover(struct archive_agent *a, struct archive_keys *k,
                         const struct queued_point *q)
 {
-    return k->written_at > q->taken_at || archive_keys_write(a, k, q, STR(""));
+    return k->written_at > q->taken_at || write_keys(a, k, q, STR(""));
+}
+
+/* The map of a queued point may be older than the keyspace's key. */
+bool archive_keys_renew(struct archive_agent *a, struct archive_keys *k,
+                        const struct queued_point *q, const struct core_keyspace *row)
+{
+    if (row->key.len) return write_keys(a, k, q, str_from(row->key.bytes, CORE_KEY_NAME_BYTES));
+    if (!archive_keys_cover(a, k, q)) return false;
+    const struct backup_key *taken = backup_keys_of(&k->taken, row->id);
+    return !taken || write_keys(a, k, q, str_from(taken->name, sizeof taken->name));
 }
 
 static const struct backup_key *find(const struct archive_agent *a, const struct archive_keys *k,

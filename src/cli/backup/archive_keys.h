@@ -12,9 +12,9 @@ struct archive_keys {         /* zero to begin */
     struct problem failure; /* why a function below has returned false */
 };
 
-/* Rewrites the keys file, with a new salt for each key name in `renewed`, and sets the agent's keys. */
-bool archive_keys_write(struct archive_agent *a, struct archive_keys *k,
-                        const struct queued_point *q, str renewed);
+/* Rewrites the keys file with a new salt for the keyspace. */
+bool archive_keys_renew(struct archive_agent *a, struct archive_keys *k,
+                        const struct queued_point *q, const struct core_keyspace *row);
 /* Does the file have all erasures up to the point? Writes the file if need be. */
 bool archive_keys_cover(struct archive_agent *a, struct archive_keys *k,
                         const struct queued_point *q);

@@ -36,6 +36,7 @@ struct log_writer {
     nanos store_at;
     struct buf stored_index;  /* encoded */
     bool has_shortened_index; /* the repository lacks the latest expiry of `stored_index` */
+    bool has_unstored_key;    /* the first key of a keyspace with subjects */
     struct problem problem;
 };
 
@@ -206,12 +207,11 @@ static bool shred_purged(struct archive_agent *a, const struct queued_point *q,
     const struct core_keyspace *row = core_keyspace(q->map->core, at->id);
     struct archive_range *latest = NULL, *r;
 
-    if (!at->purged || !row->settings[CORE_SUBJECTS] || !row->key.len) return true;
+    if (!at->purged || !row->settings[CORE_SUBJECTS]) return true;
     for (u32 i = 0; (r = archive_index_range(&a->index, i)); i++)
-        if (r->keyspace == at->id && r->from_us) latest = r;
+        if (r->keyspace == at->id && key_name_is_set(r->key)) latest = r;
     if (!latest || latest->purged >= at->purged || MUTANT(archive_survives_purge)) return true;
-    if (!archive_keys_write(a, &a->log->keys, q, str_from(row->key.bytes, CORE_KEY_NAME_BYTES)))
-        return false;
+    if (!archive_keys_renew(a, &a->log->keys, q, row)) return false;
     archive_lock(a);
     latest->purged = at->purged;
     chains_add_event(a, ARCHIVE_PURGE, a->index.last_us, &latest->label);
@@ -225,6 +225,21 @@ static bool is_committed(const struct archive_point *p, const struct point_keysp
          i < p->positions + at->first + at->count; i++)
         if (!i->at.index || i->safe_term != i->at.term) return false;
     return true;
+}
+
+/* A purge shreds only the keys that the index names, so the index is stored before a first use. */
+static void change_key(struct archive_agent *a, struct archive_keyspace *k,
+                       const struct fetch_keyspace *f)
+{
+    if (k->range.from_us) break_chain(a, k, "its key has changed");
+    archive_lock(a);
+    if (f->row->settings[CORE_SUBJECTS] && !key_name_is_set(k->range.key)) {
+        k->range.purged = f->wanted->purged;
+        a->must_store_index = a->log->has_unstored_key = true;
+    }
+    k->range.key = f->key.name;
+    k->range.is_locked = false;
+    archive_unlock(a);
 }
 
 /* Returns why the keyspace cannot have the point, or NULL. */
@@ -242,12 +257,10 @@ static const char *prepare(struct archive_agent *a, const struct queued_point *q
         !archive_keys_cover(a, &a->log->keys, q))
         return a->log->keys.failure.text;
     const char *why = archive_keys_get(a, &a->log->keys, q, out->row, &out->key);
-    if (why || mem_equal(&out->key.name, &k->range.key, sizeof k->range.key)) return why;
-    if (k->range.from_us) break_chain(a, k, "its key has changed");
-    archive_lock(a);
-    k->range.key = out->key.name;
-    k->range.is_locked = false;
-    archive_unlock(a);
+    if (why) return why;
+    if (!mem_equal(&out->key.name, &k->range.key, sizeof k->range.key)) change_key(a, k, out);
+    if (a->log->has_unstored_key && out->row->settings[CORE_SUBJECTS] && !k->range.from_us)
+        return "the stored index lacks its key";
     return k->range.chain || is_committed(&q->point, out->wanted) ? NULL : "it has no leader";
 }
 
@@ -415,7 +428,7 @@ static void store_index(struct archive_agent *a)
     }
     buf_done(&a->log->stored_index);
     a->log->stored_index = encoded;
-    a->log->has_shortened_index = false;
+    a->log->has_shortened_index = a->log->has_unstored_key = false;
     a->log->store_at = tool_now(a->env) + STORE_INDEX_EVERY;
     archive_lock(a);
     mem_free(a->archived);
