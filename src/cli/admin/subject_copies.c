@@ -115,7 +115,8 @@ static bool purge_keyspace(struct work *w)
 static bool fetch_erasures(struct work *w, struct buf *out)
 {
     struct restore_client c;
-    bool ok = restore_client_open_subject_keys(&c, &w->call->place, str_of(w->call->words[0])) &&
+    bool ok = restore_client_open_subject_keys(&c, NULL, &w->call->place,
+                                               str_of(w->call->words[0])) &&
               subject_fetch_erasures(&c.sink, NULL, out);
 
     restore_client_close(&c);
@@ -129,7 +130,7 @@ static bool select_remaining(struct work *w, const char *keyspace, str erasures,
 {
     struct restore_client c;
     struct buf replies = {0};
-    bool ok = restore_client_open_subject_keys(&c, &w->call->place, str_of(keyspace));
+    bool ok = restore_client_open_subject_keys(&c, NULL, &w->call->place, str_of(keyspace));
 
     for (struct reader r = reader_of(erasures); ok && reader_left(&r);) {
         str name = reader_str(&r, SUBJECT_NAME_BYTES);

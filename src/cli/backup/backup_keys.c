@@ -43,8 +43,11 @@ bool backup_keys_read_master(struct backup_keys *k, struct verb_call *call)
                            .command = backup_flags(call)->master_key_command};
     char problem[512];
 
-    if (!m.file && !m.command) return true;
-    if (!master_key_read(&m, &k->masters, problem, sizeof problem))
+    if (backup_flags(call)->simulated_masters)
+        k->masters = *backup_flags(call)->simulated_masters;
+    else if (!m.file && !m.command)
+        return true;
+    else if (!master_key_read(&m, &k->masters, problem, sizeof problem))
         return !call_fail(call, "USAGE", "%s", problem);
     k->cipher = cipher_new();
     return true;
@@ -138,13 +141,23 @@ void backup_keys_append_wrapped(const struct backup_keys *k, const u8 secret[CIP
     hex_append(out, wrapped, sizeof wrapped);
 }
 
+/* These bytes enter the cluster map, so a simulated run must repeat them. */
+static void draw_bytes(struct tool_env *env, u8 *out, size_t count)
+{
+    if (!env) cipher_random(out, count);
+    for (size_t i = 0; env && i < count; i++) out[i] = (u8)tool_random(env);
+}
+
 static bool tell(struct verb_call *call, const struct backup_keys *k, const struct json *j, u32 at,
                  const u8 secret[CIPHER_KEY_BYTES])
 {
+    u8 nonce[CIPHER_NONCE_BYTES], wrapped[WRAPPED_KEY_BYTES];
     struct buf body = {0};
 
+    draw_bytes(call->env, nonce, sizeof nonce);
+    key_wrap_with_nonce(k->cipher, k->masters.at[0], secret, nonce, wrapped);
     buf_append_text(&body, json_get(j, at, "id") ? "key=" : "kept=1&key=");
-    backup_keys_append_wrapped(k, secret, &body);
+    hex_append(&body, wrapped, sizeof wrapped);
     bool ok = keyspace_post(call, json_get_str(j, at, "name"), "/key", buf_str(&body));
     buf_done(&body);
     return ok;
@@ -187,7 +200,7 @@ static bool take_one(struct backup_keys *k, struct verb_call *call, const struct
     if (hex.len)
         e = backup_keys_unwrap(k, hex, secret, &place);
     else
-        cipher_random(secret, sizeof secret);
+        draw_bytes(call->env, secret, sizeof secret);
     if (e)
         call_fail(call, "WRONGKEY",
                   "cannot use the key of keyspace %.*s: %s; give the master key of the last "

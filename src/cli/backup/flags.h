@@ -4,11 +4,14 @@
 #include "cli/backup/backup_selection.h"
 #include "cli/common/verbs.h"
 
+struct master_keys;
+
 struct backup_flags {
     const char *as, *key, *object, *at;
     bool replace, no_staging, lists;
     u64 bump_revision;
     const char *master_key_file, *master_key_command, *keys_file;
+    const struct master_keys *simulated_masters; /* in place of a file or a command */
     const char *endpoint, *base, *datacentre, *only;
     bool keep_records;
     struct backup_selection selection;

@@ -1,5 +1,6 @@
 /* Writes the keys file: backup_keys_write of backup_keys.h. docs/formats/backup.md has the format. */
 #include "base/hex.h"
+#include "base/mutant.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_keys.h"
 #include "cli/backup/flags.h"
@@ -22,7 +23,7 @@
 
 enum { WRITE_RETRIES = 20, NAME_DIGITS = 2 * MASTER_NAME_BYTES };
 
-/* The keys of another cluster, one that this was restored from, say, are all that opens its backups. */
+/* A file of another cluster, such as the source of a restore, has the only keys to those backups. */
 static bool is_of_cluster(struct verb_call *call, const char *file, str cluster, struct json *old,
                           struct buf *etag)
 {
@@ -57,7 +58,7 @@ static bool is_of_cluster(struct verb_call *call, const char *file, str cluster,
     return ok;
 }
 
-/* When the file got the keys of that keyspace's subjects, or with an empty name of any. 0: never. */
+/* When the file got the keys of the keyspace's subjects; an empty name is any keyspace. 0: never. */
 static u64 listed_at(const struct json *file, str keyspace)
 {
     u32 all = file->count ? json_get(file, 0, "backup-keys") : 0;
@@ -85,7 +86,7 @@ struct file_writer {
     const struct backup_cut *cut;
     struct json old; /* the file that is replaced */
     struct buf old_etag;
-    bool must_repeat; /* another writer has replaced the file since it was read */
+    bool must_repeat; /* another writer has replaced the file since the read */
     struct backoff *retry;
     bool lists_erasures;
     u64 listed_us;
@@ -97,7 +98,8 @@ static bool put_list(const struct file_writer *w, u32 at, const u8 secret[CIPHER
                      struct buf *out)
 {
     const struct json *j = &w->call->answer;
-    struct subject_collector c = {.node = &w->call->place,
+    struct subject_collector c = {.env = w->call->env,
+                                  .node = &w->call->place,
                                   .keyspaces = j,
                                   .newest = at,
                                   .lists_erasures = w->lists_erasures,
@@ -124,8 +126,9 @@ static bool put_list(const struct file_writer *w, u32 at, const u8 secret[CIPHER
     return ok;
 }
 
-/* Of the keyspace `at` in the call's answer. The list has a hash of each subject, so a residency
- * applies to it. A file that has the list never loses it, because backups need it. False: said. */
+/* Lists the subjects of the keyspace `at` in the call's answer. The list has a hash of each subject,
+ * so a residency applies to the list. A list that the old file has is kept, because backups need
+ * the list. False: the failure is reported. */
 static bool put_subjects(const struct file_writer *w, u32 at, struct buf *out)
 {
     const struct backup_keys *k = w->keys;
@@ -166,7 +169,8 @@ static void put_salts(const struct file_writer *w, str key, struct buf *out)
     bool needs_salt = k->archive.len, first;
     u8 name[MASTER_NAME_BYTES], salt[CIPHER_KEY_BYTES];
     bool is_renewed = hex_read(str_from(key.at, NAME_DIGITS), name, sizeof name) &&
-                      str_equal(k->renewed, str_from(name, sizeof name));
+                      str_equal(k->renewed, str_from(name, sizeof name)) &&
+                      !MUTANT(purge_keeps_archive_salt);
 
     if (!all && !needs_salt) return;
     buf_append_text(out, ",\"archives\":[");
@@ -233,14 +237,14 @@ static bool is_behind(const struct file_writer *w)
 /* A node that only lags gets time to catch up with the old file. */
 static bool read_map(const struct file_writer *w)
 {
-    struct backoff retry = {.pause_ms = 100, .timeout = 5 * NANOS_SEC};
+    struct backoff retry = {.env = w->call->env, .pause_ms = 100, .timeout = 5 * NANOS_SEC};
 
     while (call_get(w->call, BACKUP_KEYSPACES_PATH))
         if (!is_behind(w) || !backoff_wait(&retry)) return true;
     return false;
 }
 
-/* Of a key that the map lacks. Below level 4 a deletion leaves no record. */
+/* The map lacks this key. Below level 4 a deletion leaves no record. */
 static bool was_deleted(const struct file_writer *w, str key)
 {
     const struct json *old = &w->old, *map = &w->call->answer;
@@ -265,8 +269,9 @@ static bool check_removals(const struct file_writer *w, const char *file, str na
                               "because the node is behind or was recovered: keep that file for its "
                               "backups, and name another file",
                               file, STR_ARG(keyspace));
-        fprintf(stderr, "removing the erased backup key of %.*s from %s\n", STR_ARG(keyspace),
-                file);
+        if (!w->call->env)
+            fprintf(stderr, "removing the erased backup key of %.*s from %s\n", STR_ARG(keyspace),
+                    file);
     }
     return true;
 }
@@ -297,11 +302,11 @@ static bool write_file(struct file_writer *w, const char *file)
     u64 level = json_get_u64(j, 0, "version");
     w->lists_erasures = level >= 4;
     if (!is_of_cluster(call, file, str_of(cluster), &w->old, &w->old_etag)) return false;
-    if (target_is_remote(file) && s3_client_is_cluster(file, str_of(cluster)))
+    if (!call->env && target_is_remote(file) && s3_client_is_cluster(file, str_of(cluster)))
         return !call_fail(call, "REFUSED",
                           "the S3 server is this very cluster, and %s would be lost with it", file);
     if (!read_map(w)) return false;
-    w->listed_us = u64_max(env_real_wall_us(), listed_at(&w->old, STR("")) + 1);
+    w->listed_us = u64_max(tool_wall_us(call->env), listed_at(&w->old, STR("")) + 1);
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));
     json_put_number(&out, &first, "level", level);
@@ -323,20 +328,21 @@ static bool write_file(struct file_writer *w, const char *file)
 }
 
 /* An older list must not replace a newer one. Local writers take turns. In S3, the loser of a race
- * reads the file and the cluster again, because two lists cannot be merged: a key that only one of
- * them has may be new or erased. */
+ * reads the file and the cluster again, because two lists cannot be merged: a key that only one
+ * list has may be new or erased. */
 bool backup_keys_write(const struct backup_keys *k, struct verb_call *call, const char *file,
                        const struct backup_cut *cut, u64 *listed_us)
 {
-    struct backoff retry = {.pause_ms = 10, .pause_ms_max = 300, .pauses_max = WRITE_RETRIES};
+    struct backoff retry = {
+        .env = call->env, .pause_ms = 10, .pause_ms_max = 300, .pauses_max = WRITE_RETRIES};
     struct file_writer w;
     bool ok;
     char dir[1024];
     const char *slash = strrchr(file, '/');
 
     snprintf(dir, sizeof dir, "%.*s.", slash ? (int)(slash - file + 1) : 0, file);
-    int lock = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (lock >= 0) (void)flock(lock, LOCK_EX); /* S3 and some file systems have no locks */
+    int lock = target_is_remote(file) ? -1 : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (lock >= 0) (void)flock(lock, LOCK_EX); /* some file systems have no locks */
     do {
         w = (struct file_writer){.keys = k, .call = call, .cut = cut, .retry = &retry};
         ok = write_file(&w, file);

@@ -1,6 +1,5 @@
 #include "cli/backup/keys_storage.h"
 
-#include "cli/backup/s3_client.h"
 #include "cli/backup/target.h"
 #include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
@@ -13,17 +12,17 @@
 static bool read_object(const char *file, struct buf *out, struct buf *etag,
                         struct problem *problem)
 {
-    if (!s3_client_get(file, KEYS_FILE_BYTES_MAX, out, etag))
-        return problem_set(problem, "%s", s3_client_problem());
+    if (!target_get_version(file, KEYS_FILE_BYTES_MAX, out, etag))
+        return problem_set(problem, "%s", target_problem());
     return etag->len || problem_set_code(problem, "NOTFOUND", "there is no such object");
 }
 
 static bool write_object(const char *file, str etag, str text, struct problem *problem)
 {
-    bool has_changed;
+    bool has_changed = false;
 
-    return s3_client_replace(file, etag, text, &has_changed) ||
-           problem_set_code(problem, has_changed ? "CHANGED" : "", "%s", s3_client_problem());
+    return target_replace_version(file, etag, text, &has_changed) ||
+           problem_set_code(problem, has_changed ? "CHANGED" : "", "%s", target_problem());
 }
 
 bool keys_storage_read(const char *file, struct buf *out, struct buf *etag, struct problem *problem)

@@ -207,10 +207,10 @@ bool restore_client_open_in(struct restore_client *c, struct tool_env *env,
     return open_route(c, env, node, keyspace, "restore");
 }
 
-bool restore_client_open_subject_keys(struct restore_client *c, const struct http_place *node,
-                                      str keyspace)
+bool restore_client_open_subject_keys(struct restore_client *c, struct tool_env *env,
+                                      const struct http_place *node, str keyspace)
 {
-    return open_route(c, NULL, node, keyspace, "subject-keys");
+    return open_route(c, env, node, keyspace, "subject-keys");
 }
 
 void restore_client_begin_dry_run(struct restore_client *c, bool as_guarded)

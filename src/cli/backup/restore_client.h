@@ -41,8 +41,8 @@ bool restore_client_open(struct restore_client *c, const struct http_place *node
 bool restore_client_open_in(struct restore_client *c, struct tool_env *env,
                             const struct http_place *node, str keyspace);
 /* The same for the route by which a backup reads and creates the keys of subjects. */
-bool restore_client_open_subject_keys(struct restore_client *c, const struct http_place *node,
-                                      str keyspace);
+bool restore_client_open_subject_keys(struct restore_client *c, struct tool_env *env,
+                                      const struct http_place *node, str keyspace);
 /* From now on the node only checks the requests, and reads get no reply. Needs format level 4,
  * because an older node would run the requests. `as_guarded`: as in a keyspace that is replaced. */
 void restore_client_begin_dry_run(struct restore_client *c, bool as_guarded);

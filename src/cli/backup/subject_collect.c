@@ -48,7 +48,7 @@ static bool fetch(struct subject_collector *c, u32 k, bool with_keys, struct sub
 
     c->is_partial |= c->cut &&
                      mark_missing_slots(c->cut, json_get_u64(c->keyspaces, k, "id"), skipped);
-    bool ok = restore_client_open_subject_keys(&client, c->node, name);
+    bool ok = restore_client_open_subject_keys(&client, c->env, c->node, name);
     client.progress = is_optional(c, k) ? give_up : NULL;
     client.context = &has_given_up;
     ok = ok &&

@@ -25,6 +25,7 @@ struct subject_key {
 /* ---- subject_collect.c: from the cluster ---- */
 
 struct subject_collector {
+    struct tool_env *env;
     const struct http_place *node;
     const struct json *keyspaces;
     u32 newest;                   /* of the keyspaces that share a backup key */

@@ -213,7 +213,7 @@ struct subject_sealer *subject_sealer_new(struct backup_writer *out, const struc
     struct subject_sealer *s = mem_zalloc(sizeof *s);
 
     *s = (struct subject_sealer){.out = out, .cipher = k->cipher, .stamp = stamp};
-    if (restore_client_open_subject_keys(&s->client, node, keyspace) || fail(s)) return s;
+    if (restore_client_open_subject_keys(&s->client, NULL, node, keyspace) || fail(s)) return s;
     subject_sealer_free(s);
     return NULL;
 }

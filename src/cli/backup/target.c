@@ -411,6 +411,16 @@ bool target_put(const char *dir, const char *name, str bytes, bool *is_taken)
     return ok && target_sync_dir(dir);
 }
 
+bool target_get_version(const char *path, size_t bytes_max, struct buf *out, struct buf *etag)
+{
+    return remote_result(REMOTE(get, path, bytes_max, out, etag));
+}
+
+bool target_replace_version(const char *path, str etag, str bytes, bool *has_changed)
+{
+    return remote_result(REMOTE(replace, path, etag, bytes, has_changed));
+}
+
 bool target_fetch(const char *from, const char *to)
 {
     char absolute[PATH_MAX];

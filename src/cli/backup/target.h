@@ -29,6 +29,9 @@ bool target_put_last(const char *dir, const char *name, str bytes);
 /* The same, and safe beside another writer. With `is_taken`, an existing file with other bytes stays,
  * and sets *is_taken. An S3 server without conditional writes replaces the file. */
 bool target_put(const char *dir, const char *name, str bytes, bool *is_taken);
+/* One version of a remote file, and its conditional replacement: s3_client_get and s3_client_replace. */
+bool target_get_version(const char *path, size_t bytes_max, struct buf *out, struct buf *etag);
+bool target_replace_version(const char *path, str etag, str bytes, bool *has_changed);
 /* Makes a file's bytes readable at the local path `to`, by a symbolic link or a copy. */
 bool target_fetch(const char *from, const char *to);
 

@@ -6,6 +6,8 @@
 struct target_store {
     bool (*read)(struct target_store *s, const char *path, u64 offset, u64 length, struct buf *out,
                  u64 *size);
+    bool (*get)(struct target_store *s, const char *path, size_t bytes_max, struct buf *out,
+                struct buf *etag);
     bool (*exists)(struct target_store *s, const char *path, bool *out);
     bool (*has_size)(struct target_store *s, const char *path, u64 bytes);
     bool (*put)(struct target_store *s, const char *path, str body);

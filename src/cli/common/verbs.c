@@ -325,6 +325,7 @@ static bool ask(struct verb_call *call, struct http_request *q)
     struct http_answer a;
 
     q->place = call->place;
+    q->env = call->env;
     cli_admin_ask_leader(q, &a);
     bool taken = take_answer(call, &a);
     http_answer_done(&a);

@@ -29,6 +29,7 @@ struct verb_call {
     const struct noun *noun;
     const struct verb *verb;
     struct http_place place;
+    struct tool_env *env; /* of call_get and call_post */
     bool named; /* by --node */
     bool json, yes, dry_run, force, accept_risk; /* the flags that call_post and its like read */
     void *flags; /* the struct of the verb's flag_table */

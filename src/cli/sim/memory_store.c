@@ -4,10 +4,6 @@
 #include "base/mem.h"
 #include "base/search.h"
 
-struct memory_object {
-    str path, bytes; /* owned */
-};
-
 static struct memory_store *store_of(struct target_store *t)
 {
     return CONTAINER_OF(t, struct memory_store, store);
@@ -43,6 +39,18 @@ static bool read_object(struct target_store *t, const char *path, u64 offset, u6
     if (!o) return false;
     *size = o->bytes.len;
     if (offset < *size) buf_append(out, o->bytes.at + offset, u64_min(length, *size - offset));
+    return true;
+}
+
+static bool get(struct target_store *t, const char *path, size_t bytes_max, struct buf *out,
+                struct buf *etag)
+{
+    if (!is_answered(t)) return false;
+    const struct memory_object *o = find(store_of(t), path);
+    if (!o) return true;
+    assert(o->bytes.len <= bytes_max);
+    buf_append_str(out, o->bytes);
+    buf_append(etag, &o->version, sizeof o->version);
     return true;
 }
 
@@ -85,8 +93,9 @@ static bool list(struct target_store *t, const char *dir, struct buf *names)
 
 /* ---- Writes ---- */
 
-/* A NULL `body` deletes. With `is_taken`, an existing object stays. */
-static bool change(struct target_store *t, const char *path, const str *body, bool *is_taken)
+/* A NULL `body` deletes. With `has_changed`, the object must have `etag`, or be absent. */
+static bool change(struct target_store *t, const char *path, const str *body, str etag,
+                   bool *has_changed)
 {
     struct memory_store *s = store_of(t);
     enum request_fate fate = s->decide(s, true);
@@ -94,8 +103,8 @@ static bool change(struct target_store *t, const char *path, const str *body, bo
     u32 at = place_of(s, path);
 
     if (fate == REQUEST_FAILS || fate == REQUEST_IS_VOID) return fate == REQUEST_IS_VOID;
-    if (o && is_taken) {
-        *is_taken = fate == REQUEST_SUCCEEDS;
+    if (has_changed && !str_equal(etag, o ? str_from(&o->version, sizeof o->version) : STR(""))) {
+        *has_changed = fate == REQUEST_SUCCEEDS;
         return false;
     }
     if (o) {
@@ -105,20 +114,20 @@ static bool change(struct target_store *t, const char *path, const str *body, bo
     }
     if (body) {
         s->objects = mem_insert(s->objects, at, &s->count, &s->cap, sizeof *o);
-        s->objects[at] = (struct memory_object){str_copy(str_of(path)), str_copy(*body)};
+        s->objects[at] = (struct memory_object){str_copy(str_of(path)), str_copy(*body),
+                                                ++s->versions};
     }
     return fate == REQUEST_SUCCEEDS;
 }
 
 static bool put(struct target_store *t, const char *path, str body)
 {
-    return change(t, path, &body, NULL);
+    return change(t, path, &body, STR(""), NULL);
 }
 
-static bool put_new(struct target_store *t, const char *path, str etag, str body, bool *has_changed)
+static bool replace(struct target_store *t, const char *path, str etag, str body, bool *has_changed)
 {
-    assert(!etag.len);
-    return change(t, path, &body, has_changed);
+    return change(t, path, &body, etag, has_changed);
 }
 
 static bool copy(struct target_store *t, const char *from, const char *to)
@@ -132,14 +141,14 @@ static bool copy(struct target_store *t, const char *from, const char *to)
 
 static bool delete_object(struct target_store *t, const char *path)
 {
-    return change(t, path, NULL, NULL);
+    return change(t, path, NULL, STR(""), NULL);
 }
 
 void memory_store_init(struct memory_store *s,
                        enum request_fate (*decide)(struct memory_store *s, bool writes))
 {
     *s = (struct memory_store){
-        {read_object, exists, has_size, put, put_new, copy, delete_object, list, list_level},
+        {read_object, get, exists, has_size, put, replace, copy, delete_object, list, list_level},
         .decide = decide};
     target_simulate(&s->store);
 }

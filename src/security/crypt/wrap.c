@@ -12,9 +12,19 @@ _Static_assert(KEY_AT + CIPHER_KEY_BYTES == WRAPPED_KEY_BYTES, "the key ends it"
 void key_wrap(struct cipher *c, const u8 master[CIPHER_KEY_BYTES], const u8 key[CIPHER_KEY_BYTES],
               u8 out[WRAPPED_KEY_BYTES])
 {
+    u8 nonce[CIPHER_NONCE_BYTES];
+
+    cipher_random(nonce, sizeof nonce);
+    key_wrap_with_nonce(c, master, key, nonce, out);
+}
+
+void key_wrap_with_nonce(struct cipher *c, const u8 master[CIPHER_KEY_BYTES],
+                         const u8 key[CIPHER_KEY_BYTES], const u8 nonce[CIPHER_NONCE_BYTES],
+                         u8 out[WRAPPED_KEY_BYTES])
+{
     master_name(key, out);
     master_name(master, out + MASTER_AT);
-    cipher_random(out + NONCE_AT, CIPHER_NONCE_BYTES);
+    mem_copy(out + NONCE_AT, nonce, CIPHER_NONCE_BYTES);
     mem_copy(out + KEY_AT, key, CIPHER_KEY_BYTES);
     cipher_seal(c, master, out + NONCE_AT, out + KEY_AT, CIPHER_KEY_BYTES, out + TAG_AT);
 }
