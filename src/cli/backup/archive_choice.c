@@ -1,6 +1,7 @@
 /* See archive_choice.h. */
 #include "cli/backup/archive_choice.h"
 
+#include "base/mutant.h"
 #include "base/search.h"
 #include "cli/backup/point_time.h"
 #include "cli/backup/target.h"
@@ -204,7 +205,8 @@ static bool add_keyspace(struct archive_choice *c, const struct core_keyspace *r
     struct core_text text = core_keyspace_label(row);
     str label = core_str(&text);
     bool is_needed = row->id == CORE_KEYSPACE_DEFAULT ||
-                     (row == core_coordinator(c->map) && names_topic(c));
+                     (row == core_coordinator(c->map) && names_topic(c) &&
+                      !MUTANT(restore_omits_coordinator));
 
     if (row->id == CORE_KEYSPACE || row->hidden || (!is_needed && !is_named(c, label))) return true;
     if (!row->part_count || row->parts[0]->is_chunk_group) return true;

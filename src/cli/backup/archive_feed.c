@@ -60,6 +60,8 @@ static bool feed_log(struct feeder *f, u64 log, bool is_first, u8 salt[ARCHIVE_S
             !MUTANT(restore_passes_its_point))
             break;
         const struct chosen_keyspace *k = archive_choice_keyspace(c, block.keyspace);
+        if (MUTANT(restore_cuts_keyspaces_apart) && block.label == c->time_us && block.keyspace % 2)
+            continue;
         if (block.kind == BLOCK_ENTRIES && k && block.label > k->base->log_us)
             ok = read_payload(f, &r, &block, k, &frames) &&
                  replay_entries(f->replay, k->row, frames);

@@ -101,7 +101,7 @@ static void add_keyspace(struct fetcher *s, struct fetch_keyspace *k)
     for (const struct point_position *p = first; p < first + k->wanted->count; p++) {
         const struct archive_stream *stream = find_stream(k->archived, p->part);
         if (!stream && !p->is_of_leader) fail(k, FETCH_SKIPPED, "a new partition has no leader");
-        if (stream && p->loss_term > stream->at.term)
+        if (stream && p->loss_term > stream->at.term && !MUTANT(archive_crosses_accepted_loss))
             fail(k, FETCH_BROKEN, "a loss of its entries was accepted");
         if (stream && p->at.index <= stream->at.index &&
             !mem_equal(&p->at, &stream->at, sizeof p->at))

@@ -3,6 +3,7 @@
  * The images of a keyspace need no common instant. They must only be of the partitions that the
  * keyspace had at some archived point, so all are opened first, and a split or merge in between
  * fails the attempt. The base serves the points whose holds began after that. */
+#include "base/mutant.h"
 #include "cli/backup/archive_blobs.h"
 #include "cli/backup/archive_chains.h"
 #include "cli/backup/target.h"
@@ -268,6 +269,7 @@ static void copy_batch(struct archive_agent *a, u64 from_us)
     for (struct image_job *j = t->jobs; j < t->jobs + t->job_count; j++) {
         bool ok = !has_failed(j) && copy_image(a, j);
         j->base.from_us = u64_max(from_us, j->base.log_us + 1); /* of an earlier agent, too */
+        if (MUTANT(image_serves_earlier_point)) j->base.from_us = a->point_us;
         j->hold_at = NANOS_NEVER;
         if (!ok) (void)problem_set(&problem, "%s", j->problem.text);
         archive_lock(a);

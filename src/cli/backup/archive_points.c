@@ -3,6 +3,7 @@
 #include "cli/backup/archive_agent.h"
 
 #include "base/hash.h"
+#include "base/mutant.h"
 #include "base/percent.h"
 #include "cli/backup/archive_chains.h"
 #include "cli/common/verbs.h"
@@ -140,7 +141,8 @@ static void dial(struct archive_node *n, struct tool_env *env)
         http_ask(&q, &n->answer);
         n->round_trip = tool_now(env) - began;
         n->is_ready = archive_answer_is_good(n, &n->answer) &&
-                      (i || read_report(n, &(struct archive_report){0}));
+                      (i || read_report(n, &(struct archive_report){0}) ||
+                       MUTANT(archive_asks_reused_address));
     }
     n->retry_at = n->is_ready ? 0 : tool_now(env) + REDIAL_AFTER;
     n->is_dialling = false;
@@ -234,6 +236,7 @@ static void collect_reports(struct archive_agent *a, struct archive_nodes *asked
         t->reports = mem_grow(t->reports, t->report_count, &t->report_cap, sizeof *t->reports);
         asked->at[i]->is_ready = read_report(asked->at[i], &t->reports[t->report_count]);
         t->report_count += asked->at[i]->is_ready;
+        asked->at[i]->is_ready |= MUTANT(archive_asks_reused_address);
     }
 }
 

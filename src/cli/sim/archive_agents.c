@@ -65,7 +65,8 @@ static void note_instant(struct agent_process *a)
     s->instants = mem_grow(s->instants, s->instant_count, &s->instant_cap, sizeof *s->instants);
     a->noted_hold = a->agent->holds_begun;
     a->instant = s->instant_count++;
-    s->instants[a->instant] = (struct hold_instant){.links = s->links};
+    s->instants[a->instant] = (struct hold_instant){.links = s->links,
+                                                    .purged_bytes = s->purged.len};
     groups_note_instant(s->world, &s->instants[a->instant].groups);
 }
 
@@ -103,7 +104,8 @@ static void ask_http(struct tool_env *e, struct http_request *q, struct http_ans
     struct tool *t = leave(a);
 
     if (t == a->threads[ARCHIVE_POINTS] && strstr(q->path, "?id=0")) q->timeout_ms = DIAL_MS_MAX;
-    if (!is_dead(a)) t->env.ask_http(&t->env, q, out, location, size);
+    out->refused = is_dead(a); /* ends all retries */
+    if (!out->refused) t->env.ask_http(&t->env, q, out, location, size);
     a->archive->running = t;
 }
 
@@ -185,8 +187,10 @@ static void run_other_thread(struct program *p)
 
 static void begin_life(struct agent_process *a, struct tool *t, nanos life)
 {
-    a->call = (struct verb_call){
-        .place = tool_any_admin_port(t), .flags = &a->flags, .accept_risk = true};
+    a->call = (struct verb_call){.place = tool_any_admin_port(t),
+                                 .env = &a->env,
+                                 .flags = &a->archive->flags,
+                                 .accept_risk = true};
     a->dies_at = life ? program_now(&t->program) + life : NANOS_NEVER;
     a->noted_hold = 0;
     a->agent = mem_zalloc(sizeof *a->agent);
@@ -202,6 +206,7 @@ static void end_life(struct agent_process *a)
 {
     if (a->agent) archive_agent_done(a->agent);
     mem_free(a->agent);
+    json_done(&a->call.answer);
     a->agent = NULL;
 }
 

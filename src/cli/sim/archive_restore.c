@@ -1,6 +1,7 @@
 /* The replay of a point on a simulated machine, as cli/backup/archive_replay.c does it on a real one. */
 #include "cli/sim/archive.h"
 
+#include "base/mutant.h"
 #include "cli/backup/archive_replay.h"
 #include "model/core/rewrite.h"
 #include "replica/part/status.h"
@@ -14,6 +15,7 @@
 #define SCRATCH_HOST "10.0.2.1"
 
 enum { REDIS_PORT = 16379, PEER_PORT = 17379, ADMIN_PORT = 18379 };
+enum { ETCD_PORT = 16378, KAFKA_PORT = 16377, S3_PORT = 16376 };
 
 void scratch_prepare(struct sim_archive *s)
 {
@@ -35,12 +37,21 @@ void scratch_prepare(struct sim_archive *s)
     c->redis_port = REDIS_PORT;
     c->peer_port = PEER_PORT;
     c->admin_port = ADMIN_PORT;
+    c->etcd_count = link_kind_is_used(w, LINK_ETCD_KEY);
+    c->etcd[0] = (struct node_etcd_listener){
+        .keyspace = ARCHIVE_ETCD_NAME, .host = SCRATCH_HOST, .port = ETCD_PORT};
+    c->kafka_port = link_kind_is_used(w, LINK_RECORD) ? KAFKA_PORT : 0;
+    c->s3_port = link_kind_is_used(w, LINK_OBJECT) ? S3_PORT : 0;
+    mem_copy(c->kafka_host, c->host, sizeof c->host);
+    mem_copy(c->s3_host, c->host, sizeof c->host);
 }
 
 /* ---- Entries ---- */
 
-void scratch_check_entries(struct sim_archive *s, const struct archive_index *x)
+void scratch_check_entries(struct sim_archive *s, const struct archive_choice *c)
 {
+    const struct archive_index *x = &c->index;
+
     s->checked_log = u64_max(s->checked_log, x->generations[0].first_log - 1);
     while (s->checked_log < x->last_log) {
         struct archive_reader r;
@@ -50,7 +61,8 @@ void scratch_check_entries(struct sim_archive *s, const struct archive_index *x)
         str frames;
         (void)archive_log_open(x, ++s->checked_log, &r, &(struct archive_log_head){0});
         while (archive_reader_next(&r, &block)) {
-            if (block.kind != BLOCK_ENTRIES || !archive_reader_payload(&r, &block, NULL, &frames))
+            if (block.kind != BLOCK_ENTRIES || !sim_archive_can_decrypt(c, &block) ||
+                !archive_reader_payload(&r, &block, c->keys, &frames))
                 continue;
             for (struct reader in = reader_of(frames); wal_tail_frame_next(&in, &frame);)
                 groups_check_archived(s->world, &frame);
@@ -87,8 +99,9 @@ static void check_replicas(struct sim_archive *s, struct replay *replay,
         mem_copy(&at, buf_bytes(&instant->groups) + i, sizeof at);
         struct part *p = replay_replica(replay, at.part);
         if (!p) continue;
-        groups_check_position(s->world, buf_str(&instant->groups), at.part,
-                              raft_last(part_raft(p)).index);
+        if (!MUTANT(restore_cuts_keyspaces_apart)) /* which is to prove the check of the chain */
+            groups_check_position(s->world, buf_str(&instant->groups), at.part,
+                                  raft_last(part_raft(p)).index);
         digests += groups_check_state(s->world, p);
         replicas++;
     }
@@ -136,8 +149,7 @@ void scratch_restore(struct sim_archive *s, const struct archive_choice *c)
     const struct hold_instant *instant = agents_instant(s, c->time_us);
 
     assert(instant);
-    if (!replay_point(s, c, instant) || !c->label_count || program_below(&s->admin->program, 2))
-        return;
+    if (!replay_point(s, c, instant) || !c->label_count) return;
     host_start_at(s->scratch, s->world->now);
     archive_check_data(s, instant);
     if (!s->admin->program.is_cancelled) host_keep_down(s->scratch);

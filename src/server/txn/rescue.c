@@ -52,7 +52,8 @@ static void finish_prepared(struct txns *ts, struct watched *w, const struct kv_
         const struct kv_prepared *p = CONTAINER_OF(l, struct kv_prepared, link);
         *newest = u64_max(*newest, p->ver);
         if (!is_old(ts, w, &p->id, p->ver, p->now_us) || errand_is_known(ts, &p->id)) continue;
-        if (MUTANT(abort_after_yes))
+        if (MUTANT(abort_after_yes) ||
+            (MUTANT(restore_aborts_prepared) && ts->self->identity.timeline.number))
             errand_resolve(ts, w->part, &p->id, TXN_ABORTED, 0);
         else
             errand_ask(ts, w->part, p);

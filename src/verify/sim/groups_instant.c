@@ -2,9 +2,11 @@
 #include "verify/sim/groups_instant.h"
 
 #include "base/hash.h"
+#include "model/core/core.h"
 #include "replica/part/offline.h"
 #include "replica/part/preempt.h"
 #include "replica/part/status.h"
+#include "verify/sim/churn.h"
 #include "verify/sim/groups_internal.h"
 
 static bool is_between_entries(struct part *p)
@@ -28,8 +30,9 @@ void groups_note_instant(struct world *w, struct buf *out)
 {
     for (u32 i = 0; i < w->groups->count; i++) {
         struct group *g = w->groups->items[i];
-        struct group_instant at = {g->part, g->count, g->count};
+        struct group_instant at = {g->part, g->count, g->count, .loss_term = g->loss_term};
         if (g->part == PART_CORE) continue;
+        if (g->count > g->inherited) at.applied_term = g->entries[g->count - 1].term;
         for (u32 k = 0; k < g->seat_count; k++) {
             const struct seat *s = g->seats[k];
             if (!s->on || s->part != groups_part(seat_host(s), g->part)) continue;
@@ -61,13 +64,34 @@ void groups_check_archived(struct world *w, const struct wal_tail_frame *f)
                         f->index, f->part, f->term, source->term);
 }
 
-void groups_check_position(struct world *w, str instant, u64 part, u64 index)
+/* Zero if the group did not exist. */
+static struct group_instant find_instant(str instant, u64 part)
 {
     struct group_instant at = {0};
 
     for (size_t i = 0; i < instant.len && at.part != part; i += sizeof at)
         mem_copy(&at, instant.at + i, sizeof at);
-    if (at.part != part) at = (struct group_instant){0};
+    return at.part == part ? at : (struct group_instant){0};
+}
+
+u64 groups_loss_between(const struct world *w, u32 keyspace, str earlier, str later)
+{
+    const struct core *map = churn_map(w);
+    const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
+
+    for (u32 i = 0; k && i < k->part_count; i++) {
+        struct group_instant from = find_instant(earlier, k->parts[i]->id);
+        struct group_instant to = find_instant(later, k->parts[i]->id);
+        if (from.applied && from.loss_term < to.loss_term && to.applied_term >= to.loss_term)
+            return to.part;
+    }
+    return 0;
+}
+
+void groups_check_position(struct world *w, str instant, u64 part, u64 index)
+{
+    struct group_instant at = find_instant(instant, part);
+
     if (index < at.applied || index > at.logged)
         world_violation(w,
                         "archive: a point ends partition %lu at %lu, but during its hold %lu was "

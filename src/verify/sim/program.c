@@ -9,7 +9,7 @@
 #define CONNECT_TIMEOUT (500 * NANOS_MS)
 #define REPLY_BYTES_MAX (16 * MIB)
 
-enum { RESP_STREAM, HTTP_STREAM };
+enum { RESP_STREAM, HTTP_STREAM, FRAMED_STREAM };
 
 /* ---- The host ---- */
 
@@ -36,6 +36,13 @@ static void on_response(struct http_client_conn *c, enum http_fault fault)
     p->wake_at = 0;
 }
 
+static void on_framed_event(struct program *p, const struct env_event *event)
+{
+    if (event->kind == ENV_CONNECTED && event->result == OK) env_flush(&p->host->env, &p->framed);
+    if (event->kind == ENV_ENDED || event->kind == ENV_CLOSED) p->is_framed_open = false;
+    p->wake_at = 0;
+}
+
 static void resume(struct program *p)
 {
     p->wake_at = NANOS_NEVER;
@@ -52,6 +59,8 @@ static bool turn(struct host *h)
     while (env_next_event(&h->env, &event)) {
         if (event.stream->kind == HTTP_STREAM)
             http_client_on_event(event.stream->owner, &event);
+        else if (event.stream->kind == FRAMED_STREAM)
+            on_framed_event(p, &event);
         else
             resp_client_on_event(event.stream->owner, &event);
     }
@@ -99,6 +108,8 @@ void program_done(struct program *p)
     resume(p);
     for (u32 i = 0; i < PROGRAM_CONNECTIONS; i++) resp_client_done(&p->connections[i]);
     for (size_t i = 0; i < ARRAY_LEN(p->http); i++) http_client_done(&p->http[i].conn);
+    buf_done(&p->framed.in);
+    buf_done(&p->framed.out);
     buf_done(&p->received);
 }
 
@@ -195,6 +206,38 @@ bool program_take_number(str *rest, i64 *out)
     *rest = behind;
     *out = 0;
     return true;
+}
+
+static bool find_frame(str input, u32 count, str *out)
+{
+    struct reader r = reader_of(input);
+
+    while (count--) *out = reader_str(&r, __builtin_bswap32(reader_u32(&r)));
+    return !r.bad;
+}
+
+bool program_ask_framed(struct program *p, const char *host, u16 port, str requests, u32 count,
+                        nanos timeout)
+{
+    struct env *env = &p->host->env;
+    struct stream *s = &p->framed;
+    nanos until = program_now(p) + timeout;
+
+    if (p->is_cancelled) return false;
+    buf_done(&s->in);
+    buf_done(&s->out);
+    *s = (struct stream){.kind = FRAMED_STREAM, .is_to_stranger = true};
+    buf_init(&s->in, REPLY_BYTES_MAX);
+    buf_append_str(&s->out, requests);
+    env->ops->dial(env, host, port, s);
+    p->is_framed_open = true;
+    while (p->is_framed_open && !find_frame(buf_str(&s->in), count, &p->reply) &&
+           program_now(p) < until)
+        if (!wait_until(p, until)) return false;
+    if (s->impl) env_close(env, s, false);
+    while (s->impl)
+        if (!wait_until(p, NANOS_NEVER)) return false;
+    return find_frame(buf_str(&s->in), count, &p->reply);
 }
 
 static struct program_http *find_http(struct program *p, const void *key)

@@ -30,6 +30,8 @@ struct program {
         const void *key; /* of the request under way; NULL: the connection is free */
     } http[WORLD_NODES_MAX];
     struct program_http *latest_http; /* has answered */
+    struct stream framed;             /* of program_ask_framed */
+    bool is_framed_open;
     nanos wake_at;
 };
 
@@ -58,6 +60,11 @@ bool program_reply_is(const struct program *p, const char *beginning);
 bool program_reply_has(const struct program *p, const char *text);
 /* An integer, a bulk string that has one, or a null as zero. */
 bool program_take_number(str *rest, i64 *out);
+
+/* For a protocol whose messages begin with a 32-bit big-endian size, on a new connection. `reply` is
+ * the last of the `count` replies, without its size. False: not all replies have come. */
+bool program_ask_framed(struct program *p, const char *host, u16 port, str requests, u32 count,
+                        nanos timeout);
 
 /* Uses a new connection. Returns the status, or 0 if no whole response has come. */
 u32 program_ask_http(struct program *p, const char *host, u16 port,

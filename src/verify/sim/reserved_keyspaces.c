@@ -18,7 +18,7 @@ enum { NODES_MIN = 3, LEDGER_NODES = 4, RESHAPE_ONE_IN = 3 };
 static const struct reserved {
     const struct workload *workload;
     const char *name;
-    enum { SOURCE, TARGET, CACHE, SNAPSHOTS, TOPIC, PEOPLE, ETCD, LEDGER } role;
+    enum { SOURCE, TARGET, CACHE, SNAPSHOTS, TOPIC, PEOPLE, ETCD, BUCKET, LEDGER } role;
     const char *key_prefix; /* a range is split at this prefix and a digit */
 } reserved[RESERVED_KEYSPACES] = {
     [CONSUMERS_SOURCE] = {&workload_consumers, CONSUMERS_SOURCE_NAME, SOURCE, "order:"},
@@ -49,7 +49,18 @@ static const struct reserved {
     [CONTRACTS_LEDGER] = {&workload_contracts, "contracts-ledger", LEDGER, NULL},
     [ARCHIVE_FIRST] = {&workload_archive, ARCHIVE_FIRST_NAME, SOURCE, "key:"},
     [ARCHIVE_SECOND] = {&workload_archive, ARCHIVE_SECOND_NAME, SOURCE, "key:"},
+    [ARCHIVE_PEOPLE] = {&workload_archive, "archive-people", PEOPLE, NULL},
+    [ARCHIVE_BUCKET] = {&workload_archive, ARCHIVE_BUCKET_NAME, BUCKET, "link-"},
+    [ARCHIVE_TOPIC] = {&workload_archive, ARCHIVE_TOPIC_NAME, TOPIC, NULL},
+    [ARCHIVE_ETCD] = {&workload_archive, ARCHIVE_ETCD_NAME, ETCD, NULL},
 };
+
+static bool lacks_protocol(const struct world *w, const struct reserved *r)
+{
+    return (r == &reserved[ARCHIVE_BUCKET] && !w->options->s3) ||
+           (r == &reserved[ARCHIVE_TOPIC] && !w->options->kafka) ||
+           (r == &reserved[ARCHIVE_ETCD] && !w->options->etcd);
+}
 
 static const struct core_keyspace *find(const struct core *map, const struct reserved *r)
 {
@@ -83,8 +94,9 @@ u32 reserved_keyspace_id(const struct world *w, enum reserved_keyspace which)
 {
     const struct core *map = w->churn ? churn_map(w) : NULL;
 
-    for (u32 i = 0; i < RESERVED_KEYSPACES; i++)
-        if (!map || (reserved[i].workload == reserved[which].workload && !find(map, &reserved[i])))
+    if (!map || lacks_protocol(w, &reserved[which])) return 0;
+    for (const struct reserved *r = reserved; r < reserved + RESERVED_KEYSPACES; r++)
+        if (r->workload == reserved[which].workload && !lacks_protocol(w, r) && !find(map, r))
             return 0;
     u32 id = find(map, &reserved[which])->id;
     return churn_drops(w, id) ? 0 : id;
@@ -150,6 +162,13 @@ static void create_keyspace(struct churn *c, struct prng *p, const struct core *
         churn_ask(c, &cmd, r->name, 1);
         return;
     }
+    if (r->role == BUCKET) {
+        cmd.flags = CORE_ACCEPT_RISK;
+        add_setting(&cmd, "model", "bucket");
+        add_setting(&cmd, "code", "1+2");
+        churn_ask(c, &cmd, r->name, 1);
+        return;
+    }
     if (r->role == LEDGER) {
         add_setting(&cmd, "consistency", "byzantine");
         add_setting(&cmd, "f", "1");
@@ -163,10 +182,8 @@ static void create_keyspace(struct churn *c, struct prng *p, const struct core *
     str quota = PRINT("%u", DISK_QUOTA_BYTES);
     if (r->workload == &workload_disk_quota)
         add_setting(&cmd, "disk-quota", (const char *)quota.at);
-    if (r->role == PEOPLE) {
-        add_setting(&cmd, "subjects", "hashtag");
-        regions_add_residency(c, map, &cmd);
-    }
+    if (r->role == PEOPLE) add_setting(&cmd, "subjects", "hashtag");
+    if (r->workload == &workload_subjects) regions_add_residency(c, map, &cmd);
     if (r->role == SNAPSHOTS) {
         add_setting(&cmd, "history", chance_one_in(p, 3) ? "1s" : "20s");
     } else if (r->role == CACHE && c->world->origin->model.value_bytes) { /* not all keys fit */
@@ -194,7 +211,7 @@ bool reserved_keyspaces_create(struct churn *c, const struct core *map)
                       "drop keyspace", k->id);
             return true;
         }
-        if (k || !workload_has_clients(w, r->workload)) continue;
+        if (k || !workload_has_clients(w, r->workload) || lacks_protocol(w, r)) continue;
         if (is_over && r->workload->turn) continue; /* clients have no time left; programs have */
         if (!may_create(c, map, r->workload)) return false;
         if (r->role == TOPIC)

@@ -38,6 +38,10 @@ enum reserved_keyspace {
     CONTRACTS_LEDGER,
     ARCHIVE_FIRST,
     ARCHIVE_SECOND,
+    ARCHIVE_PEOPLE,
+    ARCHIVE_BUCKET, /* each of these three exists only in a seed with its protocol */
+    ARCHIVE_TOPIC,
+    ARCHIVE_ETCD,
     RESERVED_KEYSPACES,
 };
 
@@ -48,6 +52,9 @@ enum reserved_keyspace {
 #define CALLS_SOURCE_NAME       "calls-source"
 #define ARCHIVE_FIRST_NAME      "archive-first"
 #define ARCHIVE_SECOND_NAME     "archive-second"
+#define ARCHIVE_BUCKET_NAME     "archive-objects"
+#define ARCHIVE_TOPIC_NAME      "archive-records"
+#define ARCHIVE_ETCD_NAME       "archive-etcd"
 #define ORIGIN_KEY_PREFIX       "item:"
 #define SUBJECTS_PEOPLE_NAME    "subjects-people"
 #define SUBJECTS_CANARY         "resident-" /* begins each subject */

@@ -3,7 +3,9 @@
 #include "base/mem.h"
 #include "verify/sim/etcd/workloads.h"
 #include "verify/sim/faults.h"
+#include "verify/sim/reserved_keyspaces.h"
 #include "verify/sim/standstill.h"
+#include "verify/sim/workload/table.h"
 
 #include <stdio.h>
 
@@ -15,7 +17,7 @@
 /* Leases count in the log's time. A jump of that time by less than a second restarts no lease. */
 #define LEASE_SLACK (1100 * NANOS_MS)
 
-enum { ETCD_LEVEL = 3, FAILED_ONE_IN = 10 };
+enum { ETCD_LEVEL = 3, ARCHIVE_PORT = 12379, FAILED_ONE_IN = 10 };
 
 void sim_etcd_configure(struct host *h)
 {
@@ -26,6 +28,11 @@ void sim_etcd_configure(struct host *h)
     c->etcd[0] = (struct node_etcd_listener){.keyspace = "etcd",
                                              .port = session_protocol.port(h->world, h->id)};
     snprintf(c->etcd[0].host, sizeof c->etcd[0].host, "%s", c->host);
+    if (c->etcd_count && workload_has_clients(h->world, &workload_archive)) {
+        c->etcd[c->etcd_count++] = (struct node_etcd_listener){
+            .keyspace = ARCHIVE_ETCD_NAME, .port = (u16)(ARCHIVE_PORT + h->id - 1)};
+        mem_copy(c->etcd[1].host, c->etcd[0].host, sizeof c->etcd[1].host);
+    }
     if (h->world->options->plain) return;
     c->etcd_progress_interval = chance_between(p, 100 * NANOS_MS, NANOS_SEC);
     c->etcd_stream_bytes_max = (size_t)512 << prng_below(p, 6);

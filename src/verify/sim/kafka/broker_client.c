@@ -181,7 +181,8 @@ static void on_metadata(struct client *c, const struct kafka_metadata_response *
     b->known = b->led_here = 0;
     for (u32 i = 0; i < m->topics.count; i++)
         if (!m->topics.at[i].is_internal &&
-            !str_equal(m->topics.at[i].name, STR(PROJECTIONS_TOPIC_NAME)))
+            !str_equal(m->topics.at[i].name, STR(PROJECTIONS_TOPIC_NAME)) &&
+            !str_equal(m->topics.at[i].name, STR(ARCHIVE_TOPIC_NAME)))
             note_topic(c, m, &m->topics.at[i]);
     b->stage = BROKER_READY;
     b->metadata_at = client_now(c);
