@@ -47,6 +47,7 @@ def outage(directory):
         c.first_write([n for n in c.nodes if n is not dead], "elected")
         fill_log(c, 20)
         dead.start()
+        wait_until(dead.is_ready, "the restart")
         wait_until(lambda: "cannot write" in c.archive().get("problem", ""), "a problem", 0.2)
         c.run("status", status=None, says=["the archive of schedule main is behind: cannot write"])
         os.rename(f"{directory}/away", c.repository)
