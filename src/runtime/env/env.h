@@ -16,6 +16,7 @@
 #include "base/types.h"
 #include "runtime/env/key.h"
 
+struct codec;
 struct env;
 struct datagrams;
 struct stream;
@@ -67,6 +68,7 @@ struct stream {
     bool is_away;       /* the backend's: it is there */
     bool is_encrypted;  /* the backend's: by TLS */
     size_t unsent;      /* the backend's: taken from `out` and not sent yet, as of the last flush */
+    struct codec *codec; /* the owner's, or NULL: codec.h */
     void *owner; /* the node's; the backend never looks */
     u32 kind;    /* the node's: which sort of owner */
     bool is_anonymous; /* by_tls, and without this process's client certificate */

@@ -18,6 +18,13 @@ static inline void spare_lend(struct spare_blocks *spare, struct buf *b)
     b->cap = SPARE_BLOCK_BYTES;
 }
 
+/* Allocates a block if none is spare. */
+static inline void spare_borrow(struct spare_blocks *spare, struct buf *b)
+{
+    spare_lend(spare, b);
+    if (!b->data) buf_reserve(b, SPARE_BLOCK_BYTES);
+}
+
 /* An empty buffer gives its memory back. */
 static inline void spare_return(struct spare_blocks *spare, struct buf *b)
 {

@@ -3,6 +3,9 @@
 #include "runtime/reactor/away.h"
 
 #include "base/mem.h"
+#include "base/mutant.h"
+#include "runtime/env/codec.h"
+#include "runtime/env/spare.h"
 #include "runtime/reactor/crossing.h"
 
 #define BUSY_TOLD_EVERY (50 * NANOS_MS)
@@ -13,8 +16,10 @@ struct away {
     struct outbox home;
     struct list all, due;
     nanos busy_told_at;
-    struct guest *guest; /* NULL: there is none */
-    bool owes_call;      /* of home, for it */
+    struct guest *guest;       /* NULL: there is none */
+    bool owes_call;            /* of home, for it */
+    bool codec_has_more;       /* in this turn */
+    struct spare_blocks spare; /* for commands and events */
 };
 
 static struct crossing *whole_of(struct away_half *c)
@@ -38,7 +43,7 @@ static void begin(struct away *a, struct away_half *c, u64 socket)
 {
     list_push(&a->all, &c->all);
     c->stream.owner = c;
-    buf_init(&c->stream.in, c->room);
+    buf_init(&c->stream.in, c->stream.codec ? SPARE_BLOCK_BYTES : c->room);
     buf_init(&c->stream.out, 0);
     a->env->ops->attach(a->env, socket, &c->stream);
 }
@@ -49,6 +54,8 @@ static void free_crossing(struct away_half *c)
     list_remove(&c->due);
     buf_done(&c->stream.in);
     buf_done(&c->stream.out);
+    buf_done(&c->commands);
+    buf_done(&c->events);
     buf_done(&whole_of(c)->large);
     mem_free(whole_of(c));
 }
@@ -69,6 +76,23 @@ static void take_large(struct away_half *c)
     }
 }
 
+static void take_output(struct away *a, struct away_half *c, str bytes)
+{
+    if (c->has_closed) return;
+    if (c->stream.codec) spare_borrow(&a->spare, &c->commands);
+    buf_append_str(c->stream.codec ? &c->commands : &c->stream.out, bytes);
+}
+
+static void take_close(struct away *a, struct away_half *c, bool flush_first)
+{
+    c->is_deaf = true;
+    buf_clear(&c->stream.in);
+    buf_clear(&c->events);
+    if (c->has_closed) return;
+    if (c->stream.codec) c->stream.codec->stop(c->stream.codec);
+    env_close(a->env, &c->stream, flush_first);
+}
+
 static void take_record(struct away *a, const struct record *r)
 {
     if (!r->of) {
@@ -85,17 +109,13 @@ static void take_record(struct away *a, const struct record *r)
     if (list_is_empty(&c->due)) list_push(&a->due, &c->due);
     switch (r->kind) {
     case RECORD_TAKE: begin(a, c, r->value); break;
-    case RECORD_OUT:
-        if (!c->has_closed) buf_append_str(&c->stream.out, record_str(r));
-        break;
+    case RECORD_OUT: take_output(a, c, record_str(r)); break;
     case RECORD_LARGE: take_large(c); break;
     case RECORD_ASK: c->is_asked = true; break;
-    case RECORD_ROOM: c->room = r->value; break;
-    case RECORD_CLOSE:
-        c->is_deaf = true;
-        buf_clear(&c->stream.in);
-        if (!c->has_closed) env_close(a->env, &c->stream, r->value);
+    case RECORD_ROOM: /* a lower value cannot take back what has been read */
+        c->room = u64_max(r->value, c->sent + (c->stream.codec ? 0 : c->stream.in.len));
         break;
+    case RECORD_CLOSE: take_close(a, c, r->value); break;
     default: assert(r->kind == RECORD_RETURN); c->is_asked_back = true;
     }
 }
@@ -115,18 +135,22 @@ static void limit_reading(struct away *a, struct away_half *c)
 
 static bool send_home(struct away *a, struct away_half *c)
 {
-    struct buf *in = &c->stream.in;
+    struct buf *in = c->stream.codec ? &c->events : &c->stream.in;
     bool told = true;
 
     if (c->is_deaf) buf_clear(in);
-    while (in->len && told) {
-        str some = str_from(buf_bytes(in), size_min(in->len, RECORD_BYTES_MAX));
+    while (in->len && c->sent < c->room && told) {
+        size_t bytes = size_min(size_min(in->len, c->room - c->sent), RECORD_BYTES_MAX);
+        str some = str_from(buf_bytes(in), bytes);
         told = tell(a, c, RECORD_IN, 0, some);
         if (!told) break;
         buf_consume(in, some.len);
         c->sent += some.len;
     }
-    limit_reading(a, c);
+    if (c->stream.codec)
+        spare_return(&a->spare, in); /* the codec reads no further while events wait */
+    else
+        limit_reading(a, c);
     return told;
 }
 
@@ -160,9 +184,9 @@ static bool send_end(struct away *a, struct away_half *c)
     return true;
 }
 
-static bool answer_return(struct away *a, struct away_half *c)
+static bool answer_return(struct away *a, struct away_half *c, bool is_decoded)
 {
-    bool quiet = !c->has_ended && !c->has_closed && !c->is_deaf && !c->owes_drained;
+    bool quiet = is_decoded && !c->has_ended && !c->has_closed && !c->is_deaf && !c->owes_drained;
 
     if (!c->is_asked_back) return true;
     if (!c->has_answer) c->socket = quiet ? a->env->ops->detach(a->env, &c->stream) : 0;
@@ -172,11 +196,30 @@ static bool answer_return(struct away *a, struct away_half *c)
     return true;
 }
 
+/* True: the codec has more to do. The owner may free the codec of a closed stream at any time. */
+static bool run_codec(struct away *a, struct away_half *c)
+{
+    struct codec *codec = c->stream.codec;
+
+    if (!codec || c->has_closed || c->is_deaf) return false;
+    spare_borrow(&a->spare, &c->events);
+    bool has_more = codec->run(codec, &c->stream, &c->commands, &c->events);
+    spare_return(&a->spare, &c->commands);
+    return has_more;
+}
+
+/* False: the connection stays marked. */
 static bool look_at(struct away *a, struct away_half *c)
 {
     if (!c->stream.impl && !c->has_closed)
-        return !c->is_asked_back || answer_return(a, c); /* it went back */
-    return send_home(a, c) && send_out(a, c) && send_end(a, c) && answer_return(a, c);
+        return !c->is_asked_back || answer_return(a, c, true); /* it went back */
+    bool has_more = run_codec(a, c);
+    if (!send_home(a, c) || !send_out(a, c) || !send_end(a, c) ||
+        !answer_return(a, c, (!has_more && !c->events.len) || MUTANT(socket_returns_before_events)))
+        return false;
+    if (!has_more || c->events.len || c->owes_drained) return true; /* an event will mark it */
+    a->codec_has_more = true;
+    return false;
 }
 
 /* ---- the turn ---- */
@@ -235,13 +278,14 @@ bool away_turn(void *away)
         taken++;
     }
     bool more = run_guest(a);
+    a->codec_has_more = false;
     LIST_EACH_SAFE(link, &a->due)
     {
         if (look_at(a, CONTAINER_OF(link, struct away_half, due))) list_remove(link);
     }
     tell_busy(a);
     outbox_send(&a->home);
-    return more || taken == EVENTS_PER_TURN;
+    return more || a->codec_has_more || taken == EVENTS_PER_TURN;
 }
 
 struct away *away_new(struct env *env)
@@ -259,5 +303,6 @@ void away_free(struct away *a)
 {
     if (!a) return;
     LIST_EACH_SAFE(link, &a->all) free_crossing(CONTAINER_OF(link, struct away_half, all));
+    spare_done(&a->spare);
     mem_free(a);
 }

@@ -30,6 +30,7 @@ struct home_half {          /* written by home.c */
 
 struct away_half { /* written by away.c, and by home before the other side hears of it */
     struct stream stream;
+    struct buf commands, events; /* of stream.codec */
     struct list all, due;
     u64 room, sent; /* bytes that home takes; that it was given */
     err result;

@@ -1,6 +1,7 @@
 /* Both sides of one connection in one thread, whose posts arrive when the test says so: what hardly ever happens between two threads. */
 #include "base/mem.h"
 #include "base/testing/test.h"
+#include "runtime/env/codec.h"
 #include "runtime/reactor/away.h"
 #include "runtime/reactor/home.h"
 #include "runtime/reactor/records.h"
@@ -77,7 +78,7 @@ static u64 op_detach(struct env *env, struct stream *s) { return (void)env, s->i
 static void op_attach(struct env *env, u64 socket, struct stream *s)
 {
     (void)socket, s->impl = env;
-    sockets[socket_count++] = s;
+    if (env == &there.env) sockets[socket_count++] = s;
 }
 
 static struct post *op_post_new(struct env *env, u32 to)
@@ -286,10 +287,90 @@ TEST(crossing, a_guest_that_calls_is_heard_when_there_is_a_post)
     key_done(&g.key);
 }
 
+TEST(crossing, a_lowered_limit_reaches_the_socket)
+{
+    clients[0].in.limit = 100;
+    env_flush(&here.env, &clients[0]);
+    env_wake_at(&here.env, NANOS_NEVER);
+    go_on();
+    CHECK_EQ(sockets[0]->in.limit, 100);
+}
+
+enum { EXPANSION = 100 };
+
+/* A command is sent as it is, and each received byte becomes EXPANSION bytes of events. */
+static bool expand(struct codec *c, struct stream *socket, struct buf *commands, struct buf *events)
+{
+    (void)c;
+    buf_append_owned(&socket->out, commands);
+    for (; socket->in.len && !events->len; buf_consume(&socket->in, 1)) {
+        memset(buf_reserve(events, EXPANSION), buf_bytes(&socket->in)[0], EXPANSION);
+        buf_extend(events, EXPANSION);
+    }
+    return socket->in.len;
+}
+
+static struct stream *move_with_codec(void)
+{
+    static struct codec codec = {.run = expand};
+    struct stream *s = &clients[0];
+
+    s->roams = false;
+    env_flush(&here.env, s);
+    go_on();
+    go_on();
+    CHECK(!s->is_away);
+    socket_count = 0;
+    *s = (struct stream){.roams = true, .codec = &codec, .impl = &here, .in.limit = EXPANSION / 2};
+    env_flush(&here.env, s);
+    go_on();
+    CHECK(s->is_away);
+    return s;
+}
+
+TEST(crossing, a_codec_gets_commands_while_its_socket_is_blocked)
+{
+    struct stream *s = move_with_codec();
+
+    is_kernel_full = true;
+    for (size_t sent = LARGE; sent <= 3 * LARGE; sent += LARGE) {
+        send(s, 'a', LARGE);
+        go_on();
+        CHECK_EQ(s->out.len, 0);
+        CHECK_EQ(sockets[0]->out.len, sent);
+    }
+}
+
+TEST(crossing, a_socket_returns_only_after_the_last_event_of_its_codec)
+{
+    struct stream *s = move_with_codec();
+    size_t taken = 0;
+
+    buf_append_text(&sockets[0]->in, "abc");
+    happens(&there, (struct env_event){.kind = ENV_RECEIVED, .stream = sockets[0]});
+    s->roams = false;
+    for (u32 turn = 0; s->is_away; turn++) {
+        CHECK(turn < 100);
+        env_flush(&here.env, s);
+        env_wake_at(&here.env, NANOS_NEVER);
+        arrive(&here, &there);
+        away_turn(away);
+        arrive(&there, &here);
+        turn_of_home();
+        CHECK(s->in.len <= s->in.limit);
+        for (; s->in.len; buf_consume(&s->in, 1))
+            CHECK_EQ(buf_bytes(&s->in)[0], 'a' + taken++ / EXPANSION);
+    }
+    CHECK_EQ(taken, 3 * EXPANSION);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(crossing__##name, setup, teardown)
 
 TEST_MAIN(CASE(who_a_client_proved_to_be_is_known_while_its_socket_is_elsewhere),
           CASE(a_large_answer_is_not_overtaken_by_the_next), CASE(who_reads_slowly_is_seen_to_read),
           CASE(who_is_closed_and_reads_slowly_is_seen_to_read),
+          CASE(a_lowered_limit_reaches_the_socket),
+          CASE(a_codec_gets_commands_while_its_socket_is_blocked),
+          CASE(a_socket_returns_only_after_the_last_event_of_its_codec),
           CASE(a_guest_that_calls_is_heard_when_there_is_a_post),
           CASE(others_are_heard_between_clients_elsewhere))

@@ -64,6 +64,12 @@ static void look_later(struct home *h, struct home_half *c)
     if (list_is_empty(&c->due)) list_push(&h->due, &c->due);
 }
 
+/* The main reactor counts only clients. A connection to a peer roams after its handshake. */
+static u32 counts_here(const struct home *h, const struct stream *s)
+{
+    return (h->roaming & BIT(s->kind)) != 0;
+}
+
 /* ---- leaving ---- */
 
 /* Its other half is this reactor's for now: the record hands it over. */
@@ -88,6 +94,7 @@ static void settle_at(struct home *h, struct stream *s, u64 socket, u32 reactor,
     list_init(&c->due);
     list_push(&h->all, &c->all);
     a->room = c->room;
+    a->stream.codec = s->codec;
     list_init(&a->all);
     list_init(&a->due);
     s->impl = c;
@@ -110,12 +117,13 @@ static void leave(struct home *h, struct stream *s)
     char peer[PEER_NAME_MAX];
 
     if (!to || !outbox_has_room(&h->out[to])) return;
+    if (s->codec && s->in.len) return; /* they would be taken for events */
     h->below->peer_name(h->env, s, peer, sizeof peer);
     struct env_proof proof = h->below->peer_proof ? h->below->peer_proof(h->env, s)
                                                   : (struct env_proof){0};
     u64 socket = h->below->detach(h->env, s);
     if (!socket) return;
-    h->reactors[0].connections--;
+    h->reactors[0].connections -= counts_here(h, s);
     if (h->move.count && !h->restless) h->move.count--;
     settle_at(h, s, socket, to, peer,
               &proof); /* borrowed of the session, which is ours until the post leaves */
@@ -161,7 +169,8 @@ static bool go_on_from(struct home *h, struct home_half *c)
         half_of(s)->owes_drained = c->owes_drained;
         return true;
     }
-    h->reactors[0].connections++;
+    h->reactors[0].connections += counts_here(h, s);
+    if (s->codec) buf_clear(&s->out); /* commands, of a stream that is closing */
     h->below->attach(h->env, socket, s);
     if (c->is_closing) h->below->close(h->env, s, !c->at_once);
     return true;
@@ -169,11 +178,23 @@ static bool go_on_from(struct home *h, struct home_half *c)
 
 /* ---- to the client ---- */
 
+/* A codec gets its commands even while its socket is blocked, as it does on this reactor. */
+static bool send_commands(struct home *h, struct home_half *c)
+{
+    for (struct buf *out = &c->stream->out; out->len;) {
+        str some = str_from(buf_bytes(out), size_min(out->len, RECORD_BYTES_MAX));
+        if (!tell(h, c, RECORD_OUT, 0, some)) return false;
+        buf_consume(out, some.len);
+    }
+    return true;
+}
+
 /* False: no post is free. */
 static bool send_out(struct home *h, struct home_half *c)
 {
     struct buf *out = &c->stream->out;
 
+    if (c->stream->codec && !c->is_asked_back && !send_commands(h, c)) return false;
     if (c->is_blocked || c->is_asked_back) { /* an answer goes on here */
         c->owes_drained |= out->len > 0;
         return true;
@@ -236,7 +257,10 @@ static bool give_room(struct home *h, struct home_half *c)
     u64 room = c->received + (limit > in->len ? limit - in->len : 0);
 
     if (c->ended || c->is_closing || c->is_asked_back) return true;
-    if (room > c->room && !c->paused && (c->room == c->received || room - c->room >= limit / 2)) {
+    bool grows = room > c->room && !c->paused &&
+                 (c->room <= c->received || room - c->room >= limit / 2);
+    bool is_lowered = room < c->room;
+    if (grows || is_lowered) {
         if (!tell(h, c, RECORD_ROOM, room, str_from(NULL, 0))) return false;
         c->room = room;
     }
@@ -319,8 +343,7 @@ static bool next_event(struct env *env, struct env_event *out)
     h->looks_below = !h->looks_below;
     if (!h->looks_below && next_of_ready(h, out)) return true;
     while (h->below->next_event(env, out)) {
-        if (out->kind == ENV_CLOSED && h->roaming & BIT(out->stream->kind))
-            h->reactors[0].connections--;
+        if (out->kind == ENV_CLOSED) h->reactors[0].connections -= counts_here(h, out->stream);
         if (out->kind != ENV_POSTED) return true;
         take_post(h, out->post);
         if (next_of_ready(h, out)) return true;
