@@ -36,7 +36,7 @@ struct grpc_exchange *exchange_open(struct grpc_conn *c)
 
 static void destroy(struct grpc_exchange *x)
 {
-    buf_done(&x->stream.out);
+    buf_done(&x->output.bytes);
     buf_done(&x->head.target);
     buf_done(&x->head.fields);
     buf_done(&x->input.bytes);
@@ -54,10 +54,10 @@ static void release(struct grpc_exchange *x)
         destroy(x);
         return;
     }
-    struct buf out = recycled(x->stream.out), in = recycled(x->input.bytes);
+    struct buf out = recycled(x->output.bytes), in = recycled(x->input.bytes);
     struct buf target = recycled(x->head.target), fields = recycled(x->head.fields);
     *x = (struct grpc_exchange){
-        .stream.out = out, .head = {.target = target, .fields = fields}, .input.bytes = in};
+        .output.bytes = out, .head = {.target = target, .fields = fields}, .input.bytes = in};
     list_push(&s->spare, &x->link);
     s->spare_count++;
 }
@@ -88,8 +88,9 @@ void exchange_detach(struct grpc_exchange *x)
     if (x->is_detached) return;
     x->is_detached = true;
     if (!x->is_finished) exchange_mark_finished(x, GRPC_CANCELLED);
-    x->conn->output_bytes -= x->stream.out.len;
-    buf_clear(&x->stream.out);
+    x->conn->output_bytes -= exchange_unsent(x);
+    x->output.handed = 0;
+    buf_clear(&x->output.bytes);
     if (!x->call) release(x);
 }
 

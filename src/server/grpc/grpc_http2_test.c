@@ -184,6 +184,30 @@ TEST(bad_request, gets_its_error_and_the_connection_goes_on)
     end();
 }
 
+/* A repeated field takes one byte on the wire. */
+TEST(unary, with_headers_that_expand_is_parsed_in_steps)
+{
+    struct grpc_client_request request = request_of(FIXTURE_PUT);
+    struct http_field fields[8];
+    enum { CALLS = 30 };
+
+    begin();
+    check_put_works();
+    memset(large, 'x', 2 * KIB);
+    for (u32 i = 0; i < ARRAY_LEN(fields); i++)
+        fields[i] = (struct http_field){STR("filler"), str_from(large, 2 * KIB)};
+    request.metadata = (struct http_field_list){fields, ARRAY_LEN(fields)};
+    for (u32 i = 0; i < CALLS; i++) call_encoded(request, STR(""));
+    grpc_client_flush(client, &f.to_server);
+    CHECK(f.to_server.len < 8 * KIB);
+    CHECK(fixture_turn(&f));
+    CHECK(grpc_server_stats(f.server)->calls < CALLS / 2);
+    u32 answered = 0;
+    while (next()) answered += event.kind == GRPC_CLIENT_END && event.status.code == GRPC_OK;
+    CHECK_EQ(answered, CALLS);
+    end();
+}
+
 TEST(bad_request, nested_too_deeply_is_not_decoded)
 {
     u8 *at = large + sizeof large, head[12];
@@ -523,6 +547,7 @@ TEST_MAIN(RUN(unary, is_answered_however_the_bytes_are_split),
           RUN(unary, answers_of_one_iteration_share_a_write),
           RUN(unary, error_text_survives_the_trailers),
           RUN(bad_request, gets_its_error_and_the_connection_goes_on),
+          RUN(unary, with_headers_that_expand_is_parsed_in_steps),
           RUN(bad_request, nested_too_deeply_is_not_decoded), RUN(call, ends_at_its_deadline),
           RUN(call, can_be_cancelled_any_number_of_times_on_a_connection),
           RUN(call, is_closed_when_the_connection_is_lost),

@@ -49,7 +49,7 @@ static void on_writable(struct http_conn *http)
 {
     struct grpc_conn *c = conn_of(http);
 
-    if (c->current && c->current->stream.out.len) grpc_conn_mark_dirty(c);
+    if (c->current && c->current->output.bytes.len) grpc_conn_mark_dirty(c);
 }
 
 static void on_close(struct http_conn *http)
@@ -90,7 +90,7 @@ static void on_event(struct grpc_conn *c, const struct env_event *event)
 
 static void write_output(struct grpc_exchange *x, size_t bytes)
 {
-    buf_consume(&x->stream.out, bytes);
+    buf_consume(&x->output.bytes, bytes);
     x->conn->written_bytes += bytes;
     exchange_on_sent(x, bytes);
 }
@@ -99,7 +99,7 @@ static void write_output(struct grpc_exchange *x, size_t bytes)
  * A single large response leaves in pieces. */
 static void write_line(struct grpc_exchange *x)
 {
-    str line = buf_str(&x->stream.out);
+    str line = buf_str(&x->output.bytes);
     assert(line.at);
     if (!x->method->server_streams) line.len = size_min(line.len, GRPC_SOCKET_BYTES);
     const u8 *end = memchr(line.at, '\n', line.len);
@@ -115,25 +115,26 @@ static void flush(struct grpc_conn *c)
 
     if (!x || !x->output.http_status || !(x->is_finished || x->method->server_streams)) return;
     if (!x->output.is_head_sent) {
-        bool is_streamed = !x->is_finished || (x->method && x->stream.out.len > GRPC_SOCKET_BYTES);
+        bool is_streamed = !x->is_finished ||
+                           (x->method && x->output.bytes.len > GRPC_SOCKET_BYTES);
         char seconds[12];
         (void)snprintf(seconds, sizeof seconds, "%u", (x->output.retry_ms + 999) / 1000);
         const struct http_field retry = {STR("Retry-After"), str_of(seconds)};
         const struct http_response response = {.status = x->output.http_status,
                                                .fields = {&retry, x->output.retry_ms != 0},
                                                .content_type = x->output.content_type,
-                                               .body = buf_str(&x->stream.out),
+                                               .body = buf_str(&x->output.bytes),
                                                .is_streamed = is_streamed,
-                                               .length = x->is_finished ? x->stream.out.len
+                                               .length = x->is_finished ? x->output.bytes.len
                                                                         : HTTP_LENGTH_UNKNOWN};
         x->output.is_head_sent = true;
         err e = http_conn_respond(&c->http, &response);
         assert(!e);
-        if (!is_streamed) write_output(x, x->stream.out.len);
+        if (!is_streamed) write_output(x, x->output.bytes.len);
     }
-    while (x->stream.out.len && http_conn_is_writable(&c->http)) write_line(x);
+    while (x->output.bytes.len && http_conn_is_writable(&c->http)) write_line(x);
     if (!x->is_finished) http_conn_set_timeout(&c->http, NANOS_NEVER);
-    if (!x->is_finished || x->stream.out.len) return;
+    if (!x->is_finished || x->output.bytes.len) return;
     if (http_conn_is_streaming(&c->http)) http_conn_end(&c->http);
     detach_current(c);
     if (c->server->is_stopping || c->admission.is_rejected) http_conn_abort(&c->http);

@@ -16,7 +16,7 @@
 static bool is_writable(const struct grpc_exchange *x)
 {
     const struct grpc_server_config *config = &x->conn->server->config;
-    size_t unsent = x->stream.out.len;
+    size_t unsent = exchange_unsent(x);
 
     return !x->is_finished && (!unsent || (unsent < config->call_output_bytes &&
                                            x->conn->output_bytes < config->conn_output_bytes));
@@ -31,7 +31,7 @@ static void queue_if_writable(struct grpc_exchange *x)
 void exchange_on_sent(struct grpc_exchange *x, size_t bytes)
 {
     x->conn->output_bytes -= bytes;
-    if (!x->stream.out.len && x->stream.out.cap > IDLE_BUFFER_BYTES) buf_done(&x->stream.out);
+    if (!x->output.bytes.len && x->output.bytes.cap > IDLE_BUFFER_BYTES) buf_done(&x->output.bytes);
     queue_if_writable(x);
 }
 
@@ -62,7 +62,7 @@ bool grpc_call_is_writable(const struct grpc_call *call)
 
 size_t grpc_call_unsent(const struct grpc_call *call)
 {
-    return call->exchange ? call->exchange->stream.out.len : 0;
+    return call->exchange ? exchange_unsent(call->exchange) : 0;
 }
 
 void grpc_call_want_writable(struct grpc_call *call)
@@ -79,10 +79,10 @@ static bool is_server_stream(const struct grpc_exchange *x)
     return x->method && x->method->server_streams;
 }
 
-/* stream.out had `before` bytes. */
+/* output.bytes had `before` bytes. */
 static void note_output(struct grpc_exchange *x, size_t before)
 {
-    x->conn->output_bytes += x->stream.out.len - before;
+    x->conn->output_bytes += x->output.bytes.len - before;
     if (!x->output.http_status) x->output.http_status = 200;
     if (!x->output.content_type)
         x->output.content_type = x->format == EXCHANGE_GRPC ? "application/grpc"
@@ -97,7 +97,7 @@ static void note_messages(struct grpc_exchange *x, size_t before, u32 count)
     struct grpc_server_stats *stats = &x->conn->server->stats;
 
     stats->messages_sent += count;
-    stats->bytes_sent += x->stream.out.len - before;
+    stats->bytes_sent += x->output.bytes.len - before;
     exchange_stats(x)->messages_sent += count;
     note_output(x, before);
 }
@@ -119,9 +119,9 @@ void grpc_call_send(struct grpc_call *call, const ProtobufCMessage *message)
 {
     if (!grpc_call_is_open(call)) return;
     struct grpc_exchange *x = call->exchange;
-    size_t before = x->stream.out.len;
+    size_t before = x->output.bytes.len;
 
-    grpc_frame_response(x->method, x->format != EXCHANGE_GRPC, message, &x->stream.out);
+    grpc_frame_response(x->method, x->format != EXCHANGE_GRPC, message, &x->output.bytes);
     note_messages(x, before, 1);
 }
 
@@ -129,9 +129,9 @@ void grpc_call_send_framed(struct grpc_call *call, struct buf *framed, u32 count
 {
     if (!grpc_call_is_open(call)) return;
     struct grpc_exchange *x = call->exchange;
-    size_t before = x->stream.out.len;
+    size_t before = x->output.bytes.len;
 
-    buf_append_owned(&x->stream.out, framed);
+    buf_append_owned(&x->output.bytes, framed);
     note_messages(x, before, count);
 }
 
@@ -155,13 +155,13 @@ void grpc_call_send_encoded(struct grpc_call *call, const str *pieces, u32 count
 {
     if (!grpc_call_is_open(call)) return;
     struct grpc_exchange *x = call->exchange;
-    size_t before = x->stream.out.len;
+    size_t before = x->output.bytes.len;
 
     if (x->format == EXCHANGE_JSON) {
         send_encoded_as_json(call, pieces, count);
         return;
     }
-    grpc_frame_put_encoded(pieces, count, &x->stream.out);
+    grpc_frame_put_encoded(pieces, count, &x->output.bytes);
     note_messages(x, before, 1);
 }
 
@@ -189,7 +189,7 @@ static void set_trailers(struct grpc_exchange *x, enum grpc_code code, str messa
 
 static void append_json_error(struct grpc_exchange *x, enum grpc_code code, str message)
 {
-    struct buf *out = &x->stream.out;
+    struct buf *out = &x->output.bytes;
 
     if (!x->output.http_status) x->output.http_status = grpc_code_http_status(code);
     if (is_server_stream(x)) buf_append_text(out, "{\"error\":");
@@ -203,12 +203,12 @@ void exchange_finish(struct grpc_exchange *x, enum grpc_code code, const char *m
     str text = message ? str_from(message, strnlen(message, MESSAGE_BYTES_MAX)) : STR("");
 
     if (x->is_finished) return;
-    if (code != GRPC_OK && !is_server_stream(x) && x->stream.out.len) {
-        x->conn->output_bytes -= x->stream.out.len; /* an error replaces a single response */
-        buf_clear(&x->stream.out);
+    if (code != GRPC_OK && !is_server_stream(x) && x->output.bytes.len) {
+        x->conn->output_bytes -= x->output.bytes.len; /* an error replaces a single response */
+        buf_clear(&x->output.bytes);
         x->output.http_status = 0;
     }
-    size_t before = x->stream.out.len;
+    size_t before = x->output.bytes.len;
     if (x->format == EXCHANGE_GRPC)
         set_trailers(x, code, text);
     else if (code != GRPC_OK)
@@ -244,7 +244,7 @@ void grpc_call_refuse(struct grpc_call *call, struct quota_refusal why)
     call->exchange->output.retry_ms = why.retry_ms;
     exchange_finish(call->exchange, status.code, status.message);
     if (!why.closes) return;
-    if (c->session)
+    if (grpc_conn_is_http2(c))
         c->transport->stop(c);
     else
         http_conn_close_after_response(&c->http);
@@ -266,7 +266,7 @@ void grpc_call_respond(struct grpc_call *call, u32 status, const char *content_t
     buf_append_u8(&x->output.text, 0);
     x->output.content_type = (const char *)buf_bytes(&x->output.text);
     x->output.http_status = status;
-    buf_append_str(&x->stream.out, body);
+    buf_append_str(&x->output.bytes, body);
     exchange_mark_finished(x, GRPC_OK);
     note_output(x, 0);
 }

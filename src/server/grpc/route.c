@@ -42,7 +42,7 @@ void exchange_add_field(struct grpc_exchange *x, str name, str value)
     struct buf *fields = &x->head.fields;
 
     if (is_named(name, STR("content-type"))) {
-        x->head.is_grpc = x->conn->session && is_grpc_content_type(value);
+        x->head.is_grpc = grpc_conn_is_http2(x->conn) && is_grpc_content_type(value);
     } else if (is_named(name, STR("grpc-timeout"))) {
         set_timeout(x, value);
     } else if (is_named(name, STR("grpc-encoding")) && !str_equal(value, STR("identity"))) {

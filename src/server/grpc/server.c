@@ -1,7 +1,7 @@
 /* Connections, their timers, and the order of the steps in a flush. */
 #include "server/grpc/server_internal.h"
 
-#include "base/slab.h"
+#include "wire/grpc/http2.h"
 
 #define CHECK_INTERVAL_MIN (5 * NANOS_MS) /* a check visits every call */
 #define REJECTED_TIME      (2 * NANOS_SEC)
@@ -46,7 +46,7 @@ void grpc_server_accept(struct grpc_server *s, void *pending, u32 keyspace, void
         return;
     }
     struct grpc_conn *c = mem_zalloc(sizeof *c);
-    c->http.stream = (struct stream){.kind = s->config.kind, .owner = &c->http};
+    c->http.stream = (struct stream){.kind = s->config.kind, .owner = &c->http, .roams = true};
     c->server = s;
     c->tag = tag;
     c->heard_at = grpc_now(s);
@@ -63,11 +63,8 @@ void grpc_server_accept(struct grpc_server *s, void *pending, u32 keyspace, void
     admission_accept(&c->admission, pending);
 }
 
-/* The session goes first: it points to the exchanges. */
 static void detach_all(struct grpc_conn *c)
 {
-    http2_free(c->session);
-    c->session = NULL;
     c->current = NULL;
     LIST_EACH_SAFE(at, &c->exchanges) exchange_detach(CONTAINER_OF(at, struct grpc_exchange, link));
 }
@@ -86,8 +83,10 @@ void grpc_conn_close(struct grpc_conn *c, bool flush_first)
         c->state = GRPC_CONN_CLOSED;
         return;
     }
-    if (flush_first) env_flush(s->config.env, &c->http.stream);
-    env_close(s->config.env, &c->http.stream, flush_first);
+    struct stream *stream = &c->http.stream;
+    if (flush_first) env_flush(s->config.env, stream);
+    env_close(s->config.env, stream, flush_first);
+    if (stream->codec && !stream->is_away) stream->codec->stop(stream->codec);
 }
 
 void grpc_conn_free(struct grpc_conn *c)
@@ -103,6 +102,7 @@ void grpc_conn_free(struct grpc_conn *c)
     admission_on_closed(&c->admission);
     admission_conn_done(&c->admission);
     list_remove(&c->dirty);
+    grpc_http2_done(c);
     buf_done(&c->http.stream.in);
     buf_done(&c->http.stream.out);
     s->stats.connected--;
@@ -123,11 +123,9 @@ void grpc_server_on_event(struct grpc_server *s, const struct env_event *event)
 {
     struct grpc_conn *c = CONTAINER_OF(event->stream->owner, struct grpc_conn, http);
 
-    if (event->kind == ENV_RECEIVED) {
-        c->heard_at = grpc_now(s);
-        c->pinged_at = 0;
-        if (!c->transport && c->state == GRPC_CONN_OPEN) detect_version(c);
-    }
+    assert(c->server == s);
+    if (event->kind == ENV_RECEIVED && !c->transport && c->state == GRPC_CONN_OPEN)
+        detect_version(c);
     if (event->kind == ENV_DRAINED) grpc_conn_mark_dirty(c);
     if (c->transport)
         c->transport->on_event(c, event);
@@ -145,7 +143,7 @@ static nanos check_exchange(struct grpc_exchange *x, nanos now)
     if (x->is_detached || !x->head.is_routed) return x->deadline > now ? x->deadline : NANOS_NEVER;
     if (x->deadline <= now) {
         x->deadline = NANOS_NEVER;
-        bool is_stalled = x->output.is_head_sent && x->stream.out.len;
+        bool is_stalled = x->output.is_head_sent && exchange_unsent(x);
         if (is_stalled) x->conn->transport->abort(x); /* trailers could wait for ever */
         exchange_finish(x, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
     }
@@ -159,14 +157,14 @@ static nanos check_conn(struct grpc_conn *c, nanos now)
     nanos close_at = c->close_at, next = NANOS_NEVER;
 
     if (c->state == GRPC_CONN_CLOSED) return NANOS_NEVER;
-    if (c->session && !c->pinged_at && now - c->heard_at >= config->keepalive_interval) {
+    bool is_pinged = grpc_conn_is_http2(c) && c->state == GRPC_CONN_OPEN;
+    if (is_pinged && !c->pinged_at && now - c->heard_at >= config->keepalive_interval) {
         c->pinged_at = now;
-        http2_ping(c->session);
-        grpc_conn_mark_dirty(c);
+        grpc_http2_ping(c);
     }
     if (c->pinged_at)
         close_at = u64_min(close_at, c->pinged_at + config->keepalive_timeout);
-    else if (c->session)
+    else if (is_pinged)
         next = c->heard_at + config->keepalive_interval;
     if (close_at <= now) {
         c->server->stats.timed_out++;
@@ -289,7 +287,6 @@ struct grpc_server *grpc_server_new(const struct grpc_server_config *config)
 
     s->config = *config;
     set_defaults(&s->config);
-    s->slabs = slabs_new();
     s->next_check = NANOS_NEVER;
     list_init(&s->dirty);
     list_init(&s->writable);
@@ -312,7 +309,7 @@ void grpc_server_free(struct grpc_server *s)
     LIST_EACH_SAFE(at, &s->admission.connections) grpc_conn_free(conn_at(at));
     admission_frontend_done(&s->admission);
     exchange_free_spares(s);
-    slabs_unref(s->slabs);
+    spare_done(&s->spare_blocks);
     mem_arena_done(&s->request_arena);
     mem_free(s->method_stats);
     mem_free(s->path_lengths);

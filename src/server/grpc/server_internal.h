@@ -2,20 +2,24 @@
  * HTTP version. The handler's grpc_call is attached to it from the first delivery to on_close. */
 #pragma once
 
+#include "base/hash_table.h"
+#include "runtime/env/codec.h"
+#include "runtime/env/spare.h"
 #include "server/admission/admission.h"
 #include "server/grpc/server.h"
 #include "server/http/server.h"
-#include "wire/grpc/http2.h"
 #include "wire/grpc/json.h"
 
 #define GRPC_WINDOW_BYTES     (256 * KIB) /* input of one call that may wait for the handler */
 #define GRPC_FIELDS_BYTES_MAX (32 * KIB)
-#define GRPC_SOCKET_BYTES     (512 * KIB) /* framed output of a connection that waits for the socket */
+#define GRPC_SOCKET_BYTES                                                                          \
+    (512 * KIB) /* output of an HTTP/1.1 connection that waits for the socket */
 
 enum exchange_format { EXCHANGE_GRPC, EXCHANGE_JSON, EXCHANGE_GET };
 
 struct grpc_exchange {
-    struct http2_stream stream; /* HTTP/1.1 uses only stream.out */
+    i32 stream_id; /* of HTTP/2 */
+    struct hash_link by_stream_id;
     struct grpc_conn *conn;
     struct grpc_call *call; /* NULL before the first delivery and after on_close */
     const struct grpc_method *method;
@@ -46,8 +50,10 @@ struct grpc_exchange {
         size_t step_bytes;
         bool has_ended, is_delivered, is_paused;
     } input;
-    struct {             /* output.c */
-        u32 http_status; /* 0: the head is not decided */
+    struct {              /* output.c */
+        struct buf bytes; /* of the body */
+        size_t handed;    /* earlier bytes, which the HTTP/2 codec has not sent yet */
+        u32 http_status;  /* 0: the head is not decided */
         const char *content_type;
         struct http_field trailers[3];
         u32 retry_ms;    /* 0: the status has no time to retry */
@@ -60,8 +66,8 @@ struct grpc_exchange {
 
 /* The HTTP version's part. */
 struct grpc_transport {
-    void (*send)(struct grpc_exchange *x);  /* stream.out has grown, or it is finished */
-    void (*abort)(struct grpc_exchange *x); /* ends the response without the rest of stream.out */
+    void (*send)(struct grpc_exchange *x);  /* output.bytes has grown, or it is finished */
+    void (*abort)(struct grpc_exchange *x); /* ends the response without the rest of its body */
     void (*want_input)(struct grpc_exchange *x, bool wants);
     void (*on_event)(struct grpc_conn *c, const struct env_event *event);
     void (*flush)(struct grpc_conn *c);
@@ -73,7 +79,10 @@ struct grpc_conn {
     struct admission_conn admission;
     struct grpc_server *server;
     const struct grpc_transport *transport; /* NULL until the first bytes have told */
-    struct http2 *session;
+    struct {
+        struct hash_table streams; /* exchanges, by stream id */
+        struct buf commands, events;
+    } http2;
     struct grpc_exchange *current; /* of HTTP/1.1 */
     struct list exchanges;
     struct list ready; /* exchanges with something to deliver, oldest first */
@@ -100,7 +109,7 @@ struct grpc_server {
     struct list uploads;      /* large messages that are arriving, by input.step_at */
     nanos needs_memory_until; /* after a refusal for memory, slow readers are evicted so long */
     bool is_stopping;
-    struct slabs *slabs; /* of the HTTP/2 sessions */
+    struct spare_blocks spare_blocks; /* for the commands and events of HTTP/2 */
     struct mem_arena request_arena;
     size_t *path_lengths; /* of config.methods */
     struct grpc_server_stats stats;
@@ -113,6 +122,13 @@ static inline struct grpc_method_stats *exchange_stats(const struct grpc_exchang
 {
     return &x->conn->server->method_stats[x->method - x->conn->server->config.methods];
 }
+
+static inline size_t exchange_unsent(const struct grpc_exchange *x)
+{
+    return x->output.bytes.len + x->output.handed;
+}
+
+static inline bool grpc_conn_is_http2(const struct grpc_conn *c) { return c->http.stream.codec; }
 
 static inline void grpc_conn_mark_dirty(struct grpc_conn *c)
 {
@@ -163,3 +179,5 @@ void exchange_notify_writable(struct grpc_server *s);
 void grpc_http1_init(struct grpc_server *s);
 void grpc_http1_start(struct grpc_conn *c);
 void grpc_http2_start(struct grpc_conn *c);
+void grpc_http2_ping(struct grpc_conn *c);
+void grpc_http2_done(struct grpc_conn *c);

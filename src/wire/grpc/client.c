@@ -106,7 +106,7 @@ static void retire(struct call *call)
 
 static struct call *call_of(struct http2_stream *s) { return CONTAINER_OF(s, struct call, stream); }
 
-static void on_field(struct http2_stream *s, str name, str value)
+static bool on_field(struct http2_stream *s, str name, str value)
 {
     struct call *call = call_of(s);
     i64 number = -1;
@@ -121,6 +121,7 @@ static void on_field(struct http2_stream *s, str name, str value)
         buf_clear(&call->message);
         percent_decode(value, PERCENT_LENIENT, &call->message);
     }
+    return true;
 }
 
 static void on_fields_end(struct http2_stream *s) { (void)s; }
@@ -219,10 +220,10 @@ static const char not_http2[] = "the server does not speak HTTP/2";
 
 err grpc_client_receive(struct grpc_client *c, str bytes)
 {
-    err e = c->session ? http2_receive(c->session, bytes) : ERR_MALFORMED;
-
-    if (e) lose_connection(c, not_http2);
-    return e;
+    if (c->session) http2_receive(c->session, bytes);
+    if (c->session && !http2_has_failed(c->session)) return OK;
+    lose_connection(c, not_http2);
+    return ERR_MALFORMED;
 }
 
 void grpc_client_flush(struct grpc_client *c, struct buf *out)

@@ -1,8 +1,7 @@
 #include "wire/grpc/http2.h"
 
-#include "base/slab.h"
-
-#include <nghttp2/nghttp2.h>
+#include "base/mem.h"
+#include "wire/grpc/http2_memory.h"
 
 #define CONNECTION_WINDOW_BYTES (16 << 20)
 #define FRAME_HEAD_BYTES        9u
@@ -10,6 +9,7 @@
 
 struct http2 {
     nghttp2_session *session;
+    struct http2_memory memory;
     struct http2_config config;
     struct buf *out; /* during http2_flush */
     size_t out_max;
@@ -39,40 +39,6 @@ static size_t convert_fields(struct http_field_list fields, nghttp2_nv out[FIELD
     return fields.count;
 }
 
-/* ---- memory: nghttp2 makes seven small allocations for a call. Each has its size before it ---- */
-
-static void *allocate(size_t bytes, void *slabs)
-{
-    size_t *block = slab_alloc(slabs, sizeof *block + bytes);
-
-    *block = bytes;
-    return block + 1;
-}
-
-static void deallocate(void *memory, void *slabs)
-{
-    if (!memory) return;
-    size_t *block = (size_t *)memory - 1;
-    slab_free(slabs, block, sizeof *block + *block);
-}
-
-static void *allocate_zeroed(size_t count, size_t bytes, void *slabs)
-{
-    size_t total;
-
-    if (__builtin_mul_overflow(count, bytes, &total)) return NULL;
-    return memset(allocate(total, slabs), 0, total);
-}
-
-static void *reallocate(void *old, size_t bytes, void *slabs)
-{
-    void *memory = allocate(bytes, slabs);
-
-    if (old) mem_copy(memory, old, size_min(((size_t *)old)[-1], bytes));
-    deallocate(old, slabs);
-    return memory;
-}
-
 /* ---- receiving ---- */
 
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *owner)
@@ -83,9 +49,8 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         h->receiving = stream_of(session, frame->hd.stream_id);
         return 0;
     }
-    struct http2_stream *s = h->receiving = h->config.handler->on_open(h->config.owner);
-    s->id = frame->hd.stream_id;
-    return nghttp2_session_set_stream_user_data(session, s->id, s);
+    h->receiving = h->config.handler->on_open(h->config.owner, frame->hd.stream_id);
+    return nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, h->receiving);
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const u8 *name,
@@ -95,8 +60,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     struct http2_stream *s = h->receiving;
 
     (void)session, (void)frame, (void)flags;
-    if (s) h->config.handler->on_field(s, str_from(name, name_len), str_from(value, value_len));
-    return 0;
+    if (!s || h->config.handler->on_field(s, str_from(name, name_len), str_from(value, value_len)))
+        return 0;
+    return NGHTTP2_ERR_PAUSE;
 }
 
 static int on_data(nghttp2_session *session, u8 flags, i32 id, const u8 *data, size_t bytes,
@@ -140,14 +106,15 @@ static int on_stream_close(nghttp2_session *session, i32 id, u32 error, void *ow
     return 0;
 }
 
-err http2_receive(struct http2 *h, str bytes)
+size_t http2_receive(struct http2 *h, str bytes)
 {
-    if (bytes.len && !h->is_broken) {
-        ssize_t result = nghttp2_session_mem_recv(h->session, bytes.at, bytes.len);
-        check_memory(result);
-        if (result < 0) h->is_broken = h->has_failed = true;
-    }
-    return h->has_failed ? ERR_MALFORMED : OK;
+    if (h->is_broken) return bytes.len;
+    ssize_t taken = nghttp2_session_mem_recv(h->session, bytes.at ? bytes.at : (const u8 *)"",
+                                             bytes.len);
+    check_memory(taken);
+    if (taken >= 0) return (size_t)taken;
+    h->is_broken = h->has_failed = true;
+    return bytes.len;
 }
 
 /* ---- sending ---- */
@@ -270,13 +237,12 @@ struct http2 *http2_new(const struct http2_config *config)
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, config->fields_bytes_max},
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0}, /* only a client sends this one */
     };
-    nghttp2_mem slabs = {config->slabs, allocate, deallocate, allocate_zeroed, reallocate};
-    nghttp2_mem *mem = config->slabs ? &slabs : NULL;
+    nghttp2_mem mem = http2_memory_functions(&h->memory);
 
     h->config = *config;
     check_memory(config->is_server
-                     ? nghttp2_session_server_new3(&h->session, callbacks, h, options, mem)
-                     : nghttp2_session_client_new3(&h->session, callbacks, h, options, mem));
+                     ? nghttp2_session_server_new3(&h->session, callbacks, h, options, &mem)
+                     : nghttp2_session_client_new3(&h->session, callbacks, h, options, &mem));
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(options);
     check_memory(
@@ -289,6 +255,7 @@ void http2_free(struct http2 *h)
 {
     if (!h) return;
     nghttp2_session_del(h->session);
+    http2_memory_done(&h->memory);
     mem_free(h);
 }
 
@@ -320,6 +287,11 @@ void http2_go_away(struct http2 *h)
 }
 
 /* ---- streams ---- */
+
+struct http2_stream *http2_find(const struct http2 *h, i32 id)
+{
+    return id ? stream_of(h->session, id) : NULL;
+}
 
 err http2_request(struct http2 *h, struct http2_stream *s, struct http_field_list fields)
 {

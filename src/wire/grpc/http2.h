@@ -18,7 +18,6 @@ enum http2_error {
 };
 
 struct http2;
-struct slabs;
 
 /* Embedded in its owner, zeroed, and in use until on_close or http2_free. */
 struct http2_stream {
@@ -29,8 +28,9 @@ struct http2_stream {
 };
 
 struct http2_handler {
-    struct http2_stream *(*on_open)(void *owner); /* of a server: a request begins */
-    void (*on_field)(struct http2_stream *s, str name, str value);
+    struct http2_stream *(*on_open)(void *owner, i32 id); /* of a server: a request begins */
+    /* False: http2_receive returns now, and must be called again, even with no bytes. */
+    bool (*on_field)(struct http2_stream *s, str name, str value);
     void (*on_fields_end)(struct http2_stream *s); /* of the header section, and of trailers */
     void (*on_data)(struct http2_stream *s, str piece);
     void (*on_end)(struct http2_stream *s);                /* the peer sends no more */
@@ -42,7 +42,6 @@ struct http2_config {
     bool is_server;
     const struct http2_handler *handler;
     void *owner;
-    struct slabs *slabs;               /* for the session, which they outlive; NULL: malloc */
     u32 window_bytes;                  /* of each stream */
     u32 streams_max, fields_bytes_max; /* announced; the owner enforces the second */
 };
@@ -50,8 +49,8 @@ struct http2_config {
 struct http2 *http2_new(const struct http2_config *config);
 void http2_free(struct http2 *h); /* calls no callback; NULL is accepted */
 
-/* Takes all of `bytes`. After ERR_MALFORMED, flush once more and close the connection. */
-MUST_USE err http2_receive(struct http2 *h, str bytes);
+/* Returns how many bytes it took: all, unless on_field has paused. */
+size_t http2_receive(struct http2 *h, str bytes);
 /* Appends frames until `out` has `bytes_max` or more. True: it stopped for that reason. */
 bool http2_flush(struct http2 *h, struct buf *out, size_t bytes_max);
 size_t http2_queued_frames(const struct http2 *h); /* other than DATA */
@@ -59,10 +58,11 @@ size_t http2_queued_frames(const struct http2 *h); /* other than DATA */
 bool http2_is_established(const struct http2 *h); /* the peer's SETTINGS have arrived */
 bool http2_is_going_away(const struct http2 *h);  /* either side has sent GOAWAY */
 bool http2_is_done(const struct http2 *h);        /* nothing is left but to close */
-bool http2_has_failed(const struct http2 *h);     /* the peer broke the protocol */
+bool http2_has_failed(const struct http2 *h); /* the peer broke the protocol: flush, and close */
 void http2_ping(struct http2 *h);
 void http2_go_away(struct http2 *h); /* open streams go on */
 
+struct http2_stream *http2_find(const struct http2 *h, i32 id); /* NULL: it is not open */
 /* Fields are copied, and names are in lower case. ERR_FULL: the stream ids are used up. */
 MUST_USE err http2_request(struct http2 *h, struct http2_stream *s, struct http_field_list fields);
 void http2_respond(struct http2 *h, struct http2_stream *s, struct http_field_list fields,
