@@ -27,6 +27,7 @@ static void *make(struct node *n, u32 kind)
                      &(struct http_server_config){.env = f->self->env,
                                                   .now = &f->self->now,
                                                   .kind = kind,
+                                                  .roams = true,
                                                   .handler = &s3_http_handler,
                                                   .connections_max = f->self->config.clients_max,
                                                   .limits = {8 * KIB, 24 * KIB, UINT64_MAX},

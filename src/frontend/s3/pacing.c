@@ -50,6 +50,8 @@ static void limit_input(struct s3_call *call, size_t bytes)
     if (!call->http || call->input_ended) return;
     struct buf *in = &call->http->stream.in;
     in->limit = size_max(size_max(S3_INPUT_BYTES, call->input_max / 2), in->len);
+    /* A worker reactor learns the new limit by a flush. */
+    if (call->http->stream.is_away) env_flush(call->frontend->self->env, &call->http->stream);
 }
 
 enum s3_error s3_reserve(struct s3_call *call, size_t bytes)

@@ -249,7 +249,8 @@ static void accept_conn(struct http_server *s, void *pending)
         return;
     }
     struct http_conn *c = s->config.handler->new_conn(s);
-    *c = (struct http_conn){.stream = {.kind = s->config.kind, .owner = c}};
+    *c = (struct http_conn){
+        .stream = {.kind = s->config.kind, .owner = c, .roams = s->config.roams}};
     buf_init(&c->stream.in, s->config.input_bytes);
     http_server_adopt(s, c);
     env->ops->accept(env, pending, &c->stream);

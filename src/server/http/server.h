@@ -38,6 +38,7 @@ struct http_server_config {
     struct env *env;
     const nanos *now; /* the time of the current iteration */
     u32 kind;         /* for the streams */
+    bool roams;       /* likewise */
     const struct http_handler *handler;
 
     u32 connections_max;

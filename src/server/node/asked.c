@@ -1,5 +1,7 @@
 /* What its partitions and other nodes ask of the node. */
+#include "model/bucket/machine.h"
 #include "model/kv/redis/outcome.h"
+#include "model/mvcc/machine.h"
 #include "replica/part/control.h"
 #include "server/cluster/fence.h"
 #include "server/cluster/saved_map.h"
@@ -187,15 +189,21 @@ void node_on_txns(void *context, u64 part)
     if (n->txns) txns_watch(n->txns, part);
 }
 
-/* Doors, the gateways and the map look at machines of other kinds themselves. */
+/* Frontends, the gateways and the map read machines of other kinds directly. */
 bool node_on_may_leave(void *context, struct part *p)
 {
-    return (void)context, kv_machine_kv(part_machine(p)) != NULL;
+    const struct machine *m = part_machine(p);
+
+    (void)context;
+    return kv_machine_kv(m) || bucket_machine_kv(m) ||
+           mvcc_machine_stats(m, &(struct mvcc_stats){});
 }
 
 void node_on_settled(void *context, struct part *p, u32 reactor)
 {
-    scripts_share(&((struct node *)context)->scripts, part_machine(p), reactor);
+    struct machine *m = part_machine(p);
+
+    if (kv_machine_kv(m)) scripts_share(&((struct node *)context)->scripts, m, reactor);
 }
 
 bool node_on_gathered(void *context)

@@ -117,6 +117,7 @@ static bool believe(struct peers *p, struct inbound *in, struct past *past)
     in->peer = peer_find(p, f->src_node);
     in->channel = h->channel;
     in->stream.in.limit = p->frame_bytes_max + MIB;
+    in->stream.roams = channel_roams(p, in->channel);
     in->is_stranger = false;
     p->strangers--;
     *past = hello_take(p, in->peer, f, h);

@@ -49,6 +49,7 @@ struct link *links_at(const struct peers *p, u32 i)
 static void dial(struct peers *p, struct link *l)
 {
     l->state = LINK_DIALLING;
+    l->stream.roams = false;
     l->since = p->self->now;
     l->said = (struct hello_said){0};
     l->greeting = (struct greeting){0};
@@ -132,6 +133,7 @@ static bool believe(struct peers *p, struct link *l, const struct past *past)
     hello_take(p, q, f, h);
     follow_open_cluster(p, l);
     l->state = LINK_UP;
+    l->stream.roams = channel_roams(p, l->channel);
     l->attempts = 0;
     l->backoff = RETRY_MIN;
     p->stats.connects++;

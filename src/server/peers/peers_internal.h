@@ -163,6 +163,12 @@ static inline bool peer_is_alive(const struct peer *q, nanos now)
     return q->heard_at && now < q->heard_at + SILENCE_MAX;
 }
 
+/* Data connections may move to worker reactors where replicas may (--spread-groups). */
+static inline bool channel_roams(const struct peers *p, u8 channel)
+{
+    return channel != CHANNEL_CONTROL && p->env->ops->invite;
+}
+
 static inline void scan_soon(struct peers *p) { p->scan_at = 0; }
 
 bool level_is_common(const struct peers *p, const struct peer *q); /* of both programs, level 2 */
