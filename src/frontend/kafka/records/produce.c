@@ -19,9 +19,11 @@
 
 /* The event loop decompresses at most this much for one request. The rest goes to a worker. */
 #define INLINE_RECORDS_BYTES (256 * KIB)
-#define ZSTD_SINCE           7 /* versions of Produce */
-#define ENLISTS_SINCE        12
-#define TOPIC_IDS_SINCE      13
+/* A busy event loop leaves the validation of so many bytes to a worker. */
+#define BUSY_INLINE_BYTES (64 * KIB)
+#define ZSTD_SINCE        7 /* versions of Produce */
+#define ENLISTS_SINCE     12
+#define TOPIC_IDS_SINCE   13
 
 struct produce_batch {
     u64 part;
@@ -517,8 +519,10 @@ static void take_topic(struct kafka_call *call, void *context, struct kafka_slic
 static void validate(struct kafka_call *call)
 {
     struct kafka_produce *produce = call->state;
+    /* A socket moves only from a busy event loop, and while a processor is free. */
+    bool is_busy = call->conn->stream.is_away && call->record_bytes > BUSY_INLINE_BYTES;
 
-    if (!produce->is_wide && validate_inline(produce))
+    if (!produce->is_wide && !is_busy && validate_inline(produce))
         after_validation(call, produce);
     else
         kafka_run_job(call, validate_on_worker, after_validation, produce);
