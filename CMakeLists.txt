@@ -63,6 +63,8 @@ if(QUORATE_PROFILE STREQUAL "generate")
 elseif(QUORATE_PROFILE STREQUAL "use")
     # Code that the training did not run is optimised as usual. Warnings depend on the profile, so they are no errors here.
     add_compile_options(-fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -Wno-error)
+    # A request passes through many small functions of other files. The profile tells the linker which to inline.
+    set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
 endif()
 if(QUORATE_FUZZ)
     set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O1 -gline-tables-only") # half of the suite's time is compiling
@@ -143,6 +145,8 @@ set_source_files_properties(src/frontend/admin/page.c PROPERTIES OBJECT_DEPENDS 
 
 set(saga ${CMAKE_SOURCE_DIR}/src/model/saga/saga.lua)
 set_source_files_properties(src/model/saga/saga.c PROPERTIES OBJECT_DEPENDS ${saga} COMPILE_DEFINITIONS "SAGA_FILE=\"${saga}\"")
+# Link-time optimisation would separate the code from the local labels of these embedded files.
+set_source_files_properties(src/frontend/admin/page.c src/model/saga/saga.c PROPERTIES COMPILE_OPTIONS -fno-lto)
 
 enable_testing()
 

@@ -6,8 +6,6 @@ set -eu
 cd "$(dirname "$0")/.."
 dir=$1
 offset=${PORT_OFFSET:-21000}
-port=$((6379 + offset))
-etcd_port=$((2379 + offset))
 data=$(mktemp -d)
 demo=
 trap 'if [ -n "$demo" ]; then kill "$demo"; wait; fi; rm -rf "$data"' EXIT
@@ -26,6 +24,15 @@ build() {
 # The load generator is the same program. Its own profile goes to the temporary directory.
 client() {
     GCOV_PREFIX="$data/client" "$dir/quorate" "$@" >/dev/null
+}
+
+administer() {
+    client "$@" --node "127.0.0.1:$((8379 + offset))"
+}
+
+# The address of each node, from the default port of the first.
+addresses_from() {
+    seq -f 127.0.0.1:%.0f $(($1 + offset)) $(($1 + offset + nodes - 1))
 }
 
 # Connections are spread over all nodes, so both the leader's path and forwarding are trained.
@@ -51,36 +58,31 @@ train_collections() {
     load --command 'SADD set {key}' --keys 1000000000
 }
 
-# grpc METHOD COUNT MESSAGE: calls the etcd API. MESSAGE is protobuf as a printf format, under 256 bytes.
-grpc() {
-    # shellcheck disable=SC2059 # the escapes in the format are the message's bytes
-    printf "$3" >"$data/message"
-    printf '\000\000\000\000%b' "\\0$(printf %o "$(wc -c <"$data/message")")" | cat - "$data/message" >"$data/frame"
-    url=http://127.0.0.1:$etcd_port/etcdserverpb.$1
-    type='content-type: application/grpc'
-    curl --silent --noproxy '*' --http2-prior-knowledge --data-binary "@$data/frame" --header "$type" \
-        --dump-header - --output /dev/null "$url" | grep -q '^grpc-status: 0' || fail "the etcd call $1 failed"
-    h2load --requests "$2" --clients 20 --max-concurrent-streams 5 --data "$data/frame" --header "$type" "$url" |
-        grep -q " $2 succeeded" || fail "the etcd calls $1 failed under load"
-}
-
 # GCC optimises rarely executed code for size, so a short training would be worse than none.
-train_etcd() {
-    value=$(printf %0100d 0)
-    for digit in 0 1 2 3 4 5 6 7 8 9; do
-        key="\\012\\005key/$digit"
-        put="$key\\022\\144$value"
-        grpc KV/Put 5000 "$put"
-        grpc KV/Range 5000 "$key"
-        grpc KV/Range 1000 '\012\004key/\022\004key0'
-        # If the key's version is greater than 0, put.
-        grpc KV/Txn 2000 "\\012\\013\\010\\001\\032\\005key/$digit\\040\\000\\022\\157\\022\\155$put"
+# train_protocol NAME PORT FLAG...
+train_protocol() (
+    addresses=$(addresses_from "$2")
+    protocol=$1
+    shift 2
+    load --protocol "$protocol" --duration 2s --reads 0 "$@"
+    load --protocol "$protocol" --duration 2s --reads 100 "$@"
+)
+
+train_other_protocols() {
+    administer topic create load partitions=6 "replicas=$nodes"
+    administer ks create objects model=bucket "replicas=$nodes"
+    train_protocol etcd 2379 --keys 5000 --fill --pipeline 5
+    train_protocol kafka 9092 --topic load --batch 50 --connections 12 --pipeline 1
+    for size in 4KB 1MB; do
+        train_protocol s3 9379 --bucket objects --user any --pass any --size $size --keys 50 --fill \
+            --connections 12 --pipeline 1
     done
 }
 
 # train NODES
 train() {
-    addresses=$(seq -f 127.0.0.1:%.0f "$port" $((port + $1 - 1)))
+    nodes=$1
+    addresses=$(addresses_from 6379)
     : >"$data/log"
     "$dir/quorate" demo --nodes "$1" --dir "$data/$1" --port-offset "$offset" --request-timeout 30s >"$data/log" 2>&1 &
     demo=$!
@@ -90,11 +92,11 @@ train() {
     done
     train_strings
     train_collections
-    train_etcd
-    client ks create many partitions=hash:8 "replicas=$1" --node "127.0.0.1:$((port + 2000))"
+    train_other_protocols
+    administer ks create many partitions=hash:8 "replicas=$nodes"
     train_strings --user many --pass -
     if [ "$1" -gt 1 ]; then
-        client ks create leaderless leader=none --node "127.0.0.1:$((port + 2000))"
+        administer ks create leaderless leader=none
         train_strings --user leaderless --pass - --keys 10000
     fi
     stop_nodes
