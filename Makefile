@@ -37,8 +37,7 @@ install: build
 	@DESTDIR=$(DESTDIR) cmake --install $(BUILD) --prefix $(PREFIX)
 
 # The program with profile-guided optimisation, in $(BUILD)/release.
-release:
-	@tools/setup.sh build release
+release: setup
 	@tools/release.sh $(BUILD)/release
 
 # Packages are written to the build directory. With PROFILE=no they contain the ordinary build.
@@ -97,6 +96,7 @@ bench: setup-tests build $(PACKAGED_TARGET)
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/etcd.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/kafka.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/s3.py $(filter --docs,$(ARGS))
+	@QUORATE_BIN=$(PACKAGED)/quorate bench/reactors.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/search.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/views.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/proxy.py $(filter --docs,$(ARGS))

@@ -1,74 +1,115 @@
 #!/usr/bin/env python3
-"""What a request costs a node with one reactor and with two, by reactor: processor time, as rates say little while the generator needs
-the same processors. The second reactor has all connections, and of the third node the partition, too. Medians of rounds in turn."""
+"""How far a node's work divides among threads: the CPU time of a request with one reactor and with
+four, and the share of the busiest thread. The placement is fixed, so two cores are enough."""
+# mypy: allow-untyped-calls
+
 import argparse
-import os
+import contextlib
 import statistics
-import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
-from targets import Cluster, Node
+sys.path.insert(0, str(Path(__file__).resolve().parent))
+import docs
+import report
+from targets import Target
 
-SHAPES = {"set": ("SET", "set", 1, 40000), "set16": ("SET, 16 at a time", "set", 16, 400000), "get": ("GET", "get", 1, 80000)}
-AWAY = ("--reactors", "2", "--restless", "1000000000", "--spread-groups")
-FLAGS = {"one": ("--reactors", "1"), "sockets": (*AWAY, "off"), "all": (*AWAY, "on")}
-TICKS = os.sysconf("SC_CLK_TCK")
+from lib.protocols import FourProtocols
 
+Figures = dict[str, float]
+Rows = dict[str, list[Figures]]  # by load, one entry for each round
 
-def seconds_by_thread(pid: int) -> dict[str, float]:
-    """The node's own thread is `first`; reactors have their names; all others are added up."""
-    found = {"first": 0.0, "reactor-1": 0.0, "others": 0.0}
-    for task in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{task}/stat", encoding="ascii") as f:
-            name, rest = f.read().split("(", 1)[1].rsplit(")", 1)
-        who = "first" if int(task) == pid else name if name in found else "others"
-        found[who] += sum(int(t) for t in rest.split()[11:13]) / TICKS
-    return found
+PARTITIONS = 8
+WARM_UP_SECONDS = 3  # replicas stay on the main reactor for 2 s after a keyspace is created
+ONE = "--reactors", "1"
+FOUR = "--reactors", "4", "--restless", "1000000000", "--spread-groups", "on"
 
 
-def load(node: Node, command: str, depth: int, count: int) -> None:
-    subprocess.run(["redis-benchmark", "-p", str(node.redis_port), "-t", command, "-c", "50", "-P", str(depth), "-n", str(count),
-                    "-d", "256", "-r", "100000", "-q"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=120, check=True)
+@contextlib.contextmanager
+def started(nodes: int, flags: tuple[str, ...]) -> Iterator[FourProtocols]:
+    with (
+        tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory,
+        FourProtocols(directory, nodes, flags) as cluster,
+    ):
+        cluster.start()
+        cluster.quorate(
+            "ks", "create", "load", f"partitions=hash:{PARTITIONS}", f"replicas={nodes}"
+        )
+        cluster.create_topic("events", PARTITIONS)
+        cluster.must_s3("PUT", "/objects")
+        yield cluster
 
 
-def cost(node: Node, shape: str) -> dict[str, float]:
-    """us of processor time of one request, by thread."""
-    _, command, depth, count = SHAPES[shape]
-    before = seconds_by_thread(node.pid)
-    load(node, command, depth, count)
-    return {who: (s - before[who]) * 1e6 / count for who, s in seconds_by_thread(node.pid).items()}
+def loads_of(c: FourProtocols) -> list[Target]:
+    node = c.leader()
+    redis = "--user", "load", "--pass", "any", "--pipeline", "16"
+    kafka = "--protocol", "kafka", "--topic", "events", "--batch", "100", "--connections", "12"
+    s3 = "--protocol", "s3", "--bucket", "objects", "--user", c.key[0], "--pass", c.key[1]
+    large = "--size", "1MB", "--keys", "50", "--connections", "12"
+    etcd = "--protocol", "etcd", "--pipeline", "10"
+    return [
+        Target("SET, 16 at a time", node.redis_port, [node.pid], *redis),
+        Target("etcd Put, 10 at a time", c.etcd_port(node), [node.pid], *etcd),
+        Target("Produce of 100 records", c.kafka_port(node), [node.pid], *kafka),
+        Target("PutObject of 1 MB", c.s3_port(node), [node.pid], *s3, *large),
+    ]
 
 
-def main() -> None:
-    words = argparse.ArgumentParser(description=__doc__)
-    words.add_argument("--rounds", type=int, default=3)
-    words.add_argument("shapes", nargs="*", default=list(SHAPES), help=f"some of: {' '.join(SHAPES)}")
-    args = words.parse_args()
-    with tempfile.TemporaryDirectory() as directory:
-        clusters = {name: Cluster(os.path.join(directory, name), nodes=1, flags=flags) for name, flags in FLAGS.items()}
-        try:
-            for cluster in clusters.values():
-                cluster.start()
-                load(cluster.nodes[0], "set", 16, 100000)
-            for shape in args.shapes:
-                told: dict[str, list[dict[str, float]]] = {name: [] for name in clusters}
-                for _ in range(args.rounds):
-                    for name, cluster in clusters.items():
-                        told[name].append(cost(cluster.nodes[0], shape))
-                costs = {name: {who: statistics.median(t[who] for t in told[name]) for who in told[name][0]} for name in told}
-                one = sum(costs["one"].values())
-                print(f"{SHAPES[shape][0]}: one reactor {one:.1f} us", flush=True)
-                for name in ("sockets", "all"):
-                    c = costs[name]
-                    print(f"    {name} on the second: {c['first']:.1f} + {c['reactor-1']:.1f} us, others {c['others']:.1f}; "
-                          f"in all {sum(c.values()) / one - 1:+.0%}", flush=True)
-        finally:
-            for cluster in clusters.values():
-                cluster.kill_all()
+def cpu_ns_by_thread(pid: int) -> dict[str, int]:
+    tasks = Path(f"/proc/{pid}/task").iterdir()
+    return {task.name: int((task / "schedstat").read_text().split()[0]) for task in tasks}
+
+
+def cost(target: Target, seconds: int) -> tuple[float, float]:
+    """The µs for one request, of all threads and of the busiest."""
+    before = cpu_ns_by_thread(target.pids[0])
+    got = target.load("--rate", "max", "--reads", 0, "--warmup", "0s", "--duration", f"{seconds}s")
+    spent = [ns - before.get(name, 0) for name, ns in cpu_ns_by_thread(target.pids[0]).items()]
+    count = got["all_us"]["count"]
+    return sum(spent) / 1000 / count, max(spent) / 1000 / count
+
+
+def compare(one: Target, four: Target, seconds: int) -> Figures:
+    (total_one, busiest_one), (total_four, busiest_four) = cost(one, seconds), cost(four, seconds)
+    return {
+        "total": total_one,
+        "share_one": busiest_one / total_one,
+        "share_four": busiest_four / total_four,
+        "growth": total_four / total_one,
+        "speed_up": min(busiest_one / busiest_four, 4 * busiest_one / total_four),
+    }
+
+
+def measure(options: argparse.Namespace) -> Rows:
+    rows = {}
+    for nodes, where in (1, "one node"), (3, "one of three nodes"):
+        with started(nodes, ONE) as one, started(nodes, FOUR) as four:
+            for pair in zip(loads_of(one), loads_of(four), strict=True):
+                compare(*pair, WARM_UP_SECONDS)
+                name = f"{pair[0].name}, {where}"
+                rows[name] = [compare(*pair, options.seconds) for _ in range(options.rounds)]
+    return rows
+
+
+def section(rows: Rows, machine: str, options: argparse.Namespace) -> str:
+    columns = {
+        "total": ("CPU time, 1 reactor", "{:,.1f} µs"),
+        "share_one": ("busiest thread, 1", "{:.0%}"),
+        "share_four": ("busiest thread, 4", "{:.0%}"),
+        "growth": ("CPU time, 4 to 1", "{:.2f}"),
+        "speed_up": ("bound of the speed-up", "{:.1f}"),
+    }
+
+    def cells(rounds: list[Figures]) -> Iterator[str]:
+        for figure, (_, form) in columns.items():
+            yield form.format(statistics.median(one[figure] for one in rounds))
+
+    head = ["load", *(title for title, _ in columns.values())]
+    table = docs.table(head, [[name, *cells(rounds)] for name, rounds in rows.items()])
+    return f"{machine}. Medians of {options.rounds} pairs of {options.seconds} s.\n\n{table}"
 
 
 if __name__ == "__main__":
-    main()
+    report.run("reactors", report.parse_options(__doc__, seconds=2), measure, section)
