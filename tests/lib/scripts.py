@@ -18,7 +18,7 @@ from lib.cluster import DIE_WITH_PARENT, binary_path
 # These keep every processor busy, so they run one after another, beside the others.
 COMPUTING = ["unit", "sim", "tooling/instructions", "tooling/tidy", "tooling/fuzz",
              "tooling/mutants", "tooling/sanitizers/address", "tooling/sanitizers/thread",
-             "release/portable"]
+             "tooling/sanitizers/nodes", "release/portable"]
 # These start early, or they would be left to run alone at the end.
 LONGEST = ["tooling/mutants/processes", "redis/tcl", "etcd/kubernetes", "etcd/compat",
            "release/package", "operations/ops", "operations/backups", "operations/drill",
