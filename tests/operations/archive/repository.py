@@ -48,8 +48,8 @@ def outage(directory):
         fill_log(c, 20)
         dead.start()
         wait_until(dead.is_ready, "the restart")
-        wait_until(lambda: "cannot write" in c.archive().get("problem", ""), "a problem", 0.2)
-        c.run("status", status=None, says=["the archive of schedule main is behind: cannot write"])
+        warning = "the archive of schedule main is behind: cannot write"
+        wait_until(lambda: warning in c.run("status", status=None), "the warning", 0.2)
         os.rename(f"{directory}/away", c.repository)
         at = c.await_point()
         equal(len(c.files("*/image-2-*")), 1)
