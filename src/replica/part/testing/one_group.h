@@ -1,8 +1,9 @@
 /* For the tests of this folder: a group of one replica, which leads it, on a real log and an engine
- * in memory. */
+ * in memory. Its clock is stepped, so a slow disk or a busy machine changes no result. */
 #pragma once
 
 #include "runtime/env/testing/real_fixture.h"
+#include "runtime/env/testing/stepped_clock.h"
 #include "replica/part/part_internal.h"
 #include "replica/part/testing/text_machine.h"
 #include "storage/segments/pool.h"
@@ -142,6 +143,7 @@ static inline struct one *one_with(struct machine *(*make)(struct store *))
         .extent_bytes = KIB, .write_bytes = MIB, .dirty_bytes_max = MIB, .cache_bytes_max = MIB};
 
     fixture_init(&o->f, NULL);
+    stepped_clock_install(o->f.env);
     CHECK_OK(segment_pool_open(o->f.env, &files, &o->pool));
     host.segment_pool = o->pool;
     o->f.on_event = on_event;
