@@ -23,7 +23,7 @@ struct client_tracking {
     bool has_copies : 1; /* some were remembered since it was last told to forget all */
     bool has_moved : 1;  /* some may be of a keyspace that it has left */
     u8 caching;          /* CLIENT CACHING has said so of the next command */
-    u64 redirect : 48;   /* who is told instead; 0: itself. Ids count connections, so they fit */
+    u64 redirect;        /* who is told instead; 0: itself */
     struct buf prefixes; /* of bcast, in order: track_put_prefix */
     struct list among;   /* while it is on: in the door's `clients` */
     struct list waits; /* CLIENT TRACKING ON is its barrier: not all partitions tell changes yet */

@@ -59,19 +59,19 @@ struct env_event {
  * resumes by itself when env_flush or env_resume finds room again. */
 struct stream {
     struct buf in, out;
-    bool keeps_buffers; /* one of a few that are busy: its empty buffers stay with it */
-    bool roams;         /* its socket may be moved to another reactor (reactor/home.h) */
-    bool is_to_stranger; /* dialled, and not to a node of the cluster: without TLS, unless */
-    bool by_tls;         /* it is wanted: with who proves to be whom the owner dialled */
-    bool by_link_ca;     /* of a linked cluster, for which the authorities of links vouch */
-    bool wants_ack;     /* the next flush acknowledges the input at once, and clears this */
-    bool is_away;       /* the backend's: it is there */
-    bool is_encrypted;  /* the backend's: by TLS */
-    size_t unsent;      /* the backend's: taken from `out` and not sent yet, as of the last flush */
-    struct codec *codec; /* the owner's, or NULL: codec.h */
+    bool keeps_buffers : 1;  /* one of a few that are busy: its empty buffers stay with it */
+    bool roams : 1;          /* its socket may be moved to another reactor (reactor/home.h) */
+    bool is_to_stranger : 1; /* dialled, and not to a node of the cluster: without TLS, unless */
+    bool by_tls : 1;         /* it is wanted: with who proves to be whom the owner dialled */
+    bool by_link_ca : 1;     /* of a linked cluster, for which the authorities of links vouch */
+    bool is_anonymous : 1;   /* by_tls, and without this process's client certificate */
+    bool wants_ack : 1;      /* the next flush acknowledges the input at once, and clears this */
+    bool is_away : 1;        /* the backend's: it is there */
+    bool is_encrypted : 1;   /* the backend's: by TLS */
+    u32 kind;                /* the node's: which sort of owner */
+    size_t unsent;           /* the backend's: taken from `out` and not sent yet, as of the last flush */
+    struct codec *codec;     /* the owner's, or NULL: codec.h */
     void *owner; /* the node's; the backend never looks */
-    u32 kind;    /* the node's: which sort of owner */
-    bool is_anonymous; /* by_tls, and without this process's client certificate */
     void *impl;  /* the backend's; NULL before accept/dial and after CLOSED */
 };
 

@@ -26,7 +26,7 @@ static bool read_redirect(struct call *call, str value, struct client_tracking *
     } else if (id < 1 || !redis_client_find(call->door, (u64)id)) {
         resp_error(&call->w, "ERR The client ID you want redirect to does not exist");
     } else {
-        t->redirect = (u64)id & (UINT64_MAX >> 16);
+        t->redirect = (u64)id;
         return true;
     }
     return false;
