@@ -408,6 +408,7 @@ static const struct machine_ops bucket_ops = {
     .usage = bucket_usage,
     .check = bucket_check,
     .is_preemptible = true,
+    .is_movable = true,
 };
 
 struct machine *bucket_machine_new(struct store *store, u32 keyspace_first, u32 keyspace_count)

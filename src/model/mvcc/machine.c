@@ -469,6 +469,7 @@ static const struct machine_ops mvcc_ops = {
     .bytes = bytes,
     .check = check,
     .is_preemptible = true,
+    .is_movable = true,
 };
 
 struct machine *mvcc_machine_new(struct store *store, const struct mvcc_options *options)

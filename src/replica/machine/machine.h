@@ -78,6 +78,8 @@ struct machine_ops {
     /* The machine may be suspended at its store's meter (replica/part/preempt.h): nothing outside
      * its replica uses its store, or acts on the state of a half-applied entry. */
     bool is_preemptible;
+    /* Another reactor may run its replica: no frontend or gateway reads this machine directly. */
+    bool is_movable;
 };
 
 /* Asserts that the required operations are set, and that each capability is whole. */

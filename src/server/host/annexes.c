@@ -441,7 +441,7 @@ static bool may_leave(const struct parts *ps, const struct partition *h, nanos n
 
     if (!h->part || h->lodging.at || h->retiring || now < h->lodging.home_since + stays)
         return false;
-    return ps->ways.may_leave(ps->host.context, h->part) && part_may_settle(h->part) &&
+    return part_machine(h->part)->ops->is_movable && part_may_settle(h->part) &&
            part_is_by_itself(h->part) && raft_tail_bytes(part_raft(h->part)) <= TAIL_BYTES_MAX;
 }
 

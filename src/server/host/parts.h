@@ -94,9 +94,7 @@ struct parts_ways {
     void (*turn)(struct gateway *g, nanos now);
     nanos (*deadline)(const struct gateway *g);
     void (*fail_all)(struct gateway *g);
-    /* With the context of struct part_host. Optional, both: all replicas stay on the first reactor. */
-    bool (*may_leave)(void *context,
-                      struct part *p); /* nobody but parts.h looks at it all the time */
+    /* With the context of struct part_host. NULL: all replicas stay on the first reactor. */
     void (*settled)(void *context, struct part *p,
                     u32 reactor); /* that one runs it now: what its machine shares is that one's */
     /* Likewise optional: just before a running node frees either. */

@@ -1,7 +1,5 @@
 /* What its partitions and other nodes ask of the node. */
-#include "model/bucket/machine.h"
 #include "model/kv/redis/outcome.h"
-#include "model/mvcc/machine.h"
 #include "replica/part/control.h"
 #include "server/cluster/fence.h"
 #include "server/cluster/saved_map.h"
@@ -187,16 +185,6 @@ void node_on_txns(void *context, u64 part)
 {
     struct node *n = context;
     if (n->txns) txns_watch(n->txns, part);
-}
-
-/* Frontends, the gateways and the map read machines of other kinds directly. */
-bool node_on_may_leave(void *context, struct part *p)
-{
-    const struct machine *m = part_machine(p);
-
-    (void)context;
-    return kv_machine_kv(m) || bucket_machine_kv(m) ||
-           mvcc_machine_stats(m, &(struct mvcc_stats){});
 }
 
 void node_on_settled(void *context, struct part *p, u32 reactor)

@@ -74,7 +74,6 @@ static err open_state(struct node *n, char *problem, size_t size)
                               .turn = gateway_turn,
                               .deadline = gateway_deadline,
                               .fail_all = gateway_fail_all,
-                              .may_leave = node_on_may_leave,
                               .settled = node_on_settled,
                               .replica_leaves = node_keep_replica_counters,
                               .gateway_leaves = node_keep_gateway_counters};

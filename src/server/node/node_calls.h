@@ -50,7 +50,6 @@ struct kv_txns;
 const struct kv_txns *node_open_txns(const struct partition *h);
 void node_on_txns(void *context, u64 part);
 bool node_on_gathered(void *context);
-bool node_on_may_leave(void *context, struct part *p);
 void node_on_settled(void *context, struct part *p, u32 reactor);
 void node_on_span(void *context, const struct trace_span *span);
 void node_on_notices(void *context, u64 part, const struct feed *feed);

@@ -713,6 +713,7 @@ static const struct machine_ops kv_ops = {
     .bytes = bytes,
     .usage = usage,
     .is_preemptible = true,
+    .is_movable = true,
 };
 
 struct machine *kv_machine_new(struct kv *kv)
