@@ -63,6 +63,12 @@ static inline void buf_truncate(struct buf *b, size_t len)
     b->len = len;
 }
 static inline void buf_clear(struct buf *b) { b->start = b->len = 0; }
+/* Clears it for reuse. It keeps its memory only up to `keep` bytes. */
+static inline void buf_recycle(struct buf *b, size_t keep)
+{
+    if (b->cap > keep) buf_done(b);
+    buf_clear(b);
+}
 
 static inline void buf_append(struct buf *b, const void *data, size_t bytes)
 {

@@ -7,8 +7,7 @@
 
 static struct buf recycled(struct buf b)
 {
-    if (b.cap > SPARE_BUFFER_BYTES) buf_done(&b);
-    buf_clear(&b);
+    buf_recycle(&b, SPARE_BUFFER_BYTES);
     return b;
 }
 

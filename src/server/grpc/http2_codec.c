@@ -41,12 +41,6 @@ static void free_stream(struct codec_stream *s)
     mem_free(s);
 }
 
-static void recycle(struct buf *b)
-{
-    if (b->cap > IDLE_BUFFER_BYTES) buf_done(b);
-    buf_clear(b);
-}
-
 /* ---- fields ---- */
 
 static u8 *put_text(u8 *at, str text)
@@ -133,7 +127,7 @@ static void on_end(struct http2_stream *s) { tell(s, HTTP2_EVENT_END, 0, 0); }
 
 static void on_sent(struct http2_stream *s, size_t bytes)
 {
-    if (!s->out.len) recycle(&s->out);
+    if (!s->out.len) buf_recycle(&s->out, IDLE_BUFFER_BYTES);
     if (s->out.len || !s->is_ending) tell(s, HTTP2_EVENT_SENT, bytes, 0);
 }
 
@@ -148,8 +142,8 @@ static void on_close(struct http2_stream *stream, u32 error)
         free_stream(s);
         return;
     }
-    recycle(&stream->out);
-    recycle(&s->trailer_text);
+    buf_recycle(&stream->out, IDLE_BUFFER_BYTES);
+    buf_recycle(&s->trailer_text, IDLE_BUFFER_BYTES);
     list_remove(&s->link);
     list_push(&c->spare, &s->link);
     c->spare_count++;
