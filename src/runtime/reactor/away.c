@@ -37,6 +37,17 @@ static bool tell_word(struct away *a, struct away_half *c, enum record_kind kind
     return tell(a, c, kind, value, str_from(NULL, 0));
 }
 
+/* A codec stands between the socket and home, if the stream has one. */
+static struct buf *from_home(struct away_half *c)
+{
+    return c->stream.codec ? &c->commands : &c->stream.out;
+}
+
+static struct buf *to_home(struct away_half *c)
+{
+    return c->stream.codec ? &c->events : &c->stream.in;
+}
+
 /* ---- what home says ---- */
 
 static void begin(struct away *a, struct away_half *c, u64 socket)
@@ -80,14 +91,13 @@ static void take_output(struct away *a, struct away_half *c, str bytes)
 {
     if (c->has_closed) return;
     if (c->stream.codec) spare_borrow(&a->spare, &c->commands);
-    buf_append_str(c->stream.codec ? &c->commands : &c->stream.out, bytes);
+    buf_append_str(from_home(c), bytes);
 }
 
 static void take_close(struct away *a, struct away_half *c, bool flush_first)
 {
     c->is_deaf = true;
     buf_clear(&c->stream.in);
-    buf_clear(&c->events);
     if (c->has_closed) return;
     if (c->stream.codec) c->stream.codec->stop(c->stream.codec);
     env_close(a->env, &c->stream, flush_first);
@@ -135,7 +145,7 @@ static void limit_reading(struct away *a, struct away_half *c)
 
 static bool send_home(struct away *a, struct away_half *c)
 {
-    struct buf *in = c->stream.codec ? &c->events : &c->stream.in;
+    struct buf *in = to_home(c);
     bool told = true;
 
     if (c->is_deaf) buf_clear(in);
