@@ -14,8 +14,6 @@ enum { TIMEOUT_MS = 700, SAMPLE_SECONDS = 10, PIECES_MAX = 64 };
 
 #define LIST_EVERY (2 * NANOS_SEC)
 #define ASK_EVERY  (2 * NANOS_SEC)
-/* After something was missed: requests that were under way then, told by nobody, are over by the time windows begin again. */
-#define QUIET (4 * NANOS_SEC)
 
 static bool ask(const struct http_place *place, const char *method, const char *path, struct json *out,
                 struct http_answer *a)
@@ -40,7 +38,7 @@ static void note_silence(struct watch *w, struct watch_node *n, nanos now)
 {
     if (n->dead || !n->silent_since || now < n->silent_since + ONLINE_SETTLED) return;
     n->dead = true;
-    online_forget(w->online, now + QUIET);
+    online_miss(w->online, now);
 }
 
 static void take_nodes(struct watch *w, const struct json *j, nanos now)
@@ -55,7 +53,7 @@ static void take_nodes(struct watch *w, const struct json *j, nanos now)
         if (!node && w->count < WATCH_NODES_MAX) {
             node = &w->nodes[w->count++];
             *node = (struct watch_node){.id = json_get_u64(j, n, "id")};
-            online_forget(w->online, now + QUIET);
+            online_miss(w->online, now);
         }
         if (!node) continue;
         node->place = place;
@@ -189,7 +187,7 @@ static int take_piece(struct watch *w, struct watch_node *n)
     }
     if (!good) {
         bool refused = !a.reached && answered - asked < TIMEOUT_MS * NANOS_MS / 2;
-        if (refused && !n->dead) online_forget(w->online, answered + QUIET);
+        if (refused && !n->dead) online_miss(w->online, answered);
         if (!n->silent_since) n->silent_since = answered;
         n->dead |= refused;
         json_done(&j);
@@ -197,7 +195,7 @@ static int take_piece(struct watch *w, struct watch_node *n)
     }
     bool is_steady = clocks_see(&n->clocks, json_get_u64(&j, 0, "now"), asked, answered);
     bool whole = goes_on(n, &j) && is_steady && !n->dead;
-    if (!whole) online_forget(w->online, answered + QUIET);
+    if (!whole) online_miss(w->online, answered);
     /* What it told of a time that was missed in part is of no use. */
     if (whole) take_events(w, n, &j, answered);
     n->dead = false;

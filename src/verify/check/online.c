@@ -24,6 +24,7 @@ struct online {
     u64 all_ids[16][2];
     u64 serial;
     nanos valid_from; /* no window begins before */
+    nanos settled_at; /* of new keys */
     struct online_stats stats;
 };
 
@@ -88,6 +89,13 @@ void online_forget(struct online *o, nanos until)
     }
 }
 
+void online_miss(struct online *o, nanos at)
+{
+    online_forget(o, at + ONLINE_QUIET);
+    o->settled_at = at + ONLINE_SETTLED;
+    for (u32 i = 0; i < o->stats.keys; i++) o->keys[i]->settled_at = o->settled_at;
+}
+
 /* The place of a key, made if there is room; UINT32_MAX: there is none. */
 static u32 key_place(struct online *o, str name)
 {
@@ -99,6 +107,7 @@ static u32 key_place(struct online *o, str name)
     k->name = mem_copy_of(name.at, name.len);
     k->name_len = name.len;
     k->valid_from = o->valid_from;
+    k->settled_at = o->settled_at;
     k->plain_from = NANOS_NEVER;
     o->keys[o->stats.keys] = k;
     *slot = ++o->stats.keys;

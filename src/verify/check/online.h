@@ -20,6 +20,7 @@
 #define ONLINE_WINDOW_OPS 200u /* more: the window is to move on */
 #define ONLINE_WINDOW_AGE (10 * NANOS_SEC)
 #define ONLINE_SETTLED    (30 * NANOS_SEC) /* a write of unknown outcome happens by then or never */
+#define ONLINE_QUIET      (4 * NANOS_SEC)  /* a request reaches its leader by then or never */
 
 struct online;
 
@@ -47,6 +48,10 @@ void online_end(struct online *o, u64 source, u64 id, enum history_outcome outco
 /* Something was missed: windows may begin from `until` on. Only the writes without an outcome are
  * remembered, because they may still take effect. */
 void online_forget(struct online *o, nanos until);
+
+/* Requests up to `at` may be unreported. Such a write has no known key, so no key has a window until
+ * the write is settled: after ONLINE_SETTLED, or when the key's log has moved past it. */
+void online_miss(struct online *o, nanos at);
 
 /* All that happened up to here has been told: check what is new. Violations are told in f; returns how many keys
  * have one; `key` is the last one's, good until the next call. */

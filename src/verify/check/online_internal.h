@@ -18,6 +18,7 @@ struct online_key {
     struct online_op *ops; /* owned, in the order they were told */
     u32 count, cap;
     nanos valid_from; /* no window begins before */
+    nanos settled_at; /* nor before this, when unreported writes can take effect no more */
     bool has_window, is_new;
     u64 anchor;                /* the window's: serial of the operation it began with, ... */
     nanos begun, from;         /* ... which was invoked, and had returned */

@@ -70,11 +70,32 @@ static nanos ends_at(const struct online_op *op)
     return op->returned == NANOS_NEVER ? op->invoked + ONLINE_SETTLED : op->returned;
 }
 
+/* When the first unconditional write returned that was invoked at `from` or later. */
+static nanos first_write_ends(const struct online_key *k, nanos from)
+{
+    nanos at = NANOS_NEVER;
+
+    for (u32 i = 0; i < k->count; i++) {
+        const struct online_op *op = &k->ops[i];
+        bool is_logged = op->op == HISTORY_SET || op->op == HISTORY_GETSET || op->op == HISTORY_INCR;
+        if (is_logged && op->outcome == HISTORY_OK && op->invoked >= from) at = u64_min(at, op->returned);
+    }
+    return at;
+}
+
+/* A read proves nothing about an unreported write, which may wait in the log for a slow disk. Two writes in
+ * sequence do: the first shows that the leader reads its sockets, so the second is behind it in the log. */
+static void settle(struct online_key *k)
+{
+    if (k->settled_at <= k->valid_from) return;
+    k->settled_at = u64_min(k->settled_at, first_write_ends(k, first_write_ends(k, k->valid_from)));
+}
+
 static bool may_anchor(const struct online_key *k, const struct online_op *op, nanos watermark)
 {
     struct online_value after;
-    return op->outcome == HISTORY_OK && op->returned <= watermark && op->invoked >= k->valid_from && !is_weak(op) &&
-           value_after(op, &after);
+    return op->outcome == HISTORY_OK && op->returned <= watermark && op->invoked >= k->valid_from &&
+           op->invoked >= k->settled_at && !is_weak(op) && value_after(op, &after);
 }
 
 /* The first that may begin a window, or the last that returned before `latest`. */
@@ -333,6 +354,7 @@ void online_key_check(struct online_key *k, nanos watermark, struct findings *f,
 
     k->is_new = false;
     for (u32 i = 0; i < k->count; i++) k->is_new |= k->ops[i].returned > watermark && k->ops[i].returned != NANOS_NEVER;
+    settle(k);
     move_window(k, watermark);
     for (u32 tries = 0; k->has_window && tries < 8 && !is_whole(&w); tries++) move_window(k, watermark);
     if (!k->has_window || !is_whole(&w)) return;

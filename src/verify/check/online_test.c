@@ -152,6 +152,38 @@ TEST(online, remembers_a_write_without_an_outcome_when_a_node_is_lost)
     }
 }
 
+TEST(online, allows_for_an_unreported_write_until_two_writes_have_passed_it)
+{
+    struct online *o = online_new();
+
+    online_miss(o, 0);
+    tell(o, HISTORY_GET, NULL, "a", MS(9000), MS(9001));
+    tell(o, HISTORY_SET, "b", NULL, MS(9002), MS(9003));
+    tell(o, HISTORY_GET, NULL, "b", MS(9004), MS(9005));
+    tell(o, HISTORY_GET, NULL, NULL, MS(9006), MS(9007)); /* an unreported DEL has taken effect */
+    CHECK_EQ(check_at(o, MS(9008)), 0);
+    tell(o, HISTORY_SET, "c", NULL, MS(9010), MS(9011));
+    tell(o, HISTORY_SET, "d", NULL, MS(9012), MS(9013));
+    tell(o, HISTORY_GET, NULL, NULL, MS(9014), MS(9015));
+    CHECK_EQ(check_at(o, MS(9016)), 1);
+    online_free(o);
+}
+
+TEST(online, checks_any_key_once_unreported_writes_are_settled)
+{
+    struct online *o = online_new();
+
+    online_miss(o, 0);
+    for (u32 is_settled = 0; is_settled < 2; is_settled++) {
+        nanos at = is_settled ? ONLINE_SETTLED : ONLINE_QUIET;
+        tell(o, HISTORY_GET, NULL, NULL, at, at + MS(1));
+        tell(o, HISTORY_GETDEL, NULL, NULL, at + MS(2), at + MS(3));
+        tell(o, HISTORY_SETNX, "a", "0", at + MS(4), at + MS(5));
+        CHECK_EQ(check_at(o, at + MS(6)), is_settled);
+    }
+    online_free(o);
+}
+
 TEST(online, holds_weak_reads_to_their_level)
 {
     static const struct level stale = {LEVEL_STALE, 10}, sequential = {LEVEL_SEQUENTIAL, 0}, local = {LEVEL_LOCAL, 0};
@@ -311,5 +343,7 @@ TEST_MAIN(RUN(online, finds_a_stale_read), RUN(online, waits_for_the_write_that_
           RUN(online, begins_with_what_it_finds), RUN(online, says_nothing_of_values_it_cannot_explain),
           RUN(online, lets_a_key_with_a_time_to_live_vanish), RUN(online, forgets_keys_when_all_are_written),
           RUN(online, remembers_a_write_without_an_outcome_when_a_node_is_lost),
+          RUN(online, allows_for_an_unreported_write_until_two_writes_have_passed_it),
+          RUN(online, checks_any_key_once_unreported_writes_are_settled),
           RUN(online, holds_weak_reads_to_their_level), RUN(online, raises_no_false_alarm),
           RUN(online, finds_most_broken_registers))
