@@ -23,9 +23,12 @@ static const struct machine *own_ring(const struct copies *c, struct ring_stats 
     return part && ring_machine_stats(part_machine(part), stats) ? part_machine(part) : NULL;
 }
 
+/* `replay_index` may belong to an earlier replica on this node, whose log was longer. */
 static bool is_replaying(const struct copies *c)
 {
-    return !c->replay_index || part_applied(c->set.front->partition->part) < c->replay_index;
+    const struct part *part = c->set.front->partition->part;
+
+    return !c->replay_index || part_applied(part) < u64_min(c->replay_index, part_last_index(part));
 }
 
 static bool is_lagging(const struct copies *c, const struct copy *at)

@@ -95,6 +95,7 @@ static void on_map(struct replica_set *s, const struct core_keyspace *k, bool is
     c->standins_at = 0;
     c->is_causal = k->settings[CORE_CONSISTENCY] == CORE_CAUSAL;
     if (is_new) c->agreed_at = 0;
+    if (is_new) c->ready_at = c->ready_since = 0; /* of an earlier step, or an earlier replica */
     if (s->swaps || (own && !own->is_member)) c->fence_at = s->epoch;
 }
 
